@@ -13,10 +13,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// gate answers who may enter: by the configuration's rules, and the catalog's roles.
+// authBackend provides pgwire with the data for client authentication: the configured access rules and the
+// catalog's roles.
 type gate struct{ n *Node }
 
-// catalog is nil before the node knows it.
+// catalog returns the current catalog snapshot, or nil early during startup.
 func (g gate) catalog() *catalog.Snapshot {
 	if cache := g.n.known.Load(); cache != nil {
 		return cache.Catalog()
@@ -24,7 +25,7 @@ func (g gate) catalog() *catalog.Snapshot {
 	return nil
 }
 
-// Rule finds the rule for a client.
+// Rule returns the access rule that matches a client.
 func (g gate) Rule(c *auth.Client) *auth.Rule {
 	if snap := g.catalog(); snap != nil {
 		if role := snap.Role(c.User); role != nil {
@@ -37,8 +38,8 @@ func (g gate) Rule(c *auth.Client) *auth.Rule {
 	return g.n.cfg.Access.Match(c)
 }
 
-// Secret is what the password of a user is checked by. A node that does not know yet whether
-// there was a change asks the oracle; where there is nobody to ask, what it knows holds.
+// Secret returns a user's password verifier, or "" if the role does not exist or has expired. It first refreshes
+// the catalog from the oracle. If the oracle is unreachable, it uses the cached catalog.
 func (g gate) Secret(ctx context.Context, user string) (string, error) {
 	cache := g.n.known.Load()
 	if cache == nil {
@@ -47,7 +48,7 @@ func (g gate) Secret(ctx context.Context, user string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := cache.Refresh(ctx); err != nil && ctx.Err() == nil {
-		g.n.log.Debug("a login goes by the catalog as it was last heard of", "error", err)
+		g.n.log.Debug("could not refresh the catalog; authenticating with the cached catalog", "error", err)
 	}
 	role := cache.Catalog().Role(user)
 	if role == nil || !role.ValidUntil.IsZero() && time.Now().After(role.ValidUntil) {
@@ -56,8 +57,8 @@ func (g gate) Secret(ctx context.Context, user string) (string, error) {
 	return role.Secret, nil
 }
 
-// Cluster is made of the names of the data folders that the cluster was formed of, which are
-// random.
+// Cluster returns a value that is unique to this cluster. It is a hash of the founding nodes' data directory IDs,
+// which are random.
 func (g gate) Cluster() []byte {
 	sum := sha256.New()
 	for _, node := range slices.Sorted(maps.Keys(g.n.dir.identity.Founders)) {

@@ -37,11 +37,11 @@ func (n *Node) openDataDir(context.Context) error {
 	if dir.identityDamage != nil {
 		n.log.Warn("restored the identity file from its copy", "reason", dir.identityDamage)
 	}
-	n.onClose("data folder", dir.close)
+	n.onClose("data directory", dir.close)
 	return nil
 }
 
-// openCertificates reads the certificates of both ports.
+// openCertificates loads the TLS certificates for the client and cluster ports.
 func (n *Node) openCertificates(context.Context) error {
 	ca, certificate, key, ok := n.cfg.TLSFiles()
 	if !ok {
@@ -49,17 +49,18 @@ func (n *Node) openCertificates(context.Context) error {
 	}
 	keeper, err := certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, n.log.With("part", "tls"))
 	if err != nil {
-		return fmt.Errorf("TLS (keys \"tls\"): %w", err)
+		return fmt.Errorf("could not load TLS certificates (keys \"tls\"): %w", err)
 	}
 	n.certs = keeper
 	return nil
 }
 
-// reservedConnections are for superusers, who can end other sessions, where clients have taken all places.
+// reservedConnections is the number of connection slots reserved for superusers, so that they can terminate other
+// sessions when the server is full.
 const reservedConnections = 3
 
-// listen opens the clients' port. It is the first step, so that a port in use is found before
-// anything else is started, and so that clients are told to come later until serveClients.
+// listen opens the client port. It runs early, so that a port conflict is found before anything else starts. Until
+// serveClients runs, clients get a "starting up" error.
 func (n *Node) listen(context.Context) error {
 	l, err := n.ports.sql.listen()
 	if err != nil {
@@ -92,13 +93,13 @@ func (n *Node) listen(context.Context) error {
 	return nil
 }
 
-// sessions opens the sessions of clients, once there is a planner for them.
+// sessionOpener opens client sessions once the planner is ready.
 type sessions struct {
 	planner atomic.Pointer[planner.Backend]
-	waiting atomic.Pointer[string] // what the start waits for; nil for nothing
+	waiting atomic.Pointer[string] // what startup is waiting for; may be nil
 }
 
-// waits notes what the start waits for, which clients are told.
+// setStartupStatus records why startup is waiting. Rejected clients see the text in the error detail.
 func (s *sessions) waits(what string) { s.waiting.Store(&what) }
 
 func (s *sessions) Open(ctx context.Context, start session.Startup) (session.Session, error) {
@@ -112,8 +113,7 @@ func (s *sessions) Open(ctx context.Context, start session.Startup) (session.Ses
 	return nil, e
 }
 
-// joinNetwork opens the cluster port. A node by itself has none: it only ever
-// calls itself.
+// openClusterPort starts the cluster transport. A single node opens no port, because it only calls itself.
 func (n *Node) joinNetwork(context.Context) error {
 	peers := nodeAddresses(&n.cfg.Config)
 	listener := net.Listener(newNoListener())
@@ -136,7 +136,7 @@ func (n *Node) joinNetwork(context.Context) error {
 	return nil
 }
 
-// openFormation begins to answer the introductions of other nodes.
+// openFormation starts answering the introductions of other nodes.
 func (n *Node) openFormation(context.Context) error {
 	replaced := func(err error) { go n.fail(err) } // the caller holds the formation's lock, which fail may need
 	n.formation = newFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, replaced)
@@ -163,7 +163,7 @@ func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store
 		return nil, asDamage(err)
 	}
 	n.onClose(what, store.Close)
-	n.runUntilClosed("watcher of the "+what, func(ctx context.Context) {
+	n.runUntilClosed("failure watcher of the "+what, func(ctx context.Context) {
 		select {
 		case <-store.Failed():
 			n.fail(storeFailure(store))
@@ -173,7 +173,8 @@ func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store
 	return store, nil
 }
 
-// openLocks begins to keep advisory locks: those of this node's sessions, and all while it leads the oracle.
+// openAdvisoryLocks starts the advisory lock service. It tracks the locks of this node's sessions, and manages the
+// locks of all nodes while this node leads the oracle.
 func (n *Node) openLocks(context.Context) error {
 	group := n.host.Group(object.OracleGroup)
 	var err error
@@ -200,7 +201,7 @@ func (n *Node) openLocks(context.Context) error {
 	return err
 }
 
-// openChannels begins to carry notifications.
+// openNotifications starts the LISTEN/NOTIFY service.
 func (n *Node) openChannels(context.Context) error {
 	var err error
 	n.channels, err = notify.New(notify.Config{
@@ -213,17 +214,17 @@ func (n *Node) openChannels(context.Context) error {
 	return err
 }
 
-// endSession ends a session of this node.
+// endSession terminates a session on this node.
 func (n *Node) endSession(pid uint32, reason *pgerror.Error) { n.pgwire.Terminate(pid, reason) }
 
-// number tells this node from others, for the process ids of sessions.
+// nodeNumber returns the number that distinguishes this node in the process IDs of sessions.
 func (n *Node) number() uint32 {
 	return uint32(slices.Index(n.sortedNodes(), n.cfg.Node)) % pgwire.MaxNumber
 }
 
 func (n *Node) sortedNodes() []object.NodeID { return slices.Sorted(slices.Values(n.nodes())) }
 
-// startPlanner makes what plans and executes statements.
+// startPlanner creates the planner and the executor.
 func (n *Node) startPlanner(context.Context) error {
 	tracer, err := n.trace()
 	if err != nil {
@@ -260,7 +261,7 @@ func (n *Node) startPlanner(context.Context) error {
 	return err
 }
 
-// settings are the run-time parameters that follow from the node's configuration.
+// settings returns the run-time parameters that derive from the node's configuration.
 func (n *Node) settings() map[string]string {
 	host, _, _ := net.SplitHostPort(n.cfg.Listen)
 	_, port, _ := net.SplitHostPort(n.Addr().String())
@@ -276,15 +277,14 @@ func (n *Node) settings() map[string]string {
 	}
 }
 
-// serveClients lets the clients in whom listen has sent away.
+// serveClients starts accepting client sessions.
 func (n *Node) serveClients(context.Context) error {
 	n.sessions.planner.Store(n.planner)
 	return nil
 }
 
-// watchRoles logs changes of leadership from the end of the start on; what is so
-// by then stands in the greeting. For that it waits a moment for elections that are
-// under way, while clients are served already.
+// watchLeadership logs the leadership changes that happen after startup. The greeting reports the initial leaders,
+// so this step first waits briefly for elections in progress. Clients are already being served during the wait.
 func (n *Node) watchRoles(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -295,7 +295,7 @@ func (n *Node) watchRoles(ctx context.Context) error {
 		}
 	}
 	n.roles = newRoles(n.log, n.cfg.Node)
-	n.onClose("log of roles", n.roles.close)
+	n.onClose("leadership logger", n.roles.close)
 	members := make(map[object.GroupID][]object.PartitionID)
 	for _, p := range n.cache.Catalog().Partitions {
 		members[p.Group] = append(members[p.Group], p.ID)
@@ -306,7 +306,7 @@ func (n *Node) watchRoles(ctx context.Context) error {
 	return nil
 }
 
-// led reports whether every group that this node has a replica of has a leader.
+// allLeadersKnown reports whether every Raft group on this node has a leader.
 func (n *Node) led() bool {
 	for _, g := range n.host.Groups() {
 		if leader := g.Leader(); leader == "" || leader == n.cfg.Node && !g.IsLeader() {

@@ -23,7 +23,7 @@ func (n *Node) watchChecksums(context.Context) error {
 	if len(n.nodes()) == 1 {
 		return nil
 	}
-	n.runUntilClosed("comparison of replicas", func(ctx context.Context) {
+	n.runUntilClosed("replica comparison", func(ctx context.Context) {
 		for pause := n.cfg.Storage.CompareInterval; ; {
 			select {
 			case <-time.After(pause):
@@ -85,7 +85,7 @@ func differingChecksums(sums []replicaChecksum) map[int]bool {
 	return differs
 }
 
-// mismatches holds the replicas that differed from the others when this node last compared them.
+// checksumMismatches holds the replicas that differed from the others when this node last compared them.
 type mismatches struct {
 	mu    sync.Mutex // guards found
 	found map[mismatchKey]replicaProblem

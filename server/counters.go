@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// counters are what this node has counted, without its name.
+// counters returns this node's counters, with the Node field unset.
 func (n *Node) counters() []status.Counter {
 	var out []status.Counter
 	for _, c := range n.client.Counters() {
@@ -25,13 +25,13 @@ func (n *Node) handleCounters(context.Context, object.NodeID, []byte) ([]byte, e
 	return json.Marshal(n.counters())
 }
 
-// Counters asks all nodes what they have counted.
+// Counters returns the counters of all nodes.
 func (m *monitor) Counters(ctx context.Context) ([]status.Counter, error) {
 	return gather(ctx, m, methodCounters, m.node.counters, func(c *status.Counter, node object.NodeID) { c.Node = node })
 }
 
-// gather asks all nodes for rows of a table, node after node; those that do not answer
-// in time are left out. own are this node's, and mark says whose a row is.
+// gatherFromNodes requests rows from all nodes concurrently, and concatenates them in node order. Nodes that do not
+// respond in time are omitted. own produces the local rows, and mark labels each row with its node.
 func gather[T any](ctx context.Context, m *monitor, method uint16, own func() []T, mark func(row *T, node object.NodeID)) ([]T, error) {
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -30,22 +30,20 @@ const (
 	statisticsDir    = "statistics"
 )
 
-// identity says whom a data folder belongs to. It is written once.
+// nodeIdentity is the content of the identity file. It records which node and cluster own a data directory.
 type identity struct {
 	Format  int           `json:"format"`
 	Cluster string        `json:"cluster"`
 	Node    object.NodeID `json:"node"`
-	// Incarnation counts the starts of the node on this folder, so that command
-	// ids of different starts differ.
+	// Incarnation counts the node's starts on this data directory. It keeps command IDs unique across restarts.
 	Incarnation uint64 `json:"incarnation"`
-	// Folder is drawn when the folder is made: it tells this folder from any other.
+	// DataDirID is a random ID that is assigned when the data directory is created.
 	Folder string `json:"folder"`
-	// Formed says that the cluster has been formed, of the nodes and folders in
-	// Founders: the node does not wait for its peers any more.
+	// Formed is true once the cluster has been formed, after which the node no longer waits for its peers at
+	// startup. Founders maps each founding node to its data directory ID.
 	Formed   bool                     `json:"formed"`
 	Founders map[object.NodeID]string `json:"founders,omitempty"`
-	// Members are those that have taken the places of founders since, or of each other, as far as
-	// this node has heard.
+	// Members contains the latest known replacement member of each node that has been replaced.
 	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
 	// Fault is set if the stores must not be used.
 	Fault *dataFault `json:"fault,omitempty"`
@@ -88,7 +86,7 @@ func (d *dataDir) readIdentityFile(name string) (id identity, err error) {
 	return id, nil
 }
 
-// member returns which member of the cluster a node is.
+// member returns the current member ID of a node.
 func (id *identity) member(node object.NodeID) replication.MemberID {
 	if m := id.Members[node]; m != "" {
 		return m
@@ -96,7 +94,7 @@ func (id *identity) member(node object.NodeID) replication.MemberID {
 	return replication.MemberID(node)
 }
 
-// folder returns the name of the data folder that a node is known by.
+// dataDirIDOf returns the data directory ID that the cluster expects a node to have.
 func (id *identity) folder(node object.NodeID) string {
 	if m := id.Members[node]; m != "" {
 		return m.Folder()
@@ -104,7 +102,7 @@ func (id *identity) folder(node object.NodeID) string {
 	return id.Founders[node]
 }
 
-// learn takes note of members, and reports whether one was news.
+// mergeMembers records any members that are newer than the known ones, and reports whether there were any.
 func (id *identity) learn(members map[object.NodeID]replication.MemberID) (news bool) {
 	for node, m := range members {
 		if m.Node() != node || m.Generation() <= id.member(node).Generation() {
@@ -118,7 +116,7 @@ func (id *identity) learn(members map[object.NodeID]replication.MemberID) (news 
 	return news
 }
 
-// dataDir is an opened data folder, locked against other processes.
+// dataDir is an open data directory, locked against other processes.
 type dataDir struct {
 	path     string
 	lock     *os.File
@@ -127,14 +125,14 @@ type dataDir struct {
 	identityDamage error
 }
 
-// openDataDir opens or makes the folder, and counts one more start.
+// openDataDir opens or creates the data directory, and increments the incarnation.
 func openDataDir(cfg *configs.Config) (*dataDir, error) {
 	path, err := filepath.Abs(cfg.DataDir)
 	if err != nil {
-		return nil, fmt.Errorf("data folder %s: %w", cfg.DataDir, err)
+		return nil, fmt.Errorf("data directory %s: %w", cfg.DataDir, err)
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("data folder: %w", err)
+		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	lock, err := lockDir(path)
 	if err != nil {
@@ -156,19 +154,19 @@ func openDataDir(cfg *configs.Config) (*dataDir, error) {
 func lockDir(path string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("data folder: %w", err)
+		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, fmt.Errorf("data directory %s is in use by another ssmr-server; stop that server first", path)
 		}
-		return nil, fmt.Errorf("data folder %s: lock: %w", path, err)
+		return nil, fmt.Errorf("could not lock data directory %s: %w", path, err)
 	}
 	return f, nil
 }
 
-// readIdentity reads whose folder it is, and refuses one that is not this node's.
+// readIdentity loads the identity, and rejects a data directory that belongs to another node or cluster.
 func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	own := identity{Format: format.Version, Cluster: cfg.Cluster.Name, Node: cfg.Node}
 	got, err := d.readIdentityFile(identityFile)
@@ -184,9 +182,9 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	case err != nil:
 		return err
 	case got.Cluster != own.Cluster:
-		return fmt.Errorf("data folder %s belongs to cluster %q, this server is of cluster %q", d.path, got.Cluster, own.Cluster)
+		return fmt.Errorf("data directory %s belongs to cluster %q, but this server is configured for cluster %q", d.path, got.Cluster, own.Cluster)
 	case got.Node != own.Node:
-		return fmt.Errorf("data folder %s belongs to node %q, this server is node %q", d.path, got.Node, own.Node)
+		return fmt.Errorf("data directory %s belongs to node %q, but this server is node %q", d.path, got.Node, own.Node)
 	case got.Formed && got.folder(own.Node) != got.Folder:
 		return errReplaced(d.path, own.Node)
 	}
@@ -194,26 +192,25 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	return nil
 }
 
-// folderError says that the cluster knows this node by another data folder.
+// wrongDataDirError reports that the cluster expects this node to have a different data directory.
 type folderError struct{ text string }
 
 func (e *folderError) Error() string { return e.text }
 
 func isFolderError(err error) bool { return errors.As(err, new(*folderError)) }
 
-// errReplaced says that another folder has taken the place of this one, for good: what the cluster has
-// acknowledged since is not in it.
+// errReplaced returns the error for a data directory that has been permanently replaced. The directory lacks the
+// writes that the cluster has acknowledged since then.
 func errReplaced(path string, node object.NodeID) error {
 	return &folderError{fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
 		"start the node with its newest data directory, or start it with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
 }
 
-// claim takes an empty folder for this node; a folder that holds other
-// things is left alone.
+// claim initializes the identity of an empty data directory. It rejects a directory that contains other files.
 func (d *dataDir) claim(own identity) error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	for _, e := range entries {
 		if e.Name() != lockFile && e.Name() != identityFile+unfinishedSuffix { // a crash during the first start can leave both
@@ -235,10 +232,10 @@ func (d *dataDir) writeIdentity() error {
 	for _, name := range []string{identityFile, identityCopyFile} {
 		name = filepath.Join(d.path, name)
 		if err := writeSynced(name+unfinishedSuffix, text); err != nil {
-			return fmt.Errorf("data folder: %w", err)
+			return fmt.Errorf("data directory: %w", err)
 		}
 		if err := os.Rename(name+unfinishedSuffix, name); err != nil {
-			return fmt.Errorf("data folder: %w", err)
+			return fmt.Errorf("data directory: %w", err)
 		}
 	}
 	return syncDir(d.path)
@@ -264,12 +261,12 @@ func syncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// maxSocketFolder bounds the path of a folder for sockets, whose own paths have room for
-// about a hundred bytes.
+// maxSocketDirLen limits the length of the socket directory's path, because Unix socket paths are limited to about
+// 100 bytes.
 const maxSocketFolder = 64
 
-// socketFolder is a folder for the sockets of policies: in the data folder, or, where the
-// path of that is long, among temporary files.
+// socketDir returns the directory for plugin sockets. It is inside the data directory, or in the system's temporary
+// directory if that path would be too long.
 func (d *dataDir) socketFolder() string {
 	if path := filepath.Join(d.path, "sockets"); len(path) <= maxSocketFolder {
 		return path

@@ -1,12 +1,11 @@
-// Package server assembles an ssmr node: it is the only package that knows all
-// the components, and it plugs them together.
+// Package server assembles an ssmr node. It is the only package that imports all components, and it wires them
+// together.
 //
 //	node, err := server.Start(ctx, server.Config{Config: cfg, Logger: log})
 //	fmt.Println(node.Addr())
 //	...
-//	node.Shutdown(ctx) // drains clients, hands leadership over, closes the stores
+//	node.Shutdown(ctx) // drains clients, transfers leadership, closes the stores
 //
-// The boot order stands in Start and nowhere else; Shutdown reverses it. The
-// program ssmr-server is flags, signals and an exit code around this, and tests
-// drive the same assembly.
+// Start defines the boot order, and Shutdown reverses it. The ssmr-server program adds only flags, signal handling
+// and an exit code. Tests use the same assembly.
 package server

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/auth"
 )
 
-// port is a TCP address that the node listens on. Its host name is resolved only once, so the address that is checked
-// for exposure is the address that is bound.
+// listenPort is a TCP address that the node listens on. Its host name is resolved only once, so the address that is
+// checked for exposure is the address that is bound.
 type port struct {
 	name    string       // for messages; includes the configuration key
 	address *net.TCPAddr // nil if the node does not listen on this port
@@ -29,7 +29,7 @@ func (p port) listen() (net.Listener, error) {
 // exposed reports whether other machines may be able to connect. An empty host binds every interface.
 func (p port) exposed() bool { return p.address != nil && !p.address.IP.IsLoopback() }
 
-// ports are all the TCP ports of a node.
+// listenPorts contains all TCP ports of a node.
 type ports struct{ sql, cluster, debug port }
 
 // resolvePorts resolves the addresses that a configuration asks the node to listen on.

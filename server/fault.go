@@ -33,7 +33,7 @@ type dataFault struct {
 	// does not rejoin before an operator has set Accepted.
 	Conflict bool `json:"conflict,omitempty"`
 	Accepted bool `json:"accepted,omitempty"`
-	// NextFolder is the identity.Folder under which the node rejoins.
+	// NextDataDirID is the nodeIdentity.DataDirID under which the node rejoins.
 	NextFolder string `json:"next_folder"`
 }
 
@@ -98,7 +98,7 @@ func (n *Node) recordFault(cause error) error {
 	return fmt.Errorf("%w: %w", ErrRestart, cause)
 }
 
-// refusal is the error with which a node refuses to start until an operator has acted.
+// startupError returns the error that keeps the node from starting until an operator has acted.
 func (f *dataFault) refusal(dir string) error {
 	if f.Conflict {
 		return fmt.Errorf("%s. The other nodes have lost acknowledged writes, probably because one of them was restored from an old copy, "+

@@ -18,7 +18,8 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// methodMeet is how nodes meet before they form a cluster. On the wire: append only.
+// methodIntroduce exchanges introductions between two nodes. Method numbers are part of the wire format, so never
+// change them.
 const methodMeet uint16 = 0x0301
 
 const (
@@ -29,21 +30,21 @@ const (
 	maxMeetBytes   = 1 << 20
 )
 
-// introduction is what a node says of itself to another one.
+// nodeIntroduction describes a node's identity and configuration to a peer.
 type introduction struct {
 	Version    int                      `json:"version"`
 	Node       object.NodeID            `json:"node"`
-	Folder     string                   `json:"folder"` // identity.Folder
+	Folder     string                   `json:"folder"` // nodeIdentity.DataDirID
 	Formed     bool                     `json:"formed"`
 	Founders   map[object.NodeID]string `json:"founders,omitempty"`
 	Partitions int                      `json:"partitions"`
 	Nodes      map[object.NodeID]string `json:"nodes"`
 	Release    string                   `json:"release"`
 	Started    time.Time                `json:"started"`
-	// Members is identity.Members.
+	// Members is a copy of nodeIdentity.Members.
 	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
-	// Rejoining says that the node has given up its data and waits to replace its former self. It takes no part in
-	// forming a new cluster.
+	// Rejoining is true if the node has discarded its data and is waiting to rejoin as a new member. Such a node
+	// takes no part in forming a new cluster.
 	Rejoining bool `json:"rejoining,omitempty"`
 }
 
@@ -58,24 +59,25 @@ func decodeIntroduction(node object.NodeID, b []byte) (other introduction, err e
 	return other, nil
 }
 
-// formation forms a new cluster when all of its nodes have met, and afterwards
-// tells nodes whom the cluster consists of. A node whose folder is not the one that it
-// is known by is turned away: with an empty folder it would have forgotten what it had
-// acknowledged, and its vote could undo that. An empty one waits until an operator puts
-// it in the place of the old one (members.go).
+// clusterFormation forms a new cluster once all configured nodes have exchanged introductions, and afterwards
+// reports the membership to peers.
+//
+// A node is rejected if its data directory is not the one that the cluster knows. With an empty directory it has
+// forgotten the writes that it acknowledged, and its vote could cause them to be lost. Such a node waits until an
+// operator replaces the old member (members.go).
 type formation struct {
 	cfg       *configs.Config
 	dir       *dataDir
 	transport *cluster.Transport
 	log       *slog.Logger
 	started   time.Time
-	waits     func(what string) // is told what form waits for; nil: nobody is
-	replaced  func(error)       // is told that this node has been replaced
+	waits     func(what string) // receives the reason why form is waiting; may be nil
+	replaced  func(error)       // called if this node has been replaced
 
-	mu        sync.Mutex // guards what follows, and dir.identity
-	rejoining bool       // this start began with a repair; see introduction.Rejoining
+	mu        sync.Mutex // guards the fields below and dir.identity
+	rejoining bool       // this start began with a repair; see nodeIntroduction.Rejoining
 	met       map[object.NodeID]introduction
-	misfits   map[object.NodeID]string // why nodes do not fit, as was logged
+	misfits   map[object.NodeID]string // last logged reason why each peer was rejected
 }
 
 func newFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport, log *slog.Logger, started time.Time, replaced func(error)) *formation {
@@ -84,7 +86,7 @@ func newFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport, log *
 	return f
 }
 
-// introduce says who this node is.
+// ownIntroduction returns this node's introduction.
 func (f *formation) introduce() introduction {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -96,10 +98,10 @@ func (f *formation) introduce() introduction {
 	}
 }
 
-// meet answers another node's introduction with the own one.
+// handleIntroduction checks a peer's introduction and replies with this node's.
 func (f *formation) meet(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
 	if len(req) > maxMeetBytes {
-		return nil, fmt.Errorf("introduction of %d bytes", len(req))
+		return nil, fmt.Errorf("introduction of %d bytes is too large", len(req))
 	}
 	other, err := decodeIntroduction(from, req)
 	if err != nil {
@@ -108,14 +110,14 @@ func (f *formation) meet(_ context.Context, from object.NodeID, req []byte) ([]b
 	}
 	// A new member may call before this node has learned of the replacement. That is not worth a warning.
 	successor := other.Members[from].Generation() > max(f.members()[from].Generation(), 1)
-	other.Members = nil                                                    // who has been replaced is learnt from nodes that were asked, and not from whoever calls
-	if err := f.remember(from, other); !isFolderError(err) && !successor { // form reports a folderError
+	other.Members = nil                                                    // trust replacements only in responses, not in unsolicited requests
+	if err := f.remember(from, other); !isFolderError(err) && !successor { // form reports a wrongDataDirError
 		f.logMisfit(from, err)
 	}
 	return json.Marshal(f.introduce())
 }
 
-// logMisfit logs why a node does not fit, once: it may come again and again.
+// logMismatch logs why a peer is rejected. Each reason is logged only once, because the peer keeps retrying.
 func (f *formation) logMisfit(from object.NodeID, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,7 +129,8 @@ func (f *formation) logMisfit(from object.NodeID, err error) {
 	}
 }
 
-// remember takes note of another node, and says why it does not fit with this one.
+// checkAndRecordPeer records a peer's introduction. It returns an error if the peer's identity or configuration
+// conflicts with this node's.
 func (f *formation) remember(from object.NodeID, other introduction) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -139,8 +142,8 @@ func (f *formation) remember(from object.NodeID, other introduction) error {
 			return err
 		}
 	case other.Formed && formed.folder(f.cfg.Node) != own.Folder:
-		return &folderError{fmt.Sprintf("the cluster was formed with another data folder of node %q than %s, which is new or of another time; "+
-			"start the node with the folder that it had, or, if that is lost for good, run \"ssmr-server replace %s\" with this configuration",
+		return &folderError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
+			"start the node with its previous data directory, or, if that is permanently lost, run \"ssmr-server replace %s\" with this configuration",
 			f.cfg.Node, f.dir.path, f.cfg.Node)}
 	}
 	switch {
@@ -151,16 +154,16 @@ func (f *formation) remember(from object.NodeID, other introduction) error {
 	case own.Formed && own.folder(from) != other.Folder:
 		return fmt.Errorf("node %q has a different data directory than the cluster expects; see that node's log", from)
 	case !maps.Equal(other.Nodes, nodeAddresses(f.cfg)):
-		return fmt.Errorf("nodes are configured differently: %q says cluster.nodes are %v, here they are %v", from, other.Nodes, nodeAddresses(f.cfg))
+		return fmt.Errorf("node configurations differ: on %q, cluster.nodes are %v, but here they are %v", from, other.Nodes, nodeAddresses(f.cfg))
 	case !own.Formed && !other.Formed && other.Partitions != f.cfg.Partitions:
-		return fmt.Errorf("nodes are configured differently: %q says partitions is %d, here it is %d", from, other.Partitions, f.cfg.Partitions)
+		return fmt.Errorf("node configurations differ: on %q, partitions is %d, but here it is %d", from, other.Partitions, f.cfg.Partitions)
 	}
 	f.met[from] = other
 	return nil
 }
 
-// learn takes note of members that have taken the places of others. A node that has been replaced
-// itself is told by the error.
+// updateMembers persists newly learned replacement members. It returns an error if this node has been replaced. The
+// caller holds mu.
 func (f *formation) learn(members map[object.NodeID]replication.MemberID) error {
 	own := &f.dir.identity
 	if own.learn(members) {
@@ -176,15 +179,15 @@ func (f *formation) learn(members map[object.NodeID]replication.MemberID) error 
 	return nil
 }
 
-// members returns what identity.Members has.
+// members returns a copy of nodeIdentity.Members.
 func (f *formation) members() map[object.NodeID]replication.MemberID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.dir.identity.Members)
 }
 
-// form returns when the cluster is formed and this node is a member of it: at once where that
-// was so before, and where this node is the only one.
+// form waits until the cluster is formed and this node is a member. It does not wait for peers if the cluster was
+// formed earlier or has only this node.
 func (f *formation) form(ctx context.Context) error {
 	if f.dir.identity.Formed {
 		return f.confirm(ctx)
@@ -197,9 +200,9 @@ func (f *formation) form(ctx context.Context) error {
 		case f.dir.identity.Formed:
 			return nil
 		case isFolderError(err):
-			waits, pause = fmt.Sprintf("waiting until it is put in the place of the lost one (ssmr-server replace %s)", f.cfg.Node), time.Second
+			waits, pause = fmt.Sprintf("waiting to replace the lost node (ssmr-server replace %s)", f.cfg.Node), time.Second
 			if !refused {
-				f.log.Warn("this node is not let into the cluster", "reason", err)
+				f.log.Warn("the cluster has rejected this node", "reason", err)
 				refused = true
 			}
 		case err != nil:
@@ -221,7 +224,7 @@ func (f *formation) form(ctx context.Context) error {
 	}
 }
 
-// confirm asks the nodes that can be reached whether this one has been replaced.
+// checkNotReplaced asks the reachable peers whether this node has been replaced, and returns an error if so.
 func (f *formation) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
@@ -243,9 +246,9 @@ func (f *formation) confirm(ctx context.Context) error {
 	return nil
 }
 
-// meetAll introduces this node to those that it has not met, and returns who is
-// still missing. A node that does not fit is an error. It ends where a node says that the cluster
-// is formed, with this node.
+// introduceToAll introduces this node to each peer, and returns the peers that are still missing. It returns an
+// error for an incompatible peer. If a peer reports a formed cluster that includes this node, it joins that cluster
+// and returns early.
 func (f *formation) meetAll(ctx context.Context) (missing []object.NodeID, err error) {
 	for _, n := range f.cfg.Cluster.Nodes {
 		if n.Name == f.cfg.Node {
@@ -257,7 +260,7 @@ func (f *formation) meetAll(ctx context.Context) (missing []object.NodeID, err e
 		case errors.Is(met, errNotMet), other.Rejoining:
 			missing = append(missing, n.Name)
 		case isFolderError(met):
-			err = met // another node may know better
+			err = met // another peer may have newer membership
 		case met != nil:
 			return nil, met
 		}
@@ -265,7 +268,7 @@ func (f *formation) meetAll(ctx context.Context) (missing []object.NodeID, err e
 	return missing, err
 }
 
-// join makes this node a member of a cluster that is formed, as another node has told.
+// join adopts the membership of an already formed cluster from a peer's introduction.
 func (f *formation) join(other introduction) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -273,17 +276,17 @@ func (f *formation) join(other introduction) error {
 	own.Founders, own.Formed = other.Founders, true
 	own.learn(other.Members)
 	if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
-		// The partitions know how often the one before had started, and refuse what is older.
+		// Partitions remember the previous member's incarnation, and reject commands with an older one.
 		own.Incarnation += generation << 32
 		f.log.Info("this node has joined as a new member and is copying the data", "member", own.member(f.cfg.Node))
 	}
 	return f.dir.writeIdentity()
 }
 
-// errNotMet says that a node could not be reached.
-var errNotMet = errors.New("node was not met")
+// errPeerUnreachable is returned by introduceTo if the call to the peer fails.
+var errNotMet = errors.New("peer is unreachable")
 
-// visit introduces this node to another one, and returns how that one answers.
+// introduceTo sends this node's introduction to a peer, and returns the peer's introduction.
 func (f *formation) visit(ctx context.Context, node object.NodeID) (other introduction, err error) {
 	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
 	defer cancel()
@@ -301,7 +304,7 @@ func (f *formation) visit(ctx context.Context, node object.NodeID) (other introd
 	return other, f.remember(node, other)
 }
 
-// formed notes whom the cluster consists of, so that this node does not wait again.
+// markFormed persists the founding members, so that later starts do not wait for peers.
 func (f *formation) formed() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -320,7 +323,7 @@ func (f *formation) formed() error {
 	return nil
 }
 
-// nodeAddresses returns the cluster port of each configured node.
+// nodeAddresses returns the cluster address of each configured node.
 func nodeAddresses(cfg *configs.Config) map[object.NodeID]string {
 	out := make(map[object.NodeID]string, len(cfg.Cluster.Nodes))
 	for _, n := range cfg.Cluster.Nodes {

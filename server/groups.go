@@ -14,17 +14,18 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// methodGroupTraffic asks a node for the groups that its clients use most. On the wire: append only.
+// methodGroupTraffic requests the placement groups that a node's clients use most. Method numbers are part of the
+// wire format, so never change them.
 const methodGroupTraffic uint16 = 0x030b
 
-// busyGroups bounds the groups that ssmr.groups shows.
+// maxReportedGroups limits the number of placement groups that ssmr.groups shows.
 const busyGroups = 512
 
 func (n *Node) handleGroupTraffic(context.Context, object.NodeID, []byte) ([]byte, error) {
 	return json.Marshal(n.executor.GroupTraffic())
 }
 
-// Groups tells of the groups that get the most commands from all nodes, the busiest first.
+// Groups returns the placement groups that receive the most commands across all nodes, busiest first.
 func (m *monitor) Groups(ctx context.Context) ([]status.Group, error) {
 	groups, err := m.busiestGroups(ctx)
 	if err != nil {
@@ -56,7 +57,8 @@ func (m *monitor) busiestGroups(ctx context.Context) ([]status.Group, error) {
 	return groups[:min(len(groups), busyGroups)], nil
 }
 
-// placesOfGroups says where groups live. Some that clients have asked for do not exist: they are left out.
+// fillGroupLocations sets the location of each placement group. It omits those that clients requested but that do
+// not exist.
 func (m *monitor) placesOfGroups(ctx context.Context, groups []status.Group) ([]status.Group, error) {
 	ids := make([]object.ID, len(groups))
 	for i := range groups {
@@ -83,7 +85,7 @@ func (m *monitor) placesOfGroups(ctx context.Context, groups []status.Group) ([]
 	return there, nil
 }
 
-// sizesOfGroups asks partitions how large groups are, as far as they tell in time.
+// fillGroupSizes sets the size of each placement group whose partition responds in time.
 func (m *monitor) sizesOfGroups(ctx context.Context, groups []status.Group) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -111,7 +113,7 @@ func (m *monitor) sizesOfGroups(ctx context.Context, groups []status.Group) {
 	asking.Wait()
 }
 
-// whereGroups tells in which partitions groups live; 0 for those that do not exist.
+// locatePlacementGroups returns the partition of each placement group, or 0 if the placement group does not exist.
 func (n *Node) whereGroups(ctx context.Context, groups []object.ID) ([]object.PartitionID, error) {
 	located, err := n.cache.Locate(ctx, groups)
 	if err != nil {

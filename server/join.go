@@ -20,7 +20,7 @@ import (
 // and of the partitions.
 func (n *Node) startReplicas(ctx context.Context) error {
 	if err := n.formation.form(ctx); err != nil {
-		return fmt.Errorf("forming the cluster: %w", err)
+		return fmt.Errorf("could not form the cluster: %w", err)
 	}
 	if err := n.openWitness(ctx); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.onClose("partitions' client", n.client.Close)
+	n.onClose("partition client", n.client.Close)
 
 	nodes := n.nodes()
 	if err := n.startOracle(nodes); err != nil {
@@ -73,10 +73,11 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	return nil
 }
 
-// joins reports whether this node came into the place of another: it has founded nothing.
+// isReplacement reports whether this node replaced an earlier member. Such a node joins existing Raft groups and
+// never bootstraps them.
 func (n *Node) joins() bool { return n.formation.members()[n.cfg.Node] != "" }
 
-// leaderWait is how long statements wait for a leader: longer than elections take.
+// leaderWait returns how long statements wait for a leader. It is always longer than an election takes.
 func (n *Node) leaderWait() time.Duration {
 	return max(n.cfg.Timing.LeaderWait, 5*n.cfg.Timing.Heartbeat)
 }
@@ -93,7 +94,7 @@ func (n *Node) nodes() []object.NodeID {
 	return out
 }
 
-// partition returns what this node knows of a partition; nil for nothing.
+// partition returns a partition's catalog entry, or nil if this node does not know it.
 func (n *Node) partition(p object.PartitionID) *catalog.Partition {
 	cache := n.known.Load()
 	if cache == nil {
@@ -102,7 +103,7 @@ func (n *Node) partition(p object.PartitionID) *catalog.Partition {
 	return cache.Catalog().Partition(p)
 }
 
-// replicas tells which nodes hold a partition.
+// replicas returns the nodes that hold a replica of a partition.
 func (n *Node) replicas(p object.PartitionID) []object.NodeID {
 	if d := n.partition(p); d != nil {
 		return d.Replicas
@@ -110,7 +111,7 @@ func (n *Node) replicas(p object.PartitionID) []object.NodeID {
 	return nil
 }
 
-// apart reports whether partitions are in several Raft groups.
+// hasMultipleRaftGroups reports whether the partitions are spread over more than one Raft group.
 func (n *Node) apart() bool {
 	cache := n.known.Load()
 	if cache == nil {
@@ -125,7 +126,7 @@ func (n *Node) apart() bool {
 	return false
 }
 
-// group tells which Raft group a partition is in.
+// raftGroupOf returns the Raft group of a partition.
 func (n *Node) group(p object.PartitionID) (object.GroupID, bool) {
 	if d := n.partition(p); d != nil {
 		return d.Group, true
@@ -165,13 +166,12 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 		return err
 	}
 	n.known.Store(n.cache)
-	n.onClose("oracle's cache", func() error { n.cache.Close(); return nil })
+	n.onClose("oracle cache", func() error { n.cache.Close(); return nil })
 	return nil
 }
 
-// openPartitions starts this node's replicas of the partitions that the oracle
-// knows, and returns when all partitions know what they own. A new oracle is told
-// what the cluster consists of by whoever comes first.
+// openPartitions starts this node's replicas of the partitions in the catalog, and waits until all partitions are
+// initialized. In a new cluster, the first node to reach the oracle supplies the partition layout.
 func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error {
 	described := layOut(nodes, n.cfg.Partitions, n.cfg.RaftGroups)
 	ctx, cancel := context.WithCancel(ctx)
@@ -213,10 +213,10 @@ func (n *Node) openPartition(p *catalog.Partition) error {
 	return n.service.Open(p.ID, g)
 }
 
-// errNotInitialised says that the oracle does not know its cluster yet.
-var errNotInitialised = errors.New("the oracle has not been told of its cluster yet")
+// errNotInitialised is returned while the oracle has no partition layout.
+var errNotInitialised = errors.New("the oracle is not initialized yet")
 
-// patiently tries until f succeeds or ctx ends, and logs now and then why it has to.
+// retryDuringStartup calls f until it succeeds or ctx ends, and periodically logs why it is still waiting.
 func (n *Node) patiently(ctx context.Context, what string, f func(context.Context) error) error {
 	const attempt, pause, logs = 5 * time.Second, 20 * time.Millisecond, 5 * time.Second
 	logged := time.Now()
@@ -240,17 +240,17 @@ func (n *Node) patiently(ctx context.Context, what string, f func(context.Contex
 	}
 }
 
-// replicas is how many nodes hold a partition, where there are as many.
+// replicationFactor is the number of replicas of each partition, if the cluster has that many nodes.
 const replicas = 3
 
-// layOut describes the partitions of a new cluster, and which of them share a Raft
-// group. A group costs messages and disk syncs whatever the number of commands in it, so
-// there are as few as can be where groups is 0: one where every node holds everything,
-// which is the oracle's too, else one that begins with each node.
+// initialPartitionLayout assigns the partitions of a new cluster to Raft groups and nodes. Each Raft group costs
+// messages and disk syncs regardless of its load, so the default (groups == 0) uses as few as possible. If every
+// node holds all data, there is one Raft group, which the oracle shares. Otherwise there is one Raft group per
+// node.
 func layOut(nodes []object.NodeID, partitions, groups int) []catalog.Partition {
 	first := object.OracleGroup
 	if len(nodes) > replicas {
-		first++ // the oracle is on all nodes
+		first++ // the oracle's Raft group spans all nodes, so partitions cannot share it
 	}
 	if groups == 0 && len(nodes) <= replicas {
 		groups = 1
@@ -265,8 +265,8 @@ func layOut(nodes []object.NodeID, partitions, groups int) []catalog.Partition {
 	return out
 }
 
-// replicasOf chooses the nodes of the i-th group: three, or all where there are fewer,
-// beginning with another one for each group.
+// chooseReplicaNodes returns the nodes of the i-th Raft group: up to replicationFactor consecutive nodes, starting
+// at the i-th.
 func replicasOf(nodes []object.NodeID, i int) []object.NodeID {
 	out := make([]object.NodeID, 0, replicas)
 	for j := range min(replicas, len(nodes)) {
@@ -275,8 +275,8 @@ func replicasOf(nodes []object.NodeID, i int) []object.NodeID {
 	return out
 }
 
-// recentBytes is what each partition may keep in memory of objects: half as much as the
-// cache of blocks, for all of them.
+// objectCacheBytes returns the size of each partition's cache of recent objects. The caches together are half as
+// large as the block cache.
 func (n *Node) recentBytes() int {
 	return int(n.cfg.Storage.CacheBytes) / 2 / max(n.cfg.Partitions, 1)
 }

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// noListener is the cluster port of a node that has no peers: nobody connects.
+// nullListener is a net.Listener that never accepts a connection. It stands in for the cluster port of a node
+// without peers.
 type noListener struct {
 	once   sync.Once
 	closed chan struct{}
@@ -13,17 +14,17 @@ type noListener struct {
 
 func newNoListener() *noListener { return &noListener{closed: make(chan struct{})} }
 
-// Accept waits for Close.
+// Accept blocks until Close is called.
 func (l *noListener) Accept() (net.Conn, error) {
 	<-l.closed
 	return nil, net.ErrClosed
 }
 
-// Close ends Accept.
+// Close unblocks Accept.
 func (l *noListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
-// Addr is no address.
+// Addr returns a placeholder address.
 func (l *noListener) Addr() net.Addr { return &net.UnixAddr{Name: "none", Net: "none"} }

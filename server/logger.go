@@ -12,11 +12,11 @@ import (
 	"github.com/ssmr/ssmr/internal/loglimit"
 )
 
-// linesPerMinute bounds how often one message is logged: strangers can cause some of them as
-// often as they like.
+// linesPerMinute limits how often one message is logged, because unauthenticated clients can trigger some messages
+// at will.
 const linesPerMinute = 60
 
-// NewLogger makes the logger that a configuration asks for.
+// NewLogger returns a rate-limited logger with the configured level and format.
 func NewLogger(w io.Writer, cfg configs.Log) *slog.Logger {
 	var level slog.Level
 	_ = level.UnmarshalText([]byte(cfg.Level)) // validated by configs
@@ -31,8 +31,8 @@ func newHandler(w io.Writer, format string, opts *slog.HandlerOptions) slog.Hand
 	return slog.NewTextHandler(w, opts)
 }
 
-// openAudit opens the log of who has entered, and of what was changed in the schema and in roles.
-// What is refused is bounded there, too.
+// openAudit opens the audit log, which records logins and changes to the schema and to roles. Records of rejected
+// attempts are rate-limited.
 func (n *Node) openAudit(context.Context) error {
 	var to slog.Handler
 	switch where := n.cfg.Audit; where {

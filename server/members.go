@@ -16,13 +16,13 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// How an empty node comes into the place of a lost one: the oracle's leader adds it to the
-// oracle's group and removes the lost one, at the operator's word. The configuration of that group is
-// the list of the cluster's members, and every node has a replica of it. From then on each group's leader
-// sees to it that the group has the new member in the place of the old one, whoever leads and whatever crashes.
+// This file replaces a lost node with an empty one. On an operator's request, the oracle's leader adds the new
+// member to the oracle's Raft group and removes the old one. Every node has a replica of that Raft group, and its
+// configuration is the authoritative list of cluster members. The leader of each other Raft group then makes the
+// same replacement, which therefore completes despite crashes and leader changes.
 
-// methodMembers asks for the members of the groups that a node leads; methodReplace puts an empty
-// node in the place of a lost one, or tells how far that is. On the wire: append only.
+// methodMembers requests the members of the Raft groups that a node leads. methodReplace starts replacing a lost
+// node, or reports the progress. Method numbers are part of the wire format, so never change them.
 const (
 	methodMembers uint16 = 0x0307
 	methodReplace uint16 = 0x0308
@@ -31,15 +31,16 @@ const (
 const (
 	watchMembersEvery = time.Second
 	alignLogs         = 10 * time.Second
-	// changeTimeout bounds how long a change of a group's members is waited for; it goes on.
+	// memberChangeTimeout limits the wait for a membership change. The change continues in the background
+	// afterwards.
 	changeTimeout = 5 * time.Second
-	// visitPatience bounds how long a node that is to replace a lost one is visited again, with a pause between.
+	// introduceRetryTimeout limits how long introduceWithRetry tries to reach a replacement node.
 	visitPatience = time.Second
 	visitPause    = 100 * time.Millisecond
 )
 
-// successors returns the members that are in the place of earlier ones. decided says that the earlier
-// ones are gone from the list: then the change cannot be undone any more.
+// replacementMembers returns the newest replacement member of each node in list. If decided is true, it includes
+// only those whose predecessors have been removed, which makes the replacement irreversible.
 func successors(list []replication.Replica, decided bool) map[object.NodeID]replication.MemberID {
 	out, count := make(map[object.NodeID]replication.MemberID), make(map[object.NodeID]int)
 	for _, r := range list {
@@ -51,16 +52,16 @@ func successors(list []replication.Replica, decided bool) map[object.NodeID]repl
 	return out
 }
 
-// watchMembers keeps the members of the groups that this node leads as the oracle's group has them.
+// watchMembers keeps the membership of the Raft groups that this node leads in sync with the oracle's Raft group.
 func (n *Node) watchMembers(context.Context) error {
 	copying := !n.votesEverywhere()
-	n.runUntilClosed("members of groups", func(ctx context.Context) {
+	n.runUntilClosed("membership watcher", func(ctx context.Context) {
 		ticker := time.NewTicker(watchMembersEvery)
 		defer ticker.Stop()
 		var logged time.Time
 		for {
 			if err := n.alignMembers(ctx); err != nil && ctx.Err() == nil && time.Since(logged) > alignLogs {
-				n.log.Warn("a replica is not replaced yet; it is tried again", "reason", err)
+				n.log.Warn("could not replace a replica; retrying", "reason", err)
 				logged = time.Now()
 			}
 			if copying && n.votesEverywhere() {
@@ -103,23 +104,23 @@ func (n *Node) alignMembers(ctx context.Context) (failure error) {
 	return failure
 }
 
-// learnMembers has this node know whom it talks to.
+// recordOracleMembers copies the completed replacements from the oracle's Raft group to this node's identity file.
 func (n *Node) learnMembers(oracle *replication.Group) {
 	n.formation.mu.Lock()
 	defer n.formation.mu.Unlock()
 	if err := n.formation.learn(successors(oracle.Members(), true)); err != nil && !isFolderError(err) {
-		n.log.Warn("members of the cluster could not be noted", "reason", err)
+		n.log.Warn("could not record the cluster's members", "reason", err)
 	}
 }
 
-// groupMembers is what methodMembers answers of each group.
+// raftGroupMembers describes one Raft group in the response to methodMembers.
 type groupMembers struct {
 	Group  object.GroupID         `json:"group"`
 	Voters []replication.MemberID `json:"voters"`
 	Others []replication.MemberID `json:"others"`
 }
 
-// soleVoter reports whether a member has a vote, and is the only one of its node.
+// hasFullyReplaced reports whether m is a voter and no other member of its node remains.
 func (g *groupMembers) soleVoter(m replication.MemberID) bool {
 	return slices.Contains(g.Voters, m) && !slices.ContainsFunc(slices.Concat(g.Voters, g.Others), func(other replication.MemberID) bool {
 		return other != m && other.Node() == m.Node()
@@ -130,8 +131,9 @@ func (n *Node) handleMembers(ctx context.Context, _ object.NodeID, _ []byte) ([]
 	return json.Marshal(n.ledGroups(ctx))
 }
 
-// ledGroups lists the groups that this node leads with a majority that answers now. A lease is not enough: it may have been
-// granted by the very members that ask to be replaced, and without them the group could never change its members again.
+// ledRaftGroups lists the Raft groups that this node leads and in which a majority responds now. A lease is not
+// enough. It may have been granted by the members that ask to be replaced, and without them the Raft group could
+// never change its members again.
 func (n *Node) ledGroups(ctx context.Context) []groupMembers {
 	var out []groupMembers
 	for _, g := range n.host.Groups() {
@@ -151,31 +153,31 @@ func (n *Node) ledGroups(ctx context.Context) []groupMembers {
 	return out
 }
 
-// Replacement tells how far a node is in the place of a lost one.
+// ReplacementStatus reports the progress of replacing a lost node.
 type Replacement struct {
-	Refused string               `json:"refused,omitempty"` // why nothing is done; the rest is empty then
+	Refused string               `json:"refused,omitempty"` // why the request was rejected; if set, the other fields are empty
 	Member  replication.MemberID `json:"member"`
-	// Voting are the groups in which the node has a vote, and all that was acknowledged. Those in which it
-	// is being brought up to date are Copying. Leaderless groups cannot say.
+	// Voting lists the Raft groups in which the node has caught up and votes. Copying lists those in which it is
+	// still catching up. Leaderless lists those whose progress is unknown because they have no leader.
 	Voting     []object.GroupID `json:"voting"`
 	Copying    []object.GroupID `json:"copying"`
 	Leaderless []object.GroupID `json:"leaderless"`
 }
 
-// Done reports whether nothing is left to do.
+// Done reports whether the replacement is complete.
 func (r *Replacement) Done() bool { return len(r.Copying)+len(r.Leaderless) == 0 }
 
-// replaceRequest is what methodReplace asks for.
+// replaceRequest is the request of methodReplace.
 type replaceRequest struct {
 	Node      object.NodeID `json:"node"`
-	Forwarded bool          `json:"forwarded"` // by a node that took the addressee for the leader
+	Forwarded bool          `json:"forwarded"` // already forwarded once to the presumed leader
 }
 
-// handleReplace puts an empty node in the place of a lost one, by the oracle's leader.
+// handleReplace serves methodReplace. It forwards the request if this node is not the oracle's leader.
 func (n *Node) handleReplace(ctx context.Context, _ object.NodeID, b []byte) ([]byte, error) {
 	var req replaceRequest
 	if err := format.Unmarshal(b, &req); err != nil {
-		return nil, fmt.Errorf("request to replace a node: %w", err)
+		return nil, fmt.Errorf("invalid request to replace a node: %w", err)
 	}
 	oracle := n.host.Group(object.OracleGroup)
 	switch leader := oracle.Leader(); {
@@ -199,7 +201,7 @@ func (n *Node) handleReplace(ctx context.Context, _ object.NodeID, b []byte) ([]
 	return json.Marshal(r)
 }
 
-// replaceRefused says why a node is not replaced, and what to do.
+// replaceRejectedError explains why a node cannot be replaced and how to proceed.
 type replaceRefused struct{ text string }
 
 func (e *replaceRefused) Error() string { return e.text }
@@ -224,7 +226,7 @@ func (n *Node) replace(ctx context.Context, oracle *replication.Group, node obje
 	other, err := n.meet(ctx, node)
 	silent := errors.Is(err, errNotMet)
 	if !silent && other.Folder == folder && current.Generation() == 1 {
-		return nil, refuseReplace("node %q has the data folder that it had: there is nothing to replace", node)
+		return nil, refuseReplace("node %q still has its original data directory, so there is nothing to replace", node)
 	}
 	now, err := n.replacement(ctx, current)
 	switch {
@@ -233,14 +235,14 @@ func (n *Node) replace(ctx context.Context, oracle *replication.Group, node obje
 	case !silent && other.Folder == folder, silent && current.Generation() > 1 && !now.Done():
 		return now, nil
 	case silent:
-		return nil, refuseReplace("node %q does not answer at %s: start it there with an empty data folder, and then replace the lost one",
+		return nil, refuseReplace("node %q does not answer at %s; start it there with an empty data directory, and then run this command again",
 			node, nodeAddresses(&n.cfg.Config)[node])
 	case other.Formed:
-		return nil, refuseReplace("node %q has a data folder that is not empty: start it with an empty one", node)
+		return nil, refuseReplace("the data directory of node %q is not empty; start the node with an empty one", node)
 	case !maps.Equal(other.Nodes, nodeAddresses(&n.cfg.Config)):
-		return nil, refuseReplace("node %q says cluster.nodes are %v, the others say %v", node, other.Nodes, nodeAddresses(&n.cfg.Config))
+		return nil, refuseReplace("node configurations differ: on %q, cluster.nodes are %v, but on the other nodes they are %v", node, other.Nodes, nodeAddresses(&n.cfg.Config))
 	case len(now.Leaderless) > 0:
-		return nil, refuseReplace("groups %v have no majority: what they hold may be on the disk of node %q alone, which could never come back; start their other nodes first",
+		return nil, refuseReplace("Raft groups %v have no majority, and the disk of node %q may hold the only copy of their data; start their other nodes first, because a replaced disk can never rejoin",
 			now.Leaderless, node)
 	}
 	next := current.Successor(other.Folder)
@@ -252,8 +254,8 @@ func (n *Node) replace(ctx context.Context, oracle *replication.Group, node obje
 	return n.replacement(ctx, next)
 }
 
-// meet visits a node, and again for a moment where it does not answer: it may have been started just now, and others have tried
-// to reach it before.
+// introduceWithRetry introduces this node to a peer, and retries briefly if the peer is unreachable. The peer may
+// have just started, and the transport may still remember an earlier failed dial.
 func (n *Node) meet(ctx context.Context, node object.NodeID) (introduction, error) {
 	for started := time.Now(); ; {
 		other, err := n.formation.visit(ctx, node)
@@ -268,8 +270,8 @@ func (n *Node) meet(ctx context.Context, node object.NodeID) (introduction, erro
 	}
 }
 
-// replacement asks the leaders of all groups that a member's node is in, for a while where there is
-// none: one may be elected.
+// replacementStatus asks the leaders of all Raft groups on a member's node for the progress of its replacement. If
+// a Raft group has no leader, it waits briefly for an election.
 func (n *Node) replacement(ctx context.Context, m replication.MemberID) (*Replacement, error) {
 	groups := []object.GroupID{object.OracleGroup}
 	for _, p := range n.cache.Catalog().Partitions {

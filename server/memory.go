@@ -9,25 +9,26 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// MemoryLimit is what the process may use: limits.memory, in bytes.
+// MemoryLimit returns the memory limit of the process (limits.memory) in bytes.
 func MemoryLimit(cfg *configs.Config) int64 {
 	return cfg.Limits.Memory.Resolve(memory.Machine(os.DirFS("/")))
 }
 
-// HeapBytes is the part of it that is left for the Go heap.
+// HeapBytes returns the part of MemoryLimit that is available to the Go heap.
 func HeapBytes(cfg *configs.Config) int64 {
 	limit := MemoryLimit(cfg)
 	return max(heapBeside(fitStorage(cfg), limit), limit/4)
 }
 
-// heapBeside is what the stores' caches, which are not in the Go heap, leave of a limit.
+// heapAfterStores returns how much of limit remains for the Go heap after the stores' off-heap caches and fixed
+// overhead.
 func heapBeside(s configs.Storage, limit int64) int64 {
-	const program = 64 << 20                                       // its code, and what the allocator of the caches loses
-	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // the collector's limit is a soft one
+	const program = 64 << 20                                       // the executable's code and the cache allocator's overhead
+	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // margin, because the garbage collector's limit is soft
 }
 
-// fitStorage returns the sizes of the stores: those of the configuration, halved until they leave the heap half of
-// limits.memory, or a gigabyte.
+// fitStorage returns the configured cache and memtable sizes, halved as often as needed to leave the Go heap half
+// of limits.memory or 1 GiB, whichever is less.
 func fitStorage(cfg *configs.Config) configs.Storage {
 	const leastCache, leastMemtable = 8 << 20, 4 << 20
 	s, limit := cfg.Storage, MemoryLimit(cfg)
@@ -44,25 +45,27 @@ func fitStorage(cfg *configs.Config) configs.Storage {
 	return s
 }
 
-// storeBytes is what the stores' caches take.
+// storeBytes returns the memory used by the block caches and memtables of both stores.
 func storeBytes(s configs.Storage) int64 {
 	const logCache = 8 << 20
-	return s.CacheBytes + logCache + 4*s.MemtableBytes // two of each store
+	return s.CacheBytes + logCache + 4*s.MemtableBytes // two memtables for each store
 }
 
-// columnBytes is what partitions may keep of the columns of tables that are read whole. Blocks that the cache has no room
-// for are in the system's; columns are nowhere else, so their room grows with the machine.
+// columnBytes returns the total size of the partitions' column caches, which serve full table scans. It grows with
+// the memory limit. The block cache need not grow, because the operating system's page cache backs it, but nothing
+// backs the column caches.
 func columnBytes(cfg *configs.Config) int64 {
 	limit := min(MemoryLimit(cfg), debug.SetMemoryLimit(-1)) // GOMEMLIMIT may be lower
 	return cfg.Storage.CacheBytes/4 + max(limit-1<<30, 0)/8
 }
 
-// newBudget makes what clients share: what the caches leave of limits.memory, without a
-// quarter for what is not counted and for garbage; and turns on the processors.
+// initMemoryBudget creates the memory budget that clients share, and the CPU time slice scheduler. The budget is
+// three quarters of the memory that remains of limits.memory after the caches. The last quarter is for untracked
+// memory and garbage.
 func (n *Node) newBudget() {
 	limit := MemoryLimit(&n.cfg.Config)
 	if s := fitStorage(&n.cfg.Config); s != n.cfg.Storage {
-		n.log.Warn("storage.cache and storage.memtable are made smaller to fit limits.memory", "cache", s.CacheBytes, "memtable", s.MemtableBytes)
+		n.log.Warn("reduced storage.cache and storage.memtable to fit limits.memory", "cache", s.CacheBytes, "memtable", s.MemtableBytes)
 		n.cfg.Storage = s
 	}
 	const plans = 64 << 20
@@ -70,7 +73,7 @@ func (n *Node) newBudget() {
 	bytes := (limit - caches) / 4 * 3
 	if least := limit / 4; bytes < least {
 		bytes = least
-		n.log.Warn("caches take most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
+		n.log.Warn("caches use most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
 	}
 	n.budget = memory.New(memory.Config{Bytes: bytes, HeapBytes: HeapBytes(&n.cfg.Config) + limit/4})
 	n.turns = turns.New(n.budget.CheckHeap)

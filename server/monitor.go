@@ -14,16 +14,15 @@ import (
 )
 
 const (
-	// askTimeout bounds how long a table of schema ssmr waits for a node or leader.
+	// peerQueryTimeout limits how long a query on a table in schema ssmr waits for another node.
 	askTimeout = time.Second
-	// loadAge is how old the load may be that policies are told.
+	// maxLoadAge is the age at which the load statistics for placement policies are refreshed.
 	loadAge = 2 * time.Second
-	// loadPatience bounds how long a statement waits for newer load.
+	// loadRefreshWait limits how long a statement waits for fresh load statistics.
 	loadPatience = 100 * time.Millisecond
 )
 
-// monitor looks at the whole cluster from one node: for the tables of schema ssmr,
-// and for policies that place by load.
+// clusterMonitor collects cluster-wide status for the tables in schema ssmr and for load-based placement policies.
 type monitor struct {
 	node *Node
 
@@ -31,10 +30,10 @@ type monitor struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	load       []placement.Partition
 	loadTaken  time.Time
-	refreshing chan struct{} // closed when load is new; nil where nobody asks
+	refreshing chan struct{} // closed when the running refresh ends; nil if there is none
 }
 
 func newMonitor(n *Node) *monitor {
@@ -49,16 +48,16 @@ func (m *monitor) close() error {
 	return nil
 }
 
-// Self is the name of this node.
+// Self returns the name of this node.
 func (m *monitor) Self() object.NodeID { return m.node.cfg.Node }
 
-// CacheStats counts what the node's cache of locations did.
+// CacheStats returns the statistics of this node's location cache.
 func (m *monitor) CacheStats() catalog.CacheStats { return m.node.cache.CacheStats() }
 
-// Moves returns the moves that the oracle remembers.
+// Moves returns the moves that the oracle has on record.
 func (m *monitor) Moves(ctx context.Context) ([]catalog.Move, error) { return m.node.cache.Moves(ctx) }
 
-// Nodes asks every node how it is.
+// Nodes returns the status of every node.
 func (m *monitor) Nodes(ctx context.Context) ([]status.Node, error) {
 	nodes := m.node.nodes()
 	addresses := nodeAddresses(&m.node.cfg.Config)
@@ -88,7 +87,7 @@ func (m *monitor) Nodes(ctx context.Context) ([]status.Node, error) {
 	return out, nil
 }
 
-// ask fills in what only the node itself knows.
+// fillNodeStatus asks a node for the status fields that only it knows.
 func (m *monitor) ask(ctx context.Context, node object.NodeID, status *status.Node) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -99,7 +98,8 @@ func (m *monitor) ask(ctx context.Context, node object.NodeID, status *status.No
 	status.Alive, status.Version, status.Started = true, other.Release, other.Started
 }
 
-// statuses asks the leaders of all partitions. One that does not answer is nil.
+// partitionStatuses requests the status of each partition from its leader. An element is nil if the leader does not
+// respond.
 func (m *monitor) statuses(ctx context.Context) []*partitions.Status {
 	all := m.node.cache.Catalog().Partitions
 	out := make([]*partitions.Status, len(all))
@@ -117,7 +117,7 @@ func (m *monitor) statuses(ctx context.Context) []*partitions.Status {
 	return out
 }
 
-// Partitions tells how all partitions are.
+// Partitions returns the status of every partition.
 func (m *monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 	all := m.node.cache.Catalog().Partitions
 	statuses := m.statuses(ctx)
@@ -132,7 +132,8 @@ func (m *monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 	return out, nil
 }
 
-// TableSizes counts what the partitions hold of each table.
+// TableSizes returns the size of each table, summed over all partitions. It returns nil if a partition does not
+// respond.
 func (m *monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	out := make(map[object.TableID]status.Size)
 	for id := range m.node.cache.Catalog().Tables {
@@ -140,7 +141,7 @@ func (m *monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Siz
 	}
 	for _, s := range m.statuses(ctx) {
 		if s == nil {
-			return nil, nil // a sum of parts would mislead
+			return nil, nil // a partial sum would be misleading
 		}
 		for id, size := range s.Tables {
 			if sum, ok := out[id]; ok {
@@ -151,9 +152,9 @@ func (m *monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Siz
 	return out, nil
 }
 
-// partitionLoad tells policies what each partition holds, ascending by id. What is old is
-// asked for anew in the background; who meets what is very old, after a pause, waits a
-// moment for it.
+// partitionLoad returns the size and load of each partition, ordered by ID, for placement policies. Stale
+// statistics are refreshed in the background. If they are very stale, as after an idle period, the caller waits
+// briefly for the refresh.
 func (m *monitor) partitionLoad() []placement.Partition {
 	m.mu.Lock()
 	age := time.Since(m.loadTaken)

@@ -31,10 +31,10 @@ import (
 	"github.com/ssmr/ssmr/server/registry"
 )
 
-// Config is a node's configuration and surroundings.
+// Config contains a node's configuration and its logger.
 type Config struct {
 	configs.Config
-	Logger *slog.Logger // nil: discarded
+	Logger *slog.Logger // nil disables logging
 }
 
 // Node is a running server.
@@ -43,14 +43,14 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	budget     *memory.Budget // of memory, for what is done for clients
-	turns      *turns.Turns   // of what takes long
-	certs      *certs.Keeper  // nil: there is no TLS
-	audit      *slog.Logger   // nil: there is none
+	budget     *memory.Budget // memory for work done on behalf of clients
+	turns      *turns.Turns   // shares CPU time among long computations
+	certs      *certs.Keeper  // nil if TLS is off
+	audit      *slog.Logger   // nil if the audit log is off
 	dir        *dataDir
 	ports      ports
 	sql        net.Listener
-	files      int // that each store may hold open
+	files      int // open file limit of each store
 	transport  *cluster.Transport
 	formation  *formation
 	state      *storage.Store
@@ -61,7 +61,7 @@ type Node struct {
 	oracle     *oracle.Service
 	locator    *oracle.Client
 	cache      *oracle.Cache
-	known      atomic.Pointer[oracle.Cache] // cache, for those who are started before it
+	known      atomic.Pointer[oracle.Cache] // same as cache, for components that start before it
 	policies   *registry.Registry
 	monitor    *monitor
 	locks      *advisory.Locks
@@ -75,10 +75,10 @@ type Node struct {
 	mismatches mismatches
 	failed     chan error
 	failOnce   sync.Once
-	// abortStart cancels the steps of Start if the node fails meanwhile.
+	// abortStart cancels the steps of Start if the node fails during startup.
 	abortStart context.CancelFunc
 
-	// closers undo what Start did, in reverse.
+	// closers undo the steps of Start, and run in reverse order.
 	closers  []closer
 	shutdown sync.Once
 	err      error
@@ -89,10 +89,10 @@ type closer struct {
 	close func() error
 }
 
-// Start boots a node and returns when it serves clients: their port, the data
-// folder, the cluster port, the stores, the oracle, the partitions, the policies, the
-// planner, the protocol, in this order. It waits until the cluster is formed and the oracle
-// has a leader, or ctx ends. After an error nothing is left open; see also ErrRestart.
+// Start boots a node and returns once it serves clients. It opens the client port, the data directory, the cluster
+// port, the stores, the oracle, the partitions, the placement policies and the planner, in that order. It waits
+// until the cluster is formed and the oracle has a leader, or until ctx ends. After an error nothing is left open.
+// See also ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -118,7 +118,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// onClose has f called at the end, before what was opened earlier is closed.
+// onClose registers f to run at shutdown. The functions run in reverse order of registration.
 func (n *Node) onClose(what string, f func() error) {
 	n.closers = append(n.closers, closer{what, f})
 }
@@ -131,7 +131,7 @@ func (n *Node) runUntilClosed(what string, f func(context.Context)) {
 	n.onClose(what, func() error { stop(); running.Wait(); return nil })
 }
 
-// fail reports an error that the node cannot continue with. Only the first one counts.
+// fail reports a fatal error. Only the first one is kept.
 func (n *Node) fail(err error) {
 	n.failOnce.Do(func() {
 		n.failed <- n.recordFault(err)
@@ -139,26 +139,25 @@ func (n *Node) fail(err error) {
 	})
 }
 
-// Failed gives the error that a node cannot live with. It is to be shut down then. If the error matches ErrRestart, the
-// process should be restarted afterwards.
+// Failed returns a channel that delivers the node's fatal error. The caller must then shut the node down. If the
+// error matches ErrRestart, the process should be restarted afterwards.
 func (n *Node) Failed() <-chan error { return n.failed }
 
 // Addr returns the address that clients connect to.
 func (n *Node) Addr() net.Addr { return n.sql.Addr() }
 
-// Shutdown drains clients, hands leadership over and closes everything, in the
-// reverse order of Start. When ctx ends, statements that still run are cancelled.
-// Calling it again gives the first answer. Where a store has failed it does not wait for
-// what hangs there, and leaves that to the end of the process.
+// Shutdown drains clients, transfers leadership and closes all components, in the reverse order of Start. When ctx
+// ends, running statements are canceled. Repeated calls return the first result. If a store has failed, Shutdown
+// does not wait indefinitely for goroutines that are stuck in it.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.shutdown.Do(func() { n.err = n.unlessHung(func() error { return n.stop(ctx) }) })
 	return n.err
 }
 
-// stopLimit is how long a step of a node with a store that has failed may take.
+// failedStoreTimeout limits a startup or shutdown step after a store has failed.
 const stopLimit = 8 * time.Second
 
-// unlessHung has a step of the start, or of the stop, end also where one of the stores fails.
+// runStep runs a startup or shutdown step, and stops waiting for it if a failed store makes it hang.
 func (n *Node) unlessHung(step func() error) error {
 	failed := func(s *storage.Store) <-chan struct{} {
 		if s == nil {
@@ -169,8 +168,8 @@ func (n *Node) unlessHung(step func() error) error {
 	return unlessHung(step, failed(n.state), failed(n.logs))
 }
 
-// unlessHung waits for a step, but not for ever once a store has failed: what is inside of that
-// may never come back.
+// runWithHangTimeout runs step and waits for it. After a store has failed it waits at most failedStoreTimeout,
+// because operations in that store may never return.
 func unlessHung(step func() error, state, logs <-chan struct{}) error {
 	done := make(chan error, 1)
 	go func() { done <- step() }()
@@ -184,25 +183,25 @@ func unlessHung(step func() error, state, logs <-chan struct{}) error {
 	case err := <-done:
 		return err
 	case <-time.After(stopLimit):
-		return errors.New("something hangs in a store that has failed")
+		return errors.New("timed out waiting for an operation in a failed store")
 	}
 }
 
 func (n *Node) stop(ctx context.Context) error {
 	drained := n.pgwire.Shutdown(ctx)
-	_ = n.roles.close() // what follows is no news
+	_ = n.roles.close() // leadership changes during shutdown are expected
 	n.service.StayLeader()
 	n.service.DrainLocks(context.WithoutCancel(ctx))
-	// Leadership is handed over also where the grace is used up: it takes less
-	// than the election that the others would have to wait for.
+	// Transfer leadership even if the grace period has expired. A transfer is faster than the election that the
+	// other nodes would otherwise wait for.
 	handover, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
 	if err := n.host.Drain(handover); err != nil {
-		n.log.Info("leadership was not handed over", "reason", err)
+		n.log.Info("could not transfer leadership", "reason", err)
 	}
 	n.witness.publishFinal()
 	if errors.Is(drained, pgwire.ErrHangs) {
-		return drained // it may use what would be closed
+		return drained // a hung session may still use the components
 	}
 	return errors.Join(drained, n.closeAll())
 }
@@ -211,14 +210,14 @@ func (n *Node) closeAll() error {
 	var errs []error
 	for _, c := range slices.Backward(n.closers) {
 		if err := c.close(); err != nil {
-			errs = append(errs, fmt.Errorf("close %s: %w", c.what, err))
+			errs = append(errs, fmt.Errorf("could not close %s: %w", c.what, err))
 		}
 	}
 	n.closers = nil
 	return errors.Join(errs...)
 }
 
-// Greeting says what a user wants to know when the server has started.
+// Greeting returns the startup banner, which includes a command for connecting to the server.
 func (n *Node) Greeting() string {
 	host, port, _ := net.SplitHostPort(n.Addr().String())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
@@ -237,13 +236,13 @@ func (n *Node) Greeting() string {
 `, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, "app"), n.dir.path, len(n.cache.Catalog().Partitions), which)
 }
 
-// LogGreeting logs what Greeting says, where all that is printed is a log.
+// LogGreeting logs the information in Greeting. Use it if all output must be log records.
 func (n *Node) LogGreeting() {
 	n.log.Info("serving clients", "version", Version(), "nodes", len(n.nodes()), "address", n.Addr().String(),
 		"data", n.dir.path, "partitions", len(n.cache.Catalog().Partitions), "leads", n.leads())
 }
 
-// leads returns the partitions that this node leads.
+// ledPartitions returns the partitions that this node leads.
 func (n *Node) leads() []object.PartitionID {
 	leads := []object.PartitionID{}
 	for _, s := range n.service.Status() {

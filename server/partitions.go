@@ -13,17 +13,17 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// executorsPartitions is the partitions' client as the executor wants it.
+// partitionsAdapter adapts partitions.Client to the executor's interface.
 type executorsPartitions struct{ *partitions.Client }
 
-// founder creates objects where a policy wants them, in one entry of the log that the
-// oracle and the partitions share.
+// atomicCreator assigns locations to new objects and creates the objects in one log entry. It requires the oracle
+// and the partitions to share a Raft group.
 type founder struct {
 	cache  *oracle.Cache
 	client *partitions.Client
 }
 
-// Found is execute.Founder.
+// AssignAndCreate implements execute.Founder.
 func (f founder) Found(ctx context.Context, assignments []catalog.Assignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
 	assignments = f.cache.Entries(assignments)
 	version, votes, err := f.client.Found(ctx, t, oracle.JointAssignment(assignments, time.Now()))
@@ -36,7 +36,7 @@ func (f founder) Found(ctx context.Context, assignments []catalog.Assignment, t 
 	return version, votes, err
 }
 
-// Snapshot is Client.Snapshot.
+// Snapshot calls partitions.Client.Snapshot and converts the result to the executor's interface.
 func (c executorsPartitions) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
 	s, err := c.Client.Snapshot(ctx, parts)
 	if err != nil {
@@ -45,7 +45,8 @@ func (c executorsPartitions) Snapshot(ctx context.Context, parts []object.Partit
 	return s, nil
 }
 
-// await hears that a transaction waits for one that changes the schema.
+// recordSchemaWait records that waiter is waiting for holder, a transaction that changes the schema. It returns a
+// deadlock error if waiter must abort.
 func (n *Node) await(ctx context.Context, waiter, holder object.TransactionID) error {
 	fences, err := n.cache.Await(ctx, waiter, holder)
 	if err != nil {
@@ -59,16 +60,17 @@ func (n *Node) await(ctx context.Context, waiter, holder object.TransactionID) e
 	if circle == nil {
 		return nil
 	}
-	// Who gives way waits for nobody any more, and has to say so first: else another one of the circle would give way, too. If
-	// one has done so meanwhile, there is no circle.
+	// The victim must remove its wait edge before it aborts, or another transaction in the cycle would abort as
+	// well. If another one has already removed its edge, the second check finds no cycle.
 	if fences, err = n.cache.Await(ctx, waiter, object.TransactionID{}); err != nil {
 		return circle
 	}
 	return n.deadlock(ctx, waiter, append(fences, oracle.FenceWait{Waiter: waiter, Holder: holder}), waits)
 }
 
-// deadlock returns 40P01 where a transaction waits, over others, for itself, and has to give way. What waits
-// for locks of partitions they know, what waits for tables the oracle, and who keeps the advisory locks the rest.
+// checkDeadlock returns SQLSTATE 40P01 if waiter is in a wait cycle and is chosen as the victim. It combines the
+// wait edges from three sources: the partitions for row locks, the oracle for schema changes, and the advisory lock
+// service.
 func (n *Node) deadlock(ctx context.Context, waiter object.TransactionID, fences []oracle.FenceWait, locks []advisory.Wait) error {
 	waits := make(map[object.TransactionID][]object.TransactionID, len(fences)+len(locks))
 	for _, w := range fences {

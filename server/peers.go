@@ -12,14 +12,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// methodAlive is answered by a node that serves clients. On the wire: append only.
+// methodAlive is a ping, which a node answers once it serves clients. Method numbers are part of the wire format,
+// so never change them.
 const methodAlive uint16 = 0x0305
 
-// askPeers is how often the other nodes are asked whether they are there.
+// peerPingInterval is the interval between pings to each peer.
 const askPeers = time.Second
 
-// watchPeers has the log say when another node, or a replica on it, is gone for some time, and
-// when it is back: the cluster goes on without it, and stands one failure less.
+// watchPeers logs when a peer or one of its replicas becomes unresponsive, and when it recovers. The cluster keeps
+// running without it, but tolerates one failure less.
 func (n *Node) watchPeers(context.Context) error {
 	n.transport.HandleQuick(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 	ctx, stop := context.WithCancel(context.Background())
@@ -30,7 +31,7 @@ func (n *Node) watchPeers(context.Context) error {
 			running.Go(func() { n.watchPeer(ctx, node, p) })
 		}
 	}
-	n.onClose("log of nodes", func() error { stop(); running.Wait(); return nil })
+	n.onClose("peer watcher", func() error { stop(); running.Wait(); return nil })
 	return nil
 }
 
@@ -45,7 +46,7 @@ func (n *Node) watchPeer(ctx context.Context, node object.NodeID, p *peerLog) {
 			return
 		}
 		if err == nil && !p.met {
-			_, visit := n.formation.visit(ctx, node) // it may know that this node has been replaced
+			_, visit := n.formation.visit(ctx, node) // the peer may know that this node has been replaced
 			p.met = !errors.Is(visit, errNotMet)
 		}
 		p.node(time.Now(), err == nil)
@@ -58,15 +59,15 @@ func (n *Node) watchPeer(ctx context.Context, node object.NodeID, p *peerLog) {
 	}
 }
 
-// contacts returns, for each group that this node leads and another one has a replica of, when
-// that was last heard of; the zero time for never.
+// replicaContacts returns the time of the last contact with a peer's replica in each Raft group that this node
+// leads. The time is zero if there was no contact.
 func (n *Node) contacts(node object.NodeID) map[object.GroupID]time.Time {
 	out := make(map[object.GroupID]time.Time)
 	for _, g := range n.host.Groups() {
 		if !g.IsLeader() {
 			continue
 		}
-		for _, r := range g.Members() { // one that replaces another comes behind it
+		for _, r := range g.Members() { // a replacement is listed after its predecessor, and overrides it
 			if r.Node == node {
 				out[g.ID()] = r.Contact
 			}
@@ -75,36 +76,35 @@ func (n *Node) contacts(node object.NodeID) map[object.GroupID]time.Time {
 	return out
 }
 
-// peerLog logs that a node, or replicas on it, have been silent for as long as leaderless, and
-// that they are back.
+// peerHealthLog logs when a peer or its replicas have been unresponsive for outageLogDelay, and when they recover.
 type peerLog struct {
 	log     *slog.Logger
-	heard   time.Time                    // when the node last answered
-	back    time.Time                    // when it began to answer again
-	gone    bool                         // as was logged
-	met     bool                         // since this node has started
-	leading map[object.GroupID]time.Time // since when this node leads groups that the peer is in
-	last    map[object.GroupID]time.Time // the contacts of the previous call to replicas
-	silent  []object.GroupID             // replicas that were logged as silent
+	heard   time.Time                    // when the peer last responded
+	back    time.Time                    // when the peer last recovered
+	gone    bool                         // the peer was logged as unresponsive
+	met     bool                         // introductions were exchanged since this node started
+	leading map[object.GroupID]time.Time // when this node began to lead each Raft group that includes the peer
+	last    map[object.GroupID]time.Time // the contacts of the previous call to observeReplicas
+	silent  []object.GroupID             // replicas that were logged as unresponsive
 }
 
-// node takes whether the node has answered.
+// observeNode records the result of a ping.
 func (p *peerLog) node(now time.Time, answers bool) {
 	switch {
 	case answers:
 		if p.gone {
-			p.log.Info("node answers again", "silence", now.Sub(p.heard).Round(time.Second))
+			p.log.Info("node is responding again", "silence", now.Sub(p.heard).Round(time.Second))
 			p.gone, p.back = false, now
 		}
 		p.heard = now
 	case !p.gone && now.Sub(p.heard) >= leaderless:
-		p.log.Warn("node does not answer", "silence", now.Sub(p.heard).Round(time.Second))
+		p.log.Warn("node is not responding", "silence", now.Sub(p.heard).Round(time.Second))
 		p.gone = true
 	}
 }
 
-// replicas takes when each of the peer's replicas was last heard of. While the node itself does
-// not answer they are not worth a line.
+// observeReplicas records the last contact with each of the peer's replicas. Unresponsive replicas are not logged
+// while the whole peer is unresponsive.
 func (p *peerLog) replicas(now time.Time, contacts map[object.GroupID]time.Time) {
 	for g := range p.leading {
 		if _, leads := contacts[g]; !leads {
@@ -136,10 +136,10 @@ func (p *peerLog) replicas(now time.Time, contacts map[object.GroupID]time.Time)
 	p.silent, p.last = silent, maps.Clone(contacts)
 	if len(lost) > 0 {
 		slices.Sort(lost)
-		p.log.Warn("replicas do not answer, though their node does", "groups", lost)
+		p.log.Warn("replicas are not responding, although their node is", "groups", lost)
 	}
 	if len(found) > 0 {
 		slices.Sort(found)
-		p.log.Info("replicas answer again", "groups", found)
+		p.log.Info("replicas are responding again", "groups", found)
 	}
 }

@@ -46,14 +46,14 @@ func TestPeerLog(t *testing.T) {
 	}{
 		{pass(20, true), ""},
 		{pass(4, false, 1, 2, 3), ""},
-		{pass(20, false, 1, 2, 3), `WARN msg="node does not answer" silence=5s`},
-		{pass(3, true, 1, 2, 3), `INFO msg="node answers again" silence=25s`},
+		{pass(20, false, 1, 2, 3), `WARN msg="node is not responding" silence=5s`},
+		{pass(3, true, 1, 2, 3), `INFO msg="node is responding again" silence=25s`},
 		{pass(20, true), ""},
-		{pass(20, true, 2, 3), `WARN msg="replicas do not answer, though their node does" groups="[2 3]"`},
-		{pass(20, true, 3), `INFO msg="replicas answer again" groups=[2]`},
-		{pass(20, true), `INFO msg="replicas answer again" groups=[3]`},
+		{pass(20, true, 2, 3), `WARN msg="replicas are not responding, although their node is" groups="[2 3]"`},
+		{pass(20, true, 3), `INFO msg="replicas are responding again" groups=[2]`},
+		{pass(20, true), `INFO msg="replicas are responding again" groups=[3]`},
 		{replace(1), ""},
-		{pass(20, true, 1), `WARN msg="replicas do not answer, though their node does" groups=[1]`},
+		{pass(20, true, 1), `WARN msg="replicas are not responding, although their node is" groups=[1]`},
 	} {
 		if step.got != step.want {
 			t.Errorf("step %d: got\n%s\nwant\n%s", i, step.got, step.want)

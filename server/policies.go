@@ -15,17 +15,18 @@ import (
 	"github.com/ssmr/ssmr/server/registry"
 )
 
-// What nodes ask each other for the tables of schema ssmr. On the wire: append only.
+// Methods that collect rows for the tables in schema ssmr. Method numbers are part of the wire format, so never
+// change them.
 const (
 	methodPolicies uint16 = 0x0303
 	methodCounters uint16 = 0x0304
 )
 
-// programsTimeout bounds how long a start waits for policies' programs: clients are served
-// then, and what a policy would have placed is placed by the fall-back.
+// pluginStartupWait limits how long startup waits for placement plugins. After that, clients are served, and the
+// fallback policy places rows until the plugin is ready.
 const programsTimeout = 3 * time.Second
 
-// openPolicies makes the registry of policies, and starts those that are programs.
+// openPlacementPolicies creates the placement policy registry and starts the plugins.
 func (n *Node) openPolicies(ctx context.Context) error {
 	dir, err := filepath.Abs(n.cfg.PluginsDir())
 	if err != nil {
@@ -55,8 +56,7 @@ func (n *Node) openPolicies(ctx context.Context) error {
 	return nil
 }
 
-// Policies tells how the nodes that answer have all policies, ascending by name and
-// node.
+// Policies returns the status of each placement policy on each node that responds, ordered by name and node.
 func (m *monitor) Policies(ctx context.Context) ([]status.Policy, error) {
 	out, err := gather(ctx, m, methodPolicies, m.node.policies.Statuses, func(s *status.Policy, node object.NodeID) { s.Node = node })
 	slices.SortFunc(out, func(a, b status.Policy) int {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// serveProfiles serves profiles of the process where the configuration asks for it.
+// serveProfiles starts the pprof HTTP server if debug-listen is configured.
 func (n *Node) serveProfiles(context.Context) error {
 	if n.ports.debug.address == nil {
 		return nil
@@ -26,7 +26,7 @@ func (n *Node) serveProfiles(context.Context) error {
 	go func() {
 		defer close(served)
 		if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			n.log.Warn("profiles are not served any more", "error", err)
+			n.log.Warn("profiling server stopped", "error", err)
 		}
 	}()
 	n.onClose("profiles", func() error {

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// rebalanceEvery is how often policies are asked where busy groups are to live: about as long as loads are
-	// measured for, so that they see what their last answer has done.
+	// rebalanceInterval is how often placement policies are asked to rebalance busy placement groups. It roughly
+	// matches the load measurement window, so that a policy sees the effect of its previous decision.
 	rebalanceEvery = 6 * time.Second
-	// rebalanceTime bounds the moves that follow.
+	// rebalanceTimeout limits one round of rebalancing, including its moves.
 	rebalanceTime = time.Minute
 )
 
-// watchGroups has policies rebalance groups, on the node that leads the oracle.
+// startRebalancer periodically rebalances placement groups while this node leads the oracle.
 func (n *Node) watchGroups(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -38,11 +38,12 @@ func (n *Node) watchGroups(context.Context) error {
 			}
 		}
 	})
-	n.onClose("rebalancing of groups", func() error { stop(); running.Wait(); return nil })
+	n.onClose("placement group rebalancer", func() error { stop(); running.Wait(); return nil })
 	return nil
 }
 
-// rebalance asks the policies that want it, once for all groups of a name, and moves what they say.
+// rebalance asks each placement policy that supports rebalancing for moves, and executes them. It makes one request
+// for each set of tables that share placement groups.
 func (n *Node) rebalance(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, rebalanceTime)
 	defer cancel()
@@ -65,14 +66,14 @@ func (n *Node) rebalance(ctx context.Context) {
 		}
 		moves, err := n.policies.Rebalance(ctx, t, own)
 		if err != nil {
-			n.log.Debug("a placement policy does not rebalance its groups", "policy", t.Placement.Policy, "reason", err)
+			n.log.Debug("placement policy could not rebalance its placement groups", "policy", t.Placement.Policy, "reason", err)
 			continue
 		}
 		n.moveGroups(ctx, moves)
 	}
 }
 
-// moveGroups moves groups one after another, as long as their budget has room.
+// movePlacementGroups executes moves one at a time, and stops at an error or when the move budget is exhausted.
 func (n *Node) moveGroups(ctx context.Context, moves []registry.GroupMove) {
 	for _, m := range moves {
 		results, err := n.cache.Move(ctx, catalog.MoveRequest{To: m.To, IDs: []object.ID{m.Group}, Origin: m.Origin, Bytes: []int64{m.Bytes}})

@@ -18,24 +18,25 @@ import (
 )
 
 const (
-	replaceAsks    = time.Second      // how often Replace asks how far it is
-	replaceTimeout = 15 * time.Second // of one question
-	// replacePatience is how long nodes may not answer, or have no leader, before that is an error.
+	replaceAsks    = time.Second      // how often Replace polls for progress
+	replaceTimeout = 15 * time.Second // timeout of one poll
+	// replaceRetryTimeout is how long Replace retries while the nodes are unreachable or have no leader.
 	replacePatience = 15 * time.Second
 )
 
-// Replace has the cluster put an empty node in the place of one whose data folder is lost, and writes
-// how far that is until it is done. The configuration is that of any node, for which this speaks to the
-// others. The cluster goes on by itself where this ends early, and it may be called again.
+// Replace asks the cluster to replace a node that has lost its data directory with an empty node, and prints the
+// progress until the replacement is complete. cfg may be the configuration of any node, and Replace connects to the
+// others under that node's name. If Replace is interrupted, the cluster completes the replacement by itself.
+// Replace may be called again at any time.
 func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out io.Writer) error {
 	if len(cfg.Cluster.Nodes) == 0 {
-		return errors.New("a node can be replaced in a cluster only: the configuration has no cluster.nodes")
+		return errors.New("cannot replace a node outside a cluster: the configuration has no cluster.nodes")
 	}
 	var keeper *certs.Keeper
 	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
 		var err error
 		if keeper, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
-			return fmt.Errorf("TLS (keys \"tls\"): %w", err)
+			return fmt.Errorf("could not load TLS certificates (keys \"tls\"): %w", err)
 		}
 	}
 	t, err := cluster.Listen(newNoListener(), cluster.Config{
@@ -75,20 +76,20 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 	}
 }
 
-// String says how far it is.
+// String describes the progress of the replacement.
 func (r *Replacement) String() string {
 	node := r.Member.Node()
 	switch all := len(r.Voting) + len(r.Copying) + len(r.Leaderless); {
 	case r.Done():
-		return fmt.Sprintf("node %s is in the place of the lost one, with all that it held", node)
+		return fmt.Sprintf("node %s has replaced the lost node and has all of its data", node)
 	case len(r.Leaderless) > 0:
-		return fmt.Sprintf("node %s has %d of %d groups; groups %v have no leader at the moment", node, len(r.Voting), all, r.Leaderless)
+		return fmt.Sprintf("node %s has caught up in %d of %d Raft groups; Raft groups %v currently have no leader", node, len(r.Voting), all, r.Leaderless)
 	default:
-		return fmt.Sprintf("node %s has %d of %d groups; it is being brought up to date", node, len(r.Voting), all)
+		return fmt.Sprintf("node %s has caught up in %d of %d Raft groups and is still copying data", node, len(r.Voting), all)
 	}
 }
 
-// askReplace asks one node after the other until one answers.
+// requestReplace sends methodReplace to each other node in turn until one responds.
 func askReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Config, node object.NodeID) (r *Replacement, err error) {
 	ctx, cancel := context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
@@ -106,7 +107,7 @@ func askReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Config, 
 			return r, format.Unmarshal(answer, r)
 		}
 		if errors.As(err, new(*cluster.NotLeader)) {
-			err = errors.New("the oracle has no leader: a majority of its nodes is needed to replace one")
+			err = errors.New("the oracle has no leader; replacing a node requires a majority of the nodes")
 		}
 	}
 	return nil, cmp.Or(err, errors.New("there is no other node to ask"))

@@ -18,38 +18,38 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// methodChecksums has the leader of a state machine compare its replicas; methodProblems asks a
-// node for the problems of replicas that it knows of. On the wire: append only.
+// methodChecksums asks the leader of a state machine to compare its replicas. methodProblems requests the replica
+// problems that a node knows of. Method numbers are part of the wire format, so never change them.
 const (
 	methodChecksums uint16 = 0x0302
 	methodProblems  uint16 = 0x0306
 )
 
 const (
-	// leaderChecksum bounds how long a leader hashes its own content.
+	// leaderChecksumTimeout limits how long a leader may take to hash its own data.
 	leaderChecksum = 15 * time.Second
-	// followerChecksum bounds how much longer a follower may take.
+	// followerChecksumWait limits how much longer than the leader a follower may take.
 	followerChecksum = 2 * time.Second
-	// electionPatience bounds how long nodes that do not lead are asked again.
+	// electionRetryTimeout limits how long requests are retried while waiting for a leader to be elected.
 	electionPatience = 3 * time.Second
 	electionPause    = 100 * time.Millisecond
 )
 
-// replicaChecksum is what methodChecksums answers of one replica.
+// replicaChecksum describes one replica in the response to methodChecksums.
 type replicaChecksum struct {
 	Node    object.NodeID `json:"node"`
 	Leads   bool          `json:"leads"`
-	Learns  bool          `json:"learns"` // it has no vote yet
-	Known   bool          `json:"known"`  // that it answered in time
+	Learns  bool          `json:"learns"` // the replica is still catching up
+	Known   bool          `json:"known"`  // the replica returned its checksum in time
 	Applied uint64        `json:"applied"`
 	Hash    uint64        `json:"hash"`
 	Bytes   uint64        `json:"bytes,omitempty"`
 }
 
-// handleChecksums hashes a state machine that this node leads, at every replica.
+// handleChecksums computes and compares the checksums of all replicas of a state machine that this node leads.
 func (n *Node) handleChecksums(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	if len(req) != 4 {
-		return nil, fmt.Errorf("request for checksums of %d bytes", len(req))
+		return nil, fmt.Errorf("checksum request has invalid length %d", len(req))
 	}
 	id := object.MachineID(binary.BigEndian.Uint32(req))
 	machine := n.host.Machine(id)
@@ -94,8 +94,8 @@ func (n *Node) compareChecksums(ctx context.Context, id object.MachineID, own re
 	return out
 }
 
-// Replicas hashes every replica of the oracle and of every partition, all of one at one
-// index of its log.
+// Replicas returns the checksum and status of every replica of the oracle and of each partition. All replicas of
+// one state machine are hashed at the same log index.
 func (m *monitor) Replicas(ctx context.Context) ([]status.Replica, error) {
 	all := m.node.cache.Catalog().Partitions
 	machines := make([][]status.Replica, len(all)+1)
@@ -124,7 +124,7 @@ func (m *monitor) Replicas(ctx context.Context) ([]status.Replica, error) {
 
 // replicaProblem is an element of the answer to methodProblems.
 type replicaProblem struct {
-	Node    object.NodeID     `json:"node"` // that has the replica
+	Node    object.NodeID     `json:"node"` // the replica's node
 	Group   object.GroupID    `json:"group"`
 	Machine *object.MachineID `json:"machine,omitempty"` // nil if all state machines of the Raft group are affected
 	Error   string            `json:"error"`
@@ -155,8 +155,8 @@ func (n *Node) handleProblems(context.Context, object.NodeID, []byte) ([]byte, e
 	return json.Marshal(n.replicaProblems())
 }
 
-// replicasOf compares the replicas of one partition, or of the oracle (0). nodes are those that the catalog
-// knows: they are named also where no leader answers.
+// replicasOf compares the replicas of a partition, or of the oracle if p is 0. nodes lists the replicas according
+// to the catalog. Each gets a row even if no leader responds.
 func (m *monitor) replicasOf(ctx context.Context, p object.PartitionID, nodes []object.NodeID) []status.Replica {
 	known := make(map[object.NodeID]replicaChecksum)
 	for _, r := range m.askChecksums(ctx, p.Machine(), nodes) {
@@ -176,8 +176,8 @@ func (m *monitor) replicasOf(ctx context.Context, p object.PartitionID, nodes []
 	return out
 }
 
-// askChecksums asks all nodes at once, of which the leader alone does anything;
-// nil where none leads.
+// requestChecksums sends methodChecksums to all nodes concurrently, and returns the leader's response. It returns
+// nil if no leader responds.
 func (m *monitor) askChecksums(ctx context.Context, id object.MachineID, nodes []object.NodeID) []replicaChecksum {
 	ctx, cancel := context.WithTimeout(ctx, leaderChecksum+followerChecksum)
 	defer cancel()
@@ -193,7 +193,8 @@ func (m *monitor) askChecksums(ctx context.Context, id object.MachineID, nodes [
 	return nil
 }
 
-// askChecksumsOf asks one node, for a while again and again: it may be elected.
+// requestChecksumsFrom sends methodChecksums to one node. It retries for a while, because the node may be about to
+// become the leader.
 func (m *monitor) askChecksumsOf(ctx context.Context, id object.MachineID, node object.NodeID) []replicaChecksum {
 	req := binary.BigEndian.AppendUint32(nil, uint32(id))
 	for started := time.Now(); time.Since(started) < electionPatience; {

@@ -10,12 +10,12 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// leaderless is how long a group may be without a leader before that is worth a
-// line: elections take less.
+// outageLogDelay is how long a Raft group may lack a leader, or a peer may be unresponsive, before a warning is
+// logged. A normal election takes less time.
 const leaderless = 5 * time.Second
 
-// roles logs who leads the groups that this node has replicas of, once for each
-// change. What a group goes through during an election is not logged.
+// leadershipLogger logs each leader change of the Raft groups on this node. It does not log the intermediate states
+// of an election.
 type roles struct {
 	log     *slog.Logger
 	self    object.NodeID
@@ -36,17 +36,16 @@ func (r *roles) close() error {
 	return nil
 }
 
-// watch logs the changes of a group from now on; members are the partitions that are in
-// it.
+// watch starts logging the leader changes of a Raft group. members lists the partitions in the Raft group.
 func (r *roles) watch(g *replication.Group, members []object.PartitionID) {
 	log, what := r.log, "the oracle"
 	switch {
 	case g.ID() != object.OracleGroup && len(members) == 1:
 		log, what = log.With("partition", members[0]), "the partition"
 	case g.ID() != object.OracleGroup:
-		log, what = log.With("partitions", members), "the group of the partitions"
+		log, what = log.With("partitions", members), "the Raft group of the partitions"
 	case len(members) > 0:
-		log, what = log.With("partitions", members), "the group of the oracle and the partitions"
+		log, what = log.With("partitions", members), "the Raft group of the oracle and the partitions"
 	}
 	changes, stop := g.Roles()
 	r.running.Go(func() {
@@ -56,13 +55,13 @@ func (r *roles) watch(g *replication.Group, members []object.PartitionID) {
 	})
 }
 
-// roleLog logs the changes of one group.
+// raftGroupLeaderLog logs the leader changes of one Raft group.
 type roleLog struct {
 	log    *slog.Logger
 	what   string
 	self   object.NodeID
-	logged object.NodeID // the leader that was last logged, "" for none
-	term   uint64        // in which it led
+	logged object.NodeID // the last logged leader; empty if there is none
+	term   uint64        // the term of loggedLeader
 }
 
 func (l *roleLog) follow(ctx context.Context, changes <-chan replication.Role) {
@@ -89,12 +88,12 @@ func (l *roleLog) follow(ctx context.Context, changes <-chan replication.Role) {
 
 func (l *roleLog) leader(role replication.Role) {
 	switch {
-	case role.Leader == l.logged && (!role.Leading || role.Term == l.term): // with a new term the locks of transactions are gone
+	case role.Leader == l.logged && (!role.Leading || role.Term == l.term): // re-election is logged, because a new term loses the transactions' locks
 		return
 	case role.Leading:
 		l.log.Info("this node leads "+l.what, "term", role.Term)
 	case role.Leader == l.self:
-		return // it has not caught up yet
+		return // elected, but not yet caught up
 	default:
 		l.log.Info(l.what+" has a new leader", "leader", role.Leader, "term", role.Term)
 	}

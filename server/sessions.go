@@ -11,19 +11,20 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// methodActivity asks a node what its sessions do, methodSignal has it cancel or end one. On the wire: append only.
+// methodActivity requests the activity of a node's sessions. methodSignal cancels a session's statement or
+// terminates the session. Method numbers are part of the wire format, so never change them.
 const (
 	methodActivity uint16 = 0x0309
 	methodSignal   uint16 = 0x030a
 )
 
-// signal is for a session of another node.
+// sessionSignal is the request of methodSignal. End terminates the session instead of canceling its statement.
 type signal struct {
 	PID uint32 `json:"pid"`
 	End bool   `json:"end"`
 }
 
-// peers are the sessions of all nodes: planner.Peers.
+// clusterSessions implements planner.Peers, which provides access to the sessions of all nodes.
 type peers struct{ *Node }
 
 func (n *Node) serveSessions() {
@@ -46,12 +47,13 @@ func (n *Node) signal(s signal) (there bool) {
 	return n.pgwire.Cancel(s.PID)
 }
 
-// Activity tells what the sessions of all nodes do.
+// Activity returns the activity of the sessions on all nodes.
 func (p peers) Activity(ctx context.Context) ([]pgcatalog.Activity, error) {
 	return gather(ctx, p.monitor, methodActivity, p.planner.Activity, func(*pgcatalog.Activity, object.NodeID) {})
 }
 
-// Signal cancels what a session executes, or ends it, on whichever node it is.
+// Signal cancels the statement of a session on any node, or terminates the session if end is true. It reports
+// whether the session exists.
 func (p peers) Signal(ctx context.Context, pid uint32, end bool) (there bool, err error) {
 	s := signal{pid, end}
 	for i, node := range p.sortedNodes() {
@@ -77,11 +79,12 @@ func (p peers) Signal(ctx context.Context, pid uint32, end bool) (there bool, er
 	return false, nil
 }
 
-// sweepTemporary is how often it is looked for temporary tables without a session.
+// tempTableSweepInterval is the interval between searches for orphaned temporary tables.
 const sweepTemporary = time.Minute
 
-// dropTemporary drops the temporary tables that the node's sessions have left, when it was last ended and since. That
-// needs the others, so it is tried until it is done.
+// startTempTableSweeper periodically drops the temporary tables that this node's sessions have left behind,
+// including those from before the last restart. Dropping them requires other nodes, so a failed sweep is retried
+// soon.
 func (n *Node) dropTemporary(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -99,14 +102,15 @@ func (n *Node) dropTemporary(context.Context) error {
 			}
 		}
 	}()
-	n.onClose("temporary tables", func() error { stop(); <-done; return nil })
+	n.onClose("temporary table sweeper", func() error { stop(); <-done; return nil })
 	return nil
 }
 
-// resumeBuilds is how often the oracle's leader looks for unique indexes and foreign keys that nobody builds any more.
+// orphanedBuildInterval is how often the oracle's leader looks for orphaned builds of unique indexes and foreign
+// keys.
 const resumeBuilds = 5 * time.Second
 
-// watchBuilds has this node go on with what others have left unfinished, while it leads the oracle.
+// watchOrphanedBuilds resumes orphaned index and constraint builds while this node leads the oracle.
 func (n *Node) watchBuilds(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -125,6 +129,6 @@ func (n *Node) watchBuilds(context.Context) error {
 			}
 		}
 	}()
-	n.onClose("builds of indexes", func() error { stop(); <-done; return nil })
+	n.onClose("orphaned build watcher", func() error { stop(); <-done; return nil })
 	return nil
 }

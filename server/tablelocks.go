@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// methodClaimTables tells a node who is about to change tables, methodTableLocks asks what of that there is. On the
-// wire: append only.
+// methodClaimTables announces that a transaction is about to run DDL on some tables. methodTableLocks requests a
+// node's table locks. Method numbers are part of the wire format, so never change them.
 const (
 	methodClaimTables uint16 = 0x030c
 	methodTableLocks  uint16 = 0x030d
@@ -25,7 +25,7 @@ func (n *Node) serveTableLocks() {
 			return nil, err
 		}
 		if len(claim.Tables) == 0 {
-			_ = n.cache.Refresh(ctx) // who has waited for the tables finds them changed; else its COMMIT fails
+			_ = n.cache.Refresh(ctx) // waiters must see the new schema, or their COMMIT would fail
 		}
 		return json.Marshal(n.executor.ClaimTables(claim))
 	})
@@ -36,8 +36,8 @@ func (n *Node) serveTableLocks() {
 
 func (n *Node) tableLocks() []status.Lock { return n.executor.TableLocks(n.cfg.Node) }
 
-// claimTables tells all nodes who is about to change tables, and returns who uses them. A node that does not answer in time
-// is left out: it may have ended.
+// claimTables announces a table lock request to all nodes, and returns the transactions that are using the tables.
+// A node that does not respond in time is ignored, because it may be down.
 func (n *Node) claimTables(ctx context.Context, claim tablelocks.Claim) (users []object.TransactionID) {
 	req, err := json.Marshal(claim)
 	if err != nil {

@@ -7,10 +7,10 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// tracer fits a recorder to the executor.
+// traceAdapter adapts a trace.Recorder to execute.Trace.
 type tracer struct{ recorder *trace.Recorder }
 
-// Touched records a command.
+// Touched records the objects that a command accessed.
 func (t tracer) Touched(touches []execute.Touch) {
 	t.recorder.Record(len(touches), func(i int) trace.Touch {
 		touch := &touches[i]
@@ -25,8 +25,7 @@ var traced = [...]trace.Kind{
 	execute.TouchRead: trace.Read, execute.TouchCreate: trace.Create, execute.TouchUpdate: trace.Update, execute.TouchDelete: trace.Delete,
 }
 
-// trace begins to record what commands touch, where the configuration says so; nil where
-// it does not.
+// openTrace starts recording the objects that commands access. It returns nil if tracing is not configured.
 func (n *Node) trace() (execute.Trace, error) {
 	if n.cfg.Trace.File == "" {
 		return nil, nil
@@ -39,7 +38,7 @@ func (n *Node) trace() (execute.Trace, error) {
 	}
 	n.onClose("trace", func() error {
 		if dropped := r.Dropped(); dropped > 0 {
-			n.log.Warn("commands are missing in the trace", "file", n.cfg.Trace.File, "commands", dropped)
+			n.log.Warn("some commands were dropped from the trace", "file", n.cfg.Trace.File, "commands", dropped)
 		}
 		return r.Close()
 	})

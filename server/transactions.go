@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// partitionIDs lists the partitions.
+// partitionIDs returns the IDs of all partitions, or nil early during startup.
 func (n *Node) partitionIDs() []object.PartitionID {
 	cache := n.known.Load()
 	if cache == nil {
@@ -24,7 +24,7 @@ func (n *Node) partitionIDs() []object.PartitionID {
 	return list
 }
 
-// Transactions asks the leaders of all partitions for transactions.
+// Transactions returns the transactions that the leaders of all partitions know of.
 func (m *monitor) Transactions(ctx context.Context) ([]status.Transaction, error) {
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -42,7 +42,7 @@ func (m *monitor) Transactions(ctx context.Context) ([]status.Transaction, error
 	return out, ctx.Err()
 }
 
-// Locks asks the leaders of all partitions for locks, and all nodes for tables that are to be changed.
+// Locks returns the row locks of all partitions and the table locks of all nodes.
 func (m *monitor) Locks(ctx context.Context) ([]status.Lock, error) {
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -19,7 +19,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// methodWitness exchanges positions between two nodes. On the wire: append only.
+// methodWitness exchanges history positions between two nodes. Method numbers are part of the wire format, so never
+// change them.
 const methodWitness uint16 = 0x030e
 
 const (
@@ -29,15 +30,16 @@ const (
 	keptStarts          = 256
 
 	// Names of the records in the log store.
-	startsRecord    = "starts"    // []position: the final position of each earlier start, oldest first
-	positionsRecord = "positions" // map[object.NodeID]position: this node's position, and the newest seen of each peer
+	startsRecord    = "starts"    // []historyPosition: the final position of each earlier start, oldest first
+	positionsRecord = "positions" // map[object.NodeID]historyPosition: this node's position, and the newest seen of each peer
 )
 
-// position is a point in the history of a node's log store.
+// historyPosition is a point in the history of a node's log store.
 type position struct {
-	Folder      string `json:"folder"`      // identity.Folder
-	Incarnation uint64 `json:"incarnation"` // identity.Incarnation
-	// Token is drawn at each start. Two copies of a data directory count the same incarnations, but draw different tokens.
+	Folder      string `json:"folder"`      // nodeIdentity.DataDirID
+	Incarnation uint64 `json:"incarnation"` // nodeIdentity.Incarnation
+	// Token is generated randomly at each start. Two copies of a data directory reach the same incarnations, but
+	// have different tokens.
 	Token string `json:"token"`
 	// Progress grows during a start whenever the Raft logs have changed.
 	Progress uint64 `json:"progress"`
@@ -51,16 +53,19 @@ type witnessMessage struct {
 	Own *position `json:"own,omitempty"`
 }
 
-// witness detects that this node's data directory is an old copy. Every node stores its own position and tells its peers,
-// which store it too. If a peer has seen a position that is not in this node's history, the node has forgotten a part of it.
+// historyWitness detects that this node's data directory is an old copy. Every node stores its own position and
+// sends it to its peers, which also store it. If a peer has seen a position that is not in this node's history, the
+// node has lost part of that history.
 //
-// Raft messages are exchanged with a peer only after that check has passed and the peer has stored the present start.
+// Raft messages are exchanged with a peer only after that check has passed and the peer has stored the present
+// start.
 type witness struct {
 	self      object.NodeID
 	peers     []object.NodeID
 	store     *storage.Store
 	transport *cluster.Transport
-	// outdated is called if a peer has seen a position that this node has forgotten. It returns nil to continue anyway.
+	// onOutdated is called if a peer has seen a position that this node has forgotten. It returns nil to continue
+	// anyway.
 	outdated func(peer object.NodeID) error
 
 	host            atomic.Pointer[replication.Host] // nil until it is created
@@ -110,8 +115,9 @@ func (n *Node) skipUsedIncarnations(used uint64) error {
 	return n.dir.writeIdentity()
 }
 
-// outdated fails the node, whose data directory a peer has shown to be an old copy. If the node has already caught up
-// with the leaders of all its Raft groups, copying their data would change nothing, and it continues.
+// handleOutdatedData fails the node after a peer has shown that its data directory is an old copy. If the node has
+// already caught up with the leaders of all its Raft groups, copying their data would change nothing, and it
+// continues.
 func (n *Node) outdated(peer object.NodeID) error {
 	err := fmt.Errorf("data directory %s is outdated: node %s has seen a newer state of it, so it was probably restored from a copy", n.dir.path, peer)
 	if w := n.witness; w.replicasStarted.Load() &&
@@ -300,7 +306,7 @@ func (w *witness) publishFinal() { w.exchangeWithAll(context.Background(), final
 
 var errNotAdmitted = errors.New("the nodes have not yet compared their histories")
 
-// admit is replication.Config.Admit.
+// admit implements replication.Config.Admit.
 func (w *witness) admit(peer object.NodeID) error {
 	if _, admitted := w.admitted.Load(peer); !admitted {
 		return errNotAdmitted

@@ -11,9 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// maxConnections bounds the connections that peers have open to this node, and
-// maxStrangers those that have yet to say who they are: one more takes the place of the
-// oldest, so that a crowd of silent ones keeps no peer out.
+// maxConnections limits the established incoming connections. maxPendingHandshakes limits the incoming connections
+// that have not completed the handshake. At that limit a new connection evicts the oldest, so that silent
+// connections cannot lock out peers.
 const (
 	maxConnections = 1024
 	maxStrangers   = 256
@@ -27,7 +27,7 @@ func (t *Transport) accept() {
 			if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			t.cfg.Logger.Warn("cluster port: accept failed", "error", err)
+			t.cfg.Logger.Warn("could not accept a connection on the cluster port", "error", err)
 			time.Sleep(50 * time.Millisecond)
 			continue
 		}
@@ -38,7 +38,7 @@ func (t *Transport) accept() {
 	}
 }
 
-// serve greets an accepted connection and hands it to whom it is for.
+// serve performs the handshake on an accepted connection, and then serves its calls or its stream.
 func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 	defer raw.Close()
 	t.addStranger(raw)
@@ -68,7 +68,7 @@ func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 	stream(t.ctx, h.from, conn)
 }
 
-// addStranger notes a stranger. Close ends its handshake.
+// addHandshaking registers a connection whose handshake is in progress, so that Close can interrupt it.
 func (t *Transport) addStranger(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -81,7 +81,7 @@ func (t *Transport) addStranger(conn net.Conn) {
 	}
 }
 
-// removeStranger says that a connection is no stranger's any more.
+// removeHandshaking unregisters a connection whose handshake has ended.
 func (t *Transport) removeStranger(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,8 +90,7 @@ func (t *Transport) removeStranger(conn net.Conn) {
 	}
 }
 
-// acceptHandshake does the called side's part of the handshake. The connection is nil where the
-// caller was turned away.
+// acceptHandshake performs the server side of the handshake. It returns a nil connection if the caller is rejected.
 func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandler) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	conn, err := t.secure(raw, "")
@@ -118,7 +117,7 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandle
 		refusal = fmt.Sprintf("format versions %d and %d do not match: node %q has version %[1]d, node %[4]q has version %[2]d",
 			h.version, handshakeVersion, h.from, t.cfg.Node)
 	case h.cluster != t.cfg.Cluster:
-		refusal = fmt.Sprintf("this node belongs to cluster %q, the caller to %q", t.cfg.Cluster, h.cluster)
+		refusal = fmt.Sprintf("this node belongs to cluster %q, but the caller belongs to %q", t.cfg.Cluster, h.cluster)
 	case h.to != t.cfg.Node:
 		refusal = fmt.Sprintf("this is node %q, not %q", t.cfg.Node, h.to)
 	case !known:
@@ -128,8 +127,8 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandle
 	case !allowed:
 		return nil, h, nil
 	case h.purpose != purposeCalls && stream == nil:
-		refusal = fmt.Sprintf("this node serves no stream %q", h.purpose)
-		level = slog.LevelDebug // it is about to start, and the caller comes again
+		refusal = fmt.Sprintf("this node has no handler for stream %q", h.purpose)
+		level = slog.LevelDebug // this node is still starting, and the caller will retry
 	}
 	if refusal != "" {
 		t.logRefusal(level, raw, h.from, refusal)
@@ -142,5 +141,5 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandle
 }
 
 func (t *Transport) logRefusal(level slog.Level, conn net.Conn, from object.NodeID, reason string) {
-	t.cfg.Logger.Log(t.ctx, level, "refused a connection on the cluster port", "from", from, "address", conn.RemoteAddr().String(), "reason", reason)
+	t.cfg.Logger.Log(t.ctx, level, "rejected a connection on the cluster port", "from", from, "address", conn.RemoteAddr().String(), "reason", reason)
 }

@@ -22,27 +22,26 @@ const (
 	redialAfterFailure = 100 * time.Millisecond
 )
 
-// peer is this node's side of the calls to one other node.
+// peerClient makes calls to one other node.
 type peer struct {
 	t    *Transport
 	node object.NodeID
 	next atomic.Uint32
 	conn [connectionsPerPeer]peerConn
 
-	rejection atomic.Pointer[refusedError] // of the last handshake; nil if it succeeded
+	rejection atomic.Pointer[refusedError] // from the last handshake; nil if it succeeded
 }
 
-// peerConn is one place for a connection; it is dialed when first used and
-// again after it was lost.
+// connSlot holds one pooled connection. The connection is dialed on first use, and again after it is lost.
 type peerConn struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	current  *callConn
-	dialing  chan struct{} // closed when the attempt is over; nil for none
+	dialing  chan struct{} // closed when the current dial ends; nil if not dialing
 	failedAt time.Time
 	failure  error
 }
 
-// callConn is one connection with the calls that wait on it.
+// callConn is an outgoing connection together with its in-flight calls.
 type callConn struct {
 	out  *outbox
 	node object.NodeID
@@ -62,7 +61,7 @@ var answerChannels = sync.Pool{New: func() any { return make(chan answer, 1) }}
 
 func (p *peer) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	if len(req) > maxFrameBytes/2 {
-		return nil, fmt.Errorf("request of %d bytes is larger than a frame can be", len(req))
+		return nil, fmt.Errorf("request of %d bytes exceeds the maximum size", len(req))
 	}
 	c, err := p.connection(ctx)
 	if err != nil {
@@ -104,8 +103,7 @@ func (p *peer) call(ctx context.Context, method uint16, req []byte) ([]byte, err
 	}
 }
 
-// connection returns a live connection, dialing if need be. Who comes while it is
-// being dialed waits with the others.
+// connection returns a live connection, and dials one if necessary. Concurrent callers share one dial.
 func (p *peer) connection(ctx context.Context) (*callConn, error) {
 	slot := &p.conn[p.next.Add(1)%connectionsPerPeer]
 	for {
@@ -137,7 +135,7 @@ func (p *peer) connection(ctx context.Context) (*callConn, error) {
 	}
 }
 
-// dialSlot makes the connection of a slot.
+// dialSlot dials the connection for a slot, and closes done when the attempt has ended.
 func (p *peer) dialSlot(slot *peerConn, done chan struct{}) {
 	ctx, cancel := context.WithTimeout(p.t.ctx, dialTimeout)
 	defer cancel()
@@ -199,8 +197,8 @@ func (c *callConn) register(ch chan answer) (uint64, error) {
 	return c.lastID, nil
 }
 
-// forget takes a call back. It reports false if an answer is in the channel or
-// about to be.
+// unregister cancels the wait for a call's response. It returns false if the response has been, or is about to be,
+// sent on the call's channel.
 func (c *callConn) forget(id uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,7 +229,7 @@ func (c *callConn) receive(conn net.Conn) {
 	}
 }
 
-// fail ends the connection and every call that waits on it.
+// fail closes the connection and fails all of its in-flight calls.
 func (c *callConn) fail(cause error) {
 	c.out.close()
 	c.mu.Lock()

@@ -1,21 +1,17 @@
-// Package cluster carries what nodes say to each other over one port for each
-// node: calls (RPC) and byte streams.
+// Package cluster is the node-to-node transport. It carries remote procedure calls and byte streams over one TCP
+// port per node.
 //
-// Every connection starts with a handshake that names the cluster, both nodes
-// and what the connection is for, so that a node of another cluster, or of an
-// incompatible version, is turned away with a reason instead of being
-// misunderstood.
+// Every connection starts with a handshake that names the cluster, both nodes and the connection's purpose. A node
+// from another cluster, or with an incompatible version, is rejected with a reason.
 //
 //	t, err := cluster.Listen(listener, cluster.Config{Node: "a", Cluster: "shop", Peers: peers})
 //	t.Handle(0x0101, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) { ... })
 //	answer, err := t.Call(ctx, "b", 0x0101, request)
 //
-// Handlers are registered before peers connect; a call to a method that a node
-// does not know fails with a RemoteError. A call to the own node does not touch
-// the network. Calls share a few connections for each peer; what gathers while
-// a write is under way goes out in one write.
+// Register handlers before peers need them. A call to a method that has no handler fails with ErrUnreachable. A
+// call to the local node bypasses the network. Calls to one peer are multiplexed over a few connections, and frames
+// that are queued during a write are sent together in the next write.
 //
-// With Config.Certificates all of it is TLS, and only who proves to be a node of the
-// cluster gets as far as the handshake. Without, the cluster port belongs on a trusted
-// network: whoever reaches it is believed.
+// If Config.Certificates is set, all connections use mutual TLS, and only a peer with a certificate of the cluster
+// reaches the handshake. Otherwise there is no authentication, and the cluster port must be on a trusted network.
 package cluster

@@ -10,58 +10,56 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// ErrUnreachable is returned by Call and DialStream when the peer cannot be
-// reached, or has not come so far in its start that it serves the method. Nothing
-// happened there: trying again is safe.
+// ErrUnreachable is returned by Call and DialStream if the peer cannot be reached, or is still starting and has no
+// handler for the method. The request had no effect, so it is safe to retry.
 var ErrUnreachable = errors.New("node is unreachable")
 
-// ErrInterrupted is returned by Call when the connection was lost, or the
-// context ended, after the request may have been sent. The peer may have acted
-// on it.
+// ErrInterrupted is returned by Call if the connection was lost or the context ended after the request may have
+// been sent. The peer may have executed the request.
 var ErrInterrupted = errors.New("call was interrupted")
 
-// ErrOverloaded is returned by Call when too many calls to the peer are waiting
-// already. Nothing was sent.
-var ErrOverloaded = errors.New("too many calls to the node are waiting")
+// ErrOverloaded is returned by Call if too many calls to the peer are in flight, or if the peer has no memory for
+// the request. The request was not executed.
+var ErrOverloaded = errors.New("too many pending calls to the node")
 
 // ErrClosed is returned after Close.
 var ErrClosed = errors.New("cluster transport is closed")
 
-// NotLeader is what a handler returns when its node does not lead the group
-// that the call is for. It had no effect; Leader may be empty.
+// NotLeader is the error that a handler returns if its node is not the leader of the call's Raft group. The call
+// had no effect. Leader is empty if the leader is unknown.
 type NotLeader struct {
 	Leader object.NodeID
 }
 
-// Error says who leads, as far as the node knows.
+// Error names the leader if it is known.
 func (e *NotLeader) Error() string {
 	if e.Leader == "" {
-		return "node does not lead the group, and knows no leader"
+		return "node is not the Raft leader, and no leader is known"
 	}
-	return fmt.Sprintf("node does not lead the group; %s does", e.Leader)
+	return fmt.Sprintf("node is not the Raft leader; the leader is %s", e.Leader)
 }
 
-// RemoteError is an error of a handler that has no type of its own on the wire.
+// RemoteError carries a handler error that has no dedicated wire encoding.
 type RemoteError struct {
 	Node    object.NodeID
 	Message string
 }
 
-// Error names the node and gives its message.
+// Error returns the node's name and its message.
 func (e *RemoteError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.Message) }
 
-// notServed is the answer to a method without a handler. It is ErrUnreachable. A
-// handler's own ErrUnreachable, of a call that it made, is not: it may have done
-// something before.
+// noHandlerError is returned for a method that has no handler. It reaches the caller as ErrUnreachable. An
+// ErrUnreachable that a handler returns from a nested call does not, because the handler may already have had
+// effects.
 type notServed struct{ method uint16 }
 
 func (e *notServed) Error() string {
-	return fmt.Sprintf("method 0x%04x is not served (yet)", e.method)
+	return fmt.Sprintf("no handler is registered for method 0x%04x", e.method)
 }
 
 func (e *notServed) Unwrap() error { return ErrUnreachable }
 
-// Kinds of errors on the wire. Append only.
+// Error kinds in the wire format. Never renumber them.
 const (
 	wireRemote byte = iota
 	wireNotLeader

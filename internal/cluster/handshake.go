@@ -13,13 +13,12 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// The handshake: the dialing side sends magic, version and four strings (each
-// with one byte of length): cluster, own node, the node it means to reach, and
-// the purpose. The other side answers with one string: empty for yes, else the
-// reason of its refusal.
+// In the handshake, the dialing side sends the magic, the version and four strings: the cluster name, its own node
+// name, the target node name and the purpose. Each string has a one-byte length prefix. The other side replies with
+// one string, which is empty to accept the connection and otherwise is the reason for rejecting it.
 //
-// The version is format.Version. The layout of the handshake must be the same in all versions,
-// so that nodes of different versions can report the mismatch.
+// The version is format.Version. The layout of the handshake must be the same in all versions, so that nodes of
+// different versions can report the mismatch.
 const (
 	handshakeMagic   = "SSMR"
 	handshakeVersion = byte(format.Version)
@@ -29,7 +28,7 @@ const (
 )
 
 type hello struct {
-	version byte // set by readHello; write always sends handshakeVersion
+	version byte // set by readHandshake; write always sends handshakeVersion
 	cluster string
 	from    object.NodeID
 	to      object.NodeID
@@ -56,7 +55,7 @@ func readHello(r io.Reader) (hello, error) {
 		return h, err
 	}
 	if string(head[:len(handshakeMagic)]) != handshakeMagic {
-		return h, errors.New("not a connection of an ssmr node")
+		return h, errors.New("not a connection from an ssmr node")
 	}
 	var fields [4]string
 	for i := range fields {
@@ -88,20 +87,20 @@ func writeShort(w io.Writer, s string) error {
 	return err
 }
 
-// refusedError is the answer of a node that rejects the handshake.
+// rejectedError reports that a node rejected the handshake.
 type refusedError struct {
 	node   object.NodeID
 	reason string
 }
 
-func (e *refusedError) Error() string { return fmt.Sprintf("refused by %s: %s", e.node, e.reason) }
+func (e *refusedError) Error() string { return fmt.Sprintf("rejected by %s: %s", e.node, e.reason) }
 
-// greet does the dialing side's part on a new connection.
+// clientHandshake performs the dialing side of the handshake.
 func greet(conn net.Conn, h hello) error {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer conn.SetDeadline(time.Time{})
 	unsent := h.write(conn)
-	refusal, err := readShort(conn) // also where the other side has closed already: it has said why
+	refusal, err := readShort(conn) // even after a failed write, because the peer may have sent a reason
 	if err != nil {
 		return errors.Join(err, unsent)
 	}
@@ -111,15 +110,15 @@ func greet(conn net.Conn, h hello) error {
 	return nil
 }
 
-// A frame is 4 bytes of length (of what follows), 1 byte of type, 8 bytes of
-// call id, and a body.
+// A frame consists of the length of the rest of the frame (4 bytes), the kind (1 byte), the call ID (8 bytes) and
+// the body.
 const (
 	frameHeader   = 4 + 1 + 8
 	maxFrameBytes = 64 << 20
 
 	frameRequest  byte = 1 // body: method (2), timeout in microseconds or 0 (8), request
-	frameResponse byte = 2 // body: answer
-	frameError    byte = 3 // body: appendError
+	frameResponse byte = 2 // body: the response
+	frameError    byte = 3 // body: see appendError
 	frameCancel   byte = 4 // no body
 )
 
@@ -146,7 +145,7 @@ func readFrame(r *bufio.Reader) (kind byte, id uint64, body []byte, err error) {
 	return kind, id, body, err
 }
 
-// readHead reads what comes before the body of a frame, and the body's size.
+// readFrameHeader reads a frame's header, and returns its kind, call ID and body size.
 func readHead(r *bufio.Reader) (kind byte, id uint64, size int, err error) {
 	var head [frameHeader]byte
 	if _, err = io.ReadFull(r, head[:]); err != nil {
@@ -154,13 +153,12 @@ func readHead(r *bufio.Reader) (kind byte, id uint64, size int, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[:4])
 	if n < 1+8 || n > maxFrameBytes {
-		return 0, 0, 0, fmt.Errorf("frame of %d bytes", n)
+		return 0, 0, 0, fmt.Errorf("invalid frame length %d", n)
 	}
 	return head[4], binary.BigEndian.Uint64(head[5:]), int(n - (1 + 8)), nil
 }
 
-// readBody reads n bytes. Memory grows with those that arrive, so a length that is a lie
-// costs nothing.
+// readBody reads n bytes. The buffer grows as data arrives, so a false length cannot force a large allocation.
 func readBody(r io.Reader, n int) ([]byte, error) {
 	body := make([]byte, min(n, 1<<20))
 	for got := 0; ; {

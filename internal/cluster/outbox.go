@@ -10,30 +10,29 @@ import (
 )
 
 const (
-	// outboxBytes bounds what may wait to be written to one connection. A sender
-	// that finds it full waits.
+	// maxPendingBytes limits the data queued for one connection. A sender blocks while the queue is full.
 	outboxBytes = 16 << 20
-	// triesPerSend bounds the writes that a sender does for others, too, before it
-	// leaves them to the outbox's own goroutine.
+	// maxInlineWrites limits how many writes a sender performs, including for other senders' frames, before it
+	// hands over to the background goroutine.
 	triesPerSend = 2
 )
 
-// outbox writes frames to a connection. Who sends while nobody writes does it
-// himself, as far as the socket takes it without waiting; frames of others that
-// gather meanwhile go out together. What would wait is left to run.
+// frameWriter writes frames to a connection. If no write is in progress, the sender writes inline, as far as the
+// socket accepts the data without blocking. Frames that other senders queue in that time are batched into the next
+// write. Any write that would block is handed over to the run goroutine.
 type outbox struct {
 	conn net.Conn
-	raw  syscall.RawConn // nil: all is left to run
+	raw  syscall.RawConn // if nil, the run goroutine does all writes
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	pending []byte
 	spare   []byte
-	space   chan struct{} // closed when pending was taken; nil while nobody waits
-	writing bool          // somebody writes, and will write what is pending
+	space   chan struct{} // closed when pending is emptied; nil if no sender waits
+	writing bool          // a goroutine is writing, and will also write pending
 	closed  bool
 
-	// Of who has set writing, which it hands to run with a token in wake:
-	rest  []byte // to be written before what is pending
+	// The fields below belong to the goroutine that set writing. It passes them to run by sending on wake.
+	rest  []byte // remainder of a partial write, which precedes pending
 	tried []byte // argument of try
 	n     int    // result of try
 	err   error  // result of try
@@ -42,7 +41,7 @@ type outbox struct {
 	wake chan struct{}
 }
 
-// newOutbox returns an outbox. Its owner runs run.
+// newFrameWriter returns a frameWriter. The caller must start its run method in a goroutine.
 func newOutbox(conn net.Conn) *outbox {
 	o := &outbox{conn: conn, wake: make(chan struct{}, 1)}
 	if c, ok := conn.(syscall.Conn); ok {
@@ -64,8 +63,8 @@ func newOutbox(conn net.Conn) *outbox {
 	return o
 }
 
-// send queues one frame, or writes it. It reports false if the connection is closed
-// or ctx ended while the outbox was full: nothing was queued then.
+// send writes or queues one frame. It returns false, without queuing the frame, if the connection is closed or if
+// ctx ends while the queue is full.
 func (o *outbox) send(ctx context.Context, kind byte, id uint64, parts ...[]byte) bool {
 	for {
 		o.mu.Lock()
@@ -91,8 +90,8 @@ func (o *outbox) send(ctx context.Context, kind byte, id uint64, parts ...[]byte
 	}
 }
 
-// sendSmall sends one frame without a body. It does not wait: there are no more of
-// these than there are calls.
+// sendControl sends a frame without a body. It ignores the queue limit, because there is at most one such frame per
+// call.
 func (o *outbox) sendSmall(kind byte, id uint64) {
 	o.mu.Lock()
 	if o.closed {
@@ -103,7 +102,7 @@ func (o *outbox) sendSmall(kind byte, id uint64) {
 	o.push()
 }
 
-// push sees to it that what is pending is written. mu is held, and released.
+// flushAndUnlock ensures that the pending frames get written. The caller holds mu, which flushAndUnlock releases.
 func (o *outbox) push() {
 	if o.writing {
 		o.mu.Unlock()
@@ -140,7 +139,7 @@ func (o *outbox) push() {
 	o.signal()
 }
 
-// take takes what is pending. mu is held.
+// take removes and returns the pending bytes. The caller holds mu.
 func (o *outbox) take() []byte {
 	b := o.pending
 	o.pending, o.spare = o.spare[:0], nil
@@ -151,7 +150,7 @@ func (o *outbox) take() []byte {
 	return b
 }
 
-// recycle keeps a buffer that was written. mu is held.
+// recycle keeps a written buffer for reuse. The caller holds mu.
 func (o *outbox) recycle(b []byte) {
 	if cap(b) <= 1<<20 {
 		o.spare = b[:0]
@@ -165,7 +164,7 @@ func (o *outbox) signal() {
 	}
 }
 
-// run writes what senders have left, until the outbox is closed.
+// run performs the writes that senders hand over, until the frameWriter is closed.
 func (o *outbox) run() {
 	for range o.wake {
 		for {
@@ -196,7 +195,7 @@ func (o *outbox) run() {
 	}
 }
 
-// close closes the connection; what was not written is dropped.
+// close closes the connection and discards any unwritten frames.
 func (o *outbox) close() {
 	o.mu.Lock()
 	if !o.closed {

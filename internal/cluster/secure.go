@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// secure does TLS on a new connection, where this node has certificates: to is the node that
-// is called, empty on the side of the called one. Either side goes on only where the other
-// has proved to be a node of the cluster. A connection that fails is closed.
+// startTLS performs the mutual TLS handshake on a new connection, if this node has certificates. to is the dialed
+// node, or empty on the accepting side. Each side requires the other to prove that it belongs to the cluster. The
+// connection is closed on failure.
 func (t *Transport) secure(conn net.Conn, to object.NodeID) (net.Conn, error) {
 	if t.cfg.Certificates == nil {
 		return conn, nil
@@ -35,9 +35,9 @@ func (t *Transport) secure(conn net.Conn, to object.NodeID) (net.Conn, error) {
 	return secured, nil
 }
 
-// identify checks that the certificate of the other side is that of a node. It is of the
-// node that it names. One that names none, as others' authorities may make them, is of every node
-// whose host it names.
+// verifyPeerIdentity checks that the peer's certificate is valid for the given node. A certificate that names a
+// node is valid only for that node. A certificate that names no node, as an external CA may issue, is valid for
+// every node whose host it names.
 func (t *Transport) identify(conn net.Conn, node object.NodeID) error {
 	secured, ok := conn.(*tls.Conn)
 	if !ok {
@@ -49,12 +49,12 @@ func (t *Transport) identify(conn net.Conn, node object.NodeID) error {
 	}
 	for other := range t.cfg.Peers {
 		if certificate.VerifyHostname(string(other)) == nil {
-			return fmt.Errorf("the certificate is that of node %q, not of %q", other, node)
+			return fmt.Errorf("certificate belongs to node %q, not to %q", other, node)
 		}
 	}
 	host, _, err := net.SplitHostPort(t.cfg.Peers[node])
 	if err != nil || certificate.VerifyHostname(host) != nil {
-		return fmt.Errorf("the certificate is not that of node %q: it names %s", node, names(certificate))
+		return fmt.Errorf("certificate is not valid for node %q: it names %s", node, names(certificate))
 	}
 	return nil
 }

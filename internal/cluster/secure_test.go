@@ -48,8 +48,8 @@ func TestNodesProveWhoTheyAre(t *testing.T) {
 	for _, tt := range []struct{ caller, called, refusal string }{
 		{"a", "b", ""},
 		{"host", "host", ""},
-		{"b", "b", `the certificate is that of node "b", not of "a"`},
-		{"a", "a", `the certificate is that of node "a", not of "b"`},
+		{"b", "b", `certificate belongs to node "b", not to "a"`},
+		{"a", "a", `certificate belongs to node "a", not to "b"`},
 		{"client.a", "b", "tls"},
 		{"", "b", ""},
 		{"a", "", "tls"},

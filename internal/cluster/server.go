@@ -15,23 +15,23 @@ import (
 	"github.com/ssmr/ssmr/internal/socket"
 )
 
-// maxCallsServed bounds the calls of one connection that are being handled. Its
-// reader waits at the bound, so that a peer's flood stays with the peer.
+// maxConcurrentHandlers limits the running handlers of one connection. At the limit the connection is no longer
+// read, which applies backpressure to the peer.
 const maxCallsServed = 1 << 14
 
-// smallBody is what a request or an answer may have without being counted: the buffers of a
-// connection are larger.
+// maxUncountedBytes is the largest request or response that is not charged to the memory budget. A connection's own
+// buffers are larger than this.
 const smallBody = 64 << 10
 
-// Handler answers a call. The request belongs to it. It runs on a goroutine of
-// its own, unless it is quick, and returns when ctx ends.
+// Handler serves a call. It owns req, and must return when ctx ends. It runs on its own goroutine unless it was
+// registered with HandleInline.
 type Handler func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)
 
-// method is what is registered for a method's number.
+// registeredMethod is the handler of a method number, with its options.
 type method struct {
 	handle Handler
-	quick  bool // it runs on the goroutine that reads the connection
-	vital  bool // its requests are never refused for want of memory
+	quick  bool // runs on the goroutine that reads the connection
+	vital  bool // never rejected for lack of memory
 }
 
 // serveCalls handles the calls of one connection until it is closed.
@@ -97,7 +97,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 			mu.Unlock()
 			slots <- struct{}{}
 			handlers.run(func() {
-				defer func() { // also where a handler ends its goroutine
+				defer func() { // also runs if the handler calls runtime.Goexit
 					held.Release()
 					held.Account.Close()
 					cancel()
@@ -113,8 +113,8 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 					}
 					held.Count(int64(len(answer)))
 				}
-				// The caller's time has run out, too. It must not take this for the error of a node
-				// that has ended the call for another reason, and try again.
+				// Send no reply, because the caller's deadline has also passed. The caller could mistake the error
+				// for another failure of this node and retry.
 				if errors.Is(err, context.DeadlineExceeded) && callCtx.Err() != nil {
 					return
 				}
@@ -126,8 +126,8 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 	}
 }
 
-// room takes the memory of a large request that is about to be read. It does not wait: others use
-// the connection.
+// reserveRequestMemory charges a large request to the memory budget before it is read, and reports whether that
+// succeeded. It does not wait for memory, because other calls share the connection.
 func (t *Transport) room(r *bufio.Reader, held *memory.Hold, size int) bool {
 	held.Account = t.cfg.Memory.Open()
 	head, err := r.Peek(2)
@@ -151,7 +151,7 @@ func (t *Transport) method(number uint16) method {
 	return t.methods[number]
 }
 
-// reply sends the answer to a call.
+// reply sends the response to a call.
 func (o *outbox) reply(ctx context.Context, id uint64, answer []byte, err error) {
 	if err != nil {
 		o.send(ctx, frameError, id, appendError(nil, err))
@@ -174,7 +174,7 @@ func (t *Transport) dispatch(ctx context.Context, from object.NodeID, method uin
 	}()
 	answer, err = h(ctx, from, req)
 	if err == nil && len(answer) > maxFrameBytes-frameHeader {
-		return nil, fmt.Errorf("answer of %d bytes is larger than a frame can be", len(answer))
+		return nil, fmt.Errorf("response of %d bytes exceeds the maximum frame size", len(answer))
 	}
 	return answer, err
 }

@@ -14,46 +14,45 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Config says who this node is and whom it talks to.
+// Config identifies this node and its peers.
 type Config struct {
 	Node    object.NodeID
-	Cluster string // nodes of other clusters are turned away
-	// Peers gives the address of each node, this one included.
+	Cluster string // nodes of other clusters are rejected
+	// Peers maps each node, including this one, to its address.
 	Peers map[object.NodeID]string
-	// Certificates prove who this node is, and who the others are. nil: whoever reaches the
-	// port is believed, and nothing is encrypted.
+	// Certificates authenticate this node and its peers. If it is nil, connections are neither authenticated nor
+	// encrypted.
 	Certificates *certs.Keeper
-	// Memory is what large requests, and answers to them, take from while they are handled; nil:
-	// no bound.
+	// Memory is the budget that large requests and responses are charged to while they are handled. If it is nil,
+	// there is no limit.
 	Memory *memory.Budget
-	Logger *slog.Logger // nil: discarded
+	Logger *slog.Logger // nil disables logging
 }
 
 // StreamHandler serves a stream that a peer opened. It owns the connection.
 type StreamHandler func(ctx context.Context, from object.NodeID, conn net.Conn)
 
-// Transport is a node's end of all connections to its peers.
+// Transport manages all connections between a node and its peers.
 type Transport struct {
 	cfg      Config
 	listener net.Listener
 	ctx      context.Context
 	stop     context.CancelFunc
 	running  sync.WaitGroup
-	gate     *certs.Gate // of handshakes
+	gate     *certs.Gate // throttles incoming TLS handshakes
 
-	mu      sync.RWMutex // guards what follows
+	mu      sync.RWMutex // guards the fields below
 	methods map[uint16]method
 	streams map[string]StreamHandler
 	peers   map[object.NodeID]*peer
 	open    map[net.Conn]object.NodeID
-	// strangers are accepted connections before the end of their handshake, oldest first.
+	// handshaking lists the accepted connections that have not completed the handshake, oldest first.
 	strangers []net.Conn
 	allow     func(object.NodeID) bool
 	closed    bool
 }
 
-// Listen starts to serve peers on the listener, which the transport owns from
-// then on.
+// Listen starts serving peers on listener, and takes ownership of it.
 func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 	if cfg.Node == "" {
 		return nil, errors.New("cluster: node id is missing")
@@ -95,42 +94,44 @@ func (t *Transport) Node() object.NodeID { return t.cfg.Node }
 // Addr returns the address that the transport listens on.
 func (t *Transport) Addr() net.Addr { return t.listener.Addr() }
 
-// Handle registers the handler of a method. Methods are numbered by the packages
-// that own them: 0x01.. partitions, 0x02.. oracle, 0x03.. server, 0x04..
-// replication. Where there is no memory for a large request its caller is told ErrOverloaded.
+// Handle registers the handler of a method. The high byte of the method number identifies the owning package: 0x01
+// for partitions, 0x02 for oracle, 0x03 for server and 0x04 for replication. If there is no memory for a large
+// request, the caller receives ErrOverloaded.
 func (t *Transport) Handle(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.methods[number] = method{handle: h}
 }
 
-// HandleVital is Handle for what the cluster cannot do without: requests are never refused for
-// want of memory.
+// HandleCritical is like Handle, for methods that the cluster needs to stay available. Their requests are never
+// rejected for lack of memory.
 func (t *Transport) HandleVital(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.methods[number] = method{handle: h, vital: true}
 }
 
-// HandleQuick is Handle for a handler that neither waits nor takes long: it runs on
-// the goroutine that reads the caller's connection.
+// HandleInline is like Handle, but runs the handler on the goroutine that reads the caller's connection. The
+// handler must not block and must return quickly.
 func (t *Transport) HandleQuick(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.methods[number] = method{handle: h, quick: true}
 }
 
-// HandleStream registers the handler of streams with a name.
+// HandleStream registers the handler for streams with the given name.
 func (t *Transport) HandleStream(name string, h func(ctx context.Context, from object.NodeID, conn net.Conn)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.streams[name] = h
 }
 
-// Call sends a request to a node and waits for the answer. Errors are those of
-// the handler (*pgerror.Error, *NotLeader, *RemoteError), or ErrUnreachable,
-// ErrOverloaded, ErrClosed (not sent), or ErrInterrupted (may have been handled).
-// The deadline of ctx, and its end, reach the handler.
+// Call sends a request to a node and waits for the response. The deadline and cancellation of ctx propagate to the
+// handler. The possible errors are:
+//
+//   - *pgerror.Error, *NotLeader or *RemoteError: returned by the handler.
+//   - ErrUnreachable, ErrOverloaded or ErrClosed: the request was not executed.
+//   - ErrInterrupted: the request may have been executed.
 func (t *Transport) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
 	if to == t.cfg.Node {
 		return t.dispatch(ctx, to, method, t.method(method).handle, req)
@@ -147,8 +148,7 @@ func (t *Transport) Call(ctx context.Context, to object.NodeID, method uint16, r
 	return p.call(ctx, method, req)
 }
 
-// DialStream opens a stream to a node. The handler that is registered there
-// under the name serves it.
+// DialStream opens a stream to the handler that a node has registered under name.
 func (t *Transport) DialStream(ctx context.Context, to object.NodeID, name string) (net.Conn, error) {
 	conn, err := t.dial(ctx, to, name)
 	if err != nil {
@@ -158,7 +158,7 @@ func (t *Transport) DialStream(ctx context.Context, to object.NodeID, name strin
 	return &trackedConn{Conn: conn, t: t}, nil
 }
 
-// trackedConn leaves the transport's books when it is closed.
+// trackedConn unregisters itself from the transport when it is closed.
 type trackedConn struct {
 	net.Conn
 	t *Transport
@@ -206,7 +206,7 @@ func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) 
 	return conn, nil
 }
 
-// track notes an open connection, so that Close and SetFilter can end it.
+// track registers an open connection, so that Close and SetFilter can close it.
 func (t *Transport) track(conn net.Conn, node object.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -222,9 +222,8 @@ func (t *Transport) untrack(conn net.Conn) {
 	delete(t.open, conn)
 }
 
-// SetFilter cuts this node off from the peers that allow refuses, as a netsplit
-// would: open connections break, new ones are not made. nil ends the netsplit.
-// It is for tests.
+// SetFilter simulates a network partition for tests. It closes the connections to the peers for which allow returns
+// false, and prevents new ones. Passing nil ends the network partition.
 func (t *Transport) SetFilter(allow func(object.NodeID) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -239,8 +238,7 @@ func (t *Transport) SetFilter(allow func(object.NodeID) bool) {
 	}
 }
 
-// Close ends all connections and waits for the handlers. Calling it again is
-// harmless.
+// Close closes all connections and waits for the handlers. It is idempotent.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	if t.closed {

@@ -197,7 +197,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := greet(conn, h); err == nil || !strings.Contains(err.Error(), "refused") {
+		if err := greet(conn, h); err == nil || !strings.Contains(err.Error(), "rejected") {
 			t.Errorf("%s: got %v, want a refusal with its reason", name, err)
 		}
 		conn.Close()
@@ -208,7 +208,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "GET / HTTP/1.1\r\n\r\n")
-	if answer, _ := io.ReadAll(conn); !bytes.Contains(answer, []byte("not a connection of an ssmr node")) {
+	if answer, _ := io.ReadAll(conn); !bytes.Contains(answer, []byte("not a connection from an ssmr node")) {
 		t.Errorf("rubbish was answered with %q", answer)
 	}
 }

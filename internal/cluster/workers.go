@@ -5,13 +5,13 @@ import (
 	"sync/atomic"
 )
 
-// maxIdleWorkers bounds the goroutines that wait for the calls of one connection.
+// maxIdleWorkers limits the idle handler goroutines of one connection.
 const maxIdleWorkers = 32
 
-// workers runs each function on a goroutine of its own, and uses these again: to grow the stack of each new one took
-// 3 to 5 % of a cluster's processor time. run and close belong to one goroutine.
+// workerPool runs functions concurrently on reused goroutines. Growing the stack of a new goroutine for each call
+// took 3 to 5% of a cluster's CPU time. run and close must be called from one goroutine.
 type workers struct {
-	work    chan func() // to those that are idle
+	work    chan func() // passes a function to an idle worker
 	idle    atomic.Int32
 	running sync.WaitGroup
 }
@@ -22,7 +22,7 @@ func (w *workers) run(f func()) {
 	case w.work <- f:
 	default:
 		w.running.Add(1)
-		go w.serve(f) // a closure would keep f, and its request, as long as the goroutine
+		go w.serve(f) // a closure would keep f and its request alive until the goroutine ends
 	}
 }
 
@@ -37,7 +37,7 @@ func (w *workers) serve(f func()) {
 	}
 }
 
-// close returns when all functions have.
+// close stops the idle workers and waits for all running functions.
 func (w *workers) close() {
 	close(w.work)
 	w.running.Wait()

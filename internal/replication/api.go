@@ -11,94 +11,93 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// StateMachine is what a group replicates, by itself or with others that share the
-// group's log. All its state that matters is in its Space; what it keeps in memory is
-// derived from that.
+// StateMachine is a deterministic state machine that a Raft group replicates. Several state machines can share one
+// log. All durable state must be in the machine's Space, and any in-memory state must be derived from it.
 //
-// Open, Apply and Committed are never called side by side. Functions that are
-// handed to Group.Read run beside all of them: the state machine guards what it
-// keeps in memory.
+// Open, Apply and Committed are never called concurrently. Functions passed to RaftGroup.Read run concurrently with
+// all three, so the state machine must synchronize access to its in-memory state.
 type StateMachine interface {
-	// Open reads from the space what the state machine keeps in memory. It is called
-	// before the first Apply, and again when the content of the space was replaced by
-	// that of another replica (the same Space, other content).
+	// Open loads the in-memory state from the space. It is called before the first Apply, and again, with the same
+	// Space, after a state transfer has replaced the space's content.
 	Open(space *storage.Space) error
 
-	// Apply executes its commands of one entry, in order, and returns one result for
-	// each. It is a pure function of what the batch reads and of the entry: no clock,
-	// no randomness, no map order, nothing outside. It writes to the batch only. The
-	// batch may hold the writes of entries before this one, and is committed, with
-	// the applied index, before anybody hears of the results. The commands are valid
-	// during the call only; results must not refer to them.
+	// Apply executes this state machine's commands from one log entry, in order, and returns one result for each.
+	// It must be a pure function of the entry and of the data that it reads through the batch. It must not depend
+	// on the clock, randomness, map order or any other external input, and it must write only to the batch.
 	//
-	// A refusal is a result. An error means that this replica cannot go on (a command
-	// that it does not know, or a failure of storage): the batch is dropped and the
-	// replica stops rather than diverges. A panic is taken for such an error.
+	// The batch may contain the writes of earlier entries. It is committed together with the applied index before
+	// any result is delivered. The commands are valid only during the call, so results must not refer to them.
+	//
+	// A rejected command is reported in its result. An error means that this replica cannot continue, for example
+	// because of an unknown command or a storage failure. The batch is then discarded, and the replica stops so
+	// that it does not diverge. A panic is treated as an error.
 	Apply(entry Entry, batch *storage.Batch) ([]any, error)
 }
 
-// Committer is an optional ability of a StateMachine.
+// CommitListener is an optional interface of a StateMachine.
 type Committer interface {
-	// Committed is called when everything up to the index can be read from the space, also
-	// after Open, and before the results of these entries are handed out. It is the moment to
-	// show readers what Apply has changed in memory.
+	// Committed is called when all entries up to index are readable from the space, and before their results are
+	// delivered. It is also called after Open. The state machine should now publish the in-memory changes of Apply
+	// to readers.
 	Committed(index uint64)
 }
 
-// Estimator is an optional ability of a StateMachine.
+// CostEstimator is an optional interface of a StateMachine.
 type Estimator interface {
-	// Estimate is about what processor time a command that is given to Machine.Propose takes when it is executed, beside
-	// what follows from its size. It may be called at any time.
+	// Estimate returns the approximate CPU time needed to execute a command passed to Machine.Propose, in addition
+	// to the cost that is derived from its size. It may be called at any time.
 	Estimate(command []byte) time.Duration
 }
 
-// Describer is an optional ability of a StateMachine.
+// CommandDescriber is an optional interface of a StateMachine.
 type Describer interface {
-	// Describe says in a few words what a command is, for logs. It is called by who calls
+	// Describe returns a short description of a command for log messages. It is called on the goroutine that calls
 	// Apply.
 	Describe(command []byte) string
 }
 
-// Joint is an optional ability of a StateMachine: to take part in commands for several
-// machines of a group that take effect together or not at all (Group.ProposeJointly).
-// Its commands of an entry are executed one by one, between BeginEntry and FinishEntry, instead of
-// by Apply. What is said there holds for all of these.
+// SingleEntryParticipant is an optional interface of a StateMachine. It lets the state machine take part in
+// single-entry commits, in which commands for several state machines of a Raft group take effect atomically (see
+// RaftGroup.ProposeSingleEntry).
+//
+// Apply is not called on such a state machine. Its commands are executed one at a time, between BeginEntry and
+// FinishEntry. The rules of Apply hold for all of these methods.
 type Joint interface {
-	// BeginEntry starts an entry, whose Commands are nil. Commands are valid until FinishEntry.
+	// BeginEntry starts a log entry. entry.Commands is nil. The commands that follow stay valid until FinishEntry.
 	BeginEntry(entry Entry, batch *storage.Batch)
-	// Execute executes a command.
+	// Execute executes a command that is not part of a single-entry commit.
 	Execute(command []byte) (any, error)
-	// Consider finds out what a command would give, and whether it would be carried out,
-	// without any effect yet. earlier are the results of the commands before it that are
-	// considered jointly. Decide follows before anything else.
+	// Consider evaluates a command without applying it, and returns its tentative result and the state machine's
+	// vote. earlier contains the results of the preceding commands of the same single-entry commit. The next call
+	// is always Decide.
 	Consider(command []byte, earlier []any) (result any, agreed bool, err error)
-	// Decide carries out what was considered, or drops it: all machines have agreed, or
-	// not. It returns the result for who has proposed it. earlier are those of the commands before it.
+	// Decide applies the command passed to Consider if carryOut is true, which means that all participants agreed,
+	// and discards it otherwise. It returns the result for the proposer. earlier contains the results of the
+	// preceding commands.
 	Decide(carryOut bool, earlier []any) (result any, err error)
-	// FinishEntry ends the entry.
+	// FinishEntry ends the log entry.
 	FinishEntry()
 }
 
-// Addressed is a command for one of a group's state machines.
+// AddressedCommand is a command together with the ID of the state machine that executes it.
 type Addressed struct {
 	To      object.MachineID
 	Command []byte
 }
 
-// Entry is one entry of a group's log: those of its commands that are for one state
-// machine.
+// Entry contains the commands of one log entry that are addressed to one state machine.
 type Entry struct {
 	Index    uint64
 	Term     uint64
 	Commands [][]byte
 }
 
-// Network is what replication needs of cluster.Transport.
+// Network is the subset of cluster.Transport that this package uses.
 type Network interface {
 	Node() object.NodeID
-	// HandleVital is for what is never refused for want of memory.
+	// HandleCritical registers a handler whose requests are never rejected for lack of memory.
 	HandleVital(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
-	// HandleQuick is HandleVital for what neither waits nor takes long.
+	// HandleInline registers a handler that never blocks and returns quickly.
 	HandleQuick(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
 	HandleStream(name string, h func(ctx context.Context, from object.NodeID, conn net.Conn))
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
@@ -110,149 +109,142 @@ type Clock interface {
 	Now() time.Time
 }
 
-// Config of a Host.
+// Config configures a Host.
 type Config struct {
 	Network Network
-	// Member is what this node, with its data folder, is in all groups. Default: a founder.
+	// Member is this node's ID in all Raft groups. The default is the node's name, which is the ID of a founding
+	// member.
 	Member MemberID
-	State  *storage.Store // where state machines live
-	Log    *storage.Store // where logs live; opened with ForLog
+	State  *storage.Store // stores the state machines' data
+	Log    *storage.Store // stores the Raft logs; opened with ForLog
 	Timing Timing
 	Limits Limits
-	// Attempts remembers entries that end the process; nil: nobody does.
+	// Attempts records log entries that crash the process. If it is nil, no entry is quarantined.
 	Attempts *Attempts
 	// Admit, if not nil, is called for each Raft message to or from a node. If it returns an error, the message is dropped.
 	Admit func(object.NodeID) error
 	// ReplicaFailed, if not nil, receives the error that stops a replica, such as a *ConflictError. It must not block.
 	ReplicaFailed func(error)
-	Clock         Clock        // nil: the system's
-	Logger        *slog.Logger // nil: discarded
+	Clock         Clock        // nil means the system clock
+	Logger        *slog.Logger // nil disables logging
 }
 
-// Timing of elections and leases. Zero values mean the defaults. All nodes of a
-// cluster should have the same.
+// Timing configures elections and leases. Zero values select the defaults. All nodes of a cluster should use the
+// same values.
 type Timing struct {
-	// Heartbeat is how long a follower waits for its leader before it asks for an
-	// election; leaders send five to ten times as often. Default: 700 ms. A dead
-	// leader is replaced within two to three times this.
+	// Heartbeat is how long a follower waits for its leader before it starts an election. Leaders send five to ten
+	// heartbeats in that time, and a dead leader is replaced within two to three times that time. Default: 700 ms.
 	Heartbeat time.Duration
 	// Election is how long a candidate waits for votes. Default: Heartbeat.
 	Election time.Duration
-	// Commit is how soon followers hear of the commit index when nothing else is
-	// sent to them. Default: 50 ms.
+	// Commit is the interval at which an otherwise idle leader sends its commit index to followers. Default: 50 ms.
 	Commit time.Duration
-	// NoLease makes every read wait for a round of heartbeats. For machines whose
-	// monotonic clock may stand still while others' go on (suspended virtual
-	// machines).
+	// NoLease makes every read wait for a round of heartbeats. Set it if one node's monotonic clock can stop while
+	// the others keep running, as in a suspended virtual machine.
 	NoLease bool
 }
 
-// Limits of each group. Zero values mean the defaults.
+// Limits contains the limits that apply to each Raft group. Zero values select the defaults.
 type Limits struct {
-	// CommandBytes bounds one command. Default: 16 MiB.
+	// CommandBytes is the maximum size of one command. Default: 16 MiB.
 	CommandBytes int
-	// BatchBytes bounds what is put together in one entry; a command that is larger
-	// has an entry of its own. Default: 512 KiB.
+	// BatchBytes limits the total size of the commands in one log entry. A larger command gets its own entry.
+	// Default: 512 KiB.
 	BatchBytes int
-	// BatchCommands bounds the commands of one entry. Default: 8192.
+	// BatchCommands limits the number of commands in one log entry. Default: 8192.
 	BatchCommands int
-	// BatchCost bounds what it costs to execute the commands of one entry, as far as those
-	// who propose them know; a command that costs more has an entry of its own. Default: 10 ms.
+	// BatchCost limits the estimated CPU time of the commands in one log entry. A more expensive command gets its
+	// own entry. Default: 10 ms.
 	BatchCost time.Duration
-	// QueueBytes and QueueCommands bound what waits to be put into an entry. Propose
-	// returns cluster.ErrOverloaded at the bound. Defaults: 16 MiB and 65536.
+	// QueueBytes and QueueCommands limit the commands that wait for a log entry. Propose returns
+	// cluster.ErrOverloaded if the queue is full. Defaults: 16 MiB and 65536.
 	QueueBytes    int
 	QueueCommands int
-	// SnapshotBytes and SnapshotEntries: after so much log, the state is synced and
-	// the log is truncated. Defaults: 32 MiB and 20000.
+	// SnapshotBytes and SnapshotEntries set how much the log may grow before the state is synced and the log is
+	// truncated. Defaults: 32 MiB and 20000.
 	SnapshotBytes   int64
 	SnapshotEntries uint64
-	// TrailingBytes and TrailingEntries of log are kept behind a snapshot, for
-	// followers that are a little behind. Defaults: 16 MiB and 10000.
+	// TrailingBytes and TrailingEntries set how much of the log is kept after a snapshot, for followers that lag
+	// slightly. Defaults: 16 MiB and 10000.
 	TrailingBytes   int64
 	TrailingEntries uint64
 }
 
-// GroupConfig says what a replica is part of.
+// RaftGroupConfig describes the Raft group of a replica.
 type GroupConfig struct {
 	ID object.GroupID
-	// Peers are the nodes that hold a replica of a *new* group, this one included,
-	// the same on all of them. A group that exists keeps what its log says.
+	// Peers lists the initial members of a new Raft group, including this node. It must be the same on all of them.
+	// An existing Raft group uses the configuration in its log instead.
 	Peers []object.NodeID
-	// Join says that this replica must not found the group but wait until its leader
-	// gets in touch.
+	// Join makes the replica wait for an existing leader to contact it, instead of bootstrapping the Raft group.
 	Join bool
-	// Machine makes a state machine of the group, when Group.Machine is called or the
-	// log holds a command for it, whichever comes first; an error of it stops the
-	// replica in the second case. Calls are never side by side.
+	// Machine creates a state machine. It is called on first use, either by RaftGroup.Machine or when a log entry
+	// contains a command for the state machine. In the second case an error stops the replica. It is never called
+	// concurrently.
 	Machine func(object.MachineID) (StateMachine, error)
 }
 
-// Role tells what a replica is, and since when.
+// Role describes a replica's view of leadership in the current term.
 type Role struct {
-	// Leading says that this replica leads, and has applied everything that earlier
-	// leaders have acknowledged.
+	// Leading is true if this replica is the leader and has applied all entries that earlier leaders acknowledged.
 	Leading bool
-	// Leader is the node that leads, as far as this replica knows; may be empty.
+	// Leader is the last known leader. It is empty if no leader is known.
 	Leader object.NodeID
 	Term   uint64
 }
 
-// Replica is one member of a group.
+// Replica describes one member of a Raft group.
 type Replica struct {
 	Member MemberID
-	Node   object.NodeID // of Member
+	Node   object.NodeID // the member's node
 	Voter  bool
-	// Contact is when the leader last sent something that was acknowledged, and Match
-	// the last index that it is known to have in its log; zero where this replica does
-	// not lead, or has had no answer.
+	// LastContact is the send time of the last message that the member acknowledged. Match is the highest log index
+	// that the member is known to have. Both are zero if this replica is not the leader or has received no
+	// response.
 	Contact time.Time
 	Match   uint64
 	// Conflict is set if this replica, as the leader, found that it lacks entries that the member has committed.
 	Conflict *ConflictError
 }
 
-// Status of a replica at one moment.
+// Status is a snapshot of a replica's state and counters.
 type Status struct {
 	ID            object.GroupID
 	Role          Role
 	Replicas      []Replica
 	AppliedIndex  uint64
 	CommitIndex   uint64
-	FirstIndex    uint64 // of the log that is kept
+	FirstIndex    uint64 // oldest entry that has not been truncated
 	LastIndex     uint64
 	SnapshotIndex uint64
 	LogBytes      int64
-	Contact       time.Time // when a follower last heard of its leader
+	Contact       time.Time // when this follower last heard from its leader
 	Lease         time.Duration
-	Queued        int    // commands that wait to be put into an entry
-	Proposed      uint64 // commands taken since start
-	Applied       uint64 // commands applied since start
-	Entries       uint64 // entries applied since start
-	Err           error  // why the replica has stopped
+	Queued        int    // commands waiting for a log entry
+	Proposed      uint64 // commands accepted since startup
+	Applied       uint64 // commands applied since startup
+	Entries       uint64 // log entries applied since startup
+	Err           error  // why the replica stopped; nil while it runs
 }
 
 var (
-	// ErrTooLarge is returned by Propose for a command above Limits.CommandBytes.
-	// It had no effect and will never have one.
-	ErrTooLarge = errors.New("command is larger than a log entry can be")
-	// ErrUndecided is returned by Proposal.Result when its context has ended while the command
-	// may still be executed. It is a cluster.ErrInterrupted, too.
-	ErrUndecided = errors.New("the command has no outcome yet")
-	// ErrStopped is returned when the replica is stopped, or has stopped because of a
-	// failure. The call had no effect. Such an error is a *cluster.NotLeader also:
-	// another replica may do it.
+	// ErrTooLarge is returned by Propose if a command exceeds Limits.CommandBytes. The command will never be
+	// executed.
+	ErrTooLarge = errors.New("command exceeds the maximum size of a log entry")
+	// ErrUndecided is returned by Proposal.Result if the context ends while the command may still be executed. The
+	// error also matches cluster.ErrInterrupted.
+	ErrUndecided = errors.New("outcome of the command is not yet known")
+	// ErrStopped is returned if the replica was closed or has failed. The call had no effect. The error also
+	// matches *cluster.NotLeader, because another replica may be able to serve the call.
 	ErrStopped = errors.New("replica is stopped")
-	// ErrStale is returned by ReadStale when the replica is further behind than
-	// allowed.
-	ErrStale = errors.New("replica is further behind than allowed")
-	// ErrNoChecksum is returned for a checksum that the replica does not have (any
-	// more, or yet).
+	// ErrStale is returned by ReadStale if the replica exceeds the allowed staleness.
+	ErrStale = errors.New("replica is too stale")
+	// ErrNoChecksum is returned if the replica has not computed the requested checksum, or has already discarded
+	// it.
 	ErrNoChecksum = errors.New("replica has no checksum at that index")
 )
 
-// Checksum is the hash of all that a replica holds of a state machine at an index of its
-// log.
+// Checksum is the hash of one replica's data for a state machine at a log index.
 type Checksum struct {
 	Index uint64
 	Hash  uint64

@@ -18,8 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// commitBytes bounds what entries write before the batch that they share is
-// committed.
+// maxApplyBatchBytes is the size at which the storage batch that consecutive log entries share is committed.
 const commitBytes = 4 << 20
 
 var keyApplied = []byte("applied") // a key of Space.Meta: index (8), term (8)
@@ -28,32 +27,32 @@ var keyApplied = []byte("applied") // a key of Space.Meta: index (8), term (8)
 // another replica. Only such a state may be ahead of the log.
 var keyReceived = []byte("received")
 
-// applied is what an entry's future gives: the results of its commands.
+// applyResult is the response of a log entry's Raft future. It has one result for each proposal in the entry.
 type applied struct {
 	results []any
 	err     error
 }
 
-// applier is raft's FSM: it runs the group's state machines. But for machine its methods
-// are called on raft's FSM goroutine only.
+// applier implements raft.FSM and runs the Raft group's state machines. All methods except machine are called only
+// on Raft's FSM goroutine.
 type applier struct {
 	g     *Group
 	space *storage.Space
 	make  func(object.MachineID) (StateMachine, error)
 
-	mu       sync.Mutex // held while entries are applied; guards what follows
+	mu       sync.Mutex // held while entries are applied; guards the fields below
 	machines map[object.MachineID]*Machine
-	index    uint64 // of the last entry in the batch, or committed
+	index    uint64 // last entry applied to the batch or committed
 	term     uint64
 	terms    []byte // the value of keyTerms
 	commands []Addressed
-	sizes    []int      // of proposals
-	touched  []*Machine // that the entry has commands for
+	sizes    []int      // number of commands in each proposal
+	touched  []*Machine // state machines that the current entry addresses
 	batch    *storage.Batch
-	entries  uint64 // in the batch
+	entries  uint64 // log entries in the batch
 	count    uint64 // commands in the batch
 	attempt  slot
-	left     int // commands of the entry that is being executed, from the present one on
+	left     int // unexecuted commands of the entry, including the current one
 	slow     slowLog
 	stopped  error
 }
@@ -68,12 +67,12 @@ func readApplied(r interface {
 		return 0, 0, err
 	}
 	if len(value) != 16 {
-		return 0, 0, fmt.Errorf("%w: applied index of %d bytes", storage.ErrCorrupt, len(value))
+		return 0, 0, fmt.Errorf("%w: applied index has invalid length %d", storage.ErrCorrupt, len(value))
 	}
 	return binary.BigEndian.Uint64(value), binary.BigEndian.Uint64(value[8:]), nil
 }
 
-// open reads what is applied, and loads the state machines that are in use, anew.
+// open reads the applied index and reloads the state machines that are in use.
 func (a *applier) open() (err error) {
 	if a.index, a.term, err = readApplied(a.space); err != nil {
 		return err
@@ -95,14 +94,13 @@ func (a *applier) open() (err error) {
 // Apply applies one entry.
 func (a *applier) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries. Nobody hears of results before they are committed to
-// the space together with the applied index. After a failure it applies nothing
-// any more.
+// ApplyBatch applies log entries. Results are delivered only after the writes are committed to the space together
+// with the applied index. After a failure, no further entries are applied.
 func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var own *flight // the entry of this replica's clients that is among them
+	var own *flight // the entry that this replica proposed, if it is in logs
 	var at int
 	if a.stopped == nil {
 		a.guard(func() error {
@@ -124,11 +122,11 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 	return results
 }
 
-// guard runs f; an error, a panic, or an end of the goroutine stops the replica.
+// runGuarded runs f, and stops the replica if f returns an error, panics or exits its goroutine.
 func (a *applier) guard(f func() error) {
-	ended := errors.New("storage has failed under it")
+	ended := errors.New("storage failed during apply")
 	err := ended
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // of Attempts' file, if the disk is full
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // writing the mapped attempts file can fault on a full disk
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("state machine panicked: %v\n%s", p, debug.Stack())
@@ -136,11 +134,11 @@ func (a *applier) guard(f func() error) {
 				err = fmt.Errorf("%s: %w", a.describe(a.commands[len(a.commands)-a.left:][:1]), err)
 			}
 		} else if err != nil {
-			a.attempt.end() // the entry is not to blame, or says what is wrong each time
+			a.attempt.end() // only crashes count toward quarantine, not ordinary errors
 		}
 		a.drop()
 		if err != nil {
-			a.stopped = fmt.Errorf("apply log entry %d: %w", a.index, err)
+			a.stopped = fmt.Errorf("could not apply log entry %d: %w", a.index, err)
 			a.g.fail(a.stopped)
 		}
 	}()
@@ -161,7 +159,7 @@ func (a *applier) drop() {
 func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 	for i, l := range logs {
 		if l.Index <= a.index {
-			continue // applied before a restart, or contained in the state that was received
+			continue // applied before a restart, or included in a state transfer
 		}
 		out, err := a.applyEntry(l)
 		if err != nil {
@@ -180,7 +178,7 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 // applyEntry applies an entry to the batch, and returns the results of its proposals.
 func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	sum := l.Type == raft.LogCommand && len(l.Data) > 0 && (l.Data[0] == entryChecksum || l.Data[0] == entryBackgroundChecksum)
-	if sum { // before the index moves: who waits for that finds the checksum begun
+	if sum { // before the index advances, so that its waiters find the checksum job
 		if out, err = a.checksum(l); err != nil {
 			return nil, err
 		}
@@ -199,8 +197,8 @@ func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	return a.execute(l)
 }
 
-// execute executes the commands of an entry and returns the results of its proposals. It notes
-// the attempt, which stays noted where a command ends the process, or panics.
+// execute executes the commands of a log entry and returns the results of its proposals. It records the attempt
+// first. The record remains if a command panics or crashes the process.
 func (a *applier) execute(l *raft.Log) (out []any, err error) {
 	if a.commands, a.sizes, err = decodeCommands(a.commands[:0], a.sizes[:0], l.Data); err != nil {
 		return nil, err
@@ -252,8 +250,8 @@ func (a *applier) executeOne(l *raft.Log, c Addressed, at int, out []any) error 
 	return m.execute(c.Command, at, out)
 }
 
-// executeJointly has all machines consider their commands, and carry them out if all
-// agree. It returns their results, an []any.
+// executeSingleEntry runs a single-entry commit. Every state machine evaluates its command, and the commands are
+// applied only if all agree. The result is an []any with one element for each command.
 func (a *applier) executeJointly(l *raft.Log, commands []Addressed) (any, error) {
 	results, all := make([]any, len(commands)), true
 	machines := make([]*Machine, len(commands))
@@ -263,7 +261,7 @@ func (a *applier) executeJointly(l *raft.Log, commands []Addressed) (any, error)
 			return nil, err
 		}
 		if m.joint == nil || slices.Contains(machines, m) {
-			return nil, fmt.Errorf("%w: state machine %d cannot take part in this", errEntry, c.To)
+			return nil, fmt.Errorf("%w: state machine %d cannot take part in this single-entry commit", errEntry, c.To)
 		}
 		result, agreed, err := m.joint.Consider(c.Command, results[:i])
 		if err != nil {
@@ -280,7 +278,7 @@ func (a *applier) executeJointly(l *raft.Log, commands []Addressed) (any, error)
 	return results, nil
 }
 
-// begun returns a state machine that has begun with an entry.
+// machineForEntry returns a state machine, and begins the log entry on it if it has not yet been begun.
 func (a *applier) begun(l *raft.Log, id object.MachineID) (*Machine, error) {
 	m, err := a.machine(id)
 	if err == nil && !m.touched {
@@ -290,7 +288,7 @@ func (a *applier) begun(l *raft.Log, id object.MachineID) (*Machine, error) {
 	return m, err
 }
 
-// checksum begins a checksum of what is applied before the entry.
+// startChecksum starts a checksum of the state as of just before the log entry.
 func (a *applier) checksum(l *raft.Log) ([]any, error) {
 	id, err := decodeChecksum(l.Data)
 	if err != nil {
@@ -302,8 +300,8 @@ func (a *applier) checksum(l *raft.Log) ([]any, error) {
 	return []any{a.g.checksums.start(a.space.Part(uint32(id)), l.Index, l.Data[0] == entryBackgroundChecksum)}, nil
 }
 
-// machine returns a state machine, which is made and opened when it is asked for first:
-// one that was given no commands yet is empty. mu is held.
+// machine returns a state machine, creating and opening it on first use. A state machine that has never received a
+// command is empty. The caller holds mu.
 func (a *applier) machine(id object.MachineID) (*Machine, error) {
 	if m := a.machines[id]; m != nil {
 		return m, nil
@@ -325,14 +323,14 @@ func (a *applier) machine(id object.MachineID) (*Machine, error) {
 	return m, nil
 }
 
-// commit makes what the batch holds visible.
+// commit commits the batch, which makes its writes visible.
 func (a *applier) commit() error {
 	if a.batch == nil {
 		return nil
 	}
 	a.batch.SetMeta(keyApplied, appendU64(make([]byte, 0, 16), a.index, a.term))
 	a.g.gate.begin()
-	a.g.shown.Store(a.index) // before anybody can read it
+	a.g.shown.Store(a.index) // before the writes become readable
 	if err := a.batch.Commit(storage.NoSync); err != nil {
 		return err
 	}
@@ -349,7 +347,7 @@ func (a *applier) commit() error {
 	return nil
 }
 
-// Snapshot notes what is applied; Persist sees to it that it is on disk.
+// Snapshot captures the applied index. Persist then makes the state at that index durable.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -361,7 +359,7 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 
 type snapshot struct {
 	g     *Group
-	index uint64 // applied
+	index uint64 // applied index
 }
 
 // Persist syncs the state store. It writes nothing to the sink: see
@@ -369,7 +367,7 @@ type snapshot struct {
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	own, ok := sink.(*snapshotSink)
 	if !ok {
-		return fmt.Errorf("snapshot sink is a %T", sink)
+		return fmt.Errorf("unexpected snapshot sink type %T", sink)
 	}
 	own.local, own.state = true, s.index
 	return s.g.host.cfg.State.Sync(s.g.ctx)
@@ -378,8 +376,8 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 // Release does nothing.
 func (s snapshot) Release() {}
 
-// Restore replaces the content of the space by that of the replica that the token
-// names. A failure leaves the old content; raft tries again.
+// Restore replaces the content of the space with the state of the replica named in the snapshot token. After a
+// failure the old content remains, and Raft retries.
 func (a *applier) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	if a.stopped != nil {
@@ -394,7 +392,7 @@ func (a *applier) Restore(r io.ReadCloser) error {
 		return err
 	}
 	if t.group != a.g.id {
-		return fmt.Errorf("snapshot is of group %d", t.group)
+		return fmt.Errorf("snapshot belongs to Raft group %d", t.group)
 	}
 	if t.index > a.index {
 		if err := a.fetch(t); err != nil {
@@ -404,7 +402,7 @@ func (a *applier) Restore(r io.ReadCloser) error {
 	return a.g.snapshots.adopt(text, t.index)
 }
 
-// fetch gets the state and changes over to it.
+// fetch receives the state from another replica and switches to it.
 func (a *applier) fetch(t token) error {
 	replacement, err := a.space.Replace()
 	if err != nil {
@@ -412,12 +410,12 @@ func (a *applier) fetch(t token) error {
 	}
 	defer replacement.Abort()
 	if _, err := fetchState(a.g, t, replacement); err != nil {
-		return fmt.Errorf("fetch state of group %d from %s: %w", t.group, t.node, err)
+		return fmt.Errorf("could not fetch state of Raft group %d from %s: %w", t.group, t.node, err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.guard(func() error {
-		a.g.changeover.Lock() // reads must not see new content with old memory
+		a.g.changeover.Lock() // reads must not combine new content with old in-memory state
 		defer a.g.changeover.Unlock()
 		a.g.gate.breakHolds()
 		if err := replacement.Finish(); err != nil {

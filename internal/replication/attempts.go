@@ -11,24 +11,29 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// attemptsMost is how often an entry may end the process, or its replica, while it is executed.
-// After that it is not tried again.
+// maxAttempts is the number of times that a log entry may crash the process or its replica before it is
+// quarantined.
 const attemptsMost = 2
 
-// Attempts remembers which log entries were being executed when the process ended, or when a
-// state machine panicked. It is a small file that is mapped into memory: to note an entry costs
-// a store, and what is noted outlasts the process, though not a loss of power.
+// ApplyAttempts records which log entries were executing when the process died or a state machine panicked. It is a
+// small memory-mapped file, so recording an entry costs one memory write. The record survives a process crash, but
+// not a power failure.
 //
-// An entry that has ended two attempts is quarantined: replicas do not skip entries, so the
-// replica stops there, and says so, until Retry.
+// An entry that has caused two crashes is quarantined. Replicas cannot skip entries, so the replica stops with an
+// error at that entry until Retry is called.
 type Attempts struct {
-	mu  sync.Mutex // guards the choice of slots
-	mem []byte     // slots of slotBytes; each then belongs to its group's applier
+	mu  sync.Mutex // guards slot allocation
+	mem []byte     // slots of slotBytes each, owned by their Raft groups' appliers
 }
 
-// A slot: the group's number and one (0: free), the entry that is being executed (0: none), the
-// entry that ended the last attempt, how often it did, the last applied entry, and the bitwise
-// complement of that entry as a check; 8 bytes each.
+// A slot has six fields of 8 bytes each:
+//
+//   - the Raft group ID plus one, or 0 if the slot is free
+//   - the index of the executing entry, or 0
+//   - the index of the entry that caused the last crash
+//   - the number of crashes that this entry caused
+//   - the applied index
+//   - the bitwise complement of the applied index, as a check
 const (
 	slotBytes                                        = 48
 	slotApplied, slotAppliedCheck                    = 32, 40
@@ -36,22 +41,22 @@ const (
 	attemptsSlots                                    = 2048
 )
 
-// Quarantined is an entry that is not tried again.
+// QuarantinedEntry identifies a log entry that is no longer executed because it caused repeated crashes.
 type Quarantined struct {
 	Group object.GroupID
 	Entry uint64
-	Times uint64 // that it has ended an attempt
+	Times uint64 // number of crashes
 }
 
-// OpenAttempts opens or makes the file. It is let go with the end of the process: a replica that
-// hangs may still use it.
+// OpenApplyAttempts opens or creates the file. The file stays mapped until the process exits, because a hung
+// replica may still write to it.
 func OpenAttempts(path string) (*Attempts, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	// It is written as a whole first: a store into a hole fails when the disk is full.
+	// Allocate the whole file first. Writing to a hole through the mapping would fault on a full disk.
 	if info, err := f.Stat(); err != nil {
 		return nil, err
 	} else if info.Size() != attemptsSlots*slotBytes {
@@ -61,12 +66,12 @@ func OpenAttempts(path string) (*Attempts, error) {
 	}
 	mem, err := syscall.Mmap(int(f.Fd()), 0, attemptsSlots*slotBytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 	if err != nil {
-		return nil, fmt.Errorf("map %s: %w", path, err)
+		return nil, fmt.Errorf("could not map %s: %w", path, err)
 	}
 	return &Attempts{mem: mem}, nil
 }
 
-// each calls f for the slots in use.
+// forEachSlot calls f for each slot that is in use.
 func (a *Attempts) each(f func(s slot)) {
 	for at := 0; at < len(a.mem); at += slotBytes {
 		if s := slot(a.mem[at : at+slotBytes]); s.get(slotGroup) != 0 {
@@ -75,12 +80,12 @@ func (a *Attempts) each(f func(s slot)) {
 	}
 }
 
-// Quarantined lists the entries that are not tried again.
+// Quarantined returns the quarantined log entries.
 func (a *Attempts) Quarantined() (list []Quarantined) {
 	a.each(func(s slot) {
 		entry, times := s.get(slotSuspect), s.get(slotTimes)
 		if executing := s.get(slotExecuting); executing != 0 && executing == entry {
-			times++ // the process has ended since
+			times++ // a crash that start has not counted yet
 		}
 		if times >= attemptsMost {
 			list = append(list, Quarantined{Group: object.GroupID(s.get(slotGroup) - 1), Entry: entry, Times: times})
@@ -89,7 +94,7 @@ func (a *Attempts) Quarantined() (list []Quarantined) {
 	return list
 }
 
-// Retry has all entries tried again, when their replicas are started next.
+// Retry lifts all quarantines. The entries are executed again when their replicas next start.
 func (a *Attempts) Retry() {
 	a.each(func(s slot) {
 		s.set(slotExecuting, 0)
@@ -97,7 +102,8 @@ func (a *Attempts) Retry() {
 	})
 }
 
-// start returns the slot of a group whose replica starts, and counts what has ended the last one.
+// start returns the slot for a replica that is starting. If the previous run died while executing an entry, it
+// counts a crash for that entry.
 func (a *Attempts) start(group object.GroupID) (slot, error) {
 	if a == nil {
 		return make(slot, slotBytes), nil
@@ -117,7 +123,7 @@ func (a *Attempts) start(group object.GroupID) (slot, error) {
 		}
 	}
 	if s == nil {
-		return nil, errors.New("the node has replicas of too many groups")
+		return nil, errors.New("too many Raft groups on this node")
 	}
 	if executing := s.get(slotExecuting); executing != 0 {
 		if executing != s.get(slotSuspect) {
@@ -130,14 +136,14 @@ func (a *Attempts) start(group object.GroupID) (slot, error) {
 	return s, nil
 }
 
-// slot is what is noted of one group. Each number is written at once: a process that ends
-// leaves the old one or the new one.
+// attemptSlot is the record of one Raft group. Each field is written with a single store, so a crash leaves either
+// the old or the new value.
 type slot []byte
 
 func (s slot) get(at int) uint64    { return binary.LittleEndian.Uint64(s[at:]) }
 func (s slot) set(at int, v uint64) { binary.LittleEndian.PutUint64(s[at:], v) }
 
-// begin notes that an entry is being executed; an error says that it is not to be.
+// begin records that an entry is executing. It returns an error if the entry is quarantined.
 func (s slot) begin(entry uint64) error {
 	if times := s.get(slotTimes); times >= attemptsMost && entry == s.get(slotSuspect) {
 		return &quarantinedError{entry: entry, times: times}
@@ -146,16 +152,16 @@ func (s slot) begin(entry uint64) error {
 	return nil
 }
 
-// end notes that the entry has not ended anything.
+// end records that the entry finished without a crash.
 func (s slot) end() { s.set(slotExecuting, 0) }
 
-// setApplied notes the last applied entry, so that the next process knows it to be committed.
+// setApplied records the applied index, so that the next process knows that this entry is committed.
 func (s slot) setApplied(entry uint64) {
 	s.set(slotApplied, entry)
 	s.set(slotAppliedCheck, ^entry)
 }
 
-// applied returns the entry that setApplied noted, or zero if there is none or the slot is damaged.
+// applied returns the index that setApplied recorded, or zero if there is none or the slot is damaged.
 func (s slot) applied() uint64 {
 	if entry := s.get(slotApplied); entry == ^s.get(slotAppliedCheck) {
 		return entry
@@ -163,10 +169,10 @@ func (s slot) applied() uint64 {
 	return 0
 }
 
-// quarantinedError stops a replica before an entry.
+// quarantinedError is the error with which a replica stops at a quarantined entry.
 type quarantinedError struct{ entry, times uint64 }
 
 func (e *quarantinedError) Error() string {
-	return fmt.Sprintf("it has ended %d attempts to execute it, and is not tried again: install a version that can execute it, "+
-		"run \"ssmr-server quarantine retry\" with the configuration of this node, and start it again", e.times)
+	return fmt.Sprintf("the entry is quarantined after causing %d crashes; install a version that can execute it, "+
+		"run \"ssmr-server quarantine retry\" with this node's configuration, and restart the node", e.times)
 }

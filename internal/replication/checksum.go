@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// keptChecksums bounds the checksums that a replica remembers.
+// maxChecksumJobs is the number of recent checksums that a replica retains.
 const keptChecksums = 64
 
 // A background checksum pauses for backgroundPause after each backgroundStepBytes, which limits it to 8 MiB per second.
@@ -25,13 +25,13 @@ const (
 	backgroundPause     = time.Second / 32
 )
 
-// checksums are what a replica has computed lately. A checksum is computed when an
-// entry that asks for it is applied, so that all replicas compute it of the same
-// content: the content is pinned there and then, and hashed beside what follows.
+// checksumJobs holds a replica's recent checksum computations. A checksum is requested through a log entry, so all
+// replicas hash the state at the same index. Applying that entry takes a storage snapshot, which is hashed in the
+// background while later entries are applied.
 type checksums struct {
 	g *Group
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	list []*checksumJob
 	// cancelBackground cancels the newest background checksum. A replica that replays its log would otherwise run many at once.
 	cancelBackground context.CancelFunc
@@ -40,11 +40,11 @@ type checksums struct {
 type checksumJob struct {
 	index uint64
 	done  chan struct{}
-	sum   Checksum // written before done is closed, as is err
+	sum   Checksum // sum and err are set before done is closed
 	err   error
 }
 
-// start pins the content and begins to hash it.
+// start takes a snapshot of the space and hashes it in the background.
 func (c *checksums) start(space *storage.Space, index uint64, background bool) *checksumJob {
 	job := &checksumJob{index: index, done: make(chan struct{})}
 	ctx := c.g.ctx
@@ -132,9 +132,8 @@ func hashSnapshot(ctx context.Context, snap *storage.Snapshot, index uint64, bac
 	return sum, nil
 }
 
-// TakeChecksum has all replicas compute the hash of the machine's content at the same
-// index, and returns this replica's. It is for leaders; its errors are those of
-// Propose.
+// TakeChecksum makes all replicas hash the state machine's data at the same log index, and returns the local
+// result. It must be called on the leader, and returns the same errors as Propose.
 func (m *Machine) TakeChecksum(ctx context.Context) (Checksum, error) {
 	return m.takeChecksum(ctx, entryChecksum)
 }
@@ -152,14 +151,14 @@ func (m *Machine) takeChecksum(ctx context.Context, kind byte) (Checksum, error)
 	}
 	job, ok := result.(*checksumJob)
 	if !ok {
-		return Checksum{}, fmt.Errorf("checksum gave a %T", result)
+		return Checksum{}, fmt.Errorf("unexpected checksum result type %T", result)
 	}
 	return job.wait(ctx)
 }
 
-// Checksum returns the hash that a node's replica has computed for TakeChecksum at
-// an index; it waits until the replica gets there. ErrNoChecksum means that it has
-// none, as after a restart.
+// Checksum returns the checksum that a node's replica computed for TakeChecksum at index. It waits until that
+// replica has applied the index. It returns ErrNoChecksum if the replica does not have the checksum, for example
+// after a restart.
 func (g *Group) Checksum(ctx context.Context, node object.NodeID, index uint64) (Checksum, error) {
 	if node == g.host.self {
 		return g.ownChecksum(ctx, index)
@@ -170,7 +169,7 @@ func (g *Group) Checksum(ctx context.Context, node object.NodeID, index uint64) 
 	}
 	r := reader{b: answer}
 	if r.u8() == 0 {
-		return Checksum{}, fmt.Errorf("%w: node %s, group %d, index %d", ErrNoChecksum, node, g.id, index)
+		return Checksum{}, fmt.Errorf("%w: node %s, Raft group %d, index %d", ErrNoChecksum, node, g.id, index)
 	}
 	sum := Checksum{Index: r.u64(), Hash: r.u64(), Keys: r.u64(), Bytes: r.u64()}
 	return sum, r.done()
@@ -182,7 +181,7 @@ func (g *Group) ownChecksum(ctx context.Context, index uint64) (Checksum, error)
 	}
 	job := g.checksums.find(index)
 	if job == nil {
-		return Checksum{}, fmt.Errorf("%w: node %s, group %d, index %d", ErrNoChecksum, g.host.self, g.id, index)
+		return Checksum{}, fmt.Errorf("%w: node %s, Raft group %d, index %d", ErrNoChecksum, g.host.self, g.id, index)
 	}
 	return job.wait(ctx)
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Raft guarantees that every leader has every committed entry, but only if no voter forgets what it has
-// acknowledged. If a voter is restored from an old copy and nobody notices, a leader can be elected that lacks
-// committed entries. Raft would then overwrite those entries on the replicas that still have them, or leave their
-// state different from the leader's.
+// Raft guarantees that every leader has every committed entry, but only if no voter forgets the entries that it has
+// acknowledged. If a voter is restored from an old copy and this goes undetected, a leader can be elected that
+// lacks committed entries. Raft would then overwrite those entries on the replicas that still have them, or leave
+// their state different from the leader's.
 //
-// A leader therefore asks each member for its newest committed entry before it sends anything else in a term. If the
-// leader lacks that entry, it sends nothing to the member, and tells it to stop with a ConflictError.
+// A leader therefore asks each member for its newest committed entry before it sends anything else in a term. If
+// the leader lacks that entry, it sends nothing to the member, and tells it to stop with a ConflictError.
 
 // ConflictError stops a replica that has a committed entry which the current leader lacks. The replica's data is
 // unchanged, and may be the only copy of acknowledged writes.

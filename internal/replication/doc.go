@@ -1,73 +1,71 @@
-// Package replication keeps copies of state machines on several nodes in step. It
-// is the only importer of hashicorp/raft, and shows nothing of it.
+// Package replication replicates state machines across nodes with Raft. It is the only importer of hashicorp/raft,
+// and exposes none of that library's types.
 //
-// A Host is a node's part of all groups; a Group is one replica of a log and of the state
-// machines whose commands the log orders; a Machine is one replica of one of these.
+// A Host manages all Raft groups of one node. A RaftGroup is the node's replica of one Raft log and of the state
+// machines that share that log. A Machine is the replica of one of those state machines.
 //
 //	host, err := replication.NewHost(replication.Config{Network: transport, State: state, Log: log})
-//	group, err := host.Start(replication.GroupConfig{ID: 1, Peers: peers, Machine: makeMachine})
+//	group, err := host.Start(replication.RaftGroupConfig{ID: 1, Peers: peers, Machine: makeMachine})
 //	machine, err := group.Machine(7)
-//	result, err := machine.Propose(ctx, command)            // on the leader only
-//	err = machine.Read(ctx, func() error { ... })           // on the leader only
-//	err = machine.ReadFollowing(ctx, func() error { ... })  // on the others
+//	result, err := machine.Propose(ctx, command)                // on the leader only
+//	err = machine.Read(ctx, func() error { ... })               // on the leader only
+//	err = machine.ReadOnFollower(ctx, func() error { ... })     // on followers
 //	hold, err := machine.Hold(ctx, limit, func() error { ... }) // on the leader only
 //	valid := hold.Release(ctx)
 //	err = host.Close()
 //
-// The order: storage and network are opened before and closed after the Host. No
-// call to a group is answered before Start has returned.
+// Open the stores and the network before creating the Host, and close them after closing it. A Raft group does not
+// answer messages until Start has returned.
 //
 // # Writes
 //
-// Propose hands a command to the leader, waits until it is applied there, and
-// returns the state machine's result. Its errors say what happened:
+// Propose submits a command on the leader, waits until the leader has applied it, and returns the state machine's
+// result. The error determines whether the command may have taken effect:
 //
-//   - *cluster.NotLeader: nothing; it names the leader where that is known. ErrStopped
-//     is such an error too.
-//   - cluster.ErrOverloaded, ErrTooLarge: nothing.
-//   - cluster.ErrInterrupted: not known. The command may be executed, also later. Send
-//     it again with the same command id to learn its result.
-//   - the context's error alone: nothing.
+//   - *cluster.NotLeader: no effect. The error names the leader if it is known. ErrStopped also matches this type.
+//   - cluster.ErrOverloaded or ErrTooLarge: no effect.
+//   - cluster.ErrInterrupted: the outcome is unknown, and the command may still be executed later. Retry with the
+//     same command ID to get its result.
+//   - The context's error, without ErrInterrupted: no effect.
 //
-// Until an entry is committed, commands gather; the next entry holds them
-// all, within Limits, whatever machines of the group they are for.
+// While one log entry is in flight, new commands are queued. The next entry batches the queued commands for all
+// state machines of the Raft group, up to the configured Limits.
 //
-// ProposeJointly hands over commands for several machines of a group, which take effect
-// together or not at all, at one place in the log (Joint).
+// ProposeSingleEntry submits commands for several state machines of one Raft group. They take effect atomically, at
+// one position in the log (see SingleEntryParticipant).
 //
 // # Reads
 //
-// Read runs a function that reads the state machine, and returns nil only if what
-// it read includes every write that was acknowledged before Read was called. The
-// function may run before that is known: use what it read only if Read returns
-// nil. Such reads do not go through the log. They rest on a lease: a follower that
-// acknowledges a message of its leader promises to vote for no other for one
-// heartbeat time-out from then on; so a leader that has such promises of a quorum,
-// for messages that it *sent* not longer than nine tenths of that ago, knows that
-// there is no other. It counts from the sending, on its own monotonic clock, and
-// looks at the clock after the read: it may have been stopped at any moment. Where
-// the lease does not hold, Read waits for the acknowledgements of messages that
-// were sent after it was called, which needs no clock at all.
+// Read is a linearizable read. It runs a function that reads the state machine, and returns nil only if the
+// function saw every write that was acknowledged before the call. The function may run before this is confirmed, so
+// use its output only if Read returns nil.
 //
-// What the lease assumes: monotonic clocks that run within 10 % of each other's
-// speed, also across a suspended process. See Timing.NoLease.
+// Reads bypass the log and rely on a leader lease. A follower that acknowledges a message from its leader promises
+// not to vote for another node for one heartbeat timeout. If a quorum has acknowledged messages that the leader
+// sent within the last 90% of that timeout, no other leader can exist. The leader measures from the time of
+// sending, on its own monotonic clock. It checks the clock after the read, because the process may be paused at any
+// point. Without a valid lease, Read waits until a quorum acknowledges messages that were sent after the call,
+// which does not depend on clocks.
 //
-// ReadFollowing promises the same on a replica that does not lead, from its own state,
-// or returns ErrBehind. Reads that wait for the leader's word share one question; where
-// there are many questions and no writes, one answer is good for two milliseconds.
+// The lease assumes that the nodes' monotonic clocks run within 10% of each other's speed, even while a process is
+// suspended. See Timing.NoLease.
 //
-// Hold pins a state on the leader and keeps it the newest that anybody sees, until
-// Release. States of several groups that are held at once are of one moment.
+// ReadOnFollower provides the same guarantee from a follower's own state, or returns ErrBehind. Concurrent reads
+// share one request for the leader's applied index. If these requests are frequent and there are no writes, one
+// response stays valid for two milliseconds.
 //
-// ReadStale reads on any replica what is at most so old.
+// Hold pins the leader's state and keeps newer writes invisible until Release. The states of several Raft groups
+// that are held at the same time form a consistent snapshot.
+//
+// ReadStale reads from any replica, with bounded staleness.
 //
 // # Failures
 //
-// A replica whose state machine returns an error or panics, or whose storage
-// fails, stops: Group.Done is closed and Err says why. The others go on. It does
-// not skip the entry; after a restart it tries it again. One that has ended two attempts, or
-// the process, is left alone (Attempts).
+// A replica stops if its state machine returns an error or panics, or if its storage fails. RaftGroup.Done is then
+// closed and Err returns the cause. Other replicas keep running. A replica never skips the failed entry, and
+// retries it after a restart. An entry that has crashed the replica or the process twice is quarantined (see
+// ApplyAttempts).
 //
-// A follower that is too far behind for the log that is kept is sent the whole
-// state over a stream, beside its old state, and changes over when it has it all.
+// If a follower needs entries that were already truncated, it receives the whole state over a stream. It keeps its
+// old state until the transfer is complete, and then switches atomically.
 package replication

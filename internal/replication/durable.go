@@ -6,27 +6,24 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// A leader's own copy of a command reaches the disk while the followers' copies do:
-// StoreLogs returns before, and raft counts the copy at once. Nobody may hear of
-// that before it is true. Until the leader's disk has the entry
+// The leader syncs a command entry to its own disk in parallel with replicating it. StoreLogs returns before the
+// sync completes, and Raft immediately counts the leader's copy toward the quorum. That assumption must not become
+// visible until it is true. Until the entry is durable on the leader:
 //
-//   - it is not applied by the leader (applier.ApplyBatch), so it is neither answered
-//     nor read;
-//   - followers are not told that it is committed (transport.AppendEntries);
-//   - this replica, if it follows another by then, does not acknowledge it
-//     (transport.handleAppend).
+//   - The leader does not apply it (applier.ApplyBatch), so it is neither acknowledged to the client nor readable.
+//   - The leader does not report it to followers as committed (transport.AppendEntries).
+//   - If this replica has since become a follower, it does not acknowledge the entry (transport.handleAppend).
 //
-// What this replica says beside that goes through its disk behind the entry: votes,
-// and everything else that it stores. If it crashes before, the entry was stored by
-// others only, as one that their leader has sent and never stored itself.
+// Votes and all other records that the replica stores reach the disk after the entry. If the replica crashes before
+// the sync, only other replicas have the entry, as if the leader had sent it without storing it.
 
-// logSync is a write of entries that nobody has found to be on disk yet.
+// pendingSync is a write of log entries that is not yet known to be durable.
 type logSync struct {
 	last  uint64 // guarded by logStore.mu
 	batch *storage.Batch
 }
 
-// finish waits for the disk, for writes that were taken out of syncing.
+// finishSyncs waits until the given writes, which takeSyncs returned, are durable.
 func (s *logStore) finish(writes []*logSync) {
 	for _, w := range writes {
 		err := w.batch.Wait()
@@ -38,12 +35,12 @@ func (s *logStore) finish(writes []*logSync) {
 		}
 		s.mu.Unlock()
 		if err != nil {
-			s.fatal(fmt.Errorf("store log entries: %w", err))
+			s.fatal(fmt.Errorf("could not store log entries: %w", err))
 		}
 	}
 }
 
-// takeSyncs takes the writes that nobody waits for yet, up to the one with an entry. mu is held.
+// takeSyncs claims the unclaimed pending writes, up to the one that contains index. The caller holds mu.
 func (s *logStore) takeSyncs(index uint64) []*logSync {
 	n := 0
 	for n < len(s.syncing) && (n == 0 || s.syncing[n-1].last < index) {
@@ -55,7 +52,7 @@ func (s *logStore) takeSyncs(index uint64) []*logSync {
 	return taken
 }
 
-// moveDurable notes that an entry, and all before it, are on disk. mu is held.
+// advanceDurable records that all entries up to index are on disk. The caller holds mu.
 func (s *logStore) moveDurable(index uint64) {
 	if index > s.durable {
 		s.durable = index
@@ -63,7 +60,7 @@ func (s *logStore) moveDurable(index uint64) {
 	}
 }
 
-// wake wakes who waits for durable. mu is held.
+// wake wakes the goroutines that are blocked in waitDurable. The caller holds mu.
 func (s *logStore) wake() {
 	if s.synced != nil {
 		close(s.synced)
@@ -71,15 +68,15 @@ func (s *logStore) wake() {
 	}
 }
 
-// onDisk returns the last entry that is on disk.
+// durableIndex returns the index of the last entry that is on disk.
 func (s *logStore) onDisk() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.durable
 }
 
-// awaitDisk waits until an entry is on disk, or is in the log no more. The first who does
-// waits for the write itself: a goroutine between them would be one more to wake.
+// waitDurable waits until an entry is on disk or has been removed from the log. The first caller waits for the sync
+// itself, which saves waking a helper goroutine.
 func (s *logStore) awaitDisk(index uint64) error {
 	for {
 		s.mu.Lock()

@@ -14,28 +14,27 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Kinds of entries, the first byte of an entry's data. They are in logs: append
-// only.
+// The first byte of a log entry's data is its kind. These values are stored on disk, so never renumber them.
 const (
-	// uvarint count of proposals, then for each: uvarint count of its commands (more than
-	// one: they are executed jointly), and for each of these: uvarint machine, uvarint
-	// length, bytes.
+	// entryCommands is followed by the number of proposals. Each proposal is a command count and then, for each
+	// command, the state machine ID, the length and the bytes. All numbers are uvarints. A proposal with several
+	// commands is a single-entry commit.
 	entryCommands   byte = 1
-	entryChecksum   byte = 2 // uvarint machine; every replica computes a checksum of it
-	entryCompressed byte = 3 // an entry of commands, as a block of S2
+	entryChecksum   byte = 2 // followed by the ID of the state machine to hash (uvarint)
+	entryCompressed byte = 3 // an entryCommands entry, compressed as one S2 block
 	// entryBackgroundChecksum is like entryChecksum, but the checksum is computed at a limited rate.
 	entryBackgroundChecksum byte = 4
 )
 
-// maxEntryCommands bounds what a decoder makes room for.
+// maxEntryCommands limits the counts that the decoder accepts, which bounds its allocations.
 const maxEntryCommands = 1 << 20
 
-var errEntry = errors.New("log entry cannot be decoded")
+var errEntry = errors.New("could not decode log entry")
 
-// commandOverhead bounds what encoding adds to a command.
+// commandOverhead is the maximum number of bytes that encoding adds to a command.
 const commandOverhead = 3 * binary.MaxVarintLen32
 
-// appendCommandsHeader begins the data of an entry of commands.
+// appendCommandsHeader appends the header of an entryCommands entry with count proposals.
 func appendCommandsHeader(dst []byte, count int) []byte {
 	return binary.AppendUvarint(append(dst, entryCommands), uint64(count))
 }
@@ -50,11 +49,12 @@ func appendProposal(dst []byte, commands []Addressed) []byte {
 	return dst
 }
 
-// Entries between these sizes are compressed: every replica writes their bytes twice, and the leader sends them to each. Smaller ones
-// gain little, and a larger one would hold up the log while it is compressed.
+// Log entries between these sizes are compressed, because every replica writes them twice and the leader sends them
+// to each follower. Smaller entries gain little, and compressing a larger one would block the log for too long.
 const leastCompressed, mostCompressed = 32 << 10, 2 << 20
 
-// compressEntry returns the data of an entry of commands as it is logged.
+// compressEntry compresses an entryCommands entry if its size is in range and compression saves at least an eighth.
+// Otherwise it returns data unchanged.
 func compressEntry(data []byte) []byte {
 	if len(data) < leastCompressed || len(data) > mostCompressed {
 		return data
@@ -71,22 +71,22 @@ func compressEntry(data []byte) []byte {
 
 var compressionRoom = sync.Pool{New: func() any { return new([]byte) }}
 
-// savedBytes is what compression has taken off an entry.
+// compressionSavings returns the number of bytes that compression removed from a log entry.
 func savedBytes(l *raft.Log) int {
 	if l.Type != raft.LogCommand || len(l.Data) == 0 || l.Data[0] != entryCompressed {
 		return 0
 	}
-	n, _ := s2.DecodedLen(l.Data[1:]) // an error shows when it is applied
+	n, _ := s2.DecodedLen(l.Data[1:]) // an error is reported when the entry is applied
 	return max(min(n, mostCompressed)-len(l.Data), 0)
 }
 
-// expandEntry is the inverse of compressEntry.
+// decompressEntry is the inverse of compressEntry.
 func expandEntry(data []byte) ([]byte, error) {
 	if len(data) == 0 || data[0] != entryCompressed {
 		return data, nil
 	}
 	if n, err := s2.DecodedLen(data[1:]); err != nil || n > mostCompressed {
-		return nil, fmt.Errorf("%w: size of what is compressed", errEntry)
+		return nil, fmt.Errorf("%w: invalid uncompressed size", errEntry)
 	}
 	data, err := s2.Decode(nil, data[1:])
 	if err != nil {
@@ -95,26 +95,26 @@ func expandEntry(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// appendChecksumEntry makes the data of an entry that asks for a checksum.
+// appendChecksumEntry encodes a log entry that requests a checksum.
 func appendChecksumEntry(dst []byte, kind byte, of object.MachineID) []byte {
 	return binary.AppendUvarint(append(dst, kind), uint64(of))
 }
 
-// decodeCommands appends the commands of an entry to dst, and for each proposal to sizes
-// how many are its own. They may share memory with data.
+// decodeCommands appends the commands of a log entry to dst, and the command count of each proposal to sizes. The
+// commands may share memory with data.
 func decodeCommands(dst []Addressed, sizes []int, data []byte) ([]Addressed, []int, error) {
 	data, err := expandEntry(data)
 	if err != nil {
 		return dst, sizes, err
 	}
 	if len(data) == 0 || data[0] != entryCommands {
-		return dst, sizes, fmt.Errorf("%w: it does not hold commands", errEntry)
+		return dst, sizes, fmt.Errorf("%w: not a command entry", errEntry)
 	}
 	d := entryDecoder{b: data[1:]}
 	for range d.count() {
 		n := d.count()
 		if n == 0 && d.err == nil {
-			d.err = fmt.Errorf("%w: a proposal without commands", errEntry)
+			d.err = fmt.Errorf("%w: proposal has no commands", errEntry)
 		}
 		for range n {
 			dst = append(dst, Addressed{d.machine(), d.bytes()})
@@ -127,14 +127,14 @@ func decodeCommands(dst []Addressed, sizes []int, data []byte) ([]Addressed, []i
 	return dst, sizes, d.end()
 }
 
-// decodeChecksum reads an entry that asks for a checksum.
+// decodeChecksum decodes a log entry that requests a checksum.
 func decodeChecksum(data []byte) (object.MachineID, error) {
 	d := entryDecoder{b: data[1:]}
 	id := d.machine()
 	return id, d.end()
 }
 
-// entryDecoder reads an entry; the first error stays.
+// entryDecoder decodes a log entry and keeps the first error.
 type entryDecoder struct {
 	b   []byte
 	err error
@@ -157,19 +157,19 @@ func (d *entryDecoder) uvarint(most uint64, what string) uint64 {
 	return v
 }
 
-// count reads how many follow, each of which has a byte at least.
+// count reads an element count. Each element takes at least one byte, so the remaining length bounds the count.
 func (d *entryDecoder) count() int {
 	return int(d.uvarint(min(maxEntryCommands, uint64(len(d.b))), "count"))
 }
 
 func (d *entryDecoder) machine() object.MachineID {
-	return object.MachineID(d.uvarint(math.MaxUint32, "number of a state machine"))
+	return object.MachineID(d.uvarint(math.MaxUint32, "invalid state machine ID"))
 }
 
 func (d *entryDecoder) bytes() []byte {
-	n := d.uvarint(uint64(len(d.b)), "length of a command")
+	n := d.uvarint(uint64(len(d.b)), "invalid command length")
 	if n > uint64(len(d.b)) {
-		d.fail("it is too short")
+		d.fail("entry is truncated")
 		return nil
 	}
 	b := d.b[:n:n]
@@ -179,7 +179,7 @@ func (d *entryDecoder) bytes() []byte {
 
 func (d *entryDecoder) end() error {
 	if d.err == nil && len(d.b) > 0 {
-		d.fail(fmt.Sprintf("%d bytes follow its end", len(d.b)))
+		d.fail(fmt.Sprintf("%d trailing bytes", len(d.b)))
 	}
 	return d.err
 }

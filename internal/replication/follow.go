@@ -14,28 +14,29 @@ import (
 )
 
 const (
-	// After reads that could not be served by a follower, more go straight to the
-	// leader for a time that doubles, from followPauseFirst to followPauseMost.
+	// After a follower read fails, reads go directly to the leader for a backoff period. The period doubles from
+	// minFollowerBackoff up to maxFollowerBackoff.
 	followPauseFirst = 2 * time.Millisecond
 	followPauseMost  = 64 * time.Millisecond
-	// questionGroups bounds the groups of one question.
+	// maxReadIndexGroups limits the number of Raft groups in one read index request.
 	questionGroups = 1 << 12
-	// grantAsked is how short the time between questions is if grants are asked for.
+	// A follower asks for follower leases if its read index requests are less than followerLeaseThreshold apart.
 	grantAsked = 3 * grantTime
 )
 
-// ErrBehind is returned by ReadFollowing when this replica cannot tell that it
-// holds what its leader holds. Nothing is wrong: ask the leader.
-var ErrBehind = errors.New("replica is not known to hold what its leader holds")
+// ErrBehind is returned by ReadOnFollower if this replica cannot confirm that its state equals the leader's. This
+// is not a failure. The caller should read from the leader instead.
+var ErrBehind = errors.New("replica is not known to be up to date with its leader")
 
-// ReadFollowing is Read on a replica that does not lead, from what it holds itself.
-// The leader is asked for the index of its state; one question serves all reads, of
-// all groups that the node leads, that came while the last one was under way. While
-// there are many questions and no writes, an answer also holds for a moment to come.
-// Where this replica's state is not that of the index, as for a while after writes,
-// the error is ErrBehind.
+// ReadOnFollower is like Read, but runs on a follower and reads the follower's own state. It requests the leader's
+// applied index, and returns ErrBehind unless the local state is at exactly that index. ErrBehind is common shortly
+// after a write.
 //
-// Why it is a read of the leader: see "A read on a follower" in DESIGN.md.
+// Reads that arrive while a request is in flight share the next request, across all Raft groups that the same node
+// leads. If requests are frequent and there are no writes, the leader grants a short follower lease, during which
+// no requests are needed.
+//
+// See "Follower reads" in DESIGN.md for the correctness argument.
 func (g *Group) ReadFollowing(ctx context.Context, fn func() error) error {
 	clock := g.host.cfg.Clock
 	leader := g.role.Load().Leader
@@ -66,7 +67,7 @@ func (g *Group) ReadFollowing(ctx context.Context, fn func() error) error {
 	return err
 }
 
-// readAt runs fn if what can be read here, throughout, is the state of an index.
+// readAt runs fn, and returns ErrBehind unless the visible state was at exactly index for the whole call.
 func (g *Group) readAt(index uint64, fn func() error) error {
 	g.changeover.RLock()
 	defer g.changeover.RUnlock()
@@ -80,9 +81,8 @@ func (g *Group) readAt(index uint64, fn func() error) error {
 	return err
 }
 
-// leadingIndex returns the index of the state that can be read here, if this
-// replica certainly leads; else 0. It does not wait. With granting it may also grant
-// that the state stays as it is.
+// leaderReadIndex returns the index of the visible state if this replica holds the leader lease, and 0 otherwise.
+// It does not block. If granting is true it also tries to grant a follower lease, and given reports whether it did.
 func (g *Group) leadingIndex(granting bool) (index uint64, given bool) {
 	role := g.role.Load()
 	if !role.Leading {
@@ -96,9 +96,9 @@ func (g *Group) leadingIndex(granting bool) (index uint64, given bool) {
 	return index, given
 }
 
-// A question is a byte, whether grants are asked for, and a group's number (4) for
-// each group. The answer has an index (8) for each: 0 where there is none to tell;
-// the highest bit says that it is granted.
+// A read index request is one byte that is 1 to ask for follower leases, followed by 4 bytes for each Raft group
+// ID. The response has an 8-byte index for each Raft group, or 0 if the node cannot provide one. followerLeaseBit
+// is set in the index if a follower lease was granted.
 const grantBit = 1 << 63
 
 func (h *Host) handleIndexes(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
@@ -123,16 +123,15 @@ func (h *Host) handleIndexes(_ context.Context, from object.NodeID, req []byte) 
 	return answer, nil
 }
 
-// HearQuestions has f told of each node that asks this replica, as the leader, for the
-// index of its state, once for a question, which serves one read of that node or many.
-// f must not block.
+// OnReadIndexRequest registers f to be called with the requesting node whenever this replica, as the leader,
+// answers a read index request. One request may stand for many reads. f must not block.
 func (g *Group) HearQuestions(f func(from object.NodeID)) { g.asked.Store(&f) }
 
-// following remembers whether reading on this follower has been worth the question.
+// followerReadBackoff suspends follower reads with exponential backoff after they fail.
 type following struct {
-	pause atomic.Int64 // the last one; 0 after a read was served
-	until atomic.Int64 // nanoseconds since epoch
-	epoch time.Time    // monotonic: the wall clock may jump
+	pause atomic.Int64 // last backoff period; 0 after a successful read
+	until atomic.Int64 // end of the backoff, in nanoseconds since epoch
+	epoch time.Time    // monotonic time base, because the wall clock may jump
 }
 
 func (f *following) now(clock Clock) int64 { return int64(clock.Now().Sub(f.epoch)) }
@@ -144,7 +143,7 @@ func (f *following) worthwhile(clock Clock) bool {
 func (f *following) failed(clock Clock) {
 	now := f.now(clock)
 	if now < f.until.Load() {
-		return // it was noted by another read of the same moment
+		return // a concurrent read has already recorded this failure
 	}
 	pause := min(max(2*f.pause.Load(), int64(followPauseFirst)), int64(followPauseMost))
 	f.until.Store(now + pause)
@@ -157,29 +156,29 @@ func (f *following) served() {
 	}
 }
 
-// asker asks one node for the indexes of the groups that it leads. While a question
-// is under way, reads gather for the next one: whatever is answered was asked after
-// all who wait for it had come.
+// readIndexClient requests applied indexes from one leader node. Reads that arrive while a request is in flight
+// wait for the next request. Every response therefore answers a request that was sent after all of its waiters
+// arrived.
 type asker struct {
 	h    *Host
 	node object.NodeID
-	down following // whether the node answers at all
+	down following // backs off while the node does not respond
 
-	mu      sync.Mutex // guards what follows
-	next    *question  // that gathers; nil for none
-	running bool       // a goroutine asks
-	last    time.Time  // when it asked last
+	mu      sync.Mutex // guards the fields below
+	next    *question  // the request that new reads join; nil if there is none
+	running bool       // the run goroutine is active
+	last    time.Time  // when the last request was sent
 }
 
-// question is what is asked at once.
+// readIndexRequest is one batched request for the applied indexes of several Raft groups.
 type question struct {
-	groups []object.GroupID // guarded by asker.mu until it is sent
-	sent   time.Time        // set before done is closed; before anything has left
-	answer []byte           // set before done is closed; nil: there is none
+	groups []object.GroupID // guarded by readIndexClient.mu until the request is sent
+	sent   time.Time        // taken before sending; set before done is closed
+	answer []byte           // set before done is closed; nil if the request failed
 	done   chan struct{}
 }
 
-// asker returns the one of a node.
+// readIndexClientFor returns the client for a node, creating it if needed.
 func (h *Host) asker(node object.NodeID) *asker {
 	if a, ok := h.askers.Load(node); ok {
 		return a.(*asker)
@@ -188,9 +187,8 @@ func (h *Host) asker(node object.NodeID) *asker {
 	return a.(*asker)
 }
 
-// ask returns the index of the state that the node can show of a group that it
-// leads, at some moment after the call, and until when it stays so; ErrBehind where
-// it does not tell.
+// readIndex returns the index of the leader's visible state at some time after the call began, and the expiry of
+// the follower lease if one was granted. It returns ErrBehind if the node does not respond.
 func (a *asker) ask(ctx context.Context, group object.GroupID) (granted, error) {
 	q, i := a.join(group)
 	if q == nil {
@@ -211,7 +209,8 @@ func (a *asker) ask(ctx context.Context, group object.GroupID) (granted, error) 
 	return granted{index: index &^ grantBit, until: q.sent.Add(grantTime)}, nil
 }
 
-// join puts a group into the next question. It returns nil where none is asked.
+// joinNextRequest adds a Raft group to the next request, and returns the request and the group's position in it. It
+// returns nil if the client is backing off, the host is closed or the request is full.
 func (a *asker) join(group object.GroupID) (*question, int) {
 	if !a.down.worthwhile(a.h.cfg.Clock) {
 		return nil, 0
@@ -242,11 +241,11 @@ func (a *asker) join(group object.GroupID) (*question, int) {
 	return q, len(q.groups) - 1
 }
 
-// run asks as long as there is something to ask.
+// run sends requests until none is pending.
 func (a *asker) run() {
 	defer a.h.running.Done()
 	for {
-		// Reads that are about to come find the question still open.
+		// Yield so that runnable readers can still join this request.
 		runtime.Gosched()
 		a.mu.Lock()
 		q := a.next
@@ -254,7 +253,7 @@ func (a *asker) run() {
 		a.running = q != nil
 		last := a.last
 		if q != nil {
-			q.sent = a.h.cfg.Clock.Now() // before it leaves: grants count from here
+			q.sent = a.h.cfg.Clock.Now() // before sending, because follower leases count from this time
 			a.last = q.sent
 		}
 		a.mu.Unlock()
@@ -266,8 +265,8 @@ func (a *asker) run() {
 	}
 }
 
-// send returns nil where there is no answer. A node that is slow to answer costs
-// the reads that wait a moment, and then a while passes before it is asked again.
+// send sends one request and returns the response, or nil after a failure. A slow node delays the waiting reads by
+// at most half a heartbeat timeout, and the client then backs off.
 func (a *asker) send(groups []object.GroupID, granting bool) []byte {
 	ctx, cancel := context.WithTimeout(a.h.ctx, a.h.cfg.Timing.Heartbeat/2)
 	defer cancel()

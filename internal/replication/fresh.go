@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// freshness is how a follower knows how old what it has applied may be: when the
-// leader said that it had committed up to an index, everything up to there was
-// current.
+// stalenessTracker bounds the staleness of a follower's state. Once the follower has applied a commit index that
+// the leader reported, its state is current as of the time when that report arrived.
 type freshness struct {
-	mu      sync.Mutex // guards what follows
-	current time.Time  // what is applied was current then
-	waiting [2]heard   // said, but not applied yet: the oldest and the newest
+	mu      sync.Mutex // guards the fields below
+	current time.Time  // the applied state is current as of this time
+	waiting [2]heard   // oldest and newest reports that are not yet applied
 }
 
 type heard struct {
@@ -19,7 +18,7 @@ type heard struct {
 	at     time.Time
 }
 
-// heard notes what the leader said, and when.
+// recordCommit records a commit index from the leader and the time when it arrived.
 func (f *freshness) heard(commit uint64, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -30,8 +29,8 @@ func (f *freshness) heard(commit uint64, at time.Time) {
 	f.waiting[1] = heard{commit, at}
 }
 
-// at returns a time at which what is applied up to an index was current; zero if
-// that is not known.
+// currentAsOf returns a time at which the state with the given applied index was current, or zero if no such time
+// is known.
 func (f *freshness) at(applied uint64) time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()

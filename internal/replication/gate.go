@@ -5,29 +5,28 @@ import (
 	"time"
 )
 
-// gate is where a batch waits before it is shown, to readers or to whoever waits for
-// a write: a leader has told others that it shows nothing newer for a while. Two
-// kinds of others: followers (grants.go) and whoever pins states of several groups
-// (hold.go).
+// visibilityGate delays the commit of an applied batch while the leader has guaranteed that its visible state will
+// not change. Until the commit, readers do not see the writes and proposers are not answered. The leader makes this
+// guarantee for follower leases (follower_lease.go) and for holds (hold.go).
 type gate struct {
 	clock Clock
 
-	mu    sync.Mutex // guards what follows
-	until time.Time  // of grants: nothing newer is shown before
+	mu    sync.Mutex // guards the fields below
+	until time.Time  // follower leases block commits until this time
 
-	showing bool      // something newer waits, or is being shown
-	passing bool      // it is being shown
-	arrived time.Time // when what is showing came to the gate
-	shown   time.Time // when something newer was shown last
+	showing bool      // a batch is waiting or being committed
+	passing bool      // the batch is being committed
+	arrived time.Time // when the pending batch reached the gate
+	shown   time.Time // when the last batch became visible
 
-	holds   int       // in force
-	expires time.Time // the last of them has no force after
-	epoch   uint64    // grows when something is shown, and when holds are broken
+	holds   int       // number of active holds
+	expires time.Time // when the last active hold expires
+	epoch   uint64    // incremented by each commit and by breakHolds
 	changed chan struct{}
 }
 
-// begin waits until something newer may be shown. No grant is made and no hold
-// begins before end.
+// beginCommit waits until a batch may become visible. No follower lease is granted until endCommit, and no hold
+// starts between the return of beginCommit and endCommit.
 func (g *gate) begin() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -40,7 +39,7 @@ func (g *gate) begin() {
 	g.epoch++
 }
 
-// left returns for how long nothing newer may be shown. mu is held.
+// remainingDelay returns how much longer commits are blocked. The caller holds mu.
 func (g *gate) left() time.Duration {
 	now := g.clock.Now()
 	left := g.until.Sub(now)
@@ -50,7 +49,7 @@ func (g *gate) left() time.Duration {
 	return left
 }
 
-// await waits for a change, or a time. mu is held, but not meanwhile.
+// await waits for a state change or a timeout. The caller holds mu, which is released during the wait.
 func (g *gate) await(left time.Duration) {
 	changed := g.change()
 	g.mu.Unlock()
@@ -63,7 +62,7 @@ func (g *gate) await(left time.Duration) {
 	g.mu.Lock()
 }
 
-// change returns what is closed at the next change. mu is held.
+// changeSignal returns a channel that is closed at the next state change. The caller holds mu.
 func (g *gate) change() <-chan struct{} {
 	if g.changed == nil {
 		g.changed = make(chan struct{})
@@ -71,7 +70,7 @@ func (g *gate) change() <-chan struct{} {
 	return g.changed
 }
 
-// wake wakes who waits for a change. mu is held.
+// wake wakes all goroutines that wait for a state change. The caller holds mu.
 func (g *gate) wake() {
 	if g.changed != nil {
 		close(g.changed)
@@ -79,7 +78,7 @@ func (g *gate) wake() {
 	}
 }
 
-// end ends what begin has begun.
+// endCommit records that the batch is visible.
 func (g *gate) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -3,20 +3,20 @@ package replication
 import "time"
 
 const (
-	// grantTime is for how long a leader grants a follower that its state stays as it
-	// is, counted from when the follower asked.
+	// followerLeaseDuration is the length of a follower lease, measured from when the follower sent its request.
 	grantTime = 2 * time.Millisecond
-	// grantQuiet is for how long nothing may have been written before a grant: where
-	// there are writes, grants would hold them up.
+	// followerLeaseIdleTime is how long a Raft group must have had no writes before its leader grants follower
+	// leases. Leases would otherwise delay the writes.
 	grantQuiet = 20 * time.Millisecond
-	// grantHold is grantTime as the leader counts it; clocks may run at different speeds.
+	// followerLeaseOnLeader is how long the leader honors a follower lease. It includes a margin for clock drift.
 	grantHold = grantTime * 5 / 4
 )
 
-// Grants are what a leader owes to followers that it has told the index of its state:
-// that it shows nothing newer for a moment. The followers need not ask again meanwhile.
+// A follower lease is the leader's guarantee that its visible state will briefly stay at the index that it has
+// reported. During the lease, the follower serves reads without contacting the leader.
 
-// grant makes one, from now on. It reports false if it cannot be made.
+// grantFollowerLease grants a lease that starts now. It returns false if a write is pending or was committed
+// recently.
 func (g *gate) grant() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -28,15 +28,15 @@ func (g *gate) grant() bool {
 	return true
 }
 
-// respect has what is newer wait as if a grant had been made now: others may have made
-// one.
+// assumeFollowerLease blocks commits as if a lease had just been granted. A previous leader or a previous process
+// may have granted one.
 func (g *gate) respect() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.until = g.clock.Now().Add(grantHold)
 }
 
-// outlast waits until no grant stands.
+// waitForFollowerLeases waits until all follower leases have expired.
 func (g *gate) outlast() {
 	for {
 		g.mu.Lock()
@@ -49,7 +49,7 @@ func (g *gate) outlast() {
 	}
 }
 
-// granted is a grant as the follower knows it.
+// followerLease is the follower's record of a lease.
 type granted struct {
 	index uint64
 	until time.Time

@@ -19,27 +19,26 @@ import (
 )
 
 const (
-	// entriesPerMessage bounds what a leader reads from its log and sends to a follower
-	// that is behind at once, and what is applied at once.
+	// entriesPerMessage limits how many log entries are sent to a lagging follower in one message, and how many are
+	// applied in one batch.
 	entriesPerMessage = 16
-	// stopWait bounds the wait for a replica to stop. Only a disk that hangs, or that
-	// has failed, can take so long.
+	// stopTimeout limits the wait for a replica to stop. Only a hung or failed disk takes this long.
 	stopWait   = 10 * time.Second
 	failedWait = time.Second
-	// backlogBytes bounds the log that is committed but not applied yet, which raft
-	// keeps in memory: a follower at the bound lets its leader wait.
+	// maxApplyBacklogBytes limits the size of committed but unapplied entries, which Raft keeps in memory. At the
+	// limit, a follower applies backpressure to its leader.
 	backlogBytes = 8 << 20
-	// compactPause is the least time between two compactions.
+	// minCompactInterval is the minimum time between two log compactions.
 	compactPause = time.Second
 )
 
-// Group is one replica. Its methods may be called from many goroutines.
+// RaftGroup is this node's replica of one Raft group. It is safe for concurrent use.
 type Group struct {
 	host   *Host
 	id     object.GroupID
 	limits Limits
 	log    *slog.Logger
-	ctx    context.Context // ends when the replica begins to stop
+	ctx    context.Context // canceled when the replica begins to stop
 	cancel context.CancelFunc
 
 	space     *storage.Space
@@ -59,39 +58,39 @@ type Group struct {
 	role    atomic.Pointer[Role]
 	roles   roleWatch
 	applied appliedWatch
-	// shown is never less than the index of what can be read, and AppliedIndex is
-	// never more: where they are equal, that is the index.
+	// publishedIndex is an upper bound on the index of the visible state, and AppliedIndex is a lower bound. If
+	// they are equal, the visible state is at exactly that index.
 	shown     atomic.Uint64
 	gate      gate
 	following following
-	granted   atomic.Pointer[granted] // to this replica; nil for none
+	granted   atomic.Pointer[granted] // latest follower lease held by this replica; may be nil
 	asked     atomic.Pointer[func(object.NodeID)]
-	full      chan struct{} // signals that the log wants to be compacted
-	notify    chan bool     // raft: leadership won or lost
+	full      chan struct{} // signals that the log should be compacted
+	notify    chan bool     // Raft reports gained (true) or lost leadership
 	events    chan raft.Observation
 
-	changing chan struct{} // holds one while the members are changed
+	changing chan struct{} // semaphore held during a membership change
 
-	// changeover is held for writing while the content is replaced.
+	// stateSwap is locked for writing while a state transfer replaces the content of the space.
 	changeover sync.RWMutex
 
 	commandsProposed atomic.Uint64
 	commandsApplied  atomic.Uint64
 	entriesApplied   atomic.Uint64
-	flight           atomic.Pointer[flight] // that was proposed last
-	lookout          atomic.Bool            // somebody looks after it; see lookAfter
+	flight           atomic.Pointer[flight] // the most recently proposed log entry
+	lookout          atomic.Bool            // a timer is watching an in-flight entry; see armWatchdog
 
 	mu       sync.Mutex // guards stopping and err
 	stopping bool
 	err      error
-	running  sync.WaitGroup // what stop waits for; added to under mu, while not stopping
-	dead     chan struct{}  // closed when nobody will answer any more
+	running  sync.WaitGroup // stop waits for it; added to under mu, unless stopping
+	dead     chan struct{}  // closed when pending requests will never be answered
 	deadOnce sync.Once
 	stopOnce sync.Once
 	stopErr  error
 }
 
-// newGroup opens what the replica has on disk.
+// newGroup opens a replica's log and state on disk.
 func (h *Host) newGroup(cfg GroupConfig) (*Group, error) {
 	g := &Group{
 		host: h, id: cfg.ID, limits: h.cfg.Limits,
@@ -106,7 +105,7 @@ func (h *Host) newGroup(cfg GroupConfig) (*Group, error) {
 	g.ctx, g.cancel = context.WithCancel(h.ctx)
 	g.prod.g, g.checksums.g, g.roles.g = g, g, g
 	g.gate.clock, g.following.epoch = h.cfg.Clock, h.cfg.Clock.Now()
-	g.gate.respect() // what it granted before a restart is forgotten
+	g.gate.respect() // leases granted before a restart are not persisted
 	g.role.Store(new(Role))
 	g.queue = newQueue(g.limits)
 	logSpace, err := h.cfg.Log.Space(cfg.ID)
@@ -139,8 +138,8 @@ func (h *Host) newGroup(cfg GroupConfig) (*Group, error) {
 	return g, g.snapshots.advance(g.applier.index, g.applier.term)
 }
 
-// checkContinuity refuses a state that the log does not continue, as after one of
-// the two folders was lost or put back from a copy.
+// checkContinuity returns an error if the log does not continue from the state. This happens if the directory of
+// one of the two stores was lost or restored from a copy.
 func (g *Group) checkContinuity() error {
 	first, last, _ := g.logs.extent()
 	snapshot, needed := g.snapshots.indexes()
@@ -150,20 +149,20 @@ func (g *Group) checkContinuity() error {
 	case err != nil:
 		return err
 	case state < needed:
-		return fmt.Errorf("%w: state is of index %d, but its log begins behind %d", storage.ErrCorrupt, state, snapshot)
+		return fmt.Errorf("%w: state is at index %d, but its log begins after %d", storage.ErrCorrupt, state, snapshot)
 	case first > max(state, snapshot)+1 && first > 1:
-		return fmt.Errorf("%w: state is of index %d, but its log begins at %d", storage.ErrCorrupt, state, first)
+		return fmt.Errorf("%w: state is at index %d, but its log begins at %d", storage.ErrCorrupt, state, first)
 	case state > max(last, snapshot) && !bytes.Equal(received, appendU64(nil, state)):
 		// An entry is applied only after it is durable in the log, so the log has lost entries.
-		return fmt.Errorf("%w: state is of index %d, but its log ends at %d", storage.ErrCorrupt, state, max(last, snapshot))
+		return fmt.Errorf("%w: state is at index %d, but its log ends at %d", storage.ErrCorrupt, state, max(last, snapshot))
 	}
 	return nil
 }
 
-// start founds the group if it is new, and starts raft.
+// start bootstraps the Raft group if it is new, and starts Raft.
 func (g *Group) start(cfg GroupConfig) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // raft's way to say that a store has failed
+		if p := recover(); p != nil { // Raft panics if a store fails
 			err = fmt.Errorf("%v\n%s", p, debug.Stack())
 		}
 	}()
@@ -199,7 +198,7 @@ func (g *Group) start(cfg GroupConfig) (err error) {
 		}
 	}
 	if voters == 1 {
-		// Nobody to wait for.
+		// A sole voter can elect itself without waiting.
 		config.HeartbeatTimeout, config.ElectionTimeout = 20*time.Millisecond, 20*time.Millisecond
 		config.LeaderLeaseTimeout = 20 * time.Millisecond
 	}
@@ -227,11 +226,11 @@ func (g *Group) raftConfig() *raft.Config {
 	config.LeaderLeaseTimeout = t.Heartbeat
 	config.CommitTimeout = t.Commit
 	config.MaxAppendEntries = entriesPerMessage
-	config.BatchApplyCh = true // room for proposals: whoever brings one does not wait for raft
-	config.TrailingLogs = 1    // what trails is the log store's business
+	config.BatchApplyCh = true // buffer proposals, so that proposers do not wait for Raft
+	config.TrailingLogs = 1    // logStore decides how much of the log to keep
 	config.SnapshotInterval = 24 * time.Hour
-	config.SnapshotThreshold = math.MaxUint64 // compactLoop decides
-	config.NoSnapshotRestoreOnStart = true    // the state is where it was
+	config.SnapshotThreshold = math.MaxUint64 // compactLoop triggers snapshots
+	config.NoSnapshotRestoreOnStart = true    // the state is already on disk
 	config.ShutdownOnRemove = false
 	config.NoLegacyTelemetry = true
 	config.NotifyCh = g.notify
@@ -239,7 +238,7 @@ func (g *Group) raftConfig() *raft.Config {
 	return config
 }
 
-// foundation is the configuration of a new group.
+// initialConfiguration returns the Raft configuration of a new Raft group.
 func foundation(peers []object.NodeID, self object.NodeID) (raft.Configuration, error) {
 	var c raft.Configuration
 	member := false
@@ -248,18 +247,17 @@ func foundation(peers []object.NodeID, self object.NodeID) (raft.Configuration, 
 		c.Servers = append(c.Servers, voter(p))
 	}
 	if !member {
-		return c, fmt.Errorf("node %s is not among the peers of the new group", self)
+		return c, fmt.Errorf("node %s is not among the peers of the new Raft group", self)
 	}
 	return c, nil
 }
 
-// voter is the configuration entry of a founding member.
+// voter returns the Raft configuration entry of a founding member.
 func voter(node object.NodeID) raft.Server {
 	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(node), Address: raft.ServerAddress(node)}
 }
 
-// storedVoters returns the number of voters that the newest configuration on disk
-// has.
+// storedVoters returns the number of voters in the newest configuration on disk.
 func (g *Group) storedVoters() (int, error) {
 	var c raft.Configuration
 	if list, _ := g.snapshots.List(); len(list) > 0 {
@@ -275,7 +273,8 @@ func (g *Group) storedVoters() (int, error) {
 	return len(votersOf(c)), nil
 }
 
-// enter counts one more thing that stop waits for; the caller calls running.Done.
+// enter registers a task that stop must wait for. It returns false if the replica is stopping. Otherwise the caller
+// must call running.Done.
 func (g *Group) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -295,7 +294,7 @@ func (g *Group) fail(err error) {
 	}
 	g.stopping, g.err = true, err
 	g.mu.Unlock()
-	g.log.Error("replica stops", "error", err)
+	g.log.Error("stopping replica after an error", "error", err)
 	g.cancel()
 	g.die()
 	g.host.cfg.ReplicaFailed(err)
@@ -304,7 +303,7 @@ func (g *Group) fail(err error) {
 
 func (g *Group) die() { g.deadOnce.Do(func() { close(g.dead) }) }
 
-// stop ends everything that belongs to the replica, and waits for it.
+// stop shuts down the replica and waits for its goroutines.
 func (g *Group) stop() error {
 	g.stopOnce.Do(func() {
 		g.mu.Lock()
@@ -320,7 +319,7 @@ func (g *Group) stop() error {
 			}
 		}()
 		wait := stopWait
-		if g.Err() != nil { // storage may have kept goroutines that were in it
+		if g.Err() != nil { // goroutines may be stuck in the failed store
 			wait = failedWait
 		}
 		timer := time.NewTimer(wait)
@@ -329,7 +328,7 @@ func (g *Group) stop() error {
 		case <-done:
 		case <-timer.C:
 			if g.Err() == nil {
-				g.stopErr = fmt.Errorf("group %d: replica does not stop", g.id)
+				g.stopErr = fmt.Errorf("timed out shutting down Raft group %d", g.id)
 			}
 		}
 		g.die()
@@ -338,13 +337,13 @@ func (g *Group) stop() error {
 			g.lease.end(g.lease.state.Load().term)
 		}
 		if !waitFor(&g.running, wait) && g.stopErr == nil && g.Err() == nil {
-			g.stopErr = fmt.Errorf("group %d: something of the replica does not stop", g.id)
+			g.stopErr = fmt.Errorf("timed out waiting for the goroutines of Raft group %d", g.id)
 		}
 	})
 	return g.stopErr
 }
 
-// waitFor waits for a group of goroutines; it reports false after a time.
+// waitFor waits for wg, and returns false after a timeout.
 func waitFor(wg *sync.WaitGroup, limit time.Duration) bool {
 	done := make(chan struct{})
 	go func() { wg.Wait(); close(done) }()
@@ -358,8 +357,8 @@ func waitFor(wg *sync.WaitGroup, limit time.Duration) bool {
 	}
 }
 
-// await waits for something of raft. Raft forgets some futures when it stops: then
-// a goroutine stays behind, and await returns ErrStopped.
+// awaitFuture waits for a Raft future. Raft never completes some futures when it shuts down. In that case
+// awaitFuture returns ErrStopped and leaks a goroutine.
 func (g *Group) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
@@ -373,7 +372,7 @@ func (g *Group) await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// logFull is told by the log store that much was appended.
+// requestCompaction is called by the log store when the log has grown enough to be compacted.
 func (g *Group) logFull() {
 	select {
 	case g.full <- struct{}{}:
@@ -389,7 +388,7 @@ func (g *Group) compactLoop() {
 			return
 		}
 		if err := g.Compact(g.ctx); err != nil && g.ctx.Err() == nil {
-			g.log.Warn("log could not be compacted; it is tried again", "error", err)
+			g.log.Warn("could not compact the Raft log; retrying", "error", err)
 			g.logFull()
 		}
 		timer := time.NewTimer(compactPause)
@@ -411,7 +410,7 @@ func (g *Group) Compact(ctx context.Context) error {
 	return err
 }
 
-// awaitRoom waits while too much is committed but not applied yet.
+// waitForApplyBacklog blocks while too many committed entries are unapplied.
 func (g *Group) awaitRoom(ctx context.Context) error {
 	commit := g.raft.CommitIndex()
 	if g.logs.bytesBetween(g.AppliedIndex(), commit) <= backlogBytes {
@@ -420,13 +419,13 @@ func (g *Group) awaitRoom(ctx context.Context) error {
 	return g.WaitApplied(ctx, commit)
 }
 
-// ID returns the group's number.
+// ID returns the ID of the Raft group.
 func (g *Group) ID() object.GroupID { return g.id }
 
-// Done is closed when the replica has stopped; Err says why.
+// Done returns a channel that is closed when the replica has stopped. Err returns the cause.
 func (g *Group) Done() <-chan struct{} { return g.dead }
 
-// Err returns why the replica has stopped; nil while it runs and after Close.
+// Err returns the error that stopped the replica. It returns nil while the replica runs and after a normal Close.
 func (g *Group) Err() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -8,11 +8,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger gives raft's messages to slog. What raft calls information is detail
-// here, since changes of role are logged by the Group; failures to reach a peer
-// repeat with every attempt and are detail too.
+// raftLogger forwards Raft's log messages to slog, mostly at debug level. RaftGroup logs role changes itself, and
+// failures to reach a peer repeat on every attempt.
 type raftLogger struct {
-	hclog.Logger // discards; serves the methods that raft does not use
+	hclog.Logger // a no-op logger for the methods that Raft does not use
 	log          *slog.Logger
 }
 
@@ -20,19 +19,19 @@ func newRaftLogger(log *slog.Logger) hclog.Logger {
 	return raftLogger{Logger: hclog.NewNullLogger(), log: log}
 }
 
-// Trace logs a detail.
+// Trace logs at debug level.
 func (l raftLogger) Trace(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
 
-// Debug logs a detail.
+// Debug logs at debug level.
 func (l raftLogger) Debug(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
 
-// Info logs a detail.
+// Info logs at debug level.
 func (l raftLogger) Info(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
 
-// Warn logs what raft warns of, as a detail.
+// Warn logs at debug level.
 func (l raftLogger) Warn(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
 
-// Error logs an error, or a detail if it is about an unreachable peer.
+// Error logs a warning. Routine errors, such as an unreachable peer, are logged at debug level.
 func (l raftLogger) Error(msg string, args ...any) {
 	for _, s := range []string{"failed to heartbeat", "failed to appendEntries", "failed to make requestVote", "peer has newer term"} {
 		if strings.HasPrefix(msg, s) {
@@ -51,7 +50,7 @@ func (l raftLogger) With(args ...any) hclog.Logger {
 // Named returns the same logger.
 func (l raftLogger) Named(string) hclog.Logger { return l }
 
-// values turns hclog's formatted values into text.
+// formatLogArgs converts hclog.Format arguments to strings.
 func values(args []any) []any {
 	out := make([]any, len(args))
 	for i, a := range args {

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// HoldMost is the longest time for which Group.Hold may hold writes back.
+	// MaxHoldDuration is the longest time for which RaftGroup.Hold may delay writes.
 	HoldMost = 100 * time.Millisecond
-	// holdRow is how long a batch waits for one hold after the other: then new holds
-	// wait until it was shown.
+	// holdStarvationLimit is how long overlapping holds may delay a batch. After that, new holds wait until the
+	// batch is visible.
 	holdRow = 25 * time.Millisecond
 )
 
-// Hold is a time during which a leader shows nothing newer; see Group.Hold.
+// VisibilityHold keeps new writes on a leader invisible until it is released. See RaftGroup.Hold.
 type Hold struct {
 	group *Group
 	term  uint64
@@ -24,21 +24,20 @@ type Hold struct {
 	valid bool
 }
 
-// Hold runs fn, which pins what can be read of this replica, and from before that
-// shows nothing newer: no reader, of this replica or through a follower, sees a write
-// that fn does not, and none is acknowledged. That ends with Release, or when the
-// limit has passed since before fn (at most HoldMost) and there is something to show.
+// Hold freezes the leader's visible state and then runs fn, which typically takes a snapshot. During the hold, no
+// write that fn cannot see is acknowledged or becomes visible, either on this replica or through a follower. The
+// hold ends with Release. It also ends if a write is pending after limit has elapsed. The limit counts from before
+// fn runs, and is capped at MaxHoldDuration.
 //
-// What fn has read is what Read would have read, at every moment from before fn
-// until Release, if and only if Release says so. So states that were pinned on several
-// leaders are of one moment if all of them were held until the last was pinned.
+// If Release returns true, the state that fn read was the state that Read would have returned at any time from
+// before fn until Release. Snapshots from several leaders are therefore consistent if all holds lasted until the
+// last snapshot was taken.
 //
-// Holds may overlap: what is newer waits for the last of them. But a batch that has
-// waited for 25 ms goes before holds that come then, so Hold may wait, also for others
-// to be released: who has some and waits for more should not wait for long, but
-// release all and start over.
+// Holds may overlap, and writes wait for the last one. A batch that has waited for 25 ms takes priority over new
+// holds, so Hold may block until other holds are released. A caller that already has holds should therefore wait
+// only briefly for more, and then release them all and retry.
 //
-// Errors: *cluster.NotLeader, the context's, or fn's; there is no hold then.
+// Hold returns *cluster.NotLeader, the context's error or fn's error. After an error there is no hold to release.
 func (g *Group) Hold(ctx context.Context, limit time.Duration, fn func() error) (*Hold, error) {
 	for {
 		role := g.role.Load()
@@ -67,12 +66,11 @@ func (g *Group) Hold(ctx context.Context, limit time.Duration, fn func() error) 
 	}
 }
 
-// Release ends the hold. It reports whether it was in force, without a gap, from
-// before fn until Release was called, and this replica was the only one that could
-// show or acknowledge anything until then. Where the lease does not hold (as with
-// Timing.NoLease), that takes a round of messages, which nothing is held back for; if
-// ctx ends before they are answered, Release reports false. Further calls do nothing
-// but say the same.
+// Release ends the hold. It reports whether the hold was continuously in effect from before fn until this call, and
+// whether this replica was the only leader throughout.
+//
+// Without a valid leader lease, as with Timing.NoLease, confirming leadership takes a round of heartbeats. Writes
+// are not delayed by that round. Release returns false if ctx ends first. Repeated calls return the same result.
 func (h *Hold) Release(ctx context.Context) bool {
 	h.once.Do(func() {
 		g := h.group
@@ -87,10 +85,11 @@ func (h *Hold) Release(ctx context.Context) bool {
 	return h.valid
 }
 
-// end notes whether the hold was in force, and ends it.
+// end ends the hold and records whether it was still in effect.
 func (h *Hold) end() { h.valid = h.group.gate.release(h.epoch) }
 
-// hold begins a hold. Where it cannot begin, it returns what to wait for.
+// acquireHold starts a hold and returns its epoch. If a hold cannot start now, it returns a channel to wait on
+// before retrying.
 func (g *gate) hold(limit time.Duration) (epoch uint64, wait <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -105,8 +104,7 @@ func (g *gate) hold(limit time.Duration) (epoch uint64, wait <-chan struct{}) {
 	return g.epoch, nil
 }
 
-// release ends a hold that began in an epoch, and reports whether nothing was shown
-// since.
+// releaseHold ends a hold that started in epoch, and reports whether the hold was still in effect.
 func (g *gate) release(epoch uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -119,7 +117,7 @@ func (g *gate) release(epoch uint64) bool {
 	return true
 }
 
-// breakHolds ends all holds; their Release reports false.
+// breakHolds invalidates all active holds, so that their Release returns false.
 func (g *gate) breakHolds() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,26 +13,25 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Host is a node's part of all groups. Its methods may be called from many
-// goroutines.
+// Host manages a node's replicas of all Raft groups. It is safe for concurrent use.
 type Host struct {
 	cfg     Config
 	self    object.NodeID
-	member  MemberID // of all groups that this node has replicas of
+	member  MemberID // this node's ID in all of its Raft groups
 	log     *slog.Logger
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	stop    context.CancelFunc
-	streams chan struct{} // states that are being sent
-	askers  sync.Map      // object.NodeID -> *asker
+	streams chan struct{} // semaphore for outgoing state transfers
+	askers  sync.Map      // object.NodeID -> *readIndexClient
 
-	mu       sync.RWMutex // guards what follows
+	mu       sync.RWMutex // guards the fields below
 	groups   map[object.GroupID]*Group
-	machines map[object.MachineID]*Machine // that are in use, of all groups
+	machines map[object.MachineID]*Machine // open state machines of all Raft groups
 	starting map[object.GroupID]bool
 	closed   bool
 	err      error
 
-	running sync.WaitGroup // what Close waits for; added to under mu, while not closed
+	running sync.WaitGroup // Close waits for it; added to under mu, unless closed
 	failed  chan struct{}
 }
 
@@ -40,15 +39,15 @@ type systemClock struct{}
 
 func (systemClock) Now() time.Time { return time.Now() }
 
-// NewHost prepares the node's part; groups are started with Start.
+// NewHost creates a Host without any Raft groups. Use Start to add them.
 func NewHost(cfg Config) (*Host, error) {
 	switch {
 	case cfg.Network == nil:
 		return nil, errors.New("replication: Network is missing")
 	case cfg.State == nil || cfg.Log == nil || cfg.State == cfg.Log:
-		return nil, errors.New("replication: two stores are needed, State and Log")
+		return nil, errors.New("replication: State and Log must be two different stores")
 	case len(cfg.Network.Node()) == 0 || len(cfg.Network.Node()) > 255:
-		return nil, fmt.Errorf("replication: name of the node has %d bytes, allowed are 1 to 255", len(cfg.Network.Node()))
+		return nil, fmt.Errorf("replication: node name has %d bytes, but must have 1 to 255", len(cfg.Network.Node()))
 	}
 	orDefault(&cfg.Member, MemberID(cfg.Network.Node()))
 	if cfg.Member.Node() != cfg.Network.Node() {
@@ -116,24 +115,24 @@ func (c Config) validate() error {
 	t, l := c.Timing, c.Limits
 	switch {
 	case t.Heartbeat < 20*time.Millisecond:
-		return fmt.Errorf("replication: Heartbeat is %s, at least 20ms are needed", t.Heartbeat)
+		return fmt.Errorf("replication: Heartbeat is %s, but must be at least 20ms", t.Heartbeat)
 	case t.Election < t.Heartbeat:
-		return fmt.Errorf("replication: Election is %s, shorter than Heartbeat, %s", t.Election, t.Heartbeat)
+		return fmt.Errorf("replication: Election is %s, but must be at least Heartbeat (%s)", t.Election, t.Heartbeat)
 	case t.Commit < time.Millisecond:
-		return fmt.Errorf("replication: Commit is %s, at least 1ms is needed", t.Commit)
+		return fmt.Errorf("replication: Commit is %s, but must be at least 1ms", t.Commit)
 	case l.CommandBytes < 1 || l.CommandBytes > 24<<20:
-		return fmt.Errorf("replication: CommandBytes is %d, allowed is up to 24 MiB", l.CommandBytes)
+		return fmt.Errorf("replication: CommandBytes is %d, but must be between 1 byte and 24 MiB", l.CommandBytes)
 	case l.BatchBytes < 1 || l.BatchBytes > 24<<20:
-		return fmt.Errorf("replication: BatchBytes is %d, allowed is up to 24 MiB", l.BatchBytes)
+		return fmt.Errorf("replication: BatchBytes is %d, but must be between 1 byte and 24 MiB", l.BatchBytes)
 	case l.BatchCommands < 1 || l.BatchCommands > maxEntryCommands:
-		return fmt.Errorf("replication: BatchCommands is %d, allowed is 1 to %d", l.BatchCommands, maxEntryCommands)
+		return fmt.Errorf("replication: BatchCommands is %d, but must be between 1 and %d", l.BatchCommands, maxEntryCommands)
 	case l.BatchCost < 0 || l.QueueBytes < 1 || l.QueueCommands < 1 || l.SnapshotBytes < 1 || l.TrailingBytes < 1:
 		return errors.New("replication: a limit is negative")
 	}
 	return nil
 }
 
-// register takes the messages between replicas from the network.
+// registerHandlers registers the network handlers for messages between replicas.
 func (h *Host) register() {
 	handleInGroup := func(method uint16, f func(g *Group, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
 		h.cfg.Network.HandleVital(method, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
@@ -170,11 +169,11 @@ func (h *Host) register() {
 	h.cfg.Network.HandleStream(streamState, h.serveState)
 }
 
-// with has a replica of this node answer a message.
+// withRaftGroup calls f with the local replica of a Raft group. Stopping the replica waits for f to return.
 func (h *Host) with(id object.GroupID, f func(*Group) ([]byte, error)) ([]byte, error) {
 	g := h.Group(id)
 	if g == nil {
-		return nil, fmt.Errorf("group %d is not on node %s", id, h.self)
+		return nil, fmt.Errorf("Raft group %d has no replica on node %s", id, h.self)
 	}
 	if !g.enter() {
 		return nil, ErrStopped
@@ -183,7 +182,8 @@ func (h *Host) with(id object.GroupID, f func(*Group) ([]byte, error)) ([]byte, 
 	return f(g)
 }
 
-// enter counts one more thing that Close waits for; the caller calls running.Done.
+// enter registers a task that Close must wait for. It returns false if the host is closed. Otherwise the caller
+// must call running.Done.
 func (h *Host) enter() bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -194,7 +194,7 @@ func (h *Host) enter() bool {
 	return true
 }
 
-// watchStores stops all groups when a store has failed.
+// watchStores stops all Raft groups if a store fails.
 func (h *Host) watchStores() {
 	var err error
 	select {
@@ -214,17 +214,17 @@ func (h *Host) watchStores() {
 	}
 }
 
-// Start starts a replica of a group. Its state machines are opened with Group.Machine.
+// Start starts this node's replica of a Raft group. Open its state machines with RaftGroup.Machine.
 func (h *Host) Start(cfg GroupConfig) (*Group, error) {
 	if !h.enter() {
 		return nil, ErrStopped
 	}
 	defer h.running.Done()
 	if cfg.Machine == nil {
-		return nil, fmt.Errorf("replication: group %d has no state machines", cfg.ID)
+		return nil, fmt.Errorf("replication: Raft group %d has no Machine function", cfg.ID)
 	}
 	if err := h.reserve(cfg.ID); err != nil {
-		return nil, fmt.Errorf("start group %d: %w", cfg.ID, err)
+		return nil, fmt.Errorf("could not start Raft group %d: %w", cfg.ID, err)
 	}
 	g, err := h.newGroup(cfg)
 	if err == nil {
@@ -243,12 +243,12 @@ func (h *Host) Start(cfg GroupConfig) (*Group, error) {
 		if g != nil {
 			_ = g.stop()
 		}
-		return nil, fmt.Errorf("start group %d: %w", cfg.ID, err)
+		return nil, fmt.Errorf("could not start Raft group %d: %w", cfg.ID, err)
 	}
 	return g, nil
 }
 
-// reserve sees to it that a group is started once.
+// reserve marks a Raft group as starting, so that it cannot be started twice.
 func (h *Host) reserve(id object.GroupID) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -258,27 +258,27 @@ func (h *Host) reserve(id object.GroupID) error {
 	case h.err != nil:
 		return h.err
 	case h.groups[id] != nil || h.starting[id]:
-		return errors.New("it runs already")
+		return errors.New("already running")
 	}
 	h.starting[id] = true
 	return nil
 }
 
-// Group returns a group that was started; nil if there is none.
+// RaftGroup returns a started Raft group, or nil if there is none with that ID.
 func (h *Host) Group(id object.GroupID) *Group {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.groups[id]
 }
 
-// Machine returns a state machine that Group.Machine has opened; nil if there is none.
+// Machine returns a state machine that RaftGroup.Machine has opened, or nil if there is none with that ID.
 func (h *Host) Machine(id object.MachineID) *Machine {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.machines[id]
 }
 
-// Groups returns the groups that were started, by id.
+// RaftGroups returns the started Raft groups, ordered by ID.
 func (h *Host) Groups() []*Group {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -290,19 +290,19 @@ func (h *Host) Groups() []*Group {
 	return groups
 }
 
-// Failed is closed when storage has failed and the process should be restarted;
-// Err says why.
+// Failed returns a channel that is closed if a store fails. The process should then be restarted. Err returns the
+// cause.
 func (h *Host) Failed() <-chan struct{} { return h.failed }
 
-// Err returns why the host has failed; nil if it has not.
+// Err returns the error that failed the host, or nil.
 func (h *Host) Err() error {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.err
 }
 
-// Drain hands the leadership of all groups that this node leads to others, where
-// there are any. It returns when that is done, or ctx ends.
+// Drain transfers the leadership of every Raft group that this node leads, unless the node is its only voter. It
+// returns when all transfers are done or ctx ends.
 func (h *Host) Drain(ctx context.Context) error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -312,7 +312,7 @@ func (h *Host) Drain(ctx context.Context) error {
 			if err := g.drain(ctx); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				all = append(all, fmt.Errorf("group %d: %w", g.id, err))
+				all = append(all, fmt.Errorf("Raft group %d: %w", g.id, err))
 			}
 		})
 	}
@@ -320,7 +320,7 @@ func (h *Host) Drain(ctx context.Context) error {
 	return errors.Join(all...)
 }
 
-// Close stops all groups and waits for them. Calling it again is harmless.
+// Close stops all Raft groups and waits for them. It is idempotent.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	again := h.closed

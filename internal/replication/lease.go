@@ -8,42 +8,41 @@ import (
 	"time"
 )
 
-// leaseShare is the part of a promise that a leader counts on; the rest is for
-// clocks that run at different speeds.
+// leaseFraction is the fraction of a follower's vote promise that the leader relies on. The rest is a margin for
+// clock drift.
 const leaseShare = 0.9
 
-// lease is what a leader knows of its followers: when the last message of its term
-// that each has acknowledged was sent, and until when each has promised not to vote
-// for another.
+// leaderLease tracks the leader lease. For each follower it records the send time of the last acknowledged message
+// of the term, and until when the follower has promised not to vote for another node.
 type lease struct {
 	clock Clock
-	off   bool // no leases: reads wait for heartbeats
+	off   bool // leases are off, so reads wait for heartbeats
 
 	state atomic.Pointer[leaseState] // replaced under mu
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	self    MemberID
 	voters  []MemberID
 	contact map[MemberID]contact
-	term    uint64         // that this replica leads, or led last
-	voting  map[uint64]int // terms in which this replica may be about to vote
-	revoked uint64         // terms below were overtaken by a vote of this replica
-	yielded uint64         // the term that was, or is being, handed over
+	term    uint64         // the term that this replica leads; 0 after it ends
+	voting  map[uint64]int // number of votes in progress on this replica, by term
+	revoked uint64         // this replica's vote has ended the leases of lower terms
+	yielded uint64         // the last term in which a leadership transfer began
 	changed chan struct{}
 }
 
 type contact struct {
-	sent  time.Time // of the last acknowledged message
-	until time.Time // promised, counted from when it was sent
-	match uint64    // last log index that was acknowledged
+	sent  time.Time // send time of the last acknowledged message
+	until time.Time // end of the vote promise, measured from the send time
+	match uint64    // last acknowledged log index
 }
 
-// leaseState is what readers look at.
+// leaseState is an immutable summary of the lease, which readers load without locking.
 type leaseState struct {
-	term   uint64    // 0: none
-	sent   time.Time // a quorum has acknowledged what was sent then, or later
-	until  time.Time // a quorum has promised at least until then
-	alone  bool      // the only voter
+	term   uint64    // 0 if this replica is not the leader
+	sent   time.Time // a quorum has acknowledged messages sent at or after this time
+	until  time.Time // a quorum has promised not to vote before this time
+	alone  bool      // this replica is the only voter
 	voting bool      // this replica may be about to vote in a later term
 }
 
@@ -53,7 +52,7 @@ func newLease(clock Clock, self MemberID, off bool) *lease {
 	return l
 }
 
-// begin starts the books of a term that this replica leads.
+// begin starts tracking a term in which this replica is the leader.
 func (l *lease) begin(term uint64, voters []MemberID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -65,7 +64,7 @@ func (l *lease) begin(term uint64, voters []MemberID) {
 	l.update()
 }
 
-// change takes the voters of a term anew, after the members of the group have changed.
+// setVoters updates the voters of a term after a membership change.
 func (l *lease) change(term uint64, voters []MemberID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,14 +74,14 @@ func (l *lease) change(term uint64, voters []MemberID) {
 	}
 }
 
-// electorate returns the voters of the term; not to be changed.
+// currentVoters returns the voters of the term. The caller must not modify the slice.
 func (l *lease) electorate() []MemberID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.voters
 }
 
-// end closes the books of a term.
+// end stops tracking a term.
 func (l *lease) end(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,8 +91,8 @@ func (l *lease) end(term uint64) {
 	}
 }
 
-// beginVote suspends the leases of all terms before the given one: this replica
-// may be about to vote in it. The caller calls endVote.
+// beginVote suspends the leases of all earlier terms, because this replica may be about to vote in term. The caller
+// must call endVote.
 func (l *lease) beginVote(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,8 +100,8 @@ func (l *lease) beginVote(term uint64) {
 	l.update()
 }
 
-// endVote ends what beginVote has begun. If the replica has voted, the leases of
-// earlier terms are over.
+// endVote ends the suspension that beginVote started. If the replica voted, the leases of earlier terms are revoked
+// permanently.
 func (l *lease) endVote(term uint64, voted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,8 +114,8 @@ func (l *lease) endVote(term uint64, voted bool) {
 	l.update()
 }
 
-// yield gives the lease of a term up: its leadership is handed over. Reads wait
-// for heartbeats from then on.
+// beginTransfer gives up the lease for the rest of a term, before a leadership transfer. Reads then wait for
+// heartbeats.
 func (l *lease) yield(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,8 +123,8 @@ func (l *lease) yield(term uint64) {
 	l.update()
 }
 
-// acknowledged notes that a follower has acknowledged a message of the term, that
-// was sent at a time, with a promise. match is the last log entry in it, 0 for none.
+// recordAck records a follower's acknowledgement of a message that was sent at the given time. promise is the
+// duration of the follower's vote promise. match is the last log index in the message, or 0 if it had no entries.
 func (l *lease) acknowledged(member MemberID, term uint64, sent time.Time, promise time.Duration, match uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,7 +143,7 @@ func (l *lease) acknowledged(member MemberID, term uint64, sent time.Time, promi
 	l.update()
 }
 
-// update computes what a quorum says. mu is held.
+// update recomputes the lease state from the followers' acknowledgements. The caller holds mu.
 func (l *lease) update() {
 	defer l.wake()
 	if l.term == 0 || l.term < l.revoked {
@@ -182,19 +181,19 @@ func (l *lease) update() {
 	l.state.Store(s)
 }
 
-// wake wakes those who wait for a change. mu is held.
+// wake wakes the goroutines that are blocked in waitForQuorum. The caller holds mu.
 func (l *lease) wake() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
-// holds reports whether there is certainly no other leader at this moment.
+// isValid reports whether the lease for term is valid now, which guarantees that there is no other leader.
 func (l *lease) holds(term uint64) bool {
 	s := l.state.Load()
 	return s.term == term && !s.voting && (s.alone || (!s.until.IsZero() && l.clock.Now().Before(s.until)))
 }
 
-// remaining returns how long the lease lasts if nothing is heard any more.
+// remaining returns how long the lease will last without further acknowledgements.
 func (l *lease) remaining() time.Duration {
 	s := l.state.Load()
 	if s.term == 0 || s.until.IsZero() {
@@ -203,9 +202,9 @@ func (l *lease) remaining() time.Duration {
 	return max(s.until.Sub(l.clock.Now()), 0)
 }
 
-// confirmed waits until a quorum has acknowledged something that was sent after a
-// time, so that there was no other leader then. It reports false if the term's
-// leadership is over.
+// waitForQuorum waits until a quorum has acknowledged a message sent after the given time, which proves that there
+// was no other leader at that time. It calls ask to trigger heartbeats. It returns false if this replica no longer
+// leads the term.
 func (l *lease) confirmed(ctx context.Context, term uint64, after time.Time, ask func()) (bool, error) {
 	for {
 		l.mu.Lock()
@@ -214,7 +213,7 @@ func (l *lease) confirmed(ctx context.Context, term uint64, after time.Time, ask
 		switch {
 		case s.term != term:
 			return false, nil
-		case s.voting: // for a moment
+		case s.voting: // wait for the vote to finish
 		case s.alone || s.sent.After(after):
 			return true, nil
 		default:
@@ -228,7 +227,7 @@ func (l *lease) confirmed(ctx context.Context, term uint64, after time.Time, ask
 	}
 }
 
-// contactOf returns what is known of a node in the term that this replica leads.
+// lastAck returns a member's latest acknowledgement, or the zero value if this replica is not the leader.
 func (l *lease) contactOf(member MemberID) contact {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,64 +15,62 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Keys of a group in the log store.
+// Key prefixes in a Raft group's space of the log store.
 const (
-	keyLog      = 'l' // then the index, 8 bytes big endian
-	keyStable   = 's' // then raft's key
+	keyLog      = 'l' // followed by the index, 8 bytes big-endian
+	keyStable   = 's' // followed by Raft's StableStore key
 	keySnapshot = 'm' // raft.SnapshotMeta
 )
 
-// The newest entries are kept decoded: leaders send and apply, and followers
-// apply, what they have just stored.
+// Limits of the cache of decoded recent entries. Entries are sent and applied right after they are stored.
 const (
 	recentBytes   = 4 << 20
 	recentEntries = 512
 	recentAlways  = 2
 )
 
-// errNotFound has the text by which raft knows that a key has no value.
+// errNotFound reports a missing key. Raft recognizes the error by its text.
 var errNotFound = errors.New("not found")
 
-// logStore is the log of one group, and what its replica must not forget. It is
-// raft's LogStore and StableStore.
+// logStore stores the log, term and vote of one replica. It implements raft.LogStore and raft.StableStore.
 //
-// Raft panics on some errors of its stores. Once the replica runs, such an error
-// stops the replica instead: fatal is told, and the goroutine, which is raft's,
-// ends with its deferred functions.
+// Raft panics on some store errors. Once the replica is running, such an error stops only the replica instead:
+// logStore calls fatal and then ends Raft's goroutine with runtime.Goexit, which runs its deferred functions.
 type logStore struct {
 	space  *storage.Space
 	limits Limits
 	fatal  func(error)
-	ready  atomic.Bool // the replica runs; see above
-	full   func()      // called when much was appended since the last snapshot
-	// overlap says that this replica leads others: its own copy of a command may reach
-	// the disk while theirs do. See durable.
+	ready  atomic.Bool // the replica is running
+	full   func()      // called when the log has grown enough for a snapshot
+	// canSyncAsync reports whether this replica is a leader with other voters. Its own sync of a command entry may
+	// then overlap with replication. See log_sync.go.
 	overlap func() bool
 
-	// configurations are the entries of configurations when the log was opened, ascending.
+	// configurations contains the indexes of the configuration entries that the log had when it was opened, in
+	// ascending order.
 	configurations []uint64
 
-	mu          sync.Mutex // guards what follows; never held over a write
-	first, last uint64     // 0, 0: empty
-	sizes       []uint32   // of the entries from first to last, before compression: they stand for work to apply them, too
+	mu          sync.Mutex // guards the fields below; never held during a write
+	first, last uint64     // both 0 if the log is empty
+	sizes       []uint32   // uncompressed size of each entry, which also reflects its apply cost
 	bytes       int64      // sum of sizes
 	since       int64      // bytes appended since the last snapshot
 	sinceCount  uint64
-	recent      []*raft.Log // the newest entries, without gaps
+	recent      []*raft.Log // cache of the newest entries, contiguous
 	recentBytes int64
 	ahead       readAhead
 	holds       map[*logHold]struct{}
 	closed      bool
 
-	// durable is the last entry that is known to be on disk. It is less than last only
-	// while a leader's own commands are being synced.
+	// durable is the last index that is known to be on disk. It is less than last only while a leader's command
+	// entries are being synced.
 	durable   uint64
-	syncing   []*logSync            // writes that nobody waits for yet, oldest first
-	finishing map[*logSync]struct{} // writes that somebody waits for
-	synced    chan struct{}         // closed when durable moves or cannot; nil while nobody waits
+	syncing   []*logSync            // pending writes without a waiter, oldest first
+	finishing map[*logSync]struct{} // pending writes that a goroutine has claimed
+	synced    chan struct{}         // closed to wake waitDurable; nil if there is no waiter
 }
 
-// logHold keeps entries from an index on from being truncated, within bounds.
+// logRetention protects the entries from an index onward against truncation, up to a size limit.
 type logHold struct{ from uint64 }
 
 var (
@@ -91,7 +89,7 @@ func openLog(space *storage.Space, limits Limits, fatal func(error), full func()
 	for ok := it.First(); ok; ok = it.Next() {
 		key := it.Key()
 		if len(key) != 9 {
-			return nil, fmt.Errorf("%w: key of %d bytes in a log", storage.ErrCorrupt, len(key))
+			return nil, fmt.Errorf("%w: log key has invalid length %d", storage.ErrCorrupt, len(key))
 		}
 		index := binary.BigEndian.Uint64(key[1:])
 		if s.last != 0 && index != s.last+1 {
@@ -116,8 +114,8 @@ func openLog(space *storage.Space, limits Limits, fatal func(error), full func()
 	return s, it.Close()
 }
 
-// configurationAt returns the newest configuration up to an index, as of the opening of the log;
-// index 0: the log has none.
+// configurationAt returns the newest configuration at or before index, among those that the log had when it was
+// opened. at is the configuration's index, or 0 if there is none.
 func (s *logStore) configurationAt(index uint64) (c raft.Configuration, at uint64, err error) {
 	for _, i := range s.configurations {
 		if i <= index {
@@ -138,7 +136,8 @@ func logKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), keyLog), index)
 }
 
-// die stops the replica because of an error that raft would panic about.
+// failReplica stops the replica after an error on which Raft would panic. It returns only if the replica is not yet
+// running.
 func (s *logStore) die(what string, err error) error {
 	err = fmt.Errorf("%s: %w", what, err)
 	if !s.ready.Load() {
@@ -149,10 +148,10 @@ func (s *logStore) die(what string, err error) error {
 	return err
 }
 
-// IsMonotonic tells raft that there are no gaps in the log.
+// IsMonotonic returns true, because the log cannot contain gaps.
 func (s *logStore) IsMonotonic() bool { return true }
 
-// FirstIndex returns the index of the first entry; 0 for none.
+// FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (s *logStore) FirstIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +161,7 @@ func (s *logStore) FirstIndex() (uint64, error) {
 	return s.first, nil
 }
 
-// LastIndex returns the index of the last entry; 0 for none.
+// LastIndex returns the index of the last entry, or 0 if the log is empty.
 func (s *logStore) LastIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,13 +211,13 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 		err = decodeLog(l, index, value)
 	}
 	if err != nil {
-		return s.die(fmt.Sprintf("read log entry %d", index), err)
+		return s.die(fmt.Sprintf("could not read log entry %d", index), err)
 	}
 	return nil
 }
 
-// appendNewer adds to the newest entries that a leader wants to send those that it has appended
-// since, as long as they are decoded. Raft counts as sent what is in its request.
+// appendNewer extends the entries of an AppendEntries request with newer cached entries of the same term. Raft
+// treats all entries in the request as sent.
 func (s *logStore) appendNewer(entries []*raft.Log, term uint64) []*raft.Log {
 	next := entries[len(entries)-1].Index + 1
 	s.mu.Lock()
@@ -235,8 +234,8 @@ func (s *logStore) appendNewer(entries []*raft.Log, term uint64) []*raft.Log {
 	return entries
 }
 
-// lastApplied returns the last entry up to an index that changes the applied index, as far as
-// entries are decoded: raft keeps to itself what begins a leader's term.
+// lastApplied returns the last index at or before index that advances the applied index. Raft does not pass the
+// no-op and barrier entries that start a term to the FSM. Only cached entries are examined.
 func (s *logStore) lastApplied(index uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,9 +250,8 @@ func (s *logStore) lastApplied(index uint64) uint64 {
 // StoreLog stores one entry.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs stores entries, which follow the last one, and returns when they are
-// on disk. Groups that store at the same time share the disk's write. Of a leader's
-// own commands it returns earlier: see durable.
+// StoreLogs appends entries to the log and returns when they are durable. Raft groups that append concurrently
+// share one sync. For a leader's command entries it returns before the sync completes; see log_sync.go.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -285,7 +283,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	if err := commit(); err != nil {
 		b.Close()
-		s.fatal(fmt.Errorf("store log entries: %w", err))
+		s.fatal(fmt.Errorf("could not store log entries: %w", err))
 		return err
 	}
 	if early {
@@ -297,7 +295,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// stored notes what was written. A batch is one that has to be waited for.
+// recordStored updates the in-memory state after a write. early is the write's batch if its sync is still pending,
+// and nil otherwise.
 func (s *logStore) stored(logs []*raft.Log, sizes []uint32, early *storage.Batch) {
 	s.mu.Lock()
 	if s.last == 0 {
@@ -306,7 +305,7 @@ func (s *logStore) stored(logs []*raft.Log, sizes []uint32, early *storage.Batch
 	}
 	s.last = logs[len(logs)-1].Index
 	if early == nil {
-		s.moveDurable(s.last) // with all that was written before
+		s.moveDurable(s.last) // the sync also covered all earlier writes
 		s.finishAll()
 	} else {
 		s.syncing = append(s.syncing, &logSync{s.last, early})
@@ -334,7 +333,7 @@ func (s *logStore) stored(logs []*raft.Log, sizes []uint32, early *storage.Batch
 	}
 }
 
-// snapshotTaken counts anew what was appended since.
+// snapshotTaken resets the log growth counters to cover only the entries after index.
 func (s *logStore) snapshotTaken(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -344,8 +343,8 @@ func (s *logStore) snapshotTaken(index uint64) {
 	}
 }
 
-// hold keeps entries from the index on for a follower that is being sent the
-// state; release ends it.
+// retainFrom keeps the entries from the given index onward for a follower that is receiving a state transfer, until
+// release is called.
 func (s *logStore) hold(from uint64) (release func()) {
 	h := &logHold{from: from}
 	s.mu.Lock()
@@ -358,15 +357,14 @@ func (s *logStore) hold(from uint64) (release func()) {
 	}
 }
 
-// finishAll finishes the writes that nobody has waited for. mu is held.
+// finishAll completes all unclaimed pending writes in the background. The caller holds mu.
 func (s *logStore) finishAll() {
 	if writes := s.takeSyncs(math.MaxUint64); len(writes) > 0 {
 		go s.finish(writes)
 	}
 }
 
-// close makes all operations fail. Raft leaves goroutines behind that look at the
-// log once more.
+// close makes all further operations fail. Some Raft goroutines outlive shutdown and still access the log.
 func (s *logStore) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -375,14 +373,14 @@ func (s *logStore) close() {
 	s.wake()
 }
 
-// extent returns what is kept.
+// extent returns the index range and the total size of the retained entries.
 func (s *logStore) extent() (first, last uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.first, s.last, s.bytes
 }
 
-// bytesBetween returns the size of the entries behind one index up to another.
+// bytesBetween returns the total size of the entries in (after, to].
 func (s *logStore) bytesBetween(after, to uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -397,9 +395,8 @@ func (s *logStore) sizeBetween(after, to uint64) int64 {
 	return bytes
 }
 
-// appendLog encodes an entry without its index: type (1), term (uvarint), time of
-// append (varint, nanoseconds since 1970, 0 for none), length of extensions
-// (uvarint), extensions, data.
+// appendLog encodes a log entry without its index: the type (1 byte), the term (uvarint), the append time (varint,
+// Unix nanoseconds or 0), the length of the extensions (uvarint), the extensions and the data.
 func appendLog(dst []byte, l *raft.Log) []byte {
 	dst = append(dst, byte(l.Type))
 	dst = binary.AppendUvarint(dst, l.Term)
@@ -416,18 +413,18 @@ func appendLog(dst []byte, l *raft.Log) []byte {
 // decodeLog is the inverse of appendLog. The entry shares memory with b.
 func decodeLog(l *raft.Log, index uint64, b []byte) error {
 	if len(b) < 4 {
-		return fmt.Errorf("%w: log entry of %d bytes", storage.ErrCorrupt, len(b))
+		return fmt.Errorf("%w: log entry has only %d bytes", storage.ErrCorrupt, len(b))
 	}
 	*l = raft.Log{Index: index, Type: raft.LogType(b[0])}
 	b = b[1:]
 	var n int
 	if l.Term, n = binary.Uvarint(b); n <= 0 {
-		return fmt.Errorf("%w: term of a log entry", storage.ErrCorrupt)
+		return fmt.Errorf("%w: invalid term in log entry", storage.ErrCorrupt)
 	}
 	b = b[n:]
 	at, n := binary.Varint(b)
 	if n <= 0 {
-		return fmt.Errorf("%w: time of a log entry", storage.ErrCorrupt)
+		return fmt.Errorf("%w: invalid timestamp in log entry", storage.ErrCorrupt)
 	}
 	if at != 0 {
 		l.AppendedAt = time.Unix(0, at)
@@ -435,7 +432,7 @@ func decodeLog(l *raft.Log, index uint64, b []byte) error {
 	b = b[n:]
 	extensions, n := binary.Uvarint(b)
 	if n <= 0 || extensions > uint64(len(b)-n) {
-		return fmt.Errorf("%w: extensions of a log entry", storage.ErrCorrupt)
+		return fmt.Errorf("%w: invalid extensions in log entry", storage.ErrCorrupt)
 	}
 	b = b[n:]
 	if extensions > 0 {

@@ -12,26 +12,24 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Machine is one replica of a state machine. What it shares with the others of its
-// group (the log, the leader, the lease, what is applied) is the Group's. Its methods
-// may be called from many goroutines.
+// Machine is this node's replica of one state machine. The log, leader, lease and applied index belong to the
+// embedded RaftGroup, and are shared with its other state machines. A Machine is safe for concurrent use.
 type Machine struct {
 	*Group
 	id        object.MachineID
 	sm        StateMachine
-	committer Committer // nil if the state machine is none
-	joint     Joint     // nil if the state machine is none
+	committer Committer // nil unless sm implements it
+	joint     Joint     // nil unless sm implements it
 	space     *storage.Space
 
-	// Of the entry that is being applied; guarded by applier.mu.
+	// State for the log entry that is being applied, guarded by applier.mu.
 	batch    *storage.Batch // nil between batches
-	touched  bool           // the entry has commands for it
-	commands [][]byte       // for Apply
-	at       []int          // which of the entry's proposals they are
+	touched  bool           // the entry has commands for this state machine
+	commands [][]byte       // commands collected for Apply
+	at       []int          // position of each command among the entry's proposals
 }
 
-// Machine returns the replica of a state machine of the group, which is opened if it
-// was not yet.
+// Machine returns the replica of one of the Raft group's state machines, and opens it on first use.
 func (g *Group) Machine(id object.MachineID) (*Machine, error) {
 	g.applier.mu.Lock()
 	m, err := g.applier.machine(id)
@@ -42,18 +40,17 @@ func (g *Group) Machine(id object.MachineID) (*Machine, error) {
 	g.host.mu.Lock()
 	defer g.host.mu.Unlock()
 	if other := g.host.machines[id]; other != nil && other != m {
-		return nil, fmt.Errorf("state machine %d is in group %d already", id, other.Group.id)
+		return nil, fmt.Errorf("state machine %d already belongs to Raft group %d", id, other.Group.id)
 	}
 	g.host.machines[id] = m
 	return m, nil
 }
 
-// Space returns where the state machine's content is.
+// Space returns the storage space that holds the state machine's data.
 func (m *Machine) Space() *storage.Space { return m.space }
 
-// Propose has a command executed and returns the state machine's result. The
-// command must not be changed any more, also not after an error. See the package
-// comment for errors.
+// Propose replicates and executes a command, and returns the state machine's result. The caller must not modify
+// command afterwards, even after an error. See the package comment for the errors.
 func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 	cost := time.Duration(len(command)) * byteCost
 	if e, ok := m.sm.(Estimator); ok {
@@ -66,11 +63,11 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 	return p.Result(ctx)
 }
 
-// Enqueue is the first half of Propose: it puts a command into the group's queue, and does
-// not wait. Commands are in the log, as far as they get there, in the order in which
-// Enqueue and EnqueueJointly were called. An error says that the command is not, and will
-// not be. Proposal.Result is the second half. cost is about what processor time the command takes
-// when it is executed; 0: next to none. See Limits.BatchCost.
+// Enqueue is the asynchronous form of Propose. It adds a command to the Raft group's queue and returns immediately.
+// Call Proposal.Result to wait for the result. Commands that reach the log are in the order of the calls to Enqueue
+// and EnqueueSingleEntry. After an error, the command will never be in the log.
+//
+// cost is the estimated CPU time to execute the command, or 0 if that is negligible. See Limits.BatchCost.
 func (m *Machine) Enqueue(command []byte, cost time.Duration) (Proposal, error) {
 	return m.enqueueOne(Addressed{m.id, command}, cost, 0)
 }
@@ -79,23 +76,23 @@ func (m *Machine) Enqueue(command []byte, cost time.Duration) (Proposal, error) 
 func (m *Machine) open() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("state machine %d panicked while it was opened: %v\n%s", m.id, p, debug.Stack())
+			err = fmt.Errorf("state machine %d panicked in Open: %v\n%s", m.id, p, debug.Stack())
 		}
 	}()
 	if err := m.sm.Open(m.space); err != nil {
-		return fmt.Errorf("open state machine %d: %w", m.id, err)
+		return fmt.Errorf("could not open state machine %d: %w", m.id, err)
 	}
 	return nil
 }
 
-// committed tells the state machine up to where its space can be read.
+// notifyCommitted reports to the state machine that its space is readable up to index.
 func (m *Machine) committed(index uint64) {
 	if m.committer != nil {
 		m.committer.Committed(index)
 	}
 }
 
-// begin begins with an entry.
+// begin prepares the state machine for the commands of a log entry.
 func (m *Machine) begin(l *raft.Log, batch *storage.Batch) {
 	if m.batch == nil {
 		m.batch = batch.Part(m.space)
@@ -106,8 +103,8 @@ func (m *Machine) begin(l *raft.Log, batch *storage.Batch) {
 	}
 }
 
-// execute executes a command, or gathers it for finish. at is which of the entry's
-// proposals it is.
+// execute executes a command immediately if the state machine is a SingleEntryParticipant, and otherwise collects
+// it for finish. at is the position of the command's result in out.
 func (m *Machine) execute(command []byte, at int, out []any) (err error) {
 	if m.joint != nil {
 		out[at], err = m.joint.Execute(command)
@@ -117,7 +114,7 @@ func (m *Machine) execute(command []byte, at int, out []any) (err error) {
 	return nil
 }
 
-// finish executes what was gathered, and ends the entry.
+// finish applies the collected commands and ends the log entry.
 func (m *Machine) finish(l *raft.Log, out []any) error {
 	m.touched = false
 	if m.joint != nil {
@@ -129,7 +126,7 @@ func (m *Machine) finish(l *raft.Log, out []any) error {
 		return err
 	}
 	if len(results) != len(m.commands) {
-		return fmt.Errorf("state machine %d gave %d results for %d commands", m.id, len(results), len(m.commands))
+		return fmt.Errorf("state machine %d returned %d results for %d commands", m.id, len(results), len(m.commands))
 	}
 	for i, r := range results {
 		out[m.at[i]] = r

@@ -10,13 +10,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// MemberID names a member of groups: a node with the data folder that it has. A node that
-// has lost its folder is another member with the next one, since it has forgotten what it
-// acknowledged and whom it voted for. A founder's id is the name of its node; the id of one that
-// came into another's place says so: "n3@2.FOLDER" is the second one of node n3.
+// MemberID identifies a member of a Raft group, which is a node together with one particular data directory. A node
+// that loses its data directory has forgotten its acknowledgements and votes, so it rejoins as a different member.
+//
+// A founding member's ID is its node name. A replacement's ID also contains a generation and the data directory ID.
+// For example, "n3@2.DIRID" is the second member on node n3.
 type MemberID string
 
-// Successor is the id of the member that takes a member's place, with another folder.
+// Successor returns the ID of the member that replaces m and uses the data directory with the given ID.
 func (m MemberID) Successor(folder string) MemberID {
 	return MemberID(fmt.Sprintf("%s@%d.%s", m.Node(), m.Generation()+1, folder))
 }
@@ -27,7 +28,7 @@ func (m MemberID) Node() object.NodeID {
 	return object.NodeID(node)
 }
 
-// Generation counts the members that a node has been, from 1; 0 for no member.
+// Generation returns 1 for a founding member and one more for each replacement. It returns 0 for an empty ID.
 func (m MemberID) Generation() uint64 {
 	_, rest, replaced := strings.Cut(string(m), "@")
 	if !replaced {
@@ -38,7 +39,7 @@ func (m MemberID) Generation() uint64 {
 	return n
 }
 
-// Folder returns the name of the data folder; empty for a founder, whose id has none.
+// DataDirID returns the ID of the member's data directory. It is empty for a founding member.
 func (m MemberID) Folder() string {
 	_, rest, _ := strings.Cut(string(m), "@")
 	_, folder, _ := strings.Cut(rest, ".")
@@ -47,11 +48,11 @@ func (m MemberID) Folder() string {
 
 func (m MemberID) founder() bool { return !strings.Contains(string(m), "@") }
 
-// addressed is the bit of a message's group number that says that the message names its
-// sender and its addressee. Messages between founders do not: their nodes' names will do.
+// memberIDsBit is set in a message's Raft group ID if the member IDs of the sender and recipient follow. Messages
+// between founding members omit them, because the node names are sufficient.
 const addressed = 1 << 31
 
-// address has a message name who sends it to whom.
+// addMemberIDs inserts the member IDs of the sender and recipient into a message, unless both are founding members.
 func address(b []byte, from, to MemberID) []byte {
 	if from.founder() && to.founder() {
 		return b
@@ -62,10 +63,10 @@ func address(b []byte, from, to MemberID) []byte {
 	return append(out, b[4:]...)
 }
 
-// errOtherMember says that a message was for another member than the one that got it.
+// errOtherMember is returned if a message is addressed to a different member than the one that received it.
 var errOtherMember = errors.New("message is for another member")
 
-// addresseeOf takes apart what stands in front of a message from a node to the member self.
+// parseMessageHeader decodes the header of a message from node, and verifies that it is addressed to self.
 func addresseeOf(node object.NodeID, self MemberID, b []byte) (group object.GroupID, from MemberID, rest []byte, err error) {
 	r := reader{b: b}
 	number := r.u32()

@@ -7,15 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// notices knows what followers have acknowledged that they were told of the commit
-// index. Raft repeats it every Timing.Commit, for each follower of each group, also
-// where nothing is written; a repetition that says nothing new is not sent. Heartbeats
-// are not concerned.
+// commitNotices suppresses redundant commit index messages. Raft resends the commit index to every follower of
+// every Raft group each Timing.Commit, even if there are no writes. A message that the follower has recently
+// acknowledged is not sent again. Heartbeats are not affected.
 type notices struct {
 	clock Clock
-	every time.Duration // it is repeated at least so often
+	every time.Duration // an unchanged message is still sent at least this often
 
-	mu   sync.Mutex // guards told
+	mu   sync.Mutex // guards lastAcked
 	told map[MemberID]notice
 }
 
@@ -32,8 +31,8 @@ func noticeOf(req *raft.AppendEntriesRequest, sent time.Time) notice {
 	return notice{req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex, sent}
 }
 
-// known reports whether a follower has acknowledged the same message a moment ago.
-// What raft then believes is not newer than that: that it had contact at that time.
+// isRedundant reports whether the follower recently acknowledged an identical message. Answering in the follower's
+// place then only repeats information that was true at that time.
 func (n *notices) known(to MemberID, req *raft.AppendEntriesRequest) bool {
 	if len(req.Entries) > 0 || isHeartbeat(req) {
 		return false
@@ -44,7 +43,7 @@ func (n *notices) known(to MemberID, req *raft.AppendEntriesRequest) bool {
 	return last == noticeOf(req, last.sent) && n.clock.Now().Sub(last.sent) < n.every
 }
 
-// acknowledged notes an acknowledgement.
+// recordAck records that a follower acknowledged a commit index message.
 func (n *notices) acknowledged(to MemberID, req *raft.AppendEntriesRequest, sent time.Time) {
 	if len(req.Entries) > 0 || isHeartbeat(req) {
 		return

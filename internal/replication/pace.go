@@ -10,35 +10,35 @@ import (
 )
 
 const (
-	// paceLeast and paceMost bound how long entries are held back from a follower that
-	// no write waits for; paceFactor is the time as a multiple of what the others take.
+	// minPaceDelay and maxPaceDelay bound the delay of entries for a follower that is not needed for the quorum.
+	// Within these bounds, the delay is paceFactor times the latency of the faster followers.
 	paceLeast  = 8 * time.Millisecond
 	paceMost   = 40 * time.Millisecond
 	paceFactor = 8
-	// paceStuck is how long a follower may take to answer before others fill in for it.
+	// paceStuckTimeout is how long a follower may take to respond before another one replaces it in the quorum.
 	paceStuck = 50 * time.Millisecond
-	// Messages of that many entries or bytes are not held back: the follower is behind.
+	// A message with this many entries or bytes is never delayed, because the follower is lagging.
 	paceEntries = entriesPerMessage / 2
 	paceBytes   = 256 << 10
 )
 
-// pace decides which followers get entries at once. A write waits for a quorum; each
-// follower beyond it costs as much for every entry: a message, a sync, a commit. So
-// those followers get their entries a few milliseconds later, several at a time.
-// They come in at once where the others fail or are slow.
+// followerPacer decides which followers receive log entries immediately. A write waits only for a quorum, but every
+// additional follower costs a message, a sync and a commit for each entry. The additional followers therefore
+// receive entries in batches, a few milliseconds later. They are not delayed if the other followers fail or are
+// slow.
 type pace struct {
 	clock Clock
 	group object.GroupID
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	peers map[MemberID]*pacedPeer
 }
 
 type pacedPeer struct {
-	sent   time.Time     // of the message that is under way; zero: none
-	took   time.Duration // smoothed
-	failed bool          // the last message had no answer
-	told   time.Time     // of a message with entries that said what is committed
+	sent   time.Time     // send time of the in-flight message; zero if there is none
+	took   time.Duration // moving average of the response time
+	failed bool          // the last message got no response
+	told   time.Time     // when the commit index was last sent together with entries
 }
 
 func newPace(clock Clock, group object.GroupID) *pace {
@@ -54,9 +54,8 @@ func (p *pace) peer(node MemberID) *pacedPeer {
 	return f
 }
 
-// hold waits before entries are sent to a follower, if writes need not wait for it,
-// and reports whether it did. Half way it goes on if the others have not made up a
-// quorum.
+// delay waits before entries are sent to a follower that is not needed for the quorum, and reports whether it
+// waited. It returns after half the delay if the entries are not committed by then.
 func (p *pace) hold(ctx context.Context, to, self MemberID, voters []MemberID, committed func() bool) bool {
 	wait := p.spare(to, self, voters)
 	if wait == 0 {
@@ -78,7 +77,8 @@ func (p *pace) hold(ctx context.Context, to, self MemberID, voters []MemberID, c
 	return true
 }
 
-// spare returns how long entries may be held back from a follower; 0 if it is needed.
+// allowedDelay returns how long entries for a follower may be delayed, or 0 if the follower is needed for the
+// quorum.
 func (p *pace) spare(to, self MemberID, voters []MemberID) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,10 +102,10 @@ func (p *pace) spare(to, self MemberID, voters []MemberID) time.Duration {
 	return min(max(paceFactor*took, paceLeast), paceMost)
 }
 
-// rank orders the voters: the faster first, and those of about the same speed so that
-// each has its turn in another group. mu is held.
+// rank returns a sort key that orders faster voters first. Ties rotate with the Raft group ID, which spreads the
+// load across followers. The caller holds mu.
 func (p *pace) rank(node MemberID, voters []MemberID) int {
-	position := len(voters) // of a replica that has no vote: it is not waited for
+	position := len(voters) // a non-voter ranks last, because no write waits for it
 	for i, v := range voters {
 		if v == node {
 			position = (i + int(p.group)) % len(voters)
@@ -115,8 +115,8 @@ func (p *pace) rank(node MemberID, voters []MemberID) int {
 	return speed*(len(voters)+1) + position
 }
 
-// tells reports whether a follower is to hear with its next entries what is committed. It applies that
-// then, and several entries at once cost it less.
+// shouldSendCommit reports whether the next entries for a follower should include the commit index. The follower
+// applies entries when it learns that they are committed, and applying several at once is cheaper.
 func (p *pace) tells(to MemberID) bool {
 	now := p.clock.Now()
 	p.mu.Lock()
@@ -129,15 +129,15 @@ func (p *pace) tells(to MemberID) bool {
 	return true
 }
 
-// begin notes that entries are sent to a follower, end that they were answered or not.
+// begin records that entries are being sent to a follower. The caller reports the outcome with end.
 func (p *pace) begin(to MemberID, sent time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.peer(to).sent = sent
 }
 
-// lost notes that a message without entries was not answered. A new leader may have no other for
-// a follower that is down: raft sends it nothing else before that is answered.
+// recordFailure records that a message without entries got no response. For a new leader this may be the only sign
+// that a follower is down, because Raft sends it no entries until such a message is answered.
 func (p *pace) lost(to MemberID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

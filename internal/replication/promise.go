@@ -6,28 +6,25 @@ import (
 	"time"
 )
 
-// promises is what a replica owes to its leader. A leader's lease is made of its
-// followers' promises: whoever acknowledges a message of the leader of a term
-// votes for nobody else, and asks nobody for a vote, until the promise has run
-// out.
+// votePromises enforces the follower's side of the leader lease. A replica that acknowledges a message from its
+// leader promises not to vote for another node, and not to campaign, until the promise expires.
 //
-// Raft has a rule like that (it refuses votes while it knows a leader), but does
-// not apply it at one moment with the acknowledgement: heartbeats are answered
-// beside its main thread, which may be about to vote. So the rule is kept here,
-// under one mutex, at the door through which all messages come and go.
+// Raft has a similar rule: it rejects votes while it knows a leader. But that check is not atomic with the
+// acknowledgement, because heartbeats are answered concurrently with Raft's main goroutine, which may be about to
+// vote. The rule is therefore enforced here, under one mutex, in the transport that all messages pass through.
 type promises struct {
 	clock  Clock
 	length time.Duration
-	lease  *lease // this replica's own, of when it leads: suspended while it votes
+	lease  *lease // this replica's own leader lease, suspended while it votes
 
-	mu      sync.Mutex // guards what follows
-	grace   time.Time  // no vote before: promises of before the start are forgotten
+	mu      sync.Mutex // guards the fields below
+	grace   time.Time  // no votes before this time, because promises are not persisted
 	until   time.Time
 	term    uint64
 	leader  MemberID
-	voted   uint64         // highest term that a vote was given or asked for
-	pending map[uint64]int // terms of votes that raft is deciding on
-	yielded uint64         // term whose leader has told this replica to take over
+	voted   uint64         // highest term in which this replica voted or campaigned
+	pending map[uint64]int // number of vote requests that Raft is processing, by term
+	yielded uint64         // the term whose leader is transferring leadership to this replica
 }
 
 func newPromises(clock Clock, length time.Duration, fresh bool, lease *lease) *promises {
@@ -38,8 +35,8 @@ func newPromises(clock Clock, length time.Duration, fresh bool, lease *lease) *p
 	return p
 }
 
-// acknowledge makes a promise to the leader of a term, as part of a positive
-// answer to it. It returns for how long from now; 0 if none can be made.
+// acknowledge makes a promise to the leader of term, as part of a successful response. It returns the duration of
+// the promise, or 0 if none can be made.
 func (p *promises) acknowledge(leader MemberID, term uint64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,7 +52,7 @@ func (p *promises) acknowledge(leader MemberID, term uint64) time.Duration {
 	return p.length
 }
 
-// wait returns when the time after the start is over in which no vote is given.
+// waitStartupGrace waits until the period after startup in which the replica must not vote is over.
 func (p *promises) wait(ctx context.Context) error {
 	p.mu.Lock()
 	left := p.grace.Sub(p.clock.Now())
@@ -73,8 +70,8 @@ func (p *promises) wait(ctx context.Context) error {
 	}
 }
 
-// free reports whether a vote for a term may be given to a candidate. transfer
-// says that the leader of the term before has handed over. mu is held.
+// mayVote reports whether the promises allow a vote for candidate in term. transfer is true if the previous term's
+// leader initiated a leadership transfer. The caller holds mu.
 func (p *promises) free(candidate MemberID, term uint64, transfer bool) bool {
 	now := p.clock.Now()
 	switch {
@@ -83,21 +80,20 @@ func (p *promises) free(candidate MemberID, term uint64, transfer bool) bool {
 	case now.Before(p.grace):
 		return false
 	case p.term >= term, candidate == p.leader:
-		return true // raft itself looks at terms; a leader that campaigns has no lease
+		return true // Raft checks the term itself, and a leader that campaigns has no lease
 	}
 	return !now.Before(p.until)
 }
 
-// mayPreVote reports whether raft may be asked whether it would vote.
+// mayPreVote reports whether a pre-vote request may be passed to Raft.
 func (p *promises) mayPreVote(candidate MemberID, term uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.free(candidate, term, false)
 }
 
-// beginVote reports whether raft may be asked for a vote. If so, no promise is
-// made to leaders of earlier terms until endVote is called, and none after that if
-// the vote was granted.
+// beginVote reports whether a vote request may be passed to Raft. If so, no promises are made to leaders of earlier
+// terms until endVote is called, or ever again if the vote is granted.
 func (p *promises) beginVote(candidate MemberID, term uint64, transfer bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,15 +117,15 @@ func (p *promises) endVote(term uint64, granted bool) {
 	p.lease.endVote(term, granted)
 }
 
-// yield notes that the leader of a term has told this replica to take over.
+// recordTransfer records that the leader of term is transferring leadership to this replica.
 func (p *promises) yield(term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.yielded = max(p.yielded, term)
 }
 
-// campaign reports whether this replica, self, may ask for votes. transfer is what
-// it may claim: that the leader of the term before has handed over.
+// tryCampaign reports whether this replica may request votes in term. transfer reports whether it may claim that
+// the previous term's leader transferred leadership to it.
 func (p *promises) campaign(self MemberID, term uint64) (ok, transfer bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,16 +14,16 @@ import (
 	"github.com/ssmr/ssmr/internal/cluster"
 )
 
-// proposal is a command on its way into the log, or several that are executed jointly.
+// proposal is a command, or the commands of a single-entry commit, waiting to be replicated.
 type proposal struct {
 	commands []Addressed
-	single   [1]Addressed // room for one
+	single   [1]Addressed // backing array that avoids an allocation for one command
 	bytes    int
 	cost     time.Duration
 	checksum byte // if not zero, there is no command, and this is the kind of checksum entry
 	done     chan outcome
 
-	// Guarded by the queue's mutex. Once taken, the command may be executed.
+	// These fields are guarded by the queue's mutex. Once a proposal is taken, it may be executed.
 	taken     bool
 	abandoned bool
 }
@@ -35,23 +35,23 @@ type outcome struct {
 
 var proposals = sync.Pool{New: func() any { return &proposal{done: make(chan outcome, 1)} }}
 
-// free gives a proposal back that nobody else has.
+// free returns p to the pool. No other goroutine may refer to p.
 func (p *proposal) free() {
 	*p = proposal{done: p.done}
 	proposals.Put(p)
 }
 
-// queue is where commands gather while an entry is on its way. Who brings one while there is
-// none proposes the next entry himself. When an entry has landed, and others have gathered, a
-// worker does.
+// proposalQueue collects proposals while a log entry is in flight. If no entry is in flight, the goroutine that
+// adds a proposal submits the next entry itself. Otherwise proposeLoop submits the queued proposals once the
+// in-flight entry is resolved.
 type queue struct {
 	limits Limits
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	list   []*proposal
 	bytes  int
-	flying bool // an entry is on its way, or is to be proposed by who has set this
-	due    bool // the worker is to propose the next entry
+	flying bool // an entry is in flight or about to be submitted
+	due    bool // proposeLoop should submit the next entry
 	closed bool
 	wake   sync.Cond
 }
@@ -62,8 +62,8 @@ func newQueue(limits Limits) *queue {
 	return q
 }
 
-// add queues a command. Where no entry is on its way it returns the commands of the next one,
-// which the caller proposes. Errors mean that the command was not queued.
+// add queues a proposal. If no entry is in flight, it returns the proposals for the next entry, which the caller
+// must submit. After an error the proposal is not queued.
 func (q *queue) add(p *proposal) (next []*proposal, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -83,7 +83,7 @@ func (q *queue) add(p *proposal) (next []*proposal, err error) {
 	return q.takeSome(), nil
 }
 
-// landed notes that the fate of an entry is known.
+// entryResolved records that the in-flight entry was committed or has failed.
 func (q *queue) landed() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -94,7 +94,7 @@ func (q *queue) landed() {
 	}
 }
 
-// abandon takes a command back; it reports false if it was taken already.
+// abandon cancels a queued proposal. It returns false if the proposal was already taken for a log entry.
 func (q *queue) abandon(p *proposal) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -102,8 +102,8 @@ func (q *queue) abandon(p *proposal) bool {
 	return p.abandoned
 }
 
-// take waits until the worker is to propose an entry, and takes its commands. It returns none
-// when the queue is closed.
+// take waits until proposeLoop should submit an entry, and returns the proposals for it. It returns nil if the
+// queue is closed.
 func (q *queue) take() []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -116,12 +116,12 @@ func (q *queue) take() []*proposal {
 		}
 		q.due = false
 		q.mu.Unlock()
-		runtime.Gosched() // who is ready may be about to bring a command
+		runtime.Gosched() // let runnable goroutines add their proposals first
 		q.mu.Lock()
 		if batch := q.takeSome(); len(batch) > 0 {
 			return batch
 		}
-		q.flying = false // all were abandoned
+		q.flying = false // all queued proposals were abandoned
 	}
 }
 
@@ -150,7 +150,7 @@ func (q *queue) takeSome() []*proposal {
 	return batch
 }
 
-// close fails what is queued, and everything after.
+// close fails all queued and future proposals.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -171,17 +171,15 @@ func (q *queue) length() int {
 	return len(q.list)
 }
 
-// Proposal is a command, or several that are executed jointly, that was put into the queue
-// of its group. It belongs to one goroutine at a time.
+// Proposal is a handle for a queued command or single-entry commit. It is not safe for concurrent use.
 type Proposal struct {
 	p *proposal
 	g *Group
 }
 
-// ProposeJointly has commands for several state machines of the group executed, at one
-// place in the log: all of them if all agree, else none (see Joint). The results are in
-// the order of the commands, of which each is for another machine. Errors are those of
-// Machine.Propose.
+// ProposeSingleEntry executes commands for several state machines of the Raft group atomically, in one log entry.
+// The commands are applied only if all state machines agree (see SingleEntryParticipant). Each command must address
+// a different state machine. The results are in the order of the commands. The errors are those of Machine.Propose.
 func (g *Group) ProposeJointly(ctx context.Context, commands []Addressed) ([]any, error) {
 	if len(commands) == 0 {
 		return nil, nil
@@ -200,13 +198,13 @@ func (g *Group) ProposeJointly(ctx context.Context, commands []Addressed) ([]any
 	return result.([]any), nil
 }
 
-// EnqueueJointly is the first half of ProposeJointly, as Machine.Enqueue is of Propose. Of
-// several commands Proposal.Result gives an []any. cost is that of all.
+// EnqueueSingleEntry is the asynchronous form of ProposeSingleEntry, like Machine.Enqueue. If there are several
+// commands, Proposal.Result returns an []any. cost is the total for all commands.
 func (g *Group) EnqueueJointly(commands []Addressed, cost time.Duration) (Proposal, error) {
 	for i := range commands {
 		for _, other := range commands[:i] {
 			if other.To == commands[i].To {
-				return Proposal{}, fmt.Errorf("two commands that are proposed jointly are for state machine %d", other.To)
+				return Proposal{}, fmt.Errorf("single-entry commit has more than one command for state machine %d", other.To)
 			}
 		}
 	}
@@ -215,7 +213,7 @@ func (g *Group) EnqueueJointly(commands []Addressed, cost time.Duration) (Propos
 	return g.enqueue(p)
 }
 
-// propose has a command executed, or a checksum computed, and returns the result.
+// propose replicates a command or a checksum request, and returns the result.
 func (g *Group) propose(ctx context.Context, c Addressed, checksum byte) (any, error) {
 	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, checksum)
 	if err != nil {
@@ -231,16 +229,16 @@ func (g *Group) enqueueOne(c Addressed, cost time.Duration, checksum byte) (Prop
 	return g.enqueue(p)
 }
 
-// byteCost is what each byte of a command is taken to cost where its proposer tells no cost.
+// byteCost is the estimated CPU time to execute one byte of a command. It is used if the proposer provides no cost.
 const byteCost = 40 * time.Nanosecond
 
-// enqueue puts a new proposal into the queue. Errors mean that it is not there.
+// enqueue adds a new proposal to the queue. After an error the proposal is not queued, and has been freed.
 func (g *Group) enqueue(p *proposal) (Proposal, error) {
 	for _, c := range p.commands {
 		p.bytes += len(c.Command)
 	}
 	if p.bytes > g.limits.CommandBytes {
-		err := fmt.Errorf("%w: %d bytes, allowed are %d", ErrTooLarge, p.bytes, g.limits.CommandBytes)
+		err := fmt.Errorf("%w: %d bytes, maximum is %d", ErrTooLarge, p.bytes, g.limits.CommandBytes)
 		p.free()
 		return Proposal{}, err
 	}
@@ -263,9 +261,8 @@ func (g *Group) enqueue(p *proposal) (Proposal, error) {
 	return Proposal{p, g}, nil
 }
 
-// Result waits for the command's result. Errors are those of Machine.Propose. Where one is
-// ErrUndecided, Result may be called again. Otherwise it must not be: the proposal is somebody
-// else's by then.
+// Result waits for the proposal's result. The errors are those of Machine.Propose. Result may be called again only
+// after ErrUndecided, because the proposal is otherwise recycled.
 func (r Proposal) Result(ctx context.Context) (any, error) {
 	p, g := r.p, r.g
 	select {
@@ -288,25 +285,25 @@ func (r Proposal) Result(ctx context.Context) (any, error) {
 	}
 }
 
-// flight is an entry on its way to a majority.
+// inFlightEntry is a log entry that this replica has submitted to Raft.
 type flight struct {
 	g         *Group
 	data      []byte
 	batch     []*proposal
-	future    atomic.Pointer[raft.ApplyFuture] // raft's word on it; nil until raft has the entry
-	landed    atomic.Bool                      // its fate is known: the next may go
-	delivered atomic.Bool                      // who waits for its commands is told, by who has set this
+	future    atomic.Pointer[raft.ApplyFuture] // nil until Raft has accepted the entry
+	landed    atomic.Bool                      // committed or failed, so the next entry may be submitted
+	delivered atomic.Bool                      // set by the one goroutine that delivers the results
 }
 
-// land says that the entry's fate is known.
+// resolve marks the entry as committed or failed, which allows the next entry to be submitted.
 func (f *flight) land() {
 	if !f.landed.Swap(true) {
 		f.g.queue.landed()
 	}
 }
 
-// fly proposes an entry. The next one goes when it is committed: while it is applied, and its
-// answers are sent, that is on its way.
+// proposeBatch submits proposals to Raft as one log entry. The next entry is submitted as soon as this one is
+// committed, so its replication overlaps with applying this one.
 func (g *Group) fly(batch []*proposal) {
 	f := &flight{g: g, data: encodeEntry(batch), batch: batch}
 	g.flight.Store(f)
@@ -317,12 +314,12 @@ func (g *Group) fly(batch []*proposal) {
 	}
 }
 
-// overdue is how long an entry may be on its way before somebody waits for raft's word on it.
+// watchdogInterval is how long an entry may be in flight before a goroutine starts to wait for its Raft future.
 const overdue = 5 * time.Millisecond
 
-// lookAfter sees to it that who waits for an entry hears of it if it does not land. Nearly all do,
-// and a goroutine for each that waits for raft's word would be one more to wake: so there is one
-// look at whatever is on its way, every few milliseconds.
+// armWatchdog ensures that proposers receive an error if their entry is not committed. Almost all entries commit
+// quickly, and a goroutine that waits for each Raft future would cost an extra wakeup. A single timer therefore
+// checks the in-flight entry every few milliseconds.
 func (g *Group) lookAfter(f *flight) {
 	time.AfterFunc(overdue, func() {
 		future := f.future.Load()
@@ -331,7 +328,7 @@ func (g *Group) lookAfter(f *flight) {
 			return
 		}
 		if !f.landed.Load() {
-			go f.await(*future) // stays behind where raft forgets the entry because it stops
+			go f.await(*future) // leaks if Raft drops the entry during shutdown
 		}
 		newest := g.flight.Load()
 		if newest == f {
@@ -344,7 +341,7 @@ func (g *Group) lookAfter(f *flight) {
 	})
 }
 
-// await waits for raft's word.
+// await waits for the entry's Raft future, and fails the proposals if it reports an error.
 func (f *flight) await(future raft.ApplyFuture) {
 	if err := future.Error(); err != nil {
 		f.fail(f.g.proposalError(err))
@@ -352,7 +349,7 @@ func (f *flight) await(future raft.ApplyFuture) {
 	f.land()
 }
 
-// work proposes the entries of commands that have gathered.
+// proposeLoop submits queued proposals until the queue is closed.
 func (g *Group) work() {
 	for {
 		batch := g.queue.take()
@@ -363,8 +360,8 @@ func (g *Group) work() {
 	}
 }
 
-// landing is told of entries that are committed, and returns the one of them that this
-// replica has proposed last, and where it is; nil for none. Its data are where they were then.
+// resolveOwnEntry searches committed entries for the one that this replica proposed last, and resolves it. It
+// returns that entry and its position in logs, or nil. The entry is recognized by the address of its data.
 func (g *Group) landing(logs []*raft.Log) (*flight, int) {
 	f := g.flight.Load()
 	if f == nil {
@@ -394,11 +391,11 @@ func encodeEntry(batch []*proposal) []byte {
 	return compressEntry(data)
 }
 
-// few is how many waiters the goroutine that applies entries tells itself: another one that does
-// it would have to be woken, too.
+// maxInlineDeliveries is the largest number of results that the apply goroutine delivers itself. For so few, waking
+// another goroutine is not worthwhile.
 const few = 4
 
-// deliver tells those who wait for its commands what the entry gave.
+// deliver sends the entry's results to the waiting proposers.
 func (f *flight) deliver(result any) {
 	if len(f.batch) > few {
 		go f.tell(result)
@@ -410,10 +407,10 @@ func (f *flight) deliver(result any) {
 func (f *flight) tell(result any) {
 	done, ok := result.(*applied)
 	if !ok {
-		done = &applied{err: fmt.Errorf("entry gave a %T", result)}
+		done = &applied{err: fmt.Errorf("unexpected log entry result type %T", result)}
 	}
 	if done.err == nil && len(done.results) != len(f.batch) {
-		done.err = fmt.Errorf("entry of %d proposals gave %d results", len(f.batch), len(done.results))
+		done.err = fmt.Errorf("log entry with %d proposals returned %d results", len(f.batch), len(done.results))
 	}
 	if done.err != nil {
 		f.fail(fmt.Errorf("%w: %w", cluster.ErrInterrupted, done.err))
@@ -427,7 +424,7 @@ func (f *flight) tell(result any) {
 	}
 }
 
-// fail tells those who wait for its commands that the entry has no results for them.
+// fail sends an error to all of the entry's proposers, unless results were already delivered.
 func (f *flight) fail(err error) {
 	if f.delivered.Swap(true) {
 		return
@@ -437,18 +434,18 @@ func (f *flight) fail(err error) {
 	}
 }
 
-// proposalError says what an error of raft means for the commands of an entry.
+// proposalError converts a Raft error to the error that proposers receive.
 func (g *Group) proposalError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress),
 		errors.Is(err, raft.ErrEnqueueTimeout):
-		return g.notLeader() // raft has not touched it
+		return g.notLeader() // Raft did not append the entry
 	}
 	return fmt.Errorf("%w: %w", cluster.ErrInterrupted, err)
 }
 
-// notLeader names the leader, unless that is this replica itself, which is about
-// to become it or has just ceased to be.
+// notLeader returns a NotLeader error that names the known leader. It never names this node, which is either about
+// to become the leader or has just stepped down.
 func (g *Group) notLeader() error {
 	if g.ctx.Err() != nil {
 		return g.stoppedError()

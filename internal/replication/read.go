@@ -9,10 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Read runs fn, which reads the state machine, and returns nil if what fn read
-// includes every write that was acknowledged before the call. fn may be run while
-// that is not known yet; its own error is returned as it is, unless the read is
-// refused. Errors: *cluster.NotLeader, or the context's.
+// Read runs fn, which reads the state machine, and confirms that fn saw every write that was acknowledged before
+// the call. fn may run before this is confirmed. If the confirmation succeeds, Read returns fn's error. Otherwise
+// it returns *cluster.NotLeader or the context's error.
 func (g *Group) Read(ctx context.Context, fn func() error) error {
 	role := g.role.Load()
 	if !role.Leading {
@@ -51,8 +50,8 @@ func (g *Group) confirmSince(ctx context.Context, term uint64, since time.Time) 
 	return err
 }
 
-// awaitRole waits while this replica is the leader but has not applied yet what
-// earlier leaders have acknowledged.
+// waitUntilLeading waits until a newly elected leader has applied all entries that earlier leaders acknowledged. It
+// fails if this replica is not the leader.
 func (g *Group) awaitRole(ctx context.Context) (*Role, error) {
 	if g.raft.State() != raft.Leader {
 		return nil, g.notLeader()
@@ -76,9 +75,8 @@ func (g *Group) awaitRole(ctx context.Context) (*Role, error) {
 	}
 }
 
-// ReadStale runs fn on whatever this replica has applied, if that was current at
-// most so long ago; ErrStale otherwise. Age is counted on this node's clock from
-// when the leader's word arrived here.
+// ReadStale runs fn on this replica's applied state if that state is at most maxStaleness old, and returns ErrStale
+// otherwise. The age is measured on the local clock, from the arrival of the leader's commit index.
 func (g *Group) ReadStale(maxStaleness time.Duration, fn func() error) error {
 	g.changeover.RLock()
 	defer g.changeover.RUnlock()
@@ -87,10 +85,10 @@ func (g *Group) ReadStale(maxStaleness time.Duration, fn func() error) error {
 	}
 	current := g.currentAt()
 	if current.IsZero() {
-		return fmt.Errorf("%w: it has not heard of a leader", ErrStale)
+		return fmt.Errorf("%w: it has not heard from a leader", ErrStale)
 	}
 	if age := g.host.cfg.Clock.Now().Sub(current); age > maxStaleness {
-		return fmt.Errorf("%w: %s, allowed are %s", ErrStale, age, maxStaleness)
+		return fmt.Errorf("%w: staleness is %s, maximum is %s", ErrStale, age, maxStaleness)
 	}
 	return fn()
 }
@@ -98,7 +96,7 @@ func (g *Group) ReadStale(maxStaleness time.Duration, fn func() error) error {
 // HasCaughtUp reports whether this replica has, at some time since it started, applied everything that a leader had committed.
 func (g *Group) HasCaughtUp() bool { return !g.currentAt().IsZero() }
 
-// currentAt returns a time at which what is applied here was current.
+// currentAsOf returns a time at which this replica's applied state was current, or zero if none is known.
 func (g *Group) currentAt() time.Time {
 	current := g.transport.fresh.at(g.AppliedIndex())
 	if role := g.role.Load(); role.Leading {
@@ -114,11 +112,11 @@ func (g *Group) currentAt() time.Time {
 	return current
 }
 
-// prod makes the leader send heartbeats now. Calls that come together share them.
+// heartbeatTrigger makes the leader send heartbeats immediately. Concurrent calls share one round.
 type prod struct {
 	g *Group
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	running bool
 	again   bool
 }
@@ -143,9 +141,8 @@ func (p *prod) run() {
 		p.g.lease.mu.Lock()
 		changed := p.g.lease.changed
 		p.g.lease.mu.Unlock()
-		// This makes raft send heartbeats. Its verdict is not waited for, and worth
-		// nothing (it may rest on answers to older messages); the lease knows what was
-		// sent when.
+		// VerifyLeader is called only to make Raft send heartbeats. Its result is ignored, because it may be based
+		// on responses to older messages. The lease tracks the actual send times.
 		p.g.raft.VerifyLeader()
 		select {
 		case <-changed:

@@ -7,21 +7,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of what is read ahead at once.
+// Limits of one read-ahead.
 const (
 	aheadBytes   = 256 << 10
 	aheadEntries = 256
 )
 
-// readAhead holds entries that were read together, because raft asks for them one by one, in
-// order: when a replica starts, and when a follower is behind. logStore.mu guards it.
+// readAheadCache holds prefetched log entries. Raft reads entries one at a time and in order when a replica starts
+// and when a follower lags. The cache is guarded by logStore.mu.
 type readAhead struct {
-	logs []*raft.Log // without gaps
-	last uint64      // that was asked for
-	cuts uint64      // how often the end of the log was removed
+	logs []*raft.Log // contiguous entries
+	last uint64      // the most recently requested index
+	cuts uint64      // number of times that the end of the log was removed
 }
 
-// get gives an entry if it was read ahead.
+// get copies a prefetched entry to l, and reports whether it was cached.
 func (r *readAhead) get(index uint64, l *raft.Log) bool {
 	if len(r.logs) == 0 || index < r.logs[0].Index || index > r.logs[len(r.logs)-1].Index {
 		return false
@@ -31,21 +31,21 @@ func (r *readAhead) get(index uint64, l *raft.Log) bool {
 	return true
 }
 
-// note reports whether an entry is asked for behind the one before it.
+// recordAccess records a read of index, and reports whether it directly follows the previous read.
 func (r *readAhead) note(index uint64) (inOrder bool) {
 	inOrder = index == r.last+1
 	r.last = index
 	return inOrder
 }
 
-// cut forgets all: entries may be replaced by others.
+// invalidate empties the cache, because the cached entries may be overwritten.
 func (r *readAhead) cut() {
 	r.logs = nil
 	r.cuts++
 }
 
-// readAhead reads an entry, and some behind it. It reports false where that was not to be: then
-// the entry is read by itself. cuts is as it was when the entry was known to exist.
+// readAhead reads the entry at index into l and prefetches the following entries. If it returns false, the caller
+// must read the entry directly. cuts is the cache's invalidation count from when the entry was known to exist.
 func (s *logStore) readAhead(index, cuts uint64, l *raft.Log) bool {
 	it, err := s.space.NewIterator(logKey(index), []byte{keyLog + 1})
 	if err != nil {

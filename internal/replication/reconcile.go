@@ -22,7 +22,7 @@ type ReconcileConfig struct {
 	SoleNode object.NodeID
 }
 
-// Reconciled describes what is left of a group after Reconcile.
+// ReconcileResult describes the data that remains of a Raft group after Reconcile.
 type Reconciled struct {
 	Group object.GroupID
 	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost. It is zero if

@@ -9,26 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// catchUpWait is how long Replace waits for a new member that is about to have caught up.
+// catchUpTimeout is how long ReplaceMember waits for a new member to catch up.
 const catchUpWait = time.Second
 
-// ErrMajority is returned by Replace where the members that would be left are not reached by a
-// majority of them. Nothing has changed.
-var ErrMajority = errors.New("too few of the other members answer")
+// ErrNoMajority is returned by ReplaceMember if a majority of the remaining voters is not reachable. The old member
+// is not removed.
+var ErrMajority = errors.New("too few of the other members are reachable")
 
-// change is a step of putting a member in the place of another.
+// membershipStep is one step in replacing a member.
 type change uint8
 
 const (
 	changeNone    change = iota
-	changeAdd            // as one without a vote
-	changeRemove         // the member whose place it takes
-	changePromote        // give it a vote
+	changeAdd            // add the new member as a non-voter
+	changeRemove         // remove the old member
+	changePromote        // make the new member a voter
 )
 
-// nextChange finds the next step towards having a member in the place of the earlier ones of
-// its node, and which member it is about. It rests on the group's configuration alone: any leader
-// goes on where the last one stopped.
+// nextChange returns the next step in replacing the earlier members on next's node, and the member that the step
+// applies to. It depends only on the Raft configuration, so any leader can resume the replacement.
 func nextChange(c raft.Configuration, next MemberID) (change, MemberID) {
 	var earlier MemberID
 	present, votes := false, false
@@ -38,7 +37,7 @@ func nextChange(c raft.Configuration, next MemberID) (change, MemberID) {
 		case m == next:
 			present, votes = true, s.Suffrage == raft.Voter
 		case m.Generation() >= next.Generation():
-			return changeNone, "" // next has been replaced itself
+			return changeNone, "" // next has itself been replaced
 		default:
 			earlier = m
 		}
@@ -54,11 +53,12 @@ func nextChange(c raft.Configuration, next MemberID) (change, MemberID) {
 	return changeNone, ""
 }
 
-// Replace puts a member in the place of the earlier ones of its node, if the group has any, as far
-// as that goes now, and reports whether it is done. The new member is added without a vote, the
-// earlier one is removed, and when the new one has caught up it is given a vote. It is for the
-// leader, and may be called again at any time. Errors: *cluster.NotLeader, ErrMajority, the
-// context's, or raft's.
+// ReplaceMember replaces any earlier members on next's node with next, and reports whether the replacement is
+// complete. It adds next as a non-voter, removes the old member, and promotes next once it has caught up. It
+// performs as many of these steps as are currently possible, and may be called again at any time.
+//
+// It must be called on the leader. It returns *cluster.NotLeader, ErrNoMajority, the context's error or a Raft
+// error.
 func (g *Group) Replace(ctx context.Context, next MemberID) (done bool, err error) {
 	for {
 		step, member := nextChange(g.raft.GetConfiguration().Configuration(), next)
@@ -76,8 +76,8 @@ func (g *Group) Replace(ctx context.Context, next MemberID) (done bool, err erro
 	}
 }
 
-// changeMembers makes the next change and waits until it is committed. There is one at a time, also
-// where who has asked for it does not wait any more.
+// changeMembers performs the next step and waits until it is committed. Only one change runs at a time, even if an
+// earlier caller has stopped waiting.
 func (g *Group) changeMembers(ctx context.Context, next MemberID) error {
 	select {
 	case g.changing <- struct{}{}:
@@ -102,8 +102,8 @@ func (g *Group) changeMembers(ctx context.Context, next MemberID) error {
 	}
 }
 
-// changeOnce keeps the lease right: its quorum is one of a configuration that is at most one
-// change away from any that another leader could be elected by, so the two have a member in common.
+// changeOnce performs one step and keeps the leader lease safe. The lease's configuration stays within one change
+// of any configuration that could elect another leader, so their quorums overlap.
 func (g *Group) changeOnce(next MemberID) error {
 	role := g.Role()
 	if !role.Leading {
@@ -120,7 +120,7 @@ func (g *Group) changeOnce(next MemberID) error {
 		}
 	case changeRemove:
 		if !g.majorityWithout(member) {
-			return fmt.Errorf("%w: without %q, group %d could not go on", ErrMajority, member, g.id)
+			return fmt.Errorf("%w: without %q, Raft group %d would have no quorum", ErrMajority, member, g.id)
 		}
 		request = func() raft.IndexFuture { return g.raft.RemoveServer(raft.ServerID(member), 0, 0) }
 	case changePromote:
@@ -131,26 +131,26 @@ func (g *Group) changeOnce(next MemberID) error {
 		return nil
 	}
 	asked := make(chan raft.IndexFuture, 1)
-	go func() { asked <- request() }() // raft takes it when the last change is committed
+	go func() { asked <- request() }() // Raft accepts it once the previous change is committed
 	select {
 	case f := <-asked:
 		if err := g.await(g.ctx, f); err != nil {
-			return fmt.Errorf("group %d: change of members: %w", g.id, err)
+			return fmt.Errorf("could not change the members of Raft group %d: %w", g.id, err)
 		}
 	case <-g.dead:
 		return g.stoppedError()
 	}
 	g.lease.change(role.Term, g.voters())
-	g.log.Info("members of the group have changed", "change", step, "member", member)
+	g.log.Info("Raft group membership changed", "change", step, "member", member)
 	return nil
 }
 
 // String names the change for logs.
 func (c change) String() string {
-	return [...]string{"none", "added without a vote", "removed", "given a vote"}[c]
+	return [...]string{"none", "added as non-voter", "removed", "promoted to voter"}[c]
 }
 
-// majorityWithout reports whether the other voters are enough, and answer.
+// majorityWithout reports whether a majority of the voters that would remain is responsive.
 func (g *Group) majorityWithout(removed MemberID) bool {
 	voters, answer := 0, 0
 	for _, v := range g.voters() {
@@ -165,18 +165,18 @@ func (g *Group) majorityWithout(removed MemberID) bool {
 	return answer > voters/2
 }
 
-// answers reports whether a member has answered the leader a moment ago.
+// isResponsive reports whether a member has acknowledged a message within the last two heartbeat timeouts.
 func (g *Group) answers(member MemberID) bool {
 	return g.host.cfg.Clock.Now().Sub(g.lease.contactOf(member).sent) < 2*g.host.cfg.Timing.Heartbeat
 }
 
-// caughtUp reports whether a member has all that the log held when it was asked, or has it
-// within a moment.
+// caughtUp reports whether a member has all entries that the log had at the time of the call. It waits up to
+// catchUpTimeout.
 func (g *Group) caughtUp(ctx context.Context, member MemberID) (bool, error) {
 	if !g.answers(member) {
 		return false, nil
 	}
-	// An entry for it to acknowledge: there may be no other.
+	// Append a barrier, so that the member has an entry to acknowledge even if the log is idle.
 	if err := g.await(ctx, g.raft.Barrier(0)); err != nil {
 		return false, err
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// roleWatch holds who wants to hear of changes of role.
+// roleWatch holds the subscribers to role changes.
 type roleWatch struct {
 	g *Group
 
-	mu       sync.Mutex // guards what follows, and changes of g.role
+	mu       sync.Mutex // guards the fields below and writes to g.role
 	watchers map[chan Role]struct{}
-	leading  uint64 // the term that raft leads; 0 for none
+	leading  uint64 // the term in which this replica is the Raft leader, or 0
 }
 
-// set changes the role and tells the watchers. mu is held.
+// set changes the role and notifies the subscribers. The caller holds mu.
 func (w *roleWatch) set(role Role) {
 	old := w.g.role.Load()
 	if *old == role {
@@ -30,14 +30,14 @@ func (w *roleWatch) set(role Role) {
 	}
 	w.g.role.Store(&role)
 	if old.Leading != role.Leading || old.Leader != role.Leader {
-		w.g.log.Debug("role has changed", "leading", role.Leading, "leader", role.Leader, "term", role.Term)
+		w.g.log.Debug("role changed", "leading", role.Leading, "leader", role.Leader, "term", role.Term)
 	}
 	for c := range w.watchers {
 		replace(c, role)
 	}
 }
 
-// replace puts a role into a channel of one place, instead of what is in it.
+// sendLatestRole sends role on a channel of capacity one, and discards any unread role.
 func replace(c chan Role, role Role) {
 	for {
 		select {
@@ -52,11 +52,11 @@ func replace(c chan Role, role Role) {
 	}
 }
 
-// Role returns what the replica is now.
+// Role returns the replica's current role.
 func (g *Group) Role() Role { return *g.role.Load() }
 
-// Roles returns a channel that gives the present role and then every change; a
-// receiver that is slow misses what was overtaken, never the last. stop ends it.
+// Roles returns a channel that delivers the current role and then each change. A slow receiver may miss
+// intermediate roles, but never the latest. Call stop to unsubscribe.
 func (g *Group) Roles() (roles <-chan Role, stop func()) {
 	c := make(chan Role, 1)
 	w := &g.roles
@@ -74,9 +74,9 @@ func (g *Group) Roles() (roles <-chan Role, stop func()) {
 	}
 }
 
-// watch follows raft's changes of role.
+// watchLeadership tracks Raft's leadership changes until the replica stops.
 func (g *Group) watch() {
-	refresh := time.NewTicker(g.host.cfg.Timing.Heartbeat) // raft drops events at a bound
+	refresh := time.NewTicker(g.host.cfg.Timing.Heartbeat) // Raft drops observations if the channel is full
 	defer refresh.Stop()
 	for {
 		select {
@@ -97,8 +97,7 @@ func (g *Group) watch() {
 	}
 }
 
-// lead begins a term as leader. Reads are served when all that earlier leaders
-// have acknowledged is applied.
+// becomeLeader starts a term as the leader. Reads are served only after catchUp has finished.
 func (g *Group) lead() {
 	term := g.raft.CurrentTerm()
 	g.lease.begin(term, g.voters())
@@ -115,8 +114,7 @@ func (g *Group) lead() {
 	}
 }
 
-// catchUp waits until what was committed before the term is applied here, and then
-// opens the replica for reads.
+// catchUp waits until all entries committed before term are applied, and then enables reads.
 func (g *Group) catchUp(term uint64) {
 	for {
 		err := g.await(g.ctx, g.raft.Barrier(0))
@@ -133,7 +131,7 @@ func (g *Group) catchUp(term uint64) {
 			return
 		}
 	}
-	g.gate.outlast() // those of earlier leaders
+	g.gate.outlast() // earlier leaders may have granted some
 	w := &g.roles
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -142,7 +140,7 @@ func (g *Group) catchUp(term uint64) {
 	}
 }
 
-// follow ends the present term as leader.
+// becomeFollower ends this replica's term as the leader.
 func (g *Group) follow() {
 	w := &g.roles
 	w.mu.Lock()
@@ -153,7 +151,7 @@ func (g *Group) follow() {
 	w.set(Role{Leader: g.raftLeader(), Term: g.raft.CurrentTerm()})
 }
 
-// heardOfLeader notes who leads, while that is another.
+// refreshLeader updates the known leader while this replica is not the leader.
 func (g *Group) heardOfLeader() {
 	w := &g.roles
 	w.mu.Lock()
@@ -180,16 +178,16 @@ func votersOf(c raft.Configuration) []MemberID {
 	return voters
 }
 
-// Leader returns the node that leads, as far as this replica knows; may be empty.
+// Leader returns the last known leader, or an empty ID if none is known.
 func (g *Group) Leader() object.NodeID { return g.raftLeader() }
 
-// IsLeader reports whether this replica leads and can serve reads. It is a hint:
-// only Propose and Read know.
+// IsLeader reports whether this replica is the leader and can serve reads. The result is only a hint. Propose and
+// Read check leadership authoritatively.
 func (g *Group) IsLeader() bool { return g.role.Load().Leading && g.raft.State() == raft.Leader }
 
-// TransferLeadership hands the leadership to another node, or to the one that is
-// furthest where to is empty. It does nothing if this replica does not lead. The lease stands until the other has all
-// entries and is told to take over.
+// TransferLeadership transfers leadership to the given node, or to the most up-to-date voter if to is empty. It
+// does nothing if this replica is not the leader. The leader lease stays valid until the target has all entries and
+// TimeoutNow is sent.
 func (g *Group) TransferLeadership(ctx context.Context, to object.NodeID) error {
 	if g.raft.State() != raft.Leader {
 		return nil
@@ -202,10 +200,10 @@ func (g *Group) TransferLeadership(ctx context.Context, to object.NodeID) error 
 			return g.await(ctx, g.raft.LeadershipTransferToServer(s.ID, s.Address))
 		}
 	}
-	return fmt.Errorf("node %s has no voting replica of group %d", to, g.id)
+	return fmt.Errorf("node %s has no voting replica of Raft group %d", to, g.id)
 }
 
-// drain hands the leadership over, trying until ctx ends.
+// drain transfers leadership to another voter, and retries until ctx ends.
 func (g *Group) drain(ctx context.Context) error {
 	for g.raft.State() == raft.Leader && len(g.voters()) > 1 {
 		err := g.TransferLeadership(ctx, "")
@@ -224,7 +222,7 @@ func (g *Group) drain(ctx context.Context) error {
 	return nil
 }
 
-// appliedWatch is the applied index, and who waits for it to grow.
+// appliedWatch holds the applied index and lets goroutines wait for it to advance.
 type appliedWatch struct {
 	index   atomic.Uint64
 	waiters atomic.Int32
@@ -277,7 +275,7 @@ func (g *Group) WaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// Status returns figures about the replica.
+// Status returns the replica's current state and counters.
 func (g *Group) Status() Status {
 	first, last, bytes := g.logs.extent()
 	s := Status{
@@ -290,7 +288,7 @@ func (g *Group) Status() Status {
 	return s
 }
 
-// Members returns the members of the group, by the newest configuration that this replica has.
+// Members returns the members of the Raft group according to this replica's newest configuration.
 func (g *Group) Members() []Replica {
 	var out []Replica
 	for _, server := range g.raft.GetConfiguration().Configuration().Servers {

@@ -11,36 +11,36 @@ import (
 )
 
 const (
-	// slowEntry is the processor time from which the execution of an entry is worth a line: meanwhile
-	// the group executes nothing else. An entry that was not measured has slowTime on the clock, which
-	// runs on while others have the processor.
+	// A log entry is reported as slow if it uses slowCPUTime of CPU time, because it blocks its Raft group for that
+	// long. If CPU time was not measured, the threshold is slowWallTime of elapsed time, which also includes time
+	// spent waiting for a CPU.
 	slowEntry = 20 * time.Millisecond
 	slowTime  = 100 * time.Millisecond
-	// slowPause is the least time between two such lines.
+	// slowLogInterval is the minimum time between two warnings.
 	slowPause = 10 * time.Second
-	// Processor time takes two system calls, which cost more than some entries. So large entries are
-	// measured, and of the others one in each sampleEvery.
+	// Measuring CPU time takes two system calls, which cost more than some entries do. Large entries are therefore
+	// always measured, and other entries only once per cpuSampleInterval.
 	largeEntry  = 4 << 10
 	sampleEvery = time.Millisecond
-	// describedMost bounds the commands that are described in one line.
+	// maxDescribedKinds limits how many kinds of commands one message lists.
 	describedMost = 4
 )
 
-// slowLog logs entries that took long.
+// slowEntryLog warns about log entries that are slow to execute.
 type slowLog struct {
 	logged  time.Time
 	skipped int
-	sampled time.Time // when processor time was measured last
+	sampled time.Time // when CPU time was last measured
 }
 
-// watch runs execute, which executes an entry, and logs if that has taken long, with what it was.
+// measure executes a log entry, and logs a warning that describes its commands if it was slow.
 func (s *slowLog) watch(a *applier, l *raft.Log, execute func(*raft.Log) ([]any, error)) ([]any, error) {
 	began := time.Now()
 	measured := len(l.Data) >= largeEntry || began.Sub(s.sampled) >= sampleEvery
 	var before time.Duration
 	if measured {
 		s.sampled = began
-		runtime.LockOSThread() // it is the thread's time
+		runtime.LockOSThread() // CPU time is measured per thread
 		defer runtime.UnlockOSThread()
 		before = threadTime()
 	}
@@ -59,19 +59,19 @@ func (s *slowLog) watch(a *applier, l *raft.Log, execute func(*raft.Log) ([]any,
 	return out, err
 }
 
-// note logs an entry, unless one was logged a moment ago.
+// warn logs a slow entry, at most once per slowLogInterval.
 func (s *slowLog) note(a *applier, l *raft.Log, times ...any) {
 	now := time.Now()
 	if now.Sub(s.logged) < slowPause {
 		s.skipped++
 		return
 	}
-	a.g.log.Warn("log entry took long to execute", append(times, "entry", l.Index,
+	a.g.log.Warn("slow log entry", append(times, "entry", l.Index,
 		"commands", len(a.commands), "what", a.describe(a.commands), "others", s.skipped)...)
 	s.logged, s.skipped = now, 0
 }
 
-// threadTime is the processor time of the calling thread so far.
+// threadTime returns the CPU time that the calling thread has used.
 func threadTime() time.Duration {
 	var t unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) != nil {
@@ -80,10 +80,10 @@ func threadTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// describe says what commands are.
+// describe returns a summary of commands for log and error messages.
 func (a *applier) describe(commands []Addressed) (text string) {
 	defer func() {
-		if recover() != nil { // a state machine that has panicked may do so again
+		if recover() != nil { // a state machine that has panicked may panic again
 			text = "unknown"
 		}
 	}()

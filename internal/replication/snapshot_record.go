@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 )
 
-// storedSnapshot is a snapshotRecord as it is stored. It has explicit keys, which raft's types lack.
+// storedSnapshot is the on-disk form of a snapshotRecord. It defines explicit JSON keys, which Raft's types lack.
 type storedSnapshot struct {
 	Version            raft.SnapshotVersion `json:"version"`
 	ID                 string               `json:"id"`

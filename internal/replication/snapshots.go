@@ -15,27 +15,25 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// snapshotStore is raft's SnapshotStore. A snapshot is nothing but the record
-// that the state store has everything up to an index on disk; its content, as
-// raft knows it, is a token that says where the state can be fetched.
+// snapshotStore implements raft.SnapshotStore. A snapshot is only a record that the state store is durable up to an
+// index. The content that Raft sees is a token, which names the node from which the state can be fetched.
 //
-// The record of a snapshot that was received is kept in memory until the state is
-// there: only then adopt writes it. So a crash in between leaves a replica that is
-// behind, not one that has a hole.
+// The record of a received snapshot stays in memory until the state has arrived, and commitReceived then writes it.
+// A crash in between leaves a replica that lags, but has no gap.
 type snapshotStore struct {
 	group object.GroupID
 	node  object.NodeID
 	log   *logStore
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	current *snapshotRecord
 	pending map[string]*snapshotSink
 	number  int
 }
 
-// snapshotRecord is what is stored of a snapshot. Raft's index may be that of an
-// entry which state machines do not see (a barrier): State is the applied index that
-// goes with it. All that lies between is of that kind.
+// snapshotRecord is the metadata of a snapshot. Raft's Index may belong to an entry that state machines never see,
+// such as a barrier. State is the corresponding applied index. All entries between the two are invisible to state
+// machines.
 type snapshotRecord struct {
 	raft.SnapshotMeta
 	State uint64
@@ -48,20 +46,21 @@ func openSnapshots(group object.GroupID, node object.NodeID, log *logStore) (*sn
 		return s, err
 	}
 	if s.current, err = decodeSnapshotRecord(value); err != nil {
-		return nil, fmt.Errorf("%w: record of a snapshot: %v", storage.ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: invalid snapshot record: %v", storage.ErrCorrupt, err)
 	}
 	return s, nil
 }
 
-// advance has raft begin where the state is, instead of at the last snapshot: else it reads all
-// entries between one by one, twice, to find that they are applied. Nothing is stored, and the
-// log is kept as before, so a state that a loss of power sets back finds its entries.
+// advance makes Raft start at the applied index instead of at the last snapshot. Raft would otherwise read all
+// entries in between, twice and one at a time, only to find that they are already applied. The new record is not
+// persisted and the log is not truncated, so the entries are still available if a power failure rolls the state
+// back.
 func (s *snapshotStore) advance(applied, term uint64) error {
 	if _, last, _ := s.log.extent(); applied > last || applied <= s.index() {
 		return nil
 	}
 	next, err := s.recordAt(applied, term)
-	if err != nil || len(next.Configuration.Servers) == 0 { // it has not heard of its group yet
+	if err != nil || len(next.Configuration.Servers) == 0 { // the replica has no configuration yet
 		return err
 	}
 	s.mu.Lock()
@@ -87,12 +86,12 @@ func (s *snapshotStore) recordAt(applied, term uint64) (snapshotRecord, error) {
 	return next, err
 }
 
-// snapshotSink is a snapshot in the making.
+// snapshotSink is a snapshot that is being created or received.
 type snapshotSink struct {
 	store *snapshotStore
 	meta  raft.SnapshotMeta
-	local bool   // this replica's own; else received
-	state uint64 // of a local one: the applied index
+	local bool   // created by this replica, not received
+	state uint64 // applied index of a local snapshot
 	token bytes.Buffer
 }
 
@@ -135,13 +134,13 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return &meta, io.NopCloser(bytes.NewReader(t.encode())), nil
 }
 
-// index returns the index of the newest snapshot; 0 for none.
+// index returns the index of the newest snapshot, or 0 if there is none.
 func (s *snapshotStore) index() uint64 {
 	index, _ := s.indexes()
 	return index
 }
 
-// indexes returns the index of the newest snapshot, and of the state that goes with it.
+// indexes returns the Raft index and the applied index of the newest snapshot.
 func (s *snapshotStore) indexes() (index, state uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,10 +153,10 @@ func (s *snapshotStore) indexes() (index, state uint64) {
 // ID returns the snapshot's name.
 func (s *snapshotSink) ID() string { return s.meta.ID }
 
-// Write takes the token of a received snapshot.
+// Write stores the token of a received snapshot.
 func (s *snapshotSink) Write(p []byte) (int, error) {
 	if s.token.Len()+len(p) > tokenBytes {
-		return 0, errors.New("token of a snapshot is too long")
+		return 0, errors.New("snapshot token is too long")
 	}
 	return s.token.Write(p)
 }
@@ -165,7 +164,7 @@ func (s *snapshotSink) Write(p []byte) (int, error) {
 // Cancel drops the snapshot.
 func (s *snapshotSink) Cancel() error { return nil }
 
-// Close records a snapshot of this replica; a received one waits for adopt.
+// Close persists a local snapshot. A received snapshot stays pending until commitReceived.
 func (s *snapshotSink) Close() error {
 	if s.local {
 		return s.store.record(snapshotRecord{s.meta, s.state}, false)
@@ -177,8 +176,8 @@ func (s *snapshotSink) Close() error {
 	return nil
 }
 
-// adopt records the received snapshot that has this token, and removes the log,
-// which ends before it. The state has been replaced, durably.
+// commitReceived persists the received snapshot that has the given token, and deletes the log, which ends before
+// it. The caller has already replaced the state durably.
 func (s *snapshotStore) adopt(token []byte, state uint64) error {
 	s.mu.Lock()
 	var found *snapshotSink
@@ -190,7 +189,7 @@ func (s *snapshotStore) adopt(token []byte, state uint64) error {
 	clear(s.pending)
 	s.mu.Unlock()
 	if found == nil {
-		return errors.New("snapshot was given up meanwhile")
+		return errors.New("snapshot is no longer pending")
 	}
 	return s.record(snapshotRecord{found.meta, state}, true)
 }
@@ -219,7 +218,7 @@ func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
 	return nil
 }
 
-// token says which state a snapshot means, and which node has it.
+// snapshotToken identifies the state of a snapshot and the node that can send it.
 type token struct {
 	group object.GroupID
 	index uint64
@@ -227,7 +226,7 @@ type token struct {
 	node  object.NodeID
 }
 
-// tokenBytes is the size of every token: raft wants to know it beforehand.
+// tokenBytes is the size of every token. It is fixed because Raft needs the size in advance.
 const (
 	tokenBytes = 8 + 4 + 8 + 8 + 1 + 255 + 4
 	tokenMagic = "SSMRSNP1"
@@ -247,7 +246,7 @@ func (t token) encode() []byte {
 func decodeToken(b []byte) (token, error) {
 	if len(b) != tokenBytes || string(b[:8]) != tokenMagic ||
 		crc32.Checksum(b[:tokenBytes-4], castagnoli) != binary.BigEndian.Uint32(b[tokenBytes-4:]) {
-		return token{}, errors.New("token of a snapshot is damaged")
+		return token{}, errors.New("snapshot token is damaged")
 	}
 	return token{
 		group: object.GroupID(binary.BigEndian.Uint32(b[8:])),

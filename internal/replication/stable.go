@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// What Raft keeps beside the log, as its term and its vote, is in the log store, too.
+// stableKey returns the log store key for a key of Raft's StableStore, which holds the term and the vote.
 
 func stableKey(key []byte) []byte { return append([]byte{keyStable}, key...) }
 
@@ -24,7 +24,7 @@ func (s *logStore) Set(key, value []byte) error {
 		err = b.Commit(storage.Sync)
 	}
 	if err != nil {
-		return s.die(fmt.Sprintf("store %s", key), err)
+		return s.die(fmt.Sprintf("could not store %s", key), err)
 	}
 	return nil
 }

@@ -15,13 +15,16 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// The stream by which a replica gets the whole state of another. It asks with 4
-// bytes of group and 8 bytes of index, which the state has to contain at least.
-// The answer is a sequence of frames: 4 bytes of length of the body, 4 bytes of
-// CRC-32C of the body, 1 byte of kind, and the body. First comes frameState
-// (applied index, applied term, length and bytes of the term history), then frameKeys (for each key: 4 bytes of length,
-// key, 4 bytes of length, value), then frameEnd (number of keys), or frameRefused
-// with a text.
+// The state transfer protocol copies the whole state of a replica over a stream. The request is the Raft group ID
+// (4 bytes) and the minimum applied index (8 bytes).
+//
+// The response is a sequence of frames. Each frame has the body length (4 bytes), the body's CRC-32C (4 bytes), the
+// kind (1 byte) and the body. The kinds are:
+//
+//   - frameState, which comes first: the applied index, the applied term and the length-prefixed term history.
+//   - frameKeys: pairs of a key and a value, each with a 4-byte length prefix.
+//   - frameEnd, which ends a successful transfer: the number of keys.
+//   - frameRejected, which ends a failed transfer: an error message.
 const (
 	frameState   byte = 1
 	frameKeys    byte = 2
@@ -29,17 +32,16 @@ const (
 	frameRefused byte = 4
 
 	frameHead      = 4 + 4 + 1
-	frameKeysBytes = 256 << 10 // a frame of keys is sent when it is so large
+	frameKeysBytes = 256 << 10 // a frameKeys frame is sent when it reaches this size
 	frameMaxBytes  = 80 << 20
 
-	// streamTimeout bounds the wait for the next frame, and for room to send one.
+	// streamTimeout limits the time to read or write one frame.
 	streamTimeout = 30 * time.Second
-	// maxStreams bounds the states that a node sends at the same time.
+	// maxStateTransfers limits the number of concurrent outgoing state transfers of a node.
 	maxStreams = 2
 )
 
-// fetchState receives the state that a token means. It returns the index that it
-// contains.
+// fetchState receives the state that a snapshot token refers to, and returns its applied index.
 func fetchState(g *Group, t token, into *storage.Replacement) (uint64, error) {
 	conn, err := g.host.cfg.Network.DialStream(g.ctx, t.node, streamState)
 	if err != nil {
@@ -52,11 +54,11 @@ func fetchState(g *Group, t token, into *storage.Replacement) (uint64, error) {
 	if _, err := conn.Write(encodeNumber(g.id, t.index)); err != nil {
 		return 0, err
 	}
-	g.log.Info("fetching the state", "from", t.node, "index", t.index)
+	g.log.Info("receiving state transfer", "from", t.node, "index", t.index)
 	started := time.Now()
 	index, keys, err := receiveState(conn, t.index, into)
 	if err == nil {
-		g.log.Info("state is fetched", "from", t.node, "index", index, "keys", keys, "took", time.Since(started))
+		g.log.Info("state transfer complete", "from", t.node, "index", index, "keys", keys, "took", time.Since(started))
 	}
 	return index, err
 }
@@ -72,7 +74,7 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 		}
 		switch {
 		case kind == frameRefused:
-			return 0, 0, fmt.Errorf("refused: %s", body)
+			return 0, 0, fmt.Errorf("state transfer rejected: %s", body)
 		case first != (kind == frameState):
 			return 0, 0, errMessage
 		case kind == frameState:
@@ -83,7 +85,7 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 				return 0, 0, err
 			}
 			if index < atLeast {
-				return 0, 0, fmt.Errorf("state is of index %d, %d is needed", index, atLeast)
+				return 0, 0, fmt.Errorf("received state is at index %d, but at least %d is required", index, atLeast)
 			}
 			if len(terms)%termRecordBytes != 0 || len(terms) > maxTermHistoryBytes {
 				return 0, 0, errMessage
@@ -106,7 +108,7 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 		case kind == frameEnd:
 			m := reader{b: body}
 			if sent := m.u64(); m.done() != nil || sent != keys {
-				return 0, 0, fmt.Errorf("state has %d keys, %d arrived", sent, keys)
+				return 0, 0, fmt.Errorf("state transfer sent %d keys, but %d arrived", sent, keys)
 			}
 			return index, keys, nil
 		default:
@@ -136,7 +138,7 @@ func readStreamFrame(r io.Reader, buf []byte) (kind byte, body []byte, err error
 		return 0, buf, err
 	}
 	if crc32.Checksum(buf, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-		return 0, buf, fmt.Errorf("%w: checksum of a frame is wrong", errMessage)
+		return 0, buf, fmt.Errorf("%w: frame checksum mismatch", errMessage)
 	}
 	return head[8], buf, nil
 }
@@ -159,7 +161,7 @@ func (w *streamWriter) write(kind byte, body []byte) error {
 	return err
 }
 
-// serveState answers a request for the state of a group.
+// serveState handles a state transfer request.
 func (h *Host) serveState(ctx context.Context, from object.NodeID, conn net.Conn) {
 	defer conn.Close()
 	stop := context.AfterFunc(h.ctx, func() { _ = conn.Close() })
@@ -170,7 +172,7 @@ func (h *Host) serveState(ctx context.Context, from object.NodeID, conn net.Conn
 	defer h.running.Done()
 	w := &streamWriter{conn: conn}
 	if err := h.sendState(ctx, conn, w, from); err != nil {
-		h.log.Warn("state could not be sent", "to", from, "error", err)
+		h.log.Warn("could not send state transfer", "to", from, "error", err)
 		_ = w.write(frameRefused, []byte(err.Error()))
 	}
 }
@@ -185,24 +187,24 @@ func (h *Host) sendState(ctx context.Context, conn net.Conn, w *streamWriter, fr
 	case h.streams <- struct{}{}:
 		defer func() { <-h.streams }()
 	default:
-		return errors.New("this node sends other states at the moment")
+		return errors.New("too many concurrent state transfers")
 	}
 	id, index := object.GroupID(binary.BigEndian.Uint32(ask[:])), binary.BigEndian.Uint64(ask[4:])
 	g := h.Group(id)
 	if g == nil {
-		return fmt.Errorf("group %d is not on this node", id)
+		return fmt.Errorf("Raft group %d has no replica on this node", id)
 	}
 	waiting, cancel := context.WithTimeout(ctx, streamTimeout/2)
 	defer cancel()
 	if err := g.WaitApplied(waiting, index); err != nil {
-		return fmt.Errorf("wait for index %d: %w", index, err)
+		return fmt.Errorf("could not reach index %d: %w", index, err)
 	}
 	snap, err := g.space.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snap.Close()
-	g.log.Info("sending the state", "to", from)
+	g.log.Info("sending state transfer", "to", from)
 	return sendSnapshot(w, snap)
 }
 

@@ -18,23 +18,24 @@ import (
 )
 
 const (
-	// appendLimit bounds the entries of one message, beyond the first.
+	// maxAppendBytes limits the size of an AppendEntries message. The first entry is always included.
 	appendLimit = 4 << 20
-	// appendHeartbeats, times the heartbeat time-out, bounds how long a message with
-	// entries may take: a follower whose disk is slow has to be waited for.
+	// appendTimeoutFactor is the timeout of a message with entries, in heartbeat timeouts. It allows for a follower
+	// with a slow disk.
 	appendHeartbeats = 5
-	// appendPause is the first pause before a message to a node that cannot be reached
-	// is tried again; it doubles, up to half a heartbeat time-out.
+	// initialAppendBackoff is the first delay before a message to an unreachable node is retried. The delay doubles
+	// up to half a heartbeat timeout.
 	appendPause = 10 * time.Millisecond
-	// installTimeout bounds how long a follower may take to fetch the state; that it
-	// makes progress is seen to by the stream itself.
+	// installTimeout limits the total duration of a state transfer. The stream's own deadlines detect a transfer
+	// that stalls.
 	installTimeout = 24 * time.Hour
-	// holdAfterInstall is how long the log is kept that follows a state which was sent.
+	// retentionAfterInstall is how long the log entries that follow a transferred state are retained after the
+	// transfer.
 	holdAfterInstall = 30 * time.Second
 )
 
-// transport is raft's Transport for one group: all groups share the connections of
-// the Network. It is also where leases and promises are kept, see there.
+// transport implements raft.Transport for one Raft group. All Raft groups share the Network's connections. The
+// transport also maintains the leaderLease and enforces the votePromises.
 type transport struct {
 	group    object.GroupID
 	self     MemberID
@@ -49,15 +50,15 @@ type transport struct {
 	log      *logStore
 	logger   *slog.Logger
 	fresh    *freshness
-	room     func(context.Context) error // waits until more can be taken
+	room     func(context.Context) error // blocks while too many entries are unapplied
 	admit    func(object.NodeID) error   // Config.Admit
 	// checkHistory must return nil before a leader sends entries, heartbeats or snapshots to a member.
 	checkHistory func(member MemberID, term uint64) error
 
 	incoming  chan raft.RPC
-	ctx       context.Context // ends with the replica
+	ctx       context.Context // canceled when the replica stops
 	heartbeat atomic.Pointer[func(raft.RPC)]
-	raft      atomic.Pointer[raft.Raft] // set when it has started
+	raft      atomic.Pointer[raft.Raft] // nil until Raft has started
 }
 
 var (
@@ -65,10 +66,10 @@ var (
 	_ raft.WithPreVote = (*transport)(nil)
 )
 
-// Consumer gives raft the messages for it.
+// Consumer returns the channel from which Raft receives incoming messages.
 func (t *transport) Consumer() <-chan raft.RPC { return t.incoming }
 
-// LocalAddr is the id of this member: addresses are the Network's business.
+// LocalAddr returns this member's ID. The Network resolves the actual addresses.
 func (t *transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.self) }
 
 // EncodePeer encodes a member's address.
@@ -77,11 +78,11 @@ func (t *transport) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte 
 // DecodePeer decodes a member's address.
 func (t *transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
-// SetHeartbeatHandler takes raft's fast path for heartbeats.
+// SetHeartbeatHandler registers Raft's fast path for heartbeats.
 func (t *transport) SetHeartbeatHandler(h func(raft.RPC)) { t.heartbeat.Store(&h) }
 
-// AppendEntriesPipeline is not offered: with one entry on its way, which holds all
-// commands that came meanwhile, there is nothing to overlap.
+// AppendEntriesPipeline is not supported. Only one entry is in flight at a time, and it batches all queued
+// commands, so there is nothing to pipeline.
 func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
@@ -95,10 +96,9 @@ func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration,
 	return t.network.Call(ctx, MemberID(to).Node(), method, address(req, t.self, MemberID(to)))
 }
 
-// AppendEntries sends entries, or a heartbeat, and notes the acknowledgement. Entries
-// for a node that cannot be reached are tried again, as long as that is for this
-// replica to do: raft would wait up to ten seconds before it tries again, and a node
-// that is back would be behind for so long.
+// AppendEntries sends entries or a heartbeat, and records the acknowledgement. If the node is unreachable, it
+// retries everything except heartbeats for as long as this replica still replicates to the node. Raft's own backoff
+// is up to ten seconds, which would leave a recovered node lagging for that long.
 func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	for pause := appendPause; ; pause = min(2*pause, t.timing.Heartbeat/2) {
 		err := t.sendAppend(id, req, resp)
@@ -113,7 +113,7 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *r
 	}
 }
 
-// replicates reports whether this replica leads a term, and a node has another.
+// stillReplicatesTo reports whether this replica is still the leader of term and id is still a member.
 func (t *transport) replicates(id raft.ServerID, term uint64) bool {
 	r := t.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term &&
@@ -131,7 +131,7 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 	t.hold(MemberID(id), req)
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, t.log.onDisk())
 	if len(req.Entries) > 0 && !t.pace.tells(MemberID(id)) {
-		req.LeaderCommitIndex = 0 // says nothing
+		req.LeaderCommitIndex = 0 // the follower ignores a zero commit index
 	}
 	b, err := encodeAppend(t.group, req, appendLimit)
 	if err != nil {
@@ -142,7 +142,7 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 		timeout = appendHeartbeats * t.timing.Heartbeat
 	}
 	n := len(req.Entries)
-	sent := t.clock.Now() // before anything leaves: the lease counts from here
+	sent := t.clock.Now() // before sending, because the lease counts from this time
 	if n > 0 {
 		t.pace.begin(MemberID(id), sent)
 	}
@@ -170,8 +170,8 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 	return nil
 }
 
-// hold holds entries back from a follower that can have them later; see pace. What
-// was appended and committed meanwhile the follower hears with them.
+// paceEntries delays a request for a follower that is not needed for the quorum (see followerPacer). After the
+// delay, it adds the newer entries and the newer commit index to the request.
 func (t *transport) hold(to MemberID, req *raft.AppendEntriesRequest) {
 	r, n := t.raft.Load(), len(req.Entries)
 	if r == nil || n == 0 || n >= paceEntries {
@@ -186,15 +186,15 @@ func (t *transport) hold(to MemberID, req *raft.AppendEntriesRequest) {
 	}
 	req.Entries = t.log.appendNewer(req.Entries, req.Term)
 	last = req.Entries[len(req.Entries)-1].Index
-	// Of the request's term, since the term is looked at afterwards; and not beyond what
-	// the follower is known to have with this message.
+	// The term is checked after the commit index is read, so the index belongs to the request's term. It is capped
+	// at the last entry that the follower will have after this message.
 	committed := min(r.CommitIndex(), last)
 	if r.CurrentTerm() == req.Term {
 		req.LeaderCommitIndex = max(req.LeaderCommitIndex, committed)
 	}
 }
 
-// RequestVote asks for a vote, unless that would break a promise.
+// RequestVote requests a vote, unless campaigning would break a vote promise.
 func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	ok, transfer := t.promises.campaign(t.self, req.Term)
 	if !ok {
@@ -208,12 +208,12 @@ func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raf
 	resp.RPCHeader = header(MemberID(id))
 	resp.Term, resp.Granted, err = decodeVoteAnswer(answer)
 	if resp.Granted {
-		t.gate.respect() // this replica may lead from now on
+		t.gate.respect() // if this replica wins, it must honor the old leader's follower leases
 	}
 	return err
 }
 
-// RequestPreVote asks whether a vote would be given.
+// RequestPreVote asks whether a member would grant its vote.
 func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	b := encodeVote(t.group, req.Term, req.LastLogIndex, req.LastLogTerm, false)
 	answer, err := t.call(id, methodPreVote, 2*t.timing.Election, b)
@@ -225,7 +225,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *
 	return err
 }
 
-// InstallSnapshot sends the token of a snapshot; the follower fetches the state.
+// InstallSnapshot sends a snapshot token. The follower then fetches the state itself.
 func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
 		return err
@@ -245,7 +245,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req 
 	return err
 }
 
-// TimeoutNow tells a follower to take over. The lease ends before.
+// TimeoutNow asks a follower to take over leadership. It gives up the leader lease first.
 func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	r := t.raft.Load()
 	if r == nil {
@@ -265,7 +265,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }
 
-// handle gives a message to raft and waits for the answer.
+// handle passes a message to Raft and waits for the response.
 func (t *transport) handle(ctx context.Context, command any, data io.Reader) (any, error) {
 	answers := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: command, Reader: data, RespChan: answers}
@@ -290,8 +290,8 @@ func (t *transport) answer(ctx context.Context, answers <-chan raft.RPCResponse)
 	}
 }
 
-// handleHeartbeat answers a heartbeat beside raft's main thread, which may be busy
-// with the disk. Only where it changes nothing: the main thread decides otherwise.
+// handleHeartbeat answers a heartbeat without involving Raft's main goroutine, which may be blocked on the disk. A
+// heartbeat that would change the term, role or leader is passed to the main goroutine instead.
 func (t *transport) handleHeartbeat(ctx context.Context, from MemberID, req *raft.AppendEntriesRequest) (any, error) {
 	r, h := t.raft.Load(), t.heartbeat.Load()
 	if r == nil || h == nil || r.State() != raft.Follower || r.CurrentTerm() != req.Term {
@@ -320,8 +320,8 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 		newest = max(newest, entry.Term)
 	}
 	if newest > req.Term {
-		t.logger.Error("refused a message that no honest node sends", "from", from, "term", req.Term, "entry's term", newest)
-		return nil, fmt.Errorf("an entry of term %d in term %d: %w", newest, req.Term, errImplausible)
+		t.logger.Error("rejected an implausible Raft message", "from", from, "term", req.Term, "entry's term", newest)
+		return nil, fmt.Errorf("entry of term %d in a message of term %d: %w", newest, req.Term, errImplausible)
 	}
 	if err := t.plausible(from, req.Term, max(req.PrevLogEntry, req.LeaderCommitIndex)); err != nil {
 		return nil, err
@@ -338,7 +338,7 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 	}
 	resp, ok := answer.(*raft.AppendEntriesResponse)
 	if !ok {
-		return nil, fmt.Errorf("raft answered an append with %T", answer)
+		return nil, fmt.Errorf("unexpected AppendEntries response type %T", answer)
 	}
 	var promise time.Duration
 	if n := len(req.Entries); n > 0 && resp.Success {
@@ -355,10 +355,12 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 	return encodeAppendAnswer(resp, promise), nil
 }
 
-// candidate is the header of a request for a vote. Raft hears out only whom it knows as a voter: a
-// replica that has not heard yet of a new member's vote would refuse it, also where the two are all that
-// is left of a majority and the new one alone can lead. So raft is told of a voter that it knows; terms and
-// logs decide, which keep out members that were removed.
+// candidateHeader returns the header with which a vote request is passed to Raft.
+//
+// Raft considers only candidates that it knows as voters. A replica that has not yet learned of a new member's
+// promotion would reject that member, even if the two are the only possible majority and only the new member can
+// win. The header therefore carries the ID of a known voter. The term and log checks still decide the vote, and
+// they keep out removed members.
 func (t *transport) candidate(from MemberID) raft.RPCHeader {
 	h := header(from)
 	if r := t.raft.Load(); r != nil {
@@ -387,8 +389,7 @@ func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]
 	}
 	granted := false
 	defer func() { t.promises.endVote(term, granted) }()
-	// Once raft has the request it may vote: what it says is waited for, whatever
-	// becomes of the caller.
+	// Raft may grant the vote once it has the request, so wait for its response even if the caller cancels.
 	answer, err := t.handle(context.WithoutCancel(ctx), &raft.RequestVoteRequest{
 		RPCHeader: t.candidate(from), Term: term,
 		LastLogIndex: lastIndex, LastLogTerm: lastTerm, LeadershipTransfer: transfer,
@@ -398,7 +399,7 @@ func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]
 	}
 	resp, ok := answer.(*raft.RequestVoteResponse)
 	if !ok {
-		return nil, fmt.Errorf("raft answered a vote with %T", answer)
+		return nil, fmt.Errorf("unexpected RequestVote response type %T", answer)
 	}
 	granted = resp.Granted
 	return encodeVoteAnswer(resp.Term, resp.Granted), nil
@@ -426,7 +427,7 @@ func (t *transport) handlePreVote(ctx context.Context, from MemberID, b []byte) 
 	}
 	resp, ok := answer.(*raft.RequestPreVoteResponse)
 	if !ok {
-		return nil, fmt.Errorf("raft answered a pre-vote with %T", answer)
+		return nil, fmt.Errorf("unexpected RequestPreVote response type %T", answer)
 	}
 	return encodeVoteAnswer(resp.Term, resp.Granted), nil
 }
@@ -445,13 +446,13 @@ func (t *transport) handleInstall(ctx context.Context, from MemberID, b []byte) 
 	}
 	resp, ok := answer.(*raft.InstallSnapshotResponse)
 	if !ok {
-		return nil, fmt.Errorf("raft answered a snapshot with %T", answer)
+		return nil, fmt.Errorf("unexpected InstallSnapshot response type %T", answer)
 	}
 	return encodeVoteAnswer(resp.Term, resp.Success), nil
 }
 
-// handleTimeoutNow takes over from the leader of a term, if that is still the term:
-// the message may have been under way for long.
+// handleTimeoutNow accepts a leadership transfer only if its term is still current, because the message may have
+// been delayed.
 func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	r := reader{b: b}
 	term := r.u64()
@@ -459,22 +460,22 @@ func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byt
 		return nil, err
 	}
 	if now := t.currentTerm(); now != term {
-		return nil, fmt.Errorf("leadership of term %d cannot be handed over in term %d", term, now)
+		return nil, fmt.Errorf("leadership transfer of term %d arrived in term %d", term, now)
 	}
 	t.promises.yield(term)
 	_, err := t.handle(ctx, &raft.TimeoutNowRequest{RPCHeader: header(from)}, nil)
 	return nil, err
 }
 
-// maxTermJump and maxIndexJump are how far a peer may be ahead. Terms count elections, and
-// indexes entries, so no honest peer comes near them; a term that a replica has seen it keeps
-// for ever, and behind the last one that there is no leader can be elected.
+// maxTermJump and maxIndexJump limit how far ahead a peer may claim to be. A correct peer never comes close to
+// them. The limits matter because a replica keeps the highest term that it has seen forever, and no leader can be
+// elected after the largest possible term.
 const (
 	maxTermJump  = 1 << 32
 	maxIndexJump = 1 << 48
 )
 
-// plausible refuses what no honest peer says of its log.
+// checkPlausible rejects a term or index that a correct peer could not have sent.
 func (t *transport) plausible(from MemberID, term, index uint64) error {
 	own, err := t.log.LastIndex()
 	if err != nil {
@@ -483,11 +484,11 @@ func (t *transport) plausible(from MemberID, term, index uint64) error {
 	if term < t.currentTerm()+maxTermJump && index < own+maxIndexJump {
 		return nil
 	}
-	t.logger.Error("refused a message that no honest node sends", "from", from, "term", term, "index", index)
+	t.logger.Error("rejected an implausible Raft message", "from", from, "term", term, "index", index)
 	return fmt.Errorf("term %d, index %d: %w", term, index, errImplausible)
 }
 
-var errImplausible = errors.New("too far ahead to be true")
+var errImplausible = errors.New("too far ahead to be plausible")
 
 func (t *transport) currentTerm() uint64 {
 	if r := t.raft.Load(); r != nil {

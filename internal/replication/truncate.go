@@ -6,9 +6,9 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// DeleteRange removes entries: a suffix that conflicts with the leader's log,
-// everything, or a prefix that a snapshot covers. Of a prefix it keeps what the
-// limits let trail behind, and what is held.
+// DeleteRange removes a suffix that conflicts with the leader's log, the whole log, or a prefix that a snapshot
+// covers. When it removes a prefix, it keeps the trailing entries that Limits specifies and the entries retained
+// for state transfers.
 func (s *logStore) DeleteRange(from, to uint64) error {
 	s.mu.Lock()
 	if s.closed {
@@ -24,7 +24,7 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 		to = s.truncatable(to)
 	} else if to < s.last {
 		s.mu.Unlock()
-		return fmt.Errorf("log entries %d to %d are in the middle of %d to %d", from, to, s.first, s.last)
+		return fmt.Errorf("cannot delete log entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.last)
 	}
 	s.mu.Unlock()
 	if prefix && to == 0 {
@@ -38,8 +38,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	} else {
 		b.DeleteRange(logKey(from), []byte{keyLog + 1})
 	}
-	// Readers must not take what is going for what is missing: first the books, then
-	// the bytes.
+	// Update the in-memory bounds before deleting the keys. A concurrent reader would otherwise mistake a truncated
+	// entry for corruption.
 	s.mu.Lock()
 	if prefix {
 		s.dropBefore(to + 1)
@@ -50,8 +50,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	return b.Commit(storage.NoSync)
 }
 
-// truncatable returns the last index, up to the given, that may be removed from
-// the front; 0 for none. mu is held.
+// truncatable returns the highest index, at most to, through which the log may be truncated. It returns 0 if
+// nothing may be removed. The caller holds mu.
 func (s *logStore) truncatable(to uint64) uint64 {
 	trailing := s.bytes
 	last := uint64(0)
@@ -73,7 +73,7 @@ func (s *logStore) truncatable(to uint64) uint64 {
 	return last
 }
 
-// dropBefore forgets entries at the front. mu is held.
+// dropBefore removes the entries before index from the in-memory state. The caller holds mu.
 func (s *logStore) dropBefore(index uint64) {
 	for s.first < index && s.first <= s.last && s.last != 0 {
 		if len(s.recent) > 0 && s.recent[0].Index == s.first {
@@ -90,7 +90,7 @@ func (s *logStore) dropBefore(index uint64) {
 	}
 }
 
-// dropFrom forgets entries at the end. mu is held.
+// dropFrom removes the entries at and after index from the in-memory state. The caller holds mu.
 func (s *logStore) dropFrom(index uint64) {
 	s.ahead.cut()
 	s.durable = min(s.durable, index-1)

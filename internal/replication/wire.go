@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Methods on the cluster port. Append only.
+// RPC methods on the cluster port. The numbers are part of the wire format, so never change them.
 const (
 	methodAppend      uint16 = 0x0401
 	methodVote        uint16 = 0x0402
@@ -27,12 +27,12 @@ const (
 	maxEntriesPerCall        = 1 << 12
 )
 
-// Messages are numbers of fixed size, big endian, behind the group's number; the
-// sender is the node that the connection belongs to.
+// A message consists of the Raft group ID followed by fixed-size big-endian numbers. The connection identifies the
+// sending node.
 
-var errMessage = errors.New("message between replicas is malformed")
+var errMessage = errors.New("malformed replication message")
 
-// reader takes a message apart. After an error all reads give zero.
+// messageReader decodes a message. After an error, all reads return zero values.
 type reader struct {
 	b   []byte
 	bad bool
@@ -100,7 +100,7 @@ func header(from MemberID) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raftProtocol, ID: []byte(from), Addr: []byte(from)}
 }
 
-// groupOf reads the number in front of every message.
+// groupOf returns the Raft group ID at the start of a message, and the rest of the message.
 func groupOf(b []byte) (object.GroupID, []byte, error) {
 	if len(b) < 4 {
 		return 0, nil, errMessage
@@ -116,7 +116,7 @@ func startMessage(group object.GroupID, size int) []byte {
 // state transfer.
 func encodeNumber(group object.GroupID, n uint64) []byte { return appendU64(startMessage(group, 8), n) }
 
-// encodeIndexesRequest encodes the request of methodIndexes. The reply has 8 bytes for each group.
+// encodeReadIndexRequest encodes the request of methodReadIndex. The reply has 8 bytes for each Raft group.
 func encodeIndexesRequest(groups []object.GroupID, granting bool) []byte {
 	b := append(make([]byte, 0, 1+4*len(groups)), flag(granting, 1))
 	for _, g := range groups {
@@ -130,9 +130,8 @@ func encodeChecksumReply(sum Checksum) []byte {
 	return appendU64([]byte{1}, sum.Index, sum.Hash, sum.Keys, sum.Bytes)
 }
 
-// encodeAppend encodes an AppendEntries request. It holds no more entries than fit
-// into limit bytes, but at least one, and cuts the request's list to those: raft
-// goes on from what was sent.
+// encodeAppend encodes an AppendEntries request with as many entries as fit in limit bytes, but at least one. It
+// truncates req.Entries accordingly, so that Raft continues after the last entry that was sent.
 func encodeAppend(group object.GroupID, req *raft.AppendEntriesRequest, limit int) ([]byte, error) {
 	size := 36
 	for i, l := range req.Entries {
@@ -148,7 +147,7 @@ func encodeAppend(group object.GroupID, req *raft.AppendEntriesRequest, limit in
 	b = binary.BigEndian.AppendUint32(b, uint32(len(req.Entries)))
 	for i, l := range req.Entries {
 		if l.Index != req.PrevLogEntry+1+uint64(i) {
-			return nil, fmt.Errorf("log entries to send are not in sequence: %d is where %d should be", l.Index, req.PrevLogEntry+1+uint64(i))
+			return nil, fmt.Errorf("log entries to send are not contiguous: found %d, expected %d", l.Index, req.PrevLogEntry+1+uint64(i))
 		}
 		at := len(b)
 		b = append(b, 0, 0, 0, 0)
@@ -190,8 +189,8 @@ const (
 	flagNoBackoff
 )
 
-// encodeAppendAnswer encodes an answer to AppendEntries. promise is how long the
-// follower will vote for nobody else; 0 for no promise.
+// encodeAppendAnswer encodes an AppendEntries response. promise is how long the follower will not vote for another
+// node, or 0 if it makes no promise.
 func encodeAppendAnswer(resp *raft.AppendEntriesResponse, promise time.Duration) []byte {
 	b := make([]byte, 0, 25)
 	b = appendU64(b, resp.Term, resp.LastLog, uint64(promise.Microseconds()))

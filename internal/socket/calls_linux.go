@@ -7,13 +7,13 @@ import (
 	"unsafe"
 )
 
-// Read reads from a socket that does not block; the error may be syscall.EAGAIN.
+// Read reads from a non-blocking socket. It may return syscall.EAGAIN.
 func Read(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_READ, fd, p) }
 
-// Write writes to a socket that does not block; the error may be syscall.EAGAIN.
+// Write writes to a non-blocking socket. It may return syscall.EAGAIN.
 func Write(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_WRITE, fd, p) }
 
-// yield lets other threads have the processor.
+// yield yields the CPU to other threads.
 func yield() { _, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) }
 
 func call(number, fd uintptr, p []byte) (int, error) {

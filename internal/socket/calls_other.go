@@ -7,12 +7,12 @@ import (
 	"syscall"
 )
 
-// The race detector learns from the syscall package what happened before what.
+// Race builds use the syscall package, because the race detector relies on it for happens-before edges.
 
-// Read reads from a socket that does not block; the error may be syscall.EAGAIN.
+// Read reads from a non-blocking socket. It may return syscall.EAGAIN.
 func Read(fd uintptr, p []byte) (int, error) { return again(syscall.Read, fd, p) }
 
-// Write writes to a socket that does not block; the error may be syscall.EAGAIN.
+// Write writes to a non-blocking socket. It may return syscall.EAGAIN.
 func Write(fd uintptr, p []byte) (int, error) { return again(syscall.Write, fd, p) }
 
 func again(call func(int, []byte) (int, error), fd uintptr, p []byte) (int, error) {
@@ -24,5 +24,5 @@ func again(call func(int, []byte) (int, error), fd uintptr, p []byte) (int, erro
 	}
 }
 
-// yield lets others have the processor.
+// yield yields the CPU to other goroutines.
 func yield() { runtime.Gosched() }

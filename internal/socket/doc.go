@@ -1,12 +1,12 @@
-// Package socket reads and writes TCP connections with less work for the Go scheduler.
+// Package socket reads and writes TCP connections with less Go scheduler overhead.
 //
-//	conn = socket.Quick(conn)
+//	conn = socket.Wrap(conn)
 //
-// The syscall package announces each call to the scheduler, since it may block. The first one
-// after a moment in which no goroutine ran also wakes the runtime's monitor thread. With one client
-// that is nearly every read and write: on a node that does nothing else, a fifth of the processor
-// time. But these never block, since sockets are non-blocking and the runtime's poller waits for
-// them. So they need not be announced.
+// The syscall package notifies the scheduler before each system call, in case the call blocks. The first call after
+// an idle period also wakes the runtime's sysmon thread. With a single client this happens on nearly every read and
+// write, and takes a fifth of the CPU time of an otherwise idle node. Go's sockets are non-blocking, so this
+// package uses raw system calls and skips the notification.
 //
-// A Poller also spares a client that is alone, and on the same machine, the time that it takes to wake the thread that reads.
+// A Poller adds busy polling, which saves a single client on the same machine the latency of waking the reading
+// thread.
 package socket

@@ -2,5 +2,5 @@
 
 package socket
 
-// Who reads or writes learns it.
+// anyHungUp always returns false on this platform. The next read or write detects a closed peer.
 func anyHungUp(...uintptr) bool { return false }

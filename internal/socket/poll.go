@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// pollTime is how long a connection is polled. A client on the same machine that has its next statement ready sends it within
-// that time, and one behind a network does not.
+// busyPollDuration is how long a connection is busy-polled. A local client that has its next statement ready sends
+// it within this time, but a remote client does not.
 const pollTime = 100 * time.Microsecond
 
-// Poller is busy polling for a set of connections. Where one of them alone is in use, and has just been answered
-// at once, its reader does not go to sleep for a moment: to wake a thread, and the processor under it, takes as long as
-// a short statement does. Where several are in use, or answers take longer, nobody polls. The zero value is ready.
+// Poller provides busy polling for a set of connections. If only one connection is active and its last read
+// completed quickly, its reader spins briefly instead of sleeping. Waking a thread and its CPU takes as long as
+// executing a short statement. There is no polling if several connections are active or reads take longer. The zero
+// value is ready to use.
 type Poller struct {
-	last atomic.Pointer[conn] // that something was read from
+	last atomic.Pointer[conn] // the connection that was read most recently
 }
 
-// Quick is the function Quick, for a connection of the set.
+// Wrap is like the function Wrap, and also adds the connection to the Poller's set.
 func (p *Poller) Quick(c net.Conn) net.Conn {
 	c = Quick(c)
 	if q, ok := c.(*conn); ok && runtime.NumCPU() > 1 {
@@ -28,14 +29,14 @@ func (p *Poller) Quick(c net.Conn) net.Conn {
 	return c
 }
 
-// poll is called when there was nothing to read. It reports whether something, or an error, has come meanwhile.
+// busyPoll spins after a read has found no data. It reports whether data or an error arrived.
 func (c *conn) poll(fd uintptr) bool {
 	if c.poller == nil || !c.since.IsZero() || c.poller.last.Load() != c {
 		return false
 	}
 	c.since = time.Now()
 	for c.prompt && c.poller.last.Load() == c && time.Since(c.since) < pollTime {
-		yield() // the client may be waiting for this processor
+		yield() // the client may be waiting for this CPU
 		if c.in.n, c.in.err = Read(fd, c.in.p); c.in.err != syscall.EAGAIN {
 			return true
 		}
@@ -43,7 +44,7 @@ func (c *conn) poll(fd uintptr) bool {
 	return false
 }
 
-// heard notes that a read has ended.
+// recordRead records that a read has completed, and decides whether the next read may busy-poll.
 func (c *conn) heard() {
 	if c.poller == nil {
 		return

@@ -8,29 +8,29 @@ import (
 	"time"
 )
 
-// conn is a TCP connection. One goroutine reads, and one writes, at a time.
+// fastConn is a TCP connection that uses raw system calls. It supports one reader and one writer at a time.
 type conn struct {
 	net.Conn
 	raw     syscall.RawConn
-	fd      uintptr // another one's, once it is closed
+	fd      uintptr // may refer to another file after Close
 	in, out transfer
-	waited  bool // for something to read, since Waited was asked
+	waited  bool // a read found no data since the last WaitedForInput
 
-	poller *Poller   // nil: it is never polled
-	since  time.Time // when the read under way has found nothing, where the connection is alone
-	prompt bool      // the last read was that of a connection alone, and did not wait for long
+	poller *Poller   // nil if busy polling is off
+	since  time.Time // when the current read found no data; set only if this is the sole active connection
+	prompt bool      // this was the sole active connection, and its last read was quick
 }
 
-// transfer is what is being read or written.
+// ioOperation is the state of a read or write in progress.
 type transfer struct {
 	p   []byte
-	n   int // done
+	n   int // bytes transferred
 	err error
-	try func(fd uintptr) bool // false: it is to be called again when the socket is ready
+	try func(fd uintptr) bool // returns false to be called again when the socket is ready
 }
 
-// Quick returns a connection that does the same with less work, for one goroutine that reads and
-// one that writes at a time. What is not a TCP connection is returned as it is.
+// Wrap returns an equivalent connection with less scheduler overhead. The result supports one reader and one writer
+// at a time. A connection that is not a *net.TCPConn is returned unchanged.
 func Quick(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -58,7 +58,7 @@ func Quick(c net.Conn) net.Conn {
 	return q
 }
 
-// Read reads what there is, and waits for something.
+// Read reads the available data, and blocks if there is none.
 func (c *conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -84,8 +84,8 @@ func (t *transfer) run(p []byte, with func(func(uintptr) bool) error, what strin
 	return t.n, err
 }
 
-// Waited reports whether a connection made by Quick had nothing to read at some time since this was last asked. The
-// goroutine that reads may ask. Of other connections that is assumed.
+// WaitedForInput reports whether a read on c has found no data since the last call. Only the reading goroutine may
+// call it. It always returns true if c was not created by Wrap.
 func Waited(c net.Conn) bool {
 	q, ok := c.(*conn)
 	if !ok {
@@ -96,19 +96,19 @@ func Waited(c net.Conn) bool {
 	return waited
 }
 
-// HungUp reports whether the other end of a connection made by Quick is known to be closed, also where
-// something that it has sent was not read yet. It may be called while others read and write.
+// HungUp reports whether the peer of a connection created by Wrap is known to have closed its end, even if unread
+// data remains. It may be called concurrently with reads and writes.
 func HungUp(c net.Conn) bool {
 	q, ok := c.(*conn)
 	if !ok {
 		return false
 	}
 	gone := false
-	_ = q.raw.Control(func(fd uintptr) { gone = anyHungUp(fd) }) // an error says that this end is closed
+	_ = q.raw.Control(func(fd uintptr) { gone = anyHungUp(fd) }) // an error means that the local end is closed
 	return gone
 }
 
-// MayHaveHungUp reports, by one system call, whether HungUp may be true of one of some connections.
+// MayHaveHungUp reports whether HungUp may be true for any of the connections. It uses a single system call.
 func MayHaveHungUp(conns []net.Conn) bool {
 	fds := make([]uintptr, 0, len(conns))
 	for _, c := range conns {

@@ -10,48 +10,48 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Durability says when a commit returns.
+// Durability specifies whether a commit waits for the disk.
 type Durability bool
 
 const (
-	// NoSync returns when the batch is in memory, and will be on disk some day.
+	// NoSync returns once the batch is visible in memory. The batch becomes durable later.
 	NoSync Durability = false
 	// Sync returns when the batch is on disk.
 	Sync Durability = true
 )
 
-// Batch gathers writes to one space that take effect together. Its own reads see
-// them at once. It belongs to one goroutine. Errors of writes are kept and
-// returned by Commit.
+// Batch collects writes to one space and commits them atomically. Reads through the batch see its uncommitted
+// writes. A Batch is not safe for concurrent use. The first write error is saved and returned by Commit.
 type Batch struct {
 	*writes
 	part []byte
 }
 
-// writes is what a batch and its parts share. They are gathered in changes as long as
-// nothing needs their order, else in b; both are nil when the batch is closed.
+// batchState is the state that a Batch shares with the views that Batch.Part returns. Writes are kept in the hash
+// table changes until an operation needs them in key order, and in the Pebble batch b after that. Both are nil once
+// the batch is closed.
 type writes struct {
 	space   *Space
 	content *content
 	changes *changes
-	ranges  []keyRange   // that are deleted, before changes take effect
-	runs    []*run       // of Ingest; only while the writes are gathered
-	begins  []*Ingestion // whose first keys are among the writes
-	passed  int          // changes that were looked at for ranges
+	ranges  []keyRange   // range deletions, which take effect before changes
+	runs    []*run       // keys added by Ingest; only while the writes are buffered
+	begins  []*Ingestion // ingestions whose first keys are in this batch
+	passed  int          // changes examined by range checks so far
 	b       *pebble.Batch
 	buf     []byte
 	err     error
 	reads   bool
 
-	probe  *pebble.Iterator // of Probe
-	probed uint64           // content.moves when it was made, or before
+	probe  *pebble.Iterator // iterator that Probe reuses
+	probed uint64           // bufferedContent.drainCount at or before the creation of probe
 }
 
-// NewBatch returns an empty batch that can be read through. The caller closes it.
+// NewBatch returns an empty batch that supports reads. The caller must close it.
 func (sp *Space) NewBatch() *Batch { return sp.newBatch(true) }
 
-// NewWriteBatch returns an empty batch that cannot be read. It goes to Pebble as it is,
-// which is cheaper for what is written once, in order.
+// NewWriteBatch returns an empty write-only batch. It bypasses the write buffer, which is cheaper for keys that are
+// written once and in order.
 func (sp *Space) NewWriteBatch() *Batch { return sp.newBatch(false) }
 
 var changesPool = sync.Pool{New: func() any { return new(changes) }}
@@ -71,10 +71,11 @@ func (sp *Space) newBatch(reads bool) *Batch {
 	return b
 }
 
-// Part is the same batch, seen from a part of its space (Space.Part).
+// Part returns a view of the batch whose keys belong to a part of its space (see Space.Part).
 func (b *Batch) Part(of *Space) *Batch { return &Batch{writes: b.writes, part: of.part} }
 
-// order has the writes in a batch of Pebble, for what needs their order. Only where it is to be read it gets an index.
+// convertToPebble moves the writes into a Pebble batch, for operations that need them in order. The Pebble batch is
+// indexed only if toRead is true.
 func (b *writes) order(toRead bool) error {
 	if b.b != nil {
 		return nil
@@ -103,24 +104,25 @@ func (b *writes) dropChanges() {
 	b.changes, b.ranges, b.runs = nil, nil, nil
 }
 
-// gathered reports whether nothing has needed the order of the writes so far.
+// isBuffered reports whether the batch has neither a Pebble batch nor range deletions, so that it can be committed
+// to the write buffer.
 func (b *writes) gathered() bool { return b.b == nil && len(b.ranges) == 0 }
 
-// keyRange is a range of keys as Pebble has them.
+// keyRange is a half-open range of full Pebble keys.
 type keyRange struct{ from, to []byte }
 
 func (r keyRange) has(key []byte) bool {
 	return bytes.Compare(r.from, key) <= 0 && bytes.Compare(key, r.to) < 0
 }
 
-// An ordered batch costs more for each key that is written and read. So the changes are searched for those in a range,
-// up to maxPassed changes and maxRanges ranges.
+// An indexed Pebble batch makes every read and write more expensive. To avoid one, range operations scan the
+// unordered changes linearly, up to a total of maxScannedChanges changes and maxRanges range deletions.
 const (
 	maxPassed = 1 << 16
 	maxRanges = 16
 )
 
-// passes reports whether the changes can be searched once more.
+// chargeScan reports whether the budget allows another linear scan of the changes, and charges the scan if so.
 func (b *writes) passes() bool {
 	if b.b != nil || len(b.ranges) >= maxRanges || b.passed+len(b.changes.list) > maxPassed {
 		return false
@@ -129,7 +131,7 @@ func (b *writes) passes() bool {
 	return true
 }
 
-// touches reports whether the batch may have changed something in a range.
+// mayOverlap reports whether the batch may have written a key in r.
 func (b *writes) touches(r keyRange) bool {
 	if !b.passes() {
 		return true
@@ -147,13 +149,12 @@ func (b *writes) touches(r keyRange) bool {
 	return false
 }
 
-// Get reads a key as it will be after the commit; see Reader.
+// Get reads a key, including the batch's uncommitted writes. See Reader.
 func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return b.read(dst, key, b.space.store.getStored)
 }
 
-// read looks for a key among the writes, and then in what is committed: stored is asked
-// for what is not among the recent changes.
+// read looks for a key in the batch, then in the write buffer, and finally calls stored to read it from Pebble.
 func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
 	if err := b.readable(); err != nil {
 		return dst, false, err
@@ -185,13 +186,13 @@ func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64)
 	return b.content.look(store, dst, b.buf, stored)
 }
 
-// probeOptions has the filters of all levels asked.
+// probeOptions enables the Bloom filters of all levels.
 var probeOptions = pebble.IterOptions{UseL6Filters: true}
 
-// Probe is Get of a key that is hardly there. Get reads a block of the lowest level to
-// find that out. Probe asks filters, with an iterator that is kept: 2 us for the first key
-// and 0.5 us for others, where Get takes 3 to 7 us (BenchmarkLook). Of keys that are there
-// it takes about as long.
+// Probe is like Get, but is optimized for keys that probably do not exist. Get reads a block from the lowest level
+// to find that a key is absent, which takes 3 to 7 µs. Probe checks the Bloom filters with a reused iterator,
+// which takes 2 µs for the first key and 0.5 µs for later keys (BenchmarkLook). For existing keys, both take
+// about the same time.
 func (b *Batch) Probe(dst, key []byte) (value []byte, found bool, err error) {
 	return b.read(dst, key, b.probeStored)
 }
@@ -228,8 +229,8 @@ func (b *writes) endProbe() error {
 	return classify(err)
 }
 
-// NewIterator iterates over the content as it will be after the commit; see
-// Reader. It does not see what is written to the batch after the call.
+// NewIterator returns an iterator over the committed data and the batch's writes so far. It does not see later
+// writes to the batch. See Reader.
 func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	if err := b.readable(); err != nil {
 		return nil, err
@@ -242,7 +243,7 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	b.dissolveRuns()
 	r := keyRange{}
 	r.from, r.to = bounds(b.content.prefix, b.part, lower, upper)
-	if !b.touches(r) { // what is written later is not seen, and need not have an order
+	if !b.touches(r) { // the iterator does not see later writes, so they can stay unordered
 		if err := b.content.writeThrough(store); err != nil {
 			return nil, err
 		}
@@ -254,9 +255,12 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	return newIterator(store, b.b, b.content.prefix, b.part, lower, upper)
 }
 
-// NewScan is NewIterator for who reads a range piece by piece, and writes much elsewhere in between. What was written last stays
-// gathered, so that Pebble gets it in large sorted batches; for that each call looks at all of it. Where much of it is in the range the
-// iterator ends early: rest is the key at which the next one is to begin then, else nil.
+// NewScan is like NewIterator, for callers that read a range in chunks and write heavily elsewhere between the
+// chunks. It does not drain the write buffer, so Pebble still receives large sorted batches. In exchange, each call
+// scans the whole buffer.
+//
+// If many buffered keys are in the range, the iterator ends early, and rest is the key at which the next scan
+// should start. Otherwise rest is nil.
 func (b *Batch) NewScan(lower, upper []byte) (_ *Iterator, rest []byte, err error) {
 	if err := b.readable(); err != nil {
 		return nil, nil, err
@@ -286,7 +290,7 @@ func (b *Batch) readable() error {
 	case b.closed():
 		return ErrClosed
 	case !b.reads:
-		return fmt.Errorf("storage: read from a batch that is for writes only")
+		return fmt.Errorf("storage: cannot read from a write-only batch")
 	}
 	return nil
 }
@@ -296,17 +300,17 @@ func (b *writes) closed() bool { return b.b == nil && b.changes == nil }
 // Set writes a key. Key and value are copied.
 func (b *Batch) Set(key, value []byte) { b.set(kindUser, key, value, nil, false) }
 
-// SetParts writes a key with a value that lies in two parts. The second is not copied from LargeValue
-// on: it must not be changed any more.
+// SetParts writes a key whose value is value followed by tail. A tail of LargeValue bytes or more is not copied, so
+// the caller must not modify it afterwards.
 func (b *Batch) SetParts(key, value, tail []byte) { b.set(kindUser, key, value, tail, false) }
 
-// SetMeta writes a key of Space.Meta.
+// SetMeta writes a metadata key (see Space.Meta).
 func (b *Batch) SetMeta(key, value []byte) { b.set(kindMeta, key, value, nil, false) }
 
-// Delete removes a key. A key that is not there is no error.
+// Delete removes a key. Deleting a missing key is not an error.
 func (b *Batch) Delete(key []byte) { b.set(kindUser, key, nil, nil, true) }
 
-// DeleteMeta removes a key of Space.Meta.
+// DeleteMeta removes a metadata key (see Space.Meta).
 func (b *Batch) DeleteMeta(key []byte) { b.set(kindMeta, key, nil, nil, true) }
 
 var errTooLarge = errors.New("storage: batch is too large")
@@ -366,7 +370,7 @@ func (b *Batch) Empty() bool {
 	return b.changes == nil || len(b.changes.list)+len(b.ranges)+len(b.runs) == 0
 }
 
-// Bytes returns the size of what was written so far.
+// Bytes returns the size of the batch's writes.
 func (b *Batch) Bytes() int {
 	switch {
 	case b.b != nil:
@@ -377,9 +381,8 @@ func (b *Batch) Bytes() int {
 	return 0
 }
 
-// Commit makes the writes visible, all or none. After an error of a Sync commit
-// it is not known whether the batch will be there after a restart; the store has
-// failed then.
+// Commit makes the writes visible atomically. If a Sync commit returns an error, the store has failed, and the
+// batch may or may not survive a restart.
 func (b *Batch) Commit(durability Durability) error {
 	if err := b.ready(); err != nil || b.Empty() {
 		return err
@@ -404,21 +407,21 @@ func (b *Batch) Commit(durability Durability) error {
 	return err
 }
 
-// direct prepares what is done by Pebble itself: the writes are in one of its batches, and
-// what was committed before is where that looks.
+// bypassBuffer prepares for an operation that uses Pebble directly. It converts the writes to a Pebble batch and
+// drains the write buffer.
 func (b *Batch) direct(toRead bool) error {
 	if err := b.order(toRead); err != nil {
 		return err
 	}
-	if !toRead && len(b.begins) > 0 { // it is an ingestion's own doing
+	if !toRead && len(b.begins) > 0 { // an ingestion's own first commit must not pause ingestion
 		return b.content.moveAll(b.space.store)
 	}
 	return b.content.writeThrough(b.space.store)
 }
 
-// Begin is a Commit with Sync that returns as soon as the writes are visible. They
-// are on disk when Wait has returned, which is to be called, on any goroutine, before
-// Close. A batch is on disk not later than those that are committed after it.
+// CommitAsync is like Commit(Sync), but returns as soon as the writes are visible. They are durable when Wait
+// returns. Wait must be called before Close, on any goroutine. A batch becomes durable no later than the batches
+// that are committed after it.
 func (b *Batch) Begin() error {
 	if err := b.ready(); err != nil {
 		return err
@@ -434,11 +437,10 @@ func (b *Batch) Begin() error {
 	return store.apply(b.b, pebble.Sync, store.db.ApplyNoSyncWait)
 }
 
-// Wait returns when what Begin has committed is on disk; after an error the store has
-// failed.
+// Wait blocks until the writes of CommitAsync are durable. After an error, the store has failed.
 func (b *Batch) Wait() error { return b.space.store.await(b.b) }
 
-// ready returns why the batch cannot be committed.
+// checkCommittable returns an error if the batch cannot be committed.
 func (b *Batch) ready() error {
 	switch {
 	case b.err != nil:
@@ -446,13 +448,12 @@ func (b *Batch) ready() error {
 	case b.closed():
 		return ErrClosed
 	case b.content != b.space.current.Load():
-		return fmt.Errorf("storage: content of group %d was replaced while a batch was open", b.space.group)
+		return fmt.Errorf("storage: content of Raft group %d was replaced while a batch was open", b.space.group)
 	}
 	return b.endProbe()
 }
 
-// Close frees the batch; what was not committed is dropped. Calling it again is
-// harmless.
+// Close frees the batch and discards any uncommitted writes. It is idempotent.
 func (b *Batch) Close() {
 	if b.closed() {
 		return

@@ -8,41 +8,41 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// changes are writes by key, the last one of each. Keys and values lie in one slice of
-// bytes, so that the garbage collector has nothing to follow; but large values, or their
-// ends, stay where their writers have them.
+// changeSet is a hash table that holds the latest write of each key. Keys and values are stored in one byte slice,
+// so the garbage collector has no pointers to trace. Large value tails are not copied, and refer to the writer's
+// memory.
 type changes struct {
 	list       []change
-	index      []uint32 // open addressing by hash: a number in list, plus 1; 0: free
+	index      []uint32 // open addressing; position in list plus 1, or 0 if free
 	bytes      []byte
 	large      [][]byte
 	largeBytes int
 }
 
-// change is the last write of a key: where in bytes key and value are.
+// keyChange is the latest write of one key. key and value are offsets into changeSet.bytes.
 type change struct {
 	hash            uint32
 	key, keyLen     uint32
 	value, valueLen uint32
-	room            uint32 // for values
-	large           uint32 // a number in large, plus 1, of what follows the value; 0: nothing does
+	room            uint32 // bytes reserved for the value
+	large           uint32 // position of the value's tail in changeSet.large plus 1, or 0
 	deleted         bool
 }
 
-// LargeValue is the size from which the second part of a value is not copied; see Batch.SetParts.
+// LargeValue is the size at which Batch.SetParts stops copying the tail of a value.
 const LargeValue = 256 << 10
 
 const (
-	maxChanges = 1 << 30 // bytes
-	keptBytes  = 4 << 20 // that reset keeps for what comes next
-	leastIndex = 64      // of an index, a power of two as all are
+	maxChanges = 1 << 30 // limit on the keys and values of one changeSet
+	keptBytes  = 4 << 20 // larger buffers are not kept for reuse
+	leastIndex = 64      // index sizes are always powers of two
 )
 
 var hashSeed = maphash.MakeSeed()
 
 func hashOf(key []byte) uint32 { return uint32(maphash.Bytes(hashSeed, key)) }
 
-// find returns the change of a key; nil: there is none.
+// find returns the change for a key, or nil.
 func (c *changes) find(hash uint32, key []byte) *change {
 	if len(c.list) == 0 {
 		return nil
@@ -61,7 +61,7 @@ func (c *changes) find(hash uint32, key []byte) *change {
 
 func (c *changes) keyOf(one *change) []byte { return c.bytes[one.key:][:one.keyLen] }
 
-// valueOf returns the value in two parts. The second is nil where it is not large.
+// valueOf returns a value in two parts. tail is nil unless it was large enough to be stored separately.
 func (c *changes) valueOf(one *change) (value, tail []byte) {
 	if one.large > 0 {
 		tail = c.large[one.large-1]
@@ -69,10 +69,10 @@ func (c *changes) valueOf(one *change) (value, tail []byte) {
 	return c.bytes[one.value:][:one.valueLen], tail
 }
 
-// size is that of keys and values.
+// size returns the total size of the keys and values.
 func (c *changes) size() int { return len(c.bytes) + c.largeBytes }
 
-// get appends the value to dst; found is false where the key is deleted.
+// get appends the value to dst. found is false if the change is a deletion.
 func (c *changes) get(dst []byte, one *change) (value []byte, found bool) {
 	if one.deleted {
 		return dst, false
@@ -81,8 +81,8 @@ func (c *changes) get(dst []byte, one *change) (value []byte, found bool) {
 	return append(append(dst, value...), tail...), true
 }
 
-// set notes a write: a value, in two parts, or that the key is deleted. There has to be room
-// for it. A large tail is not copied.
+// set records a write of value followed by tail, or a deletion. The caller must check hasCapacity first. A large
+// tail is not copied.
 func (c *changes) set(hash uint32, key, value, tail []byte, deleted bool) {
 	one := c.find(hash, key)
 	if one == nil {
@@ -115,7 +115,7 @@ func (c *changes) setLarge(one *change, tail []byte) {
 	*was = tail
 }
 
-// add adds a change of a key that has none.
+// add appends a change for a key that is not yet in the set.
 func (c *changes) add(hash uint32, key []byte) *change {
 	if 2*(len(c.list)+1) > len(c.index) {
 		c.grow()
@@ -133,7 +133,7 @@ func (c *changes) grow() {
 	}
 }
 
-// enter puts a change into the index, by its number plus 1.
+// insertIndex adds list[n-1] to the hash index.
 func (c *changes) enter(n int) {
 	mask := uint32(len(c.index) - 1)
 	at := c.list[n-1].hash & mask
@@ -143,10 +143,10 @@ func (c *changes) enter(n int) {
 	c.index[at] = uint32(n)
 }
 
-// hasRoom reports whether so many bytes can be added.
+// hasCapacity reports whether n more bytes fit.
 func (c *changes) hasRoom(n int) bool { return n <= maxChanges-c.size() }
 
-// addAll notes later writes.
+// addAll merges newer writes into the set.
 func (c *changes) addAll(later *changes) {
 	for i := range later.list {
 		one := &later.list[i]
@@ -167,23 +167,24 @@ func (c *changes) deleteIn(r keyRange) {
 	}
 }
 
-// ordered appends the numbers of the changes in list to dst, in the order of their keys.
+// ordered appends the positions of all changes to dst, sorted by key.
 func (c *changes) ordered(dst []uint32) []uint32 {
-	few := len(c.list) / longRun // descents that are left
+	few := len(c.list) / longRun // how many more descents are allowed for merge sort
 	for n := range uint32(len(c.list)) {
 		if dst = append(dst, n); n > 0 && few > 0 && c.compare(n-1, n) > 0 {
 			few--
 		}
 	}
 	if few > 0 {
-		slices.SortStableFunc(dst, c.compare) // it merges
+		slices.SortStableFunc(dst, c.compare) // a merge sort, which is fast on ascending runs
 	} else {
 		slices.SortFunc(dst, c.compare)
 	}
 	return dst
 }
 
-// firstIn returns the numbers of the changes in a range, in no order. Where these are many it has the range end behind the first few hundred.
+// firstIn returns the positions of the changes in r, unsorted. If there are many, it shrinks r to cover only the
+// first few hundred.
 func (c *changes) firstIn(r *keyRange) (numbers []uint32) {
 	const kept = 256
 	for n := range c.list {
@@ -198,22 +199,23 @@ func (c *changes) firstIn(r *keyRange) (numbers []uint32) {
 	return numbers
 }
 
-// compare orders changes, by their numbers, as their keys.
+// compare compares the keys of the changes at two positions.
 func (c *changes) compare(a, b uint32) int {
 	return bytes.Compare(c.keyOf(&c.list[a]), c.keyOf(&c.list[b]))
 }
 
-// longRun is how many keys in a row ascend, on average, where merging them is faster than sorting. Loads write such runs.
+// minMergeRunLength is the average length of ascending key runs above which merge sort is faster than the default
+// sort. Bulk loads write such runs.
 const longRun = 128
 
-// reset makes it empty.
+// reset empties the set.
 func (c *changes) reset() {
 	if cap(c.bytes) > keptBytes {
 		*c = changes{}
 		return
 	}
 	if len(c.index) > leastIndex && len(c.index) > 16*len(c.list) {
-		c.index = nil // after many changes it would be cleared for each few that follow
+		c.index = nil // clearing an oversized index would slow down later small batches
 	} else {
 		clear(c.index)
 	}
@@ -221,7 +223,7 @@ func (c *changes) reset() {
 	c.list, c.bytes, c.large, c.largeBytes = c.list[:0], c.bytes[:0], c.large[:0], 0
 }
 
-// write writes the changes with the given numbers to a batch of Pebble.
+// write adds the changes at the given positions to a Pebble batch.
 func (c *changes) write(b *pebble.Batch, numbers []uint32) error {
 	for _, n := range numbers {
 		one := &c.list[n]
@@ -239,7 +241,7 @@ func (c *changes) write(b *pebble.Batch, numbers []uint32) error {
 	return nil
 }
 
-// setParts writes a value that lies in two parts.
+// setParts writes value followed by tail as one value.
 func setParts(b *pebble.Batch, key, value, tail []byte) error {
 	if len(tail) == 0 {
 		return b.Set(key, value, nil)

@@ -9,42 +9,44 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// content is what a group has in a store, up to where it is replaced as a whole. What was
-// committed last is not in Pebble yet: it is gathered by key, and goes there in the order
-// of the keys, all at once, when it is enough, or when somebody needs an order (an iterator,
-// a snapshot, the deletion of a range) or durability. So a key that is written often is
-// written to Pebble once, and of the others each is put beside the one before, where a
-// commit of a few keys has to look for the place of each.
+// bufferedContent is one generation of a Raft group's data, with a write buffer in front of Pebble. A Replacement
+// starts a new generation.
+//
+// Recent commits are deduplicated by key in the buffer, and later drained to Pebble as one sorted batch. The buffer
+// is drained when it is full, when an operation needs key order (an iterator, a snapshot or a range deletion), and
+// when durability is requested. A frequently updated key therefore reaches Pebble only once. Sorted inserts are
+// also cheaper than small commits, for which Pebble must search for the position of each key.
 type content struct {
 	*prefix
 
-	moving sync.Mutex // held while something goes to Pebble, or into files for it
-	order  []uint32   // guarded by moving
+	moving sync.Mutex // held while writing to Pebble or to ingestion files
+	order  []uint32   // sort buffer, guarded by drainMu
 
-	mu      sync.RWMutex // guards what follows; not held while Pebble is called
-	recent  *commits     // not on the way to Pebble
-	leaving *commits     // on the way to Pebble; it does not change meanwhile
-	moves   uint64       // how often commits have gone to Pebble
-	dropped bool         // replaced: nothing goes to Pebble any more
-	sent    bool         // room is about to be made
+	mu      sync.RWMutex // guards the fields below; not held during Pebble calls
+	recent  *commits     // receives new commits
+	leaving *commits     // being written to Pebble, and immutable until that is done
+	moves   uint64       // number of completed drains
+	dropped bool         // this generation was replaced, so nothing more is written
+	sent    bool         // a background drain is about to start
 
-	yielding atomic.Int64 // bytes; see yields
+	yielding atomic.Int64 // see shouldPauseIngest
 }
 
-// commits is what some commits have written. Where a key is in both, changes has the later write.
+// writeBuffer holds the writes of several commits. If a key is in both changes and ingested, changes has the newer
+// value.
 type commits struct {
 	changes  changes
 	ingested []*ingested
-	runBytes int // of those of ingested
+	runBytes int // total size of the in-memory runs in ingested
 }
 
-// size is that of the keys and values in memory, where a change counts for leastChangeBytes on average.
+// size returns the size of the buffered keys and values, counting an average of at least minChangeBytes per change.
 func (c *commits) size() int {
 	return max(c.changes.size(), leastChangeBytes*len(c.changes.list)) + c.runBytes
 }
 
-// leastChangeBytes keeps batches of short keys from having too many. Pebble reckons some 200 bytes of a memtable for each, and flushes
-// whatever the memtable has where a batch may take half of it.
+// minChangeBytes limits the number of short keys in one drained batch. Pebble estimates about 200 bytes of memtable
+// space per key, and flushes the memtable early if a batch might fill half of it.
 const leastChangeBytes = 100
 
 func (c *commits) empty() bool { return len(c.changes.list)+len(c.ingested) == 0 }
@@ -54,21 +56,22 @@ func (c *commits) reset() {
 	c.ingested, c.runBytes = nil, 0
 }
 
-// mayHaveIngested reports whether a key lies among the ingested ones.
+// mayHaveIngested reports whether a key is within the range of a buffered ingestion.
 func (c *commits) mayHaveIngested(key []byte) bool {
 	return slices.ContainsFunc(c.ingested, func(t *ingested) bool { return t.has(key) })
 }
 
-// recentBytes is the size of keys and values from which recent commits leave memory. Where
-// they have come to twice as much the next commit waits for that.
+// writeBufferBytes returns the buffer size that triggers a background drain. At twice this size, commits wait for
+// the drain.
 func (o *Options) recentBytes() int { return o.MemTableBytes / 16 }
 
 func newContent(p *prefix) *content {
 	return &content{prefix: p, recent: new(commits), leaving: new(commits)}
 }
 
-// look appends the value of a key to dst. Where that is not among the changes, stored asks Pebble: all that was committed
-// before is in recent changes or in Pebble while moves is unchanged. The caller has entered the store.
+// lookup appends the value of a key to dst. If the key is not buffered, it calls stored to read from Pebble, and
+// passes the drain count. While that count is unchanged, all earlier commits are either in the buffer or in the
+// same view of Pebble. The caller has entered the store.
 func (c *content) look(s *Store, dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
 	hash, ingested := hashOf(key), false
 	c.mu.RLock()
@@ -91,7 +94,7 @@ func (c *content) look(s *Store, dst, key []byte, stored func(dst, key []byte, m
 	return stored(dst, key, moves)
 }
 
-// commit makes writes visible, all or none, and takes the runs over. The caller has entered the store.
+// commit adds writes to the buffer atomically, and takes ownership of runs. The caller has entered the store.
 func (c *content) commit(s *Store, writes *changes, runs []*run) error {
 	c.mu.Lock()
 	enough := s.opts.recentBytes()
@@ -113,7 +116,7 @@ func (c *content) commit(s *Store, writes *changes, runs []*run) error {
 	return nil
 }
 
-// send makes room. Where that fails the store has failed, or is closed.
+// drainInBackground frees buffer space. It ignores errors, which occur only if the store has failed or is closed.
 func (c *content) send(s *Store) {
 	if s.enter() != nil {
 		return
@@ -122,7 +125,7 @@ func (c *content) send(s *Store) {
 	_ = c.makeRoom(s)
 }
 
-// makeRoom takes recent commits out of memory. The caller has entered the store.
+// freeBufferSpace moves buffered writes to ingestion files or to Pebble. The caller has entered the store.
 func (c *content) makeRoom(s *Store) error {
 	c.moving.Lock()
 	defer c.moving.Unlock()
@@ -140,13 +143,14 @@ func (c *content) makeRoom(s *Store) error {
 	return c.moveRecent(s)
 }
 
-// lose fails the store because of commits that cannot be written.
+// failBufferedWrites fails the store because committed writes could not be drained.
 func (s *Store) lose(err error) error {
-	s.fail(fmt.Errorf("recent changes: %w", err))
+	s.fail(fmt.Errorf("could not write buffered commits: %w", err))
 	return s.Err()
 }
 
-// writeThrough is moveAll for a reader.
+// drainForRead drains the buffer for a reader. If an ingestion is in progress, it also pauses direct ingestion; see
+// ingestPauseLength.
 func (c *content) writeThrough(s *Store) error {
 	c.mu.RLock()
 	if len(c.recent.ingested)+len(c.leaving.ingested) > 0 || c.yielding.Load() > 0 {
@@ -156,10 +160,10 @@ func (c *content) writeThrough(s *Store) error {
 	return c.moveAll(s)
 }
 
-// scan makes an iterator over Pebble and a copy of the recent changes, and of later ones, in a range, which it may have end earlier. The caller
-// has entered the store.
+// scan returns an iterator over r that merges Pebble's data with copies of the buffered changes and of the changes
+// in later. It may shrink r. The caller has entered the store.
 func (c *content) scan(s *Store, later *changes, r *keyRange, part []byte) (*Iterator, error) {
-	c.moving.Lock() // so nothing is leaving
+	c.moving.Lock() // keeps the draining buffer empty
 	defer c.moving.Unlock()
 	c.mu.RLock()
 	ingesting := len(c.recent.ingested) > 0
@@ -188,20 +192,21 @@ func (c *content) scan(s *Store, later *changes, r *keyRange, part []byte) (*Ite
 	return it, nil
 }
 
-// moveAll returns when Pebble has all that was committed before the call. The caller has entered the store.
+// drainAll returns when Pebble has all writes that were committed before the call. The caller has entered the
+// store.
 func (c *content) moveAll(s *Store) error {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	return c.moveRecent(s)
 }
 
-// moveRecent is moveAll where moving is held.
+// drainLocked is drainAll for callers that hold drainMu.
 func (c *content) moveRecent(s *Store) error {
 	c.mu.Lock()
 	if c.dropped {
 		c.recent.reset()
 	}
-	if err := s.Err(); err != nil || c.recent.empty() { // what was to be moved before may be lost
+	if err := s.Err(); err != nil || c.recent.empty() { // after a failure, earlier drained writes may be lost
 		c.mu.Unlock()
 		return err
 	}
@@ -217,7 +222,7 @@ func (c *content) moveRecent(s *Store) error {
 	return nil
 }
 
-// move writes what is leaving to Pebble.
+// writeDraining writes the draining buffer to Pebble.
 func (c *content) move(s *Store) error {
 	changes := &c.leaving.changes
 	b := s.db.NewBatchWithSize(changes.size() + 16*len(changes.list))
@@ -232,7 +237,7 @@ func (c *content) move(s *Store) error {
 	return s.apply(b, pebble.NoSync, s.db.Apply)
 }
 
-// drop has nothing go to Pebble any more.
+// drop marks the generation as replaced, so that its buffered writes never reach Pebble.
 func (c *content) drop() {
 	c.moving.Lock()
 	defer c.moving.Unlock()

@@ -1,51 +1,45 @@
-// Package storage keeps a node's bytes on disk. It is the only importer of
-// Pebble, and shows nothing of it.
+// Package storage is a node's on-disk key-value store. It is the only importer of Pebble, and hides Pebble from its
+// callers.
 //
-// A node has two stores: the state store, where the state machines of all groups
-// live, and the log store, where their Raft logs live. A Store is divided into
-// Spaces, one for each group; a state machine gets its Space and sees no keys but
-// its own.
+// A node has two stores. The state store holds the state machines of all Raft groups, and the log store holds their
+// Raft logs. A Store is divided into Spaces, one for each Raft group. A state machine receives a Space and sees
+// only its own keys.
 //
 //	store, err := storage.Open(dir, storage.Options{Logger: logger})
 //	space, err := store.Space(group)
 //	b := space.NewBatch()
 //	defer b.Close()
-//	b.Set(key, value)            // seen by b.Get and b.NewIterator at once
-//	err = b.Commit(storage.NoSync) // seen by all others from here on, all or none
+//	b.Set(key, value)              // immediately visible to b.Get and b.NewIterator
+//	err = b.Commit(storage.NoSync) // atomically visible to all other readers
 //
-// Durability: Commit(Sync) returns when the batch is on disk; Commit(NoSync) leaves
-// that to a later Sync, Flush or Close. What a crash leaves of a space is always a prefix
-// of what was committed to it.
+// Durability: Commit(Sync) returns when the batch is on disk. After Commit(NoSync), a later Sync, Flush or Close
+// makes the batch durable. After a crash, a space always contains a prefix of its commits.
 //
-// What was committed last with NoSync is gathered in memory, by key, before Pebble gets it,
-// in the order of the keys (content.go): of an update of one of 100,000 objects that takes a
-// quarter off what it costs to apply (BenchmarkApplyUpdate of partitions/state).
+// Write buffering: recent NoSync commits are buffered in memory, deduplicated by key, and passed to Pebble in key
+// order (write_buffer.go). This makes applying an update to one of 100,000 objects 25% cheaper
+// (BenchmarkApplyUpdate in partitions/state). Keys that fill an empty range in ascending order can be written
+// directly to table files; see Ingestion.
 //
-// Keys that fill an empty range in ascending order can go straight into table files: see Ingestion.
+// Failures: a disk error in the write-ahead log is not recoverable, because data whose fsync failed may be lost
+// even though it is still readable. The Store is then marked as failed. The Failed channel is closed, and every
+// further operation returns Err. A goroutine that is inside an operation may be terminated by runtime.Goexit, which
+// runs its deferred functions, or may block forever. The process must be restarted. No write that Commit(Sync)
+// confirmed is lost.
 //
-// Failures: an error of the disk under the write-ahead log cannot be undone (what
-// fsync has refused may be lost although it can be read). The Store has *failed*
-// from then on: Failed is closed, every further operation returns Err, and a
-// goroutine that is inside of an operation may be ended (runtime.Goexit, so that its
-// deferred functions run) or never come back. The owner of the process stops it and
-// starts it again; nothing that Commit(Sync) has confirmed is lost by that.
+// Damage: Open checks the manifest and the write-ahead logs, and every read checks the checksums of table blocks.
+// Damage is reported by an error that matches ErrCorrupt, and is a *DamageError if the file is known. Damage that
+// is found after Open fails the store. Salvage copies the keys of a damaged store that can still be read.
 //
-// Damage: Open checks the manifest and the write-ahead logs, and every read checks the
-// checksums of table blocks. Damage is reported by an error that matches ErrCorrupt, and
-// is a *DamageError if the file is known. Damage that is found after Open fails the store.
-// Salvage copies the keys of a damaged store that can still be read.
+// Disk space: a store opened with ForLog also keeps files for future write-ahead logs. There is one zero-filled
+// file of up to MemTableBytes, and there are up to MemTables+1 recycled files.
 //
-// Disk: a store that is opened ForLog keeps, beside what it holds, files for the log to
-// come: one of zeros of up to MemTableBytes, and up to MemTables+1 that were used before.
+// Compaction: a state store splits its table files at key prefix boundaries (file_splitter.go). Appending to
+// several SQL tables therefore does not cause the data between their ends to be rewritten.
 //
-// A state store cuts its table files where the first bytes of keys change (regions.go), so
-// that what grows at the ends of several tables is not rewritten with all that lies between.
+// Cancellation: one iterator step may skip any number of tombstones. Callers that must respond to cancellation
+// should read through a MeteredReader.
 //
-// A move of an iterator may pass any number of deleted keys. Who has to heed a cancel reads through Metered.
-//
-// Memory is bounded by Options: CacheBytes plus twice MemTableBytes, for blocks that
-// were read and for what is not flushed yet. It is allocated outside of the Go heap
-// where cgo is enabled, so GOMEMLIMIT does not count it. For each group there is some
-// quarter of MemTableBytes more, in the Go heap, for what is gathered, and what one or two
-// commits have written.
+// Memory: the block cache and the memtables together use CacheBytes plus twice MemTableBytes. With cgo, this memory
+// is outside the Go heap and does not count toward GOMEMLIMIT. The write buffer of each Raft group is on the Go
+// heap, and uses about a quarter of MemTableBytes plus the size of one or two commits.
 package storage

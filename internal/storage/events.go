@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// logger hands Pebble's messages on. Its Infof tells of every flush and
-// compaction, which is traffic and not a change of state: debug level.
+// pebbleLogger forwards Pebble's log messages to slog. Infof logs at debug level, because Pebble reports every
+// flush and compaction through it.
 type logger struct{ s *Store }
 
 func (l logger) Infof(format string, args ...any) {
@@ -22,9 +22,9 @@ func (l logger) Errorf(format string, args ...any) {
 	l.s.opts.Logger.Warn("pebble", "message", fmt.Sprintf(format, args...))
 }
 
-// Fatalf must not return. The store has failed. Where a commit failed, the
-// goroutine is the caller's and ends here, with its deferred functions; elsewhere
-// these would undo locks that are not held, so the goroutine stays here.
+// Fatalf fails the store and never returns. After a failed commit or during Open, it ends the goroutine and runs
+// its deferred functions. In other cases those functions would release locks that are not held, so the goroutine
+// blocks forever instead.
 func (l logger) Fatalf(format string, args ...any) {
 	l.s.fail(fmt.Errorf(format, args...))
 	if !l.s.opened.Load() || strings.HasPrefix(format, "pebble: fatal commit error") {
@@ -42,7 +42,7 @@ func (s *Store) eventListener() pebble.EventListener {
 				time.Sleep(time.Second) // Pebble retries without a pause until the process ends
 				return
 			}
-			s.opts.Logger.Warn("flush or compaction failed and is tried again", "dir", s.dir, "error", err)
+			s.opts.Logger.Warn("flush or compaction failed; retrying", "dir", s.dir, "error", err)
 			if events.BackgroundError != nil {
 				events.BackgroundError(err)
 			}
@@ -54,7 +54,7 @@ func (s *Store) eventListener() pebble.EventListener {
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			s.stalled.Store(true)
-			s.opts.Logger.Warn("writers wait for the disk", "dir", s.dir, "reason", info.Reason)
+			s.opts.Logger.Warn("writes are stalled waiting for the disk", "dir", s.dir, "reason", info.Reason)
 			if events.WriteStall != nil {
 				events.WriteStall(info.Reason)
 			}
@@ -74,22 +74,22 @@ func (s *Store) eventListener() pebble.EventListener {
 	}
 }
 
-// Stats are figures about a store at one moment.
+// Stats is a snapshot of a store's metrics.
 type Stats struct {
-	DiskBytes      uint64 // files, all included
+	DiskBytes      uint64 // total size of all files
 	MemTableBytes  uint64
 	CacheBytes     int64
 	CacheHits      int64
 	CacheMisses    int64
 	Flushes        int64
 	Compactions    int64
-	CompactionDebt uint64 // bytes that are to be compacted
+	CompactionDebt uint64 // estimated bytes awaiting compaction
 	L0Sublevels    int32  // read amplification of level 0
-	Stalled        bool   // writers wait
-	OpenHandles    int64  // iterators, snapshots and batches
+	Stalled        bool   // a write stall is in progress
+	OpenHandles    int64  // open iterators, snapshots and batches
 }
 
-// Stats returns figures about the store; zero after Close.
+// Stats returns the store's metrics, or the zero value after Close.
 func (s *Store) Stats() Stats {
 	if err := s.enter(); err != nil {
 		return Stats{}

@@ -4,5 +4,5 @@ package storage
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// systemFS is the file system of the operating system.
+// systemFS returns the operating system's file system.
 func systemFS() FS { return vfs.Default }

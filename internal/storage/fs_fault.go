@@ -13,21 +13,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// faultVariable is the environment variable that names the file which says what is
-// wrong with the disk. It is read only in binaries that are built with this tag,
-// which are for tests.
+// faultVariable is the environment variable that names the control file for disk fault injection. Only test
+// binaries built with the fault tag read it.
 const faultVariable = "FAULT_DISK"
 
-// systemFS is the file system of the operating system with the failures that the
-// file named by FAULT_DISK asks for, in one word:
+// systemFS returns the operating system's file system with fault injection. The content of the file named by
+// FAULT_DISK selects the fault:
 //
-//	full            writes fail with "no space left on device", after a part of them
-//	fsync           fsync fails, and what was written since the last one is lost
-//	slow <duration> every fsync takes so long
-//	power           the power fails: what no fsync has confirmed is lost, and the
-//	                process is killed
+//	full             writes are partial and fail with "no space left on device"
+//	fsync            fsync fails, and the data written since the last fsync is lost
+//	slow <duration>  every fsync is delayed by the duration
+//	power            all unsynced data is lost, and the process is killed
 //
-// Anything else, or no file, means that the disk is well.
+// Any other content, or a missing file, means that there is no fault.
 func systemFS() FS {
 	name := os.Getenv(faultVariable)
 	if name == "" {
@@ -38,15 +36,15 @@ func systemFS() FS {
 
 const faultRefresh = 5 * time.Millisecond
 
-// faultFS is a file system whose failures are switched by a file.
+// faultFS is a file system that injects the fault named in a control file.
 type faultFS struct {
 	vfs.FS
 	control string
 
-	// writing is held for reading by what changes files, and for good by a loss of power.
+	// writing is read-locked during writes and syncs. A simulated power failure locks it permanently.
 	writing sync.RWMutex
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	asked time.Time
 	mode  string
 	files map[*faultFile]bool
@@ -58,7 +56,7 @@ func newFaultFS(under vfs.FS, control string) *faultFS {
 	return f
 }
 
-// wrong says what is wrong with the disk at present.
+// currentFault returns the fault that the control file currently selects.
 func (f *faultFS) wrong() (mode, argument string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -70,7 +68,7 @@ func (f *faultFS) wrong() (mode, argument string) {
 	return mode, argument
 }
 
-// watchPower waits for the loss of power.
+// watchPower polls for the "power" fault and then simulates a power failure.
 func (f *faultFS) watchPower() {
 	for {
 		if mode, _ := f.wrong(); mode == "power" {
@@ -78,7 +76,7 @@ func (f *faultFS) watchPower() {
 		}
 		time.Sleep(2 * faultRefresh)
 	}
-	f.writing.Lock() // for good: nothing is written any more
+	f.writing.Lock() // never unlocked, so that nothing more is written
 	f.mu.Lock()
 	for file := range f.files {
 		file.forget()
@@ -87,7 +85,7 @@ func (f *faultFS) watchPower() {
 	select {}
 }
 
-// full returns an error if there is no space left.
+// checkFull returns ENOSPC if the "full" fault is active.
 func (f *faultFS) full(op, name string) error {
 	if mode, _ := f.wrong(); mode == "full" {
 		return &fs.PathError{Op: op, Path: name, Err: syscall.ENOSPC}
@@ -104,7 +102,7 @@ func (f *faultFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	return f.wrap(name, file, err)
 }
 
-// ReuseForWrite takes an old file for a new one.
+// ReuseForWrite renames an existing file and opens it for overwriting.
 func (f *faultFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.ReuseForWrite(oldname, newname, category)
 	return f.wrap(newname, file, err)
@@ -121,21 +119,21 @@ func (f *faultFS) wrap(name string, file vfs.File, err error) (vfs.File, error) 
 	return w, nil
 }
 
-// Unwrap returns the file system underneath.
+// Unwrap returns the underlying file system.
 func (f *faultFS) Unwrap() vfs.FS { return f.FS }
 
-// faultFile is a file that is written from its beginning to its end.
+// faultFile tracks how much of a sequentially written file has been synced.
 type faultFile struct {
 	vfs.File
 	fs   *faultFS
 	name string
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	written int64
-	synced  int64 // bytes that are safe
+	synced  int64 // length of the durable prefix
 }
 
-// forget drops what no fsync has confirmed.
+// discardUnsynced truncates the file to its synced length.
 func (f *faultFile) forget() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,7 +142,7 @@ func (f *faultFile) forget() {
 	}
 }
 
-// Write writes.
+// Write writes p. If the disk is full, it writes half of p and fails.
 func (f *faultFile) Write(p []byte) (int, error) {
 	f.fs.writing.RLock()
 	defer f.fs.writing.RUnlock()
@@ -162,7 +160,7 @@ func (f *faultFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Preallocate takes room.
+// Preallocate reserves disk space, unless the disk is full.
 func (f *faultFile) Preallocate(offset, length int64) error {
 	if err := f.fs.full("allocate", f.name); err != nil {
 		return err
@@ -170,7 +168,7 @@ func (f *faultFile) Preallocate(offset, length int64) error {
 	return f.File.Preallocate(offset, length)
 }
 
-// sync runs an fsync on what was written before.
+// sync injects any active fsync fault, calls do, and records the synced length.
 func (f *faultFile) sync(do func() error) error {
 	f.fs.writing.RLock()
 	defer f.fs.writing.RUnlock()
@@ -194,16 +192,16 @@ func (f *faultFile) sync(do func() error) error {
 	return nil
 }
 
-// Sync syncs.
+// Sync syncs the file, subject to injected faults.
 func (f *faultFile) Sync() error { return f.sync(f.File.Sync) }
 
-// SyncData syncs.
+// SyncData syncs the file's data, subject to injected faults.
 func (f *faultFile) SyncData() error { return f.sync(f.File.SyncData) }
 
-// SyncTo syncs a part.
+// SyncTo syncs all of the file's data, regardless of the requested length.
 func (f *faultFile) SyncTo(int64) (bool, error) { return true, f.sync(f.File.SyncData) }
 
-// Close closes. What was not synced stays at risk.
+// Close closes the file. A later simulated power failure still discards its unsynced data.
 func (f *faultFile) Close() error {
 	f.mu.Lock()
 	safe := f.synced == f.written

@@ -2,26 +2,26 @@ package storage
 
 import "bytes"
 
-// Gaps is a Reader of something that does not change, for who looks up many keys. It remembers what lies behind the last one: who
-// looks for keys that follow each other, or for many that are not there, near each other or behind all others, seeks once for all
-// of them. It belongs to one goroutine.
+// LookupReader speeds up many point lookups on a Reader whose data does not change. It remembers the known-empty
+// range between the last lookup and the next existing key. One seek can then serve many lookups of consecutive
+// keys, or of absent keys that are close together or beyond the last key. It is not safe for concurrent use.
 type Gaps struct {
 	Reader
-	gaps []gap // by the first bytes of keys
+	gaps []gap // one for each distinct first key byte
 }
 
-// gap is what is known of the keys with one first byte.
+// lookupCursor is the lookup state for all keys that have the same first byte.
 type gap struct {
 	first byte
 	it    *Iterator
-	known bool   // there is no key between from and that of it; where it has none, to the last with this first byte
-	from  []byte // the first that is known not to be there
-	looks int    // that were not saved, since the last one that was
+	known bool   // no key exists between from and the iterator's position (or the end)
+	from  []byte // inclusive start of the known-empty range
+	looks int    // consecutive lookups that the known-empty range did not answer
 	saved int
 }
 
-// An iterator is made when so many keys have been looked up. One that has not saved a look among twice as many asks filters, and looks
-// for a gap at every so many.
+// lookupThreshold is the number of lookups after which an iterator is created. After twice as many consecutive
+// misses, the cursor switches to Bloom filter probes, and only occasionally seeks to find a new empty range.
 const gapLooks = 8
 
 // Get implements Reader.
@@ -65,7 +65,8 @@ func (g *Gaps) of(first byte) *gap {
 	return &g.gaps[len(g.gaps)-1]
 }
 
-// take is Get where the iterator is at the key, if that is there. It goes on to the next one.
+// readCurrent returns the value of key, given that the iterator is positioned on key if it exists. It then advances
+// the iterator to establish the next known-empty range.
 func (at *gap) take(dst, key []byte) (value []byte, found bool, err error) {
 	if found = at.it.Valid() && bytes.Equal(at.it.Key(), key); found {
 		dst = append(dst, at.it.Value()...)
@@ -78,7 +79,7 @@ func (at *gap) take(dst, key []byte) (value []byte, found bool, err error) {
 	return dst, found && err == nil, err
 }
 
-// Close lets the iterators go. The Reader stays open.
+// Close closes the iterators. It does not close the underlying Reader.
 func (g *Gaps) Close() (err error) {
 	for i := range g.gaps {
 		if it := g.gaps[i].it; it != nil {

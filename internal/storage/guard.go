@@ -8,11 +8,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// guardFS watches over the write-ahead log. An error there means that the store
-// has failed, although Pebble may not notice for a while: without sync it finds out
-// when it changes to the next log file, and then brings the process down in the
-// middle of its locks. The guard tells at once, and does not let go of a goroutine
-// that is about to do that.
+// guardFS detects write-ahead log errors and fails the store immediately. Without a sync, Pebble notices such an
+// error only when it rotates the log, and then crashes the process while holding its locks. guardFS prevents this
+// by blocking the rotating goroutine forever.
 //
 // It also records sync points, and checks the blocks that are read from table files.
 type guardFS struct {
@@ -22,7 +20,7 @@ type guardFS struct {
 
 func isLog(name string) bool { return strings.HasSuffix(name, walSuffix) }
 
-// check takes note of an error with a log file.
+// check fails the store if err is an error on a write-ahead log. It returns err.
 func (g *guardFS) check(what, name string, err error) error {
 	if !isLog(name) || !g.s.opened.Load() {
 		return err
@@ -31,7 +29,7 @@ func (g *guardFS) check(what, name string, err error) error {
 		g.s.fail(fmt.Errorf("%s %s: %w", what, name, err))
 	}
 	if g.s.Err() != nil && calledFrom("rotateWAL") {
-		park() // also where this went well: it will be told of an error before
+		park() // even if this call succeeded, Pebble would hit the earlier error
 	}
 	return err
 }
@@ -51,7 +49,7 @@ func calledFrom(method string) bool {
 	}
 }
 
-// park never returns. The store has failed, and its owner ends the process.
+// blockForever never returns. It is called after the store has failed, when the process is about to exit.
 func park() { select {} }
 
 // Create creates a file.
@@ -64,7 +62,7 @@ func (g *guardFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	return g.wrap("create", name, f, err)
 }
 
-// ReuseForWrite takes an old file for a new one.
+// ReuseForWrite renames an existing file and opens it for overwriting.
 func (g *guardFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	g.s.points.remove(g.PathBase(oldname))
 	f, err := g.FS.ReuseForWrite(oldname, newname, category)
@@ -91,7 +89,7 @@ func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return openChecked(g.FS, name, opts...)
 }
 
-// OpenDir opens a directory: that of the log is synced for each new file.
+// OpenDir opens a directory. It is guarded because Pebble syncs the directory for each new write-ahead log.
 func (g *guardFS) OpenDir(name string) (vfs.File, error) {
 	f, err := g.FS.OpenDir(name)
 	if err != nil {
@@ -106,7 +104,7 @@ type guardDir struct {
 	name string
 }
 
-// Sync syncs.
+// Sync syncs the directory. An error during log rotation fails the store.
 func (d *guardDir) Sync() error {
 	err := d.File.Sync()
 	if err != nil && d.g.s.opened.Load() && calledFrom("rotateWAL") {
@@ -116,7 +114,7 @@ func (d *guardDir) Sync() error {
 	return err
 }
 
-// Unwrap returns the file system underneath.
+// Unwrap returns the underlying file system.
 func (g *guardFS) Unwrap() vfs.FS { return g.FS }
 
 // guardFile is a write-ahead log or a manifest. Pebble does not write and sync it concurrently.
@@ -130,7 +128,7 @@ type guardFile struct {
 	syncPoint int64 // the sync point that the next fsync establishes
 }
 
-// Write writes.
+// Write writes p and updates the pending sync point.
 func (f *guardFile) Write(p []byte) (int, error) {
 	syncPoint, moves := len(p), true
 	if f.walNumber != 0 {
@@ -152,26 +150,26 @@ func (f *guardFile) synced(err error) error {
 	return f.g.check("sync", f.name, err)
 }
 
-// Sync syncs.
+// Sync syncs the file and records its sync point.
 func (f *guardFile) Sync() error { return f.synced(f.File.Sync()) }
 
-// SyncData syncs, when the goroutines that are ready have run. A thread that waits for the disk keeps its processor of
-// the Go runtime for milliseconds, and those that are queued there wait, too, as long as the other processors have work.
+// SyncData yields to runnable goroutines and then syncs. A thread that blocks on the disk keeps its Go scheduler P
+// for milliseconds. The goroutines queued on that P would wait as well, unless another P became idle.
 func (f *guardFile) SyncData() error {
 	runtime.Gosched()
 	return f.synced(f.File.SyncData())
 }
 
-// SyncTo syncs a part.
+// SyncTo syncs a prefix of the file.
 func (f *guardFile) SyncTo(length int64) (bool, error) {
 	full, err := f.File.SyncTo(length)
 	return full, f.g.check("sync", f.name, err)
 }
 
-// Preallocate takes room.
+// Preallocate reserves disk space.
 func (f *guardFile) Preallocate(offset, length int64) error {
 	return f.g.check("allocate", f.name, f.File.Preallocate(offset, length))
 }
 
-// Close closes.
+// Close closes the file.
 func (f *guardFile) Close() error { return f.g.check("close", f.name, f.File.Close()) }

@@ -10,19 +10,20 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Ingestion fills a range of one space with ascending keys (Batch.Ingest). They go straight into table files: past Pebble's
-// log and memtables, and with nothing to compact afterwards. The zero value is ready. It belongs to the goroutine that
-// writes to the space.
+// Ingestion fills a key range of one space with ascending keys (see Batch.Ingest). The keys are written directly to
+// table files. They bypass Pebble's write-ahead log and memtables, and need no compaction afterwards. The zero
+// value is ready to use. Only the goroutine that writes to the space may use it.
 //
-// Readers see no difference. A crash does: beside a prefix of what was committed it may leave ingested keys of later
-// commits, but only with the first commit that has used the Ingestion, and all before. From that commit on the user writes no
-// key in another way that it ingests later.
+// Ingestion is invisible to readers, but it weakens crash recovery. In addition to a prefix of the commits, a crash
+// may preserve ingested keys from later commits. In that case the prefix always includes the first commit that used
+// the Ingestion. From that commit on, the caller must not write a key by other means if it will ingest that key
+// later.
 type Ingestion struct {
 	last  []byte // the greatest key so far
-	begun bool   // the first commit is in Pebble
+	begun bool   // the first commit has reached Pebble
 }
 
-// Ingest is SetParts of the next key of an ingestion. A key that is out of order is written in the usual way.
+// Ingest is like SetParts, for the next key of an ingestion. A key that is out of order is written normally.
 func (b *Batch) Ingest(in *Ingestion, key, value, tail []byte) {
 	if b.closed() {
 		return
@@ -46,7 +47,8 @@ func (b *Batch) Ingest(in *Ingestion, key, value, tail []byte) {
 	b.runs[at].add(b.buf, value, tail)
 }
 
-// dissolveRuns makes ingested keys changes like the others, for what needs all writes in one place. Other writes of them are later.
+// mergeRunsIntoChanges converts ingested keys to ordinary changes, for operations that need all writes in one
+// place. An ordinary write of the same key is newer, and takes precedence.
 func (b *writes) dissolveRuns() {
 	for _, r := range b.runs {
 		for key, value := range r.all() {
@@ -59,11 +61,11 @@ func (b *writes) dissolveRuns() {
 	b.runs = nil
 }
 
-// run is ascending keys with their values: what one batch has for an Ingestion.
+// sortedRun holds the ascending keys and values that one batch has added to an Ingestion.
 type run struct {
 	of    *Ingestion
-	bytes []byte // for each key its length (4), that of its value (4), and both
-	last  int    // where the last one begins
+	bytes []byte // repeated: key length (4), value length (4), key, value
+	last  int    // offset of the last record
 }
 
 var runs = sync.Pool{New: func() any { return new(run) }}
@@ -88,7 +90,7 @@ func (r *run) add(key, value, tail []byte) {
 	r.bytes = append(append(append(b, key...), value...), tail...)
 }
 
-// at returns the key that begins at an offset, its value, and where the next one begins.
+// at decodes the record at offset, and also returns the offset of the next record.
 func (r *run) at(offset int) (key, value []byte, next int) {
 	keyEnd := offset + 8 + int(binary.LittleEndian.Uint32(r.bytes[offset:]))
 	next = keyEnd + int(binary.LittleEndian.Uint32(r.bytes[offset+4:]))
@@ -106,7 +108,7 @@ func (r *run) all() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// bounds are the first key and the last.
+// bounds returns the first and last keys.
 func (r *run) bounds() (first, last []byte) {
 	first, _, _ = r.at(0)
 	last, _, _ = r.at(r.last)
@@ -118,23 +120,24 @@ func (r *run) mayHave(key []byte) bool {
 	return bytes.Compare(first, key) <= 0 && bytes.Compare(key, last) <= 0
 }
 
-// ingested is what was committed of one Ingestion, and is not in Pebble yet.
+// pendingIngestion holds the committed keys of one Ingestion that have not yet reached Pebble.
 type ingested struct {
 	of       *Ingestion
-	keyRange            // guarded by content.mu
-	runs     []*run     // that are not in file yet; guarded by content.mu
-	file     *tableFile // nil: none is begun; guarded by content.moving
+	keyRange            // guarded by bufferedContent.mu
+	runs     []*run     // not yet written to file; guarded by bufferedContent.mu
+	file     *tableFile // nil until needed; guarded by bufferedContent.drainMu
 }
 
-// maxIngestedFiles bounds the files that are written for one group at a time.
+// maxIngestedFiles limits the number of ingestion files that one Raft group writes at a time.
 const maxIngestedFiles = 32
 
-// ingestedFileBytes are the sizes from which keys and values are worth a file, and at which that is full.
+// ingestedFileBytes returns the minimum amount of data that justifies a table file, and the size at which the file
+// is full.
 func (o *Options) ingestedFileBytes() (least, most int) {
 	return o.recentBytes() / maxIngestedFiles, o.MemTableBytes / 2
 }
 
-// addRuns takes over the runs of a batch. mu is held.
+// addRuns takes ownership of a batch's runs. The caller holds mu.
 func (c *content) addRuns(runs []*run) {
 	for _, r := range runs {
 		first, last := r.bounds()
@@ -148,7 +151,8 @@ func (c *content) addRuns(runs []*run) {
 	}
 }
 
-// writeRuns writes recent runs to their files. It reports whether that has made room: else all is to go to Pebble.
+// writeRuns appends the buffered runs to their table files, and reports whether that freed enough memory. If it did
+// not, the caller must drain the whole buffer.
 func (c *content) writeRuns(s *Store) (room bool, err error) {
 	least, most := s.opts.ingestedFileBytes()
 	c.mu.Lock()
@@ -192,7 +196,7 @@ func (t *ingested) write(s *Store, runs []*run) (err error) {
 	return drain(runs, t.file.add)
 }
 
-// drain gives all keys of runs to set, and frees the runs.
+// consumeRuns calls set for each key in runs, and frees the runs.
 func drain(runs []*run, set func(key, value []byte) error) error {
 	for _, r := range runs {
 		for key, value := range r.all() {
@@ -205,7 +209,8 @@ func drain(runs []*run, set func(key, value []byte) error) error {
 	return nil
 }
 
-// finishIngested has Pebble ingest the files that are begun. Keys that have no file it adds to a batch.
+// finishIngested completes the open table files and ingests them into Pebble. The keys of ingestions that have no
+// file are added to b.
 func (s *Store) finishIngested(list []*ingested, b *pebble.Batch) (err error) {
 	var files []*tableFile
 	for _, t := range list {
@@ -221,17 +226,18 @@ func (s *Store) finishIngested(list []*ingested, b *pebble.Batch) (err error) {
 	if len(files) == 0 {
 		return nil
 	}
-	if err := s.syncLog(); err != nil { // the files are durable at once, so the first commit of each Ingestion has to be
+	if err := s.syncLog(); err != nil { // ingested files are durable at once, so each Ingestion's first commit must be
 		return err
 	}
 	return s.ingest(files...)
 }
 
-// To finish files takes syncs of the disk. Where a reader had to wait for them, so many bytes go the usual way; again and again
-// while readers keep coming.
+// ingestPauseLength returns how many bytes of ingested keys are written normally after a reader has had to wait for
+// table files to be finished, which requires disk syncs. Each further reader renews the pause.
 func (o *Options) yieldedBytes() int64 { return int64(o.MemTableBytes) }
 
-// yields reports whether some bytes of an Ingestion are to go the usual way, and counts them.
+// shouldPauseIngest reports whether the next bytes of an Ingestion must be written normally, and deducts them from
+// the pause.
 func (c *content) yields(bytes int) bool {
 	return c.yielding.Load() > 0 && c.yielding.Add(-int64(bytes)) > 0
 }

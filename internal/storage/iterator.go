@@ -4,20 +4,19 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Iterator walks over keys in byte order, forward and backward. It belongs to one
-// goroutine. It is unpositioned at first. A method that moves it reports whether
-// there is a key; where there is none, Err tells whether that is the end or an
-// error.
+// Iterator iterates over keys in byte order, forward or backward. It starts unpositioned, and is not safe for
+// concurrent use. Each positioning method reports whether the iterator is at a key. If it is not, Err distinguishes
+// an error from the end of the range.
 type Iterator struct {
 	store   *Store
 	it      *cursor
 	prefix  *prefix
 	part    []byte
-	shared  *sharedSnapshot // that takes the iterator back; nil: none
-	copied  *pebble.Batch   // that it reads beside the store, and closes; nil: none
+	shared  *sharedSnapshot // if not nil, reuses the Pebble iterator after Close
+	copied  *pebble.Batch   // if not nil, a copy of buffered writes that Close frees
 	buf     []byte
 	err     error
-	refused bool // by a Meter, in the midst of a move
+	refused bool // a Meter interrupted a positioning call
 }
 
 // newIterator makes an iterator; the caller has entered the store.
@@ -26,7 +25,7 @@ func newIterator(s *Store, r pebble.Reader, p *prefix, part, lower, upper []byte
 	return iterate(s, r, p, part, keyRange{from, to})
 }
 
-// iterate is newIterator over keys as Pebble has them.
+// iterate is like newIterator, but takes full Pebble keys as bounds.
 func iterate(s *Store, r pebble.Reader, p *prefix, part []byte, keys keyRange) (*Iterator, error) {
 	it := new(cursor)
 	opts := &pebble.IterOptions{SkipPoint: it.pass, LowerBound: keys.from, UpperBound: keys.to, UseL6Filters: true}
@@ -38,7 +37,7 @@ func iterate(s *Store, r pebble.Reader, p *prefix, part []byte, keys keyRange) (
 	return &Iterator{store: s, it: it, prefix: p, part: part}, nil
 }
 
-// bounds are the keys in Pebble of those between which an iterator moves.
+// iteratorBounds converts an iterator's bounds to full Pebble keys.
 func bounds(p *prefix, part, lower, upper []byte) (from, to []byte) {
 	from = p.key(make([]byte, 0, maxKeyPrefixLen+len(part)+len(lower)), kindUser, part, lower)
 	if upper == nil {
@@ -65,7 +64,7 @@ func (i *Iterator) SeekGE(key []byte) bool {
 	return i.move(func(it *pebble.Iterator) bool { return it.SeekGE(i.buf) })
 }
 
-// probe moves to a key if that is there, and asks filters first. Only a seek may follow.
+// probe moves to key if it exists, checking the Bloom filters first. The next positioning call must be a seek.
 func (i *Iterator) probe(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
 	return i.move(func(it *pebble.Iterator) bool { return it.SeekPrefixGE(i.buf) })
@@ -96,7 +95,7 @@ func (i *Iterator) Value() []byte {
 	return v
 }
 
-// Err returns the error that has ended the iteration.
+// Err returns the error that ended the iteration, if any.
 func (i *Iterator) Err() error {
 	if i.err != nil {
 		return i.err
@@ -104,7 +103,7 @@ func (i *Iterator) Err() error {
 	return classify(i.it.Error())
 }
 
-// Close ends the iteration and returns its error. Calling it again is harmless.
+// Close ends the iteration and returns its error. It is idempotent.
 func (i *Iterator) Close() error {
 	if i.it == nil {
 		return i.err

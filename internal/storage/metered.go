@@ -2,11 +2,11 @@ package storage
 
 import "github.com/cockroachdb/pebble/v2"
 
-// Meter is told of work, in units of about a byte that is read. Its error ends the work.
+// Meter accounts for work, in units of roughly one byte read. If Spend returns an error, the work is aborted.
 type Meter interface{ Spend(units int64) error }
 
-// Metered is a Reader whose iterators can be ended within a move: the way to the next key may lead over millions that were
-// deleted, and are not compacted away yet. The Meter's error is that of the iterator then.
+// MeteredReader is a Reader whose iterators can be interrupted within a single step. One step may skip millions of
+// tombstones that have not been compacted yet. An error from the Meter becomes the iterator's error.
 type Metered struct {
 	Reader
 	Meter Meter
@@ -21,20 +21,20 @@ func (m *Metered) NewIterator(lower, upper []byte) (*Iterator, error) {
 	return i, err
 }
 
-// cursor is an iterator of Pebble that tells a meter of the keys that it passes.
+// meteredCursor is a Pebble iterator that charges a Meter for the keys that it visits.
 type cursor struct {
 	*pebble.Iterator
 	meter  Meter // may be nil
 	passed int
 }
 
-// The meter is told of so many keys at once, and each costs keyWork.
+// The meter is charged once every keysPerCharge keys, at unitsPerKey for each key.
 const passedKeys, keyWork = 1 << 10, 64
 
-// refused is the panic by which a move is left: Pebble has no other way out.
+// meterAbort is the panic value that interrupts an iterator step. Pebble offers no other way to abort one.
 type refused struct{ err error }
 
-// pass is pebble.IterOptions.SkipPoint, which is asked for deleted keys, too. It skips none.
+// countKey implements pebble.IterOptions.SkipPoint, which Pebble also calls for deleted keys. It never skips a key.
 func (c *cursor) pass([]byte) bool {
 	if c.passed++; c.passed%passedKeys == 0 && c.meter != nil {
 		if err := c.meter.Spend(passedKeys * keyWork); err != nil {
@@ -55,7 +55,7 @@ func (i *Iterator) move(how func(*pebble.Iterator) bool) bool {
 			return
 		}
 		switch p := recover().(type) {
-		case nil: // the goroutine is ended, as the store has failed
+		case nil: // runtime.Goexit after a store failure
 		case refused:
 			i.err, i.refused = p.err, true
 		default:

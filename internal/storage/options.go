@@ -7,48 +7,46 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// FS is the file system that a store lives on. Tests hand in one of their own.
+// FS is the file system that holds a store. Tests provide their own.
 type FS = vfs.FS
 
-// NewMemFS returns a file system in memory.
+// NewMemFS returns an in-memory file system.
 func NewMemFS() *vfs.MemFS { return vfs.NewMem() }
 
-// Options of a store. Zero values mean the defaults.
+// Options configures a store. Zero values select the defaults.
 type Options struct {
-	// FS is where the files are. Default: the operating system's.
+	// FS holds the store's files. Default: the operating system's file system.
 	FS FS
-	// CacheBytes is the size of the cache of blocks. Default: 64 MiB, for logs 8 MiB.
+	// CacheBytes is the size of the block cache. Default: 64 MiB, or 8 MiB with ForLog.
 	CacheBytes int64
 	// MemTableBytes is the size of one memtable. Default: 16 MiB.
 	MemTableBytes int
-	// MemTables bounds the memtables that may wait to be flushed; writers wait at
-	// the bound. Default: 4. Two have room beside the cache; more take the room of
-	// blocks.
+	// MemTables limits the number of memtables that wait to be flushed. Writes stall at the limit. Memory for two
+	// memtables is reserved in addition to the block cache, and any others displace cached blocks. Default: 4.
 	MemTables int
-	// MaxOpenFiles bounds the files that are held open. Default: 1000.
+	// MaxOpenFiles limits the number of open files. Default: 1000.
 	MaxOpenFiles int
-	// Compactions bounds the compactions that run side by side. Default: 2.
+	// Compactions limits the number of concurrent compactions. Default: 2.
 	Compactions int
-	// ForLog tunes the store for logs: written and truncated, hardly ever read.
+	// ForLog tunes the store for Raft logs, which are appended to and truncated but rarely read.
 	ForLog bool
 	// MustExist makes Open report a missing store as damage instead of creating it.
 	MustExist bool
-	// Logger gets what changes the state of the store. Default: discarded.
+	// Logger receives messages about changes in the store's state. Default: no logging.
 	Logger *slog.Logger
-	// Events are told what happens.
+	// Events contains optional callbacks.
 	Events Events
 }
 
-// Events are called when something happens to a store; each may be nil. They must
-// not block and must not call the store.
+// Events contains callbacks for store events. Each may be nil. They must not block or call the store.
 type Events struct {
-	// WriteStall is called when writers begin to wait for flushes or compactions
-	// (with the reason), and with "" when they go on.
+	// WriteStall is called with the reason when writes start to wait for flushes or compactions, and with "" when
+	// they resume.
 	WriteStall func(reason string)
-	// BackgroundError is called when a flush or compaction fails; it is tried
-	// again. A full disk shows here.
+	// BackgroundError is called when a flush or compaction fails, for example on a full disk. The operation is
+	// retried.
 	BackgroundError func(error)
-	// DiskSlow is called when an operation of the file system takes seconds.
+	// DiskSlow is called when a file system operation takes several seconds.
 	DiskSlow func(what string)
 }
 
@@ -79,15 +77,15 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	switch {
 	case o.CacheBytes < 1<<20:
-		return o, fmt.Errorf("storage: CacheBytes is %d, at least 1 MiB is needed", o.CacheBytes)
+		return o, fmt.Errorf("storage: CacheBytes is %d, but must be at least 1 MiB", o.CacheBytes)
 	case o.MemTableBytes < 1<<20 || o.MemTableBytes > 1<<30:
-		return o, fmt.Errorf("storage: MemTableBytes is %d, allowed is 1 MiB to 1 GiB", o.MemTableBytes)
+		return o, fmt.Errorf("storage: MemTableBytes is %d, but must be between 1 MiB and 1 GiB", o.MemTableBytes)
 	case o.MemTables < 2:
-		return o, fmt.Errorf("storage: MemTables is %d, at least 2 are needed", o.MemTables)
+		return o, fmt.Errorf("storage: MemTables is %d, but must be at least 2", o.MemTables)
 	case o.MaxOpenFiles < 50:
-		return o, fmt.Errorf("storage: MaxOpenFiles is %d, at least 50 are needed", o.MaxOpenFiles)
+		return o, fmt.Errorf("storage: MaxOpenFiles is %d, but must be at least 50", o.MaxOpenFiles)
 	case o.Compactions < 1:
-		return o, fmt.Errorf("storage: Compactions is %d, at least 1 is needed", o.Compactions)
+		return o, fmt.Errorf("storage: Compactions is %d, but must be at least 1", o.Compactions)
 	}
 	return o, nil
 }

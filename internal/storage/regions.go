@@ -8,30 +8,29 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// regions tell where table files are cut. New objects often go to the ends of several
-// tables and parts. A file that held the end of one and that of the next would overlap all
-// that lies between, and every compaction of it would rewrite that: of inserts in the order
-// of their keys, half of what they cost.
+// fileSplitter chooses the keys at which Pebble splits table files. New objects are often appended to several SQL
+// tables and parts at once. A file that contained the ends of two of them would overlap all data in between, and
+// every compaction of the file would rewrite that data. This accounted for half the cost of inserts in key order.
 //
-// A region is what long keys of a part with the same first five bytes have: the kind, and a
-// table or the like. Short keys of one kind are one region. Each flush makes a file for each
-// region that was written, and each is compacted for itself. So where many are in use,
-// files are cut between kinds only; whether it is fewer now is tried again from time to time.
+// Files are split between regions. A region consists of the keys of one part that share their first five bytes,
+// which are a key kind and typically a table ID. Shorter keys of one kind form one region. Each flush creates a
+// file for each modified region, and each file is compacted separately. If too many regions are active, files are
+// therefore split only between key kinds, and fine splitting is retried periodically.
 type regions struct {
-	most int // that are in use
+	most int // limit on active regions for fine splitting
 
-	mu     sync.Mutex // guards what follows: compactions ask beside each other
+	mu     sync.Mutex // guards the fields below, because compactions run concurrently
 	seen   map[string]struct{}
-	asked  int // since seen was empty, or files are cut between kinds only
+	asked  int // calls since seen was cleared or coarse mode began
 	coarse bool
 }
 
 const (
 	regionBytes = 1 + 4
-	// A file of a flush has so many bytes or more on average.
+	// minAverageFileBytes is the lowest acceptable average size of the files that one flush creates.
 	fileBytes    = 256 << 10
 	leastRegions = 16
-	// coarseAsked is how often it is asked before finer cuts are tried again.
+	// coarseRetryCalls is the number of calls in coarse mode after which fine splitting is retried.
 	coarseAsked = 1000
 )
 
@@ -39,12 +38,12 @@ func newRegions(memTable int) *regions {
 	return &regions{most: max(leastRegions, memTable/fileBytes), seen: make(map[string]struct{})}
 }
 
-// policy is Pebble's SpanPolicyFunc: files end where its spans do.
+// spanPolicy implements Pebble's SpanPolicyFunc. Pebble ends a file at the end of each span.
 func (r *regions) policy(key []byte) (pebble.SpanPolicy, []byte, error) {
 	return pebble.SpanPolicy{}, r.end(key), nil
 }
 
-// end returns the first key behind the region of a key; nil where there is none.
+// regionEnd returns the first key after the region that contains key, or nil if there is no such boundary.
 func (r *regions) end(key []byte) []byte {
 	if len(key) <= prefixLen+1 {
 		return nil
@@ -66,7 +65,7 @@ func (r *regions) end(key []byte) []byte {
 	return nil
 }
 
-// fine notes a region, and reports whether files are cut around it.
+// useFineSplit records a region as active, and reports whether files should be split at its boundaries.
 func (r *regions) fine(region []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

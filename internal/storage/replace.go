@@ -6,26 +6,24 @@ import (
 	"errors"
 )
 
-// replaceTableBytes is the size of the tables that a Replacement gathers in a
-// file before it hands them to the store.
+// replaceTableBytes is the size at which a Replacement finishes a table file and ingests it.
 const replaceTableBytes = 32 << 20
 
-// Replacement is new content for a space, in the making. It lives beside the old
-// content, which stays visible until Finish has changed over to the new. It
-// belongs to one goroutine; there is at most one per space.
+// Replacement builds new content for a space. The old content stays visible until Finish switches to the new
+// content. A space has at most one Replacement at a time, and it is not safe for concurrent use.
 type Replacement struct {
 	space *Space
 	next  *content
 	meta  *Batch
 
-	file *tableFile // nil: none is begun
+	file *tableFile // nil if no table file is open
 	key  []byte
 	last []byte
 	done bool
 }
 
-// Replace begins to replace the whole content of the space, which is no part. The
-// caller calls Finish or Abort. A crash before Finish leaves the old content.
+// Replace starts replacing the entire content of the space, which must not be a part. The caller must call Finish
+// or Abort. A crash before Finish leaves the old content.
 func (sp *Space) Replace() (*Replacement, error) {
 	if err := sp.dropOtherGenerations(); err != nil {
 		return nil, err
@@ -54,7 +52,7 @@ func (r *Replacement) Add(key, value []byte) error {
 	return r.ingest()
 }
 
-// SetMeta sets a key of Space.Meta in the new content.
+// SetMeta sets a metadata key (see Space.Meta) in the new content.
 func (r *Replacement) SetMeta(key, value []byte) { r.meta.SetMeta(key, value) }
 
 func (r *Replacement) open() (err error) {
@@ -67,7 +65,7 @@ func (r *Replacement) open() (err error) {
 	return err
 }
 
-// ingest gives the table that is being written to the store.
+// ingest finishes the current table file and ingests it into the store.
 func (r *Replacement) ingest() error {
 	s := r.space.store
 	if err := s.enter(); err != nil {
@@ -81,12 +79,11 @@ func (r *Replacement) ingest() error {
 	return nil
 }
 
-// Finish makes the new content the content of the space, durably, and removes the
-// old. Batches that are open cannot be committed any more; snapshots and iterators
-// keep what they see.
+// Finish durably switches the space to the new content and deletes the old content. Open batches can no longer be
+// committed. Open snapshots and iterators continue to see the old content.
 func (r *Replacement) Finish() error {
 	if r.done {
-		return errors.New("storage: replacement is finished already")
+		return errors.New("storage: replacement is already finished")
 	}
 	if r.file != nil {
 		if err := r.ingest(); err != nil {
@@ -118,11 +115,11 @@ func (r *Replacement) Abort() {
 	}
 	r.meta.Close()
 	if err := r.space.dropOtherGenerations(); err != nil && r.space.store.Err() == nil && !errors.Is(err, ErrClosed) {
-		r.space.store.opts.Logger.Warn("content of an aborted transfer stays until the next start", "group", r.space.group, "error", err)
+		r.space.store.opts.Logger.Warn("could not delete the data of an aborted state transfer; it will be deleted at the next start", "group", r.space.group, "error", err)
 	}
 }
 
-// dropOtherGenerations removes all content of the group but the current.
+// dropOtherGenerations deletes all generations of the Raft group's data except the current one.
 func (sp *Space) dropOtherGenerations() error {
 	p := sp.current.Load().prefix
 	first := makePrefix(sp.group, 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Salvaged describes the result of Salvage.
+// SalvageResult describes the result of Salvage.
 type Salvaged struct {
 	// Damage lists the damage that was found. If it is empty, the copy is complete.
 	Damage []error

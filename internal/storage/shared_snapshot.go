@@ -6,15 +6,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// sharedSnapshot is one snapshot of Pebble for several parts of a space. Who reads them one after another has one
-// iterator: to make another one costs as much as to read some ten keys.
+// sharedSnapshot is one Pebble snapshot that several parts of a space share. A caller that reads the parts in
+// sequence reuses one iterator, because creating an iterator costs as much as reading about ten keys.
 type sharedSnapshot struct {
 	snap  *pebble.Snapshot
 	users atomic.Int32
 	idle  atomic.Pointer[cursor]
 }
 
-// Snapshots pins the content of several spaces. Those that are parts of one are pinned at one moment.
+// Snapshots takes a snapshot of each space. Spaces that are parts of the same whole as spaces[0] are captured at
+// the same instant.
 func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 	out := make([]*Snapshot, len(spaces))
 	for i, sp := range spaces {
@@ -31,7 +32,8 @@ func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 	return out, nil
 }
 
-// beside is the snapshot of another part of the same space. Nobody has read from s yet.
+// shareWith returns a snapshot of another part of the same space, backed by the same Pebble snapshot. s must not
+// have been read yet.
 func (s *Snapshot) beside(part *Space) *Snapshot {
 	if s.shared == nil {
 		s.shared = &sharedSnapshot{snap: s.snap}
@@ -56,12 +58,12 @@ func (h *sharedSnapshot) newIterator(s *Snapshot, lower, upper []byte) (*Iterato
 	return &Iterator{store: s.space.store, it: it, prefix: s.prefix, part: s.space.part, shared: h}, nil
 }
 
-// keep keeps an iterator for the next one who wants one. It reports whether it does.
+// cacheIterator keeps an iterator for reuse, and reports whether it did.
 func (h *sharedSnapshot) keep(it *cursor) bool {
 	return it.Error() == nil && h.idle.CompareAndSwap(nil, it)
 }
 
-// rest lets the iterator go.
+// closeIdleIterator closes the cached iterator, if there is one.
 func (h *sharedSnapshot) rest() error {
 	if it := h.idle.Swap(nil); it != nil {
 		return it.Close()
@@ -80,10 +82,10 @@ func (h *sharedSnapshot) release() error {
 	return err
 }
 
-// Rest gives back what only makes the next read faster: an iterator keeps memory from being freed. It is for the owner of a
-// snapshot that nobody reads for long.
+// ReleaseIdleIterator closes the snapshot's cached iterator, which speeds up the next read but pins memory. Call it
+// if the snapshot will not be read for a while.
 func (s *Snapshot) Rest() {
 	if s.shared != nil {
-		_ = s.shared.rest() // it has read what it was to read
+		_ = s.shared.rest() // its reads have already succeeded
 	}
 }

@@ -11,10 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// The layout of keys: 4 bytes of group, 2 bytes of generation, 1 byte of kind, the
-// number of the part (uvarint; nothing for the whole space), and the key. The
-// generation changes when a group's whole content is replaced. Groups from
-// firstReserved on are the store's own.
+// A Pebble key consists of the Raft group ID (4 bytes), the generation (2 bytes), the kind (1 byte), the part
+// number (a uvarint, omitted for the whole space) and the caller's key. The generation changes when a Raft group's
+// entire content is replaced. IDs from firstReserved upward are reserved for the store itself.
 const (
 	prefixLen            = 4 + 2
 	kindMeta        byte = 0
@@ -26,7 +25,7 @@ const (
 
 var keyFormat = []byte{0xff, 0xff, 0xff, 0xff, 'v'}
 
-// keyGeneration holds the current generation of a group.
+// keyGeneration returns the key that stores the current generation of a Raft group.
 func keyGeneration(group object.GroupID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{0xff, 0xff, 0xff, 0xff, 'g'}, uint32(group))
 }
@@ -49,8 +48,8 @@ func (p *prefix) key(dst []byte, kind byte, part, key []byte) []byte {
 	return append(dst, key...)
 }
 
-// end is the first key behind all keys of a kind and part: no number of a part begins
-// with that of another, and none ends with 0xff.
+// end returns the first key after all keys of a kind and part. Incrementing the last byte is enough, because no
+// encoded part number is a prefix of another or ends with 0xff.
 func (p *prefix) end(kind byte, part []byte) []byte {
 	end := p.key(make([]byte, 0, maxKeyPrefixLen+len(part)), kind, part, nil)
 	end[len(end)-1]++
@@ -59,30 +58,29 @@ func (p *prefix) end(kind byte, part []byte) []byte {
 
 // Reader reads keys of one Space: a Space itself, a Snapshot or a Batch.
 type Reader interface {
-	// Get appends the value of a key to dst. found is false where there is none;
-	// dst is returned unchanged then.
+	// Get appends the value of a key to dst. If the key does not exist, found is false and dst is returned
+	// unchanged.
 	Get(dst, key []byte) (value []byte, found bool, err error)
 	// NewIterator iterates over [lower, upper); nil means no bound. The caller
 	// closes it.
 	NewIterator(lower, upper []byte) (*Iterator, error)
 }
 
-// Space is what a store holds of one group, or a part of that (Part). Its methods may
-// be called from many goroutines.
+// Space is the key space of one Raft group in a store, or a part of that key space (see Part). It is safe for
+// concurrent use.
 type Space struct {
 	store   *Store
 	group   object.GroupID
-	current *atomic.Pointer[content] // shared with the parts
-	part    []byte                   // nil: the whole
+	current *atomic.Pointer[content] // shared by the whole space and its parts
+	part    []byte                   // encoded part number; nil for the whole space
 }
 
 var keyBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 256); return &b }}
 
-// Space returns the part of the store that belongs to a group. The same group
-// gives the same Space.
+// Space returns the key space of a Raft group. Repeated calls for one Raft group return the same Space.
 func (s *Store) Space(group object.GroupID) (*Space, error) {
 	if group >= firstReserved {
-		return nil, fmt.Errorf("storage: group %d is reserved", group)
+		return nil, fmt.Errorf("storage: Raft group ID %d is reserved", group)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +94,7 @@ func (s *Store) Space(group object.GroupID) (*Space, error) {
 	var generation uint16
 	if found {
 		if len(value) != 2 {
-			return nil, fmt.Errorf("%w: generation of group %d has %d bytes", ErrCorrupt, group, len(value))
+			return nil, fmt.Errorf("%w: generation of Raft group %d has invalid length %d", ErrCorrupt, group, len(value))
 		}
 		generation = binary.BigEndian.Uint16(value)
 	}
@@ -109,10 +107,10 @@ func (s *Store) Space(group object.GroupID) (*Space, error) {
 	return sp, nil
 }
 
-// keyNodeRecord is the key of a record that belongs to the node and not to a group.
+// keyNodeRecord returns the key of a record that belongs to the node and not to a Raft group.
 func keyNodeRecord(name string) []byte { return append([]byte{0xff, 0xff, 0xff, 0xff, 'n'}, name...) }
 
-// NodeRecord reads a value that belongs to the node and not to a group.
+// NodeRecord reads a value that belongs to the node and not to a Raft group.
 func (s *Store) NodeRecord(name string) (value []byte, found bool, err error) {
 	return s.get(nil, keyNodeRecord(name))
 }
@@ -135,7 +133,7 @@ func (s *Store) SetNodeRecord(name string, value []byte) error {
 	return s.syncLog()
 }
 
-// Groups lists, in ascending order, the groups for which the store has keys on disk.
+// RaftGroups lists, in ascending order, the Raft groups for which the store has keys on disk.
 func (s *Store) Groups() ([]object.GroupID, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -152,11 +150,11 @@ func (s *Store) Groups() ([]object.GroupID, error) {
 	return groups, classify(it.Close())
 }
 
-// Group returns the group that the space belongs to.
+// Group returns the ID of the Raft group that owns the space.
 func (sp *Space) Group() object.GroupID { return sp.group }
 
-// Part returns a part of the space, which has keys of its own. In the whole they are
-// behind the part's number. Whoever uses parts does not write to the whole.
+// Part returns a subspace with its own keys. In the whole space, those keys are prefixed with the part number. A
+// caller that uses parts must not write to the whole space directly.
 func (sp *Space) Part(number uint32) *Space {
 	return &Space{store: sp.store, group: sp.group, current: sp.current, part: binary.AppendUvarint(nil, uint64(number))}
 }
@@ -166,8 +164,8 @@ func (sp *Space) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return sp.get(dst, kindUser, key)
 }
 
-// Meta reads a key that is kept apart from the space's content: it is not seen by
-// iterators, and Replace takes it anew.
+// Meta reads a metadata key. Metadata keys are separate from ordinary keys and are invisible to iterators. Replace
+// discards them with the old content.
 func (sp *Space) Meta(key []byte) (value []byte, found bool, err error) {
 	return sp.get(nil, kindMeta, key)
 }
@@ -186,11 +184,11 @@ func (sp *Space) get(dst []byte, kind byte, key []byte) (value []byte, found boo
 		if sp.current.Load() == c {
 			return value, found, err
 		}
-		// The content was replaced meanwhile; what was read may be half deleted.
+		// The content was replaced during the read, and may have been partly deleted. Retry.
 	}
 }
 
-// NewIterator iterates over the content at the moment of the call; see Reader.
+// NewIterator returns an iterator over the data as of the call. See Reader.
 func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 	if err := sp.store.enter(); err != nil {
 		return nil, err
@@ -212,17 +210,17 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 	}
 }
 
-// Snapshot is the content of a space at one moment. It may be used from many
-// goroutines. It keeps old data from being freed: close it soon.
+// Snapshot is a point-in-time view of a space. It is safe for concurrent use. Close it promptly, because it
+// prevents old data from being reclaimed.
 type Snapshot struct {
 	space  *Space
 	prefix *prefix
 	snap   *pebble.Snapshot
-	shared *sharedSnapshot // nil: snap is its own
+	shared *sharedSnapshot // nil if snap is not shared
 	close  sync.Once
 }
 
-// Snapshot pins the content as it is. The caller closes it.
+// Snapshot returns a view of the current data. The caller must close it.
 func (sp *Space) Snapshot() (*Snapshot, error) {
 	if err := sp.store.enter(); err != nil {
 		return nil, err
@@ -249,7 +247,7 @@ func (s *Snapshot) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return s.get(dst, kindUser, key)
 }
 
-// Meta reads a key of Space.Meta.
+// Meta reads a metadata key (see Space.Meta).
 func (s *Snapshot) Meta(key []byte) (value []byte, found bool, err error) {
 	return s.get(nil, kindMeta, key)
 }
@@ -265,8 +263,7 @@ func (s *Snapshot) get(dst []byte, kind byte, key []byte) (value []byte, found b
 	return getFrom(s.snap, dst, *buf)
 }
 
-// NewIterator iterates over the snapshot; see Reader. The iterator is to be
-// closed before the snapshot.
+// NewIterator returns an iterator over the snapshot. Close the iterator before the snapshot. See Reader.
 func (s *Snapshot) NewIterator(lower, upper []byte) (*Iterator, error) {
 	if err := s.space.store.enter(); err != nil {
 		return nil, err
@@ -278,7 +275,7 @@ func (s *Snapshot) NewIterator(lower, upper []byte) (*Iterator, error) {
 	return newIterator(s.space.store, s.snap, s.prefix, s.space.part, lower, upper)
 }
 
-// Close lets the content go. Calling it again is harmless.
+// Close releases the snapshot. It is idempotent.
 func (s *Snapshot) Close() error {
 	var err error
 	s.close.Do(func() {

@@ -10,35 +10,31 @@ import (
 
 const (
 	spareFilePrefix = "spare-"
-	// spareFirst is how much of a log Pebble writes before it changes to the second
-	// file; from one to the next it is twice as much, up to MemTableBytes.
+	// firstWALBytes is how much Pebble writes to its first write-ahead log before rotating. The size doubles with
+	// each rotation, up to MemTableBytes.
 	spareFirst = 256 << 10
-	// sparePiece is what is written at once. The system keeps a file in memory in
-	// pieces as large as they were written, and writes them to disk as a whole.
+	// spareWriteBytes is the size of each write. It is small because the kernel caches a file in units as large as
+	// the writes that created it, and writes each dirty unit back as a whole.
 	sparePiece = 4 << 10
-	// spareSync is how much is written between two syncs: commits sync beside them.
+	// spareSyncBytes is the amount written between two syncs. It is limited because commits sync concurrently.
 	spareSync = 1 << 20
 )
 
-// spare is a file of zeros beside a write-ahead log, which becomes its next file. To
-// sync what overwrites a file takes the system half of the time that it takes to
-// sync what makes a file longer (or uses room that was only reserved): the file
-// system has nothing of its own to write down. Pebble does the same with files that
-// are not needed any more, once there are some.
+// spareWAL is a zero-filled file that becomes the next write-ahead log. Syncing an overwrite takes half as long as
+// syncing an append or a write to preallocated space, because the file system has no metadata to update. Pebble
+// recycles obsolete logs for the same reason, but a newly opened store has none.
 //
-// The file has no part in anything before it is renamed, which is when Pebble asks
-// for a new file: if it cannot be made, Pebble gets an empty one. What a crash leaves
-// of it is removed when the store is opened. Pebble takes the zeros behind its last
-// record for the end of the log, as it takes what is left in a file that it uses
-// again.
+// The file is unused until Pebble requests a new log and it is renamed. If it cannot be created, Pebble gets an
+// empty file. Open removes any spare file left by a crash. Pebble treats the zeros after the last record as the end
+// of the log, as it does with stale data in a recycled file.
 type spare struct {
 	fs   vfs.FS
-	path string // not that of another Store of this process, which may have failed but not ended
+	path string // unique in the process, because a failed Store may still be running
 	most int64
 
-	mu      sync.Mutex // guards what follows
-	next    int64      // size of the next one
-	making  bool       // nobody else may touch the file
+	mu      sync.Mutex // guards the fields below
+	next    int64      // size of the next spare file
+	making  bool       // a background goroutine owns the file
 	ready   bool
 	closed  bool
 	running sync.WaitGroup
@@ -50,8 +46,7 @@ func newSpare(fs vfs.FS, dir string, most int64) *spare {
 	return &spare{fs: fs, path: fs.PathJoin(dir, fmt.Sprintf("%s%d.tmp", spareFilePrefix, spareNumber.Add(1))), most: most, next: 2 * spareFirst}
 }
 
-// create creates a file of the log, of the spare file if there is one, and begins to
-// make another.
+// create creates a write-ahead log, from the spare file if one is ready, and starts preparing the next spare file.
 func (s *spare) create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	s.mu.Lock()
 	ready := s.ready
@@ -66,9 +61,9 @@ func (s *spare) create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	return s.fs.Create(name, category)
 }
 
-// begin has the first file made, and change called when it is there, which has Pebble take it. The
-// file that Pebble has opened the store with was not made here. After a restart its memtable may
-// be a large one already, and that file would be written to for long.
+// begin prepares the first spare file and then calls change, which must make Pebble rotate its log. The log that
+// Pebble created during Open is not zero-filled. After a restart the memtable may already be large, so that slower
+// log would otherwise stay in use for a long time.
 func (s *spare) begin(memTable int64, change func()) {
 	if memTable <= spareFirst {
 		return
@@ -79,8 +74,8 @@ func (s *spare) begin(memTable int64, change func()) {
 	s.prepare(change)
 }
 
-// prepare has another file made, unless that is being done, and calls then, which may be nil, when
-// it is there.
+// prepare fills a new spare file in the background, unless one is ready or in progress. If then is not nil, it is
+// called once the new file is ready.
 func (s *spare) prepare(then func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +128,7 @@ func (s *spare) over() bool {
 	return s.closed
 }
 
-// close ends the making of a file, waits for that, and removes what there is.
+// close stops any background work, waits for it, and removes the spare file.
 func (s *spare) close() {
 	s.mu.Lock()
 	s.closed, s.ready = true, false

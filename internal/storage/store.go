@@ -24,16 +24,15 @@ import (
 var (
 	// ErrClosed is returned by operations on a store that is closed, or being closed.
 	ErrClosed = errors.New("storage: store is closed")
-	// ErrLocked is returned by Open when another process has the folder open.
-	ErrLocked = errors.New("storage: folder is in use by another process")
-	// ErrCorrupt is returned when what is on disk is damaged.
-	ErrCorrupt = errors.New("storage: data on disk are damaged")
+	// ErrLocked is returned by Open if another process has the directory open.
+	ErrLocked = errors.New("storage: directory is in use by another process")
+	// ErrCorrupt is returned if data on disk is damaged.
+	ErrCorrupt = errors.New("storage: data on disk is damaged")
 	// ErrNewerFormat is returned by Open when a newer version of Pebble has written the files.
-	ErrNewerFormat = errors.New("storage: folder was written by a newer version")
+	ErrNewerFormat = errors.New("storage: directory was written by a newer version")
 )
 
-// formatVersion is the version of the layout of keys; formatMajor that of
-// Pebble's files.
+// formatVersion is the version of the key layout. formatMajor is the version of Pebble's file format.
 const (
 	formatVersion = format.Version
 	formatMajor   = pebble.FormatValueSeparation
@@ -49,9 +48,9 @@ type Store struct {
 	opts Options
 	dir  string
 
-	// gate is held for reading by every operation, for writing by Close.
+	// closeMu is read-locked by every operation and write-locked by Close.
 	gate    sync.RWMutex
-	closed  bool // guarded by gate
+	closed  bool // guarded by closeMu
 	handles atomic.Int64
 
 	failOnce sync.Once
@@ -63,14 +62,14 @@ type Store struct {
 
 	opened  atomic.Bool // Open has succeeded
 	stalled atomic.Bool
-	spare   *spare // nil: none is made
+	spare   *spare // nil unless ForLog is set
 	syncs   syncQueue
 	points  *syncPoints
-	ranges  atomic.Int64 // that were deleted; see deletedRange
+	ranges  atomic.Int64 // see countRangeDeletion
 }
 
-// Open opens or creates the store in a folder. The error is ErrLocked,
-// a *format.VersionError, ErrNewerFormat or ErrCorrupt where one of these is the reason.
+// Open opens or creates the store in a directory. Callers can test the error for ErrLocked, *format.VersionError,
+// ErrNewerFormat and ErrCorrupt.
 func Open(dir string, opts Options) (*Store, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -86,7 +85,7 @@ func Open(dir string, opts Options) (*Store, error) {
 	}
 	if s.lock, err = pebble.LockDirectory(dir, opts.FS); err != nil {
 		if errors.Is(err, os.ErrPermission) {
-			return nil, fmt.Errorf("storage: lock %s: %w", dir, err)
+			return nil, fmt.Errorf("storage: could not lock %s: %w", dir, err)
 		}
 		return nil, fmt.Errorf("%w: %s (%v)", ErrLocked, dir, err)
 	}
@@ -95,7 +94,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		if errors.As(err, new(*DamageError)) {
 			return nil, err
 		}
-		return nil, fmt.Errorf("storage: open %s: %w", dir, classify(err))
+		return nil, fmt.Errorf("storage: could not open %s: %w", dir, classify(err))
 	}
 	s.opened.Store(true)
 	if err := s.prepare(); err != nil {
@@ -103,7 +102,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		return nil, err
 	}
 	if s.spare != nil {
-		s.spare.begin(int64(s.db.Metrics().MemTable.Size), func() { _ = s.Flush(context.Background()) }) // it fails if the store does, or is closed
+		s.spare.begin(int64(s.db.Metrics().MemTable.Size), func() { _ = s.Flush(context.Background()) }) // fails only if the store has failed or is closed
 	}
 	return s, nil
 }
@@ -128,15 +127,15 @@ func (s *Store) openFiles() error {
 	return nil
 }
 
-// openPebble opens the database; a fatal error inside is returned, not fatal.
+// openPebble opens the database, and converts a fatal error inside Pebble to an ordinary error.
 func (s *Store) openPebble() (*pebble.DB, error) {
 	type result struct {
 		db  *pebble.DB
 		err error
 	}
 	done := make(chan result, 1)
-	go func() { // of its own, because fail ends the goroutine that it is called on
-		r := result{err: errors.New("gave up")}
+	go func() { // a separate goroutine, because pebbleLogger.Fatalf ends the calling one
+		r := result{err: errors.New("Pebble aborted while opening the database")}
 		defer func() {
 			if err := s.Err(); err != nil {
 				r.err = err
@@ -148,7 +147,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 	select {
 	case r := <-done:
 		return r.db, r.err
-	case <-s.failed: // Pebble may wait for a flush that has ended with this
+	case <-s.failed: // Pebble may wait forever for a flush that the failure ended
 		return nil, s.Err()
 	}
 }
@@ -157,7 +156,7 @@ func (s *Store) pebbleOptions() *pebble.Options {
 	o := &pebble.Options{
 		FS:                          &guardFS{s.opts.FS, s},
 		Lock:                        s.lock,
-		CacheSize:                   s.opts.CacheBytes + 2*int64(s.opts.MemTableBytes), // it has to hold memtables, too
+		CacheSize:                   s.opts.CacheBytes + 2*int64(s.opts.MemTableBytes), // Pebble charges memtables to the cache
 		MemTableSize:                uint64(s.opts.MemTableBytes),
 		MemTableStopWritesThreshold: s.opts.MemTables,
 		MaxOpenFiles:                s.opts.MaxOpenFiles,
@@ -172,7 +171,7 @@ func (s *Store) pebbleOptions() *pebble.Options {
 	listener := s.eventListener()
 	o.EventListener = &listener
 	if s.opts.ForLog {
-		// What is flushed is truncated soon; it is not worth the work.
+		// Flushed log entries are truncated soon, so compressing and compacting them is not worthwhile.
 		o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 		o.L0CompactionThreshold, o.L0StopWritesThreshold = 8, 64
 		o.LBaseMaxBytes = 256 << 20
@@ -186,13 +185,14 @@ func (s *Store) pebbleOptions() *pebble.Options {
 	}
 	o.TargetFileSizes[0] = 4 << 20
 	o.FlushDelayDeleteRange = fewRangesDelay
-	// Else a whole file of the log is written at once when the next one begins: commits wait for that, and so do the syncs of the Raft log.
+	// Without this, a whole write-ahead log is written back at once on rotation, which stalls commits and the syncs
+	// of the Raft log.
 	o.WALBytesPerSync = 512 << 10
 	o.Experimental.SpanPolicyFunc = newRegions(s.opts.MemTableBytes).policy
 	return o
 }
 
-// classify finds out whether an error of Pebble is one of ours.
+// translateError maps a Pebble error to one of this package's errors, if one applies.
 func classify(err error) error {
 	if err == nil {
 		return nil
@@ -211,7 +211,7 @@ func classify(err error) error {
 	return err
 }
 
-// prepare checks the version of the key layout.
+// checkFormatVersion verifies the version of the key layout, or records it in a new store.
 func (s *Store) prepare() error {
 	value, found, err := s.get(nil, keyFormat)
 	if err != nil {
@@ -221,7 +221,7 @@ func (s *Store) prepare() error {
 		return s.set(keyFormat, binary.BigEndian.AppendUint32(nil, formatVersion))
 	}
 	if len(value) != 4 {
-		return fmt.Errorf("%w: %s: format version of %d bytes", ErrCorrupt, s.dir, len(value))
+		return fmt.Errorf("%w: %s: format version has invalid length %d", ErrCorrupt, s.dir, len(value))
 	}
 	return format.Check("store "+s.dir, int(binary.BigEndian.Uint32(value)))
 }
@@ -243,13 +243,13 @@ func (s *Store) removeLeftovers() error {
 	return nil
 }
 
-// Dir returns the folder of the store.
+// Dir returns the store's directory.
 func (s *Store) Dir() string { return s.dir }
 
-// Failed is closed when the store has failed; see the package comment.
+// Failed returns a channel that is closed when the store fails. See the package comment.
 func (s *Store) Failed() <-chan struct{} { return s.failed }
 
-// Err returns why the store has failed; nil if it has not.
+// Err returns the error that failed the store, or nil.
 func (s *Store) Err() error {
 	select {
 	case <-s.failed:
@@ -259,7 +259,7 @@ func (s *Store) Err() error {
 	}
 }
 
-// fail marks the store as failed. The first reason stays.
+// fail marks the store as failed. Only the first error is kept.
 func (s *Store) fail(err error) {
 	s.failOnce.Do(func() {
 		s.failure = fmt.Errorf("storage: %s has failed: %w", s.dir, err)
@@ -268,7 +268,8 @@ func (s *Store) fail(err error) {
 	})
 }
 
-// enter begins an operation; the caller calls leave if there is no error.
+// enter begins an operation, and keeps the store from closing until leave is called. The caller must call leave
+// unless enter returns an error.
 func (s *Store) enter() error {
 	s.gate.RLock()
 	if s.closed {
@@ -284,18 +285,18 @@ func (s *Store) enter() error {
 
 func (s *Store) leave() { s.gate.RUnlock() }
 
-// Close hands what is gathered to Pebble, flushes nothing that is not synced by that, waits for operations
-// that run and for open iterators and snapshots, and closes the store. If some
-// stay open for too long it says so and leaves the database unclosed, which loses
-// nothing. Calling it again is harmless. A store that has failed, or does so meanwhile, is
-// left as it is.
+// Close waits for running operations and for open iterators, snapshots and batches. It then drains the write
+// buffers and closes Pebble, without flushing the memtables. If handles stay open for longer than closeTimeout, it
+// returns an error and leaves the database open.
+//
+// Close is idempotent. If the store has failed, or fails during Close, it is left as it is.
 func (s *Store) Close() error {
 	if err := s.Err(); err != nil {
-		return err // what hangs in it cannot be waited for
+		return err // operations may be stuck in the failed store
 	}
 	closed := make(chan error, 1)
 	go func() {
-		if !s.shut() { // which may wait for an operation that hangs, too
+		if !s.shut() { // this can also block on a stuck operation
 			closed <- nil
 			return
 		}
@@ -309,8 +310,7 @@ func (s *Store) Close() error {
 	}
 }
 
-// finish waits for what is under way, and closes the database. It may never return where
-// the store fails.
+// finishClose waits for in-flight work and closes the database. It may never return if the store fails.
 func (s *Store) finish() error {
 	s.syncs.close()
 	if err := s.Err(); err != nil {
@@ -335,7 +335,7 @@ func (s *Store) finish() error {
 	return err
 }
 
-// shut refuses new operations; it reports false if that was done before.
+// markClosed rejects new operations. It returns false if the store was already marked closed.
 func (s *Store) shut() bool {
 	s.gate.Lock()
 	defer s.gate.Unlock()
@@ -344,8 +344,7 @@ func (s *Store) shut() bool {
 	return !was
 }
 
-// Sync returns when everything that was committed before the call is durable. Calls that come
-// together share the work.
+// Sync returns when all writes that were committed before the call are durable. Concurrent calls share one sync.
 func (s *Store) Sync(ctx context.Context) error { return s.syncs.wait(ctx) }
 
 func (s *Store) syncNow() error {
@@ -359,7 +358,7 @@ func (s *Store) syncNow() error {
 	return s.syncLog()
 }
 
-// syncLog returns when all that Pebble has got is durable. The caller has entered the store.
+// syncLog makes all writes that Pebble has received durable. The caller has entered the store.
 func (s *Store) syncLog() error {
 	b := s.db.NewBatch()
 	defer b.Close()
@@ -369,8 +368,8 @@ func (s *Store) syncLog() error {
 	return s.write(b, Sync)
 }
 
-// Flush is Sync that also writes what is in memory to table files. That costs far more: these are compacted with
-// all that they overlap, however little they hold.
+// Flush is like Sync, but also writes the memtables to table files. This is far more expensive, because even a
+// small file is compacted with all files that it overlaps.
 func (s *Store) Flush(ctx context.Context) error {
 	if err := s.enter(); err != nil {
 		return err
@@ -393,27 +392,27 @@ func (s *Store) Flush(ctx context.Context) error {
 	}
 }
 
-// After each deletion of a range Pebble sorts all that are in the memtable again. So that is flushed soon where they are
-// many. Where they are few it is flushed later, to give the disk's room back.
+// After each range deletion, Pebble sorts all range tombstones in the memtable again. If there are many, the
+// memtable is therefore flushed soon. If there are few, it is flushed later, to reclaim disk space.
 const (
 	manyRanges      = 256
 	manyRangesDelay = 10 * time.Second
 	fewRangesDelay  = time.Minute
 )
 
-// deletedRange counts the deletion of a range.
+// countRangeDeletion counts a range deletion, and schedules a flush when the count reaches manyRanges.
 func (s *Store) deletedRange() {
 	if s.opts.ForLog || s.ranges.Add(1) != manyRanges {
 		return
 	}
 	time.AfterFunc(manyRangesDelay, func() {
 		s.ranges.Store(0)
-		_ = s.Flush(context.Background()) // it fails if the store does, or is closed
+		_ = s.Flush(context.Background()) // fails only if the store has failed or is closed
 	})
 }
 
-// writeThrough has Pebble have all that was committed before the call. The caller has entered the
-// store, or has shut it.
+// drainBuffers writes the buffered commits of all spaces to Pebble. The caller has entered the store or marked it
+// closed.
 func (s *Store) writeThrough() error {
 	s.mu.Lock()
 	spaces := slices.Collect(maps.Values(s.spaces))
@@ -426,7 +425,7 @@ func (s *Store) writeThrough() error {
 	return nil
 }
 
-// get and set are for the store's own keys.
+// get and set access the store's own keys, which belong to no space.
 func (s *Store) get(dst, key []byte) (value []byte, found bool, err error) {
 	if err := s.enter(); err != nil {
 		return dst, false, err
@@ -453,7 +452,7 @@ func (s *Store) commit(b *pebble.Batch, durability Durability) error {
 	return s.write(b, durability)
 }
 
-// write is commit where the caller has entered the store.
+// write is commit for callers that have already entered the store.
 func (s *Store) write(b *pebble.Batch, durability Durability) error {
 	if durability == NoSync {
 		return s.apply(b, pebble.NoSync, s.db.Apply)
@@ -464,9 +463,9 @@ func (s *Store) write(b *pebble.Batch, durability Durability) error {
 	return s.await(b)
 }
 
-// apply hands a batch to Pebble. Where the log could not be written on another goroutine
-// Pebble finds out here, and panics in the middle of its locks. The store has failed then;
-// who waits for one of the locks goes when the process does.
+// apply passes a batch to Pebble. If a write-ahead log write failed on another goroutine, Pebble notices here and
+// panics while holding its locks. apply then fails the store. Goroutines that wait for those locks stay blocked
+// until the process exits.
 func (s *Store) apply(b *pebble.Batch, o *pebble.WriteOptions, commit func(*pebble.Batch, *pebble.WriteOptions) error) (err error) {
 	defer func() {
 		switch cause := recover().(type) {
@@ -483,7 +482,7 @@ func (s *Store) apply(b *pebble.Batch, o *pebble.WriteOptions, commit func(*pebb
 	return classify(commit(b, o))
 }
 
-// await returns when a batch is on disk.
+// waitForSync blocks until a batch is durable.
 func (s *Store) await(b *pebble.Batch) error {
 	if err := b.SyncWait(); err != nil {
 		s.fail(fmt.Errorf("write-ahead log: %w", err))
@@ -492,7 +491,7 @@ func (s *Store) await(b *pebble.Batch) error {
 	return nil
 }
 
-// getStored is what content.look asks Pebble by, as a rule.
+// getStored is the default function with which bufferedContent.lookup reads from Pebble.
 func (s *Store) getStored(dst, key []byte, _ uint64) (value []byte, found bool, err error) {
 	return getFrom(s.db, dst, key)
 }

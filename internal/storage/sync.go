@@ -5,12 +5,12 @@ import (
 	"sync"
 )
 
-// syncQueue lets callers who want everything on disk that was committed before
-// their call share syncs: who comes while one runs gets the next.
+// syncQueue lets concurrent callers share syncs. A caller that arrives during a sync waits for the next one, so
+// that all of its earlier commits are covered.
 type syncQueue struct {
 	sync func() error
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	running bool
 	closed  bool
 	next    *syncRound
@@ -45,7 +45,7 @@ func (q *syncQueue) wait(ctx context.Context) error {
 	}
 }
 
-// run syncs until nobody waits.
+// run performs syncs until no caller is waiting.
 func (q *syncQueue) run() {
 	for {
 		q.mu.Lock()

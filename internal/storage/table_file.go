@@ -11,17 +11,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// tableFilePrefix begins the names of table files that Pebble has not ingested yet. Open removes those that a crash has left.
+// tableFilePrefix is the name prefix of table files that Pebble has not ingested yet. Open removes any that a crash
+// left behind.
 const tableFilePrefix = "replace-"
 
 var tableFileNumber atomic.Uint64
 
-// tableFile is a table file in the making, for Pebble to ingest. Its user has entered the store.
+// tableFile is an SSTable that is being written for ingestion into Pebble. Callers must have entered the store.
 type tableFile struct {
 	store  *Store
 	path   string
-	writer *sstable.Writer // nil: it is closed
-	bytes  int             // of keys and values
+	writer *sstable.Writer // nil after close
+	bytes  int             // total size of the keys and values
 }
 
 func (s *Store) newTableFile() (*tableFile, error) {
@@ -38,7 +39,8 @@ func (s *Store) newTableFile() (*tableFile, error) {
 	return &tableFile{store: s, path: path, writer: w}, nil
 }
 
-// tableFileBuffer is what is written at once. With Pebble's own 4 kB the system calls take a fifth of the time that a file takes.
+// tableFileBuffer is the write buffer size. With Pebble's default of 4 kB, system calls take a fifth of the time
+// needed to write a file.
 const tableFileBuffer = 128 << 10
 
 // bufferedFile is an objstorage.Writable.
@@ -58,7 +60,7 @@ func (f *bufferedFile) Finish() error {
 
 func (f *bufferedFile) Abort() { _ = f.file.Close() }
 
-// add adds a key that is greater than all before.
+// add appends a key, which must be greater than all previous keys.
 func (f *tableFile) add(key, value []byte) error {
 	f.bytes += len(key) + len(value)
 	return f.writer.Set(key, value)
@@ -78,7 +80,7 @@ func (f *tableFile) discard() {
 	_ = f.store.opts.FS.Remove(f.path)
 }
 
-// ingest gives files to Pebble, durably. They must not overlap each other.
+// ingest durably adds files to Pebble. Their key ranges must not overlap each other.
 func (s *Store) ingest(files ...*tableFile) error {
 	paths := make([]string, len(files))
 	for i, f := range files {
@@ -88,7 +90,7 @@ func (s *Store) ingest(files ...*tableFile) error {
 		paths[i] = f.path
 	}
 	if err := s.db.Ingest(context.Background(), paths); err != nil {
-		return fmt.Errorf("storage: ingest: %w", classify(err))
+		return fmt.Errorf("storage: could not ingest table files: %w", classify(err))
 	}
 	return nil
 }

@@ -10,14 +10,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// inAddedKey reports whether a column is in a primary key that the table was given later.
+// inPrimaryKeyIndex reports whether a column belongs to a primary key that is enforced by an index instead of by
+// the storage key.
 func (a *alterer) inAddedKey(column int) bool {
 	x := a.table.AddedKey()
 	return x != nil && slices.Contains(x.Columns(), column)
 }
 
-// keyRows gives rows with hidden keys their primary key, in place of an index for it, where that is new or they are written anew anyway. So
-// tables that are filled first, as pg_dump and pgbench do it, are as those that were made with their keys. Rows in groups keep theirs.
+// replaceHiddenKey makes the primary key the storage key of a table that has a hidden key, and drops the primary
+// key's index. It does so only if the primary key is new or the rows are being reinserted anyway. A table that is
+// loaded first and gets its key later, as with pg_dump and pgbench, thus ends up like a table created with the key.
+// Tables with placement groups keep their storage key.
 func (a *alterer) keyRows() error {
 	t := a.table
 	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool {
@@ -35,21 +38,23 @@ func (a *alterer) keyRows() error {
 	return a.removeColumn(hidden, false)
 }
 
-// keyByIndex has rows named by the columns of an index, which goes.
+// promoteIndexToKey makes the columns of index i the storage key and removes the index.
 func (a *alterer) keyByIndex(i int) {
 	t := a.table
 	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
 	t.Indexes = slices.Delete(t.Indexes, i, i+1)
 }
 
-// hasUnchecked reports whether rows of a table may break a condition that is NOT VALID: they could not be inserted again.
+// hasNotValidChecks reports whether t has a NOT VALID check constraint, directly or through a domain. Existing rows
+// may violate it, so reinserting them could fail.
 func hasUnchecked(t *catalog.Table) bool {
 	notValid := func(c catalog.Check) bool { return c.NotValid }
 	return slices.ContainsFunc(t.Checks, notValid) ||
 		slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain != nil && slices.ContainsFunc(c.Domain.Checks, notValid) })
 }
 
-// useIndex makes a constraint of a unique index that the table has: ADD CONSTRAINT ... USING INDEX.
+// addConstraintUsingIndex handles ADD CONSTRAINT ... USING INDEX, which turns an existing unique index into a
+// constraint.
 func (a *alterer) useIndex(con *ast.Constraint) error {
 	t := a.table
 	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Name == con.Index })
@@ -60,13 +65,14 @@ func (a *alterer) useIndex(con *ast.Constraint) error {
 		return pgerror.New(pgerror.UndefinedObject, "index %q does not exist", con.Index).At(con.Position())
 	}
 	x := &t.Indexes[i]
-	// The entries of all indexes are made anew where this statement gives the rows other keys.
+	// Consult the original descriptor, because a change of the storage key in this statement marks the indexes for
+	// a rebuild.
 	if err := constrainable(x, slices.Contains(a.base.Unfinished(), x.OID)); err != nil {
 		return err.At(con.Position())
 	}
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
 		if con.Deferrable && a.needsIndex(r.Key, x.OID) {
-			return pgerror.NotSupported("a deferrable constraint by index %q, which foreign key %q refers to,", x.Name, r.Key.Name).At(con.Position())
+			return pgerror.NotSupported("using index %q, which foreign key %q depends on, for a deferrable constraint", x.Name, r.Key.Name).At(con.Position())
 		}
 	}
 	if con.Kind == ast.PrimaryKeyConstraint {
@@ -93,7 +99,7 @@ func (a *alterer) useIndex(con *ast.Constraint) error {
 	return nil
 }
 
-// constrainable refuses indexes that cannot keep a constraint.
+// checkConstraintIndex fails if x cannot back a primary key or unique constraint.
 func constrainable(x *catalog.Index, unfinished bool) *pgerror.Error {
 	wrong := func(format string, args ...any) *pgerror.Error {
 		return pgerror.New(pgerror.WrongObjectType, format, args...).WithDetail("Cannot create a primary key or unique constraint using such an index.")

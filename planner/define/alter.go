@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// alterTable binds ALTER TABLE: it makes the new descriptor, and says what must
-// be true of the objects before it may become public.
+// alterTable binds ALTER TABLE. The plan holds the new descriptor and the conditions that existing rows must
+// satisfy before the descriptor is published.
 func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan, error) {
 	if t, err := b.Named(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
 		return b.alterSequenceAsTable(s)
@@ -26,7 +26,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		return b.tableOwner(s, x)
 	}
 	base, err := b.altered(s)
-	if x, ok := s.Actions[0].(*ast.RenameTable); ok && missing(err) && s.Kind.String() == "table" { // it may name an index
+	if x, ok := s.Actions[0].(*ast.RenameTable); ok && missing(err) && s.Kind.String() == "table" { // the name may be that of an index
 		if p, err := b.alterIndex(ctx, &ast.AlterIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To}); !missing(err) {
 			if err == nil {
 				p.Tag = alterTag(s)
@@ -62,7 +62,8 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	return p, nil
 }
 
-// actions applies those of a statement, pass by pass. Foreign keys, also those of new columns, wait for the keys that it adds.
+// applyActions applies the actions of a statement, pass by pass. Foreign keys, including those of new columns, are
+// added after the statement's primary key and unique constraints.
 func (a *alterer) actions(list []ast.AlterAction) error {
 	list = slices.SortedStableFunc(slices.Values(list), func(x, y ast.AlterAction) int { return pass(x) - pass(y) })
 	for i, action := range list {
@@ -90,8 +91,8 @@ func (a *alterer) actions(list []ast.AlterAction) error {
 	return nil
 }
 
-// skipBuilds has new unique indexes and foreign keys be valid at once where all rows have NULL in a new column of theirs. Then the
-// statement is one change of the catalog, which fails as a whole.
+// skipBuilds marks a new unique index or foreign key as valid immediately if it includes a new column that is NULL
+// in every row. The statement is then a single catalog change, which succeeds or fails atomically.
 func (a *alterer) skipBuilds() {
 	if a.plan.Refill != nil {
 		return
@@ -109,13 +110,15 @@ func (a *alterer) skipBuilds() {
 	}
 }
 
-// mayBeRefused reports whether the statement builds a global index or a foreign key: the rows may break it, or the build be cancelled.
+// buildMayFail reports whether the statement builds a global index or a foreign key. Such a build fails if existing
+// rows violate the constraint or if it is cancelled.
 func (a *alterer) mayBeRefused() bool {
 	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Entries == 0 && x.Building }) ||
 		slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
 }
 
-// refersToUnbuilt reports whether a new foreign key needs an index that the statement builds: until then nobody could write the table.
+// referencesUnbuiltIndex reports whether a new self-referencing foreign key needs an index that the statement has
+// yet to build. The table could not be written until that index is complete.
 func (a *alterer) refersToUnbuilt() bool {
 	return slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool {
 		if k.OID != 0 || k.Parent != a.table.OID {
@@ -126,7 +129,8 @@ func (a *alterer) refersToUnbuilt() bool {
 	})
 }
 
-// outlastsBuild reports whether an action does what a build that fails does not take back.
+// survivesFailedBuild reports whether the effect of an action would remain after a failed index or foreign key
+// build is rolled back.
 func outlastsBuild(action ast.AlterAction) bool {
 	x, ok := action.(*ast.AddConstraint)
 	return !ok || x.Constraint.Kind == ast.CheckConstraint || x.Constraint.NotValid || x.Constraint.Index != ""
@@ -137,8 +141,9 @@ const (
 	keysPass  = 4 // the pass that adds primary keys and unique constraints
 )
 
-// pass orders the actions of a statement as PostgreSQL does, whatever order they are written in: what is
-// dropped makes room for the rest, and a default is read as a value of the column's new type.
+// actionPass returns the pass in which an action is applied. As in PostgreSQL, passes override the order in the
+// statement. Drops come first to make room for the other actions, and a default is parsed after its column has its
+// new type.
 func pass(action ast.AlterAction) int {
 	switch x := action.(type) {
 	case *ast.DropColumn, *ast.DropConstraint:
@@ -166,13 +171,13 @@ func pass(action ast.AlterAction) int {
 
 func alterTag(s *ast.AlterTable) string { return "ALTER " + strings.ToUpper(s.Kind.String()) }
 
-// missing reports whether an error is what IF EXISTS excuses.
+// isMissingRelation reports whether err is an undefined table or schema error, which IF EXISTS suppresses.
 func missing(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName)
 }
 
-// tableOwner binds ALTER TABLE ... OWNER TO where it is the only action.
+// alterTableOwner binds an ALTER TABLE whose only action is OWNER TO.
 func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: alterTag(s)}
 	t, err := b.altered(s)
@@ -188,13 +193,13 @@ func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, err
 	return p, err
 }
 
-// newTableOwner gives a table, and its sequences, another owner.
+// changeTableOwner returns the change that transfers a table and its sequences to a new owner.
 func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeEntries, error) {
 	change, err := b.newOwnerIn(t.Schema, t.OID, catalog.TableClass, x.Owner)
 	if err != nil {
 		return nil, err
 	}
-	if set := &change.Change.Set; len(*set) > 0 { // and of its sequences
+	if set := &change.Change.Set; len(*set) > 0 { // the owner changes, so transfer the sequences too
 		for _, seq := range b.Config.Catalog.Sequences(t) {
 			if e := b.Config.Catalog.Entries[seq.OID]; e != nil {
 				next := *e
@@ -206,7 +211,7 @@ func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeE
 	return change, nil
 }
 
-// setOwner is OWNER TO beside other actions. Of several the last one counts.
+// setOwner handles OWNER TO in a statement that has other actions. If it appears several times, the last one wins.
 func (a *alterer) setOwner(x *ast.SetOwner) error {
 	owned, err := a.binder.newTableOwner(a.base, x)
 	if err == nil {
@@ -215,7 +220,7 @@ func (a *alterer) setOwner(x *ast.SetOwner) error {
 	return err
 }
 
-// clone copies a descriptor as deep as a change may reach.
+// cloneTable copies a descriptor, including the slices that a schema change may modify in place.
 func clone(t *catalog.Table) *catalog.Table {
 	c := *t
 	c.Columns = slices.Clone(t.Columns)
@@ -235,19 +240,20 @@ func newAlterer(b *binder, base *catalog.Table) *alterer {
 	return &alterer{definer: definer{binder: b, table: clone(base), keyed: !base.HiddenKey() || base.AddedKey() != nil, fresh: map[string]bool{}}, base: base, plan: &plan.AlterTable{}}
 }
 
-// alterer applies actions to a copy of a descriptor.
+// tableAlterer applies ALTER TABLE actions to a copy of the descriptor base.
 type alterer struct {
 	definer
 	base    *catalog.Table
 	plan    *plan.AlterTable
 	changed bool
-	replace bool // the placement has to be checked again
-	placed  bool // the placement was changed
-	// refilled are columns that all rows get new values of, or those for which refilledRows holds.
+	replace bool // the placement must be validated again
+	placed  bool // the statement changed the placement options
+	// rewriteValues lists the columns that a table rewrite sets to new values. If rewriteFilter is not nil, only
+	// the rows that match it are rewritten.
 	refilled     []bind.NewValue
 	refilledRows expr.Expr
-	retyped      []retyping // until followTypes
-	// definitions are sequences that change with the table.
+	retyped      []retyping // type changes waiting for propagateTypeChanges
+	// changedSequences holds the sequences that change together with the table.
 	definitions []catalog.Definition
 }
 
@@ -292,10 +298,10 @@ func (a *alterer) action(action ast.AlterAction) error {
 	case *ast.UnsupportedAction:
 		return pgerror.NotSupported("%s", x.What).At(x.Position())
 	}
-	return pgerror.NotSupported("this ALTER TABLE").At(action.Position())
+	return pgerror.NotSupported("this form of ALTER TABLE").At(action.Position())
 }
 
-// finish checks what has to hold of the whole, and fills in the spec.
+// finish validates the altered descriptor as a whole and fills in the plan.
 func (a *alterer) finish(ctx context.Context) error {
 	a.plan.Definitions.Set, a.plan.Drop.Early = a.definitions, true
 	a.plan.Spec.Base = catalog.TableRef{ID: a.base.ID, Version: a.base.Version, Name: a.base.Name}
@@ -312,11 +318,11 @@ func (a *alterer) finish(ctx context.Context) error {
 		p := a.table.Placement
 		if err := a.binder.place(ctx, a.table, p.Policy, p.Options); err != nil {
 			if e := pgerror.As(err); e != nil && !a.placed && e.Detail == "" {
-				e.WithDetail("The table's placement depends on it; SET (placement = ...) changes that.")
+				e.WithDetail("The table's placement depends on the altered column or key. Use SET (placement = ...) to change the placement.")
 			}
 			return err
 		}
-		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // groups have other homes, or none
+		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // the home partitions of the placement groups change
 			a.reinsert()
 		}
 	} else if err := a.binder.checkRules(a.table); err != nil {
@@ -352,12 +358,12 @@ func (a *alterer) finish(ctx context.Context) error {
 	return nil
 }
 
-// Find finds a column by name.
+// findColumn returns the index of the named column, or -1 if there is none.
 func (d *definer) find(name string) int {
 	return slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name })
 }
 
-// existing finds a column that an action is about.
+// existingColumn returns the index of the column that an action names, or an error if there is no such user column.
 func (a *alterer) existing(name ast.Ident) (int, error) {
 	if i := a.find(name.Name); i >= 0 {
 		return i, nil
@@ -378,15 +384,16 @@ func (a *alterer) renameTable(x *ast.RenameTable) error {
 	return nil
 }
 
-// setTriggers turns the table's part in foreign keys off, or on. Only a superuser may break what others rely on.
+// setTriggers handles ENABLE and DISABLE TRIGGER, which turn foreign key enforcement for the table on or off. Only
+// a superuser may do so for a table with foreign keys, because other users rely on them.
 func (a *alterer) setTriggers(x *ast.SetTriggers) error {
 	snap := a.binder.Config.Catalog
 	if !snap.Actor(a.binder.Config.Role).Superuser {
 		if len(a.table.ForeignKeys)+len(snap.Referrers(a.base)) > 0 {
-			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied: foreign keys of table %q are kept by system triggers", a.table.Name)
+			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied: foreign keys of table %q are enforced by system triggers", a.table.Name)
 		}
 		if x.Disable {
-			return nil // nor for keys that come later
+			return nil // do not disable foreign keys that are added later
 		}
 	}
 	a.changed = a.changed || a.table.TriggersDisabled != x.Disable
@@ -414,7 +421,7 @@ func (a *alterer) setSchema(x *ast.SetSchema) error {
 	return nil
 }
 
-// renameComments has the comment on a part of the table follow its new name.
+// renameComments moves the comment on a constraint, index or policy of the table to its new name.
 func (a *alterer) renameComments(part catalog.Part, from, to string) {
 	e := a.binder.Config.Catalog.Entry(a.base.OID, catalog.TableClass)
 	if entries := a.plan.Drop.Entries; len(entries) > 0 {
@@ -431,8 +438,8 @@ func (a *alterer) renameComments(part catalog.Part, from, to string) {
 	a.plan.Drop.Entries = []catalog.Entry{next}
 }
 
-// setOptions changes the placement and its rules: SET (placement = ...) begins anew
-// with the policy's options, all others are merged with those that stand.
+// setOptions handles SET (...) and RESET (...), which change the placement and its rules. SET (placement = ...)
+// discards the options of the previous placement policy. All other options are merged with the existing ones.
 func (a *alterer) setOptions(x *ast.SetOptions) error {
 	if a.table.IsView() {
 		return a.setViewOptions(x)

@@ -50,7 +50,8 @@ func (a *alterer) addColumn(x *ast.AddColumn) error {
 	return a.uniqueKeys()
 }
 
-// missing computes what objects have in a new column that were written before.
+// fillExistingRows determines the value of a new column in existing rows. It either stores a constant in c.Missing
+// or schedules a table rewrite.
 func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
 	i, value := len(a.table.Columns)-1, a.binder.Config.Catalog.DefaultOf(c)
 	switch {
@@ -93,7 +94,7 @@ func (a *alterer) dropColumn(x *ast.DropColumn) error {
 	return a.removeColumn(i, x.Cascade)
 }
 
-// removeColumn takes a column from the table, with what needs it, or is refused for that.
+// removeColumn drops column i and its dependents. It fails if a dependent requires CASCADE and cascade is false.
 func (a *alterer) removeColumn(i int, cascade bool) error {
 	what := a.binder.columnDependent(a.table, i).name
 	list, err := a.takeColumn(i, cascade)
@@ -103,7 +104,8 @@ func (a *alterer) removeColumn(i int, cascade bool) error {
 	return a.cascadeTo(list, cascade, what)
 }
 
-// cascadeTo tells what has gone with a part of the table, or refuses the statement for that. what is the part as messages have it.
+// reportCascade adds a notice that lists the dependents dropped with a part of the table. Without cascade it fails
+// instead if there are any. what describes the part in the error message.
 func (a *alterer) cascadeTo(list []dependent, cascade bool, what string) error {
 	if len(list) > 0 && !cascade {
 		return a.binder.Denied(stillNeeded(what, list))
@@ -112,8 +114,8 @@ func (a *alterer) cascadeTo(list []dependent, cascade bool, what string) error {
 	return nil
 }
 
-// takeColumn takes a column from the table with all that needs it, and lists what of that needs CASCADE. Without that it
-// ends half way where there is any.
+// removeColumnAndDependents drops column i and everything that depends on it, and returns the dependents that
+// require CASCADE. If there are any and cascade is false, it stops early and leaves the descriptor partly changed.
 func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
 	t, name := a.table, a.binder.columnDependent(a.table, i).name
 	generated, err1 := a.dropGeneratedFrom(i)
@@ -145,17 +147,18 @@ func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
 	return list, nil
 }
 
-// dropReaders drops the views and the policies, of any table, that need a column, directly or not. It lists those that have not
-// gone with another column already.
+// dropColumnDependents drops the views and row security policies, of any table, that depend directly or indirectly
+// on a column. It returns those that were not already dropped with another column.
 func (a *alterer) dropReaders(column int) ([]dependent, error) {
-	if column >= len(a.base.Columns) { // the statement has added it
+	if column >= len(a.base.Columns) { // added by this statement
 		return nil, nil
 	}
 	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
 	return a.dropAll(all), err
 }
 
-// dropKeyReaders drops the views that need the primary key, with what needs these, or is refused for them. name is that of the key.
+// dropKeyDependents drops the views that depend on the primary key constraint called name, and their own
+// dependents. Without cascade it fails if there are any.
 func (a *alterer) dropKeyReaders(name string, cascade bool) error {
 	what := "constraint " + name + " on table " + a.binder.Shown(a.base)
 	var views []dependent
@@ -173,7 +176,8 @@ func (a *alterer) dropKeyReaders(name string, cascade bool) error {
 	return a.cascadeTo(a.dropAll(append(views, more...)), cascade, what)
 }
 
-// dropAll drops the views and policies among some dependents, and lists those that have not gone already.
+// dropViewsAndPolicies drops the views and row security policies in all, and returns those that were not already
+// dropped.
 func (a *alterer) dropAll(all []dependent) []dependent {
 	var views, policies []dependent
 	for _, x := range all {
@@ -217,7 +221,7 @@ func (a *alterer) renameColumn(x *ast.RenameColumn) error {
 		}
 	}
 	rename := func(c **catalog.Condition) error {
-		if *c == nil || (*c).Names != nil { // which has the names of before
+		if *c == nil || (*c).Names != nil { // a condition with subqueries resolves the old names through Names
 			return nil
 		}
 		renamed := **c
@@ -230,7 +234,7 @@ func (a *alterer) renameColumn(x *ast.RenameColumn) error {
 	return a.conditions(func(_ *catalog.RowPolicy, c **catalog.Condition) error { return rename(c) })
 }
 
-// renameIn gives a column its new name in a condition that is kept, for people.
+// renameColumnInExpr updates the name of a column in a stored expression and in its display text.
 func renameIn(text *string, encoded *[]byte, column int, name string) error {
 	e, err := expr.Decode(*encoded)
 	if err != nil {

@@ -57,7 +57,8 @@ func (a *alterer) dropConstraint(x *ast.DropConstraint) error {
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of relation %q does not exist", x.Name.Name, t.Name)
 }
 
-// alterConstraint changes when a foreign key is checked.
+// alterConstraint handles ALTER CONSTRAINT, which changes whether a foreign key is deferrable and initially
+// deferred.
 func (a *alterer) alterConstraint(x *ast.AlterConstraint) error {
 	t := a.table
 	i := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == x.Name.Name })

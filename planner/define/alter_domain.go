@@ -16,18 +16,19 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// domainAlterer changes a domain. Columns have its conditions, and plans its default, so their tables change with it.
+// domainAlterer applies an ALTER DOMAIN action. Columns hold a copy of the domain's constraints, and plans embed
+// its default, so the tables that use the domain change with it.
 type domainAlterer struct {
 	*binder
 	old, next *catalog.Definition
-	// added is a condition that the values that are there must satisfy.
+	// addedCheck is the new constraint that existing values must satisfy, or nil.
 	added *catalog.Check
-	// trusted says that it is added NOT VALID.
+	// addedNotValid is true if addedCheck is declared NOT VALID.
 	trusted bool
 	notices []plan.Notice
 }
 
-// alterDomain binds ALTER DOMAIN of conditions and defaults.
+// alterDomain binds the forms of ALTER DOMAIN that change constraints or the default.
 func (b *binder) alterDomain(s *ast.AlterDomain) (*plan.Plan, error) {
 	old, err := b.changedType(s.Name)
 	if err != nil {
@@ -44,7 +45,7 @@ func (b *binder) alterDomain(s *ast.AlterDomain) (*plan.Plan, error) {
 		return nil, err
 	}
 	if size := domainSize(&domain); size > maxDefinition {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "the definition of domain %q has %d bytes, and can have %d", old.Name, size, maxDefinition)
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", old.Name, size, maxDefinition)
 	}
 	root := &plan.ChangeDefinitions{Notices: a.notices}
 	if len(a.notices) == 0 {
@@ -62,7 +63,7 @@ func (a *domainAlterer) action(action ast.AlterAction) error {
 	case *ast.AlterColumn:
 		return a.column(x)
 	case *ast.AddConstraint:
-		if x.Constraint.Kind != ast.CheckConstraint { // it is refused
+		if x.Constraint.Kind != ast.CheckConstraint { // domainConstraints reports the error
 			return a.domainConstraints(a.next, []ast.Constraint{x.Constraint})
 		}
 		added, err := a.domainCheck(a.next, &x.Constraint, d.Checks)
@@ -81,7 +82,7 @@ func (a *domainAlterer) action(action ast.AlterAction) error {
 			return a.missing(x.Name)
 		}
 		d.Checks = slices.Delete(d.Checks, i, i+1)
-	case *ast.ValidateConstraint: // the values have been looked at when it was added
+	case *ast.ValidateConstraint: // the values were already checked when the constraint was added
 		i := a.find(x.Name)
 		if i < 0 {
 			return a.missing(x.Name)
@@ -100,7 +101,7 @@ func (a *domainAlterer) action(action ast.AlterAction) error {
 	return nil
 }
 
-// column changes what a domain has in common with a column.
+// alterDefaultOrNotNull handles SET or DROP of the domain's DEFAULT or NOT NULL.
 func (a *domainAlterer) column(x *ast.AlterColumn) (err error) {
 	d := a.next.Domain
 	switch x.Change {
@@ -121,7 +122,7 @@ func (a *domainAlterer) column(x *ast.AlterColumn) (err error) {
 	return err
 }
 
-// find finds a condition by its name; -1: there is none.
+// findCheck returns the index of the named check constraint, or -1 if there is none.
 func (a *domainAlterer) find(name ast.Ident) int {
 	return slices.IndexFunc(a.next.Domain.Checks, func(c catalog.Check) bool { return c.Name != "" && c.Name == name.Name })
 }
@@ -130,11 +131,11 @@ func (a *domainAlterer) missing(name ast.Ident) error {
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of domain %q does not exist", name.Name, a.old.Name)
 }
 
-// tables are the changes of the tables that have columns of the domain, or of those that were made of it.
+// tableChanges returns the changes to the tables that use the domain or a domain derived from it.
 func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 	old, now := a.old.Domain, a.next.Domain
 	same := catalog.SameConditions(old.Checks, now.Checks)
-	checks := make(map[object.OID][]catalog.Check) // of all these domains
+	checks := make(map[object.OID][]catalog.Check) // new constraints of the domain and its derived domains
 	definitions := maps.Clone(a.Config.Catalog.Definitions)
 	definitions[a.old.OID] = a.next
 	for id := range definitions {
@@ -168,7 +169,7 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 			}
 			c = &next.Columns[i]
 			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array}
-			if t.IsView() { // it has no rows of its own
+			if t.IsView() { // a view stores no rows
 				continue
 			}
 			if c.Domain.Array && a.added != nil {
@@ -184,7 +185,7 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 		if err := a.checkSize(next); err != nil {
 			return nil, err
 		}
-		violations := make([]command.Violation, len(columns)) // the table's size bounds them
+		violations := make([]command.Violation, len(columns)) // bounded by the size limit of the table definition
 		for n, i := range columns {
 			if violations[n], err = a.violation(t, i); err != nil {
 				return nil, err
@@ -197,7 +198,8 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 	return changes, nil
 }
 
-// violation is what no value of a column may be for the condition that is added.
+// violation returns a filter that finds rows whose column i violates the added constraint, with the error to report
+// for them.
 func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation, err error) {
 	c := &t.Columns[i]
 	column := expr.NewColumn(i, c.Type, c.Name)
@@ -207,8 +209,8 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 		return v, err
 	}
 	v.Err = command.ConstraintError(pgerror.CheckViolation, t, "", "column \"%s\" of table \"%s\" contains values that violate the new constraint", c.Name, t.Name)
-	if a.trusted { // each update tests all columns of a row, also those that stay
-		v.Err = pgerror.NotSupported("a condition of a domain that is NOT VALID, where column \"%s\" of table \"%s\" has values that break it", c.Name, t.Name)
+	if a.trusted { // an UPDATE checks every column of the row, even unchanged ones
+		v.Err = pgerror.NotSupported("adding a NOT VALID domain constraint that existing values in column \"%s\" of table \"%s\" violate", c.Name, t.Name)
 	}
 	holds, err := expr.Decode(a.added.Expr)
 	if err == nil {
@@ -220,7 +222,8 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 	return v, err
 }
 
-// castsTo reports whether one of some encoded expressions makes values of one of some domains: it has the conditions, too.
+// castsToDomain reports whether any of the encoded expressions casts to one of the domains. Such a cast holds a
+// copy of the domain's constraints.
 func castsTo(stored [][]byte, domains map[object.OID][]catalog.Check) bool {
 	return findNode(stored, func(x expr.Expr) (found bool) {
 		if d, is := x.(*expr.Domain); is {
@@ -230,13 +233,14 @@ func castsTo(stored [][]byte, domains map[object.OID][]catalog.Check) bool {
 	})
 }
 
-// castDomain is the domain of a cast, without its conditions.
+// castDomain returns the target domain of a cast, without its constraints.
 func castDomain(d *expr.Domain) *catalog.ColumnDomain {
 	t := datum.Type{OID: d.OID, Mod: -1}
 	return &catalog.ColumnDomain{OID: catalog.TypeNumber(t), Array: t.IsArray()}
 }
 
-// recast gives the casts to some domains their new conditions, in the defaults and checks of a table. Elsewhere it refuses them.
+// updateDomainCasts installs the new constraints of the domains in the casts within t's defaults and check
+// constraints. It fails if another expression of t casts to one of the domains.
 func recast(t *catalog.Table, domains map[object.OID][]catalog.Check) (err error) {
 	rest := *t
 	rest.Columns, rest.Checks = slices.Clone(t.Columns), nil
@@ -244,7 +248,7 @@ func recast(t *catalog.Table, domains map[object.OID][]catalog.Check) (err error
 		if c := &t.Columns[i]; c.Default != nil && err == nil {
 			value := *c.Default
 			c.Default, rest.Columns[i].Default = &value, nil
-			value.Needs = nil // conditions that go may have named some of them
+			value.Needs = nil // a dropped constraint may have been the source of some dependencies
 			value.Expr, err = recastIn(value.Expr, domains)
 		}
 	}
@@ -252,7 +256,7 @@ func recast(t *catalog.Table, domains map[object.OID][]catalog.Check) (err error
 		t.Checks[i].Expr, err = recastIn(t.Checks[i].Expr, domains)
 	}
 	if err == nil && castsTo(storedIn(&rest), domains) {
-		return pgerror.NotSupported("ALTER DOMAIN while a definition of table \"%s\" casts to it", t.Name)
+		return pgerror.NotSupported("altering a domain that an expression of table \"%s\" casts to", t.Name)
 	}
 	return err
 }
@@ -283,7 +287,7 @@ func recastIn(encoded []byte, domains map[object.OID][]catalog.Check) ([]byte, e
 	return bind.Stored(x)
 }
 
-// storedIn are the encoded expressions of a table's definition.
+// tableExprs returns the encoded expressions in a table's definition.
 func storedIn(t *catalog.Table) (stored [][]byte) {
 	for i := range t.Columns {
 		stored = append(append(stored, storedDefault(t.Columns[i].Default)...), storedDefault(t.Columns[i].Generated)...)
@@ -324,7 +328,8 @@ func storedInIndex(x *catalog.Index) [][]byte {
 	return stored
 }
 
-// findNode reports whether one of some encoded expressions has a node that is wanted. It asks no more after the first.
+// anyExprNode reports whether wanted returns true for any node of the encoded expressions. It stops at the first
+// match.
 func findNode(stored [][]byte, wanted func(expr.Expr) bool) bool {
 	return slices.ContainsFunc(stored, func(encoded []byte) bool {
 		found := false

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// setType is ALTER COLUMN ... TYPE. Where the values that are stored are values of the new type as they are (a
-// longer varchar, a larger integer), the rows stay; otherwise each one is written anew.
+// setType handles ALTER COLUMN ... TYPE. If the stored values are already valid values of the new type (a longer
+// varchar, a wider integer), the rows are left alone. Otherwise the table is rewritten.
 func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	to, domain, err := a.binder.TypeOrDomain(x.Type)
 	if err != nil {
@@ -21,7 +21,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	}
 	c := &a.table.Columns[i]
 	if i >= len(a.base.Columns) {
-		return pgerror.NotSupported("ALTER COLUMN ... TYPE of a column that the statement adds").At(x.Position())
+		return pgerror.NotSupported("ALTER COLUMN ... TYPE on a column added by the same statement").At(x.Position())
 	}
 	if c.Type != a.base.Columns[i].Type || slices.ContainsFunc(a.refilled, func(v bind.NewValue) bool { return v.Column == i }) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of column %q twice", c.Name)
@@ -49,7 +49,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		return err
 	}
 	stays := (x.Expr == nil || a.castsTo(x.Expr, c.Name, to)) && (c.Type == to || longerText(c.Type, to) || largerNumber(c.Type, to))
-	if domain != nil && len(domain.Checks) > 0 && !sameDomain(c.Domain, domain) { // a row is tested when it is written
+	if domain != nil && len(domain.Checks) > 0 && !sameDomain(c.Domain, domain) { // the rewrite checks the domain's constraints
 		stays = false
 	}
 	if !stays {
@@ -72,15 +72,15 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	return nil
 }
 
-// retyping is a column that has got its new type.
+// typeChange records a column whose type the statement has changed.
 type retyping struct {
 	column int
-	stays  bool // the rows stay as they are
+	stays  bool // the stored rows need no rewrite
 	other  bool // the type differs by more than its modifier
 }
 
-// followTypes has conditions, indexes and foreign keys follow the new types. It comes behind all changes of types: one expression
-// may read several of the columns.
+// propagateTypeChanges adapts check constraints, indexes and foreign keys to the new column types. It runs after
+// all type changes, because one expression may read several of the columns.
 func (a *alterer) followTypes() error {
 	for _, r := range a.retyped {
 		if err := a.rereadConditions(r.column); err != nil {
@@ -104,8 +104,9 @@ func (a *alterer) followTypes() error {
 	return nil
 }
 
-// recompute has the conditions tested again, and the global entries made anew, that are computed of a column whose rows stay as they are: the
-// same number can give another result as a larger integer (to_hex(-1), 1 << 31).
+// revalidateAfterWidening schedules a recheck of the check constraints, and a rebuild of the global expression
+// indexes, that read a widened integer column. The rows are not rewritten, but the same number can produce a
+// different result as a wider integer (to_hex(-1), 1 << 31).
 func (a *alterer) recompute(column int) error {
 	for _, c := range a.table.Checks {
 		reads, err := readsColumn(c.Expr, column)
@@ -127,7 +128,7 @@ func (a *alterer) recompute(column int) error {
 	return nil
 }
 
-// sameDomain reports whether two columns are of one domain, or both of none.
+// sameDomain reports whether a and b are the same domain or are both nil.
 func sameDomain(a, b *catalog.ColumnDomain) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -135,7 +136,7 @@ func sameDomain(a, b *catalog.ColumnDomain) bool {
 	return a.Type() == b.Type()
 }
 
-// unsecured refuses to change the type of a column that a policy reads.
+// checkNotUsedByPolicy fails if a row security policy reads the column, which prevents changing its type.
 func (a *alterer) unsecured(column int) error {
 	refuse := func(p *catalog.RowPolicy, of *catalog.Table) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
@@ -172,7 +173,7 @@ func readsColumn(encoded []byte, column int) (bool, error) {
 	return used[column], nil
 }
 
-// convert makes the new value of a column from a row as it was.
+// conversionExpr returns the expression that computes the new value of column i from the old row.
 func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.Expr, err error) {
 	b, old := a.binder, &a.base.Columns[i]
 	failure := pgerror.New(pgerror.DatatypeMismatch, "column %q cannot be cast automatically to type %s", old.Name, to.WithMod(-1)).
@@ -197,7 +198,8 @@ func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.
 	return expr.Fold(value)
 }
 
-// rewritable prepares for a column to get other values. equal says that they equal the old ones.
+// prepareColumnRewrite prepares for rewriting the values of column i. It schedules foreign key rechecks and, for a
+// key column, a reinsert of all rows. equal is true if the new values equal the old ones.
 func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 	recheck := func(k *catalog.ForeignKey, columns []int) {
 		if !equal && slices.Contains(columns, i) && !slices.Contains(a.plan.Recheck, k.OID) {
@@ -209,7 +211,7 @@ func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 	}
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
 		recheck(r.Key, r.Key.To)
-		if r.Key.NotValid && slices.Contains(a.plan.Recheck, r.Key.OID) { // it is not checked now: who is validating it has to begin again
+		if r.Key.NotValid && slices.Contains(a.plan.Recheck, r.Key.OID) { // not rechecked now, so force a concurrent validation to restart
 			a.changing(r.Table)
 		}
 	}
@@ -222,7 +224,7 @@ func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 	return a.rekey("ALTER COLUMN ... TYPE of a primary key column")
 }
 
-// retypeDefault gives the default of a column its new type, or the expression that generates it.
+// retypeDefault converts a column's default or generation expression to the new type.
 func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	d, what := &c.Default, "default"
 	if c.Generated != nil {
@@ -231,7 +233,7 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	switch {
 	case c.Identity && !to.IsInteger():
 		return pgerror.New(pgerror.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
-	case c.Serial && !to.IsInteger(): // only integers are serial: it gets a default that calls nextval
+	case c.Serial && !to.IsInteger(): // only integer columns can be serial; use a nextval default instead
 		next, err := expr.NewFunction("nextval", expr.NewConst(datum.NewInt(int64(c.Sequence)), datum.RegClass))
 		if err != nil {
 			return err
@@ -245,13 +247,13 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 		return err
 	}
 	if _, constant := x.(*expr.Const); constant {
-		if _, notNumber := strconv.ParseFloat((*d).Text, 64); notNumber == nil { // it was rounded for the old type
+		if _, notNumber := strconv.ParseFloat((*d).Text, 64); notNumber == nil { // the constant was rounded for the old type
 			if x, err = b.reparse((*d).Text, &bind.Clause{Name: "DEFAULT expressions"}); err != nil {
 				return err
 			}
 		}
 	}
-	for cast, ok := x.(*expr.Cast); ok && cast.Context != expr.Explicit; cast, ok = x.(*expr.Cast) { // to the old type
+	for cast, ok := x.(*expr.Cast); ok && cast.Context != expr.Explicit; cast, ok = x.(*expr.Cast) { // strip the casts to the old type
 		x = cast.Arg
 	}
 	if !expr.CanCoerce(x.Type(), to, expr.Assignment) {
@@ -267,8 +269,8 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	return nil
 }
 
-// retypeKeys gives the column its new type in indexes and foreign keys. Entries of other values are made
-// anew.
+// retypeIndexKeys updates the key types of the indexes that read column i. A global index is rebuilt if its key
+// values change.
 func (a *alterer) retypeKeys(i int, stays bool) error {
 	t := a.table
 	for n := range t.Indexes {
@@ -300,8 +302,9 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 	return nil
 }
 
-// retypeReferences sees to it that the foreign keys from and to other tables can have a column's new type. These tables get new versions where
-// that decides: who is changing the type at that end has to begin again.
+// checkForeignKeyTypes checks that foreign keys from and to other tables accept the column's new type. If the base
+// type changes and the rows are rewritten, the other tables get a new descriptor version. That forces a concurrent
+// type change at the other end of the foreign key to restart.
 func (a *alterer) retypeReferences(of retyping) error {
 	t, i := a.table, of.column
 	fits := func(name string, other *catalog.Table, parent, child *catalog.Column) error {
@@ -328,8 +331,8 @@ func (a *alterer) retypeReferences(of retyping) error {
 	return nil
 }
 
-// refersToItself is refers for the foreign keys from the table to itself whose columns have new types. It comes behind all actions: one
-// statement may change both ends.
+// checkSelfReferenceTypes checks the column types of self-referencing foreign keys whose columns were retyped. It
+// runs after all actions, because one statement may change both ends.
 func (a *alterer) refersToItself() error {
 	t := a.table
 	retyped := func(c int) bool { return c < len(a.base.Columns) && !a.base.Columns[c].Type.Is(t.Columns[c].Type) }
@@ -345,7 +348,8 @@ func (a *alterer) refersToItself() error {
 	return nil
 }
 
-// rereadConditions gives constraints and indexes that read a column the operators of its new type.
+// rebindExpressions binds the check constraints and index expressions that read column i again, so that they use
+// the operators of its new type.
 func (a *alterer) rereadConditions(i int) error {
 	t := a.table
 	for k := range t.Checks {
@@ -367,7 +371,7 @@ func (a *alterer) rereadConditions(i int) error {
 	})
 }
 
-// reread binds an expression over a row anew, if it reads a column.
+// rebindExpr binds an encoded expression again if it reads the column.
 func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 	if reads, err := readsColumn(*encoded, column); err != nil || !reads {
 		return err
@@ -400,7 +404,7 @@ func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 	return nil
 }
 
-// reparse binds the text of an expression.
+// bindExprText parses and binds the text of an expression.
 func (b *binder) reparse(text string, in *bind.Clause) (expr.Expr, error) {
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+text+"\n)")
 	if err != nil {
@@ -413,7 +417,7 @@ func (b *binder) reparse(text string, in *bind.Clause) (expr.Expr, error) {
 	return b.fold(x)
 }
 
-// castsTo reports whether an expression is a column, or a cast of it to a type.
+// isColumnOrCast reports whether x is the named column, or a cast of that column to the type to.
 func (a *alterer) castsTo(x ast.Expr, column string, to datum.Type) bool {
 	if cast, ok := x.(*ast.Cast); ok {
 		if t, err := a.binder.TypeName(cast.Type); err != nil || t != to {
@@ -425,7 +429,7 @@ func (a *alterer) castsTo(x ast.Expr, column string, to datum.Type) bool {
 	return ok && !ref.Star && len(ref.Parts) == 1 && ref.Parts[0] == column
 }
 
-// longerText reports whether all texts of one type are texts of the other.
+// isTextWidening reports whether both types are text types and every value of from is a value of to.
 func longerText(from, to datum.Type) bool {
 	text := func(t datum.Type) bool { return t.Is(datum.Text) || t.Is(datum.Varchar) }
 	if !text(from) || !text(to) {
@@ -436,7 +440,7 @@ func longerText(from, to datum.Type) bool {
 	return !bounded || was && had <= most
 }
 
-// largerNumber reports whether all numbers of one type are numbers of the other, and look the same.
+// isNumericWidening reports whether every number of type from is a number of type to and is displayed the same way.
 func largerNumber(from, to datum.Type) bool {
 	if from.IsInteger() && to.IsInteger() {
 		return from.Len() <= to.Len()

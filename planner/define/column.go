@@ -13,20 +13,20 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// definer builds a table's descriptor.
+// tableBuilder builds a table descriptor from column and constraint definitions.
 type definer struct {
 	binder   *binder
 	table    *catalog.Table
 	pending  []pendingCheck
-	uniques  []pendingKey // UNIQUE constraints, and added primary keys, that wait until all columns are known
-	keys     []pendingKey // FOREIGN KEYs
+	uniques  []pendingKey // UNIQUE and index-backed primary keys, bound once all columns are known
+	keys     []pendingKey // bound once the table's own keys are known
 	values   []pendingValue
-	keyed    bool              // there is a primary key
-	fresh    map[string]bool   // names of the CHECKs that were added
-	comments []catalog.Comment // that LIKE has copied
+	keyed    bool
+	fresh    map[string]bool   // names of the check constraints to validate against existing rows
+	comments []catalog.Comment // comments copied by LIKE
 }
 
-// pendingCheck is a CHECK that waits until all columns are known.
+// pendingCheck is a check constraint that is bound once all columns are known.
 type pendingCheck struct{ ast.Constraint }
 
 func (d *definer) columns(list []ast.ColumnDef) error {
@@ -41,7 +41,7 @@ func (d *definer) columns(list []ast.ColumnDef) error {
 	return nil
 }
 
-// column adds a column with its own constraints.
+// defineColumn adds a column and its column constraints.
 func (d *definer) column(def *ast.ColumnDef) error {
 	t := d.table
 	if err := newColumnName(t, def.Name); err != nil {
@@ -64,8 +64,8 @@ func (d *definer) column(def *ast.ColumnDef) error {
 	return d.columnConstraints(len(t.Columns)-1, def)
 }
 
-// collation is what COLLATE says of a column; empty where it says nothing, or the default. All that are there
-// compare bytes, so it is kept for those who ask the catalog alone.
+// columnCollation returns the collation that a COLLATE clause names, or "" if the clause is absent or names the
+// default. All supported collations compare bytes, so the name is stored only for catalog queries.
 func collation(name *ast.TableName, t datum.Type) (string, error) {
 	if name == nil {
 		return "", nil
@@ -98,7 +98,7 @@ func newColumnName(t *catalog.Table, name string) error {
 	return nil
 }
 
-// columnType finds a column's type; serial types are integers with a sequence.
+// columnType resolves a column's type. A serial type is an integer type with a sequence.
 func (d *definer) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 	serial := map[string]datum.Type{
 		"serial": datum.Int4, "serial4": datum.Int4, "bigserial": datum.Int8, "serial8": datum.Int8,
@@ -148,7 +148,7 @@ func (d *definer) columnConstraints(i int, def *ast.ColumnDef) error {
 				}
 				err := pgerror.New(pgerror.SyntaxError, "%s for column %q of table %q", what, c.Name, d.table.Name)
 				if c.Serial && !c.Identity {
-					return err // PostgreSQL tells no position where a serial type gave the default
+					return err // PostgreSQL reports no position if the default comes from a serial type
 				}
 				return err.At(con.Position())
 			}
@@ -181,7 +181,7 @@ func conflictingNull(t *catalog.Table, c *catalog.Column, n ast.Node) error {
 	return pgerror.New(pgerror.SyntaxError, "conflicting NULL/NOT NULL declarations for column %q of table %q", c.Name, t.Name).At(n.Position())
 }
 
-// plainConstraint refuses constraints that are not supported.
+// checkConstraintSupported rejects unsupported kinds and attributes of constraints.
 func plainConstraint(con *ast.Constraint) error {
 	what := ""
 	switch {
@@ -200,7 +200,7 @@ func plainConstraint(con *ast.Constraint) error {
 	return pgerror.NotSupported("%s", what).At(con.Position())
 }
 
-// value sets a column's default or identity.
+// setValueSource applies a column's DEFAULT, identity or generation clause.
 func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 	if con.Kind == ast.GeneratedConstraint {
 		d.values = append(d.values, pendingValue{slices.IndexFunc(d.table.Columns, func(o catalog.Column) bool { return !o.Dropped && o.Name == c.Name }), con})
@@ -224,7 +224,8 @@ func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 	return err
 }
 
-// columnDefault binds a DEFAULT; nil for NULL, which is none unless it overrides that of a domain.
+// columnDefault binds a DEFAULT expression. It returns nil for DEFAULT NULL, which is the same as no default unless
+// it overrides the default of a domain.
 func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.Default, error) {
 	p := &bind.Clause{Name: "DEFAULT expressions", KeepsDomains: true, Sequences: &b.namedSequences,
 		NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
@@ -251,8 +252,9 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 	return &catalog.Default{Text: strings.TrimSpace(text), Expr: encoded, Needs: b.needs(b.usedIn(encoded))}, err
 }
 
-// assigned is a default as a column of a type gets it. Only a constant is converted at once: clients are shown what they have
-// written, and the types that this needs are known.
+// coerceDefault adds the assignment cast from a default expression to the column's type. Only a constant is folded
+// immediately. Other expressions keep their form, so that clients see what they wrote and the types they depend on
+// can be found.
 func (b *binder) assigned(value expr.Expr, to datum.Type) (expr.Expr, error) {
 	x, err := expr.Coerce(value, to, expr.Assignment)
 	if err != nil {

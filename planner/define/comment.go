@@ -14,8 +14,8 @@ import (
 // comment binds COMMENT ON.
 func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "COMMENT"}
-	if len(s.Text) > 4*maxDefinition { // more than the oracle keeps, which would decode it in one go
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a comment of %d bytes is too long", len(s.Text))
+	if len(s.Text) > 4*maxDefinition { // above the oracle's limit; it would have to decode the text in one step
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "comment is too long (%d bytes)", len(s.Text))
 	}
 	if s.Text != "" {
 		if err := b.checkRoom(); err != nil {
@@ -40,8 +40,8 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	return p, nil
 }
 
-// commentBuiltinExtension binds a comment on the extension that all databases share. It keeps the one that it has,
-// which older dumps set anew.
+// commentBuiltinExtension binds a comment on the built-in extension that all databases share. The comment cannot
+// change, but setting it to its current text is accepted because older dumps do so.
 func (b *binder) commentBuiltinExtension(s *ast.Comment, d *catalog.Definition) (*plan.Plan, error) {
 	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == d.Name && x.About == s.Text }) {
 		return nil, pgerror.NotSupported("changing the comment on extension %q", d.Name)
@@ -60,7 +60,8 @@ func (b *binder) commentRole(s *ast.Comment) (*plan.Plan, error) {
 	return r.plan("COMMENT"), nil
 }
 
-// commented finds the entry that a comment belongs to, and the part of it that it is about.
+// resolveCommentTarget returns the catalog entry that a comment belongs to. If the comment is on a part of that
+// object, it records the part in c.
 func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, catalog.Class, error) {
 	snap, name := b.Config.Catalog, s.Name
 	switch s.On {
@@ -109,7 +110,7 @@ func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, cata
 	return t.Table.OID, catalog.TableClass, partOf(t.Table, s, c)
 }
 
-// partOf finds the part of a table that a comment is about.
+// resolveTablePart records in c the column, constraint or policy of t that the comment is on.
 func partOf(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
 	there, missing := true, ""
 	c.Name = s.Part.Name

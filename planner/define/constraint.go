@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// constraints adds the constraints of the table.
+// defineConstraints adds table-level constraints.
 func (d *definer) constraints(list []ast.Constraint) error {
 	for i := range list {
 		con := &list[i]
@@ -74,8 +74,12 @@ func (d *definer) keyColumns(con *ast.Constraint) ([]int, error) {
 	return out, nil
 }
 
-// setKey sets the primary key. Objects that have one already keep theirs (but see keyRows), two rows may have the same deferrable
-// one for some time, and not all types can name rows: it is a constraint then.
+// setPrimaryKey declares the primary key, which normally becomes the storage key. It is enforced by a unique index
+// instead in three cases:
+//
+//   - The existing table already has a storage key (but see replaceHiddenKey).
+//   - The key is deferrable, so two rows may temporarily have the same value.
+//   - A key column has a type that a storage key cannot hold.
 func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	t := d.table
 	if d.keyed {
@@ -87,7 +91,7 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	if t.ID == 0 && con.Name != "" && d.relationExists(con.Name) {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", con.Name)
 	}
-	if _, err := d.included(con.Include); err != nil { // rows are found by their key with all their columns
+	if _, err := d.included(con.Include); err != nil { // only validated: a lookup by key returns all columns anyway
 		return err
 	}
 	d.keyed = true
@@ -106,20 +110,21 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	return nil
 }
 
-// namesRows reports whether the keys of rows can hold some columns.
+// canBeStorageKey reports whether the types of all the columns are allowed in a storage key.
 func (d *definer) namesRows(columns []int) bool {
 	return !slices.ContainsFunc(columns, func(c int) bool { return keyable(d.table.Columns[c].Type) != nil })
 }
 
-// keyable refuses types that the keys of rows cannot hold, which are read in their order.
+// checkStorageKeyType rejects types that a storage key cannot hold. Storage keys must support ordered scans.
 func keyable(t datum.Type) error {
 	if elem, _ := t.Elem(); t.Is(datum.JSONB) || elem.Is(datum.JSONB) {
-		return pgerror.NotSupported("a primary key of type %s", t).WithHint("It can be UNIQUE.")
+		return pgerror.NotSupported("a primary key of type %s", t).WithHint("Use a UNIQUE constraint instead.")
 	}
 	return indexable(t)
 }
 
-// indexable refuses types that the keys of global indexes cannot hold, which are only looked up.
+// checkIndexKeyType rejects types that a global index key cannot hold. These keys only need to support equality
+// lookups.
 func indexable(t datum.Type) error {
 	if t.Is(datum.JSON) {
 		return pgerror.New(pgerror.UndefinedObject, `data type json has no default operator class for access method "btree"`).
@@ -131,8 +136,8 @@ func indexable(t datum.Type) error {
 	return nil
 }
 
-// key completes the key that rows are named by: a table that says none has a hidden uuid. It begins with the time, so
-// that new rows lie together, where no others are.
+// completeStorageKey names the storage key and adds a hidden uuid key column if the table has no key. The uuid
+// starts with a timestamp, so new rows are stored next to each other in an empty key range.
 func (d *definer) key() error {
 	t := d.table
 	if t.PrimaryKey == nil {
@@ -154,8 +159,8 @@ func (d *definer) key() error {
 	return nil
 }
 
-// objectName makes a constraint's name as PostgreSQL does: the longer of the
-// first two parts is cut until the whole fits.
+// makeObjectName generates a constraint name as PostgreSQL does. The longer of table and column is truncated until
+// the name fits.
 func objectName(table, column, label string) string {
 	over := maxName - 1 - len(label)
 	if column != "" {
@@ -174,7 +179,7 @@ func objectName(table, column, label string) string {
 	return table + "_" + label
 }
 
-// cutRune drops the last character.
+// cutRune removes the last UTF-8 character of s.
 func cutRune(s string) string {
 	s = s[:len(s)-1]
 	for len(s) > 0 && s[len(s)-1]&0xc0 == 0x80 {
@@ -186,7 +191,7 @@ func cutRune(s string) string {
 	return s
 }
 
-// relations binds the constraints that wait and are about more than a row.
+// addPendingKeys adds the pending unique and foreign key constraints.
 func (d *definer) relations() error {
 	if err := d.uniqueKeys(); err != nil {
 		return err
@@ -194,7 +199,6 @@ func (d *definer) relations() error {
 	return d.foreignKeys()
 }
 
-// uniqueKeys adds the UNIQUE constraints that wait.
 func (d *definer) uniqueKeys() error {
 	for _, u := range d.uniques {
 		if err := d.binder.Interrupted(); err != nil {
@@ -208,7 +212,7 @@ func (d *definer) uniqueKeys() error {
 	return nil
 }
 
-// checks binds the generated columns and CHECKs that wait, and adds them.
+// addPendingChecks binds and adds the pending generated columns and check constraints.
 func (d *definer) checks() error {
 	if err := d.generated(); err != nil {
 		return err
@@ -259,15 +263,16 @@ func (d *definer) check(con *ast.Constraint) error {
 	return nil
 }
 
-// repeatable refuses a CHECK whose outcome does not follow from the row.
+// checkDeterministic rejects a check constraint whose result depends on anything but the row.
 func repeatable(x expr.Expr) error {
 	if expr.NeedsSession(x) || expr.VolatilityOf(x) == expr.Volatile {
-		return pgerror.NotSupported("a check constraint that depends on the time, the session, the catalog or chance")
+		return pgerror.NotSupported("a check constraint that is volatile or depends on the time, the session or the catalog")
 	}
 	return nil
 }
 
-// checkName names a CHECK by its only column, if it has one.
+// defaultCheckName generates a name for a check constraint. The name includes the column if the constraint reads
+// exactly one.
 func (d *definer) checkName(x expr.Expr) string {
 	used := map[int]bool{}
 	expr.Columns(x, used)
@@ -287,7 +292,6 @@ func (d *definer) checkName(x expr.Expr) string {
 
 func hasConstraint(t *catalog.Table, name string) bool { return constraintNames(t)[name] }
 
-// constraintNames are the names of a table's constraints.
 func constraintNames(t *catalog.Table) map[string]bool {
 	names := make(map[string]bool)
 	if !t.HiddenKey() {

@@ -12,16 +12,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Limits of a table's definition.
+// Limits on a table definition.
 const (
 	maxColumns    = 1600
 	maxKeyColumns = 32
 	maxName       = 63 // bytes
 )
 
-// newTableName finds the schema of a table that is to be made.
+// relationCreationSchema returns the schema in which to create a table, view or sequence, which may be temporary.
 func (b *binder) newTableName(name ast.TableName, kept ast.Persistence, at int) (object.OID, error) {
-	if kept == ast.Temporary { // others are all kept alike, unlogged ones too
+	if kept == ast.Temporary { // unlogged tables are stored like permanent ones
 		if name.Schema != "" && name.Schema != "pg_temp" && name.Schema != b.Config.Temporary {
 			return 0, pgerror.New(pgerror.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema").At(at)
 		}
@@ -88,7 +88,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	return p, b.checkSize(d.table)
 }
 
-// newName finds the schema that a new table goes to.
+// creationSchema returns the schema in which to create the object named n.
 func (b *binder) newName(n ast.TableName) (object.OID, error) {
 	if n.Catalog != "" {
 		if err := b.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {

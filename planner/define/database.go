@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// databaseNamed finds the database that a statement names: one that somebody has made, or the first.
+// databaseNamed returns the OID of the named database, which is either a user-created database or the cluster's
+// initial one.
 func (b *binder) databaseNamed(name string) (object.OID, error) {
 	if d := b.Config.Catalog.DatabaseNamed(name); d != nil {
 		return d.OID, nil
@@ -21,7 +22,8 @@ func (b *binder) databaseNamed(name string) (object.OID, error) {
 	return catalog.Database, nil
 }
 
-// freeName refuses a name that a database has. Those that superusers' tools connect to are kept for superusers.
+// checkNewDatabaseName fails if the name is taken. Only a superuser may use the names of the maintenance and
+// template databases, because superusers' tools connect to them.
 func (b *binder) freeName(name string) error {
 	snap := b.Config.Catalog
 	kept := (name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase) && !snap.Actor(b.Config.Role).Superuser
@@ -45,13 +47,13 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 		return nil, err
 	}
 	if !s.Empty && b.templateUsed() {
-		return nil, pgerror.NotSupported("CREATE DATABASE as a copy of what was made in template1").
-			WithHint("Say TEMPLATE template0, or drop database template1.")
+		return nil, pgerror.NotSupported("copying the objects in template1 into a new database").
+			WithHint("Specify TEMPLATE template0, or drop database template1.")
 	}
 	return NewDatabase(s.Name.Name, owner), nil
 }
 
-// templateUsed reports whether something was made in template1.
+// templateUsed reports whether any object has been created in template1.
 func (b *binder) templateUsed() bool {
 	template := b.Config.Catalog.DatabaseNamed(catalog.TemplateDatabase)
 	if template == nil {
@@ -70,7 +72,7 @@ func (b *binder) templateUsed() bool {
 	return false
 }
 
-// NewDatabase is the plan that makes an empty database.
+// NewDatabase returns a plan that creates an empty database.
 func NewDatabase(name string, owner object.RoleID) *plan.Plan {
 	d := catalog.Definition{Class: catalog.DatabaseClass, Name: name}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}}
@@ -110,7 +112,7 @@ func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
 	case from == b.Config.Database:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "current database cannot be renamed")
 	case snap.DatabaseNamed(from) == nil:
-		return nil, pgerror.NotSupported("renaming the first database").WithHint("The key database of the server's configuration names it.")
+		return nil, pgerror.NotSupported("renaming the initial database").WithHint("Its name comes from the \"database\" key of the server configuration.")
 	}
 	next := *snap.DatabaseNamed(from)
 	next.Name = to
@@ -118,7 +120,8 @@ func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
 }
 
-// moveSettings takes the settings from the name of a database, and gives them to another unless that is empty.
+// moveSettings returns the changes that move per-database settings from one database name to another. If to is
+// empty, the settings are removed.
 func (b *binder) moveSettings(from, to string) (changes []catalog.SettingChange) {
 	for _, s := range b.Config.Catalog.Settings {
 		if s.Database != from {
@@ -132,7 +135,7 @@ func (b *binder) moveSettings(from, to string) (changes []catalog.SettingChange)
 	return changes
 }
 
-// dropDatabase binds DROP DATABASE, which drops all that is in it.
+// dropDatabase binds DROP DATABASE, which also drops every object in the database.
 func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	name := s.Name.Name
 	d := drop{binder: b}
@@ -141,7 +144,7 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	case name == b.Config.Database:
 		return nil, pgerror.New(pgerror.ObjectInUse, "cannot drop the currently open database")
 	case of == nil && name == b.Config.FirstDatabase:
-		return nil, pgerror.NotSupported("DROP DATABASE of the first database")
+		return nil, pgerror.NotSupported("dropping the initial database")
 	case of == nil && s.IfExists:
 		d.notices = append(d.notices, skipping("database %q does not exist", name))
 		return d.plan("DROP DATABASE", false)
@@ -159,7 +162,7 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	p, err := d.plan("DROP DATABASE", true)
 	if err == nil {
 		root := p.Root.(*plan.Drop)
-		root.Settings, root.Notices = b.moveSettings(name, ""), nil // all goes; that needs no list
+		root.Settings, root.Notices = b.moveSettings(name, ""), nil // do not list the dropped objects
 	}
 	return p, err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// alterDefaults binds ALTER DEFAULT PRIVILEGES.
+// alterDefaultPrivileges binds ALTER DEFAULT PRIVILEGES.
 func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 	class, what := catalog.TableClass, "relation"
 	if s.Grant.On == ast.OnSequence {
@@ -70,7 +70,7 @@ func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 		}
 		b.NeedMember(maker.ID)
 		if routines {
-			continue // nobody can make any
+			continue // users cannot create routines
 		}
 		for _, schema := range schemas {
 			in := catalog.Scope{Database: b.Config.Catalog.Database, Schema: schema}
@@ -84,7 +84,8 @@ func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER DEFAULT PRIVILEGES", Root: &plan.Grant{Defaults: catalog.RoleChange{Set: r.changed}}}, nil
 }
 
-// changeDefaults gives roles rights on what a role will make, or takes them.
+// changeDefaultPrivileges returns l after granting or revoking rights on the objects that maker creates in the
+// future.
 func (b *binder) changeDefaults(maker *catalog.Role, l privilege.List, g *ast.Grant, to []object.RoleID, rights privilege.Set) (privilege.List, error) {
 	change := privilege.Change{Owner: maker.ID, Has: b.Config.Catalog.HasPrivileges(), Cascade: g.Cascade}
 	for _, role := range to {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Statement binds a schema change. Any other statement is bound by bind.Statement.
+// Statement binds a DDL statement and returns its plan. Any other statement is bound as by bind.Statement.
 func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Plan, error) {
 	b := &binder{Binder: bind.New(ctx, c)}
 	p, err := b.statement(ctx, stmt)
@@ -20,11 +20,12 @@ func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Pl
 	return b.Finish(p, err)
 }
 
-// binder binds schema changes. Names are looked up, and queries and expressions bound, as for any statement.
+// binder binds DDL statements. It uses the embedded bind.Binder to resolve names and to bind queries and
+// expressions.
 type binder struct {
 	*bind.Binder
-	namedSequences []*ast.Literal        // by the statement's defaults
-	newSequences   []*catalog.Definition // of its columns
+	namedSequences []*ast.Literal        // sequence names used in the statement's defaults
+	newSequences   []*catalog.Definition // sequences created for serial and identity columns
 }
 
 // actor returns the role that executes the statement.

@@ -12,37 +12,43 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// dependent is something that is dropped, or that depends on what is.
+// dependentObject is a node of the dependency graph: an object that is being dropped, or one that depends on such
+// an object.
 type dependent struct {
 	dependentID
-	name string // as messages have it
-	on   string // the name of what it depends on
+	name string // description used in messages
+	on   string // description of the object that it depends on
 
-	// One of these is set. partOf is the table that has it: a column, a default, a constraint, an index or a policy.
+	// Exactly one of these fields is set. parentTable is set for a part of a table: a column, default, constraint,
+	// index or row security policy.
 	schema     *catalog.Schema
 	table      *catalog.Table
 	definition *catalog.Definition
 	partOf     *catalog.Table
-	// ofDomain says that it is a condition or the default of a domain: these are not dropped with a type.
+	// inDomain is true for a constraint or default of a domain. CASCADE does not drop these.
 	ofDomain bool
 
-	// remove takes a part from its table; nil where it goes with what it depends on.
+	// remove removes the part from its table. It is nil if the part disappears automatically with the object that
+	// it depends on.
 	remove func(*alterer) error
-	// within are what it is an unmentioned part of: where one of these goes, it is not listed.
+	// containedIn lists the objects that implicitly include this one. If one of them is dropped, messages do not
+	// list this object.
 	within []dependentID
-	// byArray says that it needs the arrays of a type. PostgreSQL lists these first.
+	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
+	// first.
 	byArray bool
 }
 
-// dependentID tells dependents apart, and orders them about as they were made.
+// dependentID identifies a dependentObject. IDs sort roughly in creation order.
 type dependentID struct {
 	oid object.OID
-	// What has no number in the catalog has that of its table or domain, and a kind, and a place among those of its kind.
+	// An object without its own OID uses the OID of its table or domain, plus a kind and a position among the parts
+	// of that kind.
 	kind  partKind
 	place int
 }
 
-// partKind is a kind of parts of tables, in the order in which CREATE TABLE makes them.
+// partKind classifies the parts of a table. The values are in the order in which CREATE TABLE creates the parts.
 type partKind uint8
 
 const (
@@ -53,12 +59,13 @@ const (
 	policyPart
 )
 
-// columnID is that of a column. PostgreSQL lists the last one first.
+// columnID returns the dependentID of a column. The position is negated because PostgreSQL lists the last column
+// first.
 func columnID(t *catalog.Table, column int) dependentID {
 	return dependentID{t.OID, columnPart, -column}
 }
 
-// listedOrder compares what depends on the same thing.
+// compareDependents orders the direct dependents of one object for messages.
 func listedOrder(a, b dependent) int {
 	if a.byArray != b.byArray {
 		if a.byArray {
@@ -84,7 +91,7 @@ func (b *binder) definitionDependent(d *catalog.Definition) dependent {
 	return x
 }
 
-// definitionsIn are the sequences and types of a schema, ascending by number.
+// definitionsIn returns the sequences and types of a schema in OID order.
 func (b *binder) definitionsIn(schema object.OID) (list []*catalog.Definition) {
 	for d := range maps.Values(b.Config.Catalog.Definitions) {
 		if d.Schema == schema {
@@ -95,8 +102,8 @@ func (b *binder) definitionsIn(schema object.OID) (list []*catalog.Definition) {
 	return list
 }
 
-// describedDefinition is a definition as messages have it: "sequence s", with its schema where the search
-// path leads elsewhere.
+// describeDefinition returns a description for messages, such as "sequence s". The name is schema-qualified if the
+// search path would not find d.
 func (b *binder) describedDefinition(d *catalog.Definition) string {
 	name := d.FullName()
 	if name.Space == catalog.ExtensionNames {
@@ -117,16 +124,18 @@ func (b *binder) describedDefinition(d *catalog.Definition) string {
 	return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 }
 
-// dependencyWalk finds what depends on something, directly or not.
+// dependencyWalk finds the direct and indirect dependents of objects by depth-first search.
 type dependencyWalk struct {
 	*binder
 	seen  map[dependentID]bool
-	found []dependent // each behind all that depends on it
-	// users are what needs types and sequences, or names tables, by the numbers of these; nil until usersOf is asked.
+	found []dependent // in post-order: each object follows its dependents
+	// users maps the OID of a type, a sequence or a table used as a regclass to the objects that use it. It is nil
+	// until the first call of usersOf.
 	users map[object.OID][]dependent
 }
 
-// dependentsOf lists what depends on some things and is none of them, in PostgreSQL's order.
+// dependentsOf returns the objects that depend on roots, excluding the roots themselves, in the order in which
+// PostgreSQL lists them.
 func (b *binder) dependentsOf(roots ...dependent) ([]dependent, error) {
 	w, named := &dependencyWalk{binder: b, seen: make(map[dependentID]bool)}, make(map[dependentID]bool)
 	for _, x := range roots {
@@ -162,7 +171,6 @@ func (w *dependencyWalk) visit(x dependent) error {
 	return nil
 }
 
-// direct is what depends on something with nothing in between.
 func (w *dependencyWalk) direct(x dependent) (list []dependent, err error) {
 	snap := w.Config.Catalog
 	switch {
@@ -189,7 +197,7 @@ func (w *dependencyWalk) direct(x dependent) (list []dependent, err error) {
 	return list, err
 }
 
-// usersOf is what needs a type or a sequence, or names a table as regclass.
+// usersOf returns the objects that use a type or a sequence, or that name a table as a regclass.
 func (w *dependencyWalk) usersOf(id object.OID) (_ []dependent, err error) {
 	if w.users == nil {
 		w.users, err = w.usersOfDefinitions()
@@ -197,7 +205,8 @@ func (w *dependencyWalk) usersOf(id object.OID) (_ []dependent, err error) {
 	return w.users[id], err
 }
 
-// readers are the views, foreign keys and policies with subqueries that need a column of a table, or any where it is negative.
+// referencingObjects returns the views, foreign keys and row security policies with subqueries that use a column of
+// t. A negative column matches any column.
 func (b *binder) readers(t *catalog.Table, column int) (list []dependent) {
 	for _, v := range b.Config.Catalog.ViewsOf(t.OID) {
 		if v.View.Reads(t.OID, column) {

@@ -14,7 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// partDependent is a part of a table, which goes unmentioned with that, or with one of some columns.
+// partDependent returns the dependentObject for a part of t. The part is dropped silently with the table or with
+// any of the given columns.
 func (b *binder) partDependent(t *catalog.Table, id dependentID, name string, columns ...int) dependent {
 	x := dependent{dependentID: id, name: name, partOf: t, within: []dependentID{{oid: t.OID}}}
 	for _, c := range columns {
@@ -79,7 +80,7 @@ func (b *binder) policyDependent(t *catalog.Table, i int) dependent {
 	return x
 }
 
-// partsReading are the generated columns and the policies of a table that read a column.
+// partsReading returns the generated columns and row security policies of t that read a column.
 func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
 	for i := range t.Columns {
 		if g := t.Columns[i].Generated; g != nil && slices.Contains(expr.StoredColumns(g.Expr), column) {
@@ -101,13 +102,14 @@ func policyReads(t *catalog.Table, policy, column int) bool {
 	return reads(t.Security.Policies[policy].Using) || reads(t.Security.Policies[policy].Check)
 }
 
-// definitionUsers gathers what needs types and sequences, by the numbers of these.
+// definitionUsage collects the objects that use each type or sequence.
 type definitionUsers struct {
 	*binder
 	of map[object.OID][]dependent
 }
 
-// usersOfDefinitions finds those of this database: another one may have the same extension.
+// usersOfDefinitions returns the users of each type and sequence, keyed by OID. It considers only the current
+// database, because another database may have the same extension installed.
 func (b *binder) usersOfDefinitions() (map[object.OID][]dependent, error) {
 	snap, u := b.Config.Catalog, definitionUsers{b, make(map[object.OID][]dependent)}
 	if d := snap.Type(datum.CIText); d != nil {
@@ -174,7 +176,8 @@ func (u definitionUsers) table(t *catalog.Table) {
 	}
 }
 
-// usedByPolicy are the sequences and types that a policy needs, and the tables that it names as regclass.
+// usedByPolicy returns the sequences and types that a row security policy uses, and the tables that it names as a
+// regclass.
 func (b *binder) usedByPolicy(p *catalog.RowPolicy) []use {
 	uses := b.usedIn(storedConditions(p.Using, p.Check)...)
 	for _, c := range []*catalog.Condition{p.Using, p.Check} {
@@ -185,7 +188,8 @@ func (b *binder) usedByPolicy(p *catalog.RowPolicy) []use {
 	return uses
 }
 
-// needs are the numbers of what is used, as far as it is a table or a definition of this database: a regclass may be any number.
+// dependencyOIDs returns the distinct OIDs in uses that belong to a table or definition of the current database.
+// The filter is needed because a regclass value can be any number.
 func (b *binder) needs(uses []use) (list []object.OID) {
 	snap := b.Config.Catalog
 	for _, u := range uses {
@@ -197,7 +201,7 @@ func (b *binder) needs(uses []use) (list []object.OID) {
 	return list
 }
 
-// namedIn are the types that a text of the catalog names, and what it names as regclass.
+// namedObjects returns the types and regclass targets that a stored query text names.
 func namedIn(names []catalog.NameUse) (list []use) {
 	for _, name := range names {
 		if id := cmp.Or(name.Type, name.Class); id != 0 {
@@ -207,13 +211,13 @@ func namedIn(names []catalog.NameUse) (list []use) {
 	return list
 }
 
-// use is that of a sequence, of a table as regclass, of a type, or of its arrays.
+// objectUse is a reference to a sequence, a table (as a regclass), a type, or the array type of a type.
 type use struct {
-	oid   object.OID // 0: of none
+	oid   object.OID // 0 if it refers to nothing
 	array bool
 }
 
-// add notes a user. Few use anything, so it is made when it is needed.
+// add records a user of each object in uses. The user is built lazily, because most objects use nothing.
 func (u definitionUsers) add(uses []use, user func() dependent) {
 	for _, of := range uses {
 		if of.oid != 0 {
@@ -224,7 +228,7 @@ func (u definitionUsers) add(uses []use, user func() dependent) {
 	}
 }
 
-// ofType is the use of a type; none where it is not a user's or an extension's.
+// typeUses returns a reference to t if it is a user-defined or extension type, and nil otherwise.
 func (b *binder) ofType(t datum.Type) []use {
 	if d := b.Config.Catalog.Type(t); d != nil {
 		return []use{{d.OID, t.IsArray()}}
@@ -232,7 +236,7 @@ func (b *binder) ofType(t datum.Type) []use {
 	return nil
 }
 
-// usedByDefault are the sequences and types that the default of a column needs.
+// usedByDefault returns the sequences and types that a column's default uses.
 func (b *binder) usedByDefault(c *catalog.Column) []use {
 	if c.Serial {
 		return []use{{oid: c.Sequence}}
@@ -240,7 +244,7 @@ func (b *binder) usedByDefault(c *catalog.Column) []use {
 	return b.usedIn(storedDefault(c.Default)...)
 }
 
-// usedIn are the types of which some encoded expressions have values, and the sequences and tables that they name, each once.
+// usedByExprs returns the types, sequences and tables that the encoded expressions use, without duplicates.
 func (b *binder) usedIn(stored ...[]byte) (list []use) {
 	findNode(stored, func(x expr.Expr) bool {
 		uses := b.ofType(x.Type())
@@ -260,7 +264,7 @@ func (b *binder) usedIn(stored ...[]byte) (list []use) {
 	return list
 }
 
-// alterTables takes their parts from the tables that stay.
+// alterTables returns the changes that remove the dependent parts in list from tables that are not dropped.
 func (d *drop) alterTables(list []dependent) (changes []*plan.AlterTable, err error) {
 	var alterers []*alterer
 	for _, x := range list {
@@ -276,13 +280,13 @@ func (d *drop) alterTables(list []dependent) (changes []*plan.AlterTable, err er
 			return nil, err
 		}
 	}
-	early := map[object.TableID]bool{} // views go before the columns that they read
+	early := map[object.TableID]bool{} // views dropped ahead of the columns that they read
 	for _, a := range alterers {
 		if err := a.finish(d.Context); err != nil {
 			return nil, err
 		}
-		if len(a.plan.Altered) > 0 { // they may be among the others
-			return nil, pgerror.NotSupported("dropping what a column is made of that another table needs, with CASCADE")
+		if len(a.plan.Altered) > 0 { // could conflict with the changes to the other tables
+			return nil, pgerror.NotSupported("cascading a drop to a column that another table depends on")
 		}
 		views := slices.DeleteFunc(a.plan.Drop.Tables, func(v catalog.TableRef) bool { return early[v.ID] })
 		for _, v := range views {

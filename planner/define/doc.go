@@ -1,11 +1,17 @@
-// Package define binds the statements that change the schema: CREATE, ALTER, DROP, COMMENT, GRANT and their
-// like, also of roles, policies and partitions.
+// Package define binds DDL statements: CREATE, ALTER, DROP, COMMENT, GRANT and similar statements, including those
+// for roles, placement policies and partitions.
 //
 //	p, err := define.Statement(ctx, stmt, bind.Config{Catalog: snapshot, Policies: policies})
 //
-// The result is a plan whose root holds the new descriptors, with the versions of the old ones: planner/execute
-// has the oracle make the change if these are still current. What depends on something that is dropped is found
-// here, from the snapshot, and so are the privileges that the change needs.
+// The package reads a catalog snapshot and changes nothing. The root of the returned plan holds the new descriptors
+// and the versions of the descriptors that they replace. planner/execute submits the change to the oracle, which
+// applies it only if those versions are still current. Binding also determines the privileges that the statement
+// requires and the objects that depend on a dropped object.
 //
-// A definer makes a table's descriptor of columns and constraints; an alterer applies actions to a copy of one.
+// Internally, a tableBuilder builds a table descriptor from column and constraint definitions, and a tableAlterer
+// applies ALTER TABLE actions to a copy of an existing descriptor.
+//
+// The storage key of a table (catalog.Table.PrimaryKey) identifies its rows. It is usually the declared primary
+// key. A table without a usable primary key gets a hidden uuid column as its storage key, and any declared primary
+// key is enforced by a unique index. Changing the storage key requires reinserting every row.
 package define

@@ -34,10 +34,10 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 	d.Domain = &catalog.Domain{Base: base}
 	if below != nil {
 		if below.Array {
-			return nil, pgerror.NotSupported("a domain over arrays of a domain").At(s.Type.Position())
+			return nil, pgerror.NotSupported("a domain over an array of a domain").At(s.Type.Position())
 		}
 		if len(catalog.ChainOf(below.OID, b.Config.Catalog.Definitions)) == catalog.MaxDomainDepth {
-			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "at most %d domains can be made of each other", catalog.MaxDomainDepth)
+			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "domains can be nested at most %d levels deep", catalog.MaxDomainDepth)
 		}
 		d.Domain.Over, d.Domain.Default = below.OID, b.Config.Catalog.Definitions[below.OID].Domain.Default
 	}
@@ -45,7 +45,7 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 		return nil, err
 	}
 	if size := domainSize(d.Domain); size > maxDefinition {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "the definition of domain %q has %d bytes, and can have %d", d.Name, size, maxDefinition)
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", d.Name, size, maxDefinition)
 	}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}}
 	return &plan.Plan{Tag: "CREATE DOMAIN", Root: out}, nil
@@ -77,7 +77,7 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 				return err
 			}
 			if checks = append(checks, check); checksSize(checks) > maxDefinition {
-				d.Domain.Checks = checks // for the caller to refuse
+				d.Domain.Checks = checks // the caller rejects the oversized definition
 				return nil
 			}
 		case ast.UniqueConstraint:
@@ -87,7 +87,7 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 		case ast.ForeignKeyConstraint:
 			return pgerror.New(pgerror.SyntaxError, "foreign key constraints not possible for domains")
 		default:
-			return pgerror.NotSupported("this constraint of a domain").At(c.Position())
+			return pgerror.NotSupported("this kind of domain constraint").At(c.Position())
 		}
 	}
 	if null && notNull {
@@ -100,7 +100,7 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 	return nil
 }
 
-// domainCheck binds a CHECK of a domain, in which VALUE is the value.
+// domainCheck binds a check constraint of a domain, in which the keyword VALUE refers to the value being checked.
 func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []catalog.Check) (catalog.Check, error) {
 	value := &catalog.Table{Columns: []catalog.Column{{Name: "value", Type: d.Domain.Base}}}
 	p := &bind.Clause{Name: "check constraints", NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(value),
@@ -121,7 +121,7 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 		case *expr.Column:
 			return expr.NewColumn(0, e.Typ, expr.DomainValue), nil
 		case *expr.Domain:
-			return nil, pgerror.NotSupported("a domain in a condition of a domain").At(c.Position())
+			return nil, pgerror.NotSupported("using a domain in a domain constraint").At(c.Position())
 		}
 		return e, nil
 	}); err != nil {
@@ -148,7 +148,7 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 	return check, bind.At(err, c.Expr)
 }
 
-// domainSize is about what a domain takes, in the catalog and in each column that is of it.
+// domainSize estimates the bytes that a domain occupies in the catalog, and again in each column of that domain.
 func domainSize(d *catalog.Domain) int {
 	size := 0
 	if d.Default != nil {

@@ -85,7 +85,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "TRUNCATE TABLE", Root: out}, nil
 }
 
-// truncateReferrers adds the tables whose foreign keys refer to those that are emptied.
+// truncateReferrers adds the tables whose foreign keys reference a truncated table, recursively.
 func (b *binder) truncateReferrers(out *plan.Truncate) {
 	for i := 0; i < len(out.Spec.Tables); i++ {
 		for _, r := range b.Config.Catalog.Referrers(b.Config.Catalog.Tables[out.Spec.Tables[i].ID]) {

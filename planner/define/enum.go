@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxLabel is the length of a label in bytes.
+// maxLabel is the maximum length of an enum label in bytes.
 const maxLabel = 63
 
 func checkLabel(label string) error {
@@ -19,8 +19,8 @@ func checkLabel(label string) error {
 	return nil
 }
 
-// checkLabels checks the labels of a new enum. It refuses more than a definition has room for at once: the
-// oracle has its own bound, but all would have to be sent to it.
+// checkLabels validates the labels of a new enum. It rejects an oversized list early. The oracle enforces its own
+// limit, but only after receiving the whole list.
 func checkLabels(labels []string) error {
 	size, seen := 0, make(map[string]bool)
 	for _, label := range labels {
@@ -28,10 +28,10 @@ func checkLabels(labels []string) error {
 			return err
 		}
 		if size += len(label); size > maxDefinition {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "the labels of an enum can have %d bytes", maxDefinition)
+			return pgerror.New(pgerror.ProgramLimitExceeded, "enum labels can total at most %d bytes", maxDefinition)
 		}
 		if seen[label] {
-			return pgerror.New(pgerror.UniqueViolation, "enum label %q is given twice", label)
+			return pgerror.New(pgerror.UniqueViolation, "enum label %q specified more than once", label)
 		}
 		seen[label] = true
 	}
@@ -60,7 +60,7 @@ func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "CREATE TYPE", Root: out}, nil
 }
 
-// newTypeName refuses the name of a type, or of a table: a table is a type, too.
+// checkNewTypeName fails if a type or a table already has d's name. Every table also defines a type.
 func (b *binder) newTypeName(d *catalog.Definition) error {
 	snap := b.Config.Catalog
 	if snap.Definition(d.FullName()) != nil || snap.Names[catalog.Name{Schema: d.Schema, Name: d.Name}] != nil {
@@ -69,7 +69,7 @@ func (b *binder) newTypeName(d *catalog.Definition) error {
 	return nil
 }
 
-// changedType finds the type that a schema change names.
+// existingType looks up the type that a DDL statement names.
 func (b *binder) changedType(n ast.TableName) (*catalog.Definition, error) {
 	if n.Schema != "" && b.SchemaNamed(n.Schema) == nil {
 		return nil, bind.NoSchema(n.Schema)
@@ -133,7 +133,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	return p, err
 }
 
-// addValue adds a value to an enum. A notice says that it has it.
+// addEnumValue adds a value to an enum. With IF NOT EXISTS, it returns a notice if the value already exists.
 func addValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
 	if err := checkLabel(*s.Add); err != nil {
 		return nil, err
@@ -155,8 +155,8 @@ func addValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
 		}
 	}
 	if !e.Insert(at, *s.Add) {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "there is no room for another value beside %q", *s.Neighbour).
-			WithHint("Make a new type, and ALTER COLUMN ... TYPE.")
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "no sort position is left for a new enum value next to %q", *s.Neighbour).
+			WithHint("Create a new type and convert the columns with ALTER COLUMN ... TYPE.")
 	}
 	return nil, nil
 }
@@ -192,7 +192,7 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 	return d.plan("DROP TYPE", s.Cascade)
 }
 
-// isDomain refuses a type that is no domain where one is wanted.
+// checkIsDomain fails if wanted is true and d is not a domain.
 func isDomain(d *catalog.Definition, wanted bool) error {
 	if wanted && d.Domain == nil {
 		return pgerror.New(pgerror.WrongObjectType, "%q is not a domain", d.Name)

@@ -61,10 +61,11 @@ func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER EXTENSION", Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 }
 
-// ofExtension reports whether a type is that of an extension, whose name it has.
+// isExtensionType reports whether d is a type that belongs to an extension. Such a type has the name of its
+// extension.
 func ofExtension(d *catalog.Definition) bool { return datum.Type{OID: uint32(d.OID)}.IsCIText() }
 
-// refuseExtensionType refuses a statement about the type of an extension: the oracle keeps nothing about that.
+// rejectExtensionType fails if d belongs to an extension, because the oracle stores nothing about such types.
 func refuseExtensionType(d *catalog.Definition, statement string) error {
 	if ofExtension(d) {
 		return pgerror.NotSupported("%s %s, which belongs to an extension,", statement, d.Name)

@@ -12,13 +12,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// pendingKey is a FOREIGN KEY that waits until the keys of its own table are known.
+// pendingKey is a foreign key, unique or primary key constraint that is bound once the table's columns and keys are
+// known.
 type pendingKey struct {
 	con     *ast.Constraint
 	columns []int
 }
 
-// foreignKeys adds those that wait.
 func (d *definer) foreignKeys() error {
 	for _, k := range d.keys {
 		if err := d.foreignKey(k.con, k.columns); err != nil {
@@ -29,13 +29,13 @@ func (d *definer) foreignKeys() error {
 	return nil
 }
 
-// maxForeignKeys bounds those of one table.
+// maxForeignKeys is the maximum number of foreign keys per table.
 const maxForeignKeys = 1000
 
 func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
 	t := d.table
 	if len(t.ForeignKeys) >= maxForeignKeys {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a table can have %d foreign keys", maxForeignKeys)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d foreign keys", maxForeignKeys)
 	}
 	if err := d.binder.Interrupted(); err != nil {
 		return err
@@ -77,7 +77,8 @@ func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
 	return err
 }
 
-// sets notes which columns ON DELETE sets, and refuses actions that would set generated ones.
+// bindSetColumns records the column list of ON DELETE SET NULL or SET DEFAULT. It also rejects referential actions
+// that would assign to a generated column.
 func (d *definer) sets(k *catalog.ForeignKey, names []ast.Ident) error {
 	for _, name := range names {
 		at := slices.IndexFunc(k.Columns, func(c int) bool { return d.table.Columns[c].Name == name.Name })
@@ -104,7 +105,7 @@ func (d *definer) sets(k *catalog.ForeignKey, names []ast.Ident) error {
 	return pgerror.New(pgerror.SyntaxError, "invalid ON %s action for foreign key constraint containing generated column", clause)
 }
 
-// refers refuses a foreign key whose column has values that the parent's cannot be looked up by.
+// checkReferenceTypes fails if values of the child column cannot be used to look up the parent column.
 func refers(key string, parent, child *catalog.Column) error {
 	if plan.Referable(child.Type, parent.Type) {
 		return nil
@@ -113,7 +114,7 @@ func refers(key string, parent, child *catalog.Column) error {
 		WithDetail("Key columns %q and %q are of incompatible types: %s and %s.", child.Name, parent.Name, child.Type.WithMod(-1), parent.Type.WithMod(-1))
 }
 
-// parent finds the table that a foreign key refers to, which may be the one that is being made.
+// referencedTable looks up the table that a foreign key references, which may be the table being defined.
 func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 	found, err := d.binder.Lookup(*n)
 	switch {
@@ -135,7 +136,7 @@ func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 	return found.Table, nil
 }
 
-// asBuilt is a table as it will be when the statement has built its indexes.
+// withIndexesBuilt returns a copy of t as it will be after the statement has built its indexes.
 func asBuilt(t *catalog.Table) *catalog.Table {
 	built := *t
 	built.Indexes = slices.Clone(t.Indexes)
@@ -146,7 +147,7 @@ func asBuilt(t *catalog.Table) *catalog.Table {
 	return &built
 }
 
-// namesNew reports whether a name would find the table that is being made, if it were there.
+// namesNewTable reports whether n would resolve to the table being created if that table already existed.
 func (d *definer) namesNew(n *ast.TableName) bool {
 	if d.table.ID != 0 || n.Name != d.table.Name {
 		return false
@@ -166,8 +167,8 @@ func (d *definer) namesNew(n *ast.TableName) bool {
 	return false
 }
 
-// referenced are the columns that a foreign key refers to: those that it names, or the primary key. No
-// two rows may have the same values in them.
+// referencedColumns returns the columns that a foreign key references: the listed columns, or else the primary key.
+// A non-deferrable unique key must cover them.
 func (d *definer) referenced(con *ast.Constraint, parent *catalog.Table, count int) ([]int, error) {
 	if con.RefColumns == nil {
 		key := parent.DeclaredKey()

@@ -12,13 +12,12 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// pendingValue is a generated column whose expression waits until all columns are known.
+// pendingGeneratedColumn is a generated column whose expression is bound once all columns are known.
 type pendingValue struct {
 	column int
 	con    *ast.Constraint
 }
 
-// generated binds the expressions of generated columns that wait.
 func (d *definer) generated() error {
 	for _, g := range d.values {
 		c := &d.table.Columns[g.column]
@@ -47,7 +46,7 @@ func (d *definer) generated() error {
 	return nil
 }
 
-// reproducible refuses a generation expression whose value does not follow from the other columns.
+// checkGenerationExpr rejects a generation expression that is not immutable or that reads another generated column.
 func (d *definer) reproducible(x expr.Expr, con *ast.Constraint) error {
 	used := map[int]bool{}
 	expr.Columns(x, used)
@@ -64,7 +63,7 @@ func (d *definer) reproducible(x expr.Expr, con *ast.Constraint) error {
 	return nil
 }
 
-// generatedFrom are the generated columns that read a column.
+// generatedFrom returns the generated columns that read a column.
 func (a *alterer) generatedFrom(column int) (list []int, err error) {
 	for i := range a.table.Columns {
 		if c := &a.table.Columns[i]; c.Generated != nil && !c.Dropped {
@@ -80,7 +79,7 @@ func (a *alterer) generatedFrom(column int) (list []int, err error) {
 	return list, nil
 }
 
-// dropGeneratedFrom drops the generated columns that read a column, and lists them with what went with them.
+// dropGeneratedFrom drops the generated columns that read a column. It returns them together with their dependents.
 func (a *alterer) dropGeneratedFrom(column int) (list []dependent, err error) {
 	generated, err := a.generatedFrom(column)
 	for _, i := range generated {
@@ -94,7 +93,7 @@ func (a *alterer) dropGeneratedFrom(column int) (list []dependent, err error) {
 	return list, err
 }
 
-// drawing lists what draws from a sequence that goes with a column: the defaults of other columns, and domains.
+// ownedSequenceUsers returns the domains and the defaults of other columns that use a sequence owned by the column.
 func (a *alterer) drawing(column int) (list []dependent, err error) {
 	snap := a.binder.Config.Catalog
 	for _, seq := range snap.Sequences(a.base) {
@@ -127,7 +126,7 @@ func (a *alterer) drawing(column int) (list []dependent, err error) {
 	return list, nil
 }
 
-// dropDefaultsDrawing drops the defaults of other columns that draw from a sequence which goes with a column, and lists them.
+// dropSequenceDefaults drops and returns the defaults of other columns that use a sequence owned by the column.
 func (a *alterer) dropDefaultsDrawing(column int, cascade bool) ([]dependent, error) {
 	list, err := a.drawing(column)
 	for _, x := range list {
@@ -141,7 +140,7 @@ func (a *alterer) dropDefaultsDrawing(column int, cascade bool) ([]dependent, er
 	return list, err
 }
 
-// defaultsStand refuses a new default that names a view or a sequence which the statement drops.
+// checkDefaultDependencies fails if a new default refers to a view or sequence that the same statement drops.
 func (a *alterer) defaultsStand() error {
 	gone := make(map[object.OID]string)
 	for _, ref := range a.plan.Drop.Tables {
@@ -168,7 +167,7 @@ func (a *alterer) defaultsStand() error {
 	return nil
 }
 
-// dropExpression makes a generated column one like others.
+// dropExpression turns a generated column into an ordinary column.
 func (a *alterer) dropExpression(x *ast.AlterColumn, i int) error {
 	c := &a.table.Columns[i]
 	switch {

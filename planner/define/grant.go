@@ -46,7 +46,7 @@ func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
 	return &plan.Plan{Tag: tag, Root: g.plan}, nil
 }
 
-// grantees finds the roles that are given something, or lose it. Each comes once, however often it is named.
+// grantees resolves the roles that receive or lose privileges, and removes duplicates.
 func (b *binder) grantees(names []ast.RoleName) (list []object.RoleID, err error) {
 	named := make(map[object.RoleID]bool)
 	for _, name := range names {
@@ -67,14 +67,14 @@ func (b *binder) grantees(names []ast.RoleName) (list []object.RoleID, err error
 	return list, nil
 }
 
-// granter binds a GRANT, object after object.
+// grantBinder binds a GRANT or REVOKE statement, one object at a time.
 type granter struct {
 	catalog.Grant
 	binder *binder
 	stmt   *ast.Grant
 	actor  *catalog.Actor
 	plan   *plan.Grant
-	at     map[object.OID]int // where the entries are in the plan's change
+	at     map[object.OID]int // position of each object's entry in plan.Change.Set
 }
 
 func (g *granter) objects() error {
@@ -129,7 +129,7 @@ func (g *granter) objects() error {
 	return nil
 }
 
-// allOf binds ALL TABLES IN SCHEMA and its like.
+// bindAllInSchema binds ALL TABLES, ALL SEQUENCES or ALL ROUTINES IN SCHEMA.
 func (g *granter) allOf(schema *catalog.Schema) error {
 	if g.stmt.On == ast.OnRoutinesOfSchema {
 		return g.routinesOf(schema)
@@ -152,7 +152,6 @@ func (g *granter) allOf(schema *catalog.Schema) error {
 	return nil
 }
 
-// sequencesOf binds ALL SEQUENCES IN SCHEMA.
 func (g *granter) sequencesOf(schema *catalog.Schema) error {
 	for _, d := range g.binder.definitionsIn(schema.ID) {
 		if d.Sequence == nil {
@@ -165,7 +164,7 @@ func (g *granter) sequencesOf(schema *catalog.Schema) error {
 	return nil
 }
 
-// routinesOf binds ALL ROUTINES IN SCHEMA: there are none but the system's.
+// bindAllRoutines binds ALL ROUTINES IN SCHEMA. Only built-in routines exist, so there is nothing to change.
 func (g *granter) routinesOf(schema *catalog.Schema) error {
 	for _, p := range g.stmt.Privileges {
 		if _, err := rightOf(&p, privilege.Execute, "function"); err != nil {
@@ -178,7 +177,7 @@ func (g *granter) routinesOf(schema *catalog.Schema) error {
 	return nil
 }
 
-// Sequence binds the privileges on a sequence, which can be named as a table is.
+// bindSequence binds privileges on a sequence, which the statement may also name with ON TABLE.
 func (g *granter) sequence(seq *catalog.Definition) error {
 	if g.stmt.On != ast.OnTable {
 		return g.whole(seq.OID, catalog.SequenceClass, seq.Name)
@@ -203,7 +202,7 @@ func (g *granter) sequence(seq *catalog.Definition) error {
 	return g.change(seq.OID, catalog.SequenceClass, seq.Name)
 }
 
-// Table binds the privileges on a table, and on columns of it.
+// bindTable binds privileges on a table and its columns.
 func (g *granter) table(t *catalog.Table) error {
 	g.Rights, g.Columns, g.Table = 0, nil, t
 	if g.All {
@@ -236,7 +235,7 @@ func (g *granter) table(t *catalog.Table) error {
 	return g.change(t.OID, catalog.TableClass, t.Name)
 }
 
-// whole binds the privileges on what has no columns.
+// bindObject binds privileges on an object that has no columns.
 func (g *granter) whole(id object.OID, c catalog.Class, name string) error {
 	g.Rights = 0
 	if g.All {
@@ -255,8 +254,8 @@ func (g *granter) whole(id object.OID, c catalog.Class, name string) error {
 	return g.change(id, c, name)
 }
 
-// rightOf finds the privilege that a word means, which has to be one of those that there are on
-// something.
+// parsePrivilege returns the privilege that p names, which must be in valid. on names the kind of object in the
+// error message.
 func rightOf(p *ast.Privilege, valid privilege.Set, on string) (privilege.Set, error) {
 	if p.Name == "" {
 		return valid, nil
@@ -275,7 +274,7 @@ func rightOf(p *ast.Privilege, valid privilege.Set, on string) (privilege.Set, e
 	return right, nil
 }
 
-// change adds what becomes of an entry to the plan.
+// applyToEntry applies the grant or revoke to an object's catalog entry and records the result in the plan.
 func (g *granter) change(id object.OID, c catalog.Class, name string) error {
 	if err := g.binder.Interrupted(); err != nil {
 		return err

@@ -11,14 +11,14 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// groupOf takes the group out of a table's options. Without these it is the one that the table
-// has.
+// extractPlacementGroup returns the placement group that options specify, and the remaining options. If options
+// specify none, it returns the table's current placement group.
 func groupOf(t *catalog.Table, options map[string]string) (catalog.Group, map[string]string, error) {
 	columns, grouped := options[catalog.GroupOption]
 	name, named := options[catalog.GroupNameOption]
 	switch {
 	case named && !grouped:
-		return catalog.Group{}, nil, pgerror.New(pgerror.InvalidParameterValue, "option %q needs option %q", catalog.GroupNameOption, catalog.GroupOption)
+		return catalog.Group{}, nil, pgerror.New(pgerror.InvalidParameterValue, "option %q requires option %q", catalog.GroupNameOption, catalog.GroupOption)
 	case !grouped:
 		return t.Placement.Group, options, nil
 	case !named:
@@ -37,23 +37,24 @@ func groupOf(t *catalog.Table, options map[string]string) (catalog.Group, map[st
 	return catalog.Group{Name: name, Columns: n}, options, err
 }
 
-// groupColumns counts the columns that a list names. They are the first ones of the key (groupedKey).
+// countGroupColumns returns the number of columns in list. They must be a prefix of the storage key (see
+// prefixKeyWithGroup).
 func groupColumns(t *catalog.Table, list string) (int, error) {
 	columns, err := columnList(t, list)
 	if err != nil {
 		return 0, err
 	}
 	if !beginsWith(t.PrimaryKey, columns) {
-		return 0, pgerror.New(pgerror.InternalError, "the key of table %q does not begin with its group", t.Name)
+		return 0, pgerror.New(pgerror.InternalError, "key of table %q does not begin with its placement group columns", t.Name)
 	}
 	return len(columns), nil
 }
 
-// columnList finds the columns that option placement.group names.
+// parseGroupColumns resolves the column list of the option placement.group.
 func columnList(t *catalog.Table, list string) (columns []int, err error) {
 	invalid := func(detail string, args ...any) error {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid value for option %q: %s", catalog.GroupOption, list).
-			WithDetail(detail, args...).WithHint("It lists columns of the table, separated by commas.")
+			WithDetail(detail, args...).WithHint("Specify a comma-separated list of the table's columns.")
 	}
 	for name := range strings.SplitSeq(list, ",") {
 		name = strings.TrimSpace(name)
@@ -62,20 +63,20 @@ func columnList(t *catalog.Table, list string) (columns []int, err error) {
 			return nil, invalid("The table has no column %q.", name)
 		}
 		if slices.Contains(columns, i) {
-			return nil, invalid("It names column %q twice.", name)
+			return nil, invalid("Column %q is listed more than once.", name)
 		}
 		columns = append(columns, i)
 	}
 	return columns, nil
 }
 
-// beginsWith reports whether a key begins with some columns, in any order.
+// beginsWith reports whether key begins with the given columns, in any order.
 func beginsWith(key, columns []int) bool {
 	return len(columns) <= len(key) && !slices.ContainsFunc(key[:len(columns)], func(c int) bool { return !slices.Contains(columns, c) })
 }
 
-// groupedKey has the key of a new table's objects begin with the columns of their group. Where the primary key does
-// not, it becomes a unique index, whose entries say in which group a row is.
+// prefixKeyWithGroup makes the storage key begin with the placement group columns. If the declared primary key does
+// not begin with them, it becomes a unique index, whose entries identify each row's placement group.
 func (d *definer) groupedKey(options map[string]string) error {
 	t := d.table
 	list, grouped := options[catalog.GroupOption]
@@ -92,8 +93,8 @@ func (d *definer) groupedKey(options map[string]string) error {
 			return err
 		}
 		if !c.NotNull {
-			return pgerror.New(pgerror.InvalidTableDefinition, "column %q can be NULL, and option %q names it", c.Name, catalog.GroupOption).
-				WithHint("Each row is in a group: declare the column NOT NULL.")
+			return pgerror.New(pgerror.InvalidTableDefinition, "nullable column %q cannot be used in option %q", c.Name, catalog.GroupOption).
+				WithHint("Every row must belong to a placement group. Declare the column NOT NULL.")
 		}
 	}
 	declared, name, hidden := t.PrimaryKey, t.KeyName, t.HiddenKey()
@@ -113,12 +114,12 @@ func (d *definer) groupedKey(options map[string]string) error {
 	return d.unique(&ast.Constraint{Kind: ast.PrimaryKeyConstraint, Name: name}, declared)
 }
 
-// joinGroups checks that t may share the placement groups that g names, if other tables already have them. It returns g
-// with the id of those groups; the oracle rejects the change if the name has come to mean other groups. named is false if
-// the name is only the default, the table's own name.
+// joinPlacementGroups checks that t may share the placement groups that g names, if other tables already use them.
+// It returns g with the id of those groups. The oracle rejects the change if the name refers to other groups by
+// then. named is false if the name is just the default, the table's own name.
 //
-// A table constrains how the groups that it shares are placed and moved, so the role must own, or have the MOVE privilege on,
-// every table that has them.
+// A table constrains how the placement groups that it shares are placed and moved. The role must therefore own, or
+// have the MOVE privilege on, every table that uses them.
 func (b *binder) joinGroups(t *catalog.Table, g catalog.Group, named bool) (catalog.Group, error) {
 	if g.Columns == 0 || g.ID != 0 {
 		return g, nil
@@ -132,7 +133,7 @@ func (b *binder) joinGroups(t *catalog.Table, g catalog.Group, named bool) (cata
 		e := snap.Entry(member.OID, catalog.TableClass)
 		if !named && e.Owner != owner { // another role could have taken the name to attach its table to this one
 			return g, pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist", g.Name).
-				WithDetail("Table %q of another role has them.", member.Name).
+				WithDetail("They are used by table %q, which belongs to another role.", member.Name).
 				WithHint("Set option %q to share these groups or to choose another name.", catalog.GroupNameOption)
 		}
 		if !actor.Owns(e) {
@@ -143,15 +144,15 @@ func (b *binder) joinGroups(t *catalog.Table, g catalog.Group, named bool) (cata
 	return g, nil
 }
 
-// setGroup gives a table, whose policy has accepted it, its group.
+// setPlacementGroup assigns g to a table whose placement policy has already accepted the table.
 func setGroup(t *catalog.Table, g catalog.Group) error {
 	if g.Columns == 0 {
 		return nil
 	}
 	p := &t.Placement
 	if p.Static && len(p.Columns) > 0 && slices.Max(p.Columns) >= g.Columns {
-		return pgerror.New(pgerror.InvalidParameterValue, "placement %q divides the groups of table %q", p.Policy, t.Name).
-			WithDetail("It goes by columns of the primary key that are not in option %q.", catalog.GroupOption)
+		return pgerror.New(pgerror.InvalidParameterValue, "placement %q would split the placement groups of table %q", p.Policy, t.Name).
+			WithDetail("The placement depends on primary key columns that are not in option %q.", catalog.GroupOption)
 	}
 	p.Group, p.Columns = g, make([]int, g.Columns)
 	for i := range p.Columns {
@@ -160,8 +161,8 @@ func setGroup(t *catalog.Table, g catalog.Group) error {
 	return nil
 }
 
-// regroup has the rows get the keys that a change of the placement's options asks for: it may put them into groups, into
-// others, or take them out of theirs. Where the groups stay, their option is taken out.
+// regroup changes the storage key if the new placement options add, change or remove the table's placement groups.
+// If the groups stay the same, it removes the group options from o.
 func (a *alterer) regroup(o *placing) error {
 	t := a.table
 	g := t.Placement.Group
@@ -186,7 +187,7 @@ func (a *alterer) regroup(o *placing) error {
 	return a.groupedKey(o.options)
 }
 
-// ungroup gives the objects of a table the key that they would have without groups.
+// ungroup restores the storage key that the table would have without placement groups.
 func (a *alterer) ungroup() {
 	t := a.table
 	if t.Placement.Group.Columns == 0 {

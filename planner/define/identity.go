@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// identity is ALTER COLUMN ... ADD GENERATED ... AS IDENTITY, DROP IDENTITY, and what changes the column's
-// sequence.
+// alterColumnIdentity handles ALTER COLUMN ... ADD GENERATED ... AS IDENTITY, DROP IDENTITY, and changes to the
+// column's sequence.
 func (a *alterer) identity(x *ast.AlterColumn, i int) error {
 	t, c := a.table, &a.table.Columns[i]
 	wrong := func(format string) *pgerror.Error {
@@ -49,11 +49,12 @@ func (a *alterer) identity(x *ast.AlterColumn, i int) error {
 	return a.alterIdentity(x, c, &x.Identity.Sequence)
 }
 
-// alterIdentity applies options to the sequence of an identity column, as the statement has left it so far.
+// alterIdentitySequence applies options to the sequence of an identity column, on top of the statement's earlier
+// changes to it.
 func (a *alterer) alterIdentity(x *ast.AlterColumn, c *catalog.Column, o *ast.SequenceOptions) error {
 	old := a.binder.Config.Catalog.SequenceOf(c)
 	if old == nil {
-		return pgerror.NotSupported("changing the sequence of a column that the statement adds").At(x.Position())
+		return pgerror.NotSupported("changing the sequence of a column added by the same statement").At(x.Position())
 	}
 	at := slices.IndexFunc(a.definitions, func(d catalog.Definition) bool { return d.OID == old.OID })
 	if at < 0 {
@@ -64,7 +65,7 @@ func (a *alterer) alterIdentity(x *ast.AlterColumn, c *catalog.Column, o *ast.Se
 	return a.binder.applyOptions(a.definitions[at].Sequence, o, false)
 }
 
-// alterSequenceAsTable binds an ALTER TABLE that names a sequence, as pg_dump writes it.
+// alterSequenceAsTable binds an ALTER TABLE that names a sequence. pg_dump emits such statements.
 func (b *binder) alterSequenceAsTable(s *ast.AlterTable) (*plan.Plan, error) {
 	as := &ast.AlterSequence{Pos: s.Pos, IfExists: s.IfExists, Name: s.Table.Name}
 	switch x := s.Actions[0].(type) {

@@ -45,13 +45,14 @@ func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Pla
 	return p, a.finish(ctx)
 }
 
-// relationExists reports whether a table, an index or a sequence has a name.
+// relationExists reports whether a table, index or sequence has the name n.
 func (b *binder) relationExists(n catalog.Name) bool {
 	of, _ := b.Config.Catalog.IndexNamed(n)
 	return of != nil || b.Config.Catalog.Names[n] != nil || b.Config.Catalog.Defined[n] != 0
 }
 
-// relationExists is the binder's, but for indexes that the statement has taken from the table.
+// relationExists is like binder.relationExists, but takes into account the indexes that the statement has added or
+// dropped.
 func (d *definer) relationExists(name string) bool {
 	n := catalog.Name{Schema: d.table.Schema, Name: name}
 	if of, _ := d.binder.Config.Catalog.IndexNamed(n); of != nil && of.OID == d.table.OID {
@@ -60,7 +61,7 @@ func (d *definer) relationExists(name string) bool {
 	return name == d.table.Name || d.table.HasIndex(name) || d.binder.relationExists(n)
 }
 
-// index adds an index to the table.
+// defineIndex adds the index that s describes to the table.
 func (a *alterer) index(s *ast.CreateIndex) error {
 	x := catalog.Index{Name: s.Name, Method: s.Method, Unique: s.Unique, NullsNotDistinct: s.Unique && s.NullsNotDistinct, Scope: catalog.IndexScope(s.Scope)}
 	switch x.Method {
@@ -74,7 +75,7 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "access method %q does not support unique indexes", x.Method)
 	}
 	if x.Global() && x.Method != "btree" && x.Method != "hash" {
-		return pgerror.NotSupported("a global index by access method %q", x.Method)
+		return pgerror.NotSupported("a global index with access method %q", x.Method)
 	}
 	if len(s.Keys)+len(s.Include) > maxKeyColumns {
 		return pgerror.New(pgerror.TooManyColumns, "cannot use more than %d columns in an index", maxKeyColumns)
@@ -113,12 +114,12 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 		return err
 	}
 	if !x.Global() && index.New(a.table, &x) == nil {
-		a.noteUnused(&x, "Data is kept for btree and hash indexes over columns, lower(), upper(), texts in jsonb and simple operators.")
+		a.noteUnused(&x, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
 	}
 	return a.addIndex(x)
 }
 
-// keyName is what an expression adds to the name of its index.
+// exprKeyName returns the part of a generated index name that stands for an expression key.
 func keyName(e ast.Expr) string {
 	if name := (ast.SelectItem{Expr: e}).Name(); name != "?column?" {
 		return name
@@ -126,7 +127,7 @@ func keyName(e ast.Expr) string {
 	return "expr"
 }
 
-// nameParts are the names of an index's keys and included columns, with numbers behind those that come again.
+// indexNameParts returns the names of an index's keys and included columns. Repeated names get a numeric suffix.
 func (d *definer) nameParts(keys []string, include []int) (parts []string) {
 	for _, c := range include {
 		keys = append(keys, d.table.Columns[c].Name)
@@ -141,7 +142,7 @@ func (d *definer) nameParts(keys []string, include []int) (parts []string) {
 	return parts
 }
 
-// included finds the columns of INCLUDE.
+// includeColumns resolves the columns of an INCLUDE clause.
 func (d *definer) included(names []ast.Ident) (list []int, err error) {
 	for _, name := range names {
 		i := d.find(name.Name)
@@ -158,7 +159,8 @@ func (a *alterer) noteUnused(x *catalog.Index, why string) {
 		Message: fmt.Sprintf("index %q is in the catalog, but queries do not use it", x.Name), Detail: why})
 }
 
-// limitIndexes has the newest local indexes go without entries where the log has no time for the expressions of all.
+// limitIndexCost stops maintaining entries for the newest local indexes if evaluating all index expressions would
+// take too long while a log entry is applied.
 func (a *alterer) limitIndexes() {
 	left := index.MaxNodes
 	for i := range a.table.Indexes {
@@ -171,7 +173,7 @@ func (a *alterer) limitIndexes() {
 			x.Ordered = false
 		default:
 			x.Costly = true
-			a.noteUnused(x, "The expressions and conditions of the table's indexes would take too long to compute for each row.")
+			a.noteUnused(x, "The expressions and predicates of the table's indexes would take too long to evaluate for each row.")
 		}
 	}
 }
@@ -196,13 +198,13 @@ func (a *alterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 	if err == nil {
 		out.Type = x.Type()
 	}
-	if c, ok := x.(*expr.Column); ok { // in parentheses
+	if c, ok := x.(*expr.Column); ok { // a plain column in parentheses
 		out.Column, out.Value = c.Index, nil
 	}
 	return out, err
 }
 
-// rowExpression binds an expression of an index: a condition, or a key.
+// bindIndexExpr binds an index predicate if condition is true, and a key expression otherwise.
 func (a *alterer) rowExpression(e ast.Expr, text string, condition bool) (*catalog.Condition, error) {
 	clause, what := "index expressions", "index expression"
 	if condition {
@@ -230,8 +232,8 @@ func (a *alterer) rowExpression(e ast.Expr, text string, condition bool) (*catal
 	return &catalog.Condition{Text: strings.TrimSpace(text), Expr: encoded}, err
 }
 
-// immutable reports whether an expression has the same value in all sessions, and at all times. PostgreSQL counts
-// the texts of floats and of bytea among these.
+// immutable reports whether x has the same value in every session and at all times. As in PostgreSQL, casts from
+// floats and bytea to text count as immutable.
 func immutable(x expr.Expr) bool {
 	x, err := expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
 		if c, ok := e.(*expr.Cast); ok && (c.Arg.Type().IsFloat() || c.Arg.Type().Is(datum.Bytea)) && expr.VolatilityOf(c.Arg) == expr.Immutable && !expr.NeedsSession(c.Arg) {
@@ -242,7 +244,7 @@ func immutable(x expr.Expr) bool {
 	return err == nil && expr.VolatilityOf(x) == expr.Immutable && !expr.NeedsSession(x)
 }
 
-// indexName makes the name of an index as PostgreSQL does.
+// chooseIndexName generates an unused index name as PostgreSQL does.
 func (d *definer) indexName(columns []string, label string) string {
 	names := constraintNames(d.table)
 	taken := func(name string) bool {
@@ -255,26 +257,27 @@ func (d *definer) indexName(columns []string, label string) string {
 	return name
 }
 
-// maxIndexes bounds those of one table: the log writes a row with its entries at once, which are some 10 us for a long one.
+// maxIndexes is the maximum number of indexes per table. Applying a log entry writes a row and all its index
+// entries in one step, and a long entry takes about 10 microseconds.
 const maxIndexes = 500
 
-// addIndex adds an index; that of a table which may have rows is to be built.
+// addIndex adds an index. A global index on an existing table is marked as still to be built.
 func (d *definer) addIndex(x catalog.Index) (err error) {
 	if len(d.table.Indexes) >= maxIndexes {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a table can have %d indexes", maxIndexes)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d indexes", maxIndexes)
 	}
 	x.Building, x.Ordered = x.Global() && d.table.ID != 0, x.Unique
 	x.Reads, err = readsOf(&x)
 	at := len(d.table.Indexes)
-	if x.Primary && d.table.ID == 0 { // wherever the statement names it
+	if x.Primary && d.table.ID == 0 { // the primary key comes first, regardless of statement order
 		at = 0
 	}
 	d.table.Indexes = slices.Insert(d.table.Indexes, at, x)
 	return err
 }
 
-// unique adds a UNIQUE constraint, or a primary key to a table that there is. One that the primary key or another such constraint has said before
-// is none of its own.
+// addUniqueConstraint adds a UNIQUE constraint or an index-backed primary key. In CREATE TABLE, a UNIQUE constraint
+// that duplicates the primary key or an earlier constraint is skipped.
 func (d *definer) unique(con *ast.Constraint, columns []int) error {
 	t := d.table
 	include, err := d.included(con.Include)
@@ -352,8 +355,8 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 			return nil, err
 		}
 		switch {
-		case len(all) > 1 && len(a.plan.Altered) > 0: // they may be among the others
-			return nil, pgerror.NotSupported("dropping indexes of several tables and foreign keys that need them in one statement")
+		case len(all) > 1 && len(a.plan.Altered) > 0: // could conflict with the changes to the other tables
+			return nil, pgerror.NotSupported("dropping indexes of several tables together with dependent foreign keys in one statement")
 		case i == 0:
 			out = a.plan
 		default:
@@ -364,7 +367,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 	return &plan.Plan{Tag: "DROP INDEX", Root: out}, nil
 }
 
-// removeIndex takes an index from the table, with the foreign keys that need it, or is refused for them.
+// removeIndex drops index i and the foreign keys that depend on it. Without cascade it fails if there are any.
 func (a *alterer) removeIndex(i int, cascade bool, what string) error {
 	index := a.table.Indexes[i]
 	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool { return a.needsIndex(k, index.OID) }, "index "+index.Name)
@@ -373,7 +376,7 @@ func (a *alterer) removeIndex(i int, cascade bool, what string) error {
 	}
 	if a.table.Indexes[i].Primary {
 		if last := a.table.PrimaryKey[len(a.table.PrimaryKey)-1]; !a.table.Columns[last].Hidden {
-			return pgerror.NotSupported("dropping the primary key of a table whose rows live in groups")
+			return pgerror.NotSupported("dropping the primary key of a table with placement groups")
 		}
 		a.keyed = false
 	}
@@ -382,7 +385,8 @@ func (a *alterer) removeIndex(i int, cascade bool, what string) error {
 	return nil
 }
 
-// indexExpressions calls fn for each expression of the table's indexes, which it may replace.
+// eachIndexExpr calls fn for each key expression and predicate of the table's indexes. fn may replace the
+// expression.
 func (a *alterer) indexExpressions(fn func(c **catalog.Condition) error) error {
 	for i := range a.table.Indexes {
 		x := &a.table.Indexes[i]
@@ -399,7 +403,7 @@ func (a *alterer) indexExpressions(fn func(c **catalog.Condition) error) error {
 	return nil
 }
 
-// dropRelations takes away the indexes and foreign keys that a column is in.
+// dropKeysOnColumn drops the indexes and foreign keys that use a column.
 func (a *alterer) dropRelations(column int, cascade bool) error {
 	t := a.table
 	for i := len(t.Indexes) - 1; i >= 0; i-- {
@@ -414,7 +418,7 @@ func (a *alterer) dropRelations(column int, cascade bool) error {
 	return nil
 }
 
-// readsOf are the columns that the keys and the condition of an index read, ascending.
+// indexReadColumns returns the columns that the keys and the predicate of an index read, in ascending order.
 func readsOf(x *catalog.Index) ([]int, error) {
 	used := map[int]bool{}
 	conditions := []*catalog.Condition{x.Where}
@@ -464,8 +468,8 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 	return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
 }
 
-// indexOf finds the index that a statement names, and makes an alterer of its table. x is nil for the index of a primary
-// key, and the alterer has no table where IF EXISTS excuses that there is none.
+// lookupIndex finds the index named n and returns a tableAlterer for its table. x is nil if n names the storage
+// key. If the index does not exist and ifExists is true, a.table is nil.
 func (b *binder) indexOf(n ast.TableName, ifExists bool) (a *alterer, x *catalog.Index, err error) {
 	schemas := b.Path()
 	if n.Schema != "" {

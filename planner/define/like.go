@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// like copies the columns of a table, and what else is wanted of it, into the one that is made.
+// applyLike handles a LIKE clause. It copies the columns of the source table, and the properties that INCLUDING
+// selects, into the new table.
 func (d *definer) like(l *ast.LikeTable) error {
 	found, err := d.binder.Named(l.Name)
 	if err != nil {
@@ -17,7 +18,7 @@ func (d *definer) like(l *ast.LikeTable) error {
 	}
 	from := found.Table
 	if from == nil {
-		return pgerror.NotSupported("LIKE a relation of the system").At(l.Position())
+		return pgerror.NotSupported("LIKE with a system relation").At(l.Position())
 	}
 	d.binder.Need(from.OID, privilege.Select, catalog.WholeTable)
 	to := make(map[int]int, len(from.Columns))
@@ -59,7 +60,8 @@ func (d *definer) like(l *ast.LikeTable) error {
 	return nil
 }
 
-// likeComment copies the comment on a part, if that is wanted. to has the number or the name of the part's copy.
+// likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. to holds the column
+// number or the name of the copy.
 func (d *definer) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
 	if !l.Comments {
 		return
@@ -72,8 +74,8 @@ func (d *definer) likeComment(l *ast.LikeTable, from *catalog.Table, part, to ca
 	}
 }
 
-// likeColumn is a column as the copy has it. A serial column draws from the same sequence, an identity column
-// from one of its own.
+// likeColumn returns the new table's copy of column c. A serial column shares the original's sequence, and an
+// identity column gets its own.
 func (d *definer) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int) (catalog.Column, error) {
 	out := catalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Domain: c.Domain, Collation: c.Collation}
 	if err := newColumnName(d.table, c.Name); err != nil {
@@ -91,7 +93,7 @@ func (d *definer) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int
 		}
 		if seq := d.binder.Config.Catalog.SequenceOf(c); seq != nil {
 			same := *seq.Sequence
-			same.Owner, same.State, same.First = catalog.ColumnRef{}, 0, same.Start // it has given out nothing yet
+			same.Owner, same.State, same.First = catalog.ColumnRef{}, 0, same.Start // the new sequence starts unused
 			out.NewSequence.Sequence = &same
 		}
 	case c.Generated != nil:
@@ -101,14 +103,14 @@ func (d *definer) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int
 		}
 	case l.Defaults:
 		out.Serial, out.Sequence = c.Serial, c.Sequence
-		if v := c.Default; v != nil { // what it needed may have gone with a column since
+		if v := c.Default; v != nil { // recompute the dependencies: some may have been dropped with a column
 			out.Default = &catalog.Default{Text: v.Text, Expr: v.Expr, Needs: d.binder.needs(d.binder.usedIn(v.Expr))}
 		}
 	}
 	return out, err
 }
 
-// likeIndexes copies the primary key, UNIQUE constraints and indexes, under names of the new table's own.
+// likeIndexes copies the primary key, UNIQUE constraints and indexes, and generates new names for them.
 func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]int) error {
 	moveAll := func(columns []int) []int {
 		out := make([]int, len(columns))
@@ -171,7 +173,7 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 	return nil
 }
 
-// moved is a stored expression over columns that have other places now.
+// remapColumns renumbers the columns of an encoded expression according to the map to.
 func moved(encoded []byte, to map[int]int) ([]byte, error) {
 	x, err := expr.Decode(encoded)
 	if err != nil {

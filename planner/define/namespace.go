@@ -13,12 +13,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// systemSchema reports whether a schema is the system's: nothing can be made or changed in it.
+// isSystemSchema reports whether id is a system schema, in which nothing can be created or changed.
 func systemSchema(id object.OID) bool {
 	return id == catalog.CatalogSchema || id == catalog.InformationSchema || id == catalog.ServerSchema
 }
 
-// existingSchema finds a schema that a statement changes.
+// existingSchema looks up a schema that the statement changes, and requires the current role to own it.
 func (b *binder) existingSchema(name ast.Ident) (*catalog.Schema, error) {
 	s := b.Config.Catalog.Schema(name.Name)
 	if s == nil {
@@ -28,7 +28,8 @@ func (b *binder) existingSchema(name ast.Ident) (*catalog.Schema, error) {
 	return s, nil
 }
 
-// newSchemaOf finds the schema that SET SCHEMA moves something to. Those of the system are refused: all databases share them.
+// setSchemaTarget looks up the destination of SET SCHEMA. It rejects system schemas, because all databases share
+// them.
 func (b *binder) newSchemaOf(kind string, what catalog.Name, to string) (*catalog.Schema, error) {
 	switch schema := b.Config.Catalog.Schema(to); {
 	case to == "pg_temp", strings.HasPrefix(to, catalog.TemporaryPrefix), b.Config.Catalog.TemporarySchema(what.Schema):
@@ -43,7 +44,7 @@ func (b *binder) newSchemaOf(kind string, what catalog.Name, to string) (*catalo
 	}
 }
 
-// newSchemaName refuses names that are PostgreSQL's.
+// checkNewSchemaName rejects names that PostgreSQL reserves.
 func newSchemaName(name string) error {
 	if strings.HasPrefix(name, "pg_") {
 		return pgerror.New("42939", "unacceptable schema name %q", name).WithDetail(`The prefix "pg_" is reserved for system schemas.`)
@@ -138,12 +139,12 @@ func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
 	return d.plan("DROP SCHEMA", s.Cascade)
 }
 
-// drop gathers what a statement drops. What depends on it is found here, whatever is dropped: a
-// table depends on its schema.
+// dropBuilder collects the objects that a statement drops. It finds their dependents in the same way for every kind
+// of object. For example, a table is a dependent of its schema.
 type drop struct {
 	*binder
 	spec    catalog.Drop
-	roots   []dependent // what the statement names
+	roots   []dependent // the objects that the statement names
 	notices []plan.Notice
 }
 
@@ -161,7 +162,7 @@ func (d *drop) schema(s *catalog.Schema) {
 	}
 }
 
-// definition adds a definition to what is dropped.
+// addDefinition adds a sequence, type or extension to the objects to drop.
 func (d *drop) definition(x *catalog.Definition) {
 	if !slices.Contains(d.spec.Definitions, x.Ref()) {
 		d.spec.Definitions = append(d.spec.Definitions, x.Ref())
@@ -169,10 +170,10 @@ func (d *drop) definition(x *catalog.Definition) {
 	}
 }
 
-// mostListed bounds what a message lists.
+// maxListedObjects is the maximum number of objects that a message lists.
 const mostListed = 100
 
-// listed joins the lines of a message.
+// joinDetailLines joins the lines of a message detail, and truncates the list after maxListedObjects lines.
 func listed(lines []string) string {
 	if more := len(lines) - mostListed; more > 0 {
 		lines = append(lines[:mostListed:mostListed], fmt.Sprintf("and %d other objects", more))
@@ -180,7 +181,7 @@ func listed(lines []string) string {
 	return strings.Join(lines, "\n")
 }
 
-// errUsedByDomain refuses CASCADE to a condition or the default of a domain.
+// errUsedByDomain returns the error for a CASCADE that reaches a constraint or default of a domain.
 func errUsedByDomain(x dependent) *pgerror.Error {
 	return pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint or default first.")
 }
@@ -213,7 +214,7 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascades(list)...)}}, err
 }
 
-// stillNeeded refuses to drop something for what depends on it.
+// errHasDependents returns the error for dropping an object that has dependents without CASCADE.
 func stillNeeded(what string, list []dependent) *pgerror.Error {
 	lines := make([]string, len(list))
 	for i, x := range list {
@@ -223,7 +224,7 @@ func stillNeeded(what string, list []dependent) *pgerror.Error {
 		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// cascades says what is dropped with what was named.
+// cascadeNotices returns the notice that lists the objects dropped by CASCADE, or nil if there are none.
 func cascades(list []dependent) []plan.Notice {
 	lines := make([]string, len(list))
 	for i, x := range list {

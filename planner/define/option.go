@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// eachOption calls f for the items of an option list with their texts; an item
-// without a value is true. An option may stand in a list once.
+// eachOption calls f for each item of an option list. An item without a value gets the text "true". Repeating an
+// option is an error.
 func eachOption(list []ast.Option, f func(o *option) error) error {
 	seen := make(map[string]bool, len(list))
 	for i := range list {
@@ -34,15 +34,15 @@ func eachOption(list []ast.Option, f func(o *option) error) error {
 	return nil
 }
 
-// option is an item of an option list with its value's text. Its methods read that;
-// their errors are 22023.
+// optionItem is an item of an option list, with the text of its value. Its methods parse the text and return errors
+// with SQLSTATE 22023.
 type option struct {
 	*ast.Option
 	text string
 }
 
-// invalid is the error of a value that means nothing; kind is "", or "integer " and the
-// like.
+// errInvalid returns the error for a value that cannot be parsed. kind is empty or a type name followed by a space,
+// such as "integer ".
 func (o *option) invalid(kind string) *pgerror.Error {
 	return pgerror.New(pgerror.InvalidParameterValue, "invalid value for %soption %q: %s", kind, o.Name, o.text).At(o.Position())
 }
@@ -59,7 +59,6 @@ func (o *option) bool() (bool, error) {
 	return v.Bool(), nil
 }
 
-// count reads a number that is not negative.
 func (o *option) count() (int64, error) {
 	v, err := datum.ParseText(o.text, datum.Int8, nil)
 	if err != nil {
@@ -73,10 +72,10 @@ func (o *option) count() (int64, error) {
 
 func (o *option) negative() error {
 	return pgerror.New(pgerror.InvalidParameterValue, "value %s out of bounds for option %q", o.text, o.Name).
-		WithDetail("It cannot be negative; 0 means no bound.").At(o.Position())
+		WithDetail("The value must not be negative. Zero means no limit.").At(o.Position())
 }
 
-// bytes reads a size: a number of bytes, or a number with a unit.
+// bytes parses a size in bytes, with an optional unit.
 func (o *option) bytes() (int64, error) {
 	n, hint, ok := quantity.Bytes.Parse(o.text, "B")
 	switch {
@@ -92,22 +91,22 @@ func (o *option) bytes() (int64, error) {
 	return int64(math.Round(n)), nil
 }
 
-// span reads a duration: an interval, which is also "1min", or a number of seconds.
+// duration parses an interval, such as "1min", or a number of seconds.
 func (o *option) span() (time.Duration, error) {
 	v, err := datum.ParseText(o.text, datum.Interval, nil)
 	if err != nil {
-		return 0, o.invalid("").WithHint("It is an interval, as '1 minute' or '1min' are.")
+		return 0, o.invalid("").WithHint("Specify an interval, such as '1 minute' or '1min'.")
 	}
 	i := v.Interval()
 	day := (24 * time.Hour).Microseconds()
 	micros := float64(i.Days)*float64(day) + float64(i.Micros)
 	switch {
 	case i.Months != 0:
-		return 0, o.invalid("").WithDetail("Months and years have no certain length.")
+		return 0, o.invalid("").WithDetail("Months and years have no fixed length.")
 	case micros < 0:
 		return 0, o.negative()
 	case micros > float64(math.MaxInt64/time.Microsecond):
-		return 0, o.invalid("").WithDetail("It is too long.")
+		return 0, o.invalid("").WithDetail("The interval is too long.")
 	}
 	return time.Duration(int64(i.Days)*day+i.Micros) * time.Microsecond, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// newOwner binds OWNER TO.
+// changeOwner binds OWNER TO. The change is empty if the role already owns the object.
 func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*plan.ChangeEntries, error) {
 	owner, err := b.holderID(name)
 	if err != nil {
@@ -30,8 +30,8 @@ func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*p
 	return out, nil
 }
 
-// newOwnerIn is newOwner for an object in a schema. The new owner must be able to create objects there, unless a superuser
-// makes the change.
+// changeOwnerInSchema is changeOwner for an object in a schema. The new owner must have the CREATE privilege on the
+// schema, unless a superuser makes the change.
 func (b *binder) newOwnerIn(schema, id object.OID, c catalog.Class, name ast.RoleName) (*plan.ChangeEntries, error) {
 	change, err := b.newOwner(id, c, name)
 	if err != nil || len(change.Change.Set) == 0 || b.actor().Superuser {
@@ -44,7 +44,7 @@ func (b *binder) newOwnerIn(schema, id object.OID, c catalog.Class, name ast.Rol
 	return change, nil
 }
 
-// entries are those of all that the catalog has, ascending by their numbers.
+// allEntries returns the catalog entries of all objects in OID order.
 func (b *binder) entries() []*catalog.Entry {
 	snap := b.Config.Catalog
 	all := maps.Clone(snap.Entries)
@@ -72,7 +72,8 @@ func (b *binder) entries() []*catalog.Entry {
 	return slices.SortedFunc(maps.Values(all), func(a, b *catalog.Entry) int { return int(int64(a.OID) - int64(b.OID)) })
 }
 
-// ownEntries are those of what is in the session's database, and of what all databases share.
+// databaseEntries returns the catalog entries of the objects in the current database and of the objects that all
+// databases share.
 func (b *binder) ownEntries() []*catalog.Entry {
 	snap, own := b.Config.Catalog, make(map[object.OID]bool)
 	for i := range snap.Schemas {
@@ -83,7 +84,7 @@ func (b *binder) ownEntries() []*catalog.Entry {
 	})
 }
 
-// described is what an entry is about, as messages have it: "table t".
+// describeEntry returns a description of an entry's object for messages, such as "table t".
 func (b *binder) described(e *catalog.Entry) string {
 	if e.Class == catalog.TableClass {
 		if t := b.Config.Catalog.TableByOID(e.OID); t != nil {
@@ -99,7 +100,7 @@ func (b *binder) described(e *catalog.Entry) string {
 	return e.Class.String() + " " + b.Config.Catalog.NameOf(e)
 }
 
-// describedDefaults is the same of default privileges.
+// describeDefaultPrivileges returns a description of default privileges for messages.
 func (b *binder) describedDefaults(of *catalog.Role, d *catalog.Defaults) string {
 	on := map[catalog.Class]string{catalog.TableClass: "relations", catalog.SequenceClass: "sequences", catalog.SchemaClass: "schemas"}
 	text := "default privileges on new " + on[d.Class] + " belonging to role " + of.Name
@@ -109,15 +110,15 @@ func (b *binder) describedDefaults(of *catalog.Role, d *catalog.Defaults) string
 	return text
 }
 
-// roleNeeded refuses to drop a role that owns something, or that an access control list or a
-// default privilege names.
+// checkRoleUnused fails if r owns an object or appears in an access control list, a default privilege or a row
+// security policy.
 func (b *binder) roleNeeded(r *catalog.Role) error {
 	if self := b.Config.Catalog.Actor(b.Config.Role); r.ID == catalog.BootstrapRole || !self.Superuser && !self.CreateRole {
-		return nil // it is refused in any case
+		return nil // the drop is rejected elsewhere anyway
 	}
 	snap := b.Config.Catalog
 	var lines []string
-	elsewhere := make(map[object.OID]int) // other databases tell how much it is, and not what
+	elsewhere := make(map[object.OID]int) // objects in other databases are only counted, not named
 	add := func(database object.OID, line string) {
 		if database == snap.Database {
 			lines = append(lines, line)
@@ -162,8 +163,7 @@ func (b *binder) roleNeeded(r *catalog.Role) error {
 		WithDetail("%s", listed(lines))
 }
 
-// eachPolicyOf calls fn for each policy of row level security that is for a role, in the order of the
-// tables.
+// eachPolicyOf calls fn for each row security policy that names the role, in table OID order.
 func (b *binder) eachPolicyOf(role object.RoleID, fn func(*catalog.Table, *catalog.RowPolicy)) {
 	tables := slices.SortedFunc(maps.Values(b.Config.Catalog.Tables), func(a, b *catalog.Table) int { return int(int64(a.OID) - int64(b.OID)) })
 	for _, t := range tables {
@@ -175,8 +175,8 @@ func (b *binder) eachPolicyOf(role object.RoleID, fn func(*catalog.Table, *catal
 	}
 }
 
-// ownersOf finds the roles of REASSIGN OWNED and DROP OWNED. What the bootstrap role owns the
-// system needs.
+// resolveOwnerRoles resolves the roles of REASSIGN OWNED or DROP OWNED. It rejects the bootstrap role, because the
+// system needs that role's objects.
 func (b *binder) ownersOf(names []ast.RoleName, verb string) (roles []object.RoleID, err error) {
 	for _, name := range names {
 		id, err := b.roleID(name)
@@ -217,8 +217,8 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "REASSIGN OWNED", Root: out}, nil
 }
 
-// dropOwned binds DROP OWNED: what the roles own is dropped, and what they were given on other
-// things is taken from them.
+// dropOwned binds DROP OWNED, which drops the objects that the roles own and revokes their privileges on other
+// objects.
 func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	roles, err := b.ownersOf(s.Roles, "drop")
 	if err != nil {
@@ -284,9 +284,9 @@ func (d *drop) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []object.
 	return nil
 }
 
-// freePolicies removes roles from the row security policies of the tables that root does not drop. A policy with no
-// other role is dropped. The policies of a table that the actor does not own stay as they are, with a warning: otherwise
-// a role could free itself from a restrictive policy.
+// removeRolesFromPolicies removes roles from the row security policies of the tables that root does not drop. A
+// policy with no other role is dropped. The policies of a table that the actor does not own stay unchanged, with a
+// warning. Otherwise a role could free itself from a restrictive policy.
 func (d *drop) freePolicies(actor *catalog.Actor, roles []object.RoleID, root *plan.Drop) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
 	reduced := root.Reduced
@@ -314,7 +314,7 @@ func (d *drop) freePolicies(actor *catalog.Actor, roles []object.RoleID, root *p
 	}
 }
 
-// keptInPolicies returns a warning for each of the roles in each of a table's row security policies.
+// policyRoleWarnings returns a warning for each of the roles that remains in a row security policy of t.
 func (d *drop) keptInPolicies(t *catalog.Table, roles []object.RoleID) (warnings []plan.Notice) {
 	for _, r := range roles {
 		for i := range t.Security.Policies {
@@ -327,8 +327,8 @@ func (d *drop) keptInPolicies(t *catalog.Table, roles []object.RoleID) (warnings
 	return warnings
 }
 
-// defaultsOf drops the default privileges that roles have set in the database, and takes from them those that others
-// have.
+// dropDefaultPrivileges drops the default privileges that roles have defined in the current database, and revokes
+// the default privileges that other roles have granted to them.
 func (d *drop) defaultsOf(roles []object.RoleID) {
 	database := d.Config.Catalog.Database
 	for _, of := range d.Config.Catalog.Roles {

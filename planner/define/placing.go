@@ -12,19 +12,19 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// placing is what the options of a table say of the places of its objects. Those with
-// a dot in their names are the policy's own.
+// placementOptions holds the table options that control the placement of rows. Options with a dot in their names
+// belong to the placement policy.
 type placing struct {
 	policy  string
-	options map[string]string // not changed, but replaced
+	options map[string]string // cloned before each change
 	rules   catalog.Rules
-	placed  bool // the policy or its options were changed
+	placed  bool // the placement policy or its options were changed
 }
 
-// rules are the options that hold whatever the policy says, in their order for people.
+// ruleOptionNames lists the options that apply regardless of the placement policy, in display order.
 var rules = []string{"require", "fallback", "move_limit", "move_bytes_limit", "move_cooldown"}
 
-// ignored are the options that tell PostgreSQL how to store rows, and mean nothing here.
+// isIgnoredStorageOption reports whether name is a PostgreSQL storage parameter, which ssmr accepts and ignores.
 func ignored(name string) bool {
 	switch name {
 	case "fillfactor", "log_autovacuum_min_duration", "parallel_workers", "toast_tuple_target", "user_catalog_table", "vacuum_index_cleanup", "vacuum_truncate":
@@ -34,11 +34,11 @@ func ignored(name string) bool {
 }
 
 func unknownTableOption(o *option) error {
-	return o.unknown().WithHint("Options are placement, %s, and a placement's own, which have a dot in their names.", strings.Join(rules, ", "))
+	return o.unknown().WithHint("Valid options are placement, %s, and the options of the placement policy, which have a dot in their names.", strings.Join(rules, ", "))
 }
 
-// set takes the options of WITH (...) and SET (...). A new policy begins without
-// options. The group is none of its own, and stays.
+// set applies the options of WITH (...) or SET (...). Setting a placement policy discards the previous policy's
+// options. The placement group options are kept, because they do not belong to the policy.
 func (p *placing) set(list []ast.Option) error {
 	p.options = maps.Clone(p.options)
 	if slices.ContainsFunc(list, func(o ast.Option) bool { return o.Name == "placement" }) {
@@ -50,7 +50,7 @@ func (p *placing) set(list []ast.Option) error {
 		case o.Name == "placement":
 			p.policy, p.placed = o.text, true
 		case ignored(o.Name):
-		case o.Name == "oids": // which tables of old had
+		case o.Name == "oids": // obsolete PostgreSQL option
 			if on, err := o.bool(); err != nil || on {
 				return cmp.Or(err, error(pgerror.NotSupported("a table WITH OIDS").At(o.Position())))
 			}
@@ -66,8 +66,9 @@ func (p *placing) set(list []ast.Option) error {
 	})
 }
 
-// byColumns makes groups of placement "column": rows that go together by a hash of these columns are a group, whose
-// home follows from its hash. Tables of before have the policy of this name still.
+// translateColumnPolicy rewrites placement "column" as hash placement with placement groups. Rows with equal values
+// in the listed columns form a group, and its hash determines the home partition. Older tables may still use the
+// policy named "column".
 func (p *placing) byColumns() {
 	columns, ok := p.options["placement.columns"]
 	if _, grouped := p.options[catalog.GroupOption]; p.placed && ok && !grouped && p.policy == "column" {
@@ -76,7 +77,7 @@ func (p *placing) byColumns() {
 	}
 }
 
-// withoutOwn drops the options of the policy.
+// clearPolicyOptions removes all options except those of the placement group.
 func (p *placing) withoutOwn() {
 	maps.DeleteFunc(p.options, func(name, _ string) bool { return name != catalog.GroupOption && name != catalog.GroupNameOption })
 }
@@ -99,7 +100,7 @@ func (p *placing) setRule(o *option) (err error) {
 	return err
 }
 
-// labels reads 'region=eu, disk=ssd'; nil where there are none.
+// labels parses a list such as 'region=eu, disk=ssd'. It returns nil for an empty list.
 func (o *option) labels() (map[string]string, error) {
 	labels, err := catalog.ParseLabels(o.text)
 	if err != nil {
@@ -111,7 +112,7 @@ func (o *option) labels() (map[string]string, error) {
 	return labels, nil
 }
 
-// reset takes the options of RESET (...): they are as if they had never been set.
+// reset applies RESET (...), which restores the listed options to their defaults.
 func (p *placing) reset(list []ast.Option) error {
 	p.options = maps.Clone(p.options)
 	return eachOption(list, func(o *option) error {
@@ -145,7 +146,7 @@ func (p *placing) reset(list []ast.Option) error {
 	})
 }
 
-// Clause has a table's policy and its rules checked, and gives it its placement.
+// setPlacement validates a table's placement policy, options and rules, and sets t.Placement.
 func (b *binder) place(ctx context.Context, t *catalog.Table, policy string, options map[string]string) error {
 	if len(options) == 0 {
 		options = nil
@@ -158,7 +159,7 @@ func (b *binder) place(ctx context.Context, t *catalog.Table, policy string, opt
 	if group, err = b.joinGroups(t, group, named); err != nil {
 		return err
 	}
-	t.Placement.Group = group // policies want to know
+	t.Placement.Group = group // the placement policy reads it
 	if t.Placement, err = b.placement(ctx, t, policy, options); err != nil {
 		return err
 	}
@@ -178,12 +179,12 @@ func (b *binder) placement(ctx context.Context, t *catalog.Table, policy string,
 	return catalog.Placement{}, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", policy)
 }
 
-// checkRules checks that a table's rules can be kept with its placement. The home of
-// a static table's objects follows from their keys, whatever labels its partition has.
+// checkPlacementRules checks that a table's placement rules are compatible with its placement. With static
+// placement, the key determines a row's home partition regardless of partition labels.
 func (b *binder) checkRules(t *catalog.Table) error {
 	if len(t.Rules.Require) > 0 && t.Placement.Static {
-		return pgerror.NotSupported("require of a table whose placement is static").
-			WithHint("Use a placement whose policy chooses a partition for each object, as placement = 'least_loaded' does.")
+		return pgerror.NotSupported("option \"require\" on a table with static placement").
+			WithHint("Use a placement policy that chooses a partition for each row, such as placement = 'least_loaded'.")
 	}
 	if t.Rules.Fallback != "" && b.Config.Policies != nil {
 		return b.Config.Policies.Fallback(t, t.Rules.Fallback)

@@ -46,7 +46,7 @@ func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
 		if err := setProgram(&p, s.Program); err != nil {
 			return nil, err
 		}
-		p.SHA256 = "" // that of the program that was
+		p.SHA256 = "" // the checksum belonged to the previous plugin
 	}
 	if s.Reset {
 		err = eachOption(s.Options, func(o *option) error {
@@ -69,7 +69,7 @@ func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER PLACEMENT POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Base: base.Version, Policy: p}}}, nil
 }
 
-// dropPolicy binds DROP PLACEMENT POLICY. Whether tables use it is the oracle's to say.
+// dropPolicy binds DROP PLACEMENT POLICY. The oracle checks whether any table still uses the policy.
 func (b *binder) dropPolicy(s *ast.DropPolicy) (*plan.Plan, error) {
 	b.NeedMember(catalog.Admin)
 	out := &plan.ChangePolicy{Change: catalog.PolicyChange{Policy: catalog.Policy{Name: s.Name.Name}, Drop: true}}
@@ -89,7 +89,7 @@ func (b *binder) builtin(policy string) bool {
 	return b.Config.Policies != nil && b.Config.Policies.Builtin(policy)
 }
 
-// policy finds a policy that is a program; nil if there is none of that name.
+// findPluginPolicy returns the named placement policy that a plugin implements, or nil if there is none.
 func (b *binder) policy(name string) *catalog.Policy {
 	all := b.Config.Catalog.Policies
 	if i := slices.IndexFunc(all, func(p catalog.Policy) bool { return p.Name == name }); i >= 0 {
@@ -98,7 +98,7 @@ func (b *binder) policy(name string) *catalog.Policy {
 	return nil
 }
 
-// existingPolicy finds a policy that a statement changes.
+// existingPolicy looks up a placement policy that the statement alters or drops. Built-in policies are rejected.
 func (b *binder) existingPolicy(name ast.Ident) (*catalog.Policy, error) {
 	if b.builtin(name.Name) {
 		return nil, pgerror.New(pgerror.WrongObjectType, "placement policy %q is built in", name.Name).
@@ -110,25 +110,24 @@ func (b *binder) existingPolicy(name ast.Ident) (*catalog.Policy, error) {
 	return nil, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name.Name)
 }
 
-// setProgram sets a policy's program: the name of a file, without a folder.
+// setPlugin sets the plugin of a placement policy. The value must be a file name without a directory.
 func setProgram(p *catalog.Policy, l *ast.Literal) error {
 	if l.Text == "" || strings.HasPrefix(l.Text, ".") || strings.ContainsAny(l.Text, `/\`) {
-		return pgerror.New(pgerror.InvalidParameterValue, "%q is not the name of a policy's program", l.Text).
-			WithHint("It is the name of a file in the folder of plugins of each node.").At(l.Position())
+		return pgerror.New(pgerror.InvalidParameterValue, "%q is not a valid plugin name", l.Text).
+			WithHint("Specify the name of a file in the plugin directory of each node.").At(l.Position())
 	}
 	p.Program = l.Text
 	return nil
 }
 
-// setPolicyOptions merges options with those that a policy has. It may write to
-// p.Options.
+// setPolicyOptions merges options into those of a placement policy. It may modify p.Options in place.
 func setPolicyOptions(p *catalog.Policy, list []ast.Option) error {
 	return eachOption(list, func(o *option) (err error) {
 		switch o.Name {
 		case "sha256":
 			p.SHA256 = strings.ToLower(o.text)
 			if sum, err := hex.DecodeString(p.SHA256); err != nil || len(sum) != 32 {
-				return o.invalid("").WithHint("A SHA-256 is 64 hexadecimal digits.")
+				return o.invalid("").WithHint("A SHA-256 checksum has 64 hexadecimal digits.")
 			}
 		case "plain_text":
 			p.PlainText, err = o.bool()
@@ -149,7 +148,7 @@ func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
 	p := b.Config.Catalog.Partition(object.PartitionID(n))
 	if err != nil || p == nil {
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "partition %s does not exist", s.Partition.Text).
-			WithHint("SELECT partition FROM ssmr.partitions lists them.").At(s.Partition.Position())
+			WithHint("Use SELECT partition FROM ssmr.partitions to list the partitions.").At(s.Partition.Position())
 	}
 	limits := p.PartitionLimits
 	change := func(o *option) error { return setLimit(&limits, o) }
@@ -194,5 +193,5 @@ func resetLimit(l *catalog.PartitionLimits, o *option) error {
 }
 
 func unknownLimit(o *option) error {
-	return o.unknown().WithHint("A partition's options are labels, capacity and accepting.")
+	return o.unknown().WithHint("Valid partition options are labels, capacity and accepting.")
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// dropReferrers drops the foreign keys that need a part of the table, and lists them. on is that part as messages have it.
+// dropReferencingKeys drops and returns the foreign keys that reference the table and for which needs returns true.
+// on describes, for messages, the part of the table that they depend on.
 func (a *alterer) dropReferrers(needs func(k *catalog.ForeignKey) bool, on string) (list []dependent) {
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
 		same := func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID }
@@ -23,12 +24,13 @@ func (a *alterer) dropReferrers(needs func(k *catalog.ForeignKey) bool, on strin
 	return list
 }
 
-// keeps reports whether the statement has not dropped a foreign key so far.
+// foreignKeyRemains reports whether the statement has not yet dropped the foreign key.
 func (a *alterer) keeps(r catalog.Referrer) bool {
 	return slices.ContainsFunc(a.now(r.Table).ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID })
 }
 
-// needsIndex reports whether a foreign key finds its parents by an index: before the statement, or by what that has left so far.
+// needsIndex reports whether a foreign key looks up its parent rows through the index, either in the original table
+// or in the table as altered so far.
 func (a *alterer) needsIndex(k *catalog.ForeignKey, index object.OID) bool {
 	return slices.ContainsFunc([]*catalog.Table{a.base, asBuilt(a.table)}, func(t *catalog.Table) bool {
 		x, _ := t.UniqueKey(k.To)
@@ -36,7 +38,8 @@ func (a *alterer) needsIndex(k *catalog.ForeignKey, index object.OID) bool {
 	})
 }
 
-// changing is a table for the statement to change: its own, or another one that it then changes, too.
+// mutableTable returns a copy of t's descriptor that the statement may modify. If t is not the table being altered,
+// the copy is added to the plan.
 func (a *alterer) changing(t *catalog.Table) *catalog.Table {
 	now := a.now(t)
 	if now == t {
@@ -47,7 +50,7 @@ func (a *alterer) changing(t *catalog.Table) *catalog.Table {
 	return now
 }
 
-// now is a table as the statement has changed it so far.
+// currentTable returns t with the changes that the statement has made so far.
 func (a *alterer) now(t *catalog.Table) *catalog.Table {
 	if t.OID == a.base.OID {
 		return a.table

@@ -10,13 +10,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// refill has all rows get a new value of a column when the change is made. x is over a row as it was; nil:
-// the column's sequence gives the value.
+// rewriteColumn schedules a table rewrite that sets a column to x, an expression over the old row. If x is nil, the
+// column's sequence supplies the values.
 func (a *alterer) refill(column int, x expr.Expr) {
 	a.refilled = append(a.refilled, bind.NewValue{Column: column, Value: x})
 }
 
-// overOldRow makes an expression over the new row one over the row as it was.
+// overOldRow converts an expression over the rewritten row into an expression over the old row.
 func (a *alterer) overOldRow(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
 		c, ok := e.(*expr.Column)
@@ -27,15 +27,16 @@ func (a *alterer) overOldRow(x expr.Expr) (expr.Expr, error) {
 			if n.Column == c.Index && n.Value != nil {
 				return n.Value, nil
 			} else if n.Column == c.Index {
-				return nil, pgerror.NotSupported("a generated column that reads a sequence's column of the same statement")
+				return nil, pgerror.NotSupported("a generated column that reads a serial or identity column added by the same statement")
 			}
 		}
 		return e, nil
 	})
 }
 
-// refilling returns what plans the statement that gives all rows their new values. Where their keys change, an
-// empty table takes the place of the old one, and they are inserted into it.
+// rewritePlanner returns a function that plans the table rewrite, or nil if none is needed. If the storage key
+// changes, the rows are inserted into an empty table that replaces the old one. Otherwise they are updated in
+// place.
 func (a *alterer) refilling() func(ctx context.Context, t, old *catalog.Table) (*plan.Plan, error) {
 	config, set, where := a.binder.Config, a.refilled, a.refilledRows
 	switch {
@@ -51,22 +52,23 @@ func (a *alterer) refilling() func(ctx context.Context, t, old *catalog.Table) (
 	return nil
 }
 
-// rekey has the rows get other keys. what is what the statement does, for messages.
+// changeStorageKey schedules the reinsert that a new storage key requires. It fails for a table with placement
+// groups. what describes the operation in the error message.
 func (a *alterer) rekey(what string) error {
 	t := a.table
 	if t.Placement.Group.Columns > 0 {
-		return pgerror.NotSupported("%s of a table whose rows live in groups", what).WithDetail("The columns of its groups count as a part of its key.").
-			WithHint("ALTER TABLE ... RESET ('%s') takes the rows out of their groups.", catalog.GroupOption)
+		return pgerror.NotSupported("%s of a table with placement groups", what).WithDetail("The placement group columns are part of the table's key.").
+			WithHint("Use ALTER TABLE ... RESET ('%s') to remove the placement groups first.", catalog.GroupOption)
 	}
 	a.reinsert()
 	return nil
 }
 
-// reinsert has the rows inserted into an empty table that takes the place of this one.
+// scheduleReinsert arranges for all rows to be inserted into an empty table that replaces this one.
 func (a *alterer) reinsert() {
 	if !a.plan.Spec.Rekeyed {
 		a.plan.Spec.Rekeyed = true
-		for i := range a.table.Indexes { // their entries name rows by their keys
+		for i := range a.table.Indexes { // global index entries refer to rows by storage key
 			if x := &a.table.Indexes[i]; x.Global() {
 				x.Entries, x.Building = 0, true
 			}
@@ -75,7 +77,8 @@ func (a *alterer) reinsert() {
 	a.changed, a.replace = true, true
 }
 
-// dropKey takes the primary key from the table, as removeIndex does an index; it may get another one.
+// dropPrimaryKey drops a primary key that is the storage key, with the same cascade rules as removeIndex. A later
+// action may add a new primary key.
 func (a *alterer) dropKey(cascade bool) error {
 	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool {
 		x, ok := a.base.UniqueKey(k.To)

@@ -13,16 +13,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// relabeller is ALTER TYPE ... RENAME VALUE. A value of an enum carries its label, so all that holds the value is written anew: rows,
-// the expressions of tables and domains, and the texts of views.
+// enumRenamer implements ALTER TYPE ... RENAME VALUE. A stored enum value includes its label, so everything that
+// contains the value is rewritten: rows, the expressions of tables and domains, and view definitions.
 type relabeller struct {
 	*binder
-	enum     *catalog.Definition // as it will be
-	old, new *expr.Const         // which are equal
-	found    bool                // the value was met
+	enum     *catalog.Definition // the definition with the new label
+	old, new *expr.Const         // the value with its old and new label; they compare equal
+	found    bool                // the current table or domain may contain the value
 }
 
-// renameValue gives a value of an enum another label.
+// renameEnumValue returns the change that gives an enum value a new label.
 func (b *binder) renameValue(d catalog.Definition, from, to string) (*plan.ChangeDefinitions, error) {
 	if err := checkLabel(to); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (b *binder) renameValue(d catalog.Definition, from, to string) (*plan.Chang
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Tables)) {
-		if t := snap.Tables[id]; snap.SchemaByID(t.Schema) != nil { // of this database
+		if t := snap.Tables[id]; snap.SchemaByID(t.Schema) != nil { // in the current database
 			if err := r.table(t, out); err != nil {
 				return nil, err
 			}
@@ -56,7 +56,7 @@ func (b *binder) renameValue(d catalog.Definition, from, to string) (*plan.Chang
 	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, Relabelled: out}, nil
 }
 
-// domain adds a definition to the change if it is a domain that has the value.
+// domain adds d to the change if it is a domain whose expressions contain the value.
 func (r *relabeller) domain(d catalog.Definition, change *catalog.DefinitionChange) error {
 	if d.Domain == nil {
 		return nil
@@ -70,7 +70,7 @@ func (r *relabeller) domain(d catalog.Definition, change *catalog.DefinitionChan
 	return err
 }
 
-// table adds the change of a table that may have the value.
+// table adds a change for t to out if t may contain the value.
 func (r *relabeller) table(t *catalog.Table, out *plan.Relabelled) error {
 	a := newAlterer(r.binder, t)
 	r.found = false
@@ -87,10 +87,10 @@ func (r *relabeller) table(t *catalog.Table, out *plan.Relabelled) error {
 	return a.finish(r.Context)
 }
 
-// holds reports whether a type is the enum, or that of its arrays.
+// isEnumType reports whether t is the enum or its array type.
 func (r *relabeller) holds(t datum.Type) bool { return catalog.TypeNumber(t) == r.enum.OID }
 
-// rows has those rows written anew that have the value.
+// rewriteRows schedules a rewrite of the rows that contain the value.
 func (r *relabeller) rows(a *alterer) error {
 	if a.table.IsView() {
 		return nil
@@ -123,7 +123,8 @@ func (r *relabeller) rows(a *alterer) error {
 	return err
 }
 
-// replacement makes the test whether a column has the value, and what the column is with the new label.
+// replacement returns a condition that tests whether column contains the value, and an expression for the column
+// with the new label.
 func (r *relabeller) replacement(column expr.Expr) (has, value expr.Expr, err error) {
 	if column.Type().IsArray() {
 		if has, err = expr.NewAnyAll(r.old, "=", column, false); err == nil {
@@ -170,8 +171,8 @@ func (r *relabeller) indexes(t *catalog.Table) error {
 			if err := r.inCondition(&k.Value); err != nil {
 				return err
 			}
-			if k.Value != was && r.holds(k.Type) { // partitions would not find the entries that rows have
-				return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a value that a key of index %q computes", x.Name).
+			if k.Value != was && r.holds(k.Type) { // partitions would not find the existing index entries
+				return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for a value used in a key expression of index %q", x.Name).
 					WithHint("Drop the index, and create it again afterwards.")
 			}
 		}
@@ -189,7 +190,7 @@ func (r *relabeller) policies(a *alterer) error {
 		}
 		has, err := bind.HasOldLabel(r.Context, r.Config, a.base, *c, r.enum)
 		if has {
-			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that policy %q has beside a subquery", p.Name).
+			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for a label that policy %q uses together with a subquery", p.Name).
 				WithHint("Drop the policy, and create it again afterwards.")
 		}
 		return err
@@ -239,7 +240,7 @@ func (r *relabeller) inChecks(list *[]catalog.Check) error {
 	return nil
 }
 
-// inExpression gives the constants of an encoded expression the new label.
+// inExpression relabels the constants in an encoded expression and updates its text.
 func (r *relabeller) inExpression(text *string, encoded *[]byte) (changed bool, err error) {
 	if len(*encoded) == 0 {
 		return false, nil

@@ -15,10 +15,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// microsTo2000 is from 1970, which Go counts from, to 2000, which PostgreSQL does.
+// microsTo2000 is the number of microseconds from the Unix epoch (1970) to PostgreSQL's epoch (2000).
 const microsTo2000 = 946_684_800_000_000
 
-// roles gathers what a statement changes of roles.
+// roleChanges collects the roles that a statement changes.
 type roles struct {
 	b       *binder
 	changed []catalog.Role
@@ -29,7 +29,7 @@ func (r *roles) plan(tag string) *plan.Plan {
 	return &plan.Plan{Tag: tag, Root: &plan.ChangeRoles{Change: catalog.RoleChange{Set: r.changed}, Notices: r.notices}}
 }
 
-// take returns a role that there is, to be changed.
+// mutableRole returns a modifiable copy of an existing role and includes it in the change.
 func (r *roles) take(name ast.RoleName) (*catalog.Role, error) {
 	text := r.b.roleName(name)
 	if i := slices.IndexFunc(r.changed, func(c catalog.Role) bool { return c.Name == text }); i >= 0 {
@@ -48,12 +48,12 @@ func (r *roles) take(name ast.RoleName) (*catalog.Role, error) {
 func (b *binder) noRole(name string) error {
 	err := pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
 	if name == b.Config.SessionUser {
-		return err.WithHint("A client that needs no password gets in under any name, and acts as the first superuser. CREATE ROLE makes a role of that name.")
+		return err.WithHint("A client that needs no password can connect under any name and acts as the bootstrap superuser. Use CREATE ROLE to create a role with this name.")
 	}
 	return err
 }
 
-// roleName is the name of a role that a statement means.
+// roleName returns the name of a role, resolving CURRENT_USER and SESSION_USER.
 func (b *binder) roleName(name ast.RoleName) string {
 	switch {
 	case name.Name != "":
@@ -64,7 +64,7 @@ func (b *binder) roleName(name ast.RoleName) string {
 	return b.Config.User
 }
 
-// roleID is the id of a role that there is.
+// roleID returns the id of an existing role.
 func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 	text := b.roleName(name)
 	if r := b.Config.Catalog.Role(text); r != nil {
@@ -73,8 +73,8 @@ func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 	return 0, b.noRole(text)
 }
 
-// holderID is roleID of who is to own something, or to have privileges. A client that has no role of its name acts as another one,
-// and means that where it names itself.
+// ownerOrGranteeID is roleID for a role that is to own an object or hold privileges. A client whose user name has
+// no role acts as another role, so its own name resolves to that role.
 func (b *binder) holderID(name ast.RoleName) (object.RoleID, error) {
 	if text := b.roleName(name); text == b.Config.User && b.Config.Catalog.Role(text) == nil {
 		return b.Config.Role, nil
@@ -95,7 +95,7 @@ func (b *binder) createRole(s *ast.CreateRole) (*plan.Plan, error) {
 		switch o := &s.Options[i]; o.Kind {
 		case ast.RoleMembers, ast.RoleAdmins:
 			return nil, pgerror.NotSupported("CREATE ROLE ... %s", map[bool]string{true: "ADMIN", false: "ROLE"}[o.Kind == ast.RoleAdmins]).
-				WithHint("GRANT gives the new role its members.").At(o.Position())
+				WithHint("Use GRANT to add members to the new role.").At(o.Position())
 		case ast.RoleIn:
 			for _, name := range o.Roles {
 				id, err := b.roleID(name)
@@ -117,7 +117,7 @@ func (b *binder) createRole(s *ast.CreateRole) (*plan.Plan, error) {
 	return r.plan("CREATE ROLE"), nil
 }
 
-// newRoleName refuses names that PostgreSQL keeps for itself, or that mean something else.
+// checkNewRoleName rejects reserved role names.
 func newRoleName(name ast.Ident) error {
 	for _, prefix := range []string{"pg_", "ssmr_"} {
 		if strings.HasPrefix(name.Name, prefix) {
@@ -130,7 +130,6 @@ func newRoleName(name ast.Ident) error {
 	return nil
 }
 
-// setRole sets what an option says.
 func (b *binder) setRole(r *catalog.Role, o *ast.RoleOption) (err error) {
 	switch o.Kind {
 	case ast.RoleSuperuser:
@@ -158,26 +157,26 @@ func (b *binder) setRole(r *catalog.Role, o *ast.RoleOption) (err error) {
 		if err != nil {
 			return err
 		}
-		if r.ValidUntil = (time.Time{}); v.Int() != math.MaxInt64 { // infinity
+		if r.ValidUntil = (time.Time{}); v.Int() != math.MaxInt64 { // infinity is stored as the zero time
 			r.ValidUntil = time.UnixMicro(v.Int() + microsTo2000).UTC()
 		}
 	default:
-		return pgerror.New(pgerror.SyntaxError, "the option is not one of ALTER ROLE").At(o.Position())
+		return pgerror.New(pgerror.SyntaxError, "option is not valid for ALTER ROLE").At(o.Position())
 	}
 	return err
 }
 
-// secretOf is what is kept of a password. No error shows it.
+// passwordSecret returns the secret to store for a password. Its errors never include the password.
 func secretOf(o *ast.RoleOption) (string, error) {
 	if o.Null || o.Text == "" {
 		return "", nil
 	}
 	if strings.HasPrefix(o.Text, "md5") && len(o.Text) == 35 {
-		return "", pgerror.NotSupported("a password that is hashed by MD5").WithHint("Give the password itself, or its SCRAM-SHA-256 secret.").At(o.Position())
+		return "", pgerror.NotSupported("an MD5-hashed password").WithHint("Specify the plain password or its SCRAM-SHA-256 secret.").At(o.Position())
 	}
 	secret, err := auth.NewSecret(o.Text)
 	if err != nil {
-		return "", pgerror.New(pgerror.InvalidParameterValue, "the password cannot be hashed").At(o.Position())
+		return "", pgerror.New(pgerror.InvalidParameterValue, "could not hash password").At(o.Position())
 	}
 	return secret, nil
 }
@@ -231,7 +230,8 @@ func (b *binder) checkRoleOption(role *catalog.Role, option ast.RoleOptionKind) 
 	return pgerror.New(pgerror.InsufficientPrivilege, "%s", message)
 }
 
-// alterSettings binds what sessions of a role, or of a database, begin with.
+// alterSettings binds ALTER ROLE or ALTER DATABASE with SET or RESET, which change the initial settings of new
+// sessions.
 func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 	change := catalog.SettingChange{Setting: catalog.Setting{Database: s.Database}}
 	if d := b.Config.Catalog.DatabaseNamed(s.Database); d != nil {
@@ -329,7 +329,8 @@ func (b *binder) grantRole(s *ast.GrantRole) (*plan.Plan, error) {
 	return r.plan("GRANT ROLE"), nil
 }
 
-// mayHaveMembers refuses members of the role whose only one is the database's owner.
+// checkMayHaveMembers rejects explicit members of pg_database_owner, whose only member is the owner of the
+// database.
 func mayHaveMembers(id object.RoleID) error {
 	if id == catalog.DatabaseOwner {
 		return pgerror.New(pgerror.InvalidGrant, "role \"pg_database_owner\" cannot have explicit members")

@@ -14,10 +14,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxRowPolicies bounds the policies of one table.
+// maxRowPolicies is the maximum number of row security policies per table.
 const maxRowPolicies = 1000
 
-// alterSecurity binds a statement about a policy of a table: a change of its descriptor.
+// alterRowSecurity binds a statement about a row security policy as a change to the table's descriptor.
 func (b *binder) alterSecurity(ctx context.Context, tag string, name ast.TableName, ifExists bool, change func(a *alterer) error) (*plan.Plan, error) {
 	out := &plan.AlterTable{}
 	p := &plan.Plan{Tag: tag, Root: out}
@@ -65,7 +65,7 @@ func (b *binder) createRowPolicy(ctx context.Context, s *ast.CreateRowPolicy) (*
 	})
 }
 
-// addPolicy adds a policy under its name.
+// addPolicy inserts a row security policy, keeping the list sorted by name.
 func (a *alterer) addPolicy(p catalog.RowPolicy) error {
 	security := &a.table.Security
 	at, found := security.Policy(p.Name)
@@ -73,14 +73,14 @@ func (a *alterer) addPolicy(p catalog.RowPolicy) error {
 	case found:
 		return policyExists(p.Name, a.table)
 	case len(security.Policies) >= maxRowPolicies:
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a table can have %d policies", maxRowPolicies)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d policies", maxRowPolicies)
 	}
 	security.Policies = slices.Insert(security.Policies, at, p)
 	a.changed = true
 	return nil
 }
 
-// takePolicy removes a policy, to be changed.
+// extractPolicy removes the named row security policy from the table and returns it.
 func (a *alterer) takePolicy(name ast.Ident) (catalog.RowPolicy, error) {
 	security := &a.table.Security
 	at, found := security.Policy(name.Name)
@@ -93,7 +93,7 @@ func (a *alterer) takePolicy(name ast.Ident) (catalog.RowPolicy, error) {
 	return p, nil
 }
 
-// policyRules sets those of a policy's parts that are given.
+// bindPolicyClauses binds those of the TO, USING and WITH CHECK clauses that are present, and stores them in p.
 func (a *alterer) policyRules(p *catalog.RowPolicy, roles []ast.RoleName, using, check *ast.Condition) (err error) {
 	if len(roles) > 0 {
 		if p.Roles, err = a.binder.grantees(roles); err != nil {
@@ -134,7 +134,7 @@ func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowPolicy) (*pl
 				return policyExists(s.Rename.Name, a.table)
 			}
 		}
-		var next catalog.RowPolicy // what is given; PostgreSQL looks at that first
+		var next catalog.RowPolicy // the new clauses, which PostgreSQL checks first
 		if err := a.policyRules(&next, s.Roles, s.Using, s.Check); err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (b *binder) dropRowPolicy(ctx context.Context, s *ast.DropRowPolicy) (*plan
 	})
 }
 
-// setRowSecurity switches the row level security of the table, or whether it holds for the owner.
+// setRowSecurity handles ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY.
 func (a *alterer) setRowSecurity(x *ast.SetRowSecurity) {
 	which := &a.table.Security.Enabled
 	if x.Force {
@@ -185,7 +185,8 @@ func (a *alterer) setRowSecurity(x *ast.SetRowSecurity) {
 	*which = x.On
 }
 
-// conditions calls fn for each condition of the table's policies, which it may change.
+// eachPolicyCondition calls fn for each USING and WITH CHECK condition of the table's row security policies. fn may
+// replace the condition.
 func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition) error) error {
 	for i := range a.table.Security.Policies {
 		p := &a.table.Security.Policies[i]
@@ -201,7 +202,7 @@ func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition
 	return nil
 }
 
-// takePolicy takes a policy from a table, and reports whether it had one of that name.
+// removePolicy removes the named row security policy from t and reports whether it existed.
 func takePolicy(t *catalog.Table, name string) bool {
 	before := len(t.Security.Policies)
 	t.Security.Policies = slices.DeleteFunc(t.Security.Policies, func(p catalog.RowPolicy) bool { return p.Name == name })

@@ -40,7 +40,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
 	return p, nil
 }
 
-// namedSequence finds the sequence that a statement names; nil where IF EXISTS excuses that there is none.
+// namedSequence looks up a sequence. If it does not exist and ifExists is true, it returns a notice instead.
 func (b *binder) namedSequence(n ast.TableName, ifExists bool) (*catalog.Definition, *plan.Notice, error) {
 	t, err := b.Named(n)
 	switch e := pgerror.As(err); {
@@ -109,7 +109,7 @@ func noticesOf(n *plan.Notice) []plan.Notice {
 	return []plan.Notice{*n}
 }
 
-// ownedSequence refuses what cannot be done with a sequence that belongs to a column.
+// errOwnedSequence returns the error for an operation that is not allowed on a sequence owned by a column.
 func (b *binder) ownedSequence(what string, d *catalog.Definition) error {
 	message := pgerror.New(pgerror.FeatureNotSupported, "%s", what)
 	if t := b.Config.Catalog.TableByOID(d.Sequence.Owner.Table); t != nil {
@@ -118,7 +118,8 @@ func (b *binder) ownedSequence(what string, d *catalog.Definition) error {
 	return message
 }
 
-// setSequence applies options to the definition of a sequence, which is the statement's own.
+// setSequence applies all options, including OWNED BY, to d. It modifies d in place, so d must be the statement's
+// own copy. fresh is true for a new sequence.
 func (b *binder) setSequence(d *catalog.Definition, o *ast.SequenceOptions, fresh bool) error {
 	if err := b.applyOptions(d.Sequence, o, fresh); err != nil {
 		return err
@@ -163,7 +164,7 @@ func (b *binder) setSequence(d *catalog.Definition, o *ast.SequenceOptions, fres
 	return nil
 }
 
-// applyOptions applies what is not about other things to a sequence, as PostgreSQL does.
+// applySequenceOptions applies the options that do not refer to other objects, following PostgreSQL's rules.
 func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh bool) error {
 	v, err := sequenceValues(o)
 	if err != nil {
@@ -172,7 +173,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 	invalid := func(format string, args ...any) error {
 		return pgerror.New(pgerror.InvalidParameterValue, format, args...)
 	}
-	freeMin, freeMax := fresh, fresh // the type gives them
+	freeMin, freeMax := fresh, fresh // whether the bounds default to those of the type
 	if o.Type != nil {
 		t, err := b.TypeName(*o.Type)
 		if err != nil {
@@ -235,7 +236,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 			return err
 		}
 	}
-	s.First = min(max(s.First, s.Min), s.Max) // it counts only until a value is given, or set
+	s.First = min(max(s.First, s.Min), s.Max) // matters only before the first nextval or setval
 	if n, ok := v["cache"]; ok {
 		if s.Cache = n; n <= 0 {
 			return invalid("CACHE (%d) must be greater than zero", n)
@@ -244,7 +245,8 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 	return nil
 }
 
-// sequenceValues are the numbers of options by their names; RESTART without one is "again".
+// sequenceValues returns the numeric values of the options, keyed by option name. RESTART without a value has the
+// key "again".
 func sequenceValues(o *ast.SequenceOptions) (map[string]int64, error) {
 	v, seen := make(map[string]int64), make(map[string]bool)
 	for _, x := range o.Values {
@@ -277,7 +279,7 @@ func sequenceValues(o *ast.SequenceOptions) (map[string]int64, error) {
 	return v, nil
 }
 
-// serialSequence is the sequence that a serial or identity column of a table is to get.
+// serialSequence returns the definition of the sequence to create for a serial or identity column.
 func (d *definer) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*catalog.Definition, error) {
 	out := &catalog.Definition{Class: catalog.SequenceClass, Schema: d.table.Schema, Name: objectName(d.table.Name, c.Name, "seq"), Sequence: catalog.NewSequence(c.Type)}
 	d.binder.newSequences = append(d.binder.newSequences, out)
@@ -285,7 +287,7 @@ func (d *definer) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*ca
 		return out, nil
 	}
 	if o.Owner != nil || o.Type != nil {
-		return nil, pgerror.NotSupported("AS or OWNED BY of an identity column's sequence")
+		return nil, pgerror.NotSupported("AS or OWNED BY for the sequence of an identity column")
 	}
 	if o.Name != nil {
 		out.Name = o.Name.Name
@@ -296,7 +298,7 @@ func (d *definer) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*ca
 	return out, d.binder.applyOptions(out.Sequence, o, true)
 }
 
-// drawsFrom finds the sequence whose next value an expression is; nil where it is another one.
+// nextvalSequence returns the sequence if e is just a call of nextval on an existing sequence, and nil otherwise.
 func (b *binder) drawsFrom(e ast.Expr) *catalog.Definition {
 	call, ok := e.(*ast.Call)
 	if !ok || call.Name != "nextval" || len(call.Args) != 1 {
@@ -356,7 +358,7 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 	return d.plan("DROP SEQUENCE", s.Cascade)
 }
 
-// sequencesExist refuses defaults that name a sequence which is not there, and which the statement does not make.
+// checkSequencesExist fails if a default names a sequence that neither exists nor is created by the statement.
 func (b *binder) sequencesExist() error {
 	for _, l := range b.namedSequences {
 		parts, _ := pgcatalog.SplitName(l.Text)
@@ -370,8 +372,8 @@ func (b *binder) sequencesExist() error {
 	return nil
 }
 
-// numberSequences has the calls in a default know their sequences by number: these may be renamed, and others have other search
-// paths. One that is not there yet, since the statement makes it, stays a name.
+// resolveSequenceOIDs replaces the sequence names in a default with OIDs, because sequences can be renamed and
+// other sessions have other search paths. A sequence that the statement has yet to create keeps its name.
 func (b *binder) numberSequences(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		call, ok := x.(*expr.Call)

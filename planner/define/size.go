@@ -7,17 +7,18 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Every node keeps the definitions of all tables and types in memory, in no client's account. So one has a
-// bound, and all together have one. A change of one is executed by the oracle and all partitions in few
-// entries of the log, which decode it each: some 15 ns for a byte.
+// Every node keeps all table and type definitions in memory, and that memory is not charged to any client. The size
+// of one definition and the total size are therefore limited. In addition, the oracle and every partition apply a
+// schema change in a few log entries, each of which decodes the definition at about 15 ns per byte.
 const (
 	maxDefinition  = 128 << 10
 	maxDefinitions = 128 << 20
-	// maxEncoded bounds a definition as the log has it, where small parts take more, and some characters six bytes.
+	// maxEncodedBytes limits a definition as encoded in the log. The encoding adds overhead to small fields, and
+	// some characters take six bytes.
 	maxEncoded = 3 * maxDefinition
 )
 
-// checkSize refuses a definition that is too large, or one too many.
+// checkTableSize fails if t's definition is too large or the catalog is full.
 func (b *binder) checkSize(t *catalog.Table) error {
 	if size := definitionSize(t); size > maxDefinition {
 		return errTooLarge(t, size)
@@ -30,19 +31,19 @@ func (b *binder) checkSize(t *catalog.Table) error {
 
 func errTooLarge(t *catalog.Table, size int) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "the definition of table %q is too large", t.Name).
-		WithDetail("Its defaults, constraints, policies and names have %d bytes, and can have %d.", size, maxDefinition)
+		WithDetail("Its defaults, constraints, policies and names total %d bytes, but the maximum is %d.", size, maxDefinition)
 }
 
-// checkRoom refuses what makes the catalog larger where it is full.
+// checkCatalogCapacity fails if the catalog is full. Statements that enlarge the catalog call it.
 func (b *binder) checkRoom() error {
 	if all := catalogSize(b.Config.Catalog); all > maxDefinitions {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "the definitions of all tables and types are too large").
-			WithDetail("With comments and privileges they have %d bytes, and can have %d.", all, maxDefinitions)
+			WithDetail("Including comments and privileges they total %d bytes, but the maximum is %d.", all, maxDefinitions)
 	}
 	return nil
 }
 
-// catalogSize is about what the definitions of everything take.
+// catalogSize estimates the total size of all definitions in bytes.
 func catalogSize(s *catalog.Snapshot) int {
 	size := 0
 	for _, t := range s.Tables {
@@ -75,7 +76,7 @@ func catalogSize(s *catalog.Snapshot) int {
 	return size
 }
 
-// definitionSize is about what a table's definition takes.
+// definitionSize estimates the size of a table's definition in bytes.
 func definitionSize(t *catalog.Table) int {
 	size := len(t.Name) + len(t.KeyName)
 	for i := range t.Columns {
@@ -138,7 +139,7 @@ func namesSize(n *catalog.NamedTable) int {
 	return size
 }
 
-// fold computes what is constant in an expression of a definition.
+// fold performs constant folding on an expression of a definition and checks the size of the result.
 func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
 	x, err := (&expr.Folder{Interrupt: b.Context}).Fold(x)
 	if err != nil {
@@ -147,19 +148,20 @@ func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
 	return x, checkExprSize(x)
 }
 
-// checkExprSize refuses an expression that no definition has room for, before that is taken apart and encoded.
+// checkExprSize rejects an expression that is too large for any definition, before time is spent analyzing and
+// encoding it.
 func checkExprSize(x expr.Expr) error {
-	if expr.Size(x) > maxDefinition/2 { // a node takes two bytes at least
+	if expr.Size(x) > maxDefinition/2 { // each node encodes to at least two bytes
 		return errLargeExpr()
 	}
 	return nil
 }
 
 func errLargeExpr() error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").WithDetail("A definition can have %d bytes.", maxDefinition)
+	return pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").WithDetail("A definition can have at most %d bytes.", maxDefinition)
 }
 
-// textSize is that of a text which is cut at names.
+// textSize returns the size of a stored query text that is split at its name references.
 func textSize(parts []string, uses []catalog.NameUse) (size int) {
 	for _, part := range parts {
 		size += len(part)

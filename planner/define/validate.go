@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// validateConstraint has the rows looked at that were there before a constraint: VALIDATE CONSTRAINT.
+// validateConstraint handles VALIDATE CONSTRAINT, which checks the rows that predate the constraint.
 func (a *alterer) validateConstraint(x *ast.ValidateConstraint) error {
 	t, name := a.table, x.Name.Name
 	if i := slices.IndexFunc(t.Checks, func(c catalog.Check) bool { return c.Name == name }); i >= 0 {

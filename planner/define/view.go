@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// viewQuery is ViewQuery that does not take a text apart which cannot be kept.
+// viewQuery calls Binder.ViewQuery, but first rejects a view text that is too large to store.
 func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
-	if t.View != nil && len(text) > 4*maxDefinition { // names are kept as numbers
+	if t.View != nil && len(text) > 4*maxDefinition { // the stored form can be shorter, as names become OIDs
 		return nil, errTooLarge(t, len(text))
 	}
 	return b.ViewQuery(t, s, text, offset, names)
@@ -75,7 +75,8 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 	return p, nil
 }
 
-// readsTemporary reports whether a view reads temporary tables: it goes with the session as they do.
+// readsTemporary reports whether a view reads temporary tables. Such a view is dropped with them when the session
+// ends.
 func (b *binder) readsTemporary(v *catalog.View) bool {
 	own := b.Config.Catalog.Schema(b.Config.Temporary)
 	return own != nil && slices.ContainsFunc(v.Names, func(n catalog.NamedTable) bool {
@@ -84,8 +85,8 @@ func (b *binder) readsTemporary(v *catalog.View) bool {
 	})
 }
 
-// createTableAs binds the making of a table whose rows a query returns, or of a materialized view. To
-// fill it is another statement.
+// createTableAs binds CREATE TABLE AS and CREATE MATERIALIZED VIEW. The plan only creates the relation. A separate
+// statement fills it.
 func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "CREATE TABLE AS"}
 	t := &catalog.Table{Name: s.Name.Name}
@@ -118,7 +119,8 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 	return p, err
 }
 
-// refreshView binds what REFRESH changes of the descriptor: whether the view has its rows.
+// refreshView binds the descriptor change of REFRESH MATERIALIZED VIEW, which records whether the view is
+// populated.
 func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
 	t, err := b.Alterable(s.Name)
 	switch {
@@ -145,8 +147,8 @@ func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "REFRESH MATERIALIZED VIEW", Root: out}, nil
 }
 
-// refreshable refuses what cannot be refreshed CONCURRENTLY in PostgreSQL, which compares old and new rows by a
-// unique index.
+// checkConcurrentRefresh applies PostgreSQL's restrictions on REFRESH ... CONCURRENTLY. PostgreSQL needs a unique
+// index to compare the old and new rows.
 func (b *binder) refreshable(t *catalog.Table, empty bool) error {
 	switch {
 	case empty:
@@ -160,7 +162,7 @@ func (b *binder) refreshable(t *catalog.Table, empty bool) error {
 	return nil
 }
 
-// newRelation makes the descriptor of a table whose columns are those of a query.
+// relationFromQuery completes the descriptor of a table or view whose columns come from a query.
 func (b *binder) newRelation(ctx context.Context, t *catalog.Table, columns []session.Column, options []ast.Option) (*plan.CreateTable, error) {
 	d := &definer{binder: b, table: t}
 	for _, c := range columns {
@@ -185,7 +187,7 @@ func (b *binder) newRelation(ctx context.Context, t *catalog.Table, columns []se
 	return &plan.CreateTable{Spec: catalog.TableSpec{Table: t, Owner: b.Config.Role}}, b.checkSize(t)
 }
 
-// queryColumn adds a column of the name and type of a query's.
+// addQueryColumn adds a column with the name and type of a query's output column.
 func (d *definer) queryColumn(c session.Column) error {
 	if err := newColumnName(d.table, c.Name); err != nil {
 		return err
@@ -198,7 +200,8 @@ func (d *definer) queryColumn(c session.Column) error {
 	return nil
 }
 
-// declareLike gives a column the domain and the collation of the one that a query takes its values from.
+// inheritDomainAndCollation gives column i the domain and collation of the table column that the query reads it
+// from.
 func (d *definer) declareLike(i int, of session.Column) {
 	c := &d.table.Columns[i]
 	c.Domain, c.Collation = nil, ""
@@ -207,12 +210,12 @@ func (d *definer) declareLike(i int, of session.Column) {
 		return
 	}
 	c.Domain, c.Collation = from.Domain, from.Collation
-	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the rows of an outer join could not be written
+	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
 		c.Domain = nil
 	}
 }
 
-// replaceView gives a view another query, which has the columns of the old one and maybe more.
+// replaceView replaces the query of a view. The new query must keep the existing columns and may add more.
 func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []session.Column) (*plan.AlterTable, error) {
 	b.Use(old)
 	b.NeedOwner(old.OID, catalog.TableClass)
@@ -246,7 +249,8 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []sess
 	return &plan.AlterTable{Spec: catalog.Change{Base: refOf(old), Table: next}}, b.checkSize(next)
 }
 
-// setWritable finds out whether a new view can be written through.
+// setWritable determines whether a view is automatically updatable. It fails if the view has a CHECK OPTION but is
+// not updatable.
 func (b *binder) setWritable(t *catalog.Table) error {
 	var err error
 	if t.View.Writable, err = b.ViewWritable(t); t.View.Writable != nil || t.View.Check == catalog.NoCheck {
@@ -258,7 +262,8 @@ func (b *binder) setWritable(t *catalog.Table) error {
 	return pgerror.New(pgerror.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views")
 }
 
-// altered finds what an ALTER TABLE or ALTER VIEW changes, which must be able to do all of it.
+// alterTarget looks up the relation of an ALTER TABLE or ALTER VIEW, and checks that its kind supports every
+// action.
 func (b *binder) altered(s *ast.AlterTable) (*catalog.Table, error) {
 	t, err := b.Alterable(s.Table.Name)
 	if err != nil {
@@ -284,7 +289,7 @@ func (b *binder) altered(s *ast.AlterTable) (*catalog.Table, error) {
 	return t, nil
 }
 
-// viewOptions reads WITH (...) of CREATE VIEW, and its CHECK OPTION.
+// viewOptions parses the WITH (...) list and the CHECK OPTION of CREATE VIEW into v.
 func viewOptions(v *catalog.View, list []ast.Option, check string) error {
 	if err := eachOption(list, func(o *option) (err error) {
 		switch o.Name {
@@ -311,7 +316,7 @@ func viewOptions(v *catalog.View, list []ast.Option, check string) error {
 	return nil
 }
 
-// setViewOptions is SET (...) or RESET (...) of ALTER VIEW.
+// setViewOptions handles ALTER VIEW ... SET (...) and RESET (...).
 func (a *alterer) setViewOptions(x *ast.SetOptions) error {
 	v := *a.table.View
 	given := catalog.View{}
@@ -340,13 +345,14 @@ func (a *alterer) setViewOptions(x *ast.SetOptions) error {
 	return a.binder.setWritable(a.table)
 }
 
-// readersOf are the views that read a column, and those that read these, in the order in which they would be dropped.
+// dependentViews returns the views that depend directly or indirectly on a column, in the order in which they would
+// be dropped.
 func (b *binder) readersOf(t *catalog.Table, column int) ([]dependent, error) {
 	list, err := b.dependentsOf(b.columnDependent(t, column))
 	return slices.DeleteFunc(list, func(x dependent) bool { return x.table == nil }), err
 }
 
-// wrongKind refuses a relation that is not of the kind that a statement names.
+// errWrongKind returns the error for a relation that is not of the kind that the statement names.
 func wrongKind(kind ast.RelationKind, name string) *pgerror.Error {
 	return pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a %s", name, kind)
 }

@@ -8,7 +8,7 @@ import (
 
 func upper(s string) string { return strings.ToUpper(s) }
 
-// drop reads DROP.
+// drop parses DROP.
 func (p *parser) drop() (ast.Statement, error) {
 	switch next := p.peek(1); {
 	case p.atPolicy():
@@ -40,7 +40,7 @@ func (p *parser) drop() (ast.Statement, error) {
 	return d, err
 }
 
-// truncate reads TRUNCATE.
+// truncate parses TRUNCATE.
 func (p *parser) truncate() (ast.Statement, error) {
 	t := &ast.Truncate{Pos: at(p.advance())}
 	p.word("table")
@@ -61,7 +61,7 @@ func (p *parser) truncate() (ast.Statement, error) {
 	return t, nil
 }
 
-// alter reads ALTER.
+// alter parses ALTER.
 func (p *parser) alter() (ast.Statement, error) {
 	switch next := p.peek(1); {
 	case p.atPolicy():
@@ -119,7 +119,7 @@ func (p *parser) alter() (ast.Statement, error) {
 	}
 }
 
-// rename reads RENAME of a table, a column or a constraint.
+// rename parses RENAME of a table, a column or a constraint.
 func (p *parser) rename() (ast.AlterAction, error) {
 	t := p.advance()
 	var from, to ast.Ident
@@ -141,7 +141,7 @@ func (p *parser) rename() (ast.AlterAction, error) {
 	return &ast.RenameColumn{Pos: at(t), From: from, To: to}, nil
 }
 
-// fromTo reads name TO name.
+// fromTo parses name TO name.
 func (p *parser) fromTo() (from, to ast.Ident, err error) {
 	if from, err = p.colID(); err != nil {
 		return from, to, err
@@ -153,7 +153,7 @@ func (p *parser) fromTo() (from, to ast.Ident, err error) {
 	return from, to, err
 }
 
-// alterAction reads one action of ALTER TABLE.
+// alterAction parses one action of ALTER TABLE.
 func (p *parser) alterAction() (ast.AlterAction, error) {
 	if a := p.rowSecurity(); a != nil {
 		return a, nil
@@ -204,8 +204,8 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	return nil, p.syntaxError()
 }
 
-// otherAction passes an action that ssmr does not have; its name is the next
-// words, at most so many.
+// unsupportedAction skips an ALTER TABLE action that ssmr does not support. It names the action after its leading
+// keywords, of which it uses at most words.
 func (p *parser) otherAction(words int) (ast.AlterAction, error) {
 	a := &ast.UnsupportedAction{Pos: p.pos(), What: "ALTER TABLE ..."}
 	for n := 0; n < words && p.tok().kind == kindKeyword; n++ {
@@ -220,7 +220,7 @@ func (p *parser) otherAction(words int) (ast.AlterAction, error) {
 	return a, nil
 }
 
-// alterAdd reads ADD of a column or a constraint.
+// alterAdd parses ADD of a column or a constraint.
 func (p *parser) alterAdd() (ast.AlterAction, error) {
 	t := p.advance()
 	if p.atTableConstraint() {
@@ -237,7 +237,7 @@ func (p *parser) alterAdd() (ast.AlterAction, error) {
 	return a, err
 }
 
-// alterDrop reads DROP of a column or a constraint.
+// alterDrop parses DROP of a column or a constraint.
 func (p *parser) alterDrop() (ast.AlterAction, error) {
 	t := p.advance()
 	if p.word("constraint") {
@@ -255,13 +255,13 @@ func (p *parser) alterDrop() (ast.AlterAction, error) {
 	return d, err
 }
 
-// alterColumn reads ALTER of a column.
+// alterColumn parses ALTER [COLUMN].
 func (p *parser) alterColumn() (ast.AlterAction, error) {
 	start := p.i
 	a := &ast.AlterColumn{Pos: at(p.advance())}
 	p.word("column")
 	var err error
-	if p.tok().kind == kindInteger { // a column of an index, by number
+	if p.tok().kind == kindInteger { // an index column, referenced by number
 		p.i = start
 		return p.otherAction(1)
 	}
@@ -282,7 +282,7 @@ func (p *parser) alterColumn() (ast.AlterAction, error) {
 	case p.words("set", "storage"), p.words("set", "compression"):
 		a.Change = ast.SetStored
 		_, err = p.label()
-	case p.atAnyWord("set", "reset") && p.peek(1).symbol("("): // n_distinct
+	case p.atAnyWord("set", "reset") && p.peek(1).symbol("("): // column options, such as n_distinct
 		a.Change = ast.SetStored
 		_, _, err = p.setOrReset()
 	case p.word("type"), p.words("set", "data", "type"):
@@ -300,7 +300,7 @@ func (p *parser) alterColumn() (ast.AlterAction, error) {
 	return a, err
 }
 
-// columnValues reads SET and DROP of DEFAULT and NOT NULL; false if there is none.
+// alterDefaultOrNotNull parses SET or DROP of DEFAULT or NOT NULL. It returns false if none of them comes next.
 func (p *parser) columnValues(a *ast.AlterColumn) (ok bool, err error) {
 	switch {
 	case p.words("set", "default"):
@@ -320,7 +320,7 @@ func (p *parser) columnValues(a *ast.AlterColumn) (ok bool, err error) {
 	return true, err
 }
 
-// newType reads what follows ALTER COLUMN ... TYPE.
+// alterColumnType parses the rest of ALTER COLUMN ... TYPE.
 func (p *parser) newType(a *ast.AlterColumn) error {
 	var err error
 	if a.Type, err = p.typeName(); err != nil {

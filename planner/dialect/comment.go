@@ -6,13 +6,14 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// commented are what COMMENT ON can be about. What has a schema of its own comes first.
+// commentObjectKinds lists the kinds of objects that COMMENT ON identifies by a single, possibly qualified, name.
+// The kinds that belong to a schema come first.
 var commented = [][]string{
 	{"table"}, {"view"}, {"materialized", "view"}, {"sequence"}, {"index"}, {"type"}, {"domain"},
 	{"schema"}, {"database"}, {"role"}, {"extension"},
 }
 
-// comment reads COMMENT ON.
+// comment parses COMMENT ON.
 func (p *parser) comment() (ast.Statement, error) {
 	c := &ast.Comment{Pos: at(p.advance())}
 	if err := p.expectWord("on"); err != nil {
@@ -38,7 +39,7 @@ func (p *parser) comment() (ast.Statement, error) {
 	return c, err
 }
 
-// commentTarget reads what the comment is about; false: ssmr does not have it.
+// commentTarget parses the object of COMMENT ON. It returns false if ssmr does not support that kind of object.
 func (p *parser) commentTarget(c *ast.Comment) (known bool, err error) {
 	for _, words := range commented {
 		if p.words(words...) {

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// constraintName reads an optional CONSTRAINT name.
+// constraintName parses an optional CONSTRAINT name.
 func (p *parser) constraintName() (string, error) {
 	if !p.word("constraint") {
 		return "", nil
@@ -14,7 +14,7 @@ func (p *parser) constraintName() (string, error) {
 	return name.Name, err
 }
 
-// columnConstraint reads a constraint of a column, if one comes next.
+// columnConstraint parses a constraint of a column, if one comes next.
 func (p *parser) columnConstraint() (c ast.Constraint, ok bool, err error) {
 	c.Pos = p.pos()
 	if c.Name, err = p.constraintName(); err != nil {
@@ -53,12 +53,14 @@ func (p *parser) columnConstraint() (c ast.Constraint, ok bool, err error) {
 	return c, true, err
 }
 
-// constraintAttributes reads DEFERRABLE and its kin behind a column's constraint.
+// constraintAttributes parses DEFERRABLE or a similar attribute and applies it to the last column constraint in
+// list. It reports whether it found an attribute.
 func (p *parser) constraintAttributes(list []ast.Constraint) bool {
 	return len(list) > 0 && p.deferrable(&list[len(list)-1])
 }
 
-// deferrable reads one of the words that say when a constraint is checked; false if there is none.
+// deferrable parses one of [NOT] DEFERRABLE, INITIALLY DEFERRED and INITIALLY IMMEDIATE. It returns false if none
+// of them comes next.
 func (p *parser) deferrable(c *ast.Constraint) bool {
 	switch {
 	case p.word("deferrable"):
@@ -72,7 +74,7 @@ func (p *parser) deferrable(c *ast.Constraint) bool {
 	return true
 }
 
-// checkExpr reads (condition) [NO INHERIT].
+// checkExpr parses (condition) [NO INHERIT].
 func (p *parser) checkExpr(c *ast.Constraint) error {
 	if err := p.expectSymbol("("); err != nil {
 		return err
@@ -90,7 +92,7 @@ func (p *parser) checkExpr(c *ast.Constraint) error {
 	return nil
 }
 
-// generated reads what follows GENERATED.
+// generated parses an identity or generated column clause, starting after GENERATED.
 func (p *parser) generated(c *ast.Constraint) error {
 	when := p.pos()
 	switch {
@@ -126,7 +128,7 @@ func (p *parser) generated(c *ast.Constraint) error {
 	return p.expectWord("stored")
 }
 
-// indexClauses reads what may follow UNIQUE and PRIMARY KEY.
+// indexClauses parses the optional index clauses after UNIQUE or PRIMARY KEY.
 func (p *parser) indexClauses(c *ast.Constraint) error {
 	if c.Kind == ast.UniqueConstraint && p.atWord("nulls") {
 		if err := p.nullsDistinct(&c.NullsNotDistinct); err != nil {
@@ -135,7 +137,7 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 	}
 	if p.atWord("with") && p.peek(1).symbol("(") {
 		p.i++
-		if _, err := p.options(); err != nil { // storage parameters of an index, of which there are none
+		if _, err := p.options(); err != nil { // index storage parameters, which ssmr ignores
 			return err
 		}
 	}
@@ -145,7 +147,7 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 	return nil
 }
 
-// nullsDistinct reads NULLS [NOT] DISTINCT, if it comes next.
+// nullsDistinct parses NULLS [NOT] DISTINCT, if it comes next.
 func (p *parser) nullsDistinct(not *bool) error {
 	switch {
 	case p.words("nulls", "distinct"):
@@ -157,7 +159,7 @@ func (p *parser) nullsDistinct(not *bool) error {
 	return nil
 }
 
-// references reads REFERENCES table [(columns)] and its actions.
+// references parses REFERENCES table [(columns)] and its actions.
 func (p *parser) references(c *ast.Constraint) error {
 	p.i++
 	name, err := p.qualifiedName()
@@ -199,7 +201,8 @@ func (p *parser) references(c *ast.Constraint) error {
 	return nil
 }
 
-// referentialAction reads an action, and which columns it sets where that is said.
+// referentialAction parses the action after ON DELETE or ON UPDATE, and the optional column list of SET NULL or SET
+// DEFAULT.
 func (p *parser) referentialAction() (action string, sets []ast.Ident, err error) {
 	switch {
 	case p.word("cascade"):
@@ -221,13 +224,13 @@ func (p *parser) referentialAction() (action string, sets []ast.Ident, err error
 	return action, sets, err
 }
 
-// atTableConstraint says whether a constraint of a table comes next.
+// atTableConstraint reports whether a constraint of a table comes next.
 func (p *parser) atTableConstraint() bool {
 	return p.atAnyWord("constraint", "check", "unique", "primary", "foreign") ||
 		p.atWord("exclude") && (p.peek(1).word("using") || p.peek(1).symbol("("))
 }
 
-// tableConstraint reads a constraint of a table.
+// tableConstraint parses a constraint of a table.
 func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 	c.Pos = p.pos()
 	if c.Name, err = p.constraintName(); err != nil {
@@ -272,7 +275,7 @@ func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 	}
 }
 
-// keyColumns reads the columns of UNIQUE and PRIMARY KEY.
+// keyColumns parses the columns of UNIQUE and PRIMARY KEY.
 func (p *parser) keyColumns(c *ast.Constraint) error {
 	if p.words("using", "index") {
 		name, err := p.colID()

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// copy reads COPY.
+// copy parses COPY.
 func (p *parser) copy() (ast.Statement, error) {
 	c := &ast.Copy{Pos: at(p.advance())}
 	for i := range p.toks {
@@ -49,7 +49,7 @@ func (p *parser) copy() (ast.Statement, error) {
 	return c, nil
 }
 
-// copied reads what is copied, and the direction.
+// copyTarget parses the table or query of a COPY, followed by FROM or TO.
 func (p *parser) copied(c *ast.Copy) (err error) {
 	if p.symbol("(") {
 		if !p.atQueryStatement() && !p.atSymbol("(") {
@@ -77,7 +77,8 @@ func (p *parser) copied(c *ast.Copy) (err error) {
 	return p.expectWord("to")
 }
 
-// copyEnd reads where the data comes from, or goes to. PostgreSQL takes STDIN and STDOUT for the same.
+// copyEndpoint parses the source or destination of the data. As in PostgreSQL, STDIN and STDOUT are
+// interchangeable.
 func (p *parser) copyEnd(c *ast.Copy) error {
 	t := p.tok()
 	what := "COPY TO a file"
@@ -99,7 +100,7 @@ func (p *parser) copyEnd(c *ast.Copy) error {
 		WithHint("Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone.")
 }
 
-// copyOptions reads the options, in either way to write them.
+// copyOptions parses the options of COPY, in either the parenthesized or the old syntax.
 func (p *parser) copyOptions(c *ast.Copy) error {
 	if !p.symbol("(") {
 		for p.tok().kind != kindEnd && !p.atWord("where") {
@@ -127,7 +128,7 @@ func (p *parser) copyOptions(c *ast.Copy) error {
 	}
 }
 
-// copyValue reads the value of an option.
+// copyValue parses the value of an option.
 func (p *parser) copyValue(o *ast.CopyOption) (err error) {
 	o.Given = true
 	t := p.tok()
@@ -145,7 +146,7 @@ func (p *parser) copyValue(o *ast.CopyOption) (err error) {
 	return err
 }
 
-// oldCopyOption reads an option as it was written before PostgreSQL 9.0.
+// oldCopyOption parses an option in the syntax used before PostgreSQL 9.0.
 func (p *parser) oldCopyOption(c *ast.Copy) (err error) {
 	t := p.tok()
 	o := ast.CopyOption{Pos: at(t), Name: t.text}
@@ -187,7 +188,7 @@ func (p *parser) oldCopyOption(c *ast.Copy) (err error) {
 	return nil
 }
 
-// copyString reads an old option whose value is a string: DELIMITER [AS] ','.
+// copyString parses an old-style option with a string value, such as DELIMITER [AS] ','.
 func (p *parser) copyString(c *ast.Copy, name string) (err error) {
 	o := ast.CopyOption{Pos: at(p.advance()), Name: name, Given: true}
 	p.word("as")

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// create reads CREATE.
+// create parses CREATE.
 func (p *parser) create() (ast.Statement, error) {
 	if p.atPolicy() {
 		return p.createPolicy()
@@ -79,8 +79,8 @@ func (p *parser) create() (ast.Statement, error) {
 	return c, p.tableTail(c)
 }
 
-// tableAs says whether CREATE TABLE name is followed by AS, maybe behind names of
-// columns and other clauses.
+// atCreateTableAs reports whether CREATE TABLE name is followed by AS, possibly after column names and other
+// clauses.
 func (p *parser) tableAs() bool {
 	n := 0
 	if p.atSymbol("(") {
@@ -103,7 +103,7 @@ func (p *parser) tableAs() bool {
 	return false
 }
 
-// tableElements reads the columns and constraints of a table.
+// tableElements parses the columns and constraints of a table.
 func (p *parser) tableElements(c *ast.CreateTable) error {
 	if err := p.expectSymbol("("); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (p *parser) tableElements(c *ast.CreateTable) error {
 	}
 }
 
-// likeTable reads LIKE table { INCLUDING | EXCLUDING } ...
+// likeTable parses LIKE table { INCLUDING | EXCLUDING } ...
 func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 	l := ast.LikeTable{Pos: at(p.advance()), Before: before}
 	var err error
@@ -160,7 +160,7 @@ func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 			l.Indexes = on
 		case "comments":
 			l.Comments = on
-		case "compression", "statistics", "storage": // ssmr has none of these
+		case "compression", "statistics", "storage": // ssmr has none of these features
 		case "all":
 			l.Defaults, l.Identity, l.Generated, l.Constraints, l.Indexes, l.Comments = on, on, on, on, on, on
 		default:
@@ -171,7 +171,7 @@ func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 	return l, nil
 }
 
-// tableTail reads what follows the columns of a CREATE TABLE.
+// tableTail parses the clauses after the column list of CREATE TABLE.
 func (p *parser) tableTail(c *ast.CreateTable) error {
 	for {
 		position := p.pos()
@@ -210,10 +210,11 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 	}
 }
 
-// defaultTablespace is the only one, which tools name in the scripts that they write.
+// defaultTablespace is the only tablespace that statements may name. Tools put it in the scripts that they
+// generate.
 const defaultTablespace = "pg_default"
 
-// wordAndName passes a key word and a certain name, if both come next.
+// acceptWordAndName consumes the given keyword and name if both come next, and reports whether they did.
 func (p *parser) wordAndName(word, name string) bool {
 	if next := p.peek(1); !p.atWord(word) || !next.isLabel() || next.text != name {
 		return false
@@ -222,7 +223,7 @@ func (p *parser) wordAndName(word, name string) bool {
 	return true
 }
 
-// columnDef reads the definition of a column.
+// columnDef parses the definition of a column.
 func (p *parser) columnDef() (ast.ColumnDef, error) {
 	name, err := p.colID()
 	def := ast.ColumnDef{Pos: name.Pos, Name: name.Name}
@@ -263,7 +264,7 @@ func (p *parser) columnDef() (ast.ColumnDef, error) {
 	}
 }
 
-// options reads (name [= value], ...). A name may be a string: 'placement.columns' is
+// options parses (name [= value], ...). A name may be written as a string, so 'placement.columns' is the same as
 // placement.columns.
 func (p *parser) options() ([]ast.Option, error) {
 	if err := p.expectSymbol("("); err != nil {
@@ -307,7 +308,7 @@ func (p *parser) optionName() (ast.Option, error) {
 	return o, nil
 }
 
-// optionValue reads a number, a string or a word.
+// optionValue parses a number, a string or a word.
 func (p *parser) optionValue() (ast.Expr, error) {
 	t := p.tok()
 	switch {
@@ -320,7 +321,7 @@ func (p *parser) optionValue() (ast.Expr, error) {
 	return nil, p.syntaxError()
 }
 
-// signedNumber reads a number that may have a sign.
+// signedNumber parses a number that may have a sign.
 func (p *parser) signedNumber() (ast.Expr, error) {
 	first := p.tok()
 	negative := p.symbol("-")

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// cursor reads DECLARE, FETCH and CLOSE.
+// cursor parses DECLARE, FETCH and CLOSE.
 func (p *parser) cursor() (ast.Statement, error) {
 	switch {
 	case p.atWord("declare"):
@@ -24,7 +24,7 @@ func (p *parser) cursor() (ast.Statement, error) {
 	return c, err
 }
 
-// declare reads DECLARE.
+// declare parses DECLARE.
 func (p *parser) declare() (ast.Statement, error) {
 	d := &ast.DeclareCursor{Pos: at(p.advance())}
 	name, err := p.colID()
@@ -67,7 +67,7 @@ func (p *parser) declare() (ast.Statement, error) {
 	return d, nil
 }
 
-// fetch reads FETCH, or MOVE of a cursor.
+// fetch parses FETCH, or MOVE of a cursor.
 func (p *parser) fetch() (ast.Statement, error) {
 	f := &ast.Fetch{Pos: p.pos(), Move: p.atWord("move"), Count: 1}
 	p.i++
@@ -82,9 +82,9 @@ func (p *parser) fetch() (ast.Statement, error) {
 	return f, err
 }
 
-// fetchDirection reads an optional direction and count.
+// fetchDirection parses an optional direction and count.
 func (p *parser) fetchDirection(f *ast.Fetch) error {
-	// A word that ends the statement is the cursor's name, whatever it means.
+	// The last word of the statement is the cursor name, even if it is a keyword.
 	if p.peek(1).kind == kindEnd {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (p *parser) fetchDirection(f *ast.Fetch) error {
 	return nil
 }
 
-// fetchForward reads the optional count of FORWARD and BACKWARD.
+// fetchForward parses the optional count of FORWARD and BACKWARD.
 func (p *parser) fetchForward(f *ast.Fetch) error {
 	if p.word("all") {
 		f.All = true

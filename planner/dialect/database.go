@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// createDatabase reads CREATE DATABASE.
+// createDatabase parses CREATE DATABASE.
 func (p *parser) createDatabase() (ast.Statement, error) {
 	c := &ast.CreateDatabase{Pos: p.pos()}
 	p.i += 2
@@ -36,22 +36,22 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 	return c, nil
 }
 
-// databaseOptions are the values that options of CREATE DATABASE may have; nil: any, as texts are ordered by
-// their bytes whatever they say.
+// databaseOptions lists the accepted values for each option of CREATE DATABASE. A nil list accepts any value,
+// because ssmr sorts text bytewise regardless of the locale options.
 var databaseOptions = map[string][]string{
 	"template": {"template0", "template1", "default"}, "encoding": {"utf8", "utf-8", "unicode", "6", "default"},
 	"locale": nil, "lc_collate": nil, "lc_ctype": nil, "locale_provider": nil, "icu_locale": nil, "collation_version": nil, "strategy": nil,
 	"tablespace": {"pg_default", "default"}, "connection limit": {"-1"}, "allow_connections": {"true", "default"}, "is_template": {"false", "default"},
 }
 
-// atAlterableOption reports whether an option comes that ALTER DATABASE has, too.
+// atAlterableOption reports whether the next token starts a database option that is also valid in ALTER DATABASE.
 func (p *parser) atAlterableOption() bool {
 	t := p.tok()
 	name := strings.ToLower(p.src[t.start:t.end])
 	return name == "connection" || name == "allow_connections" || name == "is_template"
 }
 
-// databaseOption reads an option that changes nothing, or refuses it.
+// databaseOption parses one database option. It accepts values that have no effect and rejects all others.
 func (p *parser) databaseOption(verb string) error {
 	t := p.advance()
 	name := strings.ToLower(p.src[t.start:t.end])
@@ -81,7 +81,7 @@ func (p *parser) databaseOption(verb string) error {
 	return p.unsupported(at(t), "%s DATABASE with %s %s", verb, name, value)
 }
 
-// dropDatabase reads DROP DATABASE.
+// dropDatabase parses DROP DATABASE.
 func (p *parser) dropDatabase() (ast.Statement, error) {
 	d := &ast.DropDatabase{Pos: p.pos()}
 	p.i += 2

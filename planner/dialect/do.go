@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// do reads DO [LANGUAGE plpgsql] 'block'.
+// do parses DO [LANGUAGE plpgsql] 'block'.
 func (p *parser) do() (ast.Statement, error) {
 	d := &ast.Do{Pos: at(p.advance())}
 	var body *token
@@ -37,7 +37,7 @@ func (p *parser) do() (ast.Statement, error) {
 	block, err := readBlock(p.pace.ctx, body.text)
 	if err != nil {
 		if e := pgerror.As(err); e != nil {
-			e.Position = 0 // it is one in the block
+			e.Position = 0 // it is relative to the block, not the statement
 		}
 		return nil, err
 	}
@@ -45,7 +45,8 @@ func (p *parser) do() (ast.Statement, error) {
 	return d, nil
 }
 
-// blockReader reads PL/pgSQL, whose words are almost those of SQL.
+// plpgsqlParser parses the subset of PL/pgSQL that DO supports. It uses the SQL lexer, because the tokens are
+// almost the same.
 type blockReader struct {
 	src   string
 	toks  []token
@@ -88,7 +89,7 @@ func (r *blockReader) tok() *token { return &r.toks[r.i] }
 
 func (r *blockReader) text(t *token) string { return r.src[t.start:t.end] }
 
-// at reports whether a word comes next.
+// at reports whether the next token is the given word, ignoring case.
 func (r *blockReader) at(word string) bool {
 	t := r.tok()
 	return (t.kind == kindIdent || t.kind == kindKeyword) && strings.EqualFold(r.text(t), word)
@@ -110,7 +111,7 @@ func (r *blockReader) syntaxError() error {
 	return pgerror.New(pgerror.SyntaxError, "syntax error at or near \"%s\"", r.text(t))
 }
 
-// refuse refuses what a block cannot have here.
+// rejectUnsupported returns a "not supported" error if the next token is one of words.
 func (r *blockReader) refuse(words ...string) error {
 	for _, w := range words {
 		if r.at(w) {
@@ -128,7 +129,7 @@ func (r *blockReader) semicolon() error {
 	return nil
 }
 
-// block reads what follows BEGIN, with its END.
+// block parses a block from after its BEGIN through its END.
 func (r *blockReader) block() (*ast.Block, error) {
 	if r.depth++; r.depth > MaxDepth {
 		return nil, errTooDeep(int(r.tok().char))
@@ -157,7 +158,7 @@ func (r *blockReader) block() (*ast.Block, error) {
 	return b, err
 }
 
-// steps reads statements up to one of some words.
+// steps parses statements up to, but not including, one of the words in ends.
 func (r *blockReader) steps(ends ...string) (list []ast.BlockStep, err error) {
 	for {
 		for _, end := range ends {
@@ -196,7 +197,7 @@ func (r *blockReader) step() (s ast.BlockStep, err error) {
 		s.SQL = "SELECT " + s.SQL
 	case r.take("execute"):
 		if r.tok().kind != kindString || !r.toks[r.i+1].symbol(";") {
-			return s, pgerror.NotSupported("EXECUTE of a computed text in DO")
+			return s, pgerror.NotSupported("EXECUTE of a non-constant string in DO")
 		}
 		s.SQL = r.tok().text
 		r.i += 2
@@ -211,7 +212,8 @@ func (r *blockReader) step() (s ast.BlockStep, err error) {
 	return s, err
 }
 
-// until returns the text up to a word or a semicolon, which is passed over. Neither counts in parentheses.
+// textUntil returns the source text up to end, which is a word or a semicolon, and consumes end. It ignores
+// occurrences of end inside parentheses.
 func (r *blockReader) until(end string) (string, error) {
 	first, depth := r.i, 0
 	for ; ; r.i++ {
@@ -234,7 +236,7 @@ func (r *blockReader) until(end string) (string, error) {
 	}
 }
 
-// branches reads what follows IF, with its END IF.
+// branches parses an IF statement from after the IF through its END IF.
 func (r *blockReader) branches() (list []ast.Branch, err error) {
 	if r.depth++; r.depth > MaxDepth {
 		return nil, errTooDeep(int(r.tok().char))
@@ -264,7 +266,8 @@ func (r *blockReader) branches() (list []ast.Branch, err error) {
 	return list, r.semicolon()
 }
 
-// conditions are the names of errors, as far as blocks have been seen to expect them.
+// conditionCodes maps PL/pgSQL condition names to SQLSTATEs. It lists only the conditions that DO blocks have been
+// seen to use.
 var conditions = map[string]string{
 	"others": "", "duplicate_object": "42710", "duplicate_table": "42P07", "duplicate_column": "42701", "duplicate_schema": "42P06",
 	"duplicate_function": "42723", "duplicate_database": "42P04", "duplicate_alias": "42712", "undefined_object": "42704",
@@ -276,7 +279,7 @@ var conditions = map[string]string{
 	"datatype_mismatch": "42804", "lock_not_available": "55P03", "object_not_in_prerequisite_state": "55000",
 }
 
-// handler reads what follows WHEN.
+// handler parses an exception handler, starting after its WHEN.
 func (r *blockReader) handler() (h ast.Handler, err error) {
 	for more := true; more; more = r.take("or") {
 		t := r.tok()

@@ -1,72 +1,72 @@
-// Package dialect reads PostgreSQL's SQL: Split cuts a query string into
-// statements, Parse makes a tree of package ast of one of them. It is the one
-// importer of the Vitess parser.
+// Package dialect parses PostgreSQL's SQL dialect. Split divides a query string into statements, and Parse turns
+// one statement into a syntax tree of package ast.
 //
-//	texts, err := dialect.Split(ctx, query)       // "select 1; select 2" is two
+//	texts, err := dialect.Split(ctx, query)       // "select 1; select 2" yields two
 //	stmt, err := dialect.Parse(ctx, texts[0].SQL) // *ast.Select
 //
-// A statement means what PostgreSQL 15 means by it, or it is refused: with 42601
-// and the position where PostgreSQL's grammar refuses it, with 0A000 where it is
-// PostgreSQL's and ssmr does not have it. What only MySQL has (backquotes, LIMIT
-// 1, 2, <=>, DIV, # comments, INSERT IGNORE, ...) is a syntax error like any
-// other. Whole statements that ssmr does not have come back as *ast.Unsupported,
-// so that the caller refuses them where it also checks the transaction.
+// A statement either means the same as in PostgreSQL 15 or is rejected. If PostgreSQL's grammar rejects it, the
+// error is 42601, at the same position as in PostgreSQL. If it is valid in PostgreSQL but ssmr does not support it,
+// the error is 0A000. MySQL syntax (backquotes, LIMIT 1, 2, <=>, DIV, # comments, INSERT IGNORE, ...) is an
+// ordinary syntax error. If a whole statement type is unsupported, Parse returns an *ast.Unsupported instead of an
+// error, so that the caller can reject it at the point where it also checks the transaction state.
 //
-// Both functions are pure and safe for concurrent use. All errors are
-// *pgerror.Error; positions are characters from 1 in the text that was given, so
-// the caller adds the Offset that Split returned. Parse checks one statement:
-// PostgreSQL refuses a whole query string if any statement in it is a syntax
-// error, and a caller who wants that must parse all of them before it executes
-// the first.
+// Split and Parse are pure and safe for concurrent use. Errors in the text are of type *pgerror.Error. Their
+// positions are 1-based character positions in the text that was passed in, so the caller must add the Offset that
+// Split returned. Parse checks only one statement. PostgreSQL rejects a whole query string if any statement in it
+// has a syntax error; to do the same, a caller must parse all the statements before it executes the first.
 //
-// # The way of a statement
+// Normalize, Redact, TakeFingerprint, Tokens and EstimateMemory only tokenize a statement and do not parse it.
 //
-// The lexer (lexer.go) cuts the text into words by the rules of PostgreSQL's
-// scan.l: nested comments, the kinds of strings, folding of names, the longest
-// operator. Literals are decoded there.
+// # Parser structure
 //
-// Everything that is not SELECT, VALUES, INSERT, UPDATE or DELETE has a small
-// parser of its own, a file for each group of statements.
+// The lexer and nearly all of the parser are written by hand. The lexer (lexer.go) follows PostgreSQL's scan.l for
+// nested comments, string syntaxes, case folding of identifiers and operator boundaries. It also decodes literals.
+// A recursive-descent parser handles all expressions, type names, DDL and utility statements, with one file for
+// each family of statements. Expressions are parsed by precedence climbing, with the precedences of PostgreSQL's
+// gram.y.
 //
-// For those five, the words are rewritten into a skeleton (skeleton.go): the same
-// statement in the spelling of the Vitess grammar, in which every value, name and
-// table is a numbered placeholder. The grammar reads the skeleton (vitess.go): it
-// decides what is a clause of which query, how set operations and joins nest, and
-// which rows, assignments and conditions belong to which statement. The lifter
-// (lift.go) turns its tree into ours and puts the parts back where their
-// placeholders stand. "SELECT c FROM t WHERE id = $1" is sent as
+// This package is the only importer of the Vitess parser, whose role is small. Vitess never sees the client's text.
+// It only assembles the clause tree of SELECT, VALUES, INSERT, UPDATE and DELETE (and the source of MERGE), from an
+// outline that the hand-written code has already parsed. There are three steps:
+//
+//   - The hand-written parser walks the clauses of the statement and writes a skeleton (skeleton.go). The skeleton
+//     is an outline in Vitess's syntax in which every expression, name and table is a numbered placeholder. The
+//     parsed parts are stored in side tables.
+//   - Vitess parses the skeleton (vitess.go). Its tree attaches the clauses to their queries and nests the joins
+//     and set operations.
+//   - The treeConverter (convert.go) turns that tree into an ast tree and replaces each placeholder with its parsed
+//     part.
+//
+// For example, "SELECT c FROM t WHERE id = $1" reaches Vitess as
 //
 //	select :i0 from `t0` where :e0 limit :q0
 //
-// Nothing of the client's text reaches the grammar, so nothing in it can be
-// misread as MySQL's, and a select list or the rows of VALUES are one placeholder
-// however long they are. The parts (types.go, expr*.go, from.go, ...) are read by
-// PostgreSQL's rules:
+// A select list, or all the rows of a VALUES, is one placeholder regardless of its length. Expressions stay out of
+// the skeleton because Vitess's trees have no positions, and because its precedences, its literals and about sixty
+// of its reserved words differ from PostgreSQL's. Passing more to Vitess would bring in MySQL's semantics. The
+// skeleton also leaves out the following:
 //
-//   - Expressions by precedence climbing with the table of PostgreSQL's gram.y.
-//     Vitess's trees have no positions, and its precedences, its literals and
-//     some sixty of its reserved words are not PostgreSQL's; a skeleton of
-//     operators would have had to carry all of that, and would have been parsed
-//     twice to say the same.
-//   - What the grammar has no place for travels beside the skeleton in the parts
-//     of its query, :q0 in the place of LIMIT: DISTINCT ON, LIMIT and OFFSET in
-//     any order and FETCH FIRST, FOR UPDATE, WINDOW, whether UNION is INTERSECT or
-//     EXCEPT. A join is always LEFT JOIN .. ON :j0, and :j0 says which it was.
-//   - WITH, RETURNING and ON CONFLICT are cut off and parsed by themselves, and
-//     so are queries within expressions: each is a skeleton of its own.
+//   - Every join is written as LEFT JOIN ... ON :j0. The side table entry for :j0 has the real join type and
+//     condition.
+//   - Every set operation is written as UNION ALL. The real operation is in a side table, and the hand-written code
+//     adds the parentheses that give INTERSECT its precedence.
+//   - Every query ends in LIMIT :q0. The side table entry for :q0 has the clauses that Vitess's grammar cannot
+//     express: DISTINCT ON, LIMIT and OFFSET in either order, FETCH FIRST, FOR UPDATE and WINDOW.
+//   - WITH, RETURNING and ON CONFLICT are parsed by hand. Each query in a WITH clause or in an expression gets a
+//     separate skeleton.
 //
-// An error of the grammar is mapped back to the word that the place in the
-// skeleton came from.
+// If Vitess reports a syntax error, its position in the skeleton is mapped back to a token of the client's text.
+// New syntax is added to the hand-written parser and needs no change to Vitess.
 //
 // # Limits
 //
-// MaxText, MaxTokens, MaxDepth and MaxParams; what happens beyond them is said
-// there. Time is linear in the length of the text, apart from parentheses, which
-// cost at most MaxDepth times their number. Both functions end soon after their ctx,
-// but for the Vitess grammar: what it reads is bounded (maxSkeleton).
+// MaxText, MaxTokens, MaxDepth and MaxParams limit a statement; their documentation lists the errors. Parsing time
+// is linear in the length of the text, except that each parenthesis may cost up to MaxDepth steps. Split and Parse
+// return soon after their context is canceled. The Vitess parser cannot be interrupted, so the size of its input is
+// limited (maxSkeleton).
 //
 // # A warning
 //
-// Importing the Vitess parser registers the flags of glog on flag.CommandLine:
-// a command that links this package must use a FlagSet of its own.
+// Importing the Vitess parser registers glog's flags on flag.CommandLine. A command that links this package must
+// therefore use its own FlagSet.
 package dialect

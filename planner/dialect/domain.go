@@ -2,7 +2,7 @@ package dialect
 
 import "github.com/ssmr/ssmr/planner/ast"
 
-// createDomain reads CREATE DOMAIN.
+// createDomain parses CREATE DOMAIN.
 func (p *parser) createDomain() (ast.Statement, error) {
 	d := &ast.CreateDomain{Pos: p.pos()}
 	p.i += 2
@@ -26,7 +26,7 @@ func (p *parser) createDomain() (ast.Statement, error) {
 	}
 }
 
-// alterDomain reads ALTER DOMAIN.
+// alterDomain parses ALTER DOMAIN.
 func (p *parser) alterDomain() (ast.Statement, error) {
 	a := &ast.AlterType{Pos: p.pos(), Domain: true}
 	p.i += 2
@@ -49,7 +49,7 @@ func (p *parser) alterDomain() (ast.Statement, error) {
 	return a, err
 }
 
-// domainAction reads what ALTER DOMAIN does with conditions and defaults.
+// domainAction parses an ALTER DOMAIN action that changes a constraint or the default.
 func (p *parser) domainAction() (ast.AlterAction, error) {
 	t := p.tok()
 	switch next := p.peek(1); {

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// explain reads EXPLAIN.
+// explain parses EXPLAIN.
 func (p *parser) explain() (ast.Statement, error) {
 	e := &ast.Explain{Pos: at(p.advance())}
 	if p.atSymbol("(") && !p.atQuery(p.i) {
@@ -58,7 +58,7 @@ func (p *parser) explain() (ast.Statement, error) {
 	return e, err
 }
 
-// explainOptions reads EXPLAIN (name [value], ...).
+// explainOptions parses EXPLAIN (name [value], ...).
 func (p *parser) explainOptions(e *ast.Explain) error {
 	p.i++
 	for {
@@ -92,7 +92,8 @@ func (p *parser) explainOptions(e *ast.Explain) error {
 	}
 }
 
-// booleanOption is PostgreSQL's defGetBoolean.
+// booleanOption interprets an option value as a Boolean, like PostgreSQL's defGetBoolean. A missing value means
+// true.
 func booleanOption(e ast.Expr) (on, ok bool) {
 	if e == nil {
 		return true, true

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// Precedences, from PostgreSQL's gram.y; higher binds tighter.
+// Operator precedence levels, from PostgreSQL's gram.y. A higher level binds more tightly.
 const (
 	levelOr = iota + 1
 	levelAnd
@@ -23,14 +23,14 @@ const (
 	levelCast
 )
 
-// expr reads an expression (gram.y: a_expr).
+// expr parses an expression (gram.y: a_expr).
 func (p *parser) expr() (ast.Expr, error) { return p.binary(levelOr, false) }
 
-// basicExpr reads a b_expr: an expression without AND, OR, NOT, IS NULL,
-// BETWEEN, IN, LIKE, AT and COLLATE outside of parentheses.
+// basicExpr parses a b_expr: an expression without AND, OR, NOT, IS NULL, BETWEEN, IN, LIKE, AT and COLLATE outside
+// of parentheses.
 func (p *parser) basicExpr() (ast.Expr, error) { return p.binary(levelIs, true) }
 
-// exprs reads expressions with commas between them.
+// exprList parses a comma-separated list of expressions.
 func (p *parser) exprList() ([]ast.Expr, error) {
 	var list []ast.Expr
 	for {
@@ -45,7 +45,7 @@ func (p *parser) exprList() ([]ast.Expr, error) {
 	}
 }
 
-// exprOrDefault reads a value of INSERT or UPDATE.
+// exprOrDefault parses a value in INSERT or UPDATE, which is an expression or DEFAULT.
 func (p *parser) exprOrDefault() (ast.Expr, error) {
 	if t := p.tok(); t.word("default") {
 		p.i++
@@ -58,8 +58,8 @@ func invalidParameter(position ast.Pos, message string) error {
 	return pgerror.New(pgerror.InvalidParameterValue, "%s", message).At(position.Position())
 }
 
-// binary reads an operand and the operators behind it that bind at least as
-// tightly as least.
+// binary parses an operand and all following operators whose precedence level is least or higher. If basic is set,
+// it accepts only a b_expr (see basicExpr).
 func (p *parser) binary(least int, basic bool) (ast.Expr, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (p *parser) binary(least int, basic bool) (ast.Expr, error) {
 		if level < least {
 			break
 		}
-		// A chain of operators makes the tree as high as it is long.
+		// Each operator in a chain adds one level to the tree.
 		if err = p.enter(1); err == nil {
 			left, err = p.infix(left, level, basic)
 		}
@@ -80,7 +80,7 @@ func (p *parser) binary(least int, basic bool) (ast.Expr, error) {
 	return left, err
 }
 
-// prefix reads an operand with the prefix operators before it.
+// prefix parses an operand together with its prefix operators.
 func (p *parser) prefix(basic bool) (ast.Expr, error) {
 	t := p.tok()
 	switch {
@@ -108,8 +108,7 @@ func (p *parser) prefix(basic bool) (ast.Expr, error) {
 	return p.primary()
 }
 
-// sign applies + or - to x. A minus becomes part of a number, as in gram.y's
-// doNegate.
+// applySign applies a unary + or - to x. A minus sign is folded into a numeric literal, as in gram.y's doNegate.
 func sign(t *token, x ast.Expr) ast.Expr {
 	if l, ok := x.(*ast.Literal); ok && t.text == "-" && (l.Kind == ast.Integer || l.Kind == ast.Numeric) {
 		text := "-" + l.Text
@@ -121,7 +120,7 @@ func sign(t *token, x ast.Expr) ast.Expr {
 	return &ast.Unary{Pos: at(t), Op: ast.Operator{Pos: at(t), Name: t.text}, X: x}
 }
 
-// infixLevel returns the precedence of the operator that comes next, 0 if none does.
+// infixLevel returns the precedence level of the next token, or 0 if the token is not an infix or postfix operator.
 func (p *parser) infixLevel(basic bool) int {
 	t := p.tok()
 	switch t.kind {
@@ -187,7 +186,7 @@ func (p *parser) infixWordLevel(t *token, basic bool) int {
 	return 0
 }
 
-// infix reads the operator that comes next, and what belongs to it.
+// infix parses the next operator and its right-hand side. The caller has already parsed the left operand.
 func (p *parser) infix(left ast.Expr, level int, basic bool) (ast.Expr, error) {
 	t := p.tok()
 	switch level {
@@ -220,12 +219,12 @@ func (p *parser) infix(left ast.Expr, level int, basic bool) (ast.Expr, error) {
 		return nil, err
 	}
 	if level == levelCompare && p.infixLevel(basic) == levelCompare {
-		return nil, p.syntaxError() // a < b < c
+		return nil, p.syntaxError() // comparisons do not chain, as in a < b < c
 	}
 	return &ast.Binary{Pos: at(t), Op: op, L: left, R: right}, nil
 }
 
-// logical reads AND or OR; chains become one node.
+// logical parses a chain of ANDs or of ORs into a single node.
 func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
 	args := []ast.Expr{left}
 	for p.word(t.text) {
@@ -235,7 +234,7 @@ func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
 		}
 		args = append(args, right)
 	}
-	// Parentheses on the left flatten, too, as in gram.y's makeAndExpr.
+	// A parenthesized left operand is flattened as well, as in gram.y's makeAndExpr.
 	if level == levelAnd {
 		if l, ok := left.(*ast.And); ok {
 			args = append(append(make([]ast.Expr, 0, len(l.Args)+len(args)-1), l.Args...), args[1:]...)
@@ -248,7 +247,7 @@ func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
 	return &ast.Or{Pos: at(t), Args: args}, nil
 }
 
-// operatorName reads an operator, also as OPERATOR(schema.op).
+// operatorName parses an operator, either bare or as OPERATOR(schema.op).
 func (p *parser) operatorName() (ast.Operator, error) {
 	t := p.advance()
 	op := ast.Operator{Pos: at(t), Name: t.text}
@@ -260,7 +259,7 @@ func (p *parser) operatorName() (ast.Operator, error) {
 	}
 	for p.tok().isColID() {
 		if op.Schema != "" {
-			return op, p.unsupported(op.Pos, "an operator's name of three parts")
+			return op, p.unsupported(op.Pos, "a three-part operator name")
 		}
 		op.Schema = p.advance().text
 		if err := p.expectSymbol("."); err != nil {
@@ -276,7 +275,7 @@ func (p *parser) operatorName() (ast.Operator, error) {
 	return op, p.expectSymbol(")")
 }
 
-// atTimeZone reads AT TIME ZONE.
+// atTimeZone parses AT TIME ZONE.
 func (p *parser) atTimeZone(left ast.Expr, t *token) (ast.Expr, error) {
 	p.i++
 	if err := p.expectWord("time", "zone"); err != nil {
@@ -286,7 +285,7 @@ func (p *parser) atTimeZone(left ast.Expr, t *token) (ast.Expr, error) {
 	return &ast.Call{Pos: at(t), Name: "timezone", Args: []ast.Expr{zone, left}, Special: true}, err
 }
 
-// isTest reads what follows an operand from IS, ISNULL or NOTNULL on.
+// isTest parses a test that starts with IS, ISNULL or NOTNULL.
 func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
 	p.i++
 	switch t.text {
@@ -329,7 +328,7 @@ func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
 	return &ast.IsBool{Pos: at(t), X: left, What: truth, Not: not}, nil
 }
 
-// overlaps reads the second period of (start, end) OVERLAPS (start, end).
+// overlaps parses the second period of (start, end) OVERLAPS (start, end).
 func (p *parser) overlaps(left ast.Expr, t *token) (ast.Expr, error) {
 	right, err := p.binary(levelRange+1, false)
 	if err != nil {
@@ -349,7 +348,7 @@ func (p *parser) overlaps(left ast.Expr, t *token) (ast.Expr, error) {
 	return call, nil
 }
 
-// rangeTest reads [NOT] BETWEEN, IN, LIKE, ILIKE or SIMILAR TO.
+// rangeTest parses [NOT] BETWEEN, IN, LIKE, ILIKE or SIMILAR TO.
 func (p *parser) rangeTest(left ast.Expr, t *token) (ast.Expr, error) {
 	p.i++
 	not := false
@@ -379,7 +378,7 @@ func (p *parser) rangeTest(left ast.Expr, t *token) (ast.Expr, error) {
 	return p.likeOrAny(left, t, not, ast.LikeMatch)
 }
 
-// likeOrAny reads the right side of LIKE and ILIKE, which may be ANY (...).
+// likeOrAny parses the right side of LIKE and ILIKE, which may be ANY (...).
 func (p *parser) likeOrAny(left ast.Expr, t *token, not bool, kind ast.LikeKind) (ast.Expr, error) {
 	if !p.atAnyAll() {
 		return p.like(left, t, not, kind)
@@ -394,7 +393,7 @@ func (p *parser) likeOrAny(left ast.Expr, t *token, not bool, kind ast.LikeKind)
 	return p.anyAll(left, ast.Operator{Pos: at(t), Name: name})
 }
 
-// like reads a pattern and its ESCAPE.
+// like parses a pattern and its ESCAPE.
 func (p *parser) like(left ast.Expr, t *token, not bool, kind ast.LikeKind) (ast.Expr, error) {
 	pattern, err := p.binary(levelRange+1, false)
 	if err != nil {
@@ -409,7 +408,8 @@ func (p *parser) like(left ast.Expr, t *token, not bool, kind ast.LikeKind) (ast
 	return e, p.refuseChain(levelRange)
 }
 
-// refuseChain refuses an operator of a level that is not associative.
+// rejectChain returns a syntax error if the next operator has the given precedence level. It is used for
+// non-associative levels.
 func (p *parser) refuseChain(level int) error {
 	if p.infixLevel(false) == level {
 		return p.syntaxError()
@@ -417,7 +417,7 @@ func (p *parser) refuseChain(level int) error {
 	return nil
 }
 
-// betweenTest reads the bounds of BETWEEN.
+// betweenTest parses the bounds of BETWEEN.
 func (p *parser) betweenTest(left ast.Expr, t *token, not bool) (ast.Expr, error) {
 	e := &ast.Between{Pos: at(t), X: left, Not: not}
 	if p.word("symmetric") {
@@ -438,7 +438,7 @@ func (p *parser) betweenTest(left ast.Expr, t *token, not bool) (ast.Expr, error
 	return e, p.refuseChain(levelRange)
 }
 
-// in reads the list or the query of IN.
+// in parses the list or the query of IN.
 func (p *parser) in(left ast.Expr, t *token, not bool) (ast.Expr, error) {
 	e := &ast.In{Pos: at(t), X: left, Not: not}
 	if !p.atSymbol("(") {
@@ -456,12 +456,12 @@ func (p *parser) in(left ast.Expr, t *token, not bool) (ast.Expr, error) {
 	return e, p.expectSymbol(")")
 }
 
-// atAnyAll says whether ANY (, SOME ( or ALL ( comes next.
+// atAnyAll reports whether ANY, SOME or ALL comes next, followed by an opening parenthesis.
 func (p *parser) atAnyAll() bool {
 	return p.atAnyWord("any", "some", "all") && p.peek(1).symbol("(")
 }
 
-// anyAll reads ANY (...) behind an operator.
+// anyAll parses ANY (...), SOME (...) or ALL (...) after an operator.
 func (p *parser) anyAll(left ast.Expr, op ast.Operator) (ast.Expr, error) {
 	e := &ast.AnyAll{Pos: op.Pos, X: left, Op: op, All: p.advance().text == "all"}
 	var err error

@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// call reads a call from its opening parenthesis on.
+// call parses a function call, starting at its opening parenthesis.
 func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(first), Name: parts[len(parts)-1]}
 	switch len(parts) {
@@ -12,7 +12,7 @@ func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
 	case 2:
 		c.Schema = parts[0]
 	default:
-		return nil, p.unsupported(at(first), "a function's name of more than two parts")
+		return nil, p.unsupported(at(first), "a function name with more than two parts")
 	}
 	p.i++
 	if err := p.arguments(c); err != nil {
@@ -24,7 +24,8 @@ func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
 	return c, p.afterCall(c)
 }
 
-// modifiedConstant is type(n) 'string' of a type that the grammar does not know.
+// typedLiteralWithModifiers handles type(n) 'string' for a type whose name is not a keyword. The type(n) part has
+// already been parsed as the call c.
 func (p *parser) modifiedConstant(c *ast.Call, text *token) (ast.Expr, error) {
 	typ := ast.TypeName{Pos: c.Pos, Schema: c.Schema, Name: c.Name}
 	for _, arg := range c.Args {
@@ -45,7 +46,7 @@ func (p *parser) modifiedConstant(c *ast.Call, text *token) (ast.Expr, error) {
 	return typedLiteral(typ, text), nil
 }
 
-// arguments reads a call's arguments and the closing parenthesis.
+// arguments parses a call's arguments and the closing parenthesis.
 func (p *parser) arguments(c *ast.Call) error {
 	switch {
 	case p.symbol(")"):
@@ -61,7 +62,7 @@ func (p *parser) arguments(c *ast.Call) error {
 	}
 	for {
 		if c.Variadic {
-			return p.syntaxError() // only the last one can be
+			return p.syntaxError() // only the last argument can be VARIADIC
 		}
 		c.Variadic = p.word("variadic")
 		if err := p.argument(c); err != nil {
@@ -80,7 +81,7 @@ func (p *parser) arguments(c *ast.Call) error {
 	return p.expectSymbol(")")
 }
 
-// argument reads one argument, which may have a name.
+// argument parses one argument, which may have a name.
 func (p *parser) argument(c *ast.Call) error {
 	name := ""
 	if next := p.peek(1); p.tok().isFunctionName() && (next.symbol("=>") || next.symbol(":=")) {
@@ -101,7 +102,7 @@ func (p *parser) argument(c *ast.Call) error {
 	return nil
 }
 
-// afterCall reads WITHIN GROUP, FILTER and OVER.
+// callClauses parses the optional WITHIN GROUP, FILTER and OVER clauses of a function call.
 func (p *parser) afterCall(c *ast.Call) error {
 	if p.atWords("within", "group") {
 		p.i += 2
@@ -155,7 +156,7 @@ func (p *parser) afterCall(c *ast.Call) error {
 	return err
 }
 
-// window reads a window's definition in parentheses.
+// window parses a window's definition in parentheses.
 func (p *parser) window() (ast.Window, error) {
 	w := ast.Window{Pos: p.pos()}
 	if err := p.expectSymbol("("); err != nil {
@@ -182,7 +183,7 @@ func (p *parser) window() (ast.Window, error) {
 	return w, p.expectSymbol(")")
 }
 
-// frame reads an optional frame of a window.
+// frame parses an optional frame of a window.
 func (p *parser) frame(w *ast.Window) error {
 	switch {
 	case p.word("range"):
@@ -229,7 +230,7 @@ func (p *parser) frame(w *ast.Window) error {
 	return nil
 }
 
-// checkFrame refuses ends that gram.y refuses.
+// checkFrame rejects the combinations of frame bounds that PostgreSQL's gram.y rejects.
 func (p *parser) checkFrame(w *ast.Window, start ast.Pos) error {
 	code := func(message string) error {
 		return windowingError(start, message)
@@ -249,7 +250,7 @@ func (p *parser) checkFrame(w *ast.Window, start ast.Pos) error {
 	return nil
 }
 
-// bound reads one end of a frame.
+// frameBound parses the start or the end of a window frame.
 func (p *parser) bound() (ast.Bound, error) {
 	switch {
 	case p.words("unbounded", "preceding"):
@@ -272,7 +273,7 @@ func (p *parser) bound() (ast.Bound, error) {
 	return ast.Bound{}, p.syntaxError()
 }
 
-// orderBy reads ORDER BY.
+// orderBy parses ORDER BY.
 func (p *parser) orderBy() ([]ast.SortItem, error) {
 	p.i += 2
 	var items []ast.SortItem

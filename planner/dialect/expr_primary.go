@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// primary reads an operand without operators (gram.y: c_expr).
+// primary parses an operand without operators (gram.y: c_expr).
 func (p *parser) primary() (ast.Expr, error) {
 	t := p.tok()
 	switch t.kind {
@@ -40,7 +40,7 @@ func (p *parser) primary() (ast.Expr, error) {
 	return nil, p.syntaxError()
 }
 
-// param reads $n.
+// param parses $n.
 func (p *parser) param() (ast.Expr, error) {
 	t := p.advance()
 	n, err := strconv.Atoi(t.text)
@@ -50,7 +50,7 @@ func (p *parser) param() (ast.Expr, error) {
 	return p.indirection(&ast.Param{Pos: at(t), Number: n})
 }
 
-// parenthesis reads a query, an expression or a row in parentheses.
+// parenthesis parses a query, an expression or a row in parentheses.
 func (p *parser) parenthesis() (ast.Expr, error) {
 	t := p.tok()
 	if p.atQuery(p.i) {
@@ -81,7 +81,7 @@ func (p *parser) parenthesis() (ast.Expr, error) {
 	return &ast.Row{Pos: at(t), Args: args}, p.expectSymbol(")")
 }
 
-// indirection reads subscripts and fields behind x.
+// indirection parses the subscripts and field selections that follow x.
 func (p *parser) indirection(x ast.Expr) (ast.Expr, error) {
 	for n := 0; ; n++ {
 		t := p.tok()
@@ -117,7 +117,7 @@ func (p *parser) indirection(x ast.Expr) (ast.Expr, error) {
 	}
 }
 
-// index reads what is behind an opening bracket.
+// index parses a subscript or slice, starting after its opening bracket.
 func (p *parser) index() (i ast.Index, err error) {
 	if !p.atSymbol(":") {
 		if i.At, err = p.expr(); err != nil {
@@ -136,8 +136,8 @@ func (p *parser) index() (i ast.Index, err error) {
 	return i, p.expectSymbol("]")
 }
 
-// name reads what begins with a name that is no special word: a column, a call,
-// or a type with a string behind it.
+// name parses an expression that starts with an ordinary name: a column reference, a function call, or a typed
+// literal (type 'string').
 func (p *parser) name() (ast.Expr, error) {
 	first := p.tok()
 	p.i++
@@ -176,13 +176,13 @@ func (p *parser) name() (ast.Expr, error) {
 	return p.indirection(ref)
 }
 
-// typedLiteral is type 'text'.
+// typedLiteral returns the cast that type 'text' stands for.
 func typedLiteral(typ ast.TypeName, text *token) ast.Expr {
 	return &ast.Cast{Pos: typ.Pos, X: &ast.Literal{Pos: at(text), Kind: ast.String, Text: text.text}, Type: typ}
 }
 
-// typeConstant reads type 'string' where a type's keyword comes next, and says
-// whether it was one.
+// typeConstant tries to parse type 'string' if the type name is a keyword. It returns false, and consumes nothing,
+// if the tokens are not a typed literal.
 func (p *parser) typeConstant() (ast.Expr, bool, error) {
 	start := p.i
 	typ, err := p.simpleType(true)
@@ -202,7 +202,7 @@ func (p *parser) typeConstant() (ast.Expr, bool, error) {
 	return typedLiteral(typ, text), true, nil
 }
 
-// keywordPrimary reads what begins with a keyword.
+// keywordPrimary parses an operand that starts with a keyword.
 func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 	if isTypeWord(t.text) {
 		if e, ok, err := p.typeConstant(); ok {
@@ -259,7 +259,7 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 	return p.name()
 }
 
-// timeValue reads current_timestamp and its kin.
+// timeValue parses current_time, current_timestamp, localtime or localtimestamp, with an optional precision.
 func (p *parser) timeValue() (ast.Expr, error) {
 	t := p.advance()
 	v := &ast.Value{Pos: at(t), Name: t.text, Precision: -1}
@@ -274,7 +274,7 @@ func (p *parser) timeValue() (ast.Expr, error) {
 	return v, p.expectSymbol(")")
 }
 
-// caseExpr reads CASE.
+// caseExpr parses CASE.
 func (p *parser) caseExpr() (ast.Expr, error) {
 	e := &ast.Case{Pos: at(p.advance())}
 	var err error
@@ -307,7 +307,7 @@ func (p *parser) caseExpr() (ast.Expr, error) {
 	return e, p.expectWord("end")
 }
 
-// arrayExpr reads ARRAY[...] or ARRAY(query).
+// arrayExpr parses ARRAY[...] or ARRAY(query).
 func (p *parser) arrayExpr() (ast.Expr, error) {
 	t := p.advance()
 	if p.atSymbol("(") && p.atQuery(p.i) {
@@ -320,8 +320,8 @@ func (p *parser) arrayExpr() (ast.Expr, error) {
 	return p.arrayElements(t)
 }
 
-// arrayElements reads [...] of an ARRAY; inner brackets are arrays, too, if the
-// first element is one.
+// arrayElements parses the [...] of an ARRAY constructor. If the first element is in brackets, every element must
+// be a bracketed subarray.
 func (p *parser) arrayElements(t *token) (ast.Expr, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
@@ -353,7 +353,7 @@ func (p *parser) arrayElements(t *token) (ast.Expr, error) {
 	}
 }
 
-// rowExpr reads ROW(...).
+// rowExpr parses ROW(...).
 func (p *parser) rowExpr() (ast.Expr, error) {
 	r := &ast.Row{Pos: at(p.advance()), Explicit: true}
 	p.i++

@@ -16,8 +16,8 @@ func windowingError(position ast.Pos, message string) error {
 	return pgerror.New(pgerror.WindowingError, "%s", message).At(position.Position())
 }
 
-// specialCall reads a call whose syntax is its own, if the keyword t with the
-// parenthesis behind it begins one.
+// specialCall parses a function call that has special syntax, such as EXTRACT(field FROM x). t is the current
+// token, a keyword followed by a parenthesis. ok is false if the keyword has no special syntax.
 func (p *parser) specialCall(t *token) (e ast.Expr, ok bool, err error) {
 	read := p.specialSyntax(t.text)
 	if read == nil {
@@ -39,13 +39,13 @@ func (p *parser) specialCall(t *token) (e ast.Expr, ok bool, err error) {
 		return nil, true, err
 	}
 	if c, ok := e.(*ast.Call); ok {
-		c.Special = true // and neither FILTER nor OVER may follow
+		c.Special = true // FILTER and OVER cannot follow
 	}
 	return e, true, nil
 }
 
-// specialSyntax returns what reads the arguments of a call with a syntax of its
-// own, or nil.
+// specialSyntax returns the method that parses the arguments of the named function, or nil if the function has no
+// special syntax.
 func (p *parser) specialSyntax(name string) func(*token) (ast.Expr, error) {
 	switch name {
 	case "cast":
@@ -68,7 +68,7 @@ func (p *parser) specialSyntax(name string) func(*token) (ast.Expr, error) {
 	return nil
 }
 
-// castCall reads CAST(x AS type).
+// castCall parses CAST(x AS type).
 func (p *parser) castCall(t *token) (ast.Expr, error) {
 	x, err := p.expr()
 	if err != nil {
@@ -81,7 +81,7 @@ func (p *parser) castCall(t *token) (ast.Expr, error) {
 	return &ast.Cast{Pos: at(t), X: x, Type: typ}, err
 }
 
-// listCall reads COALESCE, GREATEST, LEAST and GROUPING.
+// listCall parses COALESCE, GREATEST, LEAST and GROUPING.
 func (p *parser) listCall(t *token) (ast.Expr, error) {
 	args, err := p.exprList()
 	switch t.text {
@@ -93,7 +93,7 @@ func (p *parser) listCall(t *token) (ast.Expr, error) {
 	return &ast.MinMax{Pos: at(t), Least: t.text == "least", Args: args}, err
 }
 
-// nullIf reads NULLIF(l, r).
+// nullIf parses NULLIF(l, r).
 func (p *parser) nullIf(t *token) (ast.Expr, error) {
 	l, err := p.expr()
 	if err != nil {
@@ -106,7 +106,7 @@ func (p *parser) nullIf(t *token) (ast.Expr, error) {
 	return &ast.NullIf{Pos: at(t), L: l, R: r}, err
 }
 
-// extract reads EXTRACT(field FROM x).
+// extract parses EXTRACT(field FROM x).
 func (p *parser) extract(t *token) (ast.Expr, error) {
 	field := p.tok()
 	switch {
@@ -124,7 +124,7 @@ func (p *parser) extract(t *token) (ast.Expr, error) {
 	return &ast.Call{Pos: at(t), Name: "extract", Args: []ast.Expr{name, x}}, err
 }
 
-// position reads POSITION(a IN b), which is position(b, a).
+// position parses POSITION(a IN b), which is position(b, a).
 func (p *parser) position(t *token) (ast.Expr, error) {
 	a, err := p.basicExpr()
 	if err != nil {
@@ -137,7 +137,7 @@ func (p *parser) position(t *token) (ast.Expr, error) {
 	return &ast.Call{Pos: at(t), Name: "position", Args: []ast.Expr{b, a}}, err
 }
 
-// substring reads SUBSTRING(x FROM a FOR b), its variants, and substring(x, a, b).
+// substring parses SUBSTRING(x FROM a FOR b), its variants, and substring(x, a, b).
 func (p *parser) substring(t *token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "substring"}
 	x, err := p.plainOrNamed(c)
@@ -170,7 +170,7 @@ func (p *parser) substring(t *token) (ast.Expr, error) {
 				return nil, err
 			}
 		}
-		if from == nil { // substring(x for n) begins at 1, and n is an integer
+		if from == nil { // substring(x for n) starts at 1 and casts n to integer
 			from = &ast.Literal{Pos: at(t), Kind: ast.Integer, Text: "1"}
 			length = &ast.Cast{Pos: ast.Pos(length.Position()), X: length,
 				Type: ast.TypeName{Pos: ast.Pos(length.Position()), Name: "int4"}}
@@ -185,14 +185,14 @@ func (p *parser) substring(t *token) (ast.Expr, error) {
 	return c, nil
 }
 
-// plainOrNamed reads the first argument of a function that has a syntax of its
-// own beside the usual one. If the call is in the usual one, it reads all
-// arguments into c and returns nil.
+// firstArgOrPlainCall parses and returns the first argument of a function that has both a special syntax and the
+// ordinary call syntax. If the call uses the ordinary syntax, it instead parses all arguments into c and returns
+// nil.
 func (p *parser) plainOrNamed(c *ast.Call) (ast.Expr, error) {
 	if p.atSymbol(")") {
 		return nil, nil
 	}
-	// No way back once an argument was read: it would double with each level.
+	// Do not backtrack after parsing an argument: the work would double with each nesting level.
 	next := p.peek(1)
 	if !p.tok().isFunctionName() || !next.symbol("=>") && !next.symbol(":=") {
 		x, err := p.expr()
@@ -217,7 +217,7 @@ func (p *parser) plainOrNamed(c *ast.Call) (ast.Expr, error) {
 	}
 }
 
-// overlay reads OVERLAY(x PLACING y FROM a FOR b).
+// overlay parses OVERLAY(x PLACING y FROM a FOR b).
 func (p *parser) overlay(t *token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "overlay"}
 	x, err := p.plainOrNamed(c)
@@ -241,7 +241,7 @@ func (p *parser) overlay(t *token) (ast.Expr, error) {
 	return c, nil
 }
 
-// trim reads TRIM([BOTH|LEADING|TRAILING] [chars] FROM x) and its variants.
+// trim parses TRIM([BOTH|LEADING|TRAILING] [chars] FROM x) and its variants.
 func (p *parser) trim(t *token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "btrim"}
 	switch {

@@ -2,7 +2,7 @@ package dialect
 
 import "github.com/ssmr/ssmr/planner/ast"
 
-// createExtension reads CREATE EXTENSION. Which version is wanted does not matter: there is one.
+// createExtension parses CREATE EXTENSION. It ignores the requested version, because each extension has only one.
 func (p *parser) createExtension() (ast.Statement, error) {
 	c := &ast.CreateExtension{Pos: p.pos()}
 	p.i += 2
@@ -29,7 +29,7 @@ func (p *parser) createExtension() (ast.Statement, error) {
 	}
 }
 
-// dropExtension reads DROP EXTENSION.
+// dropExtension parses DROP EXTENSION.
 func (p *parser) dropExtension() (ast.Statement, error) {
 	d := &ast.DropExtension{Pos: p.pos()}
 	p.i += 2
@@ -38,7 +38,7 @@ func (p *parser) dropExtension() (ast.Statement, error) {
 	return d, err
 }
 
-// alterExtension reads ALTER EXTENSION.
+// alterExtension parses ALTER EXTENSION.
 func (p *parser) alterExtension() (ast.Statement, error) {
 	u := &ast.UpdateExtension{Pos: p.pos()}
 	p.i += 2
@@ -55,7 +55,7 @@ func (p *parser) alterExtension() (ast.Statement, error) {
 	return u, err
 }
 
-// extensionVersion reads a text or a name.
+// extensionVersion parses a version, written as a string or an identifier.
 func (p *parser) extensionVersion() (string, error) {
 	if p.tok().kind == kindString {
 		return p.stringLiteral()

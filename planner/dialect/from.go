@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// tableList adds the items of a FROM list.
+// tableList parses a FROM list and adds its items to the skeleton.
 func (s *skeleton) tableList() error {
 	for {
 		if _, err := s.tableRef(); err != nil {
@@ -22,10 +22,11 @@ func (s *skeleton) table(t ast.TableExpr) {
 	s.tables = append(s.tables, t)
 }
 
-// tableRef adds a table, or tables with joins between them. Every join is sent
-// as LEFT JOIN .. ON :jN, and the grammar says which of them belong together:
-// one without a condition gets its ON behind its right side at once, one with a
-// condition where that stands. It says whether it was a join.
+// tableRef parses a table or a chain of joins, adds it to the skeleton, and reports whether it was a join.
+//
+// Every join is written as LEFT JOIN ... ON :jN, and Vitess derives the nesting from the positions of the ON
+// clauses. A join without a condition gets its ON directly after its right side. A join with a condition gets its
+// ON at the position of that condition.
 func (s *skeleton) tableRef() (joined bool, err error) {
 	if err := s.enter(1); err != nil {
 		return false, err
@@ -35,7 +36,7 @@ func (s *skeleton) tableRef() (joined bool, err error) {
 	if joined, err = s.tableFactor(); err != nil {
 		return false, err
 	}
-	var open []ast.Join // joins whose condition is still to come
+	var open []ast.Join // joins whose condition has not been parsed yet
 	for {
 		if s.atAnyWord("on", "using") && len(open) > 0 {
 			j := open[len(open)-1]
@@ -78,7 +79,7 @@ func (s *skeleton) join(j ast.Join) {
 	s.joins = append(s.joins, j)
 }
 
-// joinCondition reads ON or USING.
+// joinCondition parses ON or USING.
 func (s *skeleton) joinCondition(j *ast.Join) (err error) {
 	if s.word("on") {
 		if j.On, err = s.expr(); err != nil {
@@ -102,7 +103,7 @@ func (s *skeleton) joinCondition(j *ast.Join) (err error) {
 	return nil
 }
 
-// joinOperator reads the words between two joined tables, if they come next.
+// joinOperator parses the keywords between two joined tables, such as LEFT OUTER JOIN, if they come next.
 func (s *skeleton) joinOperator() (j ast.Join, ok bool, err error) {
 	j.Pos = s.pos()
 	if !s.atAnyWord("natural", "cross", "join", "inner", "left", "right", "full") {
@@ -126,8 +127,8 @@ func (s *skeleton) joinOperator() (j ast.Join, ok bool, err error) {
 	return j, true, s.expectWord("join")
 }
 
-// tableFactor adds one item of a FROM list without its joins, and says whether
-// it was a join in parentheses without a name of its own.
+// tableFactor parses one FROM item, without the joins that follow it, and adds it to the skeleton. It reports
+// whether the item was a parenthesized join without an alias.
 func (s *skeleton) tableFactor() (joined bool, err error) {
 	position := s.pos()
 	lateral := s.word("lateral")
@@ -160,7 +161,7 @@ func (s *skeleton) tableFactor() (joined bool, err error) {
 	return false, nil
 }
 
-// relation reads [ONLY] name [*].
+// relation parses [ONLY] name [*].
 func (p *parser) relation() (*ast.Table, error) {
 	t := &ast.Table{Pos: p.pos()}
 	var err error
@@ -180,7 +181,7 @@ func (p *parser) relation() (*ast.Table, error) {
 	return t, err
 }
 
-// alias reads an optional [AS] name [(columns)].
+// alias parses an optional [AS] name [(columns)].
 func (p *parser) alias() (string, []ast.Ident, error) {
 	as := p.word("as")
 	if t := p.tok(); !t.isColID() {
@@ -197,7 +198,7 @@ func (p *parser) alias() (string, []ast.Ident, error) {
 	return name, columns, err
 }
 
-// derivedTable adds (query) AS name.
+// derivedTable parses (query) AS name and adds it to the skeleton.
 func (s *skeleton) derivedTable(position ast.Pos, lateral bool) error {
 	d := &ast.DerivedTable{Pos: position, Lateral: lateral}
 	open := s.pos()
@@ -225,7 +226,7 @@ func (s *skeleton) derivedTable(position ast.Pos, lateral bool) error {
 	return nil
 }
 
-// joinInParentheses adds (a JOIN b ...) [AS name], and says whether it has a name.
+// joinInParentheses parses (a JOIN b ...) [AS name], adds it to the skeleton, and reports whether it has an alias.
 func (s *skeleton) joinInParentheses() (named bool, err error) {
 	s.emit("(")
 	s.i++
@@ -233,10 +234,10 @@ func (s *skeleton) joinInParentheses() (named bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if !joined { // (a) is no table
+	if !joined { // a single table in parentheses is invalid
 		return false, s.syntaxError()
 	}
-	last := len(s.joins) - 1 // the outermost join is complete last
+	last := len(s.joins) - 1 // the outermost join is added last
 	if err := s.expectSymbol(")"); err != nil {
 		return false, err
 	}
@@ -248,7 +249,7 @@ func (s *skeleton) joinInParentheses() (named bool, err error) {
 	return alias != "", err
 }
 
-// atFunction says whether a call comes next.
+// atFunction reports whether a function call comes next.
 func (p *parser) atFunction() bool {
 	if !p.tok().isFunctionName() && !p.tok().isColID() {
 		return false
@@ -260,14 +261,14 @@ func (p *parser) atFunction() bool {
 	return p.peek(n).symbol("(")
 }
 
-// atValueWord says whether a function comes next that is written without
-// parentheses.
+// atValueFunction reports whether the next token is a function that is written without parentheses, such as
+// current_user.
 func (p *parser) atValueWord() bool {
 	return p.atAnyWord("current_date", "current_role", "current_user", "session_user", "user", "current_catalog",
 		"current_schema", "current_time", "current_timestamp", "localtime", "localtimestamp")
 }
 
-// tableFunction adds a function in FROM.
+// tableFunction parses a function call in FROM and adds it to the skeleton.
 func (s *skeleton) tableFunction(position ast.Pos, lateral bool) error {
 	call, err := s.functionInFrom()
 	if err != nil {
@@ -276,7 +277,7 @@ func (s *skeleton) tableFunction(position ast.Pos, lateral bool) error {
 	return s.functionAlias(&ast.TableFunc{Pos: position, Lateral: lateral, Call: call})
 }
 
-// functionInFrom reads a call without OVER.
+// functionInFrom parses a call without OVER.
 func (p *parser) functionInFrom() (ast.Expr, error) {
 	call, err := p.primary()
 	if c, ok := call.(*ast.Call); err == nil && ok && c.Over != nil {
@@ -285,7 +286,7 @@ func (p *parser) functionInFrom() (ast.Expr, error) {
 	return call, err
 }
 
-// rowsFrom adds ROWS FROM (function [AS (column type, ...)], ...).
+// rowsFrom parses ROWS FROM (function [AS (column type, ...)], ...) and adds it to the skeleton.
 func (s *skeleton) rowsFrom(position ast.Pos, lateral bool) error {
 	f := &ast.TableFunc{Pos: position, Lateral: lateral}
 	s.i += 3
@@ -317,7 +318,8 @@ func (s *skeleton) rowsFrom(position ast.Pos, lateral bool) error {
 	return s.functionAlias(f)
 }
 
-// functionAlias reads what follows a function in FROM, and adds it.
+// functionAlias parses the optional WITH ORDINALITY and alias after a function in FROM, and adds the function to
+// the skeleton.
 func (s *skeleton) functionAlias(f *ast.TableFunc) (err error) {
 	if s.atWord("with") && s.peek(1).word("ordinality") {
 		s.i += 2
@@ -352,7 +354,7 @@ func (s *skeleton) functionAlias(f *ast.TableFunc) (err error) {
 	return nil
 }
 
-// columnDefList reads (name type, ...).
+// columnDefList parses (name type, ...).
 func (p *parser) columnDefList() ([]ast.ColumnDef, error) {
 	p.i++
 	var defs []ast.ColumnDef

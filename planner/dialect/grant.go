@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// grant reads GRANT and REVOKE. Those of privileges have an ON, those of roles have none.
+// grant parses GRANT and REVOKE. A statement that contains ON grants privileges; any other grants role membership.
 func (p *parser) grant() (ast.Statement, error) {
 	if slices.ContainsFunc(p.toks[p.i:], func(t token) bool { return t.word("on") }) {
 		return p.grantPrivileges()
@@ -14,7 +14,7 @@ func (p *parser) grant() (ast.Statement, error) {
 	return p.grantRole()
 }
 
-// grantRole reads GRANT and REVOKE of roles.
+// grantRole parses GRANT and REVOKE of roles.
 func (p *parser) grantRole() (ast.Statement, error) {
 	g := &ast.GrantRole{Pos: p.pos(), Revoke: p.atWord("revoke")}
 	p.i++
@@ -56,7 +56,7 @@ func (p *parser) grantRole() (ast.Statement, error) {
 	return g, nil
 }
 
-// grantPrivileges reads GRANT and REVOKE of privileges on something.
+// grantPrivileges parses GRANT and REVOKE of privileges on an object.
 func (p *parser) grantPrivileges() (ast.Statement, error) {
 	g := &ast.Grant{Pos: p.pos(), Revoke: p.atWord("revoke")}
 	p.i++
@@ -79,7 +79,7 @@ func (p *parser) grantPrivileges() (ast.Statement, error) {
 	return g, p.grantees(g)
 }
 
-// alterDefaults reads ALTER DEFAULT PRIVILEGES.
+// alterDefaults parses ALTER DEFAULT PRIVILEGES.
 func (p *parser) alterDefaults() (ast.Statement, error) {
 	a := &ast.AlterDefaults{Pos: p.pos()}
 	p.i += 3
@@ -124,7 +124,7 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 	return a, p.grantees(g)
 }
 
-// grantees reads who is given privileges, or loses them, and how.
+// grantees parses the roles after TO or FROM, and the options that follow them.
 func (p *parser) grantees(g *ast.Grant) (err error) {
 	if err = p.expectWord(map[bool]string{true: "from", false: "to"}[g.Revoke]); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (p *parser) grantees(g *ast.Grant) (err error) {
 	return nil
 }
 
-// privileges reads a list of privileges; it is empty for ALL.
+// privileges parses a list of privileges. It returns an empty list for ALL without a column list.
 func (p *parser) privileges() (list []ast.Privilege, err error) {
 	if p.word("all") {
 		p.word("privileges")
@@ -183,19 +183,20 @@ func (p *parser) privileges() (list []ast.Privilege, err error) {
 	}
 }
 
-// grantableWithout are the kinds of things that GRANT knows in PostgreSQL and ssmr does not have.
+// unsupportedGrantTargets lists the kinds of objects that GRANT accepts in PostgreSQL but not in ssmr.
 var grantableWithout = [][]string{
 	{"function"}, {"procedure"}, {"routine"}, {"domain"}, {"language"}, {"large", "object"}, {"parameter"},
 	{"tablespace"}, {"type"}, {"foreign", "data", "wrapper"}, {"foreign", "server"},
 }
 
-// allOfSchema are the kinds of things in a schema that GRANT ON ALL can name.
+// allInSchemaTargets maps the kinds of objects in GRANT ON ALL ... IN SCHEMA to their grant targets.
 var allOfSchema = map[string]ast.GrantTarget{
 	"tables": ast.OnTablesOfSchema, "sequences": ast.OnSequencesOfSchema,
 	"functions": ast.OnRoutinesOfSchema, "procedures": ast.OnRoutinesOfSchema, "routines": ast.OnRoutinesOfSchema,
 }
 
-// granted reads what the privileges are on; what is not empty for something that ssmr does not have.
+// grantTarget parses the objects after ON. If ssmr does not support that kind of object, it returns the name of the
+// kind.
 func (p *parser) granted(g *ast.Grant) (what string, err error) {
 	names := func() (err error) {
 		g.Names, err = p.names()
@@ -235,5 +236,5 @@ func (p *parser) granted(g *ast.Grant) (what string, err error) {
 	return "", err
 }
 
-// names reads names with commas between them.
+// names parses a comma-separated list of names.
 func (p *parser) names() ([]ast.Ident, error) { return listOf(p, p.colID) }

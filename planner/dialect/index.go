@@ -5,12 +5,12 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// createIndex reads CREATE [UNIQUE] INDEX.
+// createIndex parses CREATE [UNIQUE] INDEX.
 func (p *parser) createIndex() (ast.Statement, error) {
 	c := &ast.CreateIndex{Pos: at(p.advance())}
 	c.Unique = p.word("unique")
 	p.i++
-	p.word("concurrently") // tables are read and written while any index is made
+	p.word("concurrently") // every index build allows concurrent reads and writes
 	var err error
 	if c.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (p *parser) createIndex() (ast.Statement, error) {
 	return c, p.indexTail(c)
 }
 
-// indexKey reads a column of an index with its options.
+// indexKey parses a column of an index with its options.
 func (p *parser) indexKey() (k ast.IndexKey, err error) {
 	k.Pos = p.pos()
 	switch start := p.i; {
@@ -106,7 +106,7 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 	return k, nil
 }
 
-// indexTail reads what follows the columns of a CREATE INDEX.
+// indexTail parses the clauses after the column list of CREATE INDEX.
 func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 	if p.word("include") {
 		if c.Include, err = p.colIDs(); err != nil {
@@ -117,7 +117,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 		return err
 	}
 	if p.word("with") {
-		options, err := p.options() // of how PostgreSQL stores it
+		options, err := p.options() // storage parameters; only scope has an effect
 		if err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 	return err
 }
 
-// dropIndex reads DROP INDEX.
+// dropIndex parses DROP INDEX.
 func (p *parser) dropIndex() (ast.Statement, error) {
 	d := &ast.DropIndex{Pos: p.pos()}
 	p.i += 2
@@ -159,7 +159,7 @@ func (p *parser) dropIndex() (ast.Statement, error) {
 	return d, err
 }
 
-// alterIndex reads ALTER INDEX. All that ssmr alters is the name.
+// alterIndex parses ALTER INDEX. Only RENAME has an effect in ssmr.
 func (p *parser) alterIndex() (ast.Statement, error) {
 	r := &ast.AlterIndex{Pos: p.pos()}
 	p.i += 2
@@ -186,7 +186,7 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 	case p.atWords("set", "tablespace") && p.peek(2).text == defaultTablespace:
 		p.i += 3
 		return r, nil
-	case p.word("alter"): // how many statistics an expression is to have
+	case p.word("alter"): // the statistics target of an expression column
 		if p.word("column"); p.tok().kind != kindInteger {
 			return nil, p.syntaxError()
 		}

@@ -1,26 +1,27 @@
 package dialect
 
-// class is what a word may be used for, as in PostgreSQL 15's kwlist.h.
+// keywordClass determines which kinds of names a keyword can serve as. The classes are those of PostgreSQL 15's
+// kwlist.h.
 type class uint8
 
 const (
-	unreserved   class = iota + 1 // any name
-	columnName                    // names of columns, tables and the like, not of functions and types
-	functionName                  // names of functions and types only
-	reserved                      // no name, except behind AS
+	unreserved   class = iota + 1 // can be any name
+	columnName                    // can name a column, table and so on, but not a function or type
+	functionName                  // can only name a function or type
+	reserved                      // can be a name only after AS
 	classMask    class = 7
-	// needsAS marks a word that is a column's label only behind AS.
+	// needsAS marks a keyword that can be a column label only after AS.
 	needsAS class = 8
 )
 
-// keyword is a word of the grammar.
+// keyword is an SQL keyword and its class.
 type keyword struct {
 	word  string
 	class class
 }
 
-// keywords are PostgreSQL 15's. Words of ours that are not among them (PIN, PLACEMENT)
-// are read by softWord.
+// keywords lists the keywords of PostgreSQL 15. The words that ssmr adds (such as PIN and PLACEMENT) are not
+// listed; acceptSoftKeyword recognizes them.
 var keywords = map[string]keyword{
 	"abort":             {"abort", unreserved},
 	"absolute":          {"absolute", unreserved},

@@ -8,28 +8,30 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// lexer cuts text into tokens by the rules of PostgreSQL's scan.l, with
-// standard_conforming_strings on.
+// lexer splits text into tokens by the rules of PostgreSQL's scan.l, with standard_conforming_strings on.
 type lexer struct {
 	src  string
-	pos  int // next byte
-	char int // bytes before counted that are not the first of a character, for char positions
-	seen int // bytes counted in char
-	// signs is the end of the + and - that were cut off an operator. Each is one by itself.
+	pos  int // offset of the next byte to read
+	char int // number of UTF-8 continuation bytes in src[:countedBytes]
+	seen int // length of the prefix of src that charAt has scanned
+	// signsEnd is the end offset of the trailing + and - characters that were split off an operator. Each of them
+	// is a separate token.
 	signs int
-	// limit is the offset in src at which the lexer looks next whether it is still wanted. One token can be megabytes.
+	// limit is the offset in src at which the lexer next checks for cancellation. The check is based on bytes
+	// because a single token can be megabytes long.
 	limit int
 	pace  pace
 }
 
-// lookBytes is how much of a text is read between two looks.
+// cancelCheckBytes is the number of bytes that the lexer reads between two checks for cancellation.
 const lookBytes = 4 << 10
 
 func newLexer(ctx context.Context, src string) lexer {
 	return lexer{src: src, limit: min(len(src), lookBytes), pace: pace{ctx: ctx}}
 }
 
-// has reports whether the text goes on at an offset. Once the context has ended it does not, and next fails.
+// has reports whether the text has a byte at offset. Once cancellation has been detected, the text appears to end,
+// and next returns an error.
 func (l *lexer) has(offset int) bool { return offset < l.limit || l.look(offset) }
 
 func (l *lexer) look(offset int) bool {
@@ -40,7 +42,7 @@ func (l *lexer) look(offset int) bool {
 	return true
 }
 
-// index is strings.IndexByte from an offset on.
+// index is like strings.IndexByte(l.src[offset:], c), but checks for cancellation.
 func (l *lexer) index(offset int, c byte) int {
 	for at := offset; l.has(at); at = l.limit {
 		if i := strings.IndexByte(l.src[at:l.limit], c); i >= 0 {
@@ -50,7 +52,7 @@ func (l *lexer) index(offset int, c byte) int {
 	return -1
 }
 
-// lineEnd is the offset of the next line break, or of the end.
+// lineEnd returns the offset of the next line break, or the end of the text if there is none.
 func (l *lexer) lineEnd(offset int) int {
 	for l.has(offset) && l.src[offset] != '\n' && l.src[offset] != '\r' {
 		offset++
@@ -58,8 +60,8 @@ func (l *lexer) lineEnd(offset int) int {
 	return offset
 }
 
-// charAt returns the position in characters, from 1, of a byte that is not
-// before those asked for until now.
+// charAt converts a byte offset to a 1-based character position. The offset must not be less than in any earlier
+// call.
 func (l *lexer) charAt(offset int) int {
 	for l.seen < offset {
 		end := min(offset, l.seen+lookBytes)
@@ -75,7 +77,8 @@ func (l *lexer) charAt(offset int) int {
 	return offset - l.char + 1
 }
 
-// charPosition counts from the beginning; for errors.
+// charPosition converts a byte offset to a 1-based character position. It counts from the start of src, so it is
+// meant for error paths.
 func charPosition(src string, offset int) int {
 	if offset > len(src) {
 		offset = len(src)
@@ -83,8 +86,8 @@ func charPosition(src string, offset int) int {
 	return utf8.RuneCountInString(src[:offset]) + 1
 }
 
-// errorAt is a syntax error of the lexer at a byte, with the text from there on
-// to end.
+// errorAt returns a syntax error at byte offset start that quotes src[start:end]. If the lexer was canceled, it
+// returns the cancellation error instead.
 func (l *lexer) errorAt(message string, start, end int) error {
 	if l.pace.err != nil {
 		return l.pace.err
@@ -100,7 +103,7 @@ func (l *lexer) at(offset int) byte {
 	return l.beyond(offset)
 }
 
-// beyond is the rare part of at, which is inlined without it.
+// atSlow is the rarely taken path of at. It is separate so that at can be inlined.
 //
 //go:noinline
 func (l *lexer) beyond(offset int) byte {
@@ -110,7 +113,7 @@ func (l *lexer) beyond(offset int) byte {
 	return 0
 }
 
-// checkText refuses what cannot be text in UTF-8.
+// checkText rejects text that is longer than MaxText, is not valid UTF-8, or contains a zero byte.
 func checkText(ctx context.Context, src string) error {
 	if len(src) > MaxText {
 		return errTooLong("bytes", MaxText)
@@ -144,7 +147,7 @@ func isIdent(c byte) bool { return isIdentStart(c) || isDigit(c) || c == '$' }
 
 func isOp(c byte) bool { return strings.IndexByte("~!@#^&|`?+-*/%<>=", c) >= 0 }
 
-// skipSpace passes white space and comments.
+// skipSpace skips white space and comments.
 func (l *lexer) skipSpace() error {
 	for l.has(l.pos) {
 		c := l.src[l.pos]
@@ -164,7 +167,7 @@ func (l *lexer) skipSpace() error {
 	return nil
 }
 
-// skipComment passes a comment in which others may be nested.
+// skipComment skips a block comment, including any comments nested in it.
 func (l *lexer) skipComment() error {
 	start := l.pos
 	depth := 0
@@ -186,7 +189,7 @@ func (l *lexer) skipComment() error {
 	return l.errorAt("unterminated /* comment", start, len(l.src))
 }
 
-// next returns the next token; at the end its kind is kindEnd.
+// next returns the next token. At the end of the text, it returns a token of kind kindEnd.
 func (l *lexer) next() (token, error) {
 	err := l.skipSpace()
 	t := token{start: int32(l.pos), char: int32(l.charAt(l.pos)), match: -1}
@@ -266,7 +269,8 @@ func lowerByte(c byte) byte {
 	return c
 }
 
-// foldASCII is how PostgreSQL folds names in UTF-8: other letters stay.
+// foldASCII converts ASCII letters to lower case and leaves other letters unchanged, as PostgreSQL does for
+// identifiers in UTF-8.
 func foldASCII(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -275,7 +279,7 @@ func foldASCII(s string) string {
 	return string(b)
 }
 
-// cutIdent cuts a name to what PostgreSQL keeps of it.
+// truncateIdent truncates an identifier to at most maxIdent bytes, at a character boundary, as PostgreSQL does.
 func cutIdent(s string) string {
 	if len(s) <= maxIdent {
 		return s
@@ -361,9 +365,8 @@ func (l *lexer) dollar(t *token) error {
 	return l.errorAt("unterminated dollar-quoted string", start, len(l.src))
 }
 
-// operator reads the longest operator by PostgreSQL's rules: a comment ends it,
-// and of several characters it ends in + or - only if it has one that no
-// operator of the standard has.
+// operator reads the longest possible operator, by PostgreSQL's rules. The start of a comment ends the operator. A
+// multi-character operator can end in + or - only if it contains a character that no standard SQL operator uses.
 func (l *lexer) operator(t *token) {
 	start := l.pos
 	if start < l.signs {
@@ -398,7 +401,7 @@ func (l *lexer) operator(t *token) {
 	}
 }
 
-// punctuation reads the rest of the language.
+// punctuation reads a punctuation token. Any other character is a syntax error.
 func (l *lexer) punctuation(t *token) error {
 	n := 1
 	switch c, next := l.src[l.pos], l.at(l.pos+1); {

@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// quoted returns the text between the quote at l.pos and its end, with one quote
-// for each doubled one, and passes it.
+// quoted consumes the quoted text that starts at l.pos and returns its content. Each doubled quote becomes a single
+// one.
 func (l *lexer) quoted(quote byte, start int, unterminated string) (string, error) {
-	var before strings.Builder // up to the last doubled quote
+	var before strings.Builder // the content up to the last doubled quote
 	for i := l.pos + 1; l.has(i); {
 		n := l.index(i, quote)
 		if n < 0 {
@@ -31,8 +31,8 @@ func (l *lexer) quoted(quote byte, start int, unterminated string) (string, erro
 	return "", l.errorAt(unterminated, start, len(l.src))
 }
 
-// continuation says whether another piece of the same string follows: white
-// space with a line break in it and a quote. If so it moves to the quote.
+// continuation reports whether the string literal is continued, that is, whether white space containing a line
+// break follows, and then another quote. If so, it advances to that quote.
 func (l *lexer) continuation() bool {
 	newline := false
 	i := l.pos
@@ -59,8 +59,8 @@ func (l *lexer) continuation() bool {
 
 const unterminatedString = "unterminated quoted string"
 
-// pieces reads a string of one or more pieces from the quote at l.pos on and
-// returns it with single quotes.
+// continuedString reads the string literal that starts at l.pos, including its continuations on later lines, and
+// returns the concatenated content. Each doubled quote becomes a single one.
 func (l *lexer) pieces(start int, unterminated string) (string, error) {
 	raw, err := l.quoted('\'', start, unterminated)
 	if err != nil {
@@ -83,7 +83,7 @@ func (l *lexer) pieces(start int, unterminated string) (string, error) {
 	}
 }
 
-// plainString reads '...', in which a backslash is a character like others.
+// plainString reads '...', in which a backslash is an ordinary character.
 func (l *lexer) plainString(t *token) (err error) {
 	t.kind = kindString
 	t.text, err = l.pieces(l.pos, unterminatedString)
@@ -140,7 +140,7 @@ func (l *lexer) escapeString(t *token) error {
 	l.pos++
 	var b []byte
 	for {
-		l.pos++ // the quote
+		l.pos++ // skip the opening quote
 		var err error
 		if b, err = l.escapePiece(b, start); err != nil {
 			return err
@@ -170,7 +170,8 @@ func invalidBytes(b []byte) *pgerror.Error {
 	return pgerror.New(pgerror.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8": 0x%02x`, b[0])
 }
 
-// escapePiece reads one piece of an E'...' up to and past its closing quote.
+// escapePiece reads one quoted segment of an E'...' literal, including its closing quote, and appends the decoded
+// bytes to b.
 func (l *lexer) escapePiece(b []byte, start int) ([]byte, error) {
 	for l.has(l.pos) {
 		c := l.src[l.pos]
@@ -218,7 +219,8 @@ func (l *lexer) escape(b []byte) ([]byte, error) {
 	return append(b, c), nil
 }
 
-// digits reads up to most digits of a base and returns their value and number.
+// digits decodes the digits in the given base that start at offset at. It reads no more than most digits, and
+// returns their value and their count.
 func (l *lexer) digits(at, base, most int) (value rune, n int) {
 	for n < most {
 		d := strings.IndexByte("0123456789abcdef", lowerByte(l.at(at+n)))
@@ -231,7 +233,7 @@ func (l *lexer) digits(at, base, most int) (value rune, n int) {
 	return value, n
 }
 
-// unicodeEscape reads \uXXXX or \UXXXXXXXX, or two of them that form a pair.
+// unicodeEscape reads \uXXXX or \UXXXXXXXX, or two such escapes that form a surrogate pair.
 func (l *lexer) unicodeEscape(b []byte) ([]byte, error) {
 	at := l.pos
 	first, err := l.unicodeUnit()
@@ -312,7 +314,8 @@ func (l *lexer) unicodeIdent(t *token) error {
 	return err
 }
 
-// uescape reads a UESCAPE clause, if one follows. It reads no other U&, which would look ahead in its turn.
+// uescape reads an optional UESCAPE clause and returns the escape character, which defaults to a backslash. It
+// never scans another U& literal, because that would look ahead recursively.
 func (l *lexer) uescape() (byte, error) {
 	rest, word := *l, token{}
 	defer func() { l.pace = rest.pace }()
@@ -340,7 +343,7 @@ func (l *lexer) uescape() (byte, error) {
 	return value.text[0], nil
 }
 
-// decodeUnicode resolves the escapes of U&.
+// decodeUnicode decodes the escapes in a U& string or identifier.
 func (l *lexer) decodeUnicode(raw string, start int) (string, error) {
 	esc, err := l.uescape()
 	if err != nil {

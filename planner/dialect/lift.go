@@ -7,9 +7,9 @@ import (
 	"vitess.io/vitess/go/vt/sqlparser"
 )
 
-// lifter turns Vitess's tree into ours: its shape is kept, its placeholders are
-// replaced by what they stand for. The first thing that does not fit is kept as
-// an error; it would be a mistake of this package.
+// treeConverter converts the tree that Vitess built from a skeleton into an ast tree. It keeps the structure and
+// replaces each placeholder with its parsed part. It records the first unexpected node in err; such an error
+// indicates a bug in this package.
 type lifter struct {
 	s   *skeleton
 	err error
@@ -21,7 +21,8 @@ func (l *lifter) fail(format string, args ...any) {
 	}
 }
 
-// number resolves a placeholder's name, "e12", to 12.
+// placeholderIndex returns the index in a placeholder name, such as 12 for "e12". If the kind does not match or the
+// index is out of range, it records an error and returns -1.
 func (l *lifter) number(name string, kind byte, length int) int {
 	if len(name) > 1 && name[0] == kind {
 		if n, err := strconv.Atoi(name[1:]); err == nil && n >= 0 && n < length {
@@ -32,7 +33,7 @@ func (l *lifter) number(name string, kind byte, length int) int {
 	return -1
 }
 
-// placeholder resolves an expression that is a placeholder.
+// placeholder is like placeholderIndex, for a Vitess expression that must be a placeholder.
 func (l *lifter) placeholder(e sqlparser.Expr, kind byte, length int) int {
 	arg, ok := e.(*sqlparser.Argument)
 	if !ok {
@@ -56,7 +57,7 @@ func (l *lifter) where(w *sqlparser.Where) ast.Expr {
 	return l.expr(w.Expr)
 }
 
-// liftSelect parses the text as a query.
+// buildSelect parses the skeleton with Vitess and converts the result to a query.
 func (s *skeleton) liftSelect() (*ast.Select, error) {
 	stmt, err := s.parse()
 	if err != nil {
@@ -71,7 +72,7 @@ func (s *skeleton) liftSelect() (*ast.Select, error) {
 	return out, l.err
 }
 
-// query lifts a query and what its LIMIT stands for.
+// query converts a query, including the queryParts that its LIMIT placeholder refers to.
 func (l *lifter) query(stmt sqlparser.TableStatement) *ast.Select {
 	out := &ast.Select{}
 	var limit *sqlparser.Limit
@@ -106,7 +107,7 @@ func (l *lifter) query(stmt sqlparser.TableStatement) *ast.Select {
 	return out
 }
 
-// parts adds to a query what travelled beside the text.
+// addQueryParts copies the queryParts that the LIMIT placeholder refers to into out.
 func (l *lifter) parts(out *ast.Select, limit *sqlparser.Limit) {
 	n := l.placeholder(limit.Rowcount, 'q', len(l.s.queries))
 	if n < 0 {
@@ -129,7 +130,7 @@ func (l *lifter) parts(out *ast.Select, limit *sqlparser.Limit) {
 	}
 }
 
-// union lifts a set operation. Which one it is, is said by its right operand.
+// union converts a set operation. The real operator is stored in the queryParts of the right operand.
 func (l *lifter) union(out *ast.Select, stmt *sqlparser.Union) {
 	out.Left = l.query(stmt.Left)
 	out.Right = l.query(stmt.Right)
@@ -149,7 +150,7 @@ func (l *lifter) union(out *ast.Select, stmt *sqlparser.Union) {
 	}
 }
 
-// selectBody lifts a plain SELECT.
+// selectBody converts a plain SELECT.
 func (l *lifter) selectBody(out *ast.Select, stmt *sqlparser.Select) {
 	if stmt.SelectExprs == nil {
 		l.fail("a SELECT without items")
@@ -162,7 +163,7 @@ func (l *lifter) selectBody(out *ast.Select, stmt *sqlparser.Select) {
 			return
 		}
 		if _, null := item.Expr.(*sqlparser.NullVal); null {
-			continue // stands for an empty list
+			continue // NULL stands for an empty select list
 		}
 		if n := l.placeholder(item.Expr, 'i', len(l.s.items)); n >= 0 {
 			out.Items = append(out.Items, l.s.items[n]...)
@@ -179,12 +180,12 @@ func (l *lifter) selectBody(out *ast.Select, stmt *sqlparser.Select) {
 	out.Distinct = stmt.Distinct
 }
 
-// tables lifts a FROM list.
+// tables converts a FROM list.
 func (l *lifter) tables(list []sqlparser.TableExpr) []ast.TableExpr {
 	if len(list) == 1 {
 		if a, ok := list[0].(*sqlparser.AliasedTableExpr); ok {
 			if name, ok := a.Expr.(sqlparser.TableName); ok && name.Name.String() == "dual" {
-				return nil // Vitess's way to say that there is no FROM
+				return nil // Vitess represents a missing FROM as "dual"
 			}
 		}
 	}
@@ -195,7 +196,7 @@ func (l *lifter) tables(list []sqlparser.TableExpr) []ast.TableExpr {
 	return out
 }
 
-// table lifts one item of a FROM list.
+// table converts one item of a FROM list.
 func (l *lifter) table(t sqlparser.TableExpr) ast.TableExpr {
 	switch t := t.(type) {
 	case *sqlparser.AliasedTableExpr:
@@ -213,7 +214,7 @@ func (l *lifter) table(t sqlparser.TableExpr) ast.TableExpr {
 	return nil
 }
 
-// join lifts a join.
+// join converts a join.
 func (l *lifter) join(t *sqlparser.JoinTableExpr) ast.TableExpr {
 	if t.Condition == nil || t.Condition.On == nil {
 		l.fail("a join without its parts")
@@ -229,7 +230,7 @@ func (l *lifter) join(t *sqlparser.JoinTableExpr) ast.TableExpr {
 	return &j
 }
 
-// namedTable lifts a table, a function or a query in FROM.
+// namedTable converts a table, function or subquery in FROM.
 func (l *lifter) namedTable(t *sqlparser.AliasedTableExpr) ast.TableExpr {
 	switch e := t.Expr.(type) {
 	case sqlparser.TableName:

@@ -5,7 +5,7 @@ import (
 	"vitess.io/vitess/go/vt/sqlparser"
 )
 
-// liftInsert parses the text as an INSERT and fills in columns and source.
+// buildInsert parses the skeleton of an INSERT with Vitess and fills in the statement's columns and source.
 func (s *skeleton) liftInsert(in *ast.Insert) error {
 	stmt, err := s.parse()
 	if err != nil {
@@ -25,7 +25,7 @@ func (s *skeleton) liftInsert(in *ast.Insert) error {
 		in.Parts = append(s.parts, make([][]ast.Index, len(s.columns)-len(s.parts))...)
 	}
 	switch rows := insert.Rows.(type) {
-	case sqlparser.Values: // DEFAULT VALUES: everything else travels as a query
+	case sqlparser.Values: // DEFAULT VALUES; any other source is written as a query
 		if len(rows) != 1 || len(rows[0]) != 0 {
 			l.fail("rows in place of DEFAULT VALUES")
 		}
@@ -37,7 +37,7 @@ func (s *skeleton) liftInsert(in *ast.Insert) error {
 	return l.err
 }
 
-// liftUpdate parses the text as an UPDATE and fills in FROM, SET and WHERE.
+// buildUpdate parses the skeleton of an UPDATE with Vitess and fills in the statement's FROM, SET and WHERE.
 func (s *skeleton) liftUpdate(up *ast.Update) error {
 	stmt, err := s.parse()
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *skeleton) liftUpdate(up *ast.Update) error {
 	return l.err
 }
 
-// liftDelete parses the text as a DELETE and fills in USING and WHERE.
+// buildDelete parses the skeleton of a DELETE with Vitess and fills in the statement's USING and WHERE.
 func (s *skeleton) liftDelete(del *ast.Delete) error {
 	stmt, err := s.parse()
 	if err != nil {

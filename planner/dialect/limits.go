@@ -2,41 +2,42 @@ package dialect
 
 import "github.com/ssmr/ssmr/internal/pgerror"
 
-// What bounds a statement. Beyond MaxDepth it is refused with 54001, beyond the
-// others with 54000; a parameter above MaxParams does not exist (42P02).
+// Limits on a statement. Exceeding MaxDepth fails with SQLSTATE 54001, and exceeding MaxText or MaxTokens fails
+// with 54000. A parameter number above MaxParams is reported as undefined (42P02).
 const (
-	// MaxText is the most bytes of a query string.
+	// MaxText is the maximum length of a query string, in bytes.
 	MaxText = 64 << 20
-	// MaxTokens is the most words, literals and punctuation marks of a statement.
+	// MaxTokens is the maximum number of tokens (words, literals and punctuation marks) in a statement.
 	MaxTokens = 2_000_000
-	// MaxDepth bounds the height of a tree: parentheses, chains of operators and
-	// queries within queries add up.
+	// MaxDepth is the maximum depth of a syntax tree. Parentheses, chained operators and nested queries all count
+	// toward it.
 	MaxDepth = 1500
-	// MaxParams is the highest n of $n.
+	// MaxParams is the highest allowed n in $n.
 	MaxParams = 65535
 )
 
-// maxSkeleton is the most bytes of a statement's skeleton: the Vitess grammar cannot be
-// interrupted. Values, select lists and expressions take none of it, however long they are.
+// maxSkeleton is the maximum length of a statement's skeleton, in bytes. The limit exists because the Vitess parser
+// cannot be interrupted. A VALUES list, select list or expression takes only one placeholder, regardless of its
+// length.
 const maxSkeleton = 256 << 10
 
-// maxIdent is the most bytes of a name; what is longer is cut, as in PostgreSQL.
+// maxIdent is the maximum length of an identifier, in bytes. Longer identifiers are truncated, as in PostgreSQL.
 const maxIdent = 63
 
-// statementTooComplex is PostgreSQL's code for exceeded depth.
+// statementTooComplex is the SQLSTATE that PostgreSQL uses for an exceeded stack depth.
 const statementTooComplex = "54001"
 
 func errTooDeep(position int) *pgerror.Error {
 	return pgerror.New(statementTooComplex, "stack depth limit exceeded").
-		WithHint("A statement may nest expressions and queries %d deep.", MaxDepth).At(position)
+		WithHint("Expressions and queries can be nested at most %d levels deep.", MaxDepth).At(position)
 }
 
 func errTooComplex(position int) *pgerror.Error {
 	return pgerror.New(statementTooComplex, "statement is too complex").
-		WithHint("It has too many tables, queries or assignments, or keys of GROUP BY.").At(position)
+		WithHint("The statement has too many tables, queries, assignments or GROUP BY keys.").At(position)
 }
 
 func errTooLong(what string, most int) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "statement is too long").
-		WithDetail("A statement may have %d %s.", most, what)
+		WithDetail("A statement can have at most %d %s.", most, what)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// lockTable reads LOCK TABLE.
+// lockTable parses LOCK TABLE.
 func (p *parser) lockTable() (ast.Statement, error) {
 	l := &ast.LockTable{Pos: at(p.advance()), Mode: ast.AccessExclusive}
 	p.word("table")
@@ -28,7 +28,7 @@ func (p *parser) lockTable() (ast.Statement, error) {
 	return l, nil
 }
 
-// lockMode reads a mode. Where one begins another the longer one counts.
+// lockMode parses a lock mode. If the name of one mode is a prefix of another, the longer name wins.
 func (p *parser) lockMode(l *ast.LockTable) bool {
 	for mode := ast.AccessExclusive; ; mode-- {
 		if words := strings.Fields(mode.String()); p.words(append(words, "mode")...) {

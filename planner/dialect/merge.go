@@ -2,7 +2,7 @@ package dialect
 
 import "github.com/ssmr/ssmr/planner/ast"
 
-// mergeStatement reads MERGE. The grammar reads its source as that of a DELETE.
+// mergeStatement parses MERGE. Its source is passed to Vitess as the USING clause of a DELETE.
 func (p *parser) mergeStatement(with *ast.With) (ast.Statement, error) {
 	m := &ast.Merge{Pos: at(p.advance()), With: with}
 	s := newSkeleton(p)
@@ -43,7 +43,7 @@ func (p *parser) mergeStatement(with *ast.With) (ast.Statement, error) {
 	return m, nil
 }
 
-// mergeClause reads WHEN [NOT] MATCHED ... THEN ...
+// mergeClause parses WHEN [NOT] MATCHED ... THEN ...
 func (p *parser) mergeClause() (c ast.MergeClause, err error) {
 	c.Pos = p.pos()
 	if err := p.expectWord("when"); err != nil {
@@ -75,7 +75,7 @@ func (p *parser) mergeClause() (c ast.MergeClause, err error) {
 	return c, err
 }
 
-// mergeInsert reads INSERT [(columns)] [OVERRIDING ...] VALUES (...) or DEFAULT VALUES.
+// mergeInsert parses INSERT [(columns)] [OVERRIDING ...] VALUES (...) or DEFAULT VALUES.
 func (p *parser) mergeInsert() (in *ast.Insert, err error) {
 	in = &ast.Insert{Pos: at(p.advance())}
 	if p.words("default", "values") {

@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// insertStatement reads INSERT.
+// insertStatement parses INSERT.
 func (p *parser) insertStatement(with *ast.With) (ast.Statement, error) {
 	in := &ast.Insert{Pos: at(p.advance()), With: with}
 	s := newSkeleton(p)
@@ -38,7 +38,7 @@ func (p *parser) insertStatement(with *ast.With) (ast.Statement, error) {
 	return in, s.liftInsert(in)
 }
 
-// insertSource adds the columns of an INSERT and what it inserts.
+// insertSource parses the column list and the source rows of an INSERT and adds them to the skeleton.
 func (s *skeleton) insertSource(in *ast.Insert) error {
 	if s.atWords("default", "values") {
 		s.emit("values ()")
@@ -61,7 +61,7 @@ func (s *skeleton) insertSource(in *ast.Insert) error {
 	return err
 }
 
-// overriding reads an optional OVERRIDING clause.
+// overriding parses an optional OVERRIDING clause.
 func (p *parser) overriding() (o ast.Overriding, err error) {
 	if !p.word("overriding") {
 		return ast.NotOverriding, nil
@@ -77,7 +77,7 @@ func (p *parser) overriding() (o ast.Overriding, err error) {
 	return o, p.expectWord("value")
 }
 
-// insertColumns adds the list of columns of an INSERT.
+// insertColumns parses the column list of an INSERT and adds it to the skeleton.
 func (s *skeleton) insertColumns() error {
 	s.i++
 	s.emit("(")
@@ -101,7 +101,7 @@ func (s *skeleton) insertColumns() error {
 	return s.expectSymbol(")")
 }
 
-// targetColumn reads the name of a column that gets a value.
+// targetColumn parses the name of a column that is assigned as a whole.
 func (p *parser) targetColumn() (ast.Ident, error) {
 	name, err := p.colID()
 	if err == nil && (p.atSymbol(".") || p.atSymbol("[")) {
@@ -110,7 +110,7 @@ func (p *parser) targetColumn() (ast.Ident, error) {
 	return name, err
 }
 
-// targetPart reads the name of a column that gets a value, or of which an element or a slice gets one.
+// targetPart parses an assignment target: a column name, optionally followed by subscripts or slices.
 func (p *parser) targetPart() (name ast.Ident, part []ast.Index, err error) {
 	if name, err = p.colID(); err == nil && p.atSymbol(".") {
 		err = p.unsupported(p.pos(), "assignment to a part of a column")
@@ -125,7 +125,7 @@ func (p *parser) targetPart() (name ast.Ident, part []ast.Index, err error) {
 	return name, part, err
 }
 
-// onConflict reads ON CONFLICT.
+// onConflict parses ON CONFLICT.
 func (p *parser) onConflict() (*ast.OnConflict, error) {
 	c := &ast.OnConflict{Pos: p.pos()}
 	if err := p.expectWord("on", "conflict"); err != nil {
@@ -166,7 +166,7 @@ func (p *parser) onConflict() (*ast.OnConflict, error) {
 	return c, err
 }
 
-// conflictTarget reads (column, ...) [WHERE ...].
+// conflictTarget parses (column, ...) [WHERE ...].
 func (p *parser) conflictTarget(c *ast.OnConflict) error {
 	p.i++
 	for {
@@ -190,7 +190,7 @@ func (p *parser) conflictTarget(c *ast.OnConflict) error {
 	return nil
 }
 
-// returning reads an optional RETURNING.
+// returning parses an optional RETURNING.
 func (p *parser) returning() ([]ast.SelectItem, error) {
 	if !p.word("returning") {
 		return nil, nil
@@ -198,7 +198,7 @@ func (p *parser) returning() ([]ast.SelectItem, error) {
 	return p.selectItems()
 }
 
-// assignments reads what follows SET in UPDATE.
+// assignments parses the assignment list after SET in an UPDATE.
 func (p *parser) assignments() ([]ast.Assignment, error) {
 	var list []ast.Assignment
 	for {
@@ -248,8 +248,8 @@ func (p *parser) assignment() (a ast.Assignment, err error) {
 	return a, err
 }
 
-// multiValue reads the value of (a, b) = ...: a row, in which DEFAULT may stand,
-// or a query.
+// multiValue parses the right-hand side of (a, b) = ..., which is either a subquery or a row that may contain
+// DEFAULT.
 func (p *parser) multiValue() (ast.Expr, error) {
 	start := p.tok()
 	if p.atQuery(p.i) {
@@ -292,7 +292,7 @@ func (p *parser) multiValueError(t *token) error {
 	return p.unsupported(at(t), "a multiple-column UPDATE item whose source is neither a sub-SELECT nor a ROW() expression")
 }
 
-// updateStatement reads UPDATE.
+// updateStatement parses UPDATE.
 func (p *parser) updateStatement(with *ast.With) (ast.Statement, error) {
 	up := &ast.Update{Pos: at(p.advance()), With: with}
 	s := newSkeleton(p)
@@ -331,7 +331,7 @@ func (p *parser) updateStatement(with *ast.With) (ast.Statement, error) {
 	return up, s.liftUpdate(up)
 }
 
-// target reads the table of an UPDATE, DELETE or MOVE, as table 0.
+// target parses the target table of an UPDATE, DELETE or MERGE and records it as table 0 of the skeleton.
 func (s *skeleton) target(into *ast.Table) error {
 	t, err := s.modifiedTable()
 	if err != nil {
@@ -342,7 +342,7 @@ func (s *skeleton) target(into *ast.Table) error {
 	return nil
 }
 
-// modifiedTable reads [ONLY] name [*] [[AS] alias]; SET is no alias.
+// modifiedTable parses [ONLY] name [*] [[AS] alias]. It does not take a bare SET for an alias.
 func (p *parser) modifiedTable() (*ast.Table, error) {
 	t, err := p.relation()
 	if err != nil {
@@ -359,7 +359,7 @@ func (p *parser) modifiedTable() (*ast.Table, error) {
 	return t, nil
 }
 
-// where adds an optional WHERE of UPDATE and DELETE.
+// where parses the optional WHERE clause of an UPDATE or DELETE and adds it to the skeleton.
 func (s *skeleton) where() error {
 	if !s.word("where") {
 		return nil
@@ -373,7 +373,7 @@ func (s *skeleton) where() error {
 	return s.condition(" where ")
 }
 
-// deleteStatement reads DELETE.
+// deleteStatement parses DELETE.
 func (p *parser) deleteStatement(with *ast.With) (ast.Statement, error) {
 	del := &ast.Delete{Pos: at(p.advance()), With: with}
 	s := newSkeleton(p)

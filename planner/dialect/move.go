@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// move reads MOVE: of objects, which is ssmr's, or of a cursor, which is
-// PostgreSQL's. One that has WHERE or TO outside of parentheses moves objects.
+// move parses either ssmr's MOVE of rows or PostgreSQL's MOVE of a cursor. The statement moves rows if it has WHERE
+// or TO outside of parentheses.
 func (p *parser) move() (ast.Statement, error) {
 	if !p.movesObjects() {
 		return p.fetch()
@@ -37,7 +37,7 @@ func (p *parser) move() (ast.Statement, error) {
 		return nil, err
 	}
 	if m.Where == nil {
-		// That a word was forgotten must not move a whole table.
+		// A forgotten WHERE clause must not move a whole table.
 		what := "a whole table"
 		if m.Group {
 			what = "all groups"

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// createSchema reads CREATE SCHEMA.
+// createSchema parses CREATE SCHEMA.
 func (p *parser) createSchema() (ast.Statement, error) {
 	c := &ast.CreateSchema{Pos: p.pos()}
 	p.i += 2
@@ -45,7 +45,8 @@ func (p *parser) createSchema() (ast.Statement, error) {
 	return c, nil
 }
 
-// elementOrder says when an element of CREATE SCHEMA is made, so that it finds what it needs; 0: it is none.
+// elementOrder returns the rank of a statement among the elements of CREATE SCHEMA. Elements are created in
+// ascending rank, so that their dependencies already exist. It returns 0 if the statement is not a valid element.
 func elementOrder(s ast.Statement) int {
 	switch s.(type) {
 	case *ast.Unsupported, *ast.CreateSequence:
@@ -62,7 +63,7 @@ func elementOrder(s ast.Statement) int {
 	return 0
 }
 
-// dropSchema reads DROP SCHEMA.
+// dropSchema parses DROP SCHEMA.
 func (p *parser) dropSchema() (ast.Statement, error) {
 	d := &ast.DropSchema{Pos: p.pos()}
 	p.i += 2
@@ -71,7 +72,7 @@ func (p *parser) dropSchema() (ast.Statement, error) {
 	return d, err
 }
 
-// alterSchema reads ALTER SCHEMA.
+// alterSchema parses ALTER SCHEMA.
 func (p *parser) alterSchema() (ast.Statement, error) {
 	a := &ast.AlterSchema{Pos: p.pos()}
 	p.i += 2
@@ -90,7 +91,7 @@ func (p *parser) alterSchema() (ast.Statement, error) {
 	return a, err
 }
 
-// reassignOwned reads REASSIGN OWNED.
+// reassignOwned parses REASSIGN OWNED.
 func (p *parser) reassignOwned() (ast.Statement, error) {
 	r := &ast.ReassignOwned{Pos: at(p.advance())}
 	var err error
@@ -107,7 +108,7 @@ func (p *parser) reassignOwned() (ast.Statement, error) {
 	return r, err
 }
 
-// dropOwned reads DROP OWNED.
+// dropOwned parses DROP OWNED.
 func (p *parser) dropOwned() (ast.Statement, error) {
 	d := &ast.DropOwned{Pos: at(p.advance())}
 	var err error

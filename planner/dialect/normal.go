@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// Normalize returns a statement without its comments and with $n in place of its constants, cut to most bytes,
-// and a number for it that is not 0. Statements have the same number, on all nodes, if they differ in nothing but
-// constants, comments, white space and the case of words. What is behind normalTokens does not count.
+// Normalize returns the statement with its comments removed and its constants replaced by $n, truncated to most
+// bytes. It also returns a nonzero query ID. Two statements have the same ID, on every node, if they differ only in
+// constants, comments, white space and the case of words. Tokens after the first maxNormalizeTokens are ignored.
 //
-// What is no value stays: the 1 of ORDER BY 1, and the 20 of varchar(20). Of a long text the number is 0 where ctx has ended.
+// Numbers that are not values are kept, such as the 1 in ORDER BY 1 and the 20 in varchar(20). If the text is long
+// and ctx is canceled, the ID is 0.
 func Normalize(ctx context.Context, text string, most int) (normal string, id int64) {
 	n := normalizer{lexer: newLexer(ctx, text), next: lastParam(ctx, text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
 	for range normalTokens {
@@ -44,27 +45,27 @@ func Normalize(ctx context.Context, text string, most int) (normal string, id in
 	return strings.ToValidUTF8(string(n.out[:min(len(n.out), most)]), ""), int64(n.hash | 1)
 }
 
-// normalTokens bounds the tokens that are read.
+// maxNormalizeTokens is the maximum number of tokens that Normalize reads.
 const normalTokens = 1 << 14
 
-// normalizer goes through the tokens of a statement.
+// normalizer holds the state of Normalize while it scans the tokens of a statement.
 type normalizer struct {
 	lexer lexer
 	out   []byte
 	hash  uint64
-	next  int // the number of the next constant
+	next  int // the n of the $n that replaces the next constant
 
 	first, last token
-	depth       int // of parentheses
-	// keys is 1 + the depth of the list of an ORDER BY or GROUP BY that is being read; 0: none is.
+	depth       int // nesting depth of parentheses and brackets
+	// keyListDepth is 1 plus the nesting depth of the current ORDER BY or GROUP BY list, or 0 outside such a list.
 	keys int
-	// modifiers says that those of a type are being read.
+	// inTypeModifiers is true inside the modifiers of a type, such as the 20 in varchar(20).
 	modifiers bool
-	// options says that the statement sets parameters or options, whose values may be bare words.
+	// setsOptions is true if the statement sets parameters or options, whose values may be bare words.
 	options bool
 }
 
-// read returns the next token. A semicolon ends the text, and so does what cannot be read.
+// read returns the next token. It treats a semicolon or a lexer error as the end of the text.
 func (n *normalizer) read() token {
 	t, err := n.lexer.next()
 	if err != nil || t.symbol(";") {
@@ -78,9 +79,9 @@ func (n *normalizer) ahead() token {
 	return copied.read()
 }
 
-// space writes what stands between two tokens.
+// space writes the white space between two tokens.
 func (n *normalizer) space(gap string) {
-	if len(gap) > 64 || strings.ContainsAny(gap, "-/") { // it has a comment
+	if len(gap) > 64 || strings.ContainsAny(gap, "-/") { // the gap is long or contains a comment
 		gap = " "
 	}
 	n.out = append(n.out, gap...)
@@ -93,10 +94,10 @@ func (n *normalizer) mix(word string) {
 	for i := range len(word) {
 		n.hash = (n.hash ^ uint64(word[i])) * fnvPrime
 	}
-	n.hash *= fnvPrime // a zero byte ends the word
+	n.hash *= fnvPrime // equivalent to hashing a terminating zero byte
 }
 
-// operandFollows reports whether an expression may begin behind the last token.
+// operandFollows reports whether an expression can start after the last token.
 func (n *normalizer) operandFollows() bool {
 	t := &n.last
 	return t.kind == kindOp || t.kind == kindSymbol && t.text != ")" && t.text != "]" ||
@@ -118,7 +119,8 @@ func (n *normalizer) constant(t *token) bool {
 	return false
 }
 
-// position reports whether the integer that was just read is all of a key of ORDER BY or GROUP BY.
+// isColumnPosition reports whether the integer that was just read is a complete ORDER BY or GROUP BY key, as in
+// ORDER BY 1.
 func (n *normalizer) position() bool {
 	if n.keys != n.depth+1 || !n.last.word("by") && !n.last.symbol(",") {
 		return false
@@ -128,7 +130,7 @@ func (n *normalizer) position() bool {
 		among(&t, "asc", "desc", "nulls", "having", "order", "limit", "offset", "fetch", "for", "union", "intersect", "except")
 }
 
-// pass notes what a token says of those behind it.
+// updateState records how t affects the interpretation of the tokens that follow it.
 func (n *normalizer) pass(t token) {
 	switch {
 	case t.symbol("("), t.symbol("["):
@@ -146,7 +148,7 @@ func (n *normalizer) pass(t token) {
 	case t.word("set") && (n.first.kind == kindEnd || n.first.word("alter")),
 		t.word("policy") && (among(&n.last, "create", "alter") || among(&n.first, "create", "alter") && n.last.text == "placement"):
 		n.options = true
-	case t.word("on"): // a policy of row level security has conditions
+	case t.word("on"): // a row security policy has conditions, not options
 		n.options = n.options && n.last.symbol("=")
 	}
 	if n.last = t; n.first.kind == kindEnd {
@@ -154,14 +156,15 @@ func (n *normalizer) pass(t token) {
 	}
 }
 
-// among reports whether a token is one of some keywords.
+// isAnyKeyword reports whether t is one of the given keywords.
 func among(t *token, words ...string) bool {
 	return t.kind == kindKeyword && slices.Contains(words, t.text)
 }
 
 func isNumber(t token) bool { return t.kind == kindInteger || t.kind == kindNumeric }
 
-// lastParam is the highest number of a parameter among the first normalTokens of a text; 0 if there is none.
+// lastParam returns the highest parameter number among the first maxNormalizeTokens tokens of text, or 0 if there
+// is no parameter.
 func lastParam(ctx context.Context, text string) (last int) {
 	if !strings.Contains(text, "$") {
 		return 0

@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// discard reads DISCARD.
+// discard parses DISCARD.
 func (p *parser) discard() (ast.Statement, error) {
 	d := &ast.Discard{Pos: at(p.advance())}
 	switch {
@@ -21,8 +21,8 @@ func (p *parser) discard() (ast.Statement, error) {
 	return d, nil
 }
 
-// vacuum reads VACUUM and ANALYZE; their options are about what ssmr does not
-// have.
+// vacuum parses VACUUM and ANALYZE. It ignores all options except ANALYZE, because they concern features that ssmr
+// does not have.
 func (p *parser) vacuum() (ast.Statement, error) {
 	t := p.advance()
 	v := &ast.Vacuum{Pos: at(t), Analyze: t.text != "vacuum", Sample: t.text != "vacuum"}
@@ -60,7 +60,7 @@ func (p *parser) vacuum() (ast.Statement, error) {
 	}
 }
 
-// reindex reads REINDEX.
+// reindex parses REINDEX.
 func (p *parser) reindex() (ast.Statement, error) {
 	r := &ast.Reindex{Pos: at(p.advance())}
 	if p.atSymbol("(") {
@@ -89,7 +89,7 @@ func (p *parser) reindex() (ast.Statement, error) {
 	return r, err
 }
 
-// cluster reads CLUSTER.
+// cluster parses CLUSTER.
 func (p *parser) cluster() (ast.Statement, error) {
 	c := &ast.Cluster{Pos: at(p.advance())}
 	if p.atSymbol("(") {
@@ -109,7 +109,7 @@ func (p *parser) cluster() (ast.Statement, error) {
 	return c, err
 }
 
-// channel reads LISTEN, UNLISTEN and NOTIFY.
+// listenOrNotify parses LISTEN, UNLISTEN and NOTIFY.
 func (p *parser) channel() (ast.Statement, error) {
 	c := &ast.Channel{Pos: p.pos(), Verb: upper(p.tok().text)}
 	p.i++
@@ -123,15 +123,16 @@ func (p *parser) channel() (ast.Statement, error) {
 	return c, err
 }
 
-// statementsWithout are the statements of PostgreSQL that ssmr does not have, by
-// their first words.
+// unsupportedStatements maps the first keyword of each PostgreSQL statement that ssmr does not support to the
+// statement's name.
 var statementsWithout = map[string]string{
 	"call": "CALL", "checkpoint": "CHECKPOINT",
 	"import": "IMPORT FOREIGN SCHEMA", "load": "LOAD",
 	"security": "SECURITY LABEL",
 }
 
-// other passes a statement that ssmr does not have.
+// unsupportedStatement skips a statement that is listed in unsupportedStatements. Any other statement is a syntax
+// error.
 func (p *parser) other() (ast.Statement, error) {
 	t := p.tok()
 	what, ok := statementsWithout[t.text]
@@ -142,8 +143,8 @@ func (p *parser) other() (ast.Statement, error) {
 	return &ast.Unsupported{Pos: at(t), What: what}, nil
 }
 
-// objectsWithout are the kinds of things that CREATE, ALTER and DROP know in
-// PostgreSQL and that ssmr does not have. PARTITION is ssmr's own.
+// unsupportedObjectKinds lists the kinds of PostgreSQL objects for which ssmr does not support some or all of
+// CREATE, ALTER and DROP. PARTITION is specific to ssmr.
 var objectsWithout = [][]string{
 	{"access", "method"}, {"aggregate"}, {"cast"}, {"collation"}, {"conversion"}, {"database"},
 	{"event", "trigger"}, {"extension"}, {"foreign", "data", "wrapper"},
@@ -154,7 +155,7 @@ var objectsWithout = [][]string{
 	{"text", "search"}, {"transform"}, {"trigger"}, {"type"}, {"user", "mapping"},
 }
 
-// otherObject passes a CREATE, ALTER or DROP of something that ssmr does not have.
+// unsupportedObject skips a CREATE, ALTER or DROP of a kind of object that ssmr does not support.
 func (p *parser) otherObject(verb string) (ast.Statement, error) {
 	u := &ast.Unsupported{Pos: p.pos()}
 	p.i++
@@ -180,7 +181,8 @@ func (p *parser) otherObject(verb string) (ast.Statement, error) {
 	return nil, p.syntaxError()
 }
 
-// otherAlter passes what ssmr cannot alter of a kind of thing that it has. It is named by its first words.
+// unsupportedAlter skips an unsupported ALTER action on a supported kind of object. It names the action after its
+// first words.
 func (p *parser) otherAlter(start ast.Pos, kind string) (ast.Statement, error) {
 	if p.tok().kind == kindEnd {
 		return nil, p.syntaxError()

@@ -7,11 +7,12 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// Parse reads one statement. It returns nil and no error if there is none in the
-// text (only white space, comments and semicolons). Errors are *pgerror.Error
-// with the position in text: 42601 for what PostgreSQL's grammar refuses, 0A000
-// for what PostgreSQL has and ssmr does not, and the codes of the lexer. It ends soon
-// after ctx, with its cause.
+// Parse parses one statement. It returns nil and no error if the text contains only white space, comments and
+// semicolons.
+//
+// Errors in the text are of type *pgerror.Error and carry a position in text. The code is 42601 if PostgreSQL's
+// grammar rejects the statement, 0A000 if it uses a PostgreSQL feature that ssmr does not support, or one of the
+// lexer's codes. If ctx is canceled, Parse soon returns the context's cause.
 func Parse(ctx context.Context, text string) (ast.Statement, error) {
 	p, err := newParser(ctx, text)
 	if err != nil {
@@ -30,12 +31,12 @@ func Parse(ctx context.Context, text string) (ast.Statement, error) {
 	return stmt, nil
 }
 
-// atQueryStatement says whether a SELECT, INSERT, UPDATE or DELETE comes next.
+// atQueryStatement reports whether a query, INSERT, UPDATE, DELETE or MERGE comes next.
 func (p *parser) atQueryStatement() bool {
 	return p.atSelect() || p.atAnyWord("insert", "update", "delete", "merge")
 }
 
-// statement reads any statement.
+// statement parses any statement.
 func (p *parser) statement() (ast.Statement, error) {
 	if p.atQueryStatement() {
 		p.intoTable.allowed = true

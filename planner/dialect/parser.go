@@ -9,18 +9,18 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// parser reads the tokens of one statement.
+// parser is a recursive-descent parser over the tokens of one statement.
 type parser struct {
 	src  string
-	toks []token // the last one is kindEnd
+	toks []token // the last token has kind kindEnd
 	i    int
-	// depth is the height of the tree above the current place.
+	// depth is the depth in the syntax tree of the node being parsed.
 	depth     int
 	pace      pace
 	intoTable intoClause
 }
 
-// newParser reads the tokens of text.
+// newParser tokenizes text and returns a parser positioned at the first token.
 func newParser(ctx context.Context, text string) (*parser, error) {
 	toks, err := scanAll(ctx, text)
 	if err != nil {
@@ -29,11 +29,11 @@ func newParser(ctx context.Context, text string) (*parser, error) {
 	return &parser{src: text, toks: toks, pace: pace{ctx: ctx}}, nil
 }
 
-// pace has long work look now and then whether it is still wanted.
+// cancelChecker lets long-running work check periodically whether its context was canceled.
 type pace struct {
 	ctx   context.Context
 	steps int
-	err   error // why it is not, once that was seen
+	err   error // the cause of the cancellation, once it was detected
 }
 
 func (p *pace) look() error {
@@ -52,7 +52,7 @@ func (p *pace) step() error {
 
 func (p *parser) tok() *token { return &p.toks[p.i] }
 
-// peek returns the token n behind the current one, the end where there are less.
+// peek returns the token n positions after the current one, or the end token if fewer remain.
 func (p *parser) peek(n int) *token {
 	if p.i+n < len(p.toks) {
 		return &p.toks[p.i+n]
@@ -60,7 +60,7 @@ func (p *parser) peek(n int) *token {
 	return &p.toks[len(p.toks)-1]
 }
 
-// advance passes the current token and returns it. The end is never passed.
+// advance consumes the current token and returns it. It never moves past the end token.
 func (p *parser) advance() *token {
 	t := &p.toks[p.i]
 	if t.kind != kindEnd {
@@ -73,7 +73,8 @@ func (p *parser) pos() ast.Pos { return ast.Pos(p.toks[p.i].char) }
 
 func at(t *token) ast.Pos { return ast.Pos(t.char) }
 
-// atWord and atSymbol look, word and symbol also pass it if it is there.
+// atWord and atSymbol report whether the given keyword or symbol comes next. acceptWord and acceptSymbol also
+// consume it.
 
 func (p *parser) atWord(w string) bool   { return p.tok().word(w) }
 func (p *parser) atSymbol(s string) bool { return p.tok().symbol(s) }
@@ -94,7 +95,7 @@ func (p *parser) symbol(s string) bool {
 	return false
 }
 
-// atWords says whether these keywords come next, in this order.
+// atWords reports whether the given keywords come next, in this order.
 func (p *parser) atWords(words ...string) bool {
 	for n, w := range words {
 		if !p.peek(n).word(w) {
@@ -104,7 +105,7 @@ func (p *parser) atWords(words ...string) bool {
 	return true
 }
 
-// words passes these keywords if they all come next.
+// acceptWords consumes the given keywords if they all come next, and reports whether they did.
 func (p *parser) words(words ...string) bool {
 	if !p.atWords(words...) {
 		return false
@@ -113,7 +114,7 @@ func (p *parser) words(words ...string) bool {
 	return true
 }
 
-// atAnyWord says whether one of these keywords comes next.
+// atAnyWord reports whether one of the given keywords comes next.
 func (p *parser) atAnyWord(words ...string) bool {
 	t := p.tok()
 	if t.kind != kindKeyword {
@@ -143,7 +144,7 @@ func (p *parser) expectSymbol(s string) error {
 	return nil
 }
 
-// expectEnd refuses what is left.
+// expectEnd returns a syntax error if any tokens remain.
 func (p *parser) expectEnd() error {
 	if p.tok().kind != kindEnd {
 		return p.syntaxError()
@@ -151,7 +152,7 @@ func (p *parser) expectEnd() error {
 	return nil
 }
 
-// syntaxError refuses the current token.
+// syntaxError returns a syntax error at the current token.
 func (p *parser) syntaxError() error { return p.syntaxErrorAt(p.tok()) }
 
 func (p *parser) syntaxErrorAt(t *token) error {
@@ -161,17 +162,18 @@ func (p *parser) syntaxErrorAt(t *token) error {
 	return pgerror.New(pgerror.SyntaxError, "syntax error at or near \"%s\"", p.src[t.start:t.end]).At(int(t.char))
 }
 
-// errorf is an error of PostgreSQL's grammar that has a text of its own.
+// errorf returns a syntax error (42601) with a specific message.
 func (p *parser) errorf(position ast.Pos, format string, args ...any) error {
 	return pgerror.New(pgerror.SyntaxError, format, args...).At(position.Position())
 }
 
-// unsupported refuses something that PostgreSQL has.
+// unsupported returns an error (0A000) for a PostgreSQL feature that ssmr does not support.
 func (p *parser) unsupported(position ast.Pos, format string, args ...any) error {
 	return pgerror.NotSupported(format, args...).At(position.Position())
 }
 
-// enter goes down n levels of the tree; leave with p.depth -= n.
+// enter descends n levels in the syntax tree. It fails if the depth exceeds MaxDepth or the context was canceled.
+// The caller leaves the levels with p.depth -= n.
 func (p *parser) enter(n int) error {
 	if err := p.pace.step(); err != nil {
 		return err
@@ -182,7 +184,7 @@ func (p *parser) enter(n int) error {
 	return nil
 }
 
-// colID reads a name of a column, table, cursor and the like.
+// colID parses the name of a column, table, cursor or similar object (gram.y: ColId).
 func (p *parser) colID() (ast.Ident, error) {
 	t := p.tok()
 	if !t.isColID() {
@@ -192,7 +194,7 @@ func (p *parser) colID() (ast.Ident, error) {
 	return ast.Ident{Pos: at(t), Name: t.text}, nil
 }
 
-// label reads a name where every keyword can be one.
+// label parses a name in a position that allows any keyword (gram.y: ColLabel).
 func (p *parser) label() (ast.Ident, error) {
 	t := p.tok()
 	if !t.isLabel() {
@@ -202,7 +204,7 @@ func (p *parser) label() (ast.Ident, error) {
 	return ast.Ident{Pos: at(t), Name: t.text}, nil
 }
 
-// colIDs reads names with commas between them, in parentheses.
+// colIDs parses a parenthesized, comma-separated list of names.
 func (p *parser) colIDs() ([]ast.Ident, error) {
 	if err := p.expectSymbol("("); err != nil {
 		return nil, err
@@ -214,7 +216,7 @@ func (p *parser) colIDs() ([]ast.Ident, error) {
 	return names, p.expectSymbol(")")
 }
 
-// qualifiedName reads [[catalog.]schema.]name.
+// qualifiedName parses [[catalog.]schema.]name.
 func (p *parser) qualifiedName() (ast.TableName, error) {
 	first, err := p.colID()
 	if err = cmp.Or(err, p.pace.step()); err != nil {
@@ -235,7 +237,7 @@ func (p *parser) qualifiedName() (ast.TableName, error) {
 	return name, nil
 }
 
-// listOf reads one thing or more with commas between them.
+// listOf parses a non-empty, comma-separated list. It calls one to parse each item.
 func listOf[T any](p *parser, one func() (T, error)) (list []T, err error) {
 	for {
 		item, err := one()
@@ -248,10 +250,10 @@ func listOf[T any](p *parser, one func() (T, error)) (list []T, err error) {
 	}
 }
 
-// qualifiedNames reads names with commas between them.
+// qualifiedNames parses a comma-separated list of possibly qualified names.
 func (p *parser) qualifiedNames() ([]ast.TableName, error) { return listOf(p, p.qualifiedName) }
 
-// integer reads an integer that fits in 32 bits and is not negative.
+// integer parses an integer that fits in 32 bits and is not negative.
 func (p *parser) integer() (int32, error) {
 	t := p.tok()
 	if t.kind != kindInteger {
@@ -265,7 +267,7 @@ func (p *parser) integer() (int32, error) {
 	return int32(n), nil
 }
 
-// stringLiteral reads a plain string.
+// stringLiteral parses a plain string.
 func (p *parser) stringLiteral() (string, error) {
 	t := p.tok()
 	if t.kind != kindString {
@@ -275,8 +277,7 @@ func (p *parser) stringLiteral() (string, error) {
 	return t.text, nil
 }
 
-// dropBehavior reads an optional CASCADE or RESTRICT and says whether it was
-// CASCADE.
+// dropBehavior parses an optional CASCADE or RESTRICT and reports whether it was CASCADE.
 func (p *parser) dropBehavior() bool {
 	if p.word("cascade") {
 		return true
@@ -285,24 +286,24 @@ func (p *parser) dropBehavior() bool {
 	return false
 }
 
-// readInto reads something, and has a pointer point to it.
+// readInto calls read and stores a pointer to its result in *to.
 func readInto[T any](to **T, read func() (T, error)) error {
 	v, err := read()
 	*to = &v
 	return err
 }
 
-// dropped reads what stands behind DROP and a kind of objects: [IF EXISTS] names [CASCADE | RESTRICT].
+// parseDropList parses the part of a DROP statement after the object kind: [IF EXISTS] names [CASCADE | RESTRICT].
 func dropped[N any](p *parser, name func() (N, error)) (ifExists bool, names []N, cascade bool, err error) {
 	ifExists = p.ifExists()
 	names, err = listOf(p, name)
 	return ifExists, names, err == nil && p.dropBehavior(), err
 }
 
-// ifExists reads an optional IF EXISTS.
+// ifExists parses an optional IF EXISTS.
 func (p *parser) ifExists() bool { return p.words("if", "exists") }
 
-// ifNotExists reads IF NOT EXISTS, if that comes next.
+// ifNotExists parses IF NOT EXISTS, if that comes next.
 func (p *parser) ifNotExists() (bool, error) {
 	if !p.atWords("if", "not") {
 		return false, nil
@@ -310,7 +311,7 @@ func (p *parser) ifNotExists() (bool, error) {
 	return true, p.expectWord("if", "not", "exists")
 }
 
-// between returns the text from the token with index from up to the current one.
+// textSince returns the source text from the token at index from through the last consumed token.
 func (p *parser) between(from int) string {
 	if from >= p.i {
 		return ""

@@ -6,13 +6,13 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// isSoft says whether a token is a word of ssmr's own that is no keyword, and so may
-// be a name anywhere else.
+// isSoftKeyword reports whether t is the soft keyword w. A soft keyword is an ssmr-specific word that the lexer
+// treats as an identifier, so it remains usable as a name everywhere else.
 func (p *parser) isSoft(t *token, w string) bool {
 	return t.kind == kindIdent && strings.EqualFold(p.src[t.start:t.end], w)
 }
 
-// softWord passes such a word if it comes next.
+// acceptSoftKeyword consumes the soft keyword w if it comes next, and reports whether it did.
 func (p *parser) softWord(w string) bool {
 	if !p.isSoft(p.tok(), w) {
 		return false
@@ -69,7 +69,7 @@ func (p *parser) createPolicy() (ast.Statement, error) {
 	return c, err
 }
 
-// programName reads the name of a policy's program, a string.
+// pluginName parses the string that names the plugin of a placement policy.
 func (p *parser) programName() (ast.Literal, error) {
 	l := ast.Literal{Pos: p.pos(), Kind: ast.String}
 	var err error
@@ -105,7 +105,7 @@ func (p *parser) alterPolicy() (ast.Statement, error) {
 	return a, err
 }
 
-// setOrReset reads SET (name = value, ...) or RESET (name, ...).
+// setOrReset parses SET (name = value, ...) or RESET (name, ...).
 func (p *parser) setOrReset() (reset bool, options []ast.Option, err error) {
 	if reset = p.word("reset"); !reset && !p.word("set") {
 		return false, nil, p.syntaxError()
@@ -139,7 +139,7 @@ func (p *parser) dropPolicy() (ast.Statement, error) {
 	return d, nil
 }
 
-// alterPartition reads ALTER PARTITION.
+// alterPartition parses ALTER PARTITION.
 func (p *parser) alterPartition() (ast.Statement, error) {
 	a := &ast.AlterPartition{Pos: p.pos()}
 	p.i += 2
@@ -154,7 +154,7 @@ func (p *parser) alterPartition() (ast.Statement, error) {
 	return a, err
 }
 
-// placementHistory reads what follows SHOW PLACEMENT HISTORY.
+// placementHistory parses the rest of SHOW PLACEMENT HISTORY.
 func (p *parser) placementHistory(t *token) (ast.Statement, error) {
 	if err := p.expectWord("for"); err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// prepared reads PREPARE, EXECUTE and DEALLOCATE.
+// prepared parses PREPARE, EXECUTE and DEALLOCATE.
 func (p *parser) prepared() (ast.Statement, error) {
 	t := p.advance()
 	switch t.text {
@@ -34,7 +34,7 @@ func (p *parser) prepared() (ast.Statement, error) {
 	return &ast.Deallocate{Pos: at(t), Name: name.Name}, err
 }
 
-// prepare reads what follows PREPARE.
+// prepare parses the rest of PREPARE.
 func (p *parser) prepare(t *token) (ast.Statement, error) {
 	if p.atWord("transaction") && p.peek(1).kind == kindString {
 		p.i = len(p.toks) - 1

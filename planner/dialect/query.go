@@ -4,8 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// atQuery says whether the parenthesis at token i encloses a query, rather than
-// an expression or a join.
+// atQuery reports whether token i is a parenthesis that encloses a query, rather than an expression or a join.
 func (p *parser) atQuery(i int) bool {
 	if i+1 >= len(p.toks) || !p.toks[i].symbol("(") {
 		return false
@@ -31,7 +30,7 @@ func isSetOp(t *token) bool {
 	return t.word("union") || t.word("intersect") || t.word("except")
 }
 
-// startsTail says whether a keyword begins what may follow the body of a query.
+// startsTrailingClause reports whether the keyword w starts a clause that can follow the body of a query.
 func startsTail(w string) bool {
 	switch w {
 	case "order", "limit", "offset", "fetch", "for":
@@ -40,12 +39,12 @@ func startsTail(w string) bool {
 	return false
 }
 
-// atSelect says whether a query comes next.
+// atSelect reports whether a query comes next.
 func (p *parser) atSelect() bool {
 	return p.atAnyWord("select", "values", "table", "with") || p.atQuery(p.i)
 }
 
-// subquery reads a query with the parentheses around it.
+// subquery parses a query with the parentheses around it.
 func (p *parser) subquery() (*ast.Select, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
@@ -61,7 +60,7 @@ func (p *parser) subquery() (*ast.Select, error) {
 	return q, p.expectSymbol(")")
 }
 
-// selectStatement reads a query.
+// selectStatement parses a query.
 func (p *parser) selectStatement() (*ast.Select, error) {
 	s := newSkeleton(p)
 	if _, err := s.query(queryParts{}, false); err != nil {
@@ -70,8 +69,8 @@ func (p *parser) selectStatement() (*ast.Select, error) {
 	return s.liftSelect()
 }
 
-// query adds a query: WITH, body, and what follows the body. q may have the set
-// operation that the query is an operand of; defaults allows DEFAULT in VALUES.
+// query parses a query (WITH clause, body and trailing clauses) and adds it to the skeleton. If the query is the
+// right operand of a set operation, q holds that operation. defaults allows DEFAULT in VALUES.
 func (s *skeleton) query(q queryParts, defaults bool) (queryParts, error) {
 	if err := s.enter(1); err != nil {
 		return q, err
@@ -99,8 +98,8 @@ func (s *skeleton) query(q queryParts, defaults bool) (queryParts, error) {
 	return q, nil
 }
 
-// parenthesised adds a query that is one in parentheses with WITH or a tail
-// around it; inner and outer parts become one query.
+// parenthesised parses a parenthesized query and adds it to the skeleton. A WITH clause or trailing clauses outside
+// the parentheses are merged into the inner query.
 func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 	if !s.atQuery(s.i) {
 		return q, s.syntaxError()
@@ -128,10 +127,10 @@ func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 	return inner, nil
 }
 
-// setOpAhead returns the next set operation of the query that begins here, "" if
-// there is none.
+// setOpAhead looks ahead in the current query and returns the keyword of its next set operation, or "" if there is
+// none.
 func (s *skeleton) setOpAhead() string {
-	for i := s.i; i < len(s.toks) && s.pace.step() == nil; i++ { // Parse fails where it has given up
+	for i := s.i; i < len(s.toks) && s.pace.step() == nil; i++ { // after a cancellation, Parse returns the error
 		t := &s.toks[i]
 		switch {
 		case t.symbol("(") || t.symbol("["):
@@ -150,8 +149,8 @@ func (s *skeleton) setOpAhead() string {
 	return ""
 }
 
-// body adds what stands before ORDER BY: one primary, or several with UNION,
-// INTERSECT and EXCEPT between them.
+// body parses the part of a query before ORDER BY and adds it to the skeleton. The body is one primary query, or
+// several combined by UNION, INTERSECT and EXCEPT.
 func (s *skeleton) body(q *queryParts, defaults bool) error {
 	if s.setOpAhead() == "" {
 		return s.primaryQuery(q, defaults)
@@ -175,7 +174,8 @@ func (s *skeleton) body(q *queryParts, defaults bool) error {
 	return nil
 }
 
-// setOp adds a set operation, for Vitess always a UNION ALL.
+// setOp parses a set operator and returns it as the queryParts of the right operand. The skeleton always gets UNION
+// ALL.
 func (s *skeleton) setOp(op ast.SetOp) queryParts {
 	s.i++
 	q := queryParts{op: op, all: s.word("all")}
@@ -186,7 +186,8 @@ func (s *skeleton) setOp(op ast.SetOp) queryParts {
 	return q
 }
 
-// term adds an operand of UNION or EXCEPT: INTERSECT binds tighter.
+// term parses an operand of UNION or EXCEPT and adds it to the skeleton. INTERSECT binds more tightly, so a chain
+// of INTERSECTs is one term and is put in parentheses.
 func (s *skeleton) term(q queryParts) error {
 	if s.setOpAhead() != "intersect" {
 		return s.operand(q)
@@ -210,7 +211,7 @@ func (s *skeleton) term(q queryParts) error {
 	return nil
 }
 
-// operand adds one operand of a set operation.
+// operand parses one operand of a set operation and adds it to the skeleton.
 func (s *skeleton) operand(q queryParts) error {
 	s.emit("(")
 	if s.atSymbol("(") {
@@ -235,7 +236,7 @@ func (s *skeleton) operand(q queryParts) error {
 	return nil
 }
 
-// primaryQuery adds a SELECT, VALUES or TABLE.
+// primaryQuery parses a SELECT, VALUES or TABLE and adds it to the skeleton.
 func (s *skeleton) primaryQuery(q *queryParts, defaults bool) error {
 	switch {
 	case s.atWord("select"):
@@ -248,7 +249,7 @@ func (s *skeleton) primaryQuery(q *queryParts, defaults bool) error {
 	return s.syntaxError()
 }
 
-// tableQuery adds TABLE name, which is SELECT * FROM name.
+// tableQuery parses TABLE name and adds it to the skeleton as SELECT * FROM name.
 func (s *skeleton) tableQuery() error {
 	position := at(s.advance())
 	s.emit("select ")
@@ -265,7 +266,7 @@ func (s *skeleton) tableQuery() error {
 	return nil
 }
 
-// valuesQuery adds VALUES.
+// valuesQuery parses VALUES and adds it to the skeleton.
 func (s *skeleton) valuesQuery(defaults bool) error {
 	s.emit("values row(")
 	s.placeholder('v', len(s.values))
@@ -309,7 +310,7 @@ func (s *skeleton) valuesQuery(defaults bool) error {
 	}
 }
 
-// selectQuery adds a plain SELECT.
+// selectQuery parses a plain SELECT and adds it to the skeleton.
 func (s *skeleton) selectQuery(q *queryParts) error {
 	s.emit("select ")
 	s.i++
@@ -365,7 +366,7 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 	return s.windowClause(q)
 }
 
-// selectList adds the items of a select list. There may be none.
+// selectList parses a select list, which may be empty, and adds it to the skeleton.
 func (s *skeleton) selectList(q *queryParts) error {
 	if t := s.tok(); t.kind == kindEnd || t.symbol(")") || isSetOp(t) || t.kind == kindKeyword &&
 		(startsTail(t.text) || s.atAnyWord("from", "where", "group", "having", "window", "into")) {
@@ -384,13 +385,13 @@ func (s *skeleton) selectList(q *queryParts) error {
 	return nil
 }
 
-// list adds a select list.
+// list adds a placeholder for a parsed select list to the skeleton.
 func (s *skeleton) list(items []ast.SelectItem) {
 	s.placeholder('i', len(s.items))
 	s.items = append(s.items, items)
 }
 
-// selectItems reads a list of values with names, of SELECT or of RETURNING.
+// selectItems parses the output expressions of SELECT or RETURNING, with their aliases.
 func (p *parser) selectItems() ([]ast.SelectItem, error) {
 	var items []ast.SelectItem
 	for {
@@ -420,7 +421,7 @@ func (p *parser) selectItems() ([]ast.SelectItem, error) {
 	}
 }
 
-// groupBy adds GROUP BY.
+// groupBy parses GROUP BY and adds it to the skeleton.
 func (s *skeleton) groupBy(q *queryParts) error {
 	s.emit(" group by ")
 	s.i += 2
@@ -442,7 +443,7 @@ func (s *skeleton) groupBy(q *queryParts) error {
 	}
 }
 
-// groupingElement reads an element of GROUP BY.
+// groupingElement parses an element of GROUP BY.
 func (p *parser) groupingElement() (ast.Expr, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
@@ -484,7 +485,7 @@ func (p *parser) groupingElement() (ast.Expr, error) {
 	return p.expr()
 }
 
-// windowClause reads WINDOW.
+// windowClause parses WINDOW.
 func (s *skeleton) windowClause(q *queryParts) error {
 	if !s.word("window") {
 		return nil

@@ -4,8 +4,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// tail reads what follows the body of a query: ORDER BY, and then LIMIT, OFFSET,
-// FETCH and FOR UPDATE in any order. ORDER BY goes to the text, the rest into q.
+// trailingClauses parses the clauses after the body of a query: first ORDER BY, and then LIMIT, OFFSET, FETCH and
+// FOR UPDATE in any order. ORDER BY is added to the skeleton text, and the others are stored in q.
 func (s *skeleton) tail(q *queryParts) error {
 	if s.atWords("order", "by") {
 		if q.ordered {
@@ -20,8 +20,7 @@ func (s *skeleton) tail(q *queryParts) error {
 		s.placeholder('s', len(s.sorts))
 		s.sorts = append(s.sorts, items)
 	}
-	// The clauses of one tail: each may stand once, and locking may be last or
-	// before the limits.
+	// LIMIT (or FETCH) and OFFSET may each appear once. Locking clauses may come before or after them.
 	var limit, offset bool
 	for {
 		var err error
@@ -56,7 +55,7 @@ func (s *skeleton) tail(q *queryParts) error {
 	}
 }
 
-// limit reads LIMIT or FETCH FIRST.
+// limit parses LIMIT or FETCH FIRST.
 func (s *skeleton) limit(q *queryParts) (err error) {
 	position := s.pos()
 	if s.word("limit") {
@@ -91,7 +90,7 @@ func (s *skeleton) limit(q *queryParts) (err error) {
 	return s.expectWord("only")
 }
 
-// fetchCount reads the count of FETCH FIRST: a number with a sign, or an operand.
+// fetchCount parses the count of FETCH FIRST, which is a signed number or a primary expression.
 func (s *skeleton) fetchCount() (ast.Expr, error) {
 	if t := s.tok(); t.symbol("+") || t.symbol("-") {
 		s.i++
@@ -107,7 +106,7 @@ func (s *skeleton) fetchCount() (ast.Expr, error) {
 	return s.primary()
 }
 
-// offset reads OFFSET n [ROW | ROWS].
+// offset parses OFFSET n [ROW | ROWS].
 func (s *skeleton) offset(q *queryParts) (err error) {
 	s.i++
 	if q.offset, err = s.expr(); err != nil {
@@ -119,7 +118,7 @@ func (s *skeleton) offset(q *queryParts) (err error) {
 	return nil
 }
 
-// locking reads FOR UPDATE and its kin.
+// locking parses a locking clause, such as FOR UPDATE or FOR SHARE.
 func (s *skeleton) locking(q *queryParts) error {
 	l := ast.Locking{Pos: s.pos()}
 	s.i++
@@ -153,7 +152,7 @@ func (s *skeleton) locking(q *queryParts) error {
 	return nil
 }
 
-// checkTies is PostgreSQL's check of WITH TIES.
+// checkTies enforces PostgreSQL's restrictions on WITH TIES.
 func (s *skeleton) checkTies(q *queryParts) error {
 	if !q.withTies {
 		return nil
@@ -169,7 +168,7 @@ func (s *skeleton) checkTies(q *queryParts) error {
 	return nil
 }
 
-// with reads a WITH clause. The queries in it are statements of their own.
+// with parses a WITH clause. Each query in it is parsed as a separate statement.
 func (p *parser) with() (*ast.With, error) {
 	w := &ast.With{Pos: at(p.advance())}
 	w.Recursive = p.word("recursive")
@@ -188,7 +187,7 @@ func (p *parser) with() (*ast.With, error) {
 	}
 }
 
-// cte reads one query of a WITH clause.
+// cte parses one query of a WITH clause.
 func (p *parser) cte() (ast.CTE, error) {
 	name, err := p.colID()
 	c := ast.CTE{Pos: name.Pos, Name: name.Name}
@@ -229,7 +228,7 @@ func (p *parser) cte() (ast.CTE, error) {
 	return c, err
 }
 
-// search reads SEARCH DEPTH FIRST BY columns SET column.
+// search parses SEARCH DEPTH FIRST BY columns SET column.
 func (p *parser) search() (*ast.Search, error) {
 	s := &ast.Search{Pos: p.pos()}
 	p.i++
@@ -251,7 +250,7 @@ func (p *parser) search() (*ast.Search, error) {
 	return s, err
 }
 
-// cycle reads CYCLE columns SET column [TO value DEFAULT value] USING column.
+// cycle parses CYCLE columns SET column [TO value DEFAULT value] USING column.
 func (p *parser) cycle() (*ast.Cycle, error) {
 	c := &ast.Cycle{Pos: p.pos()}
 	p.i++
@@ -282,10 +281,10 @@ func (p *parser) cycle() (*ast.Cycle, error) {
 	return c, err
 }
 
-// columnList reads names between commas.
+// columnList parses a comma-separated list of column names.
 func (p *parser) columnList() ([]ast.Ident, error) { return listOf(p, p.colID) }
 
-// queryStatement reads a SELECT, INSERT, UPDATE, DELETE or MERGE, with its WITH.
+// queryStatement parses a SELECT, INSERT, UPDATE, DELETE or MERGE, with its WITH.
 func (p *parser) queryStatement() (ast.Statement, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
@@ -299,7 +298,7 @@ func (p *parser) queryStatement() (ast.Statement, error) {
 			return nil, err
 		}
 	}
-	if !p.atSelect() { // INTO is of a SELECT that is the statement, not of one within it
+	if !p.atSelect() { // only a top-level SELECT may have INTO
 		p.intoTable.allowed = false
 	}
 	switch t := p.tok(); {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// raise reads what follows RAISE: [level] ['text'] [USING option = 'text', ...].
+// raise parses the rest of a RAISE statement: [level] ['text'] [USING option = 'text', ...].
 func (r *blockReader) raise() (*ast.Raise, error) {
 	x := &ast.Raise{Severity: "ERROR"}
 	for _, level := range [...]string{"debug", "log", "info", "notice", "warning", "exception"} {
@@ -47,7 +47,7 @@ func (r *blockReader) raise() (*ast.Raise, error) {
 	return x, r.semicolon()
 }
 
-// raiseOptions reads what follows USING, and adds it to what is given.
+// raiseOptions parses the options after USING and adds them to the map.
 func (r *blockReader) raiseOptions(given map[string]string) error {
 	for {
 		name := strings.ToLower(r.text(r.tok()))
@@ -75,7 +75,7 @@ func (r *blockReader) raiseOptions(given map[string]string) error {
 }
 
 func errComputedRaise() error {
-	return pgerror.NotSupported("RAISE with more than constant texts in DO")
+	return pgerror.NotSupported("RAISE with arguments other than string constants in DO")
 }
 
 func isSQLState(s string) bool {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Redact returns a statement on one line, for people, without its comments and without the texts
-// in it that follow the word after; all of them if that is empty.
+// Redact formats a statement on one line for display. It removes the comments and masks each string literal that
+// directly follows the keyword given in after. If after is empty, it masks all string literals.
 func Redact(text, after string) string {
 	l := newLexer(context.Background(), text)
 	var b strings.Builder

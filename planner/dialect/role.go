@@ -6,13 +6,13 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// atRole says whether CREATE, ALTER or DROP is of a role.
+// atRole reports whether the current CREATE, ALTER or DROP applies to a role.
 func (p *parser) atRole() bool {
 	next := p.peek(1)
 	return next.word("role") || next.word("group") || next.word("user") && !p.peek(2).word("mapping")
 }
 
-// createRole reads CREATE ROLE, USER or GROUP.
+// createRole parses CREATE ROLE, USER or GROUP.
 func (p *parser) createRole() (ast.Statement, error) {
 	c := &ast.CreateRole{Pos: p.pos(), Login: p.peek(1).word("user")}
 	p.i += 2
@@ -24,7 +24,7 @@ func (p *parser) createRole() (ast.Statement, error) {
 	return c, err
 }
 
-// alterRole reads ALTER ROLE or USER.
+// alterRole parses ALTER ROLE or USER.
 func (p *parser) alterRole() (ast.Statement, error) {
 	a := &ast.AlterRole{Pos: p.pos()}
 	group := p.peek(1).word("group")
@@ -48,7 +48,7 @@ func (p *parser) alterRole() (ast.Statement, error) {
 	return a, err
 }
 
-// alterSettings reads [IN DATABASE name] SET ... or RESET ...
+// alterSettings parses [IN DATABASE name] SET ... or RESET ...
 func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 	if p.word("in") {
 		if err := p.expectWord("database"); err != nil {
@@ -76,12 +76,13 @@ func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 	case *ast.Reset:
 		a.Reset = s
 	default:
-		return nil, p.unsupported(a.Pos, "this SET of roles and databases")
+		return nil, p.unsupported(a.Pos, "this form of SET for a role or database")
 	}
 	return a, nil
 }
 
-// alterDatabase reads ALTER DATABASE ... SET, RESET, OWNER and RENAME; what else can be altered ssmr does not have.
+// alterDatabase parses ALTER DATABASE with SET, RESET, OWNER TO, RENAME TO, or options that have no effect. Other
+// actions are not supported.
 func (p *parser) alterDatabase() (ast.Statement, error) {
 	a := &ast.AlterSettings{Pos: p.pos(), OfDatabase: true}
 	p.i += 2
@@ -112,7 +113,7 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 	return &ast.AlterDatabase{Pos: a.Pos, Name: name, Unchanged: true}, nil
 }
 
-// dropRole reads DROP ROLE, USER or GROUP.
+// dropRole parses DROP ROLE, USER or GROUP.
 func (p *parser) dropRole() (ast.Statement, error) {
 	d := &ast.DropRole{Pos: p.pos()}
 	p.i += 2
@@ -122,7 +123,8 @@ func (p *parser) dropRole() (ast.Statement, error) {
 	return d, err
 }
 
-// roleName reads the name of a role that there is. No name in quotes is empty.
+// roleName parses a reference to an existing role. CURRENT_USER, CURRENT_ROLE and SESSION_USER yield an empty name,
+// which is unambiguous because a quoted identifier cannot be empty.
 func (p *parser) roleName() (ast.RoleName, error) {
 	if t := p.tok(); t.word("current_user") || t.word("current_role") || t.word("session_user") {
 		p.i++
@@ -134,7 +136,7 @@ func (p *parser) roleName() (ast.RoleName, error) {
 
 func (p *parser) roleNames() ([]ast.RoleName, error) { return listOf(p, p.roleName) }
 
-// roleSwitches are the options that a NO before them ends.
+// booleanRoleOptions lists the role options that a NO prefix turns off, such as LOGIN and NOLOGIN.
 var roleSwitches = map[string]ast.RoleOptionKind{
 	"superuser": ast.RoleSuperuser, "createdb": ast.RoleCreateDB, "createrole": ast.RoleCreateRole, "inherit": ast.RoleInherit,
 	"login": ast.RoleLogin, "replication": ast.RoleReplication, "bypassrls": ast.RoleBypassRLS,

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// createRowPolicy reads what follows CREATE POLICY name: ON table ...
+// createRowPolicy parses the rest of CREATE POLICY name ON table, starting at ON.
 func (p *parser) createRowPolicy(pos ast.Pos, name ast.Ident) (ast.Statement, error) {
 	c := &ast.CreateRowPolicy{Pos: pos, Name: name, Command: "all"}
 	var err error
@@ -32,7 +32,7 @@ func (p *parser) createRowPolicy(pos ast.Pos, name ast.Ident) (ast.Statement, er
 	return c, err
 }
 
-// policyTable reads ON table.
+// policyTable parses ON table.
 func (p *parser) policyTable() (ast.TableName, error) {
 	if err := p.expectWord("on"); err != nil {
 		return ast.TableName{}, err
@@ -40,7 +40,7 @@ func (p *parser) policyTable() (ast.TableName, error) {
 	return p.qualifiedName()
 }
 
-// policyRules reads [TO role, ...] [USING (...)] [WITH CHECK (...)].
+// policyRules parses [TO role, ...] [USING (...)] [WITH CHECK (...)].
 func (p *parser) policyRules() (roles []ast.RoleName, using, check *ast.Condition, err error) {
 	if p.word("to") {
 		if roles, err = p.roleNames(); err != nil {
@@ -58,7 +58,7 @@ func (p *parser) policyRules() (roles []ast.RoleName, using, check *ast.Conditio
 	return roles, using, check, err
 }
 
-// condition reads (expression).
+// condition parses (expression).
 func (p *parser) condition() (*ast.Condition, error) {
 	if err := p.expectSymbol("("); err != nil {
 		return nil, err
@@ -69,15 +69,15 @@ func (p *parser) condition() (*ast.Condition, error) {
 		return nil, err
 	}
 	end := p.i
-	for p.toks[start].symbol("(") && int(p.toks[start].match) == p.i-1 { // each dump would add a pair
+	for p.toks[start].symbol("(") && int(p.toks[start].match) == p.i-1 { // strip outer parentheses, or each dump would add a pair
 		start, p.i = start+1, p.i-1
 	}
 	c.Pos, c.Text, p.i = at(&p.toks[start]), p.between(start), end
 	return c, p.expectSymbol(")")
 }
 
-// alterRowPolicy reads what follows ALTER POLICY name: ON table ... PostgreSQL reads IF EXISTS before
-// a RENAME, and does not heed it.
+// alterRowPolicy parses the rest of ALTER POLICY name ON table, starting at ON. PostgreSQL accepts IF EXISTS with
+// RENAME but ignores it.
 func (p *parser) alterRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast.Statement, error) {
 	a := &ast.AlterRowPolicy{Pos: pos, Name: name}
 	var err error
@@ -94,7 +94,7 @@ func (p *parser) alterRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast
 	return a, err
 }
 
-// dropRowPolicy reads what follows DROP POLICY name: ON table.
+// dropRowPolicy parses the rest of DROP POLICY name ON table, starting at ON.
 func (p *parser) dropRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast.Statement, error) {
 	d := &ast.DropRowPolicy{Pos: pos, Name: name, IfExists: ifExists}
 	var err error
@@ -103,7 +103,7 @@ func (p *parser) dropRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast.
 	return d, err
 }
 
-// rowSecurity reads ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY, if it comes next.
+// rowSecurity parses ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY, if it comes next.
 func (p *parser) rowSecurity() *ast.SetRowSecurity {
 	a := &ast.SetRowSecurity{Pos: p.pos()}
 	switch {

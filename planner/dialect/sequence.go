@@ -2,7 +2,8 @@ package dialect
 
 import "github.com/ssmr/ssmr/planner/ast"
 
-// createSequence reads CREATE SEQUENCE. What stands between the words is read before.
+// createSequence parses the rest of CREATE SEQUENCE. The caller has consumed both keywords and any TEMPORARY or
+// UNLOGGED between them.
 func (p *parser) createSequence(pos ast.Pos, persistence ast.Persistence) (ast.Statement, error) {
 	c := &ast.CreateSequence{Pos: pos, Persistence: persistence}
 	var err error
@@ -15,7 +16,7 @@ func (p *parser) createSequence(pos ast.Pos, persistence ast.Persistence) (ast.S
 	return c, p.sequenceOptions(&c.Options)
 }
 
-// alterSequence reads ALTER SEQUENCE.
+// alterSequence parses ALTER SEQUENCE.
 func (p *parser) alterSequence() (ast.Statement, error) {
 	a := &ast.AlterSequence{Pos: p.pos()}
 	p.i += 2
@@ -40,7 +41,7 @@ func (p *parser) alterSequence() (ast.Statement, error) {
 	return a, err
 }
 
-// dropSequence reads DROP SEQUENCE.
+// dropSequence parses DROP SEQUENCE.
 func (p *parser) dropSequence() (ast.Statement, error) {
 	d := &ast.DropSequence{Pos: p.pos()}
 	p.i += 2
@@ -49,7 +50,7 @@ func (p *parser) dropSequence() (ast.Statement, error) {
 	return d, err
 }
 
-// sequenceOptions reads START WITH n and the like, one or more.
+// sequenceOptions parses one or more sequence options, such as START WITH n.
 func (p *parser) sequenceOptions(into *ast.SequenceOptions) error {
 	for first := true; ; first = false {
 		if ok, err := p.sequenceOption(into); err != nil || !ok {
@@ -61,7 +62,7 @@ func (p *parser) sequenceOptions(into *ast.SequenceOptions) error {
 	}
 }
 
-// sequenceOption reads one of them, if one comes next.
+// sequenceOption parses one sequence option, if one comes next.
 func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) {
 	t := p.tok()
 	o := ast.Option{Pos: at(t), Name: t.text}
@@ -109,7 +110,7 @@ func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) 
 	return true, nil
 }
 
-// dotted reads names with dots between them.
+// dottedNames parses a dot-separated list of names.
 func (p *parser) dotted() (names []ast.Ident, err error) {
 	for {
 		name, err := p.label()
@@ -122,8 +123,8 @@ func (p *parser) dotted() (names []ast.Ident, err error) {
 	}
 }
 
-// identity reads ADD GENERATED, DROP IDENTITY, DROP EXPRESSION, and what changes the sequence of an identity column; false
-// if something else comes next.
+// alterIdentity parses ADD GENERATED, DROP IDENTITY, DROP EXPRESSION, or changes to the sequence of an identity
+// column. It returns false if none of them comes next.
 func (p *parser) identity(a *ast.AlterColumn) (ok bool, err error) {
 	at := p.pos()
 	switch {
@@ -160,7 +161,7 @@ func (p *parser) identity(a *ast.AlterColumn) (ok bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if !one { // SET STATISTICS and its like
+		if !one { // another kind of SET, such as SET STATISTICS
 			p.i--
 			return ok, nil
 		}

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// setting reads SET, SHOW and RESET.
+// setting parses SET, SHOW and RESET.
 func (p *parser) setting() (ast.Statement, error) {
 	t := p.advance()
 	if t.text == "set" {
@@ -32,7 +32,7 @@ func (p *parser) setting() (ast.Statement, error) {
 	return &ast.Reset{Pos: at(t), Name: name}, nil
 }
 
-// specialSetting reads a setting that SHOW and RESET spell in several words.
+// specialSetting parses a setting name that SHOW and RESET spell as several keywords, such as TIME ZONE.
 func (p *parser) specialSetting() (string, bool) {
 	switch {
 	case p.words("time", "zone"):
@@ -45,7 +45,7 @@ func (p *parser) specialSetting() (string, bool) {
 	return "", false
 }
 
-// settingName reads a setting's name with its name spaces.
+// settingName parses the name of a setting, which may have dotted prefixes.
 func (p *parser) settingName() (string, error) {
 	name, err := p.colID()
 	if err != nil {
@@ -62,7 +62,7 @@ func (p *parser) settingName() (string, error) {
 	return s, nil
 }
 
-// setConstraints reads SET CONSTRAINTS from its second word on.
+// setConstraints parses SET CONSTRAINTS, starting at CONSTRAINTS.
 func (p *parser) setConstraints(pos ast.Pos) (ast.Statement, error) {
 	p.i++
 	s := &ast.SetConstraints{Pos: pos}
@@ -78,7 +78,7 @@ func (p *parser) setConstraints(pos ast.Pos) (ast.Statement, error) {
 	return s, nil
 }
 
-// set reads what follows SET.
+// set parses a SET statement, starting after the keyword SET.
 func (p *parser) set(t *token) (ast.Statement, error) {
 	s := &ast.Set{Pos: at(t)}
 	switch {
@@ -127,14 +127,14 @@ func (p *parser) set(t *token) (ast.Statement, error) {
 	}
 }
 
-// settingFollows says whether the current word is a setting's own name: what
-// follows it is TO or =.
+// atSettingName reports whether the current word is used as the name of a setting, that is, whether TO, = or a dot
+// follows it.
 func (p *parser) settingFollows() bool {
 	next := p.peek(1)
 	return next.word("to") || next.symbol("=") || next.symbol(".")
 }
 
-// settingValue reads a number, a string or a word.
+// settingValue parses a number, a string or a word.
 func (p *parser) settingValue() (ast.Expr, error) {
 	t := p.tok()
 	switch {
@@ -146,7 +146,7 @@ func (p *parser) settingValue() (ast.Expr, error) {
 	return p.optionValue()
 }
 
-// setSpecial reads a SET whose syntax is its own, and says whether it was one.
+// setSpecial parses a form of SET that has special syntax, such as SET TIME ZONE, and reports whether it found one.
 func (p *parser) setSpecial(s *ast.Set) (bool, error) {
 	if p.settingFollows() {
 		return false, nil
@@ -182,7 +182,7 @@ func (p *parser) setSpecial(s *ast.Set) (bool, error) {
 	return false, nil
 }
 
-// setString reads one string, or a word if that may be.
+// setString parses a string as the value of s. If word is true, it also accepts a non-reserved word.
 func (p *parser) setString(s *ast.Set, word bool) error {
 	t := p.tok()
 	if t.kind != kindString && !(word && t.isLabel() && t.class&classMask != reserved) {
@@ -193,7 +193,7 @@ func (p *parser) setString(s *ast.Set, word bool) error {
 	return nil
 }
 
-// timeZoneValue reads what follows SET TIME ZONE.
+// timeZoneValue parses the rest of SET TIME ZONE.
 func (p *parser) timeZoneValue(s *ast.Set) error {
 	if p.word("default") || p.word("local") {
 		return nil
@@ -220,7 +220,7 @@ func (p *parser) timeZoneValue(s *ast.Set) error {
 	return err
 }
 
-// setTransaction reads SET TRANSACTION.
+// setTransaction parses SET TRANSACTION.
 func (p *parser) setTransaction(t *token) (ast.Statement, error) {
 	p.i++
 	s := &ast.SetTransaction{Pos: at(t)}

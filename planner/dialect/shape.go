@@ -8,31 +8,32 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// Shape is a statement's text with its literals taken out: what statements have in common
-// that a program writes again and again with other values in them.
+// Fingerprint is the text of a statement with its literals removed. Statements that an application sends repeatedly
+// with different values have the same fingerprint text.
 type Shape struct {
-	// Text has a mark in place of each literal: a zero byte, which no statement has, and a
-	// letter for what it is. Two texts of one Shape differ in nothing that Parse looks at.
+	// Text has a marker in place of each literal: a zero byte, which cannot occur in a statement, followed by a
+	// letter for the literal's type. Two statements with the same Text parse the same way, apart from the literals'
+	// values.
 	Text     string
-	Literals []Literal // in the order of the text
+	Literals []Literal // in order of appearance
 	source   string
 }
 
 // Literal is a number or string in a statement's text.
 type Literal struct {
 	Kind ast.LiteralKind // Integer, Numeric or String
-	Text string          // as in ast.Literal, but for the minus
-	Int8 bool            // an integer that is no int4
-	// Position is that of the literal, in characters from 1; Minus is that of a minus right
-	// before it, which may be its sign; 0 if there is none.
+	Text string          // as in ast.Literal, but without a minus sign
+	Int8 bool            // true for an integer that does not fit in int4
+	// Position is the 1-based character position of the literal. Minus is the position of a minus directly before
+	// the literal, which may be its sign, or 0 if there is none.
 	Position, Minus int
 
 	start, end int32
 }
 
-// TakeShape takes a statement's literals out. It reports false where it has none, or more
-// than most, has parameters, or is no text that Parse would read. Bit strings stay, and so do
-// integers that are no int8.
+// TakeFingerprint extracts the literals from a statement. It returns false if the statement has no literals, has
+// more literals than most, has parameters, or cannot be tokenized. Bit strings and integers that do not fit in int8
+// stay in the text.
 func TakeShape(text string, most int) (Shape, bool) {
 	if checkText(context.Background(), text) != nil {
 		return Shape{}, false
@@ -69,8 +70,8 @@ func TakeShape(text string, most int) (Shape, bool) {
 	return s, true
 }
 
-// literalOf returns what a token is if it is a literal that is taken out, and its mark.
-// Integers of different types have different ones.
+// literalOf returns the literal kind of t and its marker letter. The marker is 0 if t stays in the text. int4 and
+// int8 values have different markers.
 func literalOf(t *token) (ast.LiteralKind, byte) {
 	switch t.kind {
 	case kindString:
@@ -88,11 +89,12 @@ func literalOf(t *token) (ast.LiteralKind, byte) {
 	return 0, 0
 }
 
-// With returns the shape's text with some literals left in it as they are written.
+// WithLiterals returns the fingerprint text with some literals restored to their original spelling. It restores
+// literal i if stays(i) is true.
 func (s Shape) With(stays func(literal int) bool) string {
 	var b strings.Builder
 	b.Grow(len(s.Text))
-	at := 0 // in Text
+	at := 0 // offset in s.Text
 	for i := range s.Literals {
 		n := strings.IndexByte(s.Text[at:], 0)
 		b.WriteString(s.Text[at : at+n])

@@ -7,17 +7,19 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// skeleton is a SELECT, INSERT, UPDATE or DELETE on its way through the Vitess
-// grammar: the statement in that grammar's spelling, in which every value and
-// every name is a numbered placeholder for a part that was read by PostgreSQL's
-// rules.
+// skeleton is the outline of a SELECT, VALUES, INSERT, UPDATE or DELETE that is passed to the Vitess parser. Its
+// text is in Vitess's syntax, and every expression and name is a numbered placeholder. The number is an index into
+// one of the side tables, which hold the parts that were already parsed by PostgreSQL's rules:
 //
-//	:e3   the expression 3              `t3`  the table (or function) 3
-//	:i3   the select list 3             `c3`  the name 3 of a column
-//	:v3   the rows of the VALUES 3
-//	:s3   the ORDER BY 3               :j3   kind and condition of the join 3
-//	:a3   the assignment 3              :q3   the parts of the query 3 that the
-//	                                          grammar has no place for
+//	:e3   expression 3
+//	:i3   select list 3
+//	:v3   the rows of VALUES list 3
+//	:s3   ORDER BY list 3
+//	:a3   assignment 3
+//	:j3   the type and condition of join 3
+//	:q3   the queryParts of query 3
+//	`t3`  table or table function 3
+//	`c3`  column name 3
 type skeleton struct {
 	*parser
 	text  []byte
@@ -30,18 +32,19 @@ type skeleton struct {
 	assignments []ast.Assignment
 	tables      []ast.TableExpr
 	columns     []ast.Ident
-	parts       [][]ast.Index // of columns; shorter where the last have none, nil where none has
+	parts       [][]ast.Index // parallel to columns; trailing entries without subscripts are omitted
 	joins       []ast.Join
 	queries     []queryParts
 }
 
-// mark says that the text from a byte on comes from a token.
+// sourceMapping records that the skeleton text starting at offset was generated from the token with the given
+// index.
 type mark struct {
 	offset int
 	token  int
 }
 
-// queryParts is what a query has beside what the grammar carries.
+// queryParts holds the parts of a query that are not expressed in the skeleton text.
 type queryParts struct {
 	position      ast.Pos
 	with          *ast.With
@@ -52,34 +55,33 @@ type queryParts struct {
 	windows       []ast.Window
 	ordered       bool
 	limit, offset ast.Expr
-	limited       bool // LIMIT or FETCH was written, maybe as LIMIT ALL
+	limited       bool // true if LIMIT or FETCH is present, even as LIMIT ALL
 	withTies      bool
 	locking       []ast.Locking
-	// op and all say how a set operation combines this query with the one to the
-	// left of it.
+	// op and all describe the set operation that combines this query with the query on its left.
 	op  ast.SetOp
 	all bool
 }
 
-// newSkeleton makes an empty one that reads on where p is.
+// newSkeleton returns an empty skeleton that continues parsing at p's current token.
 func newSkeleton(p *parser) *skeleton {
 	return &skeleton{parser: p, text: make([]byte, 0, 128), marks: make([]mark, 0, 16)}
 }
 
-// emit adds text that comes from the current token.
+// emit appends text to the skeleton and maps it to the current token.
 func (s *skeleton) emit(text string) {
 	s.marks = append(s.marks, mark{offset: len(s.text), token: s.i})
 	s.text = append(s.text, text...)
 }
 
-// placeholder adds :xN.
+// placeholder appends an expression placeholder, such as :e3.
 func (s *skeleton) placeholder(kind byte, n int) {
 	s.marks = append(s.marks, mark{offset: len(s.text), token: s.i})
 	s.text = append(s.text, ':', kind)
 	s.text = strconv.AppendInt(s.text, int64(n), 10)
 }
 
-// nameholder adds `xN`.
+// namePlaceholder appends an identifier placeholder, such as `t3`.
 func (s *skeleton) nameholder(kind byte, n int) {
 	s.marks = append(s.marks, mark{offset: len(s.text), token: s.i})
 	s.text = append(s.text, '`', kind)
@@ -87,7 +89,7 @@ func (s *skeleton) nameholder(kind byte, n int) {
 	s.text = append(s.text, '`')
 }
 
-// tokenAt returns the token that a byte of the text comes from.
+// tokenAt returns the source token for a byte offset in the skeleton text.
 func (s *skeleton) tokenAt(offset int) *token {
 	n := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].offset >= offset })
 	if n == 0 {
@@ -96,13 +98,13 @@ func (s *skeleton) tokenAt(offset int) *token {
 	return &s.toks[s.marks[n-1].token]
 }
 
-// expression adds an expression.
+// expression appends a placeholder for e.
 func (s *skeleton) expression(e ast.Expr) {
 	s.placeholder('e', len(s.exprs))
 	s.exprs = append(s.exprs, e)
 }
 
-// condition reads an expression and adds it behind a keyword.
+// condition parses an expression and appends keyword and a placeholder for the expression.
 func (s *skeleton) condition(keyword string) error {
 	s.emit(keyword)
 	e, err := s.expr()
@@ -113,7 +115,7 @@ func (s *skeleton) condition(keyword string) error {
 	return nil
 }
 
-// finish adds the placeholder of a query's other parts.
+// finish ends a query by appending a LIMIT placeholder that refers to q.
 func (s *skeleton) finish(q queryParts) {
 	s.emit(" limit ")
 	s.placeholder('q', len(s.queries))

@@ -11,9 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Split cuts a query string into its statements at the semicolons that separate
-// them; statements without words are dropped. It reads tokens only: a statement
-// that it returns may still be refused by Parse.
+// Split divides a query string into statements at the semicolons, and drops empty statements. It only tokenizes the
+// text, so Parse may still reject a statement that Split returns.
 func Split(ctx context.Context, query string) ([]session.Text, error) {
 	if err := checkText(ctx, query); err != nil {
 		return nil, err
@@ -34,7 +33,7 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 		if end || t.symbol(";") {
 			if words > 0 {
 				if !end {
-					last = t // errors at the end of a statement name its semicolon
+					last = t // errors at the end of a statement point at its semicolon
 				}
 				texts = append(texts, session.Text{SQL: part(query, int(first.start), int(last.end)), Offset: int(first.char) - 1})
 			}
@@ -54,8 +53,7 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 	}
 }
 
-// splitOne is Split of a query without semicolons: it looks no further than to
-// the first word.
+// splitOne is the fast path of Split for a query without semicolons. It scans only up to the first token.
 func splitOne(ctx context.Context, query string) ([]session.Text, error) {
 	l := newLexer(ctx, query)
 	err := l.skipSpace()
@@ -69,9 +67,8 @@ func splitOne(ctx context.Context, query string) ([]session.Text, error) {
 	return []session.Text{{SQL: part(query, l.pos, len(query)), Offset: offset}}, nil
 }
 
-// scanAll reads one statement: everything up to the end, behind which only
-// semicolons may follow. Parentheses and brackets know their partners; those
-// that have none do not, and the parser will stumble over them.
+// scanAll tokenizes one statement, which may be followed only by semicolons. It links each parenthesis and bracket
+// to its partner through token.match. Unmatched ones are left for the parser to reject.
 func scanAll(ctx context.Context, text string) ([]token, error) {
 	if err := checkText(ctx, text); err != nil {
 		return nil, err
@@ -105,7 +102,7 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 			return nil, errTooLong("words", MaxTokens)
 		}
 		if len(text) > maxShared && len(t.text) < maxCopied && (t.kind == kindIdent || t.kind == kindString && len(toks) > 0 && !toks[0].word("insert")) {
-			t.text = strings.Clone(t.text) // names and what is defined outlive the statement; rows are encoded
+			t.text = strings.Clone(t.text) // names and definitions outlive the statement; row values get encoded
 		}
 		if t.kind == kindSymbol && len(t.text) == 1 {
 			switch t.text[0] {
@@ -125,12 +122,13 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 	}
 }
 
-// keep appends the token that was read last. Where the context ends meanwhile the next one fails.
+// appendToken appends t, the token that was just read, to toks. If the context is canceled while the slice grows,
+// it drops t, and the next call of next fails.
 func (l *lexer) keep(toks []token, t token) []token {
 	if len(toks) < cap(toks) {
 		return append(toks, t)
 	}
-	all := float64(len(toks)) * float64(len(l.src)) / float64(max(l.pos, 1)) // if the rest is like what was read
+	all := float64(len(toks)) * float64(len(l.src)) / float64(max(l.pos, 1)) // estimated total number of tokens
 	grown, err := turns.Grow(l.pace.ctx, toks, max(0, min(int(all*1.05), 4*len(toks))-len(toks))+16)
 	if err != nil {
 		_ = l.pace.look()
@@ -139,7 +137,8 @@ func (l *lexer) keep(toks []token, t token) []token {
 	return append(grown, t)
 }
 
-// add appends to a list that may get long: it doubles, where append would grow it by quarters.
+// appendDoubling appends to a list that may get long. It doubles the capacity, whereas append grows a large slice
+// by only a quarter.
 func add[T any](list []T, x T) []T {
 	if len(list) == cap(list) {
 		list = slices.Grow(list, max(len(list), 1))
@@ -148,11 +147,12 @@ func add[T any](list []T, x T) []T {
 }
 
 const (
-	maxShared = 4 << 10 // bytes of a query that a part of it may keep in memory
-	maxCopied = 1 << 20 // a token of more bytes is not copied
+	maxShared = 4 << 10 // how many extra bytes of a query a substring may keep in memory
+	maxCopied = 1 << 20 // longer tokens are not copied
 )
 
-// part is a part of a query. A small one does not keep a large query in memory: statements outlive their messages.
+// detachedSubstring returns query[start:end]. It makes a copy if the substring would otherwise keep a much larger
+// query in memory, because statements outlive the messages that carried them.
 func part(query string, start, end int) string {
 	if p := query[start:end]; len(query)-len(p) < maxShared {
 		return p

@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// transaction reads BEGIN, COMMIT, SAVEPOINT and their kin.
+// transaction parses a transaction control statement, such as BEGIN, COMMIT or SAVEPOINT.
 func (p *parser) transaction() (ast.Statement, error) {
 	t := p.advance()
 	switch t.text {
@@ -55,15 +55,14 @@ func (p *parser) workOrTransaction() {
 	}
 }
 
-// optionalSavepoint passes the word SAVEPOINT where it is not a name itself.
+// optionalSavepoint skips the keyword SAVEPOINT, unless it is the savepoint's name.
 func (p *parser) optionalSavepoint() {
 	if p.atWord("savepoint") && p.peek(1).isColID() {
 		p.i++
 	}
 }
 
-// transactionModes reads the modes of a transaction, with commas between them or
-// without.
+// transactionModes parses a list of transaction modes. The commas between them are optional.
 func (p *parser) transactionModes(required bool) (ast.TransactionModes, error) {
 	var m ast.TransactionModes
 	yes, no := true, false
@@ -101,7 +100,7 @@ func (p *parser) transactionModes(required bool) (ast.TransactionModes, error) {
 	}
 }
 
-// isolation reads the level behind ISOLATION.
+// isolation parses the isolation level, starting after ISOLATION.
 func (p *parser) isolation() (ast.Isolation, error) {
 	if err := p.expectWord("level"); err != nil {
 		return 0, err

@@ -2,7 +2,7 @@ package dialect
 
 import "github.com/ssmr/ssmr/planner/ast"
 
-// createType reads CREATE TYPE.
+// createType parses CREATE TYPE.
 func (p *parser) createType() (ast.Statement, error) {
 	c := &ast.CreateEnum{Pos: p.pos()}
 	p.i += 2
@@ -11,7 +11,7 @@ func (p *parser) createType() (ast.Statement, error) {
 		return nil, err
 	}
 	if !p.words("as", "enum") {
-		what := "CREATE TYPE of this kind"
+		what := "this form of CREATE TYPE"
 		if p.word("as") {
 			what = "CREATE TYPE AS a composite type"
 			if p.atWord("range") {
@@ -39,7 +39,7 @@ func (p *parser) createType() (ast.Statement, error) {
 	return c, nil
 }
 
-// alterType reads ALTER TYPE.
+// alterType parses ALTER TYPE.
 func (p *parser) alterType() (ast.Statement, error) {
 	a := &ast.AlterType{Pos: p.pos()}
 	p.i += 2
@@ -81,7 +81,7 @@ func (p *parser) alterType() (ast.Statement, error) {
 	return a, err
 }
 
-// dropType reads DROP TYPE and DROP DOMAIN.
+// dropType parses DROP TYPE and DROP DOMAIN.
 func (p *parser) dropType() (ast.Statement, error) {
 	d := &ast.DropType{Pos: p.pos(), Domain: p.peek(1).word("domain")}
 	p.i += 2

@@ -2,7 +2,7 @@ package dialect
 
 import "github.com/ssmr/ssmr/planner/ast"
 
-// typeName reads the name of a type with modifiers and array bounds.
+// typeName parses the name of a type with modifiers and array bounds.
 func (p *parser) typeName() (ast.TypeName, error) {
 	if p.atWord("setof") {
 		return ast.TypeName{}, p.unsupported(p.pos(), "SETOF")
@@ -39,13 +39,13 @@ func (p *parser) typeName() (ast.TypeName, error) {
 	return t, nil
 }
 
-// plainTypes are the types of one word without modifiers that the grammar knows.
+// plainTypes maps the single-keyword type names that take no modifiers to their internal names.
 var plainTypes = map[string]string{
 	"int": "int4", "integer": "int4", "smallint": "int2", "bigint": "int8",
 	"real": "float4", "boolean": "bool",
 }
 
-// isTypeWord says whether a keyword begins a type that the grammar spells out.
+// isTypeWord reports whether the keyword w starts a type name that has special syntax in PostgreSQL's grammar.
 func isTypeWord(w string) bool {
 	switch w {
 	case "int", "integer", "smallint", "bigint", "real", "boolean", "float", "double", "decimal", "dec",
@@ -55,8 +55,8 @@ func isTypeWord(w string) bool {
 	return false
 }
 
-// simpleType reads a type without array bounds. Behind constant a string is to
-// follow: bit and char without a length have none then.
+// simpleType parses a type name without array bounds. constant is true for the type of a typed literal (type
+// 'string'); bit and char then have no default length.
 func (p *parser) simpleType(constant bool) (ast.TypeName, error) {
 	t := p.tok()
 	if t.kind != kindKeyword || !isTypeWord(t.text) || t.text == "double" && !p.peek(1).word("precision") {
@@ -105,7 +105,7 @@ func (p *parser) simpleType(constant bool) (ast.TypeName, error) {
 	return out, err
 }
 
-// genericType reads any other type's name.
+// genericType parses a type name that has no special syntax.
 func (p *parser) genericType() (ast.TypeName, error) {
 	t := p.tok()
 	if !t.isFunctionName() {
@@ -120,7 +120,7 @@ func (p *parser) genericType() (ast.TypeName, error) {
 			return out, err
 		}
 		if n == 2 {
-			return out, p.unsupported(out.Pos, "a type's name of three parts")
+			return out, p.unsupported(out.Pos, "a three-part type name")
 		}
 		out.Schema, out.Name = out.Name, part.Name
 	}
@@ -132,7 +132,7 @@ func (p *parser) genericType() (ast.TypeName, error) {
 	return out, err
 }
 
-// typeMods reads an optional list of integers in parentheses.
+// typeMods parses an optional list of integers in parentheses.
 func (p *parser) typeMods() ([]int32, error) {
 	if !p.symbol("(") {
 		return nil, nil
@@ -154,7 +154,7 @@ func (p *parser) typeMods() ([]int32, error) {
 	}
 }
 
-// length reads an optional (n).
+// length parses an optional (n).
 func (p *parser) length(out *ast.TypeName) error {
 	if !p.symbol("(") {
 		return nil
@@ -167,8 +167,7 @@ func (p *parser) length(out *ast.TypeName) error {
 	return p.expectSymbol(")")
 }
 
-// lengthType reads [VARYING] [(n)]; the type is of length 1 where neither was
-// written.
+// lengthType parses [VARYING] [(n)]. If both are absent and constant is false, the length is 1.
 func (p *parser) lengthType(out *ast.TypeName, varying string, constant bool) error {
 	fixed := !p.word("varying")
 	if !fixed {
@@ -183,7 +182,7 @@ func (p *parser) lengthType(out *ast.TypeName, varying string, constant bool) er
 	return nil
 }
 
-// floatType reads float(n).
+// floatType parses float(n).
 func (p *parser) floatType(out *ast.TypeName) error {
 	position := p.peek(1)
 	out.Name = "float8"
@@ -203,7 +202,7 @@ func (p *parser) floatType(out *ast.TypeName) error {
 	return nil
 }
 
-// timeType reads the rest of timestamp and time.
+// timeType parses the optional precision and time zone clause of a timestamp or time type.
 func (p *parser) timeType(out *ast.TypeName, name string) error {
 	out.Name = name
 	if err := p.length(out); err != nil {
@@ -217,7 +216,7 @@ func (p *parser) timeType(out *ast.TypeName, name string) error {
 	return nil
 }
 
-// intervalFields reads the fields behind interval: YEAR TO MONTH and the like.
+// intervalFields parses the optional fields of an interval type, such as YEAR TO MONTH.
 func (p *parser) intervalFields(out *ast.TypeName) error {
 	if !p.atAnyWord("year", "month", "day", "hour", "minute", "second") {
 		return nil

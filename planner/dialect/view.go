@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// atCreateView says whether CREATE of a view that is not materialized comes next.
+// atCreateView reports whether the statement creates a non-materialized view.
 func (p *parser) atCreateView() bool {
 	n := 1
 	if p.peek(n).word("or") && p.peek(n+1).word("replace") {
@@ -21,7 +21,7 @@ func (p *parser) atCreateView() bool {
 	return p.peek(n).word("view")
 }
 
-// createView reads CREATE VIEW.
+// createView parses CREATE VIEW.
 func (p *parser) createView() (ast.Statement, error) {
 	v := &ast.CreateView{Pos: at(p.advance())}
 	v.Replace = p.words("or", "replace")
@@ -62,7 +62,8 @@ func (p *parser) createView() (ast.Statement, error) {
 	return v, nil
 }
 
-// recursiveView makes the query of a view one that can name the view.
+// recursiveView rewrites the query of a recursive view as a WITH RECURSIVE query, so that it can refer to the
+// view's name.
 func (p *parser) recursiveView(v *ast.CreateView) error {
 	quoted := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 	names := make([]string, len(v.Columns))
@@ -78,7 +79,7 @@ func (p *parser) recursiveView(v *ast.CreateView) error {
 	return err
 }
 
-// createdName reads the name of a relation, and those of its columns if there are some.
+// nameAndColumns parses the name of a new relation and its optional column list.
 func (p *parser) createdName() (name ast.TableName, columns []ast.Ident, err error) {
 	if name, err = p.qualifiedName(); err == nil && p.atSymbol("(") {
 		columns, err = p.colIDs()
@@ -86,7 +87,8 @@ func (p *parser) createdName() (name ast.TableName, columns []ast.Ident, err err
 	return name, columns, err
 }
 
-// definingQuery reads AS and the query that a relation is made by.
+// definingQuery parses AS and the query that defines a relation. It also returns the query's text and character
+// offset.
 func (p *parser) definingQuery() (q *ast.Select, text string, offset int, err error) {
 	if err = p.expectWord("as"); err != nil {
 		return nil, "", 0, err
@@ -101,7 +103,7 @@ func (p *parser) definingQuery() (q *ast.Select, text string, offset int, err er
 	return q, p.between(start), int(p.toks[start].char) - 1, nil
 }
 
-// createTableAs reads the rest of CREATE TABLE ... AS, from the names of columns on.
+// createTableAs parses the rest of CREATE TABLE ... AS, starting at the optional column list.
 func (p *parser) createTableAs(c *ast.CreateTable) (ast.Statement, error) {
 	a := &ast.CreateTableAs{Pos: c.Pos, Persistence: c.Persistence, IfNotExists: c.IfNotExists, Name: c.Name}
 	var err error
@@ -126,7 +128,7 @@ func (p *parser) createTableAs(c *ast.CreateTable) (ast.Statement, error) {
 	return a, nil
 }
 
-// createMaterializedView reads CREATE MATERIALIZED VIEW.
+// createMaterializedView parses CREATE MATERIALIZED VIEW.
 func (p *parser) createMaterializedView() (ast.Statement, error) {
 	a := &ast.CreateTableAs{Pos: at(p.advance()), Kind: ast.MaterializedView}
 	p.i += 2
@@ -145,7 +147,7 @@ func (p *parser) createMaterializedView() (ast.Statement, error) {
 	return p.filledBy(a)
 }
 
-// filledBy reads AS query [WITH [NO] DATA].
+// queryWithData parses AS query [WITH [NO] DATA].
 func (p *parser) filledBy(a *ast.CreateTableAs) (_ ast.Statement, err error) {
 	if a.Query, a.Text, a.Offset, err = p.definingQuery(); err != nil {
 		return nil, err
@@ -154,26 +156,26 @@ func (p *parser) filledBy(a *ast.CreateTableAs) (_ ast.Statement, err error) {
 	return a, nil
 }
 
-// noData reads an optional WITH [NO] DATA.
+// noData parses an optional WITH [NO] DATA and reports whether it was WITH NO DATA.
 func (p *parser) noData() bool {
 	p.words("with", "data")
 	return p.words("with", "no", "data")
 }
 
-// selectInto makes CREATE TABLE AS of a SELECT ... INTO.
+// selectInto converts SELECT ... INTO to CREATE TABLE AS.
 func selectInto(q *ast.Select, into *intoClause) ast.Statement {
 	return &ast.CreateTableAs{Pos: q.Pos, Persistence: into.persistence, Name: into.name, Query: q}
 }
 
 // intoClause is the INTO of a SELECT.
 type intoClause struct {
-	allowed     bool // the next SELECT may have one
+	allowed     bool // true if the next SELECT may have an INTO clause
 	there       bool
 	persistence ast.Persistence
 	name        ast.TableName
 }
 
-// into reads INTO [TEMP | UNLOGGED] [TABLE] name.
+// into parses INTO [TEMP | UNLOGGED] [TABLE] name.
 func (s *skeleton) into(allowed bool) (err error) {
 	if !allowed {
 		return s.errorf(at(s.peek(1)), "SELECT ... INTO is not allowed here")
@@ -192,7 +194,7 @@ func (s *skeleton) into(allowed bool) (err error) {
 	return err
 }
 
-// refreshView reads REFRESH MATERIALIZED VIEW.
+// refreshView parses REFRESH MATERIALIZED VIEW.
 func (p *parser) refreshView() (ast.Statement, error) {
 	r := &ast.RefreshView{Pos: at(p.advance())}
 	err := p.expectWord("materialized", "view")
@@ -207,7 +209,8 @@ func (p *parser) refreshView() (ast.Statement, error) {
 	return r, nil
 }
 
-// relationKind reads TABLE, VIEW or MATERIALIZED VIEW behind the first word; false if none comes.
+// relationKind parses the statement's first keyword followed by TABLE, VIEW or MATERIALIZED VIEW. It returns false,
+// and consumes nothing, if none of them follows.
 func (p *parser) relationKind() (kind ast.RelationKind, ok bool) {
 	switch next := p.peek(1); {
 	case next.word("table"):

@@ -8,22 +8,22 @@ import (
 	"vitess.io/vitess/go/vt/sqlparser"
 )
 
-// grammar is the Vitess parser. It holds no state.
+// vitessParser returns the shared Vitess parser, which is stateless.
 var grammar = sync.OnceValues(func() (*sqlparser.Parser, error) {
 	return sqlparser.New(sqlparser.Options{})
 })
 
-// parse sends the text through the Vitess grammar.
+// parse parses the skeleton text with Vitess.
 func (s *skeleton) parse() (stmt sqlparser.Statement, err error) {
 	if len(s.text) > maxSkeleton {
 		return nil, errTooComplex(int(s.toks[0].char))
 	}
 	g, err := grammar()
 	if err != nil {
-		return nil, pgerror.New(pgerror.InternalError, "the SQL grammar cannot be set up: %v", err)
+		return nil, pgerror.New(pgerror.InternalError, "could not initialize the Vitess parser: %v", err)
 	}
-	// The text is built from a few words, names of ours and parentheses: nothing
-	// in it is known to make the parser panic. Were it to, this statement fails.
+	// The skeleton consists only of a few keywords, placeholders and parentheses, and none of them is known to make
+	// Vitess panic. If it does panic, only this statement fails.
 	defer func() {
 		if r := recover(); r != nil {
 			stmt, err = nil, s.internal("panic: %v", r)
@@ -40,8 +40,8 @@ func (s *skeleton) parse() (stmt sqlparser.Statement, err error) {
 	return stmt, nil
 }
 
-// internal is an error that says that this package is wrong, not the statement.
+// internalError returns an error that indicates a bug in this package, not a mistake in the statement.
 func (s *skeleton) internal(format string, args ...any) error {
-	return pgerror.New(pgerror.InternalError, "the SQL grammar returned something unexpected").
+	return pgerror.New(pgerror.InternalError, "unexpected result from the Vitess parser").
 		WithDetail(format, args...)
 }

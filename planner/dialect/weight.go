@@ -2,18 +2,19 @@ package dialect
 
 import "context"
 
-// What reading and planning takes, as measured: lists of numbers and rows of VALUES are the
-// heaviest words, strings are copied a few times.
+// The measured memory use of parsing and planning, in bytes. Tokens cost the most in lists of numbers and in the
+// rows of VALUES. Strings are copied a few times.
 const (
 	weightOfByte = 8
 	weightOfWord = 200
 )
 
-// Weight is about the memory, in bytes, that a query string takes while it is read and
-// planned, with its plan. It looks no further than Parse would, and no further than Parse will where ctx ends.
+// EstimateMemory returns the approximate number of bytes needed to parse and plan a query string, including the
+// plan itself. It stops counting at the point where Parse would stop: at a lexer error, after MaxTokens tokens, or
+// when ctx is canceled.
 func Weight(ctx context.Context, query string) int64 {
 	weight := weightOfByte * int64(len(query))
-	if len(query) < 1024 { // not worth a look: a word in three bytes
+	if len(query) < 1024 { // not worth tokenizing; assume three bytes per token
 		return weight + weightOfWord*int64(len(query))/3
 	}
 	l := newLexer(ctx, query)

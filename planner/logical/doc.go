@@ -1,11 +1,10 @@
-// Package logical says what a query means, before anybody has decided how it is
-// answered: planner/bind makes a Select of names and types, planner/optimize turns
-// it into the stages of planner/plan.
+// Package logical defines logical query plans, which describe the meaning of a query but not how to execute it.
+// planner/bind resolves names and types to produce a Select, and planner/optimize turns the Select into the stages
+// of planner/plan.
 //
-// A column of a relation has an identity, its ColumnID, which is unique in the
-// statement. An expression refers to a column by an expr.Column whose Index is that
-// id. Positions in rows exist from the physical plan on.
+// Each column of a relation has a ColumnID that is unique within the statement. An expression refers to a column
+// with an expr.Column whose Index is that id. Columns get positions in rows only in the physical plan.
 //
-// Where a query is grouped, what stands behind the grouping (Output, Having, On,
-// Order) is over the row of the groups and the aggregates instead, by position.
+// Grouped queries are the exception. The clauses that are evaluated after grouping (Output, Having, On and Order)
+// refer by position to a row of the GROUP BY values followed by the aggregates.
 package logical

@@ -5,21 +5,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Expression is the query behind an expr.Subquery. The first arguments of that are the
-// values of Query's parameters, those behind them of the Operands.
+// SubqueryExpr is the query of an expr.Subquery. The expression's arguments supply the values of Params, followed
+// by those of Operands.
 type Expression struct {
 	Kind  plan.SubqueryKind
 	Query *Select
-	// Params are what Query knows of the row that the expression is over.
+	// Params are the values from the outer row that Query refers to.
 	Params []*expr.Param
-	// Test is the condition of ANY and ALL, over the output of Query by position. Operands are
-	// what it knows of the row outside: the left side.
+	// Test is the condition of ANY or ALL. It refers to the output of Query by position. Operands are the values
+	// from the outer row that form the left side of the test.
 	Test     expr.Expr
 	Operands []*expr.Param
-	// Repeated says that it stands in several places, so that no join can take its place.
+	// Repeated means that the subquery appears in several places, so it cannot be turned into a join.
 	Repeated bool
-	// KeepsLast is as in plan.Subquery.
+	// KeepsLast has the same meaning as in plan.Subquery.
 	KeepsLast bool
-	// Joined says that the optimizer has made a join of it: there is no such expression any more.
+	// Joined means that the optimizer has turned the subquery into a join, so the expression no longer exists.
 	Joined bool
 }

@@ -6,29 +6,27 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// ColumnID identifies a column of a relation within a statement. Those of one
-// relation follow each other.
+// ColumnID identifies a column of a relation within a statement. The columns of one relation have consecutive ids.
 type ColumnID = int
 
-// Relation is where a query's rows come from: *Table, *Rows, *Subquery, *SetOperation, *Windows or
-// *Join. All but the last have columns of their own, from Base on.
+// Relation is a source of rows for a query: *Table, *ComputedRows, *Subquery, *SetOperation, *Windows,
+// *CTEReference or *Join. All except *Join define their own columns, whose ids start at Base.
 type Relation interface{ relation() }
 
-// Table is a table whose objects live in the partitions. Its columns are those of
-// the descriptor, and then catalog.SystemColumns.
+// Table is a table that is stored in the partitions. Its columns are those of the descriptor, followed by
+// catalog.SystemColumns.
 type Table struct {
 	Base  ColumnID
 	Table *catalog.Table
-	Alias string     // "": none
-	Lock  *plan.Lock // FOR UPDATE; nil: none
-	// Secure is what row level security demands of the rows, over the table's columns by position; nil:
-	// nothing. It stays with the scan, before all other conditions: of a row that it hides nothing else
-	// may be evaluated.
+	Alias string     // empty if the table has no alias
+	Lock  *plan.Lock // FOR UPDATE or FOR SHARE; nil if rows are not locked
+	// RowSecurityFilter is the condition that row security imposes, or nil. It refers to the table's columns by
+	// position. It stays with the scan and runs before all other conditions, because no other expression may be
+	// evaluated on a hidden row.
 	Secure expr.Expr
 }
 
-// Rows are rows that the coordinator has or makes: VALUES, a function, a table of
-// schema ssmr.
+// ComputedRows is a relation that the coordinator produces, such as VALUES, a function or a table in schema ssmr.
 type Rows struct {
 	Base  ColumnID
 	Stage plan.Stage
@@ -42,8 +40,8 @@ type Subquery struct {
 	Outer
 }
 
-// SetOperation combines the rows of two queries of equal types. Its columns are those of the
-// left one.
+// SetOperation combines the rows of two queries with the same column types. Its columns are those of the left
+// query.
 type SetOperation struct {
 	Base        ColumnID
 	Op          plan.SetOperator
@@ -51,24 +49,24 @@ type SetOperation struct {
 	Left, Right *Select
 }
 
-// Windows computes window functions over the rows of a query. Its columns are those of the query's
-// output, and then the functions' values, window after window.
+// Windows computes window functions over the rows of a query. Its columns are the query's output, followed by the
+// function values of each window in turn.
 type Windows struct {
 	Base    ColumnID
 	Query   *Select
-	Windows []*plan.Window // without their inputs; over the output of Query, by position
+	Windows []*plan.Window // Input is unset; they refer to Query's output by position
 }
 
-// Join pairs the rows of two relations. A right join is a left one with its sides exchanged.
-// The columns are those of both sides.
+// Join joins two relations and has the columns of both. A right join is represented as a left join with its sides
+// swapped.
 type Join struct {
 	Kind        plan.JoinKind
 	Left, Right Relation
-	On          expr.Expr // nil: true
+	On          expr.Expr // nil means always true
 }
 
-// Outer is what a query knows of the rows outside of it: parameters that stand for expressions
-// over these. In FROM, the rows outside are those of the items before it (LATERAL).
+// Outer holds a relation's outer references: each of Params stands for the corresponding expression in Args. In
+// FROM, Args refer to the preceding items (LATERAL).
 type Outer struct {
 	Params []*expr.Param
 	Args   []expr.Expr

@@ -7,29 +7,30 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Select is a query. Its clauses have an effect in the order of the fields.
+// Select is a query. Its clauses take effect in the order of the fields.
 type Select struct {
 	From  Relation
-	Where expr.Expr // nil: none
+	Where expr.Expr // nil if there is no WHERE clause
 
-	// Grouped says that there is one row for each group: the values of Groups, and
-	// then the results of Aggregates. Without Groups there is exactly one.
+	// Grouped means that the query has one row for each group: the values of Groups followed by the results of
+	// Aggregates. If Groups is empty, there is exactly one row.
 	Grouped    bool
 	Groups     []expr.Expr
 	Aggregates []*expr.Aggregate
-	// Sets are the grouping sets, as places of Groups; nil: all Groups are one. The number of its set
-	// stands in a row behind the aggregates.
+	// Sets lists the grouping sets, each as indexes into Groups. It is nil for a plain GROUP BY. The set's number
+	// follows the aggregates in each row.
 	Sets   [][]int
-	Having expr.Expr // nil: none
+	Having expr.Expr // nil if there is no HAVING clause
 
 	Output []Column
-	// Distinct drops rows that are equal in the Output, or in On if there is one: of
-	// these the first by Order is kept.
+	// Distinct removes rows that are equal in Output, or in On for DISTINCT ON. Among equal rows, it keeps the
+	// first by Order.
 	Distinct bool
 	On       []expr.Expr
 	Order    []SortKey
-	Limit    *plan.Limit // without its input; nil: none
-	// Barrier says that it is a view with security_barrier: nothing that could tell of a row is computed of those that it leaves out.
+	Limit    *plan.Limit // Input is unset; nil without LIMIT or OFFSET
+	// SecurityBarrier marks a security_barrier view. No expression that could leak data is evaluated on the rows
+	// that the view filters out.
 	Barrier bool
 }
 
@@ -39,20 +40,20 @@ type Column struct {
 	Name string
 }
 
-// SortKey is a key of ORDER BY: a column of the Output, or an expression beside them.
+// SortKey is an ORDER BY key: either an Output column or a separate expression.
 type SortKey struct {
-	Column     int       // index into Output; -1: Expr
-	Expr       expr.Expr // nil with a Column
+	Column     int       // index into Output, or -1 if Expr is used
+	Expr       expr.Expr // nil if Column is used
 	Descending bool
 	NullsFirst bool
 }
 
-// OverColumns returns the query with other numbers for the columns of From.
+// RenumberColumns returns a copy of the query in which each reference to a column of From is mapped through number.
 func (q *Select) OverColumns(stop expr.Interrupter, number func(ColumnID) int) (*Select, error) {
 	return q.Rewrite(func(x expr.Expr) (expr.Expr, error) { return expr.MapColumnsWithin(stop, x, number) })
 }
 
-// Rewrite returns the query with what change returns for each expression over the columns of From.
+// Rewrite returns a copy of the query in which change has been applied to each expression over the columns of From.
 func (q *Select) Rewrite(change func(expr.Expr) (expr.Expr, error)) (*Select, error) {
 	out := *q
 	r := rewriter{change: change}
@@ -78,7 +79,7 @@ func (q *Select) Rewrite(change func(expr.Expr) (expr.Expr, error)) (*Select, er
 	return &out, r.err
 }
 
-// Any reports whether something holds for an expression over the columns of From.
+// AnyExpr reports whether holds returns true for any expression over the columns of From.
 func (q *Select) Any(holds func(expr.Expr) bool) bool {
 	found := false
 	_, _ = q.Rewrite(func(x expr.Expr) (expr.Expr, error) {
@@ -88,7 +89,7 @@ func (q *Select) Any(holds func(expr.Expr) bool) bool {
 	return found
 }
 
-// Size is expr.Size of the query's own expressions together.
+// Size returns the total expr.Size of the query's own expressions.
 func (q *Select) Size() int {
 	n := expr.Size(q.Where) + expr.Size(q.Having)
 	add := func(list []expr.Expr) {
@@ -110,7 +111,7 @@ func (q *Select) Size() int {
 	return n
 }
 
-// rewriter changes expressions until one fails.
+// rewriter applies change to expressions and stops at the first error.
 type rewriter struct {
 	change func(expr.Expr) (expr.Expr, error)
 	err    error

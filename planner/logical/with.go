@@ -5,27 +5,26 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// With is a query of a WITH clause.
+// CTE is a common table expression: one query of a WITH clause.
 type With struct {
 	Name string
-	// Query is what its references read; nil where it is recursive.
+	// Query is the CTE's query. It is nil if the CTE is recursive.
 	Query *Select
-	// Base and Step are the two sides of the UNION of a recursive one; All says UNION ALL.
+	// Base and Step are the two sides of a recursive CTE's UNION. All means UNION ALL.
 	Base, Step *Select
 	All        bool
 	Columns    int
-	// Change is an INSERT, UPDATE or DELETE; there is no Query then. It is a plan.Root already.
+	// Change is the finished plan of a data-modifying CTE (INSERT, UPDATE or DELETE). Query is then nil.
 	Change plan.Root
 	Hint   ast.Materialized
-	// References counts those from outside of it.
+	// References counts the references to the CTE from outside its own definition.
 	References int
-	// Dependent says that it refers to rows outside of its statement's FROM, so that it has
-	// other rows for each.
+	// Correlated means that the CTE refers to an outer query's row, so its result differs for each outer row.
 	Dependent bool
 }
 
-// Reference reads the rows of a With; with Working those that the last step of a recursive one
-// has added.
+// CTEReference reads the rows of a CTE. If Working is set, it reads only the rows from the previous iteration of a
+// recursive CTE.
 type Reference struct {
 	Base    ColumnID
 	With    *With

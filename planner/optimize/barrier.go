@@ -5,10 +5,11 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// An error can tell of the row that it came from. So of the rows that a view with security_barrier hides, a statement computes only what
-// is leakproof. That is enough to find rows by keys and indexes.
+// An error message can reveal the contents of the row that caused it. A statement therefore evaluates only
+// leakproof conditions on rows that a security_barrier view hides. Leakproof conditions are sufficient for key and
+// index lookups.
 
-// leakproof reports whether a condition only compares columns and values, which never fails.
+// leakproof reports whether a condition only compares columns and values, and so cannot fail.
 func leakproof(x expr.Expr) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -33,7 +34,7 @@ func leakproof(x expr.Expr) bool {
 	return ok
 }
 
-// onlyTables reports whether all columns of a relation are stored, and none is computed.
+// onlyTables reports whether a relation consists only of tables and joins, so that none of its columns is computed.
 func onlyTables(r logical.Relation) bool {
 	if join, ok := r.(*logical.Join); ok {
 		return onlyTables(join.Left) && onlyTables(join.Right)
@@ -42,8 +43,8 @@ func onlyTables(r logical.Relation) bool {
 	return ok
 }
 
-// BehindBarrier is barrier AND cond, where what is not leakproof of cond is computed only if barrier holds, in whatever order the terms are
-// judged. The queries in barrier may stand twice in it.
+// BehindBarrier returns barrier AND cond. The terms of cond that are not leakproof are evaluated only if barrier is
+// true, regardless of the evaluation order of the terms. Subqueries in barrier may appear twice in the result.
 func BehindBarrier(barrier, cond expr.Expr) (expr.Expr, error) {
 	terms, guarded := []expr.Expr{barrier}, []expr.Expr(nil)
 	for _, x := range conjuncts(cond) {

@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// build makes the stages of a tree whose rows a query reads. Objects of the locked tables can be found again by these.
+// build creates the stages for the join tree n of query q. The output includes the columns that identify the rows
+// of the locked tables.
 func (j *joining) build(n node, q *logical.Select, locked []*leaf) (*part, error) {
 	j.needed, j.scans = map[logical.ColumnID]*expr.Column{}, map[*logical.Table][]*plan.Scan{}
 	j.wantsFirst = q.Limit != nil && !q.Grouped && len(q.Order) == 0
@@ -25,9 +26,9 @@ func (j *joining) build(n node, q *logical.Select, locked []*leaf) (*part, error
 	return j.part(n)
 }
 
-// need notes the columns of an expression that is evaluated here.
+// markNeeded records the columns of an expression that the coordinator evaluates.
 func (j *joining) need(x expr.Expr) {
-	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
+	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // if cancelled, the next planning step fails
 		if c, ok := e.(*expr.Column); ok {
 			j.needed[c.Index] = c
 		}
@@ -86,7 +87,7 @@ func (j *joining) part(n node) (*part, error) {
 	return nil, nil
 }
 
-// leafPart makes the stages of one relation. more are conditions beside its own.
+// planLeaf creates the stages for one relation. more holds conditions to apply in addition to the relation's own.
 func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
 	p := &part{planner: j.planner, of: l.self, waiting: slices.Clone(l.waiting)}
 	conds := append(l.conds[:len(l.conds):len(l.conds)], more...)
@@ -137,7 +138,7 @@ func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
 	return p, p.filter(conds)
 }
 
-// own numbers the columns of a relation whose rows come whole.
+// setAllColumns assigns column ids, starting at base, to a stage that outputs every column of its relation.
 func (p *part) own(base logical.ColumnID, width int, j *joining) {
 	p.columns = make([]*expr.Column, width)
 	for i := range p.columns {
@@ -147,7 +148,7 @@ func (p *part) own(base logical.ColumnID, width int, j *joining) {
 	}
 }
 
-// tablePart reads a table: of its columns those that are needed.
+// planTable scans the needed columns of a table. Conditions are pushed down if possible.
 func (j *joining) tablePart(p *part, t *logical.Table, conds []condition) error {
 	var here, there []condition
 	for _, c := range conds {
@@ -168,7 +169,7 @@ func (j *joining) tablePart(p *part, t *logical.Table, conds []condition) error 
 	return j.read(p, t, scan, here)
 }
 
-// scanOf reads the objects of a table for which a condition over its columns, by their ids, holds.
+// scanOf returns a scan of the rows of t that satisfy where. The condition refers to columns by id.
 func (j *joining) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	if where != nil && t.Base != 0 {
 		var err error
@@ -183,7 +184,7 @@ func (j *joining) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) 
 	return scan, err
 }
 
-// read has a scan return the columns that are needed.
+// projectScan makes a scan return the needed columns, and applies the conditions in here on the coordinator.
 func (j *joining) read(p *part, t *logical.Table, scan *plan.Scan, here []condition) error {
 	for i := range len(t.Table.Columns) + len(catalog.SystemColumns) {
 		if c := j.needed[t.Base+i]; c != nil {
@@ -191,7 +192,7 @@ func (j *joining) read(p *part, t *logical.Table, scan *plan.Scan, here []condit
 			scan.Program.Project = append(scan.Program.Project, c.At(i))
 		}
 	}
-	if len(p.columns) == 0 { // that there is a row matters alone
+	if len(p.columns) == 0 { // only the existence of a row matters
 		p.columns = []*expr.Column{{Index: -1}}
 		scan.Program.Project = []expr.Expr{expr.NewBool(true)}
 	}

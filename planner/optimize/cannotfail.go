@@ -9,10 +9,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A join evaluates expressions for rows that the statement does not ask for, as those of no other row, or those that CASE
-// keeps them from. These must not fail.
+// A subquery that is turned into a join may evaluate expressions on rows that the original statement would never
+// reach, such as rows that match no outer row or rows that a CASE guards. The transformation is valid only if those
+// expressions cannot fail.
 
-// selects reports whether the conditions of a query that knows rows outside by some parameters cannot fail.
+// conditionsCannotFail reports whether the WHERE and join conditions of q cannot fail. outer holds the parameters
+// through which q refers to the outer row.
 func (p *Planner) selects(q *logical.Select, outer []*expr.Param) bool {
 	return (q.Where == nil || p.cannotFail(q.Where, outer)) && p.relates(q.From, outer)
 }
@@ -22,7 +24,8 @@ func (p *Planner) relates(r logical.Relation, outer []*expr.Param) bool {
 	return !ok || (join.On == nil || p.cannotFail(join.On, outer)) && p.relates(join.Left, outer) && p.relates(join.Right, outer)
 }
 
-// cannotFail reports whether an expression has a value for every row. What is the same for all rows may fail.
+// cannotFail reports whether x evaluates without error for every row. Subexpressions that are the same for all rows
+// are allowed to fail.
 func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -35,7 +38,7 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 			total = compares(x.Op, x.Left)
 		case *expr.Call:
 			total = isTotal(x, func(x expr.Expr) bool { return !expr.HasColumns(x) && !mentions(x, outer) })
-		case *expr.Cast: // what is done without being asked for only makes a value wider
+		case *expr.Cast: // an implicit cast only widens a value
 			total = x.Typ.Mod < 0 && (x.Context == expr.Implicit || x.Typ.IsString() || x.Typ.IsDateTime() && x.Arg.Type().IsDateTime())
 		case *expr.Subquery:
 			e := p.expressions[x.Number]
@@ -49,8 +52,9 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 	return ok
 }
 
-// guardsFirst orders the terms of a condition: those that cannot fail, then the others by what they cost. SQL promises no order, but
-// PostgreSQL takes the cheap ones first, and applications rely on it: value::numeric = 5 AND field = 2.
+// orderTermsByCost sorts the terms of a conjunction: first the terms that cannot fail, then the rest by cost. SQL
+// guarantees no order, but PostgreSQL evaluates cheap terms first, and applications rely on that, as in
+// value::numeric = 5 AND field = 2.
 func (p *Planner) guardsFirst(terms []expr.Expr) []expr.Expr {
 	if len(terms) < 2 {
 		return terms
@@ -70,10 +74,11 @@ func (p *Planner) guardsFirst(terms []expr.Expr) []expr.Expr {
 	return slices.Concat(byCost...)
 }
 
-// mostCalls is the cost from which on terms stay in their order.
+// maxTermCost caps the cost of a term. Terms that reach it keep their original order.
 const mostCalls = 16
 
-// calls counts the functions that PostgreSQL calls for an expression, up to mostCalls. A cast by way of text takes two.
+// countCalls counts the function calls that PostgreSQL would make for an expression, up to maxTermCost. A cast
+// through text counts as two.
 func calls(x expr.Expr) (n int) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		switch x := x.(type) {
@@ -93,13 +98,14 @@ func calls(x expr.Expr) (n int) {
 	return min(n, mostCalls)
 }
 
-// isTotal reports whether a call has a value for all arguments. same tells which of them are the same for all rows.
+// callCannotFail reports whether a call succeeds for all argument values. same reports whether an argument is the
+// same for all rows.
 func isTotal(x *expr.Call, same func(expr.Expr) bool) bool {
 	switch x.Op {
 	case "":
 	case "+", "-", "*":
 		return x.Type().Is(datum.Numeric)
-	case "~~", "!~~", "~~*", "!~~*", "~", "!~", "~*", "!~*", "/", "%": // a pattern, or what it is divided by
+	case "~~", "!~~", "~~*", "!~~*", "~", "!~", "~*", "!~*", "/", "%": // safe if the pattern or divisor is constant
 		return len(x.Args) == 2 && same(x.Args[1])
 	case "||":
 		return x.Type().IsString() || x.Type().Is(datum.JSONB)
@@ -111,7 +117,7 @@ func isTotal(x *expr.Call, same func(expr.Expr) bool) bool {
 	switch x.Fn.Name {
 	case "lower", "upper", "length", "json_build_array", "jsonb_build_array", "row_to_json", "to_json", "to_jsonb":
 		return true
-	case "json_build_object", "jsonb_build_object": // no key may be NULL
+	case "json_build_object", "jsonb_build_object": // fails on a NULL key
 		for i := 0; i < len(x.Args); i += 2 {
 			if c, ok := x.Args[i].(*expr.Const); !ok || c.Value.IsNull() {
 				return false
@@ -122,7 +128,8 @@ func isTotal(x *expr.Call, same func(expr.Expr) bool) bool {
 	return false
 }
 
-// compares reports whether an operator compares values of which any two can be compared. Those of records may have other types.
+// isSafeComparison reports whether op is a comparison that succeeds for any two values. Comparing records can fail,
+// because their field types may differ.
 func compares(op string, left expr.Expr) bool {
 	return slices.Contains([]string{"=", "<>", "<", "<=", ">", ">="}, op) && !left.Type().Is(datum.Record)
 }

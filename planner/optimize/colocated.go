@@ -12,9 +12,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// colocated plans a query whose tables live together (catalog.Group) and are joined on the columns that
-// say so: each partition joins its part of them. It returns nil where they are not, or where it takes more
-// than partitions can do.
+// planColocated plans a query whose tables share placement groups (catalog.Group) and are joined on the group
+// columns. Each partition joins its own rows. It returns nil if the tables are not colocated in this way, or if the
+// query needs work that partitions cannot do.
 func (j *joining) colocated(n node, q *logical.Select) (plan.Stage, error) {
 	c := &chain{joining: j}
 	if asksByRow(q) || asks(q) || !c.add(n) || len(c.links) < 2 {
@@ -30,33 +30,33 @@ func (j *joining) colocated(n node, q *logical.Select) (plan.Stage, error) {
 	}
 	j.planner.Programs = append(j.planner.Programs, &scan.Program)
 	if q.Limit != nil {
-		limit := *q.Limit // the other plan has its own
+		limit := *q.Limit // the fallback plan needs its own Limit
 		q.Limit = &limit
 	}
 	line := &pipeline{planner: j.planner, q: q, scan: scan, stage: scan}
 	return line.build(), nil
 }
 
-// chain is tables that a partition joins one after the other.
+// colocatedJoin is a sequence of tables that a partition joins in order.
 type chain struct {
 	*joining
 	links []link
 	of    leaves
-	width int // of the row
+	width int // number of columns in the joined row
 }
 
-// link is a table of a chain: the first one is read, others are joined to it.
+// colocatedTable is one table of a colocatedJoin. The first table is scanned, and the others are joined to it.
 type link struct {
 	*leaf
 	table *catalog.Table
-	base  int // where its columns begin in the row
+	base  int // position of its first column in the joined row
 	join  command.Join
 }
 
-// maxColocated bounds the tables of a group among which the first one is chosen.
+// maxColocatedTables is the maximum number of inner-joined tables among which the first table is chosen.
 const maxColocated = 8
 
-// add takes a tree whose tables can be joined in partitions. Otherwise it returns false.
+// add appends the tables of a join tree. It returns false if the partitions cannot join them.
 func (c *chain) add(n node) bool {
 	if l := onlyTable(n); l != nil {
 		return c.read(l)
@@ -71,7 +71,8 @@ func (c *chain) add(n node) bool {
 	return false
 }
 
-// addGroup begins with what is no table, or else with the table from which the fewest rows are looked at.
+// addInnerJoin appends the items of an inner join. It starts with the item that is not a plain table, if there is
+// one, and otherwise with the table that minimizes the rows examined.
 func (c *chain) addGroup(g *group) bool {
 	first := -1
 	for i, item := range g.items {
@@ -119,14 +120,15 @@ func (c *chain) addGroup(g *group) bool {
 	return len(conds) == 0 || c.where(conds)
 }
 
-// with is the relations of the chain and another one.
+// relationsWith returns the relations added so far, plus l.
 func (c *chain) with(l *leaf) (all leaves) {
 	all.addAll(c.of)
 	all.addAll(l.self)
 	return all
 }
 
-// cheapest is the table of a group that is read first; -1: partitions cannot read one of them.
+// cheapestFirstTable returns the index of the item to scan first, or -1 if the partitions cannot read one of the
+// tables.
 func (c *chain) cheapest(g *group) int {
 	looked, found := make([]float64, len(g.items)), make([]float64, len(g.items))
 	for i, item := range g.items {
@@ -145,7 +147,7 @@ func (c *chain) cheapest(g *group) int {
 	for i := range looked {
 		cost := looked[i]
 		for other := range looked {
-			if other != i { // looked up by their keys, or kept
+			if other != i { // looked up by key, or hashed
 				cost += min(lookUpCost*found[i], 2*looked[other])
 			}
 		}
@@ -156,14 +158,14 @@ func (c *chain) cheapest(g *group) int {
 	return best
 }
 
-// suits reports whether a table can be one of a chain.
+// canInclude reports whether a table can take part in the colocated join.
 func (c *chain) suits(l *leaf) bool {
 	t := l.rel.(*logical.Table)
 	return t.Lock == nil && t.Table.Grouped() && len(l.waiting) == 0 && thereToo(l.conds) &&
 		(len(c.links) == 0 || c.links[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
 }
 
-// thereToo reports whether partitions can judge conditions, and as often as they like.
+// canPushDownAll reports whether the partitions can evaluate all the conditions, any number of times.
 func thereToo(conds []condition) bool {
 	return !slices.ContainsFunc(conds, func(x condition) bool {
 		return !Remote(x.Expr) || expr.HasSubquery(x.Expr) || expr.VolatilityOf(x.Expr) == expr.Volatile
@@ -180,7 +182,7 @@ func (c *chain) take(l *leaf, join command.Join) bool {
 	return true
 }
 
-// join joins a table, if its rows can match none but those of the same group.
+// join appends a table if its rows can match only rows of the same placement group, and reports whether it did.
 func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 	if !c.suits(l) || !thereToo(on) || !c.sameGroup(l, on) {
 		return false
@@ -188,7 +190,7 @@ func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 	t := l.rel.(*logical.Table).Table
 	type pair struct {
 		left, right expr.Expr
-		place       int // of right in the table's key
+		place       int // position of right in the table's key
 	}
 	var pairs []pair
 	var rest []condition
@@ -230,7 +232,8 @@ func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 	return err == nil
 }
 
-// where has the last join drop rows for which conditions do not hold.
+// addPostFilter makes the last join discard the rows that do not satisfy conds. It reports whether that is
+// possible.
 func (c *chain) where(conds []condition) bool {
 	to := &c.links[len(c.links)-1].join
 	if len(c.links) < 2 || to.Where != nil || !thereToo(conds) {
@@ -249,8 +252,7 @@ func (c *chain) over(conds []condition) (expr.Expr, error) {
 	return expr.MapColumnsWithin(c.planner.Folder.Interrupt, x, c.position)
 }
 
-// sameGroup reports whether the rows that match by some conditions have equal values in each of the group's
-// columns.
+// samePlacementGroup reports whether rows that match under the conditions agree in every placement group column.
 func (c *chain) sameGroup(l *leaf, on []condition) bool {
 	for k := range l.rel.(*logical.Table).Table.Placement.Group.Columns {
 		if !slices.ContainsFunc(on, func(x condition) bool {
@@ -262,7 +264,7 @@ func (c *chain) sameGroup(l *leaf, on []condition) bool {
 	return true
 }
 
-// implied reports whether a condition holds for all rows of one group.
+// impliedByGroup reports whether x is true for all rows of the same placement group.
 func (c *chain) implied(x condition, l *leaf) bool {
 	for k := range c.links[0].table.Placement.Group.Columns {
 		if c.equates(x, l, c.links[0].leaf, k) {
@@ -272,7 +274,7 @@ func (c *chain) implied(x condition, l *leaf) bool {
 	return false
 }
 
-// equates reports whether a condition is that two tables are equal in the k-th column of their groups.
+// equatesGroupColumn reports whether x is an equality between the k-th placement group columns of a and b.
 func (c *chain) equates(x condition, a, b *leaf, k int) bool {
 	call, ok := x.Expr.(*expr.Call)
 	if !ok || call.Op != "=" || len(call.Args) != 2 || call.Args[0].Type().Kind() != call.Args[1].Type().Kind() {
@@ -285,7 +287,8 @@ func (c *chain) equates(x condition, a, b *leaf, k int) bool {
 	return is(call.Args[0], a) && is(call.Args[1], b) || is(call.Args[1], a) && is(call.Args[0], b)
 }
 
-// fixed reports whether a table and the first one have the same value in the k-th column of their groups.
+// sameGroupConstant reports whether the conditions on l and on the first table set the k-th placement group column
+// to the same constant.
 func (c *chain) fixed(l *leaf, k int) bool {
 	first := c.links[0].leaf
 	for _, x := range l.conds {
@@ -298,7 +301,7 @@ func (c *chain) fixed(l *leaf, k int) bool {
 	return false
 }
 
-// value is what a condition says that the k-th column of a table's group is; nil: nothing.
+// groupColumnConstant returns the constant that x equates with the k-th placement group column of l, or nil.
 func (c *chain) value(x condition, l *leaf, k int) expr.Expr {
 	call, ok := x.Expr.(*expr.Call)
 	if !ok || call.Op != "=" || len(call.Args) != 2 || !constant(call.Args[1]) {
@@ -310,8 +313,8 @@ func (c *chain) value(x condition, l *leaf, k int) expr.Expr {
 	return call.Args[1]
 }
 
-// keyPlace is the place in a table's key of the column that an expression is, whose values have the keys of
-// the column.
+// keyPosition returns the position in l's primary key of the column that x refers to. It returns false unless the
+// values of x have the same key encoding as the column.
 func (c *chain) keyPlace(x expr.Expr, l *leaf) (int, bool) {
 	if of := c.condition(x).of; of.empty() || !of.within(l.self) {
 		return 0, false
@@ -325,7 +328,8 @@ func (c *chain) keyPlace(x expr.Expr, l *leaf) (int, bool) {
 	return place, ok && hasKeys(x.Type()) && t.Table.Columns[t.Table.PrimaryKey[place]].Type.Kind() == x.Type().Kind()
 }
 
-// hasKeys reports whether values of a type are equal where their keys are (datum.AppendKey).
+// equalByKeyEncoding reports whether values of type t are equal exactly if their key encodings (datum.AppendKey)
+// are equal.
 func hasKeys(t datum.Type) bool {
 	switch t.Kind() {
 	case datum.KindInt, datum.KindBool, datum.KindBytes, datum.KindUUID, datum.KindDate, datum.KindTime,
@@ -337,7 +341,7 @@ func hasKeys(t datum.Type) bool {
 	return false
 }
 
-// position is the place of a column in the row.
+// position returns the position of a column in the joined row.
 func (c *chain) position(id logical.ColumnID) int {
 	l := c.joining.of(id)
 	for i := range c.links {
@@ -348,7 +352,7 @@ func (c *chain) position(id logical.ColumnID) int {
 	return -1
 }
 
-// scan reads the first table, with the others joined to it.
+// scan returns a scan of the first table with the other tables joined to it.
 func (c *chain) scan() (*plan.Scan, error) {
 	where, err := c.planner.allOf(c.links[0].conds)
 	if err != nil {
@@ -368,7 +372,7 @@ func (c *chain) scan() (*plan.Scan, error) {
 	return scan, nil
 }
 
-// filter is what the rows of a joined table have to be.
+// filter returns the condition that the rows of a joined table must satisfy, including row security.
 func (c *chain) filter(l link) (expr.Expr, error) {
 	secure := l.rel.(*logical.Table).Secure
 	if secure != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// within plans a query in FROM by itself. Conditions that can be judged within it are; it returns the
-// others.
+// planDerivedTable plans a subquery in FROM separately. It pushes conditions into the subquery if possible, and
+// returns the remaining ones.
 func (p *Planner) within(r *logical.Subquery, conds []condition) (plan.Stage, []condition, error) {
 	q := r.Query
 	var rest []condition
@@ -29,12 +29,12 @@ func (p *Planner) within(r *logical.Subquery, conds []condition) (plan.Stage, []
 	return stage, rest, err
 }
 
-// maxPushed bounds the nodes that a condition gains when it is said of what a query's columns are computed from: it could
-// double from query to query.
+// maxPushdownGrowth limits the nodes that a condition may gain when a subquery's output expressions are substituted
+// for its columns. Without a limit, the condition could double at each nesting level.
 const maxPushed = 1024
 
-// pushed is a query with a condition on its output, whose columns begin at base; nil where that would
-// change which rows come out.
+// pushIntoQuery returns a copy of q that also applies cond, a condition on q's output columns, whose ids start at
+// base. It returns nil if pushing the condition down could change the result.
 func (p *Planner) pushed(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.Select, error) {
 	if err := p.grow(expr.Size(cond)); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (p *Planner) pushed(q *logical.Select, base logical.ColumnID, cond expr.Exp
 			return e, nil
 		}
 		x := q.Output[c.Index-base].Expr
-		if q.Grouped { // only what all rows of a group have in common
+		if q.Grouped { // only GROUP BY columns qualify
 			group, ok := x.(*expr.Column)
 			if !ok || group.Index >= len(q.Groups) {
 				possible = false
@@ -88,7 +88,7 @@ func (p *Planner) pushed(q *logical.Select, base logical.ColumnID, cond expr.Exp
 	return &out, err
 }
 
-// setOperation plans UNION and its like.
+// setOperation plans UNION, INTERSECT or EXCEPT.
 func (p *Planner) setOperation(r *logical.SetOperation) (plan.Stage, error) {
 	left, err := p.Query(r.Left)
 	if err != nil {
@@ -101,14 +101,14 @@ func (p *Planner) setOperation(r *logical.SetOperation) (plan.Stage, error) {
 	return &plan.SetOperation{Op: r.Op, All: r.All, Left: left, Right: right}, nil
 }
 
-// inlined reports whether a query of WITH is planned where it is named: PostgreSQL's rule, and where
-// there is no one result that all could read.
+// shouldInlineCTE reports whether a WITH query is planned at each reference. It follows PostgreSQL's rule, and also
+// inlines a query that has no single result for all references to share.
 func (p *Planner) inlined(w *logical.With) bool {
 	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
 	return w.Dependent || wanted && !volatileWithin(&logical.Subquery{Query: w.Query})
 }
 
-// volatileWithin reports whether one of the queries that a relation is made of is volatile.
+// hasVolatileQuery reports whether any query within a relation is volatile.
 func volatileWithin(r logical.Relation) bool {
 	deep := func(q *logical.Select) bool { return volatile(q) || volatileWithin(q.From) }
 	switch r := r.(type) {
@@ -124,7 +124,7 @@ func volatileWithin(r logical.Relation) bool {
 	return false
 }
 
-// volatile reports whether a query would have other rows if it were run again.
+// isVolatileQuery reports whether q has volatile expressions, so that running it again could return different rows.
 func volatile(q *logical.Select) bool {
 	changes := func(x expr.Expr) bool { return expr.VolatilityOf(x) == expr.Volatile }
 	if w, ok := q.From.(*logical.Windows); ok && volatile(w.Query) {
@@ -133,7 +133,7 @@ func volatile(q *logical.Select) bool {
 	return q.Any(changes) || slices.ContainsFunc(q.Output, func(c logical.Column) bool { return changes(c.Expr) })
 }
 
-// reference reads a query of WITH.
+// planCTEReference plans a reference to a WITH query.
 func (p *Planner) reference(r *logical.Reference) (plan.Stage, error) {
 	w := r.With
 	if r.Working {
@@ -162,7 +162,7 @@ func (p *Planner) reference(r *logical.Reference) (plan.Stage, error) {
 	return &plan.Shared{Number: number, Columns: w.Columns}, nil
 }
 
-// Change has a statement of WITH that changes data carried out, whoever reads its rows.
+// AddModifyingCTE registers a data-modifying WITH statement, which runs whether or not its rows are read.
 func (p *Planner) Change(w *logical.With) {
 	if p.with == nil {
 		p.with = map[*logical.With]int{}
@@ -170,14 +170,14 @@ func (p *Planner) Change(w *logical.With) {
 	p.addShared(w, &plan.Changed{Root: w.Change, Columns: w.Columns})
 }
 
-// addShared returns the number of a query's stage in plan.Plan.Shared.
+// addShared registers the stage of a WITH query and returns its index in plan.Plan.Shared.
 func (p *Planner) addShared(w *logical.With, stage plan.Stage) int {
 	p.with[w] = len(p.shared)
 	p.shared, p.sharedNames = append(p.shared, stage), append(p.sharedNames, w.Name)
 	return p.with[w]
 }
 
-// recursive plans a query of WITH RECURSIVE.
+// planRecursiveCTE plans a WITH RECURSIVE query.
 func (p *Planner) recursive(w *logical.With) (plan.Stage, error) {
 	base, err := p.Query(w.Base)
 	if err != nil {

@@ -1,27 +1,26 @@
-// Package optimize decides how a query is answered: it makes the stages of a
-// planner/plan from a planner/logical tree.
+// Package optimize is the query optimizer. It turns a planner/logical tree into the stages of a planner/plan.
 //
-// WHERE is taken apart into conditions on the primary key, which become
-// plan.Access, and the rest, which partitions filter by. The select list,
-// aggregates that can be merged, DISTINCT, first rows of an ORDER BY and LIMIT go
-// into the program of the scan; HAVING, sorting and what needs all rows stay at
-// the coordinator.
+// The binder uses one Planner per statement. While binding, it allocates column ids (NewColumnIDs), outer
+// parameters (NewOuterParam) and subquery numbers (AddSubquery). Once all types are known it calls Query for each
+// query, then Finish, and finally NumberOuterParams.
 //
-// The tables of a join are put in the cheapest order (search.go), by what planner/statistics says of the
-// rows that conditions leave (estimate.go, share.go).
+// For a single table, WHERE is split into conditions on the primary key, which become a plan.Access, and a filter
+// that the partitions evaluate. The select list, mergeable aggregates, DISTINCT, top-N sorts and LIMIT are pushed
+// down into the scan. HAVING, full sorts and other work that needs all rows run on the coordinator.
 //
-// A join looks up the rows that few others ask for (lookup.go), merges large tables that are joined by their primary keys
-// (merge.go), and else keeps one side in a hash table; where that has few keys, partitions leave out rows of the other side
-// by a Bloom filter, and so they do for a small left side of an outer join (keyfilter.go).
+// Joins are planned as follows:
 //
-// Of a join that is ordered by columns of one table and has a LIMIT, first rows of that table are joined alone, if these
-// are enough (first.go).
-//
-// A join locks the rows that it gives, not all that it reads (lock.go).
-//
-// Queries within expressions that know the row become joins, where they ask one table by equalities (perrow.go). Of
-// those that ask for min or max, one row is read for each where a key has that order (group_ends.go).
-//
-// Tables that share their groups are joined by the partitions as well (colocated.go). Such a query has
-// two plans, and the second one reads them one by one.
+//   - The join order is chosen by cost (join_search.go), using row estimates from planner/statistics (estimate.go,
+//     selectivity.go).
+//   - If one side has few rows, a lookup join fetches the matching rows by key (lookup_join.go). Large tables
+//     joined on their primary keys use a merge join (merge_join.go). Other joins use a hash table.
+//   - If the hashed side has few keys, the partitions prune the other side with a Bloom filter. A small left side
+//     of an outer join prunes the right side in the same way (bloom_filter.go).
+//   - If a query has a LIMIT and is ordered by the columns of one table, only the first rows of that table are
+//     joined, provided that they produce enough rows (top_n.go).
+//   - A locking join locks the rows that it returns, not every row that it reads (lock.go).
+//   - A correlated subquery that reads one table through equalities becomes a join (decorrelate.go). For min and
+//     max, one row per outer row is read if a key provides the order (minmax_join.go).
+//   - Tables that share placement groups are joined inside the partitions (colocated.go). Such a query also gets a
+//     fallback plan that reads the tables separately.
 package optimize

@@ -8,14 +8,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// indexEnd has the one object that order wants be found by an index; false where there is none for it.
+// minMaxByIndex makes the scan find the first non-NULL value in the given order through an index. It returns false
+// if no index provides that order.
 func (p *pipeline) indexEnd(value expr.Expr, order []command.Order) bool {
 	s := p.scan
 	exists, err := expr.NewIsNull(value, true)
 	if err != nil || !s.Access.All {
 		return false
 	}
-	order[0].NullsFirst = order[0].Descending // there are none
+	order[0].NullsFirst = order[0].Descending // NULLs are filtered out
 	was := s.Access.Lookup
 	if was == nil {
 		s.Access.Lookup = p.planner.findLookup(s.Access, []expr.Expr{exists})
@@ -34,8 +35,8 @@ func (p *pipeline) indexEnd(value expr.Expr, order []command.Order) bool {
 	return err == nil
 }
 
-// end has a query for nothing but the least or the greatest key read one object, at that end
-// of the keys. It reports whether the query is one.
+// optimizeMinMax turns a query for only the min or max of a key column into a read of one row at that end of the
+// key range. It reports whether it did so.
 func (p *pipeline) end(stage *plan.Aggregate) bool {
 	s := p.scan
 	if len(stage.Groups) > 0 || stage.Sets != nil || len(stage.Aggregates) != 1 || s.Access.Keys() || s.Access.Entries != nil {
@@ -63,11 +64,12 @@ func leastOrGreatest(a *expr.Aggregate) bool {
 	return (a.Fn.Name == "min" || a.Fn.Name == "max") && a.Filter == nil && len(a.OrderBy) == 0
 }
 
-// maxEnds bounds the ends that a query reads one by one.
+// maxMinMaxAggregates is the maximum number of min and max aggregates in a query that are each answered by a
+// single-row read.
 const maxEnds = 8
 
-// ends is for a query that wants several ends of keys: each is found for itself, and the one row of the result holds
-// them all. It returns nil where one of them would not be found so.
+// planMultiMinMax plans a query with several min and max aggregates over key columns. Each is read separately, and
+// the results are joined into one row. It returns nil if optimizeMinMax cannot handle one of them.
 func (p *Planner) ends(q *logical.Select, t *logical.Table, where expr.Expr) (row plan.Stage, err error) {
 	if len(q.Aggregates) < 2 || len(q.Aggregates) > maxEnds {
 		return nil, nil

@@ -14,20 +14,21 @@ import (
 )
 
 const (
-	// unknownRows is what a relation is taken to have of which nothing is known.
+	// defaultRelationRows is the assumed row count of a relation about which nothing is known.
 	unknownRows = 1000
-	// leastRows is what a table is taken to have at least: a plan is used again when it has grown.
+	// minTableRows is the minimum assumed row count of a table without statistics. A cached plan is reused after
+	// the table has grown.
 	leastRows = 10_000
-	// lookUpCost is how many rows of a scan an object costs that is asked for by its key.
+	// lookUpCost is the cost of fetching one row by its key, in scanned rows.
 	lookUpCost = 48
-	// indexLookUpCost is that of what is looked for by an index, or the beginning of a key, in all partitions.
+	// indexLookUpCost is the cost of one lookup by index or by key prefix across all partitions, in scanned rows.
 	indexLookUpCost = 64
-	// cachedRows is about how many rows the cache of blocks holds. In a larger table each partition reads a block for each
-	// look-up, while a scan goes by columns that are in memory.
+	// cachedRows is roughly the number of rows that fit in the block cache. In a larger table every partition reads
+	// a block for each lookup, whereas a scan reads in-memory columns.
 	cachedRows = 1 << 20
 )
 
-// tableRows is about how many rows a table has.
+// tableRows estimates the number of rows in a table.
 func (p *Planner) tableRows(t *catalog.Table) float64 {
 	rows, known := int64(0), false
 	if p.Rows != nil {
@@ -36,13 +37,13 @@ func (p *Planner) tableRows(t *catalog.Table) float64 {
 	if !known {
 		return leastRows
 	}
-	if s := p.statistics(t); s != nil { // plans are made anew when there are other statistics
+	if s := p.statistics(t); s != nil { // queries are replanned when the statistics change
 		return max(float64(rows), 1)
 	}
 	return max(float64(rows), leastRows)
 }
 
-// prefixLookUpCost is how many rows of a scan it costs to find those whose keys have one beginning.
+// prefixLookUpCost returns the cost, in scanned rows, of finding the rows with one key prefix.
 func (p *Planner) prefixLookUpCost(t *logical.Table) float64 {
 	if t.Lock == nil && !t.Table.Grouped() && p.tableRows(t.Table) > cachedRows {
 		return 4 * indexLookUpCost
@@ -50,7 +51,7 @@ func (p *Planner) prefixLookUpCost(t *logical.Table) float64 {
 	return indexLookUpCost
 }
 
-// readingAll is what it costs to read a whole table, in rows.
+// fullScanCost returns the cost of reading a whole table, in scanned rows.
 func (p *Planner) readingAll(t *logical.Table) float64 {
 	rows := p.tableRows(t.Table)
 	if t.Lock != nil {
@@ -59,11 +60,12 @@ func (p *Planner) readingAll(t *logical.Table) float64 {
 	return rows
 }
 
-// locking is what it costs to read rows of a table that is locked, in rows of another one. Others change that table, too, and a
-// transaction is in conflict with them for all that it has read, also for rows that the join leaves out.
+// lockedReadCost returns the cost of reading rows of a table that the query locks, in rows scanned from an unlocked
+// table. Other transactions also write that table, and they conflict with every row that was read, including rows
+// that the join discards.
 func locking(rows float64) float64 { return (rows/2 + min(rows, 1000)) * lookUpCost }
 
-// statistics are those of a table; nil: there are none.
+// statistics returns the statistics of a table, or nil if there are none.
 func (p *Planner) statistics(t *catalog.Table) *statistics.Table {
 	if p.Statistics == nil {
 		return nil
@@ -71,14 +73,14 @@ func (p *Planner) statistics(t *catalog.Table) *statistics.Table {
 	return p.Statistics(t)
 }
 
-// expect notes for EXPLAIN how many rows are expected of a stage.
+// recordEstimate records a stage's estimated row count for EXPLAIN.
 func (p *Planner) expect(s plan.Stage, rows float64) {
 	if p.Estimates != nil && s != nil {
 		p.Estimates[s] = rows
 	}
 }
 
-// estimate is about how many rows a scan finds, where there are no statistics.
+// estimateScanRows estimates the rows that a scan returns, without using statistics.
 func (p *Planner) estimate(s *plan.Scan) float64 {
 	rows := s.Access.FoundRows(p.tableRows(s.Table))
 	if s.Program.Filter != nil {
@@ -95,11 +97,11 @@ func selectivity(conds []condition) float64 {
 	return share
 }
 
-// size is about how many rows a node has.
+// estimateRows estimates the number of rows that a join tree node produces.
 func (j *joining) size(n node) float64 {
 	switch n := n.(type) {
 	case *leaf:
-		if n.sized != len(n.conds)+1 { // conditions are only added
+		if n.sized != len(n.conds)+1 { // conditions are never removed, so their count identifies them
 			n.sized, n.rows = len(n.conds)+1, j.leafRows(n)
 			if n.first != nil {
 				n.rows = min(n.rows, n.first.rows)
@@ -137,7 +139,7 @@ func (j *joining) leafRows(l *leaf) float64 {
 	return j.planner.estimate(scan)
 }
 
-// relationRows is about how many rows a relation has that is no table.
+// relationRows estimates the number of rows of a relation that is not a table.
 func (j *joining) relationRows(r logical.Relation) float64 {
 	switch r := r.(type) {
 	case *logical.Rows:
@@ -151,7 +153,7 @@ func (j *joining) relationRows(r logical.Relation) float64 {
 	case *logical.Windows:
 		return j.queryRows(r.Query)
 	case *logical.Reference:
-		if r.Working { // each step adds about as many
+		if r.Working { // assume that each iteration adds as many rows as the base query
 			return j.namedRows(r.With.Base)
 		}
 		if r.With.Query != nil {
@@ -161,8 +163,8 @@ func (j *joining) relationRows(r logical.Relation) float64 {
 	return unknownRows
 }
 
-// namedRows is queryRows of a query of WITH. That is found once: where each names the one before twice, there are more ways to the
-// first one than can be gone.
+// cteRows is queryRows for a WITH query. The result is memoized. If each query references the previous one twice,
+// the number of paths to the first is exponential.
 func (j *joining) namedRows(q *logical.Select) float64 {
 	p := j.planner
 	rows, known := p.named[q]
@@ -176,7 +178,7 @@ func (j *joining) namedRows(q *logical.Select) float64 {
 	return rows
 }
 
-// queryRows is about how many rows a query has.
+// queryRows estimates the number of rows that a query returns.
 func (j *joining) queryRows(q *logical.Select) float64 {
 	var rows float64
 	if t, ok := q.From.(*logical.Table); ok {
@@ -197,7 +199,7 @@ func (j *joining) queryRows(q *logical.Select) float64 {
 	return max(rows, 1)
 }
 
-// joinedRows is about how many rows a join gives.
+// joinedRows estimates the number of rows that a join returns.
 func (j *joining) joinedRows(kind plan.JoinKind, left, right float64, on []condition) float64 {
 	rows := left * right * j.matching(on)
 	switch kind {
@@ -213,12 +215,12 @@ func (j *joining) joinedRows(kind plan.JoinKind, left, right float64, on []condi
 	return max(rows, 1)
 }
 
-// matching is about the share of all pairs of rows for which the conditions of a join hold.
+// joinSelectivity estimates the fraction of row pairs that satisfy the join conditions.
 func (j *joining) matching(on []condition) float64 {
 	share := 1.0
 	var equal []equality
 	for _, c := range on {
-		if j.planner.alive() != nil { // the next step fails
+		if j.planner.alive() != nil { // if cancelled, the next planning step fails
 			break
 		}
 		if c.of.empty() {
@@ -243,8 +245,8 @@ func (j *joining) matching(on []condition) float64 {
 	return share
 }
 
-// equality is that of columns of two relations, the one with the lower number on the left. A column that is not a
-// table's own is -1.
+// columnEquality holds equalities between the columns of two relations. The relation with the lower number is on
+// the left. A column index is -1 if the operand is not a stored table column.
 type equality struct {
 	left, right               *leaf
 	leftColumns, rightColumns []int
@@ -286,7 +288,7 @@ func (j *joining) equality(c condition) (e equality, ok bool) {
 	return equality{l, r, []int{lc}, []int{rc}}, true
 }
 
-// values is about how many different values some columns of a relation have together.
+// distinctValues estimates the number of distinct value combinations in the given columns of a relation.
 func (j *joining) values(l *leaf, columns []int) float64 {
 	t, ok := l.rel.(*logical.Table)
 	if q, sub := l.rel.(*logical.Subquery); sub && q.Query.Grouped {
@@ -311,7 +313,7 @@ func (j *joining) values(l *leaf, columns []int) float64 {
 	return min(values, rows)
 }
 
-// isKey reports whether columns have all of the primary key, or of a unique index.
+// coversUniqueKey reports whether columns include the whole primary key or all keys of a unique index.
 func isKey(t *catalog.Table, columns []int) bool {
 	has := func(c int) bool { return slices.Contains(columns, c) }
 	all := func(list []int) bool {
@@ -344,7 +346,7 @@ func typesOf(list ...expr.Expr) []datum.Type {
 	return out
 }
 
-// hashable reports whether equal values of both sides have equal hashes once they are of one type.
+// hashable reports whether equal values of l and r have equal hashes after coercion to a common type.
 func hashable(l, r expr.Expr) bool {
 	if l.Type().OID == r.Type().OID {
 		return true

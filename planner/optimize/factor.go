@@ -6,17 +6,18 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// maxFactored bounds the alternatives of an OR that are compared with each other.
+// maxFactoredArgs is the maximum number of OR branches, and of terms per branch, that are compared with each other.
 const maxFactored = 32
 
-// factored takes out of an OR what all its alternatives have in common: a AND b OR a AND c is a AND (b OR c).
+// factorOr extracts the terms that all branches of an OR share, and returns the resulting conjuncts. For example, a
+// AND b OR a AND c becomes a AND (b OR c).
 func factored(x expr.Expr) ([]expr.Expr, error) {
 	or, ok := x.(*expr.Or)
 	if !ok || len(or.Args) > maxFactored {
 		return []expr.Expr{x}, nil
 	}
 	rest := make([][]expr.Expr, len(or.Args))
-	keys := make([]map[string]bool, len(or.Args)) // the encodings of each alternative's parts
+	keys := make([]map[string]bool, len(or.Args)) // encoded terms of each branch
 	for i, a := range or.Args {
 		if rest[i] = conjuncts(a); len(rest[i]) > maxFactored {
 			return []expr.Expr{x}, nil
@@ -43,7 +44,7 @@ func factored(x expr.Expr) ([]expr.Expr, error) {
 	}
 	alternatives := make([]expr.Expr, len(rest))
 	for i, r := range rest {
-		if len(r) == 0 { // it holds wherever the others do
+		if len(r) == 0 { // the common terms imply this branch, and thus the OR
 			return common, nil
 		}
 		var err error
@@ -55,11 +56,11 @@ func factored(x expr.Expr) ([]expr.Expr, error) {
 	return append(common, left), err
 }
 
-// maxRestricted bounds the relations of an OR that are looked at each by itself.
+// maxOrRelations is the maximum number of relations in an OR for which deriveOrRestrictions derives conditions.
 const maxRestricted = 16
 
-// ofEach are the conditions on single relations that follow from an OR over several: where a.x = 1 AND b.y = 2 OR
-// a.x = 3 AND b.y = 4, a.x is 1 or 3.
+// deriveOrRestrictions returns the single-relation conditions implied by an OR over several relations. For example,
+// a.x = 1 AND b.y = 2 OR a.x = 3 AND b.y = 4 implies a.x = 1 OR a.x = 3.
 func (j *joining) ofEach(c condition) ([]condition, error) {
 	or, ok := c.Expr.(*expr.Or)
 	if !ok || len(or.Args) > maxFactored || expr.HasSubquery(or) || expr.VolatilityOf(or) == expr.Volatile {

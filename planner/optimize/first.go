@@ -13,11 +13,13 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// Of a query with LIMIT few rows are wanted. What its select list asks for each row is asked for these alone, and
-// of a table by whose columns it is ordered only the first rows are read, where the joins leave none of them out.
+// This file optimizes queries with a LIMIT. Per-row subqueries in the select list are evaluated only for the rows
+// that pass the limit. If a query is ordered by the columns of one table and the joins preserve that table's rows,
+// only the first rows of the table are read.
 
-// postpone takes those columns out of a query with LIMIT that ask something for each row, such as subqueries. It
-// returns the query without them, and all columns over its rows; nil where there are none to be postponed.
+// postponeProjections moves the output columns that cannot be pushed down, such as correlated subqueries, above the
+// LIMIT of q. It returns q without those columns, and all original output expressions rewritten over the new
+// query's rows. It returns nil if there is nothing to postpone.
 func postpone(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	if q.Limit == nil || q.Limit.Count == nil || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil, nil, nil
@@ -72,15 +74,16 @@ func postpone(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	return &early, all, nil
 }
 
-// firstRows has a table give its first rows alone.
+// topNLimit restricts a table to its first rows in a given order.
 type firstRows struct {
 	order []logical.SortKey // plain columns of the table
 	limit *plan.Limit
-	rows  float64 // about how many that are
+	rows  float64 // estimated number of rows
 }
 
-// ordered is answer for a query that may want the first rows of an order: of the table by whose columns it is ordered
-// only these are read, if each of its rows is in the join. If some are, it is tried with a few more.
+// planTopNJoin is planJoinQuery with an optimization for ORDER BY ... LIMIT. If the join preserves every row of the
+// ordering table, only that table's first rows are read. If the join may discard some, the plan first tries a
+// slightly larger number of rows and falls back to reading all of them.
 func (j *joining) ordered(tree node, q *logical.Select) (plan.Stage, error) {
 	of, order := j.orders(q)
 	if of == nil {
@@ -108,10 +111,11 @@ func (j *joining) ordered(tree node, q *logical.Select) (plan.Stage, error) {
 	return &plan.Attempt{Few: few, All: all, Limit: &limit}, err
 }
 
-// give has a relation give its first rows alone; nil: all.
+// setTopN restricts a relation to its first rows. nil removes the restriction.
 func (l *leaf) give(first *firstRows) { l.first, l.sized = first, 0 }
 
-// orders is the table by whose columns a query with LIMIT is ordered, and the order; nil where it is none.
+// orderingTable returns the table whose columns order a query with LIMIT, and the sort keys. It returns nil if
+// there is no single such table.
 func (j *joining) orders(q *logical.Select) (*leaf, []logical.SortKey) {
 	if q.Limit == nil || q.Limit.Count == nil || q.Limit.WithTies || q.Grouped || q.Distinct || len(q.On) > 0 || len(q.Order) == 0 {
 		return nil, nil
@@ -139,8 +143,8 @@ func (j *joining) orders(q *logical.Select) (*leaf, []logical.SortKey) {
 	return of, order
 }
 
-// attempted is how many of the first rows of a table should be in a join often enough; 0 where that is not known, or it is better to
-// read all.
+// speculativeRowCount returns how many of a table's first rows are likely to produce enough joined rows for the
+// LIMIT. It returns 0 if that is unknown or if reading all rows is cheaper.
 func (j *joining) attempted(tree node, of *leaf, q *logical.Select) float64 {
 	const sure, few = 4, 32
 	p := j.planner
@@ -151,7 +155,7 @@ func (j *joining) attempted(tree node, of *leaf, q *logical.Select) float64 {
 	perJoined := max(all/j.size(tree), 1)
 	rows := math.Ceil(sure*p.wanted(q.Limit)*perJoined) + few
 	pays := rows*lookUpCost <= all
-	if p.statistics(of.rel.(*logical.Table).Table) == nil { // sizes are guessed: it is tried where nothing seems to leave rows out
+	if p.statistics(of.rel.(*logical.Table).Table) == nil { // without statistics, try only if the join seems to preserve the rows
 		pays = perJoined < 2 && rows < all
 	}
 	if !pays {
@@ -160,7 +164,7 @@ func (j *joining) attempted(tree node, of *leaf, q *logical.Select) float64 {
 	return rows
 }
 
-// gives reports whether all rows of a tree have one of a relation in them.
+// inEveryRow reports whether every row of the join tree n includes a row of the relation of.
 func gives(n node, of *leaf) bool {
 	switch n := n.(type) {
 	case *leaf:
@@ -173,10 +177,10 @@ func gives(n node, of *leaf) bool {
 	return false
 }
 
-// someFirst is how many rows are taken to be wanted where that is not known.
+// defaultLimitRows is the assumed row count of a LIMIT whose value is unknown at planning time.
 const someFirst = 100
 
-// wanted is about how many rows a limit has come.
+// limitRows estimates the number of rows that a limit consumes, including its offset.
 func (p *Planner) wanted(l *plan.Limit) float64 {
 	rows := 0.0
 	for _, x := range []expr.Expr{l.Count, l.Offset} {
@@ -198,7 +202,8 @@ func (p *Planner) wanted(l *plan.Limit) float64 {
 	return max(rows, 1)
 }
 
-// keepsAll reports whether each row of a relation is in the rows of a tree at least once.
+// preservesRows reports whether every row of the relation of appears at least once in the result of the join tree
+// n.
 func (j *joining) keepsAll(n node, of *leaf) bool {
 	switch n := n.(type) {
 	case *leaf:
@@ -211,7 +216,8 @@ func (j *joining) keepsAll(n node, of *leaf) bool {
 	return false
 }
 
-// groupKeepsAll is keepsAll of a group: the others have to be parents of what is kept already, by foreign keys.
+// innerJoinPreservesRows is preservesRows for an inner join. Every other item must be a foreign key parent of a
+// relation that is already known to be preserved.
 func (j *joining) groupKeepsAll(g *group, of *leaf) bool {
 	conds := slices.Clone(g.conds)
 	var kept leaves
@@ -240,7 +246,8 @@ func (j *joining) groupKeepsAll(g *group, of *leaf) bool {
 	return len(conds) == 0
 }
 
-// surely are those relations of a tree that each of its rows has a row of: no outer join has put NULLs in its place.
+// nonNullableRelations returns the relations of a join tree that contribute to every row, because no outer join
+// replaces them with NULLs.
 func surely(n node) (all leaves) {
 	switch n := n.(type) {
 	case *leaf:
@@ -257,8 +264,8 @@ func surely(n node) (all leaves) {
 	return all
 }
 
-// isParent reports whether each row that is kept has one in a table, since a foreign key says so. It takes the conditions that say
-// which.
+// isForeignKeyParent reports whether a foreign key guarantees that every row of the kept relations has a matching
+// row in l. If so, it removes the corresponding join conditions from conds.
 func (j *joining) isParent(l *leaf, kept leaves, conds *[]condition) bool {
 	t, ok := l.rel.(*logical.Table)
 	if !ok || t.Lock != nil || t.Secure != nil || len(l.waiting) > 0 {
@@ -267,7 +274,7 @@ func (j *joining) isParent(l *leaf, kept leaves, conds *[]condition) bool {
 	var child *logical.Table
 	var from, to []int
 	var rest []condition
-	same := map[int]*expr.Column{} // columns of the table, and what they are equal to
+	same := map[int]*expr.Column{} // maps a column of l to the child column that it equals
 	for _, c := range *conds {
 		with := slices.Clone(kept)
 		with.addAll(l.self)
@@ -296,7 +303,7 @@ func (j *joining) isParent(l *leaf, kept leaves, conds *[]condition) bool {
 	if child == nil || !slices.ContainsFunc(child.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return refers(child.Table, &k, t.Table, from, to) }) {
 		return false
 	}
-	for _, c := range l.conds { // what the child's row has to fulfil, too
+	for _, c := range l.conds { // each must also be a condition on the child
 		implied := false
 		for own, b := range same {
 			if known := j.of(b.Index); comparesOnly(c.Expr, own) && known != nil {
@@ -312,7 +319,8 @@ func (j *joining) isParent(l *leaf, kept leaves, conds *[]condition) bool {
 	return true
 }
 
-// refers reports whether each row of a table has a parent, by a foreign key of just these columns.
+// guaranteesParent reports whether k is a foreign key on exactly the given columns that guarantees a parent row for
+// every row of t.
 func refers(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table, from, to []int) bool {
 	if !k.Valid() || k.Deferrable || k.Parent != parent.OID || len(k.Columns) != len(from) {
 		return false
@@ -326,7 +334,7 @@ func refers(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table, from
 	return true
 }
 
-// readFirst has a part that reads a table give its first rows alone.
+// applyTopN makes a subplan that scans a table return only its first rows.
 func (p *part) readFirst(first *firstRows) {
 	scan, ok := p.stage.(*plan.Scan)
 	if !ok {

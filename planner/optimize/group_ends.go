@@ -8,18 +8,19 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A correlated (SELECT max(ts) FROM m WHERE m.room = r.id) has become a join with the groups by room. Where the key, or an
-// index, begins with room and ts, one row of each group is enough, at the price of a request for each.
+// Decorrelation turns (SELECT max(ts) FROM m WHERE m.room = r.id) into a join with m grouped by room. If the
+// primary key or an index begins with (room, ts), reading one row per group is enough, at the cost of one request
+// per group.
 
 const (
-	// endCost is how many rows of a scan such a request costs.
+	// minMaxRequestCost is the cost of one per-group request, in scanned rows.
 	endCost = 512
-	// fewEnds are so few requests that their price does not matter.
+	// fewMinMaxRequests is the number of requests up to which their cost is negligible.
 	fewEnds = 32
 )
 
-// endsJoin is lookUpJoin for the least and greatest values of groups. It returns nil where they are not at ends of keys, or
-// where it is cheaper to read the groups whole.
+// minMaxJoin is lookUpJoin for per-group min and max values. It returns nil if the values are not at the ends of
+// key ranges, or if reading the whole groups is cheaper.
 func (j *joining) endsJoin(kind plan.JoinKind, left *part, l *leaf, on []condition) (*part, error) {
 	q, keys, rest := j.groupEnds(l, left.of, on)
 	if q == nil || !j.worthEnds(left.rows, l) {
@@ -49,8 +50,9 @@ func (j *joining) endsJoin(kind plan.JoinKind, left *part, l *leaf, on []conditi
 	return both, nil
 }
 
-// worthEnds reports whether the groups of a relation are large enough to be asked for one by one by so many rows. Without
-// statistics it is tried: the join goes over to its whole side when it has asked too often.
+// worthMinMaxJoin reports whether the groups of l are large enough to justify one request for each of asking outer
+// rows. Without statistics it assumes so, because the join switches to reading the whole right side after too many
+// requests.
 func (j *joining) worthEnds(asking float64, l *leaf) bool {
 	groups := l.rel.(*logical.Subquery).Query
 	t := groups.From.(*logical.Table)
@@ -72,10 +74,11 @@ func (j *joining) worthEnds(asking float64, l *leaf) bool {
 	return size >= endCost || size >= indexLookUpCost && asking <= fewEnds
 }
 
-// groupEnds is the query for one group of a relation: the one that the keys name, which are among the conditions of a join with
-// some other relations. It is nil unless each of its aggregates is found at an end of the group's keys.
+// minMaxGroupQuery returns a query for a single group of l. The group is selected by keys, which are equalities in
+// on between l and others. q is nil unless every aggregate can be read at one end of the group's key range.
 //
-// The query has a row of NULL aggregates where there is no group. So the relation has to be one of groupsOf.
+// The query returns a row of NULL aggregates for a group that does not exist. l must therefore come from
+// decorrelateAggregate.
 func (j *joining) groupEnds(l *leaf, others leaves, on []condition) (q *logical.Select, keys []lookUpKey, rest []condition) {
 	r, ok := l.rel.(*logical.Subquery)
 	if !ok || !j.planner.correlated[r.Query] {
@@ -123,7 +126,8 @@ func (j *joining) groupEnds(l *leaf, others leaves, on []condition) (q *logical.
 	return q, keys, rest
 }
 
-// atEnd reports whether an aggregate of the rows for which a condition holds is at an end of keys that begin with some values.
+// isKeyRangeEndpoint reports whether aggregate a, over the rows that satisfy where, can be read at one end of a key
+// range whose prefix includes keys.
 func (j *joining) atEnd(t *logical.Table, where expr.Expr, a *expr.Aggregate, keys []lookUpKey) bool {
 	if !leastOrGreatest(a) {
 		return false
@@ -144,7 +148,7 @@ func (j *joining) atEnd(t *logical.Table, where expr.Expr, a *expr.Aggregate, ke
 	return by != nil && len(by.Alternatives) == 1 && !slices.ContainsFunc(keys, func(k lookUpKey) bool { return k.place(by) < 0 })
 }
 
-// endsOf is keysOf for a relation that endsJoin can look up.
+// minMaxLookUpPaths is lookUpPaths for a relation that minMaxJoin can look up.
 func (j *joining) endsOf(l *leaf, g *group, sets func(leaves) items) []keyedJoin {
 	var others leaves
 	for r := range g.all.each {

@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// groupedJoin is lookUpJoin for a query that groups a table: only the groups are computed that some hundred rows of
-// the left side ask for, where the table's rows are found by what they are grouped by.
+// groupedLookUpJoin is lookUpJoin for a subquery that groups a table. For each batch of a few hundred left rows, it
+// computes only the matching groups. The table's rows must be accessible by a GROUP BY column.
 func (j *joining) groupedJoin(kind plan.JoinKind, left *part, l *leaf, on []condition) (*part, error) {
 	r, ok := l.rel.(*logical.Subquery)
 	if !ok || !r.Query.Grouped || len(l.waiting) > 0 {
@@ -62,8 +62,8 @@ func (j *joining) groupedJoin(kind plan.JoinKind, left *part, l *leaf, on []cond
 	return nil, nil
 }
 
-// findsFew reports whether an access finds rows by the elements of an array that has a value of each left row, and
-// is likely to be cheaper than reading all.
+// worthArrayLookUp reports whether a looks up rows by the elements of array, which holds one value per left row,
+// and is likely to be cheaper than a full scan.
 func (j *joining) findsFew(left *part, a *plan.Access, array *expr.Param) bool {
 	if a.All {
 		return finds(a, array) && j.planner.pays(left.rows*indexLookUpCost, j.planner.tableRows(a.Table))

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// findLookup finds the local index by which the fewest objects have to be looked at, for an access whose terms all
-// hold; nil where none is better than the keys.
+// findLookup returns the local index lookup that examines the fewest rows for the conjunction of terms. It returns
+// nil if no index is better than the key access a.
 func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Lookup) {
 	if a.Entries != nil || a.Keys() || len(terms) == 0 {
 		return nil
@@ -32,7 +32,7 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Look
 	return best
 }
 
-// indexLookup is findLookup by one index, if it finds fewer than least rows.
+// indexLookup returns the best lookup through a single index, or nil if none finds fewer than least rows.
 func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best *plan.Lookup) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -52,10 +52,11 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least f
 	return best
 }
 
-// maxOr bounds the look-ups that stand for one OR, and the ORs of a condition that are tried: each beside all other terms.
+// maxOrBranches limits both the lookups that replace one OR and the number of ORs tried per condition. Each OR is
+// tried together with all the other terms.
 const maxOr = 16
 
-// firstOrs are the ORs among some terms whose alternatives are worth a look, each with the other terms.
+// candidateOrs yields the ORs in terms whose branches are worth analyzing, each with the remaining terms.
 func firstOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 	return func(yield func(*expr.Or, []expr.Expr) bool) {
 		tried := 0
@@ -71,8 +72,8 @@ func firstOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 	}
 }
 
-// orLookup is a look-up for each alternative of an OR, beside which some terms hold, by an index or by the primary key; nil where one
-// has none, or all together do not find fewer than least rows.
+// orLookup returns a union of index or primary key lookups, one per branch of an OR whose sibling terms must also
+// hold. It returns nil if a branch has no lookup, or if the lookups together find least rows or more.
 func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, rows, least float64) *plan.Lookup {
 	all := &plan.Lookup{}
 	for _, x := range or.Args {
@@ -95,8 +96,8 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, ro
 	return all
 }
 
-// orderLookup has partitions find the first rows of an order by an index that has it: the one by which they look
-// for objects anyway, or any. wanted is about how many rows that are.
+// orderLookup makes the partitions read the first rows of an order from an index with that order. It prefers the
+// index that the scan already uses. wanted is the estimated number of rows needed.
 func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float64) {
 	a := s.Access
 	if !a.All {
@@ -128,8 +129,8 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float6
 	}
 }
 
-// fewInOrder reports whether the first rows that a filter accepts are surely found sooner in their order than by looking at
-// all that it accepts. In each partition as many are looked for.
+// preferOrderedIndex reports whether reading in index order until wanted rows pass the filter is clearly cheaper
+// than examining all matching rows. Every partition searches for that many rows.
 func (p *Planner) fewInOrder(s *plan.Scan, wanted float64) bool {
 	known := p.statistics(s.Table)
 	if known == nil {
@@ -140,8 +141,8 @@ func (p *Planner) fewInOrder(s *plan.Scan, wanted float64) bool {
 	return sure*partitions*wanted/share < p.tableRows(s.Table)*share
 }
 
-// indexOrder says how many keys of a look-up's index have an order, from either end: those that have one value, and at least
-// one more. NULLs of that one may be at the other end.
+// matchIndexOrder records in l how many leading index keys provide the order, forwards or backwards. These are the
+// keys fixed to one value and at least one more. The NULLs of the first unfixed key may sort at the opposite end.
 func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []command.Order) {
 	by, keys := keyedBy(nil, t, l.Index, keys)
 	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
@@ -167,8 +168,8 @@ func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []comm
 	}
 }
 
-// keyedBy is a table as if the keys of an index, and then its own, were its primary key. Keys that are expressions are
-// columns behind all others, and stand for these in the terms.
+// indexAsTable returns a copy of t whose primary key is the keys of index x followed by t's own key. Each
+// expression key becomes an extra column, which also replaces that expression in the returned terms.
 func keyedBy(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Table, []expr.Expr) {
 	by := *t
 	by.ID, by.PrimaryKey, by.Placement = object.TableID(x.OID), nil, catalog.Placement{}
@@ -201,7 +202,7 @@ func keyedBy(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []
 	return &by, terms
 }
 
-// alike reports whether two expressions over a table are the same, whatever its columns are called.
+// equalIgnoringNames reports whether two expressions over a table are equal apart from column names.
 func alike(a, b expr.Expr) bool {
 	if a.Type().OID != b.Type().OID || expr.Size(a) != expr.Size(b) {
 		return false
@@ -222,8 +223,8 @@ func unnamed(stop expr.Interrupter, e expr.Expr) expr.Expr {
 	return out
 }
 
-// impliedBy reports whether a partial index has all rows for which some terms hold. given are conditions over
-// parameters that have to hold for that.
+// predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
+// row. given holds conditions on parameters that must be true for the implication to hold.
 func impliedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	if x.Where == nil {
 		return nil, true
@@ -247,8 +248,8 @@ func impliedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (given []e
 	return given, true
 }
 
-// implies reports whether a condition follows from a term, if what is given holds. It knows those that are the same
-// but for a value, flags, and that what is compared is not NULL.
+// implies reports whether term implies c, provided that the conditions in given are true. It recognizes comparisons
+// that differ only in a value, tests of boolean columns, and IS NOT NULL on a compared column.
 func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 	if alike(term, c) {
 		return nil, true
@@ -279,7 +280,7 @@ func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 	return nil, false
 }
 
-// comparedWith is the value that a term says an expression has; nil where it says none.
+// comparedWith returns the constant that term equates with e, or nil if there is none.
 func comparedWith(term, e expr.Expr) expr.Expr {
 	call, ok := term.(*expr.Call)
 	if !ok || call.Op != "=" || len(call.Args) != 2 || !alike(call.Args[0], e) || !constant(call.Args[1]) {
@@ -288,8 +289,9 @@ func comparedWith(term, e expr.Expr) expr.Expr {
 	return call.Args[1]
 }
 
-// Arbitrates reports whether a unique index is what ON CONFLICT names by some columns and other expressions: these are its
-// keys, in any order, and it has all rows for which a condition holds (nil: all rows).
+// IsArbiterIndex reports whether the unique index x matches an ON CONFLICT target. columns and values must be
+// exactly its keys, in any order, and where must imply its predicate. where is nil if the target has no WHERE
+// clause.
 func Arbitrates(t *catalog.Table, x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
 	found := make([]bool, len(values))
 	for i := range x.Keys {

@@ -8,20 +8,20 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Disabled names ways to join, as PostgreSQL's settings enable_hashjoin, enable_mergejoin and enable_nestloop do. A
-// look-up is a nested loop.
+// DisabledJoins selects join methods to avoid, like PostgreSQL's settings enable_hashjoin, enable_mergejoin and
+// enable_nestloop. A lookup join counts as a nested loop.
 type Disabled struct{ HashJoin, MergeJoin, NestedLoop bool }
 
-// onlyLoops reports whether rows are to be looked up, or compared pair by pair, whatever that costs.
+// nestedLoopOnly reports whether joins must use lookups or pairwise comparison regardless of cost.
 func (d Disabled) onlyLoops() bool { return d.HashJoin && d.MergeJoin && !d.NestedLoop }
 
-// applied is an Apply and the parameters that its bindings fill.
+// applyParams pairs an Apply stage with the parameters that its bindings set.
 type applied struct {
 	stage  *plan.Apply
 	params []*expr.Param
 }
 
-// joined joins what was built with another node.
+// planJoin joins the subplan left with the join tree node n, and records the row estimate.
 func (j *joining) joined(kind plan.JoinKind, left *part, n node, on []condition) (*part, error) {
 	rows := j.joinedRows(kind, left.rows, j.size(n), on)
 	p, err := j.joinedBy(kind, left, n, on)
@@ -32,7 +32,7 @@ func (j *joining) joined(kind plan.JoinKind, left *part, n node, on []condition)
 	return p, err
 }
 
-// joinedBy chooses how they are joined.
+// chooseJoinMethod uses a lookup join if one applies, and otherwise reads the whole right side.
 func (j *joining) joinedBy(kind plan.JoinKind, left *part, n node, on []condition) (*part, error) {
 	if found, err := j.foundJoin(kind, left, n, on); found != nil || err != nil {
 		return found, err
@@ -44,8 +44,9 @@ func (j *joining) joinedBy(kind plan.JoinKind, left *part, n node, on []conditio
 	return j.pair(kind, left, right, on)
 }
 
-// foundJoin reads of the right side what the left one asks for; nil where it has to be read whole. Of a join that is
-// the right side itself this is the left one, to which the other is joined behind.
+// tryLookUpJoins plans a join that reads only the right rows that match left rows. It returns nil if the right side
+// must be read in full. If n is itself an outer join, its left input is looked up and its right input is joined
+// afterwards.
 func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []condition) (found *part, err error) {
 	switch n := n.(type) {
 	case *leaf:
@@ -73,14 +74,13 @@ func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []conditi
 	return found, err
 }
 
-// pair joins two parts.
 func (j *joining) pair(kind plan.JoinKind, left, right *part, on []condition) (*part, error) {
 	params, bind, err := left.bound(right)
 	if err != nil {
 		return nil, err
 	}
 	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows {
-		left, right = right, left // the right side is kept in memory
+		left, right = right, left // the right side is held in memory
 	}
 	both := j.both(kind, left, right, on)
 	if len(bind) > 0 {
@@ -98,8 +98,8 @@ func (j *joining) pair(kind plan.JoinKind, left, right *part, on []condition) (*
 	return both, nil
 }
 
-// both is the join of two parts without its stage. It has the columns of both, as the conditions
-// of the join do.
+// combinedSubplan returns the subplan for a join of left and right, without a stage. It has the columns of both
+// sides, because the join conditions use both.
 func (j *joining) both(kind plan.JoinKind, left, right *part, on []condition) *part {
 	both := &part{planner: j.planner, columns: append(left.columns[:len(left.columns):len(left.columns)], right.columns...)}
 	both.waiting = append(left.waiting[:len(left.waiting):len(left.waiting)], right.waiting...)
@@ -123,7 +123,8 @@ func (p *part) cond(conds []condition) (expr.Expr, error) {
 	return p.over(cond)
 }
 
-// independent joins two parts that do not know each other's rows, by the pairs of equal keys in the conditions.
+// uncorrelatedJoin joins two subplans that do not refer to each other's rows. The equalities in on become the join
+// keys.
 func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []condition) (*plan.Join, error) {
 	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
 	var rest []condition
@@ -167,7 +168,8 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 	return s, err
 }
 
-// equalSides are the sides of an equality between two parts, in one type; nil where it is none.
+// equalSides returns the operands of an equality between the relations in left and those in right, coerced to a
+// common type. It returns nil if c is not such an equality.
 func (j *joining) equalSides(c condition, left, right leaves) (l, r expr.Expr) {
 	call, ok := c.Expr.(*expr.Call)
 	if !ok || call.Op != "=" || len(call.Args) != 2 || expr.VolatilityOf(call) == expr.Volatile || expr.HasSubquery(call) {

@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// manyFiltered is from how many rows on it pays to send partitions a filter that is expected to leave out most of them, and
-	// manyTried from how many on it pays to be ready for one that is not.
+	// minBloomRows is the smallest scan for which it pays to send the partitions a filter that is expected to
+	// discard most rows. minSpeculativeBloomRows is the smallest scan for which it pays to prepare a filter that is
+	// not expected to.
 	manyFiltered = 2000
 	manyTried    = 50_000
-	// filteredShare is the share of the left rows that may have a match for a filter to pay.
+	// maxBloomMatchFraction is the largest fraction of left rows that may match for a filter to be worthwhile.
 	filteredShare = 0.5
 )
 
-// source is a scan whose columns come out of a relation that is joined.
+// filterableScan is a scan that supplies columns of a joined relation, and to which a join can add a Bloom filter.
 type source struct {
 	scan *plan.Scan
-	base logical.ColumnID // a column's id, less its number in the table
-	only logical.ColumnID // the one column that does; -1: all
+	base logical.ColumnID // column id minus the column's index in the table
+	only logical.ColumnID // the only column that it supplies, or -1 for all
 	of   leaves
 	rows float64
 }
 
-// sourcesOf are the scans that the columns of a query in FROM come from.
+// filterableScans returns the scans that supply the needed columns of a subquery in FROM.
 func (j *joining) sourcesOf(stage plan.Stage, base logical.ColumnID, of leaves) (all []source) {
 	for i := range stage.Width() {
 		if j.needed[base+i] == nil {
@@ -40,8 +41,8 @@ func (j *joining) sourcesOf(stage plan.Stage, base logical.ColumnID, of leaves) 
 	return all
 }
 
-// origin is the scan, and the column of its table, that a column of a stage has its values from, so that without the table's rows
-// that have a value just those of the stage are missing that have it. It is nil where there is none.
+// columnOrigin returns the scan and table column that supply a column of stage s. Removing the table rows with a
+// given value must remove exactly the stage's rows with that value. It returns nil if there is no such scan.
 func origin(s plan.Stage, column int) (*plan.Scan, int) {
 	var x expr.Expr
 	var input plan.Stage
@@ -82,25 +83,25 @@ func origin(s plan.Stage, column int) (*plan.Scan, int) {
 	return nil, 0
 }
 
-// joinKey is a pair of keys of a join.
+// joinKey is a pair of expressions that a join compares for equality.
 type joinKey struct {
 	cond        condition
-	left, right expr.Expr // by the ids of their columns
+	left, right expr.Expr // refer to columns by id
 }
 
-// keyFilter is a semi-join filter that a join could have.
+// bloomCandidate is a semi-join (Bloom) filter that a join could use.
 type keyFilter struct {
 	key      int
 	from     source
-	most     float64 // right rows up to which it pays
-	expected bool    // there should be no more
+	most     float64 // the filter pays off up to this many right rows
+	expected bool    // the estimated right rows are below maxRightRows
 }
 
-// bestFilter finds the semi-join filter that leaves out the most left rows; nil where none is worth it.
+// bestFilter returns the semi-join filter that discards the most left rows, or nil if none is worthwhile.
 func (j *joining) bestFilter(keys []joinKey, left, right *part) (best *keyFilter) {
 	for i, key := range keys {
 		column := keptColumn(key.left)
-		if column == nil { // it could fail, or be something for the NULLs of an outer join
+		if column == nil { // an expression could fail, or be non-NULL for an outer join's NULLs
 			continue
 		}
 		of := j.condition(key.left).of
@@ -117,16 +118,16 @@ func (j *joining) bestFilter(keys []joinKey, left, right *part) (best *keyFilter
 	return best
 }
 
-// addFilter makes a semi-join filter.
+// addFilter adds the semi-join filter f to its scan and returns the description for the join stage.
 func (p *Planner) addFilter(keys []joinKey, f *keyFilter) (*plan.KeyFilter, error) {
 	out := &plan.KeyFilter{Key: f.key, Most: int(f.most), Param: p.Outer(datum.Bytea)}
 	p.filters = append(p.filters, out.Param)
 	return out, f.from.filter(keys[f.key].left, out.Param)
 }
 
-// filterRight gives a join a filter of its right rows, if its left ones may be few enough.
+// filterRight adds a semi-join filter on the right rows of a join, if the left side may be small enough.
 func (j *joining) filterRight(s *plan.Join, keys []joinKey, left, right *part) (err error) {
-	const wrong = 8 // estimates know nothing of the filters that joins above will make
+	const wrong = 8 // error margin: estimates ignore the filters that later joins add
 	if s.Kind == plan.InnerJoin || s.Kind == plan.FullJoin || s.Sorted && j.wantsFirst {
 		return nil
 	}
@@ -139,14 +140,14 @@ func (j *joining) filterRight(s *plan.Join, keys []joinKey, left, right *part) (
 		return nil
 	}
 	key := keys[f.key].left
-	if s.RightFilter, err = j.planner.addFilter(swapped, f); err == nil { // a merge has put the keys into another order
+	if s.RightFilter, err = j.planner.addFilter(swapped, f); err == nil { // a merge join may have reordered the keys
 		key, err = left.over(key)
 		s.RightFilter.Key = slices.IndexFunc(s.LeftKeys, func(x expr.Expr) bool { return err == nil && expr.Same(x, key) })
 	}
 	return err
 }
 
-// filter has partitions leave out the rows whose key is not in a Bloom filter.
+// addBloomFilter makes the partitions skip rows whose key is not in the Bloom filter.
 func (s source) filter(key expr.Expr, bloom *expr.Param) error {
 	key, err := expr.MapColumns(key, func(id logical.ColumnID) int { return id - s.base })
 	if err != nil {

@@ -9,17 +9,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Bounds on how far a condition is taken apart.
+// Limits on the analysis of a condition.
 const (
-	maxAlternatives = 20_000  // alternatives of one access
-	maxCombinations = 200_000 // pairs of alternatives that are combined
-	maxCombined     = 64      // alternatives of several conditions that are more than there are in them
-	maxProduct      = 4_096   // keys that one alternative of constants names
-	maxTimesArray   = 16      // values beside an array of unknown length
+	maxAlternatives = 20_000  // alternatives per access
+	maxCombinations = 200_000 // total pairs of alternatives combined
+	maxCombined     = 64      // result size of a combination that increases the alternatives
+	maxProduct      = 4_096   // keys that one alternative of constants may expand to
+	maxTimesArray   = 16      // values combined with an array of unknown length
 )
 
-// Restrict finds the keys that the conditions of a statement name, and leaves to its program what the
-// keys do not say. secure is that of row level security; nil is none, of where as well.
+// ChooseAccess derives the key or index access for a statement's conditions on t. It stores the conditions that the
+// access does not enforce in to.Filter. secure is the row security condition. Both secure and where may be nil.
 func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where expr.Expr) (*plan.Access, error) {
 	guards, err := p.terms(secure)
 	if err != nil {
@@ -55,8 +55,8 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 	return a, err
 }
 
-// guarded is a filter behind the conditions of row level security. What is not true ends the evaluation: of a
-// row that is hidden, nothing that the client has written is computed.
+// securedFilter returns the conjunction of the row security conditions in guard and the terms in filter. Evaluation
+// stops if guard is not true, so the client's expressions never run on a hidden row.
 func (p *Planner) guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 	if len(guard) > 0 {
 		x, err := expr.NewAnd(guard...)
@@ -74,8 +74,9 @@ func (p *Planner) guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 	return expr.NewAndWithin(p.Folder.Interrupt, filter)
 }
 
-// findEntries finds a global index of which the terms of a condition give all keys, a unique one if there is one. They stay
-// in the filter. Where they fix the group, its partition finds the rows by the index's local entries, in one step.
+// findGlobalIndex looks for a global index whose keys are all fixed by terms, and prefers a unique one. The terms
+// stay in the filter. An index that includes the placement group columns is skipped, because the group's partition
+// finds those rows in one step through the index's local entries.
 func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
@@ -100,7 +101,8 @@ func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 	}
 }
 
-// findAnyEntries finds unique global indexes, or keys, for all alternatives of an OR, beside which some terms hold.
+// findGlobalIndexesForOr looks for a unique global index or a primary key access for every branch of an OR. Each
+// branch is analyzed together with the other terms of the condition.
 func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr) {
 	var all []*plan.Access
 	first := -1
@@ -122,9 +124,9 @@ func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr
 	}
 }
 
-// findKeys finds the keys that the terms of a condition name, all of which hold. What the keys do not
-// say is left: in the places of terms that they do say is nil. nulls says that rows are found also where the
-// columns of the key are NULL.
+// findKeys derives a key access from the conjunction of terms. left holds the terms that still need a filter, with
+// nil in place of each term that the access fully enforces. nulls is true if rows with NULL key columns can also be
+// found, as in an index.
 func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	if a, left = p.certainKeys(t, terms, nulls); a.Keys() {
 		return a, left
@@ -146,7 +148,7 @@ func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *
 	return a, left
 }
 
-// certainKeys is findKeys without what holds only for some values of the parameters.
+// unconditionalKeys is findKeys without the accesses that apply only for certain parameter values.
 func (p *Planner) certainKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	a = &plan.Access{Table: t}
 	k := keyFinder{planner: p, table: t, lossy: make([]bool, len(terms)), nulls: nulls}
@@ -155,7 +157,7 @@ func (p *Planner) certainKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (
 	alternatives := []keyed{make(keyed, len(t.PrimaryKey))}
 	any := false
 	for i, term := range terms {
-		if p.alive() != nil { // the other terms are left
+		if p.alive() != nil { // the remaining terms stay in the filter
 			break
 		}
 		alts, ok := k.find(term, i)
@@ -181,7 +183,7 @@ func (p *Planner) certainKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (
 	return a, left
 }
 
-// terms are the parts of a condition that all have to hold; nil is none.
+// foldedConjuncts folds e and splits it into its AND terms. It returns nil if e is nil or always true.
 func (p *Planner) terms(e expr.Expr) ([]expr.Expr, error) {
 	if e == nil {
 		return nil, nil
@@ -205,11 +207,11 @@ func conjuncts(e expr.Expr) []expr.Expr {
 	return []expr.Expr{e}
 }
 
-// keyed is a conjunction: a condition for each column of the key.
+// keyConjunction is a conjunction with one condition per key column.
 type keyed []columnCond
 
-// columnCond is a condition on one column of the key: all parts of it hold. They tell from
-// which term of the whole condition they come.
+// columnCond is a conjunction of a value list and bounds on one key column. Each part records the index of the term
+// that it came from.
 type columnCond struct {
 	values       *plan.KeyValues
 	valuesFrom   int
@@ -221,19 +223,19 @@ type bound struct {
 	from int
 }
 
-// keyFinder takes a condition apart. lossy marks the terms that the keys found
-// say less than.
+// keyFinder extracts key conditions from the terms of a condition. lossy marks the terms that the key conditions do
+// not fully enforce.
 type keyFinder struct {
 	planner  *Planner
 	table    *catalog.Table
 	lossy    []bool
-	combined int  // pairs of alternatives
-	nullable bool // the columns of the key may be NULL, and
-	nulls    bool // such rows have keys
+	combined int  // pairs of alternatives combined so far
+	nullable bool // a key column may be NULL
+	nulls    bool // rows with NULL key columns have keys too
 }
 
-// find returns the alternatives of a condition; none means that it is never
-// true. ok is false where it says nothing about the key.
+// find converts e into a disjunction of key conditions. An empty result means that e is never true. ok is false if
+// e does not constrain the key.
 func (k *keyFinder) find(e expr.Expr, term int) (alts []keyed, ok bool) {
 	switch e := e.(type) {
 	case *expr.Const:
@@ -273,8 +275,8 @@ func (k *keyFinder) find(e expr.Expr, term int) (alts []keyed, ok bool) {
 	return nil, false
 }
 
-// combines reports whether each of some alternatives may be combined with each of others: what
-// comes out is not much more than what went in, and it was not done too often.
+// mayCombine reports whether the cross product of a and b is allowed. The result must not be much larger than the
+// inputs, and the total work must stay within maxCombinations.
 func (k *keyFinder) combines(a, b []keyed) bool {
 	n := len(a) * len(b)
 	k.combined += n
@@ -309,7 +311,7 @@ func (k *keyFinder) or(args []expr.Expr, term int) (alts []keyed, ok bool) {
 	return alts, true
 }
 
-// comparison is column op value, or value op column.
+// comparison handles "column op value" and "value op column".
 func (k *keyFinder) comparison(op string, l, r expr.Expr, term int) ([]keyed, bool) {
 	if i, ok := k.column(l); ok {
 		return k.compareOrNear(i, op, r, term)
@@ -334,7 +336,8 @@ func mirror(op string) string {
 	return op
 }
 
-// compareOrNear is compare, also for a point in time of another type than the column's: the filter does the rest.
+// compareOrNear is compare that also accepts a date or time value of a different type than the column. The range is
+// then approximate, and the filter rechecks it.
 func (k *keyFinder) compareOrNear(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
 	switch {
 	case k.value(value, value.Type(), column):
@@ -354,7 +357,7 @@ func (k *keyFinder) compareOrNear(column int, op string, value expr.Expr, term i
 	return k.compare(column, op, value, term)
 }
 
-// compare is column op value, for a value that can be looked up.
+// compare handles "column op value" for a value that can be looked up.
 func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
 	alt := make(keyed, len(k.table.PrimaryKey))
 	c := &alt[column]
@@ -374,10 +377,10 @@ func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([
 	return []keyed{alt}, true
 }
 
-// notNull leaves out NULL, which comes behind all values.
+// notNullBound returns an upper bound that excludes NULL, which sorts after all values.
 func notNull(term int) []bound { return []bound{{plan.Bound{NotNull: true}, term}} }
 
-// null is column IS NULL, or IS NOT NULL.
+// nullTest handles "column IS NULL" and "column IS NOT NULL".
 func (k *keyFinder) null(column int, not bool, term int) []keyed {
 	alt := make(keyed, len(k.table.PrimaryKey))
 	if not {
@@ -389,7 +392,7 @@ func (k *keyFinder) null(column int, not bool, term int) []keyed {
 	return []keyed{alt}
 }
 
-// patternOf tells how a call matches a text with a pattern that may say how it begins.
+// patternOf returns the kind of pattern that c matches against, if such a pattern can fix a prefix of the text.
 func patternOf(c *expr.Call) plan.Pattern {
 	switch {
 	case len(c.Args) != 2:
@@ -403,8 +406,8 @@ func patternOf(c *expr.Call) plan.Pattern {
 	return plan.NoPattern
 }
 
-// beginning is column LIKE pattern and its kin: the texts that begin as the pattern does.
-// The filter does the rest.
+// prefixMatch handles LIKE and similar operators by scanning the range of texts with the pattern's fixed prefix.
+// The filter rechecks the pattern.
 func (k *keyFinder) beginning(p plan.Pattern, text, pattern expr.Expr, term int) ([]keyed, bool) {
 	column, ok := k.column(text)
 	if kind := text.Type().Kind(); !ok || !k.value(pattern, pattern.Type(), column) || kind != datum.KindText && kind != datum.KindBytes {
@@ -449,7 +452,7 @@ func (k *keyFinder) anyOf(e *expr.AnyAll, term int) ([]keyed, bool) {
 	return []keyed{alt}, true
 }
 
-// rows is (a, b) < (x, y) and its kin: a < x, or a = x and b < y.
+// rowComparison handles row comparisons. For example, (a, b) < (x, y) becomes a < x OR a = x AND b < y.
 func (k *keyFinder) rows(e *expr.RowCompare, term int) ([]keyed, bool) {
 	op, left, right := e.Op, e.Left, e.Right
 	if _, ok := k.column(left[0]); !ok {
@@ -460,7 +463,7 @@ func (k *keyFinder) rows(e *expr.RowCompare, term int) ([]keyed, bool) {
 	for i := range left {
 		column, ok := k.column(left[i])
 		if !ok || !k.value(right[i], right[i].Type(), column) || equal[0][column].values != nil {
-			// Rows that are equal so far may or may not belong to it.
+			// Rows that are equal in the preceding columns may or may not match, so the filter must recheck.
 			k.lossy[term] = true
 			if near, ok := k.comparison(op[:1]+"=", left[i], right[i], term); ok {
 				equal = k.intersect(equal, near)
@@ -483,8 +486,8 @@ func (k *keyFinder) rows(e *expr.RowCompare, term int) ([]keyed, bool) {
 
 func (k *keyFinder) column(e expr.Expr) (int, bool) { return keyColumn(k.table, e) }
 
-// keyColumn reports which column of the key an expression is, maybe behind a cast
-// that keeps order and equality.
+// keyColumn returns the position in t's primary key of the column that e refers to, ignoring casts that preserve
+// order and equality.
 func keyColumn(t *catalog.Table, e expr.Expr) (int, bool) {
 	c := keptColumn(e)
 	if c == nil {
@@ -494,7 +497,8 @@ func keyColumn(t *catalog.Table, e expr.Expr) (int, bool) {
 	return i, i >= 0
 }
 
-// keptColumn is the column that an expression is, maybe behind a cast that keeps different values different; nil: none.
+// underlyingColumn returns the column that x refers to, ignoring casts that preserve order and equality. It returns
+// nil if x is not a column.
 func keptColumn(x expr.Expr) *expr.Column {
 	for {
 		cast, ok := x.(*expr.Cast)
@@ -507,8 +511,7 @@ func keptColumn(x expr.Expr) *expr.Column {
 	return column
 }
 
-// keepsOrder reports whether a cast maps different values to different values in
-// the same order, and never fails.
+// keepsOrder reports whether a cast never fails and maps distinct values to distinct values in the same order.
 func keepsOrder(from, to datum.Type) bool {
 	if to.Mod >= 0 {
 		return false
@@ -533,8 +536,8 @@ func keepsOrder(from, to datum.Type) bool {
 	return stringy(from) && stringy(to)
 }
 
-// value reports whether an expression of the type can be looked up in a column
-// of the key: it does not depend on the row, and not on chance.
+// isLookUpValue reports whether e, of type t, can be looked up in a key column. It must be comparable with the
+// column, independent of the row and not volatile.
 func (k *keyFinder) value(e expr.Expr, t datum.Type, column int) bool {
 	if !plan.Comparable(k.table.Columns[k.table.PrimaryKey[column]].Type, t) {
 		return false
@@ -542,7 +545,7 @@ func (k *keyFinder) value(e expr.Expr, t datum.Type, column int) bool {
 	return constant(e)
 }
 
-// constant reports whether an expression has one value in one execution.
+// isRuntimeConstant reports whether e has a single value throughout one execution.
 func constant(e expr.Expr) bool {
 	return !expr.HasColumns(e) && expr.VolatilityOf(e) != expr.Volatile
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// intersect combines two conditions: each alternative with each.
+// intersect returns the conjunction of two disjunctions by combining every pair of alternatives.
 func (k *keyFinder) intersect(a, b []keyed) []keyed {
 	out := make([]keyed, 0, len(a)*len(b))
 	for _, x := range a {
@@ -22,7 +22,7 @@ func (k *keyFinder) intersect(a, b []keyed) []keyed {
 	return out
 }
 
-// both is the conjunction of two; false if no row can satisfy it.
+// conjoin returns the conjunction of x and y, or false if no row can satisfy it.
 func (k *keyFinder) both(x, y keyed) (keyed, bool) {
 	out := make(keyed, len(x))
 	for i := range x {
@@ -46,7 +46,7 @@ func (k *keyFinder) both(x, y keyed) (keyed, bool) {
 	return out, true
 }
 
-// maxBounds is how many bounds a column has at one end. The filter does the work of more.
+// maxBounds is the maximum number of lower or upper bounds per column. Further bounds are left to the filter.
 const maxBounds = 8
 
 func (k *keyFinder) allBounds(a, b []bound) []bound {
@@ -63,7 +63,7 @@ func (k *keyFinder) allBounds(a, b []bound) []bound {
 	return a
 }
 
-// count is how many values there are; an array counts as many.
+// valueCount returns the number of values in v. An array counts as a large number.
 func count(v *plan.KeyValues) int {
 	if v.Array != nil {
 		return maxProduct
@@ -71,7 +71,7 @@ func count(v *plan.KeyValues) int {
 	return len(v.Exprs)
 }
 
-// disjoint reports whether two lists of constants have nothing in common.
+// disjoint reports whether two lists of constants are known to have no value in common.
 func disjoint(a, b *plan.KeyValues) bool {
 	if a.Array != nil || b.Array != nil || a.Null || b.Null || !a.Type.Is(b.Type) || len(a.Exprs)*len(b.Exprs) > maxProduct {
 		return false
@@ -88,9 +88,8 @@ func disjoint(a, b *plan.KeyValues) bool {
 	return true
 }
 
-// finish turns conjunctions into alternatives of an access: values for the first
-// columns of the key, bounds for the next. False if one says nothing about the
-// first column.
+// finish converts the conjunctions into alternatives of the access a. Each has values for a prefix of the key and
+// bounds for the next column. It returns false if a conjunction does not constrain the first column.
 func (k *keyFinder) finish(a *plan.Access, list []keyed) bool {
 	for _, alt := range list {
 		var out plan.Alternative
@@ -105,7 +104,7 @@ func (k *keyFinder) finish(a *plan.Access, list []keyed) bool {
 			if arrays+array > 0 {
 				limit = maxTimesArray
 			}
-			// One list alone may be of any length.
+			// A single list may have any length.
 			if arrays+array > 1 || i > 0 && product*more > max(limit, product) {
 				break
 			}
@@ -138,8 +137,8 @@ func (k *keyFinder) finish(a *plan.Access, list []keyed) bool {
 	return true
 }
 
-// bridgeNulls lets NULLs in where they lie between the alternatives of (a, b) > (x, y): these are one range then, which
-// can be read in its order. The filter of a look-up leaves them out.
+// bridgeNulls admits the NULLs that lie between the alternatives of (a, b) > (x, y). The alternatives then form one
+// contiguous range, which can be read in order. The lookup's filter discards the NULLs.
 func bridgeNulls(alts []plan.Alternative) {
 	shortest := math.MaxInt
 	for _, alt := range alts {
@@ -152,7 +151,7 @@ func bridgeNulls(alts []plan.Alternative) {
 	}
 }
 
-// lose leaves bounds to the filter.
+// markLossy leaves the terms that produced the bounds to the filter.
 func (k *keyFinder) lose(list []bound) {
 	for _, b := range list {
 		k.lossy[b.from] = true

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// leaves is a set of the relations of a query, by number.
+// relationSet is a bit set of a query's relations, indexed by leaf number.
 type leaves []uint64
 
 func (s leaves) has(i int) bool { return i>>6 < len(s) && s[i>>6]&(1<<(i&63)) != 0 }
@@ -29,7 +29,6 @@ func (s *leaves) addAll(t leaves) {
 	}
 }
 
-// within reports whether all of s are in t.
 func (s leaves) within(t leaves) bool {
 	for i, w := range s {
 		if w == 0 {
@@ -51,7 +50,7 @@ func (s leaves) meets(t leaves) bool {
 	return false
 }
 
-// first is the lowest number; -1 where there is none.
+// first returns the lowest number in the set, or -1 if the set is empty.
 func (s leaves) first() int {
 	for i, w := range s {
 		if w != 0 {
@@ -63,17 +62,18 @@ func (s leaves) first() int {
 
 func (s leaves) empty() bool { return !s.meets(s) }
 
-// condition is a condition and the relations whose columns it has.
+// condition is a predicate together with the relations whose columns it uses.
 type condition struct {
 	expr.Expr
 	of leaves
-	// rank is its place among those of the statement: those of ON, and of queries in FROM, come before those around them.
+	// rank is the condition's position in evaluation order. Conditions of ON clauses and of subqueries in FROM come
+	// before those of the enclosing query.
 	rank int
 }
 
-// numbered finds relations by their columns.
+// columnOwners maps column ids to the relations that they belong to.
 type numbered struct {
-	bases []logical.ColumnID // ascending
+	bases []logical.ColumnID // first column id of each relation, ascending
 	leaf  []*leaf
 }
 
@@ -86,7 +86,7 @@ func (n *numbered) add(base logical.ColumnID, l *leaf) {
 	n.bases[i], n.leaf[i] = base, l
 }
 
-// of is the relation that a column belongs to; nil: none of the query's.
+// leafOf returns the relation that a column belongs to, or nil if the column is not from this query.
 func (n *numbered) of(c logical.ColumnID) *leaf {
 	i := sort.SearchInts(n.bases, c+1) - 1
 	if i < 0 {
@@ -98,7 +98,7 @@ func (n *numbered) of(c logical.ColumnID) *leaf {
 func (j *joining) condition(x expr.Expr) condition {
 	j.conditioned++
 	c := condition{Expr: x, rank: j.conditioned}
-	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
+	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // if cancelled, the next planning step fails
 		if col, ok := e.(*expr.Column); ok {
 			if l := j.of(col.Index); l != nil {
 				c.of.add(l.number)

@@ -11,10 +11,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A scan locks the rows that it gives. Where a join, a condition or a LIMIT above it may drop some of them, it reads without
-// locks, and a plan.LockRows locks those that are left.
+// A scan locks the rows that it returns. If a join, filter or LIMIT above the scan may discard some of them, the
+// scan reads without locks, and a plan.LockRows stage locks the remaining rows.
 
-// lockOf is how a relation is locked; nil: not at all.
+// lockOf returns the locking clause of a relation, or nil if it has none.
 func (l *leaf) lockOf() *plan.Lock {
 	if t, ok := l.rel.(*logical.Table); ok {
 		return t.Lock
@@ -22,8 +22,9 @@ func (l *leaf) lockOf() *plan.Lock {
 	return nil
 }
 
-// lockedLater are the tables that a LockRows over a tree reads again, and those of them that are read as drafts; none where
-// the scans can do the locking.
+// tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again. drafts is the
+// subset whose scans are tentative (plan.Scan.Draft), so that only the returned rows enter the read set. It returns
+// nil if the scans can do the locking themselves.
 func (j *joining) lockedLater(tree node, q *logical.Select) (tables []*leaf, drafts leaves) {
 	var skipping leaves
 	drops := q.Limit != nil
@@ -50,7 +51,8 @@ func (j *joining) lockedLater(tree node, q *logical.Select) (tables []*leaf, dra
 	return tables, drafts
 }
 
-// determined adds to some relations the tables of which a tree has just one row for each of theirs, by a unique key.
+// addUniquelyJoined adds to known the tables that are joined to it on a unique key, transitively. Each has exactly
+// one row per row of the known relations.
 func (j *joining) determined(tree node, known leaves) leaves {
 	conds := innerConditions(tree)
 	for more := !known.empty(); more; {
@@ -77,7 +79,7 @@ func (j *joining) determined(tree node, known leaves) leaves {
 	return known
 }
 
-// innerConditions are conditions of joins that hold for all rows of a tree.
+// innerConditions returns the join conditions that are true for every row of a join tree.
 func innerConditions(n node) (conds []condition) {
 	switch n := n.(type) {
 	case *outerJoin:
@@ -93,7 +95,8 @@ func innerConditions(n node) (conds []condition) {
 	return conds
 }
 
-// identifying are the columns by which an object is found again: its key, and its revision where all of it has to be what it was.
+// identifyingColumns returns the columns needed to read a row again. These are its key and, if the whole row must
+// be unchanged, its revision.
 func identifying(t *logical.Table) (columns []*expr.Column) {
 	for _, k := range t.Table.PrimaryKey {
 		c := &t.Table.Columns[k]
@@ -106,7 +109,8 @@ func identifying(t *logical.Table) (columns []*expr.Column) {
 	return columns
 }
 
-// keepsFound reports whether a join ends with looking up rows of a locked table by their keys, and gives all that it finds.
+// returnsAllLookedUpRows reports whether s is a join that looks up rows of a locked table by key and returns every
+// row that it finds.
 func keepsFound(s plan.Stage) bool {
 	join, ok := s.(*plan.Join)
 	if !ok || join.Arrays == nil || join.Cond != nil || join.Kind != plan.InnerJoin {
@@ -116,13 +120,13 @@ func keepsFound(s plan.Stage) bool {
 	return ok && scan.Lock != nil && scan.Access.Keys()
 }
 
-// rowLocking is a LockRows that has no place in the stages yet.
+// pendingRowLocks is a LockRows stage that has not been inserted into the plan yet.
 type rowLocking struct {
 	stage   *plan.LockRows
-	columns [][]expr.Expr // of each of its tables, over the rows of the join
+	columns [][]expr.Expr // for each locked table, its columns in the joined row
 }
 
-// lockRows has the scans of some tables leave the locking to a stage over the rows of their join.
+// lockRows moves the locking of the given tables from their scans to a stage above the join.
 func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocking, error) {
 	out := &rowLocking{stage: &plan.LockRows{}}
 	for _, l := range tables {
@@ -157,7 +161,7 @@ func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocki
 	return out, nil
 }
 
-// carry adds to the columns of some rows those that the locking needs.
+// appendLockColumns extends the projection rows with the columns that locking needs.
 func (r *rowLocking) carry(rows []expr.Expr) []expr.Expr {
 	places := map[int]int{}
 	for at, x := range rows {
@@ -178,7 +182,7 @@ func (r *rowLocking) carry(rows []expr.Expr) []expr.Expr {
 	return rows
 }
 
-// lockAll locks all rows of the join, before they are grouped.
+// lockAll locks every row of the join before grouping.
 func (p *pipeline) lockAll() {
 	for i, columns := range p.locks.columns {
 		t := &p.locks.stage.Tables[i]
@@ -189,12 +193,12 @@ func (p *pipeline) lockAll() {
 	p.lock(nil)
 }
 
-// lockFirst sorts rows, and locks as many as the query's limit needs.
+// lockFirst sorts the rows and locks as many as the query's LIMIT needs.
 func (p *pipeline) lockFirst(order []command.Order) {
 	if len(order) > 0 {
-		p.stage = &plan.Sort{Input: p.stage, Order: order} // of all rows: the first ones may be left out
+		p.stage = &plan.Sort{Input: p.stage, Order: order} // a full sort, because locking may skip the first rows
 	}
-	if l := p.q.Limit; l == nil || !l.WithTies { // how many ties there are the limit alone knows: they are locked above it
+	if l := p.q.Limit; l == nil || !l.WithTies { // only the Limit stage knows the ties, so they are locked above it
 		p.lock(p.bounded())
 	}
 }

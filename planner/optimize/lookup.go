@@ -8,22 +8,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// lookUp is a join that reads its right side by keys of the left one, and the parameters that
-// hold arrays of these.
+// lookUpJoinParams pairs a lookup join with the parameters that hold the arrays of left-side keys.
 type lookUp struct {
 	stage  *plan.Join
 	arrays []*expr.Param
 }
 
-// lookUpKey is a column of a table's key that equals a value of the left side.
+// lookUpKey is an equality between a key column of the right table and a value of the left side.
 type lookUpKey struct {
 	cond        condition
-	left, right expr.Expr   // of one type
-	value       *expr.Param // stands for the value while the keys are looked for
+	left, right expr.Expr   // coerced to a common type
+	value       *expr.Param // placeholder for the left value during key analysis
 }
 
-// lookUpJoin reads a table by the keys that follow from the left side, some hundred rows at a time.
-// It returns nil where the keys do not, or where reading the whole table is likely to be cheaper.
+// lookUpJoin plans a join that fetches right rows by key, for a few hundred left rows at a time. It returns nil if
+// the left side does not determine the keys, or if a full scan is likely to be cheaper.
 func (j *joining) lookUpJoin(kind plan.JoinKind, left *part, l *leaf, on []condition) (*part, error) {
 	t, ok := l.rel.(*logical.Table)
 	if !ok || len(l.waiting) > 0 {
@@ -39,7 +38,7 @@ func (j *joining) lookUpJoin(kind plan.JoinKind, left *part, l *leaf, on []condi
 		for _, k := range keys {
 			if k.place(scan.Access) >= 0 {
 				used = append(used, k)
-			} else { // it finds no object, and is compared
+			} else { // not usable for the lookup; keep it as a join condition
 				rest = append(rest, k.cond)
 			}
 		}
@@ -55,7 +54,7 @@ func (j *joining) lookUpJoin(kind plan.JoinKind, left *part, l *leaf, on []condi
 	return nil, nil
 }
 
-// lookUpKeys takes those of a join's conditions that say what a column of the table's key is.
+// lookUpKeys splits the join conditions into equalities on key columns of t and the rest.
 func (j *joining) lookUpKeys(t *logical.Table, left *part, l *leaf, on []condition) (keys []lookUpKey, rest []condition) {
 	known := map[int]bool{}
 	for _, c := range on {
@@ -77,7 +76,8 @@ func (j *joining) lookUpKeys(t *logical.Table, left *part, l *leaf, on []conditi
 	return keys, rest
 }
 
-// keyScan finds the objects that one left row means; nil where that is no single list of keys.
+// keyScan returns the scan that finds the matches of one left row. It returns nil unless the access has exactly one
+// key alternative.
 func (j *joining) keyScan(t *logical.Table, l *leaf, keys []lookUpKey) (*plan.Scan, error) {
 	var conds []condition
 	for _, c := range l.conds {
@@ -103,7 +103,7 @@ func (j *joining) keyScan(t *logical.Table, l *leaf, keys []lookUpKey) (*plan.Sc
 	return scan, nil
 }
 
-// place is the column of the key that an access finds by the value; -1: none.
+// prefixPosition returns the key column that the access a matches against k.value, or -1 if there is none.
 func (k *lookUpKey) place(a *plan.Access) int {
 	for i, v := range a.Alternatives[0].Prefix {
 		if len(v.Exprs) != 1 {
@@ -116,7 +116,8 @@ func (k *lookUpKey) place(a *plan.Access) int {
 	return -1
 }
 
-// arrays reports whether an access can be by arrays of values: with several, all else has one value.
+// canUseKeyArrays reports whether the lookup values can be replaced with arrays. With several keys, every other
+// prefix column must have a single value.
 func arrays(a *plan.Access, keys []lookUpKey) bool {
 	for _, v := range a.Alternatives[0].Prefix {
 		if len(keys) > 1 && (v.Array != nil || len(v.Exprs) != 1) {
@@ -131,24 +132,24 @@ func arrays(a *plan.Access, keys []lookUpKey) bool {
 	return true
 }
 
-// worthLookUp reports whether there are few enough rows on the left to ask for each.
+// worthLookUp reports whether the left side has few enough rows for one lookup per row.
 func (j *joining) worthLookUp(left *part, t *logical.Table, a *plan.Access) bool {
 	cost := left.rows * j.planner.prefixLookUpCost(t)
 	if a.Keys() {
 		cost = left.rows * lookUpCost
 	}
-	for _, v := range a.Alternatives[0].Prefix { // each with all other values that the key may have
+	for _, v := range a.Alternatives[0].Prefix { // one lookup per combination of key values
 		cost *= float64(max(len(v.Exprs), 1))
 	}
 	return j.planner.pays(cost, j.planner.readingAll(t))
 }
 
-// pays reports whether look-ups are to be preferred to reading all rows, at these costs.
+// preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.
 func (p *Planner) pays(lookUps, all float64) bool { return lookUps < all || p.Disabled.onlyLoops() }
 
 func (j *joining) lookedUp(kind plan.JoinKind, left *part, l *leaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*part, error) {
 	a := scan.Access
-	a.Optional = nil // they name the values that the arrays replace
+	a.Optional = nil // these refer to the placeholders that the arrays replace
 	arrays := make([]*expr.Param, len(keys))
 	a.Alternatives[0].Paired = len(keys) > 1
 	for i, k := range keys {
@@ -160,7 +161,7 @@ func (j *joining) lookedUp(kind plan.JoinKind, left *part, l *leaf, keys []lookU
 	return j.joinFound(kind, left, l, keys, arrays, on, scan)
 }
 
-// joinFound joins the left side with a scan that finds objects by arrays of keys.
+// joinWithArrayScan joins the left side with a scan that finds rows by arrays of keys.
 func (j *joining) joinFound(kind plan.JoinKind, left *part, l *leaf, keys []lookUpKey, arrays []*expr.Param, on []condition, scan *plan.Scan) (*part, error) {
 	right := &part{planner: j.planner, of: l.self}
 	var here []condition
@@ -176,10 +177,10 @@ func (j *joining) joinFound(kind plan.JoinKind, left *part, l *leaf, keys []look
 	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
 }
 
-// joinBatches joins the left side with one that is read anew for some hundred of its rows at a time, by arrays of
-// their keys. That is the relation l, which reads t.
+// joinBatches builds a join that runs the right side once per batch of a few hundred left rows, passing their keys
+// as arrays. The right side is the relation l, which reads table t.
 func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, l *leaf, t *logical.Table, keys []lookUpKey, arrays []*expr.Param, on []condition) (*part, error) {
-	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage, Arrays: []int{}} // see Number
+	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage, Arrays: []int{}} // filled in by NumberOuterParams
 	both := j.both(kind, left, right, on)
 	both.stage = s
 	var err error
@@ -207,14 +208,14 @@ func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, l *leaf, t 
 	return both, nil
 }
 
-// wholeSide is what a look-up join reads of a relation over a table where it meets far more rows than expected; nil where it
-// has to go on as it has begun.
+// fullScanFallback returns the plan that a lookup join switches to if the left side has far more rows than
+// estimated. It returns nil if the join must not switch.
 func (j *joining) wholeSide(l *leaf, t *logical.Table) (*plan.WholeSide, error) {
 	if t.Lock != nil || j.planner.Disabled.HashJoin {
 		return nil, nil
 	}
 	all := *l
-	all.first = nil // rows that were looked up may lie behind the first ones
+	all.first = nil // a looked-up row may lie beyond the top N
 	whole, err := j.leafPart(&all, nil)
 	if err != nil {
 		return nil, err
@@ -222,8 +223,8 @@ func (j *joining) wholeSide(l *leaf, t *logical.Table) (*plan.WholeSide, error) 
 	return &plan.WholeSide{Stage: whole.stage, Table: t.Table, KeyCost: lookUpCost}, nil
 }
 
-// indexJoin is lookUpJoin by an index: the rows are asked for that have one of some hundred values of the left side
-// in a column.
+// indexJoin is lookUpJoin through an index. It fetches the rows whose indexed column equals one of a batch of left
+// values.
 func (j *joining) indexJoin(kind plan.JoinKind, left *part, l *leaf, on []condition) (*part, error) {
 	t, ok := l.rel.(*logical.Table)
 	if !ok || len(l.waiting) > 0 || len(t.Table.Indexes) == 0 || !j.planner.pays(left.rows*indexLookUpCost, j.planner.readingAll(t)) {
@@ -257,7 +258,7 @@ func (j *joining) indexJoin(kind plan.JoinKind, left *part, l *leaf, on []condit
 		if err != nil {
 			return nil, err
 		}
-		if !finds(scan.Access, array) { // there are few keys, whatever other conditions find
+		if !finds(scan.Access, array) { // the keys are few, so prefer their index to that of other conditions
 			among, err := expr.MapColumnsWithin(j.planner.Folder.Interrupt, among, func(id logical.ColumnID) int { return id - t.Base })
 			if err != nil {
 				return nil, err
@@ -272,7 +273,7 @@ func (j *joining) indexJoin(kind plan.JoinKind, left *part, l *leaf, on []condit
 	return nil, nil
 }
 
-// finds reports whether an access looks rows up by the elements of an array, in whatever index.
+// looksUpByArray reports whether a looks up rows in a local or global index by the elements of array.
 func finds(a *plan.Access, array *expr.Param) bool {
 	keys := a.Entries
 	if a.Lookup != nil {

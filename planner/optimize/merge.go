@@ -9,11 +9,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// manyKept is from how many rows on a hash table costs more than it does to merge the streams of the partitions.
+// minMergeJoinRows is the row count from which a hash table costs more than merging the partitions' ordered
+// streams.
 const manyKept = 50_000
 
-// mergeScans makes a merge join of one whose sides are tables with primary keys that begin with the keys of the join, and
-// reports whether it is one.
+// mergeScans turns s into a merge join if both sides scan tables whose primary keys begin with the join keys. It
+// reports whether it did so.
 func mergeScans(s *plan.Join) bool {
 	left, right := scanBelow(s.Left), scanBelow(s.Right)
 	if !readsInOrder(left) || !readsInOrder(right) {
@@ -21,7 +22,7 @@ func mergeScans(s *plan.Join) bool {
 	}
 	type pair struct {
 		left, right expr.Expr
-		place       int // in the primary key on the left
+		place       int // position in the left table's primary key
 	}
 	pairs := make([]pair, len(s.LeftKeys))
 	for i, k := range s.LeftKeys {
@@ -48,7 +49,8 @@ func mergeScans(s *plan.Join) bool {
 	return true
 }
 
-// mergeSorted makes a merge join of one whose keys are columns, by sorting both sides, and reports whether it is one.
+// mergeSorted turns s into a merge join by sorting both sides, if its keys are columns. It reports whether it did
+// so.
 func mergeSorted(s *plan.Join) bool {
 	left, right := orderOf(s.LeftKeys), orderOf(s.RightKeys)
 	if left == nil || right == nil {
@@ -58,7 +60,7 @@ func mergeSorted(s *plan.Join) bool {
 	return true
 }
 
-// orderOf is the order of rows in which their keys ascend; nil where these are no columns.
+// ascendingOrder returns the ascending sort order on keys, or nil if a key is not a column.
 func orderOf(keys []expr.Expr) (order []command.Order) {
 	for _, k := range keys {
 		c := keptColumn(k)
@@ -70,7 +72,7 @@ func orderOf(keys []expr.Expr) (order []command.Order) {
 	return order
 }
 
-// scanBelow is the scan whose rows a stage gives, all or some; nil where there is none.
+// scanBelow returns the scan that s consists of, ignoring filters, or nil if s is another kind of stage.
 func scanBelow(s plan.Stage) *plan.Scan {
 	for {
 		filter, ok := s.(*plan.Filter)
@@ -82,7 +84,7 @@ func scanBelow(s plan.Stage) *plan.Scan {
 	}
 }
 
-// readsInOrder reports whether a scan goes through ranges of keys, and nobody has asked for an order yet.
+// readsInOrder reports whether s is a plain scan of key ranges that has no order assigned yet.
 func readsInOrder(s *plan.Scan) bool {
 	if s == nil || s.Lock != nil || s.Limit != nil || s.Order != nil || s.Joined != nil {
 		return false

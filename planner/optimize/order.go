@@ -8,12 +8,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxOrdered is how many relations are put in order by their sizes; more are joined as they were
-// written.
+// maxReorderedRelations is the maximum number of relations that are reordered by size. Larger joins keep the order
+// of the query text.
 const maxOrdered = 64
 
-// groupPart joins the items of a group. Each condition is judged by the first join that has all its
-// columns.
+// planInnerJoin joins the items of g. Each condition is evaluated by the first join that has all its columns.
 func (j *joining) groupPart(g *group) (*part, error) {
 	order := make([]int, len(g.items))
 	for i := range order {
@@ -23,7 +22,7 @@ func (j *joining) groupPart(g *group) (*part, error) {
 	if len(order) > 1 && len(order) <= maxOrdered {
 		order = j.order(g, shortcuts)
 	}
-	place := make(map[int]int, len(j.all)) // of each relation in the order
+	place := make(map[int]int, len(j.all)) // position of each relation in the join order
 	for at, item := range order {
 		for l := range g.items[item].relations().each {
 			place[l] = at
@@ -81,8 +80,8 @@ func (s leaves) each(yield func(int) bool) {
 	}
 }
 
-// greedy begins with the item of the fewest rows, and goes on with what leaves the fewest. Items
-// without a condition that ties them to those before come last; LATERAL ones behind what they need.
+// greedyOrder starts with the smallest item and repeatedly adds the item that yields the fewest rows. Items with no
+// condition connecting them to earlier items come last. A LATERAL item follows the relations that it references.
 func (j *joining) greedy(g *group) []int {
 	sizes := make([]float64, len(g.items))
 	needs := make([]leaves, len(g.items))
@@ -108,7 +107,7 @@ func (j *joining) greedy(g *group) []int {
 				best, bestRows, bestTied = i, after, tied
 			}
 		}
-		if best < 0 { // cannot be: what is written first needs nothing
+		if best < 0 { // unreachable: the first item in the query has no dependencies
 			for i := range g.items {
 				if !taken[i] {
 					best = i
@@ -123,7 +122,7 @@ func (j *joining) greedy(g *group) []int {
 	return order
 }
 
-// between are the conditions that tie an item to those that are joined already.
+// connectingConditions returns the conditions that connect an item to the relations already joined.
 func (g *group) between(joined, item leaves) []condition {
 	if joined.empty() {
 		return nil
@@ -140,7 +139,7 @@ func (g *group) between(joined, item leaves) []condition {
 	return out
 }
 
-// needs are the relations of a group that an item has to be joined behind.
+// lateralDependencies returns the relations in all that must be joined before n.
 func (j *joining) needs(n node, all leaves) leaves {
 	var out leaves
 	own := n.relations()

@@ -6,21 +6,22 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// part is a part of a query whose stages are made.
+// subplan is a part of a query whose stages have been built.
 type part struct {
 	planner *Planner
 	stage   plan.Stage
-	columns []*expr.Column // of its rows, by position; their indexes are the columns' ids
+	columns []*expr.Column // output columns by position; Index holds the column id
 	at      map[logical.ColumnID]int
 	of      leaves
-	rows    float64 // about how many there are
-	// sources are the scans whose columns come out as they are, or as NULLs, and that may leave out rows for a join above.
+	rows    float64 // estimated row count
+	// filterable lists the scans whose columns reach the output unchanged or as NULLs. A later join may filter
+	// their rows.
 	sources []source
-	// waiting are the parameters that its stages know rows of other parts by.
+	// lateralParams are the still unbound parameters through which the stages refer to rows of other subplans.
 	waiting []waiting
 }
 
-// waiting is a parameter, and what it stands for.
+// lateralParam is a parameter and the expression over other relations that supplies its value.
 type waiting struct {
 	param *expr.Param
 	value condition
@@ -36,7 +37,7 @@ func (p *part) position(c logical.ColumnID) int {
 	return p.at[c]
 }
 
-// over gives an expression the positions of the part's columns.
+// toPositions replaces the column ids in x with positions in the subplan's rows.
 func (p *part) over(x expr.Expr) (expr.Expr, error) {
 	if err := p.planner.alive(); err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func (p *part) over(x expr.Expr) (expr.Expr, error) {
 	return expr.MapColumnsWithin(p.planner.Folder.Interrupt, x, p.position)
 }
 
-// filter drops rows for which conditions do not hold.
+// filter adds a stage that discards the rows that do not satisfy conds.
 func (p *part) filter(conds []condition) error {
 	cond, err := p.planner.allOf(conds)
 	if err != nil || cond == nil {
@@ -57,7 +58,8 @@ func (p *part) filter(conds []condition) error {
 	return nil
 }
 
-// bound takes those of a part's waiting parameters that this part has the values of.
+// bindLateralParams removes the lateral parameters of right that p can supply, and returns them with their
+// bindings.
 func (p *part) bound(right *part) ([]*expr.Param, []plan.Binding, error) {
 	var params []*expr.Param
 	var bind []plan.Binding
@@ -77,7 +79,7 @@ func (p *part) bound(right *part) ([]*expr.Param, []plan.Binding, error) {
 	return params, bind, nil
 }
 
-// bindConstants gives the waiting parameters that stand for no other relation's columns their values.
+// bindConstants binds the lateral parameters whose values use no column of another relation.
 func (p *part) bindConstants() {
 	var params []*expr.Param
 	var bind []plan.Binding

@@ -8,21 +8,23 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A query within an expression that knows the row, as (SELECT count(*) FROM t WHERE t.a = b), would run once for each
-// row. Where it asks one table by equalities, what it says of some hundred rows is found together, by a left join.
+// A correlated subquery in an expression, such as (SELECT count(*) FROM t WHERE t.a = b), would run once per row.
+// If it reads one table through equalities, it becomes a left join instead, which handles a few hundred rows at a
+// time.
 
-// maxPerRow bounds the joins that are made of queries within the expressions of one query.
+// maxDecorrelatedJoins is the maximum number of subqueries in one query's expressions that are turned into joins.
 const maxPerRow = 16
 
-// perRow makes joins of the queries in some expressions.
+// decorrelator turns correlated subqueries in expressions into joins.
 type perRow struct {
 	*joining
 	tree   node
-	values map[int]expr.Expr // what stands for a query, by its number; nil: it stays
+	values map[int]expr.Expr // replacement for each subquery by number; nil if it stays a subquery
 	joins  int
 }
 
-// joinPerRow joins a tree with what queries in the expressions over its rows ask for. late are conditions on the result.
+// decorrelateSubqueries joins tree with the correlated subqueries in q's expressions and in late. late holds
+// conditions to apply after those joins.
 func (j *joining) joinPerRow(tree node, q *logical.Select, late []condition) (node, *logical.Select, error) {
 	if len(late) == 0 && !asks(q) {
 		return tree, q, nil
@@ -59,7 +61,8 @@ func (j *joining) joinPerRow(tree node, q *logical.Select, late []condition) (no
 	return above, q, err
 }
 
-// askedAlways visits the queries in an expression that are asked for whatever else it has.
+// eachUnconditionalSubquery visits the subqueries in x that are always evaluated, skipping those that CASE or
+// COALESCE guards.
 func askedAlways(x expr.Expr, visit func(*expr.Subquery)) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		switch x := x.(type) {
@@ -76,7 +79,7 @@ func askedAlways(x expr.Expr, visit func(*expr.Subquery)) {
 	})
 }
 
-// expression has the values of joins in the place of queries.
+// replaceSubqueries replaces the decorrelated subqueries in x with expressions over the joined rows.
 func (r *perRow) expression(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		if s, ok := x.(*expr.Subquery); ok && r.values[s.Number] != nil {
@@ -86,7 +89,8 @@ func (r *perRow) expression(x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-// joins reports whether join makes a join of a query: by groups, or with a row by its key where these are nil.
+// canDecorrelate reports whether joinSubquery can turn x into a join. groups is the aggregated relation to join
+// with, or nil for a join on a unique key.
 func (p *Planner) joins(x *expr.Subquery) (groups *grouped, ok bool, err error) {
 	e := p.expressions[x.Number]
 	if e.Repeated || !slices.ContainsFunc(x.Args, expr.HasColumns) || len(x.Args) != len(e.Params) || !p.Repeatable(e.Query) {
@@ -101,8 +105,8 @@ func (p *Planner) joins(x *expr.Subquery) (groups *grouped, ok bool, err error) 
 	return groups, groups != nil, err
 }
 
-// join joins the tree with what a query asks for. It returns the query's value over the rows of the join; nil where the query
-// stays.
+// joinSubquery joins the tree with the relation that subquery x reads. It returns x's value as an expression over
+// the joined rows, or nil if x stays a subquery.
 func (r *perRow) join(x *expr.Subquery) (expr.Expr, error) {
 	groups, ok, err := r.planner.joins(x)
 	if !ok || err != nil {
@@ -132,7 +136,7 @@ func (r *perRow) join(x *expr.Subquery) (expr.Expr, error) {
 	return r.resolve(value)
 }
 
-// leftJoin joins a tree with a relation that has one row at most for each of its rows.
+// leftJoin joins a tree with a relation that has at most one match for each of its rows.
 func (j *joining) leftJoin(left, right node, on []expr.Expr) (node, error) {
 	out := &outerJoin{kind: plan.LeftJoin, left: left, right: right}
 	for _, c := range on {
@@ -149,7 +153,8 @@ func (j *joining) leftJoin(left, right node, on []expr.Expr) (node, error) {
 	return out, err
 }
 
-// uniqueKey is a column of a key by which a query finds one row of a table at most; -1 where it may find more.
+// uniqueKeyColumn returns a column of a unique key that limits q to at most one row of its table. It returns -1 if
+// q may find more rows.
 func uniqueKey(q *logical.Select) int {
 	t, ok := q.From.(*logical.Table)
 	value := q.Output[0].Expr
@@ -175,7 +180,8 @@ func uniqueKey(q *logical.Select) int {
 	return key[0]
 }
 
-// byKey joins a tree with the table of a query that finds one row at most. It returns the query's value.
+// joinByUniqueKey joins a tree with the table of a subquery that finds at most one row. It also returns the
+// subquery's value.
 func (j *joining) byKey(tree node, q *logical.Select) (node, expr.Expr, error) {
 	t := q.From.(*logical.Table)
 	right, err := j.leaf(t, t.Base)
@@ -197,7 +203,7 @@ func (j *joining) byKey(tree node, q *logical.Select) (node, expr.Expr, error) {
 	return tree, value, err
 }
 
-// byGroup joins a tree with the groups that its rows ask for.
+// joinByGroup left-joins a tree with the aggregated groups that its rows refer to.
 func (j *joining) byGroup(tree node, groups *grouped) (node, error) {
 	on, err := groups.on()
 	if err != nil {
@@ -210,8 +216,8 @@ func (j *joining) byGroup(tree node, groups *grouped) (node, error) {
 	return j.leftJoin(tree, right, on)
 }
 
-// lateral makes a join by groups of a LATERAL query in FROM that has one row of aggregates for each row on its left; nil where
-// it has to run for each.
+// decorrelateLateral turns a LATERAL subquery that returns one row of aggregates per left row into a join with
+// grouped rows. It returns nil if the subquery must run once per row.
 func (j *joining) lateral(r *logical.Join, left node) (node, error) {
 	s, ok := r.Right.(*logical.Subquery)
 	if !ok || r.Kind != plan.InnerJoin && r.Kind != plan.LeftJoin || len(s.Params) == 0 || !s.Query.Grouped || r.On != nil && !alwaysTrue(r.On) || !j.planner.Repeatable(s.Query) {
@@ -246,10 +252,10 @@ func (j *joining) lateral(r *logical.Join, left node) (node, error) {
 	return tree, nil
 }
 
-// maxFlat bounds the size of an expression that flat makes.
+// maxFlattenedSize is the maximum number of nodes in an expression that flattenSubqueries produces.
 const maxFlat = 1024
 
-// flat is a query whose queries in FROM are a part of it, as far as they do nothing that has to be done before.
+// flattenSubqueries merges nested subqueries in FROM into q, as long as they only filter and project.
 func flat(q *logical.Select) (*logical.Select, error) {
 	for {
 		s, ok := q.From.(*logical.Subquery)
@@ -293,19 +299,20 @@ func flat(q *logical.Select) (*logical.Select, error) {
 	}
 }
 
-// asksTogether reports whether an expression has a query that joinPerRow makes a join of.
+// hasDecorrelatableSubquery reports whether x contains a subquery that decorrelateSubqueries would turn into a
+// join.
 func (p *Planner) asksTogether(x expr.Expr) bool {
 	found := false
 	askedAlways(x, func(s *expr.Subquery) {
 		if !found {
-			_, found, _ = p.joins(s) // an error comes again where it is joined
+			_, found, _ = p.joins(s) // an error recurs when the join is built
 		}
 	})
 	return found
 }
 
-// lateConditions takes those out of some conditions that are judged behind the joins with what they ask for. EXISTS by itself, and
-// aggregates that are NULL without rows, have joins of their own.
+// lateConditions separates the conditions that must be evaluated after their subqueries have been joined. A bare
+// EXISTS, and aggregates that are NULL for empty input, are not late, because semiJoin and unnest handle them.
 func (j *joining) lateConditions(conds []condition) (rest, late []condition) {
 	if !slices.ContainsFunc(conds, func(c condition) bool { return expr.HasSubquery(c.Expr) }) {
 		return conds, nil
@@ -329,7 +336,8 @@ func (j *joining) lateConditions(conds []condition) (rest, late []condition) {
 	return rest, late
 }
 
-// anyRow is a query of which it matters alone whether it has a row: LIMIT 1 does not, as frameworks write it in EXISTS.
+// simplifyExists removes a LIMIT that cannot affect whether q returns a row. Frameworks often write LIMIT 1 inside
+// EXISTS.
 func (p *Planner) anyRow(q *logical.Select) *logical.Select {
 	if q.Limit == nil || q.Limit.Offset != nil || len(q.On) > 0 {
 		return q
@@ -343,7 +351,7 @@ func (p *Planner) anyRow(q *logical.Select) *logical.Select {
 	return &any
 }
 
-// overPage plans columns over the rows of a query with LIMIT, which are few.
+// planAboveLimit plans the expressions in columns over the few rows that page, a query with LIMIT, returns.
 func (p *Planner) overPage(page *logical.Select, columns []expr.Expr) (plan.Stage, error) {
 	order := slices.Clone(page.Order)
 	for i, k := range order {

@@ -9,20 +9,19 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// pipeline is the stages built so far for one query: what partitions can do goes into
-// the scan's program, the rest stands behind it. scan is the leaf as long as nothing
-// stands behind it.
+// pipelineBuilder holds the stages built so far for one query. Work that the partitions can do is pushed into the
+// scan, and the rest becomes stages above it. scan is non-nil only while no stage has been added above it.
 type pipeline struct {
 	planner *Planner
 	q       *logical.Select
 	stage   plan.Stage
 	scan    *plan.Scan
-	// aggregated says that stage has computed the query's aggregates.
+	// aggregated is true if stage already computes the query's aggregates.
 	aggregated bool
-	locks      *rowLocking // nil: none is left to be placed
+	locks      *rowLocking // nil if no LockRows stage remains to be inserted
 }
 
-// build adds everything that stands behind FROM and WHERE.
+// build adds the stages for all clauses that are evaluated after FROM and WHERE.
 func (p *pipeline) build() plan.Stage {
 	q := p.q
 	rows, order := sortedRows(q)
@@ -65,9 +64,8 @@ func (p *pipeline) build() plan.Stage {
 	return p.stage
 }
 
-// sortedRows are the expressions of the rows that are sorted: the output, then what
-// only ORDER BY names; for DISTINCT ON its expressions come first. The order is
-// by columns of these rows.
+// projectionAndOrder returns the expressions of the rows to sort, and the order as columns of those rows. The
+// DISTINCT ON expressions come first, then the output columns, then the expressions that only ORDER BY uses.
 func sortedRows(q *logical.Select) ([]expr.Expr, []command.Order) {
 	on, rows := expr.List{Exprs: q.On}, expr.List{Exprs: slices.Clone(q.On)}
 	for _, c := range q.Output {
@@ -86,13 +84,13 @@ func sortedRows(q *logical.Select) ([]expr.Expr, []command.Order) {
 	return rows.Exprs, order
 }
 
-// aggregate computes groups and aggregates: in the partitions where all
-// aggregates can be merged from partial states.
+// aggregate adds grouping and aggregation. The partitions compute partial aggregates if every aggregate can be
+// merged from partial states.
 func (p *pipeline) aggregate() {
 	q := p.q
 	stage := &plan.Aggregate{Groups: q.Groups, GroupCount: len(q.Groups), Aggregates: q.Aggregates, Sets: q.Sets}
 	if p.scan != nil && (p.scan.Lock != nil || p.scan.Joined != nil || !p.end(stage)) {
-		if p.scan.Lock == nil && mergeable(q.Aggregates) { // rows that are locked come here one by one
+		if p.scan.Lock == nil && mergeable(q.Aggregates) { // locked rows must reach the coordinator individually
 			stage.Partial, stage.Groups = true, nil
 			p.scan.Program.GroupBy, p.scan.Program.Aggregates = q.Groups, q.Aggregates
 			p.scan.Columns = len(q.Groups)
@@ -116,8 +114,8 @@ func mergeable(calls []*expr.Aggregate) bool {
 	return true
 }
 
-// inputs has the partitions send what the groups and aggregates are computed
-// from, and makes the stage compute over that.
+// projectAggregateInputs makes the partitions send the inputs of the grouping keys and aggregates, and rewrites
+// stage to read them.
 func (p *pipeline) inputs(stage *plan.Aggregate) {
 	var send expr.List
 	over := func(x expr.Expr) expr.Expr {
@@ -142,7 +140,7 @@ func (p *pipeline) inputs(stage *plan.Aggregate) {
 	p.scan.Program.Project, p.scan.Columns = send.Exprs, len(send.Exprs)
 }
 
-// project computes the rows: in the partitions where nothing stands between.
+// project computes the expressions in rows, in the partitions if the scan is still the top stage.
 func (p *pipeline) project(rows []expr.Expr) {
 	if p.scan != nil {
 		p.scan.Program.Project, p.scan.Columns = rows, len(rows)
@@ -166,7 +164,7 @@ func identity(rows []expr.Expr, width int) bool {
 	return true
 }
 
-// distinct drops equal rows; the partitions begin with it.
+// distinct removes duplicate rows. If possible, the partitions remove their own duplicates first.
 func (p *pipeline) distinct(order []command.Order) {
 	if p.scan != nil {
 		if one(p.scan) {
@@ -180,10 +178,10 @@ func (p *pipeline) distinct(order []command.Order) {
 	p.sort(order)
 }
 
-// distinctOn keeps the first of the rows that are equal in the columns in front.
+// distinctOn keeps the first of each set of rows that are equal in the leading DISTINCT ON columns.
 func (p *pipeline) distinctOn(order []command.Order) {
 	if len(order) > 0 {
-		for i := range p.q.On { // so that equal rows follow each other
+		for i := range p.q.On { // make equal rows adjacent
 			if !slices.ContainsFunc(order, func(o command.Order) bool { return o.Column == i }) {
 				order = append(order, command.Order{Column: i})
 			}
@@ -201,8 +199,8 @@ func (p *pipeline) cutFront(from, count int) {
 	p.stage = &plan.Project{Input: p.stage, Exprs: exprs}
 }
 
-// sort orders the rows: by reading in key order, by merging what partitions have
-// sorted, or here.
+// sort orders the rows by reading in key order, by merging rows that the partitions have sorted, or by sorting on
+// the coordinator.
 func (p *pipeline) sort(order []command.Order) {
 	s := p.scan
 	if s == nil {
@@ -213,16 +211,17 @@ func (p *pipeline) sort(order []command.Order) {
 	}
 	s.Limit = p.bounded()
 	if a, l := s.Access, s.Lock; l != nil && a.Entries != nil && !a.Index.Unique && (l.Wait == command.LockSkips || s.Limit != nil && len(order) > 0) {
-		// All that the index finds would be locked, and not the first rows alone; or would count as read, also what is skipped.
+		// Do not use the index. It would lock every row that it finds instead of only the first ones, or add
+		// skipped rows to the read set.
 		a.Entries, a.Index = nil, nil
 	}
 	if len(order) == 0 || one(s) {
 		return
 	}
 	waits := s.Lock != nil && s.Lock.Wait == command.LockWaits && s.Above == nil
-	if s.Access.Keys() || s.Access.Entries != nil { // rows come as partitions answer
+	if s.Access.Keys() || s.Access.Entries != nil { // rows arrive in the order in which partitions answer
 		if reverse, ok := keyOrder(s, order); waits && (reverse || !ok) {
-			s.Order = order // they are locked in it; else in that of their keys
+			s.Order = order // lock in this order instead of key order
 		}
 		s.Limit = nil
 		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
@@ -243,17 +242,16 @@ func (p *pipeline) sort(order []command.Order) {
 		}
 	default:
 		if waits {
-			s.Order = order // they are locked in it
+			s.Order = order // lock in this order
 		}
 		s.Limit = nil
 		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
 	}
 }
 
-// one reports whether a scan gives one row at most.
 func one(s *plan.Scan) bool { return s.Access.Single() && s.Joined == nil }
 
-// bounded is the limit if it bounds the number of rows; nil otherwise.
+// countLimit returns the query's limit if it sets a fixed maximum number of rows, and nil otherwise.
 func (p *pipeline) bounded() *plan.Limit {
 	if l := p.q.Limit; l != nil && l.Count != nil && !l.WithTies {
 		return l
@@ -261,8 +259,8 @@ func (p *pipeline) bounded() *plan.Limit {
 	return nil
 }
 
-// keyOrder reports whether an order is that of the keys, or the reverse of it.
-// Columns of the key that have one value only may be left out.
+// matchesKeyOrder reports whether order is the primary key order or its reverse. Key columns that are fixed to one
+// value may be omitted.
 func keyOrder(s *plan.Scan, order []command.Order) (reverse, ok bool) {
 	fixed := s.Access.FixedColumns()
 	next := 0
@@ -280,14 +278,14 @@ func keyOrder(s *plan.Scan, order []command.Order) (reverse, ok bool) {
 		}
 		reverse = o.Descending
 		if next++; next == len(s.Table.PrimaryKey) {
-			break // the key is unique: what follows does not matter
+			break // the key is unique, so later sort columns do not matter
 		}
 	}
 	return reverse, true
 }
 
-// fromEnd reports whether an order that is not that of the keys begins with the reverse of it.
-// A partition that reads from there may stop early.
+// startsWithReverseKey reports whether an order that is not the key order begins with the reversed key order. A
+// partition that scans backwards can then stop early.
 func fromEnd(s *plan.Scan, order []command.Order) bool {
 	fixed := s.Access.FixedColumns()
 	for _, o := range order {

@@ -10,60 +10,63 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// Planner plans the queries of one statement. Who binds the statement asks it for column ids,
-// outer parameters and the numbers of subqueries; when all types are known it plans each query,
-// and then Finish.
+// Planner plans the queries of one statement. The binder obtains column ids, outer parameters and subquery numbers
+// from it. Once all types are known, the binder calls Query for each query and then Finish.
 type Planner struct {
 	Folder *expr.Folder
-	// Rows is how many rows a table has, if that is known. nil: of none.
+	// Rows returns the row count of a table, if it is known. Rows may be nil.
 	Rows func(*catalog.Table) (rows int64, ok bool)
-	// Statistics are what is known of the values in a table, nil: nothing. nil: of none.
+	// Statistics returns the statistics of a table, or nil if it has none. Statistics may be nil.
 	Statistics func(*catalog.Table) *statistics.Table
-	// Peek is a value that a parameter has now: one to plan for, which does not have to stay. nil: none is known.
+	// Peek returns the current value of a parameter. The value is used only for estimates and may differ in later
+	// executions. Peek may be nil.
 	Peek func(*expr.Param) (datum.Datum, bool)
-	// Disabled are ways to join that are taken only where there is no other.
+	// Disabled lists the join methods to use only if no other method applies.
 	Disabled Disabled
-	// Estimates, if not nil, gets how many rows are expected of the stages.
+	// Estimates, if not nil, receives the estimated row count of each stage.
 	Estimates map[plan.Stage]float64
-	// Grow is told of the nodes of expressions that are planned, before they are copied; its error ends planning. A
-	// query can be planned many times, and a condition for many queries. nil: nobody counts.
+	// Grow, if not nil, is called with the number of expression nodes that are about to be copied. An error aborts
+	// planning. This bounds the work, because a query can be planned many times and a condition can be pushed into
+	// many queries.
 	Grow func(nodes int) error
-	// Joins says that there are joins, which were planned by all this.
+	// HasJoins is set if a join order was chosen, so that the plan depends on the inputs above.
 	Joins bool
-	// Programs are those of the stages that were made. Who has the plan encodes them.
+	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
+	// them.
 	Programs []*plan.Program
 
 	nextColumn  logical.ColumnID
 	expressions []*logical.Expression
-	outer       int // parameters that were made
+	outer       int
 	applied     []applied
 	lookUps     []lookUp
-	filters     []*expr.Param // of semi-join filters
+	filters     []*expr.Param // parameters of semi-join filters
 	shared      []plan.Stage
 	sharedNames []string
-	with        map[*logical.With]int // places in shared
-	working     map[*logical.With]int // numbers of the recursive queries
+	with        map[*logical.With]int // index in shared of each WITH query
+	working     map[*logical.With]int // number of each recursive query
 	recursions  int
 
-	named      map[*logical.Select]float64 // see namedRows
-	correlated map[*logical.Select]bool    // the queries that groupsOf has made
+	named      map[*logical.Select]float64 // see cteRows
+	correlated map[*logical.Select]bool    // queries created by decorrelateAggregate
 
-	steps      int  // see step
-	locksRows  bool // a plan.LockRows was made
-	attempting bool // a query is planned twice, and those within it are not
+	steps      int  // see countStep
+	locksRows  bool // a plan.LockRows stage was created
+	attempting bool // inside a plan.Attempt; nested queries are not planned twice as well
 }
 
-// outerBase is where the indexes of outer parameters begin until all others are known.
+// outerParamBase is the first temporary index of outer parameters. NumberOuterParams assigns the final indexes once
+// all other parameters are known.
 const outerBase = 1 << 24
 
-// Columns returns the first of some column ids that nobody has.
+// NewColumnIDs allocates count consecutive column ids and returns the first.
 func (p *Planner) Columns(count int) logical.ColumnID {
 	first := p.nextColumn
 	p.nextColumn += count
 	return first
 }
 
-// Outer makes a parameter that stands for something of an outer row.
+// NewOuterParam creates a parameter that holds a value from an outer row.
 func (p *Planner) Outer(t datum.Type) *expr.Param {
 	x := expr.NewParam(outerBase+p.outer, t)
 	x.Outer = true
@@ -71,7 +74,7 @@ func (p *Planner) Outer(t datum.Type) *expr.Param {
 	return x
 }
 
-// Expression makes a query known that an expr.Subquery stands for, and returns its number.
+// AddSubquery registers the query of an expr.Subquery and returns its number.
 func (p *Planner) Expression(e *logical.Expression) int {
 	if e.Kind == plan.ExistsSubquery {
 		e.Query = p.anyRow(e.Query)
@@ -80,20 +83,21 @@ func (p *Planner) Expression(e *logical.Expression) int {
 	return len(p.expressions) - 1
 }
 
-// Repeats says that the query of an expression may stand in several places.
+// MarkSubqueryRepeated records that a subquery may appear in several places.
 func (p *Planner) Repeats(number int) { p.expressions[number].Repeated = true }
 
-// Expressions is how many queries of expressions are known.
+// SubqueryCount returns the number of registered subqueries.
 func (p *Planner) Expressions() int { return len(p.expressions) }
 
-// Forget takes back all queries of expressions but the first ones: nobody refers to the others.
+// TruncateSubqueries discards all registered subqueries except the first but. Nothing may refer to the discarded
+// ones.
 func (p *Planner) Forget(but int) { p.expressions = p.expressions[:but] }
 
-// Finish plans the queries within expressions. The parameters of the plan are complete, but for the
-// outer ones.
+// Finish plans the subqueries in expressions and stores them in out. All parameters of the plan except the outer
+// ones must already exist.
 func (p *Planner) Finish(out *plan.Plan) error {
 	out.Subqueries = make([]plan.Subquery, len(p.expressions))
-	for i := len(p.expressions) - 1; i >= 0; i-- { // a query may make joins of those within it, which came before
+	for i := len(p.expressions) - 1; i >= 0; i-- { // backwards: a query may decorrelate nested ones, which have lower numbers
 		e := p.expressions[i]
 		if e.Joined {
 			continue
@@ -108,7 +112,8 @@ func (p *Planner) Finish(out *plan.Plan) error {
 	return nil
 }
 
-// Number gives the outer parameters that are left their places, behind the others, and returns them.
+// NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns those
+// parameters. The indexes start at others, the number of all other parameters.
 func (p *Planner) Number(out *plan.Plan, others int) []plan.Hidden {
 	var hidden []plan.Hidden
 	number := func(x *expr.Param) int {
@@ -144,20 +149,20 @@ func (p *Planner) Number(out *plan.Plan, others int) []plan.Hidden {
 	return hidden
 }
 
-// maxSteps bounds what is planned for a statement: a query of WITH that is planned where it is named
-// can double with each that names it twice.
+// maxSteps limits the planning work for one statement. The work for inlined WITH queries can double with each query
+// that references the previous one twice.
 const maxSteps = 1 << 16
 
-// step counts a part of the plan. It fails when there are too many, or nobody waits for the plan any more.
+// countStep counts one planning step. It fails if there are too many steps or planning was cancelled.
 func (p *Planner) step() error {
 	if p.steps++; p.steps > maxSteps {
 		return pgerror.New("54001", "statement is too complex").
-			WithHint("Queries of WITH that are named more than once are planned once where they are MATERIALIZED.")
+			WithHint("Mark WITH queries that are referenced more than once as MATERIALIZED, so that they are planned only once.")
 	}
 	return p.alive()
 }
 
-// grow counts nodes that are planned.
+// countNodes reports expression nodes to Grow.
 func (p *Planner) grow(nodes int) error {
 	if p.Grow == nil {
 		return nil
@@ -165,7 +170,7 @@ func (p *Planner) grow(nodes int) error {
 	return p.Grow(nodes)
 }
 
-// alive fails when nobody waits for the plan any more.
+// checkCancelled returns an error if planning was cancelled.
 func (p *Planner) alive() error {
 	if p.Folder.Interrupt == nil {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// pushDown brings the conditions of a tree to where they drop rows first.
+// pushDown moves the conditions of a join tree as far down as possible, so that they discard rows early.
 func (j *joining) pushDown(n node) (node, error) {
 	if err := j.planner.step(); err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (j *joining) pushDownGroup(g *group) (node, error) {
 		return nil, err
 	}
 	var out node = pushed
-	if len(pushed.items) == 1 && len(pushed.conds) == 0 { // its rows may be looked up
+	if len(pushed.items) == 1 && len(pushed.conds) == 0 { // unwrap the item so that a lookup join can use it
 		out = pushed.items[0]
 	}
 	for _, semi := range around {
@@ -84,12 +84,12 @@ func (j *joining) pushDownGroup(g *group) (node, error) {
 	return out, nil
 }
 
-// push adds a condition to the item that has all its columns, or to the group.
+// push adds a condition to the item that has all its columns, or else to the inner join itself.
 func (g *group) push(j *joining, c condition) {
 	if expr.VolatilityOf(c.Expr) != expr.Volatile {
 		first := c.of.first()
 		for i, item := range g.items {
-			if first >= 0 && !item.relations().has(first) { // most of thousands of items
+			if first >= 0 && !item.relations().has(first) { // fast path for joins of thousands of items
 				continue
 			}
 			if c.of.within(item.relations()) {
@@ -104,7 +104,8 @@ func (g *group) push(j *joining, c condition) {
 	g.conds = append(g.conds, c)
 }
 
-// push adds a condition that drops rows of a node; nil where it has to be judged behind it.
+// push adds a filter condition to n and returns the resulting node. It returns nil if the condition must be
+// evaluated above n.
 func (j *joining) push(n node, c condition) node {
 	switch n := n.(type) {
 	case *leaf:
@@ -129,7 +130,7 @@ func (j *joining) push(n node, c condition) node {
 	return nil
 }
 
-// above is a node with a condition on its rows.
+// withCondition returns n filtered by c. The condition is pushed down if possible.
 func (j *joining) above(n node, c condition) node {
 	if pushed := j.push(n, c); pushed != nil {
 		return pushed
@@ -139,7 +140,8 @@ func (j *joining) above(n node, c condition) node {
 	return g
 }
 
-// simplify makes a join one that adds fewer rows of NULLs, where a condition would drop them.
+// simplifyOuterJoin reduces a full join to a left or inner join, or a left join to an inner join, if c rejects the
+// NULL-extended rows.
 func (j *joining) simplify(n *outerJoin, c condition) {
 	drops := func(side node) bool {
 		return rejects(c.Expr, func(column int) bool {
@@ -157,7 +159,7 @@ func (j *joining) simplify(n *outerJoin, c condition) {
 		switch {
 		case left && right:
 			n.kind = plan.InnerJoin
-		case left: // rows without a left one are dropped
+		case left: // rows with a NULL left side are rejected
 			n.kind = plan.LeftJoin
 		case right:
 			n.kind, n.left, n.right = plan.LeftJoin, n.right, n.left
@@ -175,10 +177,10 @@ func (j *joining) pushDownOuter(n *outerJoin) (node, error) {
 	return n, err
 }
 
-// pushDownSide settles the right side of a join, to which conditions of the join belong that are about
-// it alone.
+// pushDownRight pushes the join conditions that concern only the right side into that side, and returns the new
+// right side.
 func (j *joining) pushDownSide(n *outerJoin) (node, error) {
-	if g, ok := n.right.(*group); ok { // a LATERAL query may have had conditions about the left side
+	if g, ok := n.right.(*group); ok { // a LATERAL subquery may have conditions on the left side
 		kept := g.conds[:0:0]
 		for _, c := range g.conds {
 			if c.of.within(g.all) {
@@ -209,7 +211,7 @@ func (j *joining) pushDownSide(n *outerJoin) (node, error) {
 	return j.pushDown(n.right)
 }
 
-// spread has conditions on a column hold for those that are equal to it.
+// propagateEqualities copies conditions on a column to the columns that are equal to it.
 func (j *joining) spread(g *group) error {
 	for range 3 {
 		more := j.implied(g.conds)
@@ -226,11 +228,12 @@ func (j *joining) spread(g *group) error {
 	return nil
 }
 
-// maxImplied is how many conditions a relation may have for others to follow from them.
+// maxImpliedConditions is the maximum number of conditions that a relation may have for further conditions to be
+// derived.
 const maxImplied = 64
 
-// implied are conditions that follow from equalities of columns and from what is known of one of
-// them: where a.x = b.x and a.x = 5, b.x is 5.
+// impliedConditions derives conditions from column equalities and the conditions on one of the columns. For
+// example, a.x = b.x and a.x = 5 imply b.x = 5.
 func (j *joining) implied(equalities []condition) []condition {
 	var out []condition
 	seen := map[[2]int]bool{}
@@ -246,7 +249,7 @@ func (j *joining) implied(equalities []condition) []condition {
 	return out
 }
 
-// equalColumns are the columns of a = b, if they are of one type.
+// equalColumns returns the operands of x if x is an equality between two columns of the same type.
 func equalColumns(x expr.Expr) (l, r *expr.Column) {
 	c, ok := x.(*expr.Call)
 	if !ok || c.Op != "=" || len(c.Args) != 2 {
@@ -260,8 +263,8 @@ func equalColumns(x expr.Expr) (l, r *expr.Column) {
 	return l, r
 }
 
-// same are the comparisons of a column with values, for another column that is equal to it and does
-// not have them.
+// transferComparisons rewrites the comparisons between from and constants for the equal column to. It omits those
+// that to already has.
 func (j *joining) same(from, to *expr.Column) []condition {
 	known, other := j.of(from.Index), j.of(to.Index)
 	if known == nil || other == nil || known == other || max(len(known.conds), len(other.conds)) > maxImplied {
@@ -281,7 +284,7 @@ func (j *joining) same(from, to *expr.Column) []condition {
 	return out
 }
 
-// ofColumn is a condition that compares one column, for another one.
+// substituteColumn replaces the only column in x with column.
 func ofColumn(x expr.Expr, column *expr.Column) (expr.Expr, error) {
 	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
 		if _, ok := e.(*expr.Column); ok {
@@ -300,8 +303,7 @@ func has(conds []condition, x expr.Expr) bool {
 	return false
 }
 
-// comparesOnly reports whether a condition compares a column with values that are the same for all
-// rows.
+// comparesWithConstants reports whether x compares the column with values that are the same for all rows.
 func comparesOnly(x expr.Expr, column int) bool {
 	var left expr.Expr
 	var values []expr.Expr

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Query makes the stages that answer a query.
+// Query returns the stages that compute the result of q.
 func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.step(); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.Where = nil // its conditions are in the tree
+	q.Where = nil // its conditions are now in the join tree
 	if tree, q, err = j.joinPerRow(tree, q, late); err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	return &plan.Colocated{Joined: joined, Apart: apart}, nil
 }
 
-// answer makes the stages of a query over a tree, whose tables are read one by one.
+// planJoinQuery creates the stages of a query over a join tree whose tables are read separately.
 func (j *joining) answer(tree node, q *logical.Select) (plan.Stage, error) {
 	locked, drafts := j.lockedLater(tree, q)
 	rows, err := j.build(tree, q, locked)
@@ -90,18 +90,19 @@ func (j *joining) answer(tree node, q *logical.Select) (plan.Stage, error) {
 	return line.build(), nil
 }
 
-// asks reports whether a query has others within the expressions over its rows, or asks the session for each
-// row.
+// hasSubqueryOrCoordinatorExpr reports whether the per-row expressions of q contain a subquery or need the session
+// for each row.
 func asks(q *logical.Select) bool {
 	return q.Any(func(x expr.Expr) bool { return expr.HasSubquery(x) || !Remote(x) })
 }
 
-// asksByRow reports whether a query has expressions that only the coordinator can evaluate, for each row.
+// hasCoordinatorExpr reports whether q has per-row expressions that only the coordinator can evaluate.
 func asksByRow(q *logical.Select) bool {
 	return q.Any(func(x expr.Expr) bool { return !Remote(x) })
 }
 
-// overTable makes the stages of a query over one table: the partitions do all that they can.
+// planSingleTable creates the stages of a query over one table. It pushes as much work as possible to the
+// partitions.
 func (p *Planner) overTable(q *logical.Select, t *logical.Table, where expr.Expr) (plan.Stage, error) {
 	if t.Base != 0 {
 		own := func(id logical.ColumnID) int { return id - t.Base }
@@ -137,7 +138,8 @@ func (p *Planner) overTable(q *logical.Select, t *logical.Table, where expr.Expr
 	return line.build(), nil
 }
 
-// scan reads the objects of a table for which a condition over its columns, by position, holds.
+// scan returns a scan of the rows of t that satisfy where. The condition refers to columns by their position in the
+// table.
 func (p *Planner) scan(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	scan := &plan.Scan{Table: t.Table, Lock: t.Lock}
 	var err error
@@ -147,7 +149,8 @@ func (p *Planner) scan(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	return scan, err
 }
 
-// onlyTable is the table that a tree consists of, if partitions can judge all its conditions.
+// onlyTable returns the single table that a join tree consists of, provided that all its conditions can be pushed
+// down. Otherwise it returns nil.
 func onlyTable(n node) *leaf {
 	for {
 		g, ok := n.(*group)
@@ -174,8 +177,8 @@ func onlyTable(n node) *leaf {
 	return l
 }
 
-// Remote reports whether a partition can judge a condition. A query in it is run before, so it must
-// not know of the row, and must be one that is surely asked. So it is with what only the session can tell.
+// CanPushDown reports whether a partition can evaluate x. A subquery in x runs beforehand on the coordinator, so it
+// must be uncorrelated and evaluated unconditionally. The same applies to values that only the session can supply.
 func Remote(x expr.Expr) bool {
 	ok := !expr.NeedsSessionByRow(x) && !expr.AsksSession(x)
 	expr.Walk(x, func(e expr.Expr) bool {
@@ -192,7 +195,7 @@ func Remote(x expr.Expr) bool {
 	return ok
 }
 
-// allOf is a condition that holds where all do; nil where there are none.
+// allOf returns the conjunction of conds, or nil if conds is empty.
 func (p *Planner) allOf(conds []condition) (expr.Expr, error) {
 	if len(conds) == 0 {
 		return nil, nil

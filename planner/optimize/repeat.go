@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// Repeatable reports whether a query is known to give the same rows again for the same parameters, and to do nothing else.
+// Repeatable reports whether q is known to return the same rows for the same parameters and to have no side
+// effects.
 func (p *Planner) Repeatable(q *logical.Select) bool {
 	if q.Any(p.changes) || q.Having != nil && p.changes(q.Having) {
 		return false
@@ -18,8 +19,8 @@ func (p *Planner) Repeatable(q *logical.Select) bool {
 		!slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Expr != nil && p.changes(k.Expr) })
 }
 
-// Chooses reports whether the result of a repeatable query may depend on the order in which partitions answer: it keeps some
-// rows of several, or lists values.
+// DependsOnRowOrder reports whether the result of a repeatable query may depend on the order in which partitions
+// answer. That is the case with LIMIT, DISTINCT ON and aggregates that collect values in a list.
 func Chooses(q *logical.Select) bool {
 	return q.Limit != nil || q.On != nil || choosesFrom(q.From) ||
 		slices.ContainsFunc(q.Aggregates, func(a *expr.Aggregate) bool { return strings.HasSuffix(a.Fn.Name, "_agg") })
@@ -37,7 +38,7 @@ func choosesFrom(r logical.Relation) bool {
 	return false
 }
 
-// changes reports whether an expression may have another value when it is evaluated again.
+// exprMayChange reports whether x may have a different value when it is evaluated again.
 func (p *Planner) changes(x expr.Expr) bool {
 	found := expr.VolatilityOf(x) == expr.Volatile
 	expr.Walk(x, func(x expr.Expr) bool {

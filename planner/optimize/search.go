@@ -10,17 +10,18 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxSearched is how many relations are put in the best of all orders; more are ordered greedily.
+// maxExhaustiveRelations is the maximum number of relations for which all join orders are searched. Larger joins
+// are ordered greedily.
 const maxSearched = 10
 
-// What is done with a row, in rows that partitions look at.
+// Per-row costs, in units of one row examined by a partition.
 const (
-	travelCost = 2 // it comes from a partition
-	keepCost   = 2 // it is kept in a hash table
-	probeCost  = 1 // its key is looked for there, or it comes out
+	travelCost = 2 // sending a row from a partition
+	keepCost   = 2 // inserting a row into a hash table
+	probeCost  = 1 // probing the hash table, or emitting a row
 )
 
-// order chooses in which order the items of a group are joined.
+// chooseJoinOrder returns the order in which to join the items of g.
 func (j *joining) order(g *group, shortcuts []shortcut) []int {
 	j.planner.Joins = true
 	if len(g.items) > maxSearched {
@@ -29,30 +30,31 @@ func (j *joining) order(g *group, shortcuts []shortcut) []int {
 	return newSearch(j, g, shortcuts).best()
 }
 
-// items is a set of the items of a group.
+// itemSet is a bit set of the items of an innerJoin.
 type items uint32
 
-// search finds the cheapest order in which the items of a group can be joined one after another, by dynamic
-// programming: the best order of a set ends with some item, and begins with the best order of the others. How many
-// rows a set has does not hang on the order.
+// joinSearch finds the cheapest left-deep order for the items of an innerJoin by dynamic programming. The best
+// order of a set ends with some item and begins with the best order of the remaining items. The row count of a set
+// does not depend on the order.
 type search struct {
-	rows  []float64 // of each item
-	scan  []float64 // what it costs to read each whole
-	needs []items   // what each has to be joined behind
-	// ties are sets that conditions are about, and what share of the pairs of rows these let pass.
+	rows  []float64 // estimated rows of each item
+	scan  []float64 // cost of reading each item in full
+	needs []items   // items that must be joined before each item
+	// edges holds the item sets that join conditions connect. selectivity holds, for each edge, the fraction of row
+	// pairs that pass.
 	ties  []items
 	share []float64
-	// unless is, for each of them, an item with which it says nothing new; 0: there is none.
+	// redundantWith holds, for each edge, an item whose presence makes the edge redundant, or 0 if there is none.
 	unless []items
-	// lookUps are, for each item, the ways to find its rows by keys.
+	// lookUps holds, for each item, the ways to look up its rows by key.
 	lookUps [][]keyedJoin
 }
 
-// keyedJoin says that rows can be found by keys that other items have.
+// lookUpPath is a way to look up an item's rows by key values that other items supply.
 type keyedJoin struct {
 	by    items
-	cost  float64 // of each key
-	table float64 // rows of the table: it does not pay to look up many
+	cost  float64 // cost per key
+	table float64 // lookups pay off only below this cost
 }
 
 func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
@@ -80,7 +82,7 @@ func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
 	}
 	together := map[items][]condition{}
 	for _, c := range g.conds {
-		if j.planner.alive() != nil { // the next step fails
+		if j.planner.alive() != nil { // if cancelled, the next planning step fails
 			break
 		}
 		if of := sets(c.of); bits.OnesCount32(uint32(of)) > 1 {
@@ -108,7 +110,7 @@ func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
 	return s
 }
 
-// looksAt is about how many rows of a table partitions look at to find those of a relation.
+// rowsExamined estimates the rows of t that the partitions examine to find the rows of l.
 func (j *joining) looksAt(t *logical.Table, l *leaf) float64 {
 	rows := j.planner.tableRows(t.Table)
 	where, err := j.planner.allOf(l.conds)
@@ -133,7 +135,7 @@ func (j *joining) looksAt(t *logical.Table, l *leaf) float64 {
 	return min(rows, found*cost)
 }
 
-// saysKey reports whether a condition is about columns alone by which an access finds rows.
+// usesOnlyAccessColumns reports whether c refers only to the key columns that the access a uses.
 func saysKey(a *plan.Access, base logical.ColumnID, c condition) bool {
 	by := a.Table.PrimaryKey[:min(len(a.Alternatives[0].Prefix)+1, len(a.Table.PrimaryKey))]
 	ok := true
@@ -146,9 +148,9 @@ func saysKey(a *plan.Access, base logical.ColumnID, c condition) bool {
 	return ok
 }
 
-// keysOf are the ways to find rows of a table by what conditions say of its keys.
+// lookUpPaths returns the ways to look up rows of t by its primary key or an index, given the join conditions.
 func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func(leaves) items) (out []keyedJoin) {
-	given := map[int]items{} // by column: who has its value; nobody where the relation's own conditions say it
+	given := map[int]items{} // per column, the items that supply its value; 0 for a constant
 	for _, c := range conds {
 		if j.planner.alive() != nil {
 			return nil
@@ -180,7 +182,7 @@ func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func
 			}
 			if by |= of; by != 0 && n == len(columns)-1 {
 				out = append(out, keyedJoin{by, cost, rows})
-			} else if by != 0 { // the beginning of the key
+			} else if by != 0 { // a key prefix
 				out = append(out, keyedJoin{by, prefixCost, rows})
 			}
 		}
@@ -197,7 +199,6 @@ func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func
 	return out
 }
 
-// best is the cheapest order.
 func (s *search) best() []int {
 	n := len(s.rows)
 	type state struct {
@@ -230,7 +231,7 @@ func (s *search) best() []int {
 	order := make([]int, n)
 	for set, at := items(1<<n-1), n-1; at >= 0; at-- {
 		last := states[set].last
-		if last < 0 { // cannot be: what is written first needs nothing
+		if last < 0 { // unreachable: the first item in the query has no dependencies
 			for i := range order {
 				order[i] = i
 			}
@@ -242,7 +243,7 @@ func (s *search) best() []int {
 	return order
 }
 
-// size is about how many rows a set has when it is joined.
+// estimateRows estimates the number of rows in the join of a set of items.
 func (s *search) size(set items) float64 {
 	rows := 1.0
 	for i := range s.rows {
@@ -258,7 +259,8 @@ func (s *search) size(set items) float64 {
 	return max(rows, 1)
 }
 
-// join is what it costs to join a set of so many rows with an item, in the way that the planner will choose.
+// joinCost returns the cost of joining set, which has left rows, with item, using the method that the planner will
+// choose. out is the number of result rows.
 func (s *search) join(set items, item int, left, out float64) float64 {
 	for _, k := range s.lookUps[item] {
 		if k.by&^set == 0 && left*k.cost < k.table {

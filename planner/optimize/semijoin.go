@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// semiJoin makes a join of a condition that is EXISTS, NOT EXISTS, IN or = ANY of a query; nil
-// where it has to stay a condition. The left side is missing.
+// semiJoin converts an EXISTS, NOT EXISTS, IN or = ANY subquery condition into a semi-join or anti-join. It returns
+// nil if the condition must stay as it is. The caller sets the left side.
 func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 	x, kind := c.Expr, plan.SemiJoin
 	if not, ok := x.(*expr.Not); ok {
@@ -25,13 +25,13 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 		return nil, nil
 	}
 	q := *e.Query
-	if q.Limit == nil && len(q.On) == 0 && !q.Grouped { // which rows there are does not hang on these
+	if q.Limit == nil && len(q.On) == 0 && !q.Grouped { // DISTINCT and ORDER BY do not affect which rows exist
 		q.Distinct, q.Order = false, nil
 	}
 	if e.Kind == plan.ExistsSubquery && !q.Distinct && !q.Grouped {
 		q.Output = nil
 	}
-	// What it knows of the outer row has to be in conditions alone.
+	// The subquery may refer to the outer row only in its conditions.
 	if err := j.planner.alive(); err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 	return out, nil
 }
 
-// innerOnly reports whether a relation has no join that tells its sides apart: what its conditions say
-// of rows outside can be said above it.
+// innerOnly reports whether r consists only of tables, independent WITH queries and inner joins. Its conditions on
+// outer rows can then be pulled above it.
 func innerOnly(r logical.Relation) bool {
 	switch r := r.(type) {
 	case *logical.Join:
@@ -64,7 +64,7 @@ func innerOnly(r logical.Relation) bool {
 	return false
 }
 
-// semiSide makes the right side and the conditions of a join.
+// buildSemiJoinRight sets the right side and the join conditions of out from the subquery q.
 func (j *joining) semiSide(out *outerJoin, e *logical.Expression, q *logical.Select) error {
 	base := j.planner.Columns(len(q.Output))
 	var err error
@@ -79,8 +79,8 @@ func (j *joining) semiSide(out *outerJoin, e *logical.Expression, q *logical.Sel
 	return err
 }
 
-// ofLeft takes out of the right side of a semi-join what it says of the left one alone: that holds for a row, or no
-// right one is asked for.
+// extractLeftConditions removes and returns the conditions of a semi-join's right side that refer only to the left
+// side. A left row that fails them cannot match, so they can filter the left side first.
 func (n *outerJoin) ofLeft() []condition {
 	conds := ownConditions(n.right)
 	if conds == nil {
@@ -97,7 +97,7 @@ func (n *outerJoin) ofLeft() []condition {
 	return out
 }
 
-// ownConditions are those on the rows of a group or a leaf; nil for a join.
+// ownConditions returns the filter conditions of an innerJoin or a leaf, and nil for an outerJoin.
 func ownConditions(n node) *[]condition {
 	switch n := n.(type) {
 	case *group:
@@ -108,7 +108,8 @@ func ownConditions(n node) *[]condition {
 	return nil
 }
 
-// pushJoin joins the item that has all columns of the left side; false where none has.
+// pushJoin attaches a semi-join to the item that has all the left-side columns that it needs. It returns false if
+// there is no such item.
 func (g *group) pushJoin(semi *outerJoin) bool {
 	var left leaves
 	for _, c := range semi.on {
@@ -136,8 +137,8 @@ func (g *group) pushJoin(semi *outerJoin) bool {
 	return false
 }
 
-// lookUpLeft makes a semi-join the other way round: the rows on the left are looked up by the different keys on the
-// right. It returns nil where it is cheaper to read the left side first.
+// reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side. It
+// returns nil if reading the left side first is cheaper.
 func (j *joining) lookUpLeft(n *outerJoin) (*part, error) {
 	if _, ok := n.left.(*leaf); !ok || n.kind != plan.SemiJoin || len(n.on) == 0 {
 		return nil, nil

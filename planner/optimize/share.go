@@ -8,18 +8,19 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// tryWork bounds what it may cost to try conditions on a sample, as expr.Env.LimitWork has it.
+// maxSampleWork limits the work of evaluating conditions on a sample, in the units of expr.Env.LimitWork.
 const tryWork = 1 << 20
 
-// share is about the share of a table's rows for which conditions hold. Equalities are judged by how frequent values
-// are; all others are tried together on rows of the sample, so that it counts how columns hang together.
+// sampleSelectivity estimates the fraction of a table's rows that satisfy conds. Equalities are estimated from
+// value frequencies. The other conditions are evaluated together on the sample rows, which accounts for correlation
+// between columns.
 func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition) float64 {
 	env := &expr.Env{Interrupt: p.Folder.Interrupt}
 	env.LimitWork(tryWork)
 	share := 1.0
 	var tried []expr.Expr
 	var list []expr.Expr
-	var bounds []sides // by column
+	var bounds []sides // indexed by column
 	for _, c := range conds {
 		list = append(list, conjuncts(c.Expr)...)
 	}
@@ -50,7 +51,7 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 	if len(tried) == 0 || len(s.Rows) == 0 {
 		return share
 	}
-	pass, rows := 0.5, 0.0 // a sample that has none does not say that there are none
+	pass, rows := 0.5, 0.0 // no match in the sample does not mean no match in the table
 	for _, row := range s.Rows {
 		env.Row = row
 		all := true
@@ -70,11 +71,11 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 	return share * min(pass/rows, 1)
 }
 
-// rangeShare is the assumed share of the rows between a lower and an upper bound on a column whose values are not
-// available, as under row security. Such ranges tend to be narrow. PostgreSQL assumes the same.
+// defaultRangeSelectivity is the assumed fraction of rows between a lower and an upper bound on a column whose
+// values are not available, as under row security. Such ranges tend to be narrow. PostgreSQL assumes the same.
 const rangeShare = 0.005
 
-// sides is a set of the ends of a range.
+// rangeSides is a bit set of the ends of a range.
 type sides uint8
 
 const (
@@ -83,8 +84,8 @@ const (
 	bothSides = lowerSide | upperSide
 )
 
-// bounded returns the column that x compares with a value, and the side on which that bounds it. The side is 0 if x is
-// no such inequality.
+// boundedColumn returns the column that x compares with a value, and the side on which the value bounds it. side is
+// 0 if x is not such an inequality.
 func bounded(x expr.Expr) (column int, side sides) {
 	call, ok := x.(*expr.Call)
 	if !ok || len(call.Args) != 2 {
@@ -111,7 +112,8 @@ func bounded(x expr.Expr) (column int, side sides) {
 	return 0, 0
 }
 
-// onRow is a condition over the columns of one table, by position. It is known where a row of the sample decides it.
+// bindToSample rewrites x to use table column positions and the current parameter values. known is true if the
+// result can be evaluated on a sample row.
 func (p *Planner) onRow(s *statistics.Table, base logical.ColumnID, x expr.Expr) (out expr.Expr, known bool, err error) {
 	known = expr.VolatilityOf(x) == expr.Immutable && !expr.HasSubquery(x)
 	out, err = expr.RewriteWithin(p.Folder.Interrupt, x, func(e expr.Expr) (expr.Expr, error) {
@@ -132,8 +134,8 @@ func (p *Planner) onRow(s *statistics.Table, base logical.ColumnID, x expr.Expr)
 	return out, known, err
 }
 
-// compared is the column that a condition says to have one of some values, and how many these are; -1: it says
-// something else.
+// equalityColumn returns the column that x restricts to a list of values, and the number of values. column is -1 if
+// x is not such a condition.
 func compared(x expr.Expr) (column int, values float64) {
 	var left expr.Expr
 	switch x := x.(type) {
@@ -173,8 +175,8 @@ func compared(x expr.Expr) (column int, values float64) {
 	return -1, 0
 }
 
-// equalShare is the share of the rows in which a column has one of some values: x, which is tried on those that are
-// common, says which.
+// equalitySelectivity estimates the fraction of rows whose column equals one of a number of values. If known is
+// true, x is evaluated on the column's most common values.
 func equalShare(env *expr.Env, s *statistics.Table, column int, values float64, x expr.Expr, known bool) float64 {
 	c := &s.Columns[column]
 	if !known {

@@ -7,20 +7,21 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// shortcut is a = c, where a group says a = b and b = c: the relations of a and c can be joined before that of b. Any two of
-// the three say all.
+// transitiveEquality is the condition a = c, derived from a = b and b = c in an inner join. It allows the relations
+// of a and c to be joined before the relation of b. Any two of the three equalities imply the third.
 type shortcut struct {
 	condition
 	via    leaves // the relation of b
-	second int    // the place of b = c among the group's conditions
+	second int    // index of b = c in the inner join's conditions
 }
 
-// shortcuts are those of a group, for columns of three of its items that are equal to each other and to no others.
+// transitiveEqualities returns the equalities derived from columns of three different items of g that are equal to
+// each other and to no other column.
 func (j *joining) shortcuts(g *group) (all []shortcut) {
 	if len(g.items) < 3 || len(g.items) > maxSearched {
 		return nil
 	}
-	in := map[logical.ColumnID][]int{} // the equalities that a column is in
+	in := map[logical.ColumnID][]int{} // the equalities in which each column appears
 	for i, c := range g.conds {
 		if l, r := equalColumns(c.Expr); l != nil {
 			in[l.Index], in[r.Index] = append(in[l.Index], i), append(in[r.Index], i)

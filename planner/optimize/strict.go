@@ -2,8 +2,8 @@ package optimize
 
 import "github.com/ssmr/ssmr/internal/expr"
 
-// rejects reports whether a condition does not hold where all columns that pick tells are NULL:
-// an outer join that only adds such rows is an inner one below it.
+// rejectsNulls reports whether e cannot be true if all the columns that pick selects are NULL. An outer join that
+// NULL-extends those columns below such a condition is equivalent to an inner join.
 func rejects(e expr.Expr, pick func(column int) bool) bool {
 	switch e := e.(type) {
 	case *expr.And:
@@ -32,7 +32,7 @@ func rejects(e expr.Expr, pick func(column int) bool) bool {
 	return isNull(e, pick)
 }
 
-// isNull reports whether an expression is surely NULL where the picked columns are.
+// propagatesNull reports whether e is certain to be NULL if all the columns that pick selects are NULL.
 func isNull(e expr.Expr, pick func(column int) bool) bool {
 	switch e := e.(type) {
 	case *expr.Const:

@@ -7,32 +7,32 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// node is a part of FROM and WHERE while it is decided how they are joined: *leaf, *group
-// or *outerJoin.
+// joinNode is a node of the join tree, which represents FROM and WHERE during join planning. It is a *relationLeaf,
+// an *innerJoin or an *outerJoin.
 type node interface{ relations() leaves }
 
-// leaf is one relation, and the conditions on it alone.
+// relationLeaf is one relation, with the conditions that refer only to it.
 type leaf struct {
 	number int
 	rel    logical.Relation
 	conds  []condition
 	self   leaves
-	// waiting are the parameters that it knows rows of other relations by (LATERAL).
+	// lateralParams are the parameters through which the relation refers to rows of other relations (LATERAL).
 	waiting []waiting
-	// rows is about how many there are, as joining.size has found with sized-1 conditions.
+	// rows caches the result of joinPlanner.estimateRows. It is valid if rowsStamp is len(conds)+1.
 	rows  float64
 	sized int
-	first *firstRows // nil: all rows are wanted
+	first *firstRows // nil if all rows are needed
 }
 
-// group is relations that are joined in any order, where all conditions hold.
+// innerJoin is an n-way inner join, whose items can be joined in any order, filtered by conds.
 type group struct {
 	items []node
 	conds []condition
 	all   leaves
 }
 
-// outerJoin is a join whose sides are not interchangeable.
+// outerJoin is a join whose sides cannot be swapped: an outer join, a semi-join or an anti-join.
 type outerJoin struct {
 	kind        plan.JoinKind
 	left, right node
@@ -53,26 +53,27 @@ func (g *group) add(n node) {
 	g.all.addAll(n.relations())
 }
 
-// joining is one query while it is decided how its relations are joined.
+// joinPlanner holds the state for planning the joins of one query.
 type joining struct {
 	planner *Planner
 	numbered
-	needed map[logical.ColumnID]*expr.Column // what is read behind the relations themselves
+	needed map[logical.ColumnID]*expr.Column // columns that are used above the scans
 	all    []*leaf
-	scans  map[*logical.Table][]*plan.Scan // that were made since build has begun
-	// wantsFirst says that the query may end with the first rows of the join.
+	scans  map[*logical.Table][]*plan.Scan // scans created since build began
+	// mayStopEarly is true if the query may finish after the first rows of the join.
 	wantsFirst bool
-	// columns and params are what stands for those of queries that have become part of this one.
+	// columns and params map the columns and parameters of pulled-up subqueries to their replacement expressions.
 	columns map[logical.ColumnID]expr.Expr
 	params  map[*expr.Param]expr.Expr
-	// query is the one whose FROM is joined, and uses are how it reads the columns of that; nil until somebody asks.
+	// query is the query whose FROM clause is being planned. uses counts its references to subquery columns, and is
+	// computed on first use.
 	query       *logical.Select
 	uses        map[logical.ColumnID]use
-	conditioned int // counts the conditions
+	conditioned int // source of condition.rank
 }
 
-// tree makes the tree of a relation. below says that the relation's rows may be missing, with
-// NULLs in their place.
+// buildTree builds the join tree of a relation. below is true if the relation is on the nullable side of an outer
+// join.
 func (j *joining) tree(r logical.Relation, below bool) (node, error) {
 	switch r := r.(type) {
 	case *logical.Join:
@@ -151,7 +152,7 @@ func (j *joining) join(r *logical.Join, below bool) (node, error) {
 		return nil, err
 	}
 	if r.Kind == plan.InnerJoin {
-		g, ok := left.(*group) // it is not copied for each of thousands of tables
+		g, ok := left.(*group) // extended in place, to avoid a copy for each of thousands of tables
 		if !ok {
 			g = &group{}
 			g.add(left)
@@ -166,8 +167,8 @@ func (j *joining) join(r *logical.Join, below bool) (node, error) {
 	return out, nil
 }
 
-// subquery makes the relations of a query in FROM some of the query around it, where that changes
-// nothing; others are planned by themselves.
+// pullUpSubquery merges the relations of a subquery in FROM into the enclosing query if that preserves the result.
+// Otherwise the subquery becomes a leaf and is planned separately.
 func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
 	shownOnce := func(i int) bool { return j.shownOnce(r.Base+i) && j.planner.asksTheSame(r.Query.Output[i].Expr) }
 	if !canMerge(r.Query, below, shownOnce) || len(r.Params) > 0 && !innerOnly(r.Query.From) {
@@ -197,7 +198,7 @@ func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if _, plain := c.Expr.(*expr.Column); !plain && !small(x) && !shownOnce(i) { // it would double from query to query
+		if _, plain := c.Expr.(*expr.Column); !plain && !small(x) && !shownOnce(i) { // the expression could double at each nesting level
 			j.forget(before)
 			return j.leaf(r, r.Base)
 		}
@@ -216,11 +217,12 @@ func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
 	return g, nil
 }
 
-// maxMerged bounds the size of an output column of a query that becomes part of another: it may
-// be written many times there.
+// maxPulledUpSize is the maximum number of nodes in an output column of a pulled-up subquery. The expression may be
+// copied many times into the enclosing query.
 const maxMerged = 24
 
-// rowByRow reports whether a query has a row for each that FROM and WHERE have, and hides none.
+// onlyFiltersAndProjects reports whether q returns one row for each row of its FROM and WHERE, and is not a
+// security barrier.
 func rowByRow(q *logical.Select) bool {
 	if q.Grouped || q.Distinct || len(q.Order) > 0 || q.Limit != nil || q.Barrier {
 		return false
@@ -232,8 +234,9 @@ func rowByRow(q *logical.Select) bool {
 	return true
 }
 
-// canMerge reports whether a query in FROM does nothing that has to be done before the rest. Columns with queries in them
-// it may have where they are shown once: these are computed behind the join then, for the rows that it leaves.
+// canPullUp reports whether a subquery in FROM does nothing that must happen before the rest of the query. An
+// output column may contain a subquery if it is referenced only once, in the select list. It is then computed after
+// the join, for the remaining rows.
 func canMerge(q *logical.Select, below bool, shownOnce func(column int) bool) bool {
 	if !rowByRow(q) {
 		return false
@@ -249,10 +252,10 @@ func canMerge(q *logical.Select, below bool, shownOnce func(column int) bool) bo
 	return true
 }
 
-// small reports whether an expression may be written many times.
+// isSmallExpr reports whether x is small enough to be copied many times.
 func small(x expr.Expr) bool { return ofSize(x, maxMerged) }
 
-// ofSize reports whether an expression has no more than so many nodes, and no query that would count for many.
+// fitsNodeLimit reports whether x has no subquery and no more nodes than the limit most.
 func ofSize(x expr.Expr, most int) bool {
 	size := 0
 	expr.Walk(x, func(e expr.Expr) bool {
@@ -265,7 +268,7 @@ func ofSize(x expr.Expr, most int) bool {
 	return size <= most
 }
 
-// forget takes back the relations that were added from a number on.
+// truncateLeaves removes the relations numbered from and higher.
 func (j *joining) forget(from int) {
 	j.all = j.all[:from]
 	var kept numbered
@@ -277,7 +280,7 @@ func (j *joining) forget(from int) {
 	j.numbered = kept
 }
 
-// resolve puts what they stand for in the place of the columns and parameters of merged queries.
+// resolve replaces the columns and parameters of pulled-up subqueries in x with their expressions.
 func (j *joining) resolve(x expr.Expr) (expr.Expr, error) {
 	if len(j.columns) == 0 && len(j.params) == 0 {
 		return x, nil
@@ -297,7 +300,7 @@ func (j *joining) resolve(x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-// conditions takes a condition apart.
+// splitConditions resolves and folds x, and splits it into its AND terms.
 func (j *joining) conditions(x expr.Expr) ([]condition, error) {
 	if x == nil {
 		return nil, nil

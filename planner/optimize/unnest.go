@@ -9,10 +9,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// unnest makes a join of a condition on a scalar query that would run for each row: x > (SELECT avg(t.y) FROM t WHERE
-// t.a = b) becomes a join with the averages by t.a. The query may know the row only by such equalities, and has to be
-// of aggregates that are NULL where there are no rows, which the condition must not let pass. unnest adds the
-// aggregates to the group, and returns the conditions that take the place of the one; nil where it has to stay.
+// unnest turns a condition on a correlated scalar subquery into a join. For example, x > (SELECT avg(t.y) FROM t
+// WHERE t.a = b) becomes a join with the averages grouped by t.a. The subquery may refer to the outer row only
+// through such equalities. Its aggregates must be NULL for empty input, and the condition must reject that NULL.
+//
+// unnest adds the grouped relation to g and returns the conditions that replace c. It returns nil if c must stay as
+// it is.
 func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 	value := j.onlySubquery(c.Expr)
 	if value == nil || c.of.empty() || !c.of.within(g.all) {
@@ -64,14 +66,15 @@ func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 	return out, nil
 }
 
-// grouped is the groups of a query's rows, with its aggregates, by what it knows the row outside by: a query in FROM.
+// groupedSubquery is a decorrelated aggregate subquery, used as a relation in FROM. Its rows are grouped by the
+// expressions that were equated with the outer row.
 type grouped struct {
 	logical.Subquery
-	asked []expr.Expr // the values that they are asked for by
+	asked []expr.Expr // the outer value that each grouping key must equal
 }
 
-// groupsOf are the groups of a query that knows the row outside by some parameters. It is nil where the query knows it in another way than
-// by equalities, or could fail for rows that nobody asks for.
+// decorrelateAggregate rewrites q, which refers to the outer row through params, as a grouped query. It returns nil
+// if q uses params other than in equalities, or if q could fail on rows that match no outer row.
 func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, error) {
 	if len(params) == 0 || len(q.Groups) > 0 || q.Sets != nil || q.Having != nil || q.Limit != nil || len(q.On) > 0 || !innerOnly(q.From) || knows(q.From, params) {
 		return nil, nil
@@ -81,7 +84,7 @@ func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, e
 	}
 	for _, a := range q.Aggregates {
 		switch a.Fn.Name {
-		case "rank", "dense_rank", "percent_rank", "cume_dist": // they say something of no rows, too
+		case "rank", "dense_rank", "percent_rank", "cume_dist": // not NULL for empty input
 			return nil, nil
 		}
 		if slices.ContainsFunc(a.Exprs(), func(x expr.Expr) bool { return mentions(x, params) || !p.cannotFail(x, params) }) {
@@ -108,13 +111,13 @@ func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, e
 	return &grouped{logical.Subquery{Base: p.Columns(len(inner.Output)), Query: &inner}, outer}, nil
 }
 
-// column is one of a group, or behind these of an aggregate.
+// column returns output column i. The grouping keys come first, followed by the aggregates.
 func (g *grouped) column(i int) *expr.Column {
 	c := g.Query.Output[i]
 	return expr.NewColumn(g.Base+i, c.Expr.Type(), c.Name)
 }
 
-// on says which group a row asks for.
+// joinConditions returns the equalities that match an outer row with its group.
 func (g *grouped) on() ([]expr.Expr, error) {
 	conds := make([]expr.Expr, len(g.asked))
 	for i, x := range g.asked {
@@ -126,7 +129,8 @@ func (g *grouped) on() ([]expr.Expr, error) {
 	return conds, nil
 }
 
-// value is an expression over the aggregates of the query, which has a row also where there is no group.
+// rewriteOutput converts an expression over the original query's aggregates into one over the joined row. A count
+// becomes 0 if no group matches.
 func (g *grouped) value(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		c, ok := x.(*expr.Column)
@@ -141,7 +145,7 @@ func (g *grouped) value(x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-// onlySubquery is the only query in an expression, if it knows something of the row.
+// onlySubquery returns the subquery in x if there is exactly one and it is correlated. Otherwise it returns nil.
 func (j *joining) onlySubquery(x expr.Expr) *expr.Subquery {
 	var found *expr.Subquery
 	count := 0
@@ -158,8 +162,9 @@ func (j *joining) onlySubquery(x expr.Expr) *expr.Subquery {
 	return found
 }
 
-// correlation takes the equalities by which a query knows the row outside from its conditions, and groups it by their
-// inner sides. outer are the others; it is not ok where the query knows the row in another way.
+// extractCorrelation removes from q's WHERE clause the equalities that refer to the outer row, and groups q by
+// their inner operands. It returns the outer operands. ok is false if the clause refers to the outer row in any
+// other way.
 func correlation(q *logical.Select, params []*expr.Param) (outer []expr.Expr, ok bool, err error) {
 	if q.Where == nil {
 		return nil, false, nil
@@ -189,7 +194,6 @@ func correlation(q *logical.Select, params []*expr.Param) (outer []expr.Expr, ok
 	return outer, len(outer) > 0, err
 }
 
-// mentions reports whether an expression has one of some parameters.
 func mentions(x expr.Expr, params []*expr.Param) bool {
 	found := false
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -200,11 +204,11 @@ func mentions(x expr.Expr, params []*expr.Param) bool {
 	return found
 }
 
-// knows reports whether a relation has one of some parameters in the conditions of its joins.
+// joinUsesParams reports whether a join condition in r uses one of params.
 func knows(r logical.Relation, params []*expr.Param) bool {
 	join, ok := r.(*logical.Join)
 	return ok && (join.On != nil && mentions(join.On, params) || knows(join.Left, params) || knows(join.Right, params))
 }
 
-// counts reports whether an aggregate is 0 where there are no rows, and not NULL.
+// isCountAggregate reports whether an aggregate is 0, rather than NULL, for empty input.
 func counts(a *expr.Aggregate) bool { return a.Fn.Name == "count" || a.Fn.Name == "regr_count" }

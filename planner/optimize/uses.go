@@ -5,10 +5,11 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// use is how often a query reads a column of its FROM: in all, and in its select list.
+// columnUseCount counts a query's references to a column of its FROM clause, in total and in the select list.
 type use struct{ all, shown int }
 
-// shownOnce reports whether a column is one of a query that is joined with others, and is read by nothing but the select list, once at most.
+// onlyInSelectListOnce reports whether column belongs to a joined subquery and is referenced at most once, and only
+// in the select list.
 func (j *joining) shownOnce(column logical.ColumnID) bool {
 	if j.uses == nil {
 		j.countUses()
@@ -27,7 +28,7 @@ func (j *joining) countUses() {
 		if x == nil {
 			return
 		}
-		_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
+		_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // if cancelled, the next planning step fails
 			if c, ok := e.(*expr.Column); ok {
 				if u, joined := j.uses[c.Index]; joined {
 					j.uses[c.Index] = use{u.all + add.all, u.shown + add.shown}
@@ -36,7 +37,7 @@ func (j *joining) countUses() {
 			return expr.HasColumns(e)
 		})
 	}
-	var visit func(r logical.Relation) // from left to right: nothing reads what comes later
+	var visit func(r logical.Relation) // left to right: a relation cannot refer to later ones
 	visit = func(r logical.Relation) {
 		for _, x := range outerOf(r).Args {
 			count(x, use{all: 1})
@@ -63,7 +64,7 @@ func (j *joining) countUses() {
 	}
 }
 
-// asksTheSame reports whether no query in an expression is volatile.
+// noVolatileSubquery reports whether none of the subqueries in x is volatile.
 func (p *Planner) asksTheSame(x expr.Expr) bool {
 	same := true
 	expr.Walk(x, func(x expr.Expr) bool {

@@ -9,8 +9,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// windows plans window functions: the rows are sorted for each window, unless they are already. Conditions that drop
-// whole partitions of all windows are judged before; it returns the others.
+// windows plans window functions. The rows are sorted for each window unless they already have the required order.
+// Conditions that keep or discard whole window partitions are pushed below the windows, and the remaining
+// conditions are returned.
 func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Stage, rest []condition, err error) {
 	q := r.Query
 	for _, c := range conds {
@@ -46,7 +47,8 @@ func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Sta
 	return stage, rest, nil
 }
 
-// ofPartitions reports whether a condition is about columns alone that all windows are partitioned by.
+// usesOnlyPartitionByColumns reports whether cond refers only to columns in the PARTITION BY clause of every
+// window.
 func ofPartitions(r *logical.Windows, cond expr.Expr) bool {
 	ok := expr.HasColumns(cond)
 	expr.Walk(cond, func(x expr.Expr) bool {

@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// pgHBAFileRules is pg_hba_file_rules: the node's rules of access, numbered in their order. One with several addresses
-// has a row for each.
+// pgHBAFileRules computes pg_hba_file_rules, which lists the node's client authentication rules, numbered in order.
+// A rule with several addresses has one row for each address.
 func pgHBAFileRules(r *rows) {
 	for i := range r.Access {
 		words := r.Access[i].Words()
@@ -33,7 +33,7 @@ func pgHBAFileRules(r *rows) {
 	}
 }
 
-// textArray is NULL where there are no texts.
+// textArray returns texts as a text array, or NULL if texts is empty.
 func textArray(texts []string) datum.Datum {
 	if len(texts) == 0 {
 		return datum.Null

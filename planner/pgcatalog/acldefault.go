@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// defaultRights are what everybody, and the owner, may do with a thing of a kind where nobody was given
-// anything. The kinds are those of acldefault.
+// defaultRights holds the privileges that PUBLIC and the owner have on an object if nothing was granted. The keys
+// are the object type codes of acldefault.
 var defaultRights = map[string]struct{ public, owner privilege.Set }{
 	"c": {},
 	"r": {owner: catalog.TableClass.All()},
@@ -26,7 +26,8 @@ var defaultRights = map[string]struct{ public, owner privilege.Set }{
 	"T": {privilege.Usage, privilege.Usage},
 }
 
-// aclPart is a column of aclexplode, which has a row for each privilege of each item.
+// aclExplodeColumn returns the function that computes one output column of aclexplode, as an array with one element
+// for each privilege of each ACL item.
 func aclPart(t datum.Type, part func(it *privilege.Item, right privilege.Set) datum.Datum) catalogFunction {
 	return func(s *Source, a []datum.Datum) (datum.Datum, error) {
 		var list []datum.Datum
@@ -43,7 +44,7 @@ func aclPart(t datum.Type, part func(it *privilege.Item, right privilege.Set) da
 	}
 }
 
-// roleNamed is the number of a role; 0 if there is none of the name.
+// roleNamed returns the OID of the named role, or 0 if it does not exist.
 func (s *Source) roleNamed(name string) object.RoleID {
 	if role := s.Role(name); role != nil {
 		return role.ID
@@ -51,7 +52,7 @@ func (s *Source) roleNamed(name string) object.RoleID {
 	return 0
 }
 
-// aclDefault is acldefault.
+// aclDefault implements acldefault.
 func aclDefault(s *Source, a []datum.Datum) (datum.Datum, error) {
 	rights, ok := defaultRights[a[0].Text()]
 	if !ok {

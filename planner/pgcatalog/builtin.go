@@ -10,21 +10,22 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// builtinFiles are the rows that every database has, one file for each relation: a line of columns, and
-// a line for each row, as COPY writes them. Columns that are left out are as in most rows.
+// builtinFiles holds the rows that are the same in every database, with one file for each relation. A file has a
+// header line of column names and then one line for each row, in COPY text format. Omitted columns get their
+// default values (see defaultValue).
 //
 //go:embed builtin/*.tsv
 var builtinFiles embed.FS
 
-// builtin is such a file.
+// builtinRows is the parsed content of one file in builtinFiles.
 type builtin struct {
 	rows  [][]datum.Datum
 	byOID map[uint32][]datum.Datum
 }
 
-var readBuiltins sync.Map // from names of relations to *builtin
+var readBuiltins sync.Map // maps relation names to *builtinRows
 
-// builtins returns the rows of a relation's file, which is read when it is first wanted.
+// builtins returns the built-in rows of a relation. It parses the relation's file on first use.
 func builtins(relation string) *builtin {
 	if b, ok := readBuiltins.Load(relation); ok {
 		return b.(*builtin)
@@ -61,7 +62,7 @@ func readBuiltin(name string) *builtin {
 	return b
 }
 
-// passBuiltin passes the rows of the relation's file. It reports false when no more are wanted.
+// emitBuiltin emits the built-in rows of the relation. It returns false if the consumer wants no more rows.
 func (r *rows) passBuiltin() bool {
 	b := builtins(r.relation.Name)
 	if oid, ok := r.wanted("oid"); ok {
@@ -82,10 +83,10 @@ func (r *rows) passRow(row []datum.Datum) bool {
 
 func onlyBuiltin(r *rows) { r.passBuiltin() }
 
-// typeRow is a type as pg_type has it.
+// typeRow is a row of pg_type.
 type typeRow []datum.Datum
 
-// typeOf finds the row of a type; nil if there is none.
+// builtinTypeRow returns the pg_type row of a built-in type, or nil if there is none.
 func typeOf(oid uint32) typeRow { return builtins("pg_type").byOID[oid] }
 
 func (t typeRow) get(column string) datum.Datum {

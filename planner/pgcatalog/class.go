@@ -11,16 +11,16 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// collationC is the number of collation "C", which texts of the system have.
+// collationC is the OID of the collation "C", which the text columns of system relations use.
 const collationC = 950
 
-// Numbers that PostgreSQL gives to access methods.
+// PostgreSQL's OIDs of access methods.
 const (
 	heapMethod  = 2
 	btreeMethod = 403
 )
 
-// pgClass is pg_class.
+// pgClass computes pg_class.
 func pgClass(r *rows) {
 	for _, c := range r.classesOf("oid") {
 		r.set("oid", integer(c.oid))
@@ -87,8 +87,8 @@ func (r *rows) tableClass(c *class) {
 	}
 }
 
-// placementOptions are a table's options as CREATE TABLE ... WITH has them; NULL for those that a table
-// has if it says nothing.
+// placementOptions returns a table's placement options as they are written in CREATE TABLE ... WITH. It returns
+// NULL if the table has the default placement.
 func placementOptions(t *catalog.Table) datum.Datum {
 	options := t.PlacementOptions()
 	if t.Placement.Policy == "hash" && len(options) == 0 {
@@ -101,7 +101,7 @@ func placementOptions(t *catalog.Table) datum.Datum {
 	return datum.NewArray(datum.Text, list)
 }
 
-// ownerOf is whose a class is.
+// ownerOf returns the role that owns a relation.
 func (s *Source) ownerOf(c *class) object.RoleID {
 	if c.system != nil {
 		return catalog.BootstrapRole
@@ -109,14 +109,15 @@ func (s *Source) ownerOf(c *class) object.RoleID {
 	return s.entryOf(c).Owner
 }
 
-// acl is an access control list as clients read it; NULL where nobody was given or denied anything.
+// acl returns an access control list as an aclitem array. It returns NULL if no privilege was ever granted or
+// revoked.
 func (s *Source) acl(l privilege.List) datum.Datum {
 	if l == nil {
 		return datum.Null
 	}
 	items := make([]datum.Datum, len(l))
 	for i, it := range l {
-		if all := catalog.TableClass.All(); it.Grantee == it.Grantor || it.Rights&all == all { // clients do not know this one
+		if all := catalog.TableClass.All(); it.Grantee == it.Grantor || it.Rights&all == all { // clients do not know the MOVE privilege
 			it.Rights, it.Grantable = it.Rights&^privilege.Move, it.Grantable&^privilege.Move
 		}
 		items[i] = text(it.Text(s.roleName))
@@ -124,13 +125,13 @@ func (s *Source) acl(l privilege.List) datum.Datum {
 	return datum.NewArray(datum.ACLItem, items)
 }
 
-// column is a column of a class, as pg_attribute has it.
+// attribute describes a column of a relation for pg_attribute.
 type column struct {
 	number     int
 	name       string
 	typ        datum.Type
-	domain     object.OID // 0: it is of none
-	collation  string     // empty: that of the type
+	domain     object.OID // 0 if the type is not a domain
+	collation  string     // empty for the type's default collation
 	notNull    bool
 	dropped    bool
 	hasDefault bool
@@ -140,7 +141,7 @@ type column struct {
 	acl        privilege.List
 }
 
-// columnsOf are the columns of a class that have positive numbers, dropped ones too.
+// columnsOf returns the columns of a relation, including dropped columns but not system columns.
 func (s *Source) columnsOf(c *class) []column {
 	switch {
 	case c.system != nil:
@@ -163,14 +164,14 @@ func (s *Source) columnsOf(c *class) []column {
 	return s.tableColumns(c.table)
 }
 
-// systemColumns are those that every table has in PostgreSQL, with negative numbers.
+// systemColumns are the columns that every table has in PostgreSQL. Their attribute numbers are negative.
 var systemColumns = []column{
 	{number: -6, name: "tableoid", typ: datum.OID, notNull: true}, {number: -5, name: "cmax", typ: datum.CID, notNull: true},
 	{number: -4, name: "xmax", typ: datum.XID, notNull: true}, {number: -3, name: "cmin", typ: datum.CID, notNull: true},
 	{number: -2, name: "xmin", typ: datum.XID, notNull: true}, {number: -1, name: "ctid", typ: datum.TID, notNull: true},
 }
 
-// systemColumnsOf are those of a class. Views and indexes have none.
+// systemColumnsOf returns the system columns of a relation. Views and indexes have none.
 func (s *Source) systemColumnsOf(c *class) []column {
 	if c.kind == viewKind || c.kind == indexKind {
 		return nil
@@ -185,7 +186,7 @@ func (s *Source) systemColumnsOf(c *class) []column {
 	return list
 }
 
-// plainColumn has the name and the declared type of a table's column.
+// plainColumn returns an attribute with only the number, name and declared type of a table column.
 func plainColumn(number int, c *catalog.Column) column {
 	x := column{number: number, name: c.Name, typ: c.Type}
 	if c.Domain != nil && c.Domain.Array {
@@ -204,7 +205,7 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 		if c.Hidden && !slices.ContainsFunc(t.Columns[i+1:], func(c catalog.Column) bool { return !c.Hidden }) {
 			continue
 		}
-		x := plainColumn(i+1, c) // pg_dump wants no gap between the numbers
+		x := plainColumn(i+1, c) // pg_dump requires consecutive attribute numbers
 		x.collation, x.notNull, x.dropped = c.Collation, c.NotNull, c.Dropped || c.Hidden
 		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil
 		switch {
@@ -220,7 +221,7 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 	return list
 }
 
-// pgAttribute is pg_attribute.
+// pgAttribute computes pg_attribute.
 func pgAttribute(r *rows) {
 	for _, c := range r.classesOf("attrelid") {
 		for _, a := range slices.Concat(r.systemColumnsOf(c), r.columnsOf(c)) {
@@ -272,7 +273,7 @@ func pgAttribute(r *rows) {
 	}
 }
 
-// pgAttrdef is pg_attrdef.
+// pgAttrdef computes pg_attrdef.
 func pgAttrdef(r *rows) {
 	for _, c := range r.classesOf("adrelid") {
 		if c.kind != tableKind && c.kind != viewKind || c.table == nil {
@@ -294,7 +295,7 @@ func pgAttrdef(r *rows) {
 	}
 }
 
-// pgSequence is pg_sequence.
+// pgSequence computes pg_sequence.
 func pgSequence(r *rows) {
 	for _, c := range r.classesOf("seqrelid") {
 		if c.kind != sequenceKind {

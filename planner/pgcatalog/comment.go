@@ -10,14 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// comment is a row of pg_description, or of pg_shdescription.
+// comment is a row of pg_description or pg_shdescription.
 type comment struct {
 	object, class uint32
 	column        int
 	text          string
 }
 
-// comments are those on what is in the database. An extension tells what it is until somebody says so.
+// comments returns the comments on the objects in the current database. An extension without a comment gets its
+// built-in description.
 func (s *Source) comments() (list []comment) {
 	for _, x := range catalog.Extensions() {
 		d := s.Extension(x.Name)
@@ -39,7 +40,7 @@ func (s *Source) comments() (list []comment) {
 	return list
 }
 
-// classOf is the relation that numbers what an entry is about.
+// catalogOIDOf returns the OID of the system catalog that lists objects of class c.
 func classOf(c catalog.Class) uint32 {
 	switch c {
 	case catalog.SchemaClass:
@@ -54,7 +55,8 @@ func classOf(c catalog.Class) uint32 {
 	return classRelation
 }
 
-// commentOf is a comment as clients see it; false where what it is about is gone.
+// commentOf converts a stored comment to a pg_description row. ok is false if the commented object no longer
+// exists.
 func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok bool) {
 	x = comment{object: uint32(e.OID), class: classOf(e.Class), column: c.Column, text: c.Text}
 	if c.Part == catalog.WholePart {
@@ -83,7 +85,7 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 	return x, x.object != 0
 }
 
-// here reports whether what an entry is about is in the database.
+// existsInDatabase reports whether the object that e describes exists in the current database.
 func (s *Source) here(e *catalog.Entry) bool {
 	switch e.Class {
 	case catalog.DatabaseClass:
@@ -97,7 +99,7 @@ func (s *Source) here(e *catalog.Entry) bool {
 	return s.class(uint32(e.OID)) != nil
 }
 
-// constraintNamed is the number of a constraint; 0 if there is none of the name.
+// constraintNamed returns the OID of the named constraint of t, or 0 if it does not exist.
 func constraintNamed(t *catalog.Table, name string) uint32 {
 	for oid, has := range constraintsOf(t) {
 		if has == name {
@@ -107,7 +109,7 @@ func constraintNamed(t *catalog.Table, name string) uint32 {
 	return 0
 }
 
-// pgDescription is pg_description.
+// pgDescription computes pg_description.
 func pgDescription(r *rows) {
 	given := make(map[uint32]bool)
 	for _, c := range r.comments() {
@@ -130,7 +132,7 @@ func pgDescription(r *rows) {
 	}
 }
 
-// pgShdescription is pg_shdescription: comments on roles, and on databases.
+// pgShdescription computes pg_shdescription, which holds the comments on roles and databases.
 func pgShdescription(r *rows) {
 	pass := func(id, class uint32, description string) bool {
 		r.set("objoid", integer(id))
@@ -150,9 +152,9 @@ func pgShdescription(r *rows) {
 	}
 }
 
-// descriptionOf is the comment on something; NULL: it has none.
+// descriptionOf returns the comment on an object, or NULL if it has none.
 func (s *Source) descriptionOf(id uint32, class uint32, column int) datum.Datum {
-	if e := s.Entries[object.OID(id)]; e != nil { // most are asked for
+	if e := s.Entries[object.OID(id)]; e != nil { // fast path for the most common case
 		for i := range e.Comments {
 			if c, ok := s.commentOf(e, &e.Comments[i]); ok && c.object == id && c.column == column && (class == 0 || class == c.class) {
 				return text(c.text)
@@ -170,7 +172,7 @@ func (s *Source) descriptionOf(id uint32, class uint32, column int) datum.Datum 
 	return datum.Null
 }
 
-// objDescription is obj_description.
+// objDescription implements obj_description.
 func objDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 	class := uint32(0)
 	if len(a) > 1 {
@@ -191,7 +193,7 @@ func objDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return row[at["description"]], nil
 }
 
-// columnDescription is col_description.
+// columnDescription implements col_description.
 func columnDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if a[1].Int() == 0 {
 		return datum.Null, nil
@@ -199,7 +201,7 @@ func columnDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return s.descriptionOf(oidOf(a[0]), classRelation, int(a[1].Int())), nil
 }
 
-// sharedDescription is shobj_description.
+// sharedDescription implements shobj_description.
 func sharedDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 	switch id := oidOf(a[0]); {
 	case a[1].Text() == "pg_authid":

@@ -17,7 +17,7 @@ import (
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// roleName is a role's name; empty if there is none.
+// roleName returns the name of a role, or "" if it does not exist.
 func (s *Source) roleName(id object.RoleID) string {
 	if r := s.RoleByID(id); r != nil {
 		return r.Name
@@ -25,7 +25,7 @@ func (s *Source) roleName(id object.RoleID) string {
 	return ""
 }
 
-// defaultOf is the default of a column as a pg_node_tree; empty where it has none.
+// defaultOf returns the default of a column as a pg_node_tree, or "" if the column has no default.
 func (s *Source) defaultOf(t *catalog.Table, column int) string {
 	c := &t.Columns[column]
 	switch {
@@ -41,16 +41,18 @@ func (s *Source) defaultOf(t *catalog.Table, column int) string {
 	return nodeTree(c.Default.Expr, c.Default.Text)
 }
 
-// A pg_node_tree is an encoded expression, in hexadecimal digits behind a brace, or the text of one.
+// nodeTree returns the pg_node_tree value for an expression. In ssmr, a pg_node_tree is either an opening brace
+// followed by the encoded expression in hexadecimal, or the expression's SQL text.
 
 func nodeTree(encoded []byte, given string) string {
 	if _, err := strconv.ParseFloat(given, 64); err == nil {
-		return numberShown(given) // as it was written: the column's type has rounded the expression
+		return numberShown(given) // use the original text; the encoded value was rounded to the column type
 	}
 	return "{" + hex.EncodeToString(encoded)
 }
 
-// numberShown is a number in a definition. A negative one is quoted, and has the type of its digits.
+// formatNumber formats a numeric literal for a definition. A negative number is quoted and cast to the type that
+// its digits imply.
 func numberShown(number string) string {
 	n, err := strconv.ParseInt(number, 10, 64)
 	switch {
@@ -64,7 +66,7 @@ func numberShown(number string) string {
 	return "'" + number + "'::integer"
 }
 
-// definition is the text of a pg_node_tree.
+// exprText returns the SQL text of a pg_node_tree.
 func (s *Source) definition(tree string, pretty bool) string {
 	digits, encoded := strings.CutPrefix(tree, "{")
 	if !encoded {
@@ -85,7 +87,7 @@ func (s *Source) definitionOf(encoded []byte, pretty bool) string {
 	return s.definition(nodeTree(encoded, ""), pretty)
 }
 
-// pgConstraint is pg_constraint.
+// pgConstraint computes pg_constraint.
 func pgConstraint(r *rows) {
 	for _, c := range r.classesOf("conrelid") {
 		if c.kind != tableKind || c.table == nil {
@@ -117,7 +119,7 @@ func pgConstraint(r *rows) {
 	r.domainConstraints()
 }
 
-// constraintsOf are the numbers and names of a table's constraints.
+// constraintsOf iterates over the OIDs and names of a table's constraints.
 func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
 	return func(yield func(uint32, string) bool) {
 		if !t.HiddenKey() && !yield(partOID(t, keyConstraint), t.KeyName) {
@@ -141,7 +143,7 @@ func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
 	}
 }
 
-// constraint sets what all constraints have.
+// setTableConstraint sets the pg_constraint columns that are common to all table constraints.
 func (r *rows) constraint(t *catalog.Table, p part, name, kind string, columns []int) {
 	r.constraintOf(partOID(t, p), t.Schema, name, kind)
 	r.set("conrelid", integer(t.OID))
@@ -160,7 +162,7 @@ func (r *rows) constraintOf(oid uint32, schema object.OID, name, kind string) {
 	}
 }
 
-// numbers is an array of the numbers of columns.
+// attnumArray converts 0-based column indexes to an array of attribute numbers.
 func numbers(columns []int) datum.Datum {
 	list := make([]datum.Datum, len(columns))
 	for i, c := range columns {
@@ -169,8 +171,9 @@ func numbers(columns []int) datum.Datum {
 	return datum.NewArray(datum.Int2, list)
 }
 
-// operatorClass is the one that an index has for a type: the named one, or what it has if nothing is said,
-// or a btree index has; 0 if there is none.
+// operatorClass returns the OID of the operator class for an index key of type t. It tries the named class first,
+// then the access method's default class for the type, and then btree's default class. It returns 0 if there is
+// none.
 func operatorClass(method, name string, t datum.Type) uint32 {
 	in := t.OID
 	switch {
@@ -196,13 +199,13 @@ func operatorClass(method, name string, t datum.Type) uint32 {
 			found = uint32(row[0].Int())
 		}
 	}
-	if found == 0 && method != "btree" { // clients join pg_opclass to each key
+	if found == 0 && method != "btree" { // clients join every index key to pg_opclass
 		return operatorClass("btree", "", t)
 	}
 	return found
 }
 
-// operatorClassName is the name of a class; empty for none.
+// operatorClassName returns the name of an operator class, or "" if it does not exist.
 func operatorClassName(oid uint32) string {
 	if row := builtins("pg_opclass").byOID[oid]; row != nil {
 		return row[relations().byName["pg_catalog.pg_opclass"].index["opcname"]].Text()

@@ -1,6 +1,7 @@
 package pgcatalog
 
-// contents says what computes the rows of each relation; nil: it has none.
+// rowGenerators maps each relation to the function that computes its rows. A nil function means that the relation
+// is always empty.
 func contents() map[string]func(*rows) {
 	return map[string]func(*rows){
 		"pg_catalog.pg_aggregate":                  pgAggregate,
@@ -114,7 +115,7 @@ func contents() map[string]func(*rows) {
 		"pg_catalog.pg_show_all_settings()":    pgSettings,
 		"pg_catalog.pg_stat_statements()":      pgStatStatements(false),
 
-		// ssmr has nothing that these would tell of.
+		// Most of the following relations are empty, because ssmr has no objects of their kind.
 		"pg_catalog.pg_available_extension_versions": pgAvailableExtensionVersions,
 		"pg_catalog.pg_available_extensions":         pgAvailableExtensions,
 		"pg_catalog.pg_backend_memory_contexts":      nil,

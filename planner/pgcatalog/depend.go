@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// The relations that number what depends on each other.
+// The OIDs of the system catalogs, as used in pg_depend.classid and pg_depend.refclassid.
 const (
 	typeRelation       = 1247
 	procRelation       = 1255
@@ -23,7 +23,8 @@ const (
 	policyRelation     = 3256
 )
 
-// dependency is a row of pg_depend: what depends on what, and how.
+// dependency is a row of pg_depend. It identifies the dependent object, the referenced object and the dependency
+// type.
 type dependency struct {
 	class, object uint32
 	column        int
@@ -32,7 +33,7 @@ type dependency struct {
 	kind          string
 }
 
-// pgDepend is pg_depend.
+// pgDepend computes pg_depend.
 func pgDepend(r *rows) {
 	tables := r.dependentTables()
 	if r.err != nil || !r.depend(r.serverDependencies()) {
@@ -55,7 +56,8 @@ func pgDepend(r *rows) {
 	}
 }
 
-// typeDependencies are those of a type that a user has made, of its array, and of the conditions of a domain.
+// typeDependencies returns the dependencies of a user-defined type, of its array type and, for a domain, of its
+// constraints and default.
 func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	oid := uint32(d.OID)
 	array, _ := datum.Type{OID: oid, Mod: -1}.Array()
@@ -63,7 +65,7 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	if d.Domain == nil {
 		return list
 	}
-	if base := s.Type(d.Domain.Below()); base != nil { // dumps have types in the order of their names otherwise
+	if base := s.Type(d.Domain.Below()); base != nil { // otherwise pg_dump orders the types by name
 		list = append(list, dependency{typeRelation, oid, 0, typeRelation, uint32(base.OID), 0, "n"})
 	}
 	for i, c := range d.Domain.Checks {
@@ -74,7 +76,8 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	return append(list, s.defaultDependencies(typeRelation, oid, d.Domain.Default)...)
 }
 
-// defaultDependencies has something depend on the relations that its default names, which may be nil.
+// defaultDependencies returns the dependencies of an object on the relations that its default expression d names. d
+// may be nil.
 func (s *Source) defaultDependencies(class, object uint32, d *catalog.Default) (list []dependency) {
 	if d == nil {
 		return nil
@@ -92,8 +95,9 @@ func (s *Source) defaultDependencies(class, object uint32, d *catalog.Default) (
 	return list
 }
 
-// serverDependencies has schema ssmr belong to the extension that every database has: pg_dump leaves out
-// what belongs to an extension, as the type citext does, and another server could not take these views.
+// serverDependencies returns the dependencies that involve extensions. It makes schema ssmr and its views members
+// of plpgsql, the extension that every database has. pg_dump omits the members of an extension (such as the type
+// citext), and another server could not restore these views.
 func (s *Source) serverDependencies() []dependency {
 	extension := s.Extension("plpgsql")
 	member := func(class, oid uint32) dependency {
@@ -138,7 +142,7 @@ func (r *rows) depend(list []dependency) bool {
 	return true
 }
 
-// dependenciesOf is what a sequence depends on: its schema, and the column that it belongs to.
+// sequenceDependencies returns the dependencies of a sequence on its schema and on the column that owns it.
 func dependenciesOf(d *catalog.Definition) []dependency {
 	list := []dependency{{classRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}
 	if of := d.Sequence.Owner; of.Table != 0 {
@@ -151,7 +155,7 @@ func dependenciesOf(d *catalog.Definition) []dependency {
 	return list
 }
 
-// dependentTables are the tables that the wanted rows of pg_depend may come from, ascending by number.
+// dependentTables returns the tables that can contribute pg_depend rows matching the query's filter, in OID order.
 func (r *rows) dependentTables() []*catalog.Table {
 	if c := r.class(r.wantedOID("objid")); c != nil && c.table != nil {
 		return []*catalog.Table{c.table}
@@ -178,7 +182,7 @@ func (r *rows) dependentTables() []*catalog.Table {
 	return tables[on]
 }
 
-// tablesAndViews are those of users, ascending by number.
+// tablesAndViews returns the user-defined tables and views, in OID order.
 func (x *Index) tablesAndViews() (list []*catalog.Table) {
 	x.build()
 	for _, c := range x.classes {
@@ -189,7 +193,8 @@ func (x *Index) tablesAndViews() (list []*catalog.Table) {
 	return list
 }
 
-// dependencies are those of a table or view, and of its parts.
+// dependencies returns the dependencies of a table or view and of its columns, defaults, constraints, indexes and
+// row security policies.
 func (s *Source) dependencies(t *catalog.Table) []dependency {
 	table := uint32(t.OID)
 	list := []dependency{{classRelation, table, 0, namespaceRelation, uint32(t.Schema), 0, "n"}}
@@ -252,7 +257,8 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	return list
 }
 
-// onColumns has something depend on columns of a table, which are given by their indexes.
+// columnDependencies returns the dependencies of an object on the given columns of a table. The columns are 0-based
+// indexes.
 func onColumns(class, object, table uint32, columns []int, kind string) (list []dependency) {
 	for _, c := range columns {
 		list = append(list, dependency{class, object, 0, classRelation, table, c + 1, kind})

@@ -10,20 +10,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// kindNames are what messages call the kinds of classes.
+// kindNames maps each pg_class.relkind to the name used in messages.
 var kindNames = map[byte]string{
 	tableKind: "table", viewKind: "view", matviewKind: "materialized view", indexKind: "index", sequenceKind: "sequence",
 }
 
-// identified is what a row of pg_depend is about. Of what is gone it has the kind alone.
+// objectIdentity describes an object that pg_depend refers to. If the object no longer exists, only kind is set.
 type identified struct {
 	kind, schema string
-	name         string // empty where the schema and a name do not tell it from others
-	identity     string // for programs: the same whatever the search path is
-	description  string // for people
+	name         string // empty if schema and name do not identify the object uniquely
+	identity     string // machine-readable; independent of the search path
+	description  string // human-readable
 }
 
-// identifiedPart is pg_describe_object, or a column of pg_identify_object.
+// identityFunction returns a catalog function that yields one field of an objectIdentity. It implements
+// pg_describe_object and the columns of pg_identify_object.
 func identifiedPart(part func(identified) string) catalogFunction {
 	return func(s *Source, a []datum.Datum) (datum.Datum, error) {
 		x, err := s.identify(oidOf(a[0]), oidOf(a[1]), int(a[2].Int()))
@@ -31,7 +32,7 @@ func identifiedPart(part func(identified) string) catalogFunction {
 	}
 }
 
-// identify finds what has a number in a relation of the system.
+// identify describes the object with the given OID in the system catalog whose OID is relation.
 func (s *Source) identify(relation, oid uint32, column int) (identified, error) {
 	switch relation {
 	case classRelation:
@@ -58,10 +59,11 @@ func (s *Source) identify(relation, oid uint32, column int) (identified, error) 
 		}
 		return identified{kind: "extension"}, nil
 	}
-	return identified{}, pgerror.NotSupported("describing objects of the catalog with OID %d", relation)
+	return identified{}, pgerror.NotSupported("describing objects in the system catalog with OID %d", relation)
 }
 
-// identifyShared identifies what is in no schema; its name is empty where it is gone.
+// identifyShared describes an object that does not belong to a schema. name is empty if the object no longer
+// exists.
 func identifyShared(kind, name string) identified {
 	if name == "" {
 		return identified{kind: kind}
@@ -97,7 +99,7 @@ func (s *Source) identifyType(oid uint32) identified {
 	}
 	name := builtins("pg_type").nameOf(oid)
 	x.schema, x.name, x.identity = "pg_catalog", quotedIfAny(name), typeName(oid)
-	if strings.TrimSuffix(x.identity, "[]") == expr.QuoteIdent(strings.TrimPrefix(name, "_")) { // the grammar has no word for it
+	if strings.TrimSuffix(x.identity, "[]") == expr.QuoteIdent(strings.TrimPrefix(name, "_")) { // the type name is not an SQL keyword
 		x.identity = "pg_catalog." + x.identity
 	}
 	return x
@@ -136,7 +138,7 @@ func (s *Source) identifyConstraint(oid uint32) identified {
 	return identified{kind: "constraint"}
 }
 
-// identifyPart identifies a default, the rule of a view, or a policy.
+// identifyPart describes a column default, the rule of a view, or a row security policy.
 func (s *Source) identifyPart(relation, oid uint32) identified {
 	x := identified{kind: map[uint32]string{attrdefRelation: "default value", rewriteRelation: "rule", policyRelation: "policy"}[relation]}
 	t := s.tableOfPart(oid)

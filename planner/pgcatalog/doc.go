@@ -1,18 +1,23 @@
-// Package pgcatalog is pg_catalog and information_schema: what clients ask of the catalog, as PostgreSQL
-// 15 answers it.
+// Package pgcatalog implements the relations and functions of pg_catalog and information_schema, so that clients
+// can query the catalog as they would in PostgreSQL 15.
 //
-// Relations are computed when they are read, from one snapshot of the catalog as one session sees it (a
-// [Source]), and row by row. A relation has
+// [Lookup] finds a relation, [Source.Rows] returns its rows, and [Source.Call] evaluates a catalog function. A
+// [Source] is one catalog snapshot as seen by one session. Rows are not stored; they are computed one at a time
+// while the relation is read.
 //
-//   - its columns, with PostgreSQL's types and numbers, in relations.txt;
-//   - an entry in contents, which says what computes its rows. A relation that is not there is refused;
-//     one whose entry is nil is empty, because ssmr has nothing of the kind.
+// Each relation is defined in two places:
 //
-// Rows that every database has (types, operators, ...) are files in builtin.
+//   - relations.txt lists its OID and its columns, with the same types and OIDs as in PostgreSQL.
+//   - rowGenerators names the function that computes its rows. A relation without an entry cannot be queried. A
+//     relation with a nil entry is always empty, because ssmr has no objects of that kind.
 //
-// Reading by number is cheap: where a query compares a column with one value, the function that computes
-// the rows can ask for it (rows.wanted) and leave out what has another one. It does not have to.
+// The rows that are the same in every database (types, operators, ...) come from the files in the builtin
+// directory.
 //
-// What has no number of its own in ssmr's catalog, such as the index of a primary key, gets one that
-// follows from its table's (partOID).
+// Lookups by OID are cheap. If a query compares a column with a single value, the function that computes the rows
+// can get that value from rowEmitter.filterValue and skip the rows that do not match. This is an optional
+// optimization.
+//
+// Some objects, such as the index of a primary key, have no OID in ssmr's catalog. Their OIDs are derived from the
+// OID of their table (see partOID).
 package pgcatalog

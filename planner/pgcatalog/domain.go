@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// domainRow sets what pg_type has of a domain, most of it like the type below.
+// domainRow sets the pg_type columns of a domain. Most are copied from its base type.
 func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datum)) {
 	base := s.typeRow(d.Domain.Base.OID)
 	array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
@@ -23,7 +23,7 @@ func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datu
 	set(values)
 }
 
-// domains are the domains that users have made.
+// domains returns the user-defined domains.
 func (s *Source) domains() (list []*catalog.Definition) {
 	for _, d := range s.types() {
 		if d.Domain != nil {
@@ -33,7 +33,7 @@ func (s *Source) domains() (list []*catalog.Definition) {
 	return list
 }
 
-// domainConstraints adds the conditions of domains to pg_constraint.
+// domainConstraints emits the pg_constraint rows for the CHECK constraints of domains.
 func (r *rows) domainConstraints() {
 	for _, d := range r.domains() {
 		for i, c := range d.Domain.Checks {
@@ -51,7 +51,7 @@ func (r *rows) domainConstraints() {
 	}
 }
 
-// domainCheck finds a condition of a domain by its number in pg_constraint.
+// domainCheck finds a domain's CHECK constraint by its OID in pg_constraint.
 func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.Check) {
 	for _, d := range s.domains() {
 		for i := range d.Domain.Checks {
@@ -63,7 +63,7 @@ func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.Check) {
 	return nil, nil
 }
 
-// infoDomains is information_schema.domains.
+// infoDomains computes information_schema.domains.
 func infoDomains(r *rows) {
 	for _, d := range r.domains() {
 		r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
@@ -78,7 +78,7 @@ func infoDomains(r *rows) {
 	}
 }
 
-// infoDomainConstraints is information_schema.domain_constraints.
+// infoDomainConstraints computes information_schema.domain_constraints.
 func infoDomainConstraints(r *rows) {
 	for _, d := range r.domains() {
 		for _, c := range d.Domain.Checks {

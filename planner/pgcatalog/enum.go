@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// types are the types that users have made, ascending by number.
+// types returns the user-defined types, in OID order.
 func (s *Source) types() (list []*catalog.Definition) {
 	for d := range maps.Values(s.Definitions) {
 		if d.Class == catalog.TypeClass && s.SchemaByID(d.Schema) != nil {
@@ -24,7 +24,7 @@ func (s *Source) types() (list []*catalog.Definition) {
 	return list
 }
 
-// typeName is how a type is written; empty if there is none.
+// typeName returns the SQL name of a type, or "" if it does not exist.
 func (s *Source) typeName(oid uint32) string {
 	t := datum.Type{OID: oid, Mod: -1}
 	if !t.OfUser() {
@@ -41,7 +41,7 @@ func (s *Source) typeName(oid uint32) string {
 	return name
 }
 
-// typeVisible reports whether a type of a user is found by its bare name.
+// typeVisible reports whether the search path finds a user-defined type by its unqualified name.
 func (s *Source) typeVisible(d *catalog.Definition) bool {
 	for _, schema := range s.Path {
 		if found := s.Definition(catalog.Name{Schema: schema, Name: d.Name, Space: catalog.Types}); found != nil {
@@ -51,7 +51,7 @@ func (s *Source) typeVisible(d *catalog.Definition) bool {
 	return false
 }
 
-// typeNamed finds the type that a text like 'timestamp with time zone', 'int4[]' or 'a.mood' names.
+// typeNamed resolves a type name, such as 'timestamp with time zone', 'int4[]' or 'a.mood', to an OID.
 func (s *Source) typeNamed(name string) (uint32, error) {
 	oid, err := typeNamed(name)
 	if err == nil {
@@ -86,7 +86,7 @@ func (s *Source) typeNamed(name string) (uint32, error) {
 	return 0, err
 }
 
-// typeRow finds the row of a type, which a user may have made; nil if there is none.
+// typeRow returns the pg_type row of a built-in or user-defined type, or nil if it does not exist.
 func (s *Source) typeRow(oid uint32) typeRow {
 	t := datum.Type{OID: oid, Mod: -1}
 	if !t.OfUser() {
@@ -136,7 +136,7 @@ func (s *Source) typeRow(oid uint32) typeRow {
 	return row
 }
 
-// pgType is pg_type.
+// pgType computes pg_type.
 func pgType(r *rows) {
 	if !r.passBuiltin() {
 		return
@@ -150,7 +150,7 @@ func pgType(r *rows) {
 	r.rowTypes()
 }
 
-// rowType is the number of the type of a relation's rows; 0: it has none.
+// rowType returns the OID of the relation's row type, or 0 if it has none.
 func (c *class) rowType() uint32 {
 	if c.kind == indexKind || c.kind == sequenceKind {
 		return 0
@@ -158,8 +158,8 @@ func (c *class) rowType() uint32 {
 	return rowType.of(c.oid)
 }
 
-// rowTypes are the types of whole rows, which tables and views have. No column can have one, but clients find
-// by them which columns a table has.
+// rowTypes emits the pg_type rows for the row types of tables and views. A column cannot have a row type, but
+// clients use these types to find the columns of a table.
 func (r *rows) rowTypes() {
 	classes := r.classesOf("typrelid")
 	if oid, ok := r.wanted("oid"); ok {
@@ -200,7 +200,7 @@ func (r *rows) rowTypes() {
 	}
 }
 
-// pgEnum is pg_enum.
+// pgEnum computes pg_enum.
 func pgEnum(r *rows) {
 	for _, d := range r.types() {
 		if d.Enum == nil {
@@ -218,12 +218,13 @@ func pgEnum(r *rows) {
 	}
 }
 
-// enumValueOID is the number of a value of an enum: above 2^31, where nothing else has one.
+// enumValueOID returns the OID of value i of an enum, or of constraint i of a domain. These OIDs are above 2^31, a
+// range that no other object uses.
 func enumValueOID(d *catalog.Definition, i int) uint32 {
 	return 1<<31 | (uint32(d.OID)<<partBits|uint32(i))&(1<<31-1)
 }
 
-// typeIsVisible is pg_type_is_visible.
+// typeIsVisible implements pg_type_is_visible.
 func typeIsVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	t := datum.Type{OID: oidOf(a[0]), Mod: -1}
 	if !t.OfUser() {

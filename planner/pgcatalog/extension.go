@@ -10,7 +10,7 @@ import (
 
 // FunctionName implements catalog.Namer and expr.ExtensionNames.
 func (s *Source) FunctionName(name string) string {
-	if name == "gen_random_uuid" { // pg_catalog has it, too
+	if name == "gen_random_uuid" { // also exists in pg_catalog
 		return name
 	}
 	return s.extensionPrefix(expr.ExtensionOf(name)) + expr.QuoteIdent(name)
@@ -24,8 +24,8 @@ func (s *Source) OperatorName(extension, name string) string {
 	return name
 }
 
-// extensionPrefix is the schema of an extension with a dot; empty where the session searches it. ssmr finds what
-// extensions have without, but PostgreSQL does not when it restores a dump.
+// extensionPrefix returns the schema of an extension followed by a dot, or "" if that schema is in the search path.
+// ssmr finds the objects of an extension without the prefix, but PostgreSQL needs it when it restores a dump.
 func (s *Source) extensionPrefix(extension string) string {
 	if extension != "" {
 		if d := s.Extension(extension); d != nil && !slices.Contains(s.Path, d.Schema) {
@@ -35,12 +35,12 @@ func (s *Source) extensionPrefix(extension string) string {
 	return ""
 }
 
-// operatorClassExtensions are the extensions that operator classes belong to.
+// operatorClassExtensions maps operator classes to the extensions that provide them.
 var operatorClassExtensions = map[string]string{
 	"gin_trgm_ops": "pg_trgm", "gist_trgm_ops": "pg_trgm", "citext_ops": "citext", "citext_pattern_ops": "citext",
 }
 
-// pgExtension is pg_extension.
+// pgExtension computes pg_extension.
 func pgExtension(r *rows) {
 	for _, x := range catalog.Extensions() {
 		d := r.Extension(x.Name)
@@ -58,7 +58,7 @@ func pgExtension(r *rows) {
 	}
 }
 
-// pgAvailableExtensionVersions is pg_available_extension_versions.
+// pgAvailableExtensionVersions computes pg_available_extension_versions.
 func pgAvailableExtensionVersions(r *rows) {
 	for _, x := range slices.Backward(catalog.Extensions()) {
 		r.set("name", text(x.Name))
@@ -74,7 +74,8 @@ func pgAvailableExtensionVersions(r *rows) {
 	}
 }
 
-// pgAvailableExtensions is pg_available_extensions, and the function of that name, which does not tell what is installed.
+// pgAvailableExtensions computes the view pg_available_extensions and the function of the same name. The function
+// has no installed_version column.
 func pgAvailableExtensions(r *rows) {
 	_, installed := r.relation.index["installed_version"]
 	for _, x := range slices.Backward(catalog.Extensions()) {

@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Call serves the functions that tell of the catalog. Arguments that may not be NULL are not.
+// Call evaluates the named catalog function. The caller must not pass NULL for an argument that does not allow it.
 func (s *Source) Call(function string, args []datum.Datum) (datum.Datum, error) {
 	if f, ok := catalogFunctions[function]; ok {
 		return f(s, args)
@@ -29,12 +29,12 @@ func (s *Source) Call(function string, args []datum.Datum) (datum.Datum, error) 
 
 type catalogFunction = func(s *Source, a []datum.Datum) (datum.Datum, error)
 
-// always is a function of one answer.
+// constantFunction returns a catalog function that always returns v.
 func always(v datum.Datum) catalogFunction {
 	return func(*Source, []datum.Datum) (datum.Datum, error) { return v, nil }
 }
 
-// catalogFunctions is what functions answer, by their names.
+// catalogFunctions maps function names to their implementations.
 var catalogFunctions = map[string]catalogFunction{
 	"acldefault":                aclDefault,
 	"aclexplode.grantor":        aclPart(datum.OID, func(it *privilege.Item, _ privilege.Set) datum.Datum { return integer(it.Grantor) }),
@@ -103,7 +103,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"row_security_active":                rowSecurityActive,
 	"shobj_description":                  sharedDescription,
 
-	// Those of information_schema.
+	// Helper functions of information_schema.
 	"_pg_char_max_length":         typeMeasure("character_maximum_length"),
 	"_pg_char_octet_length":       typeMeasure("character_octet_length"),
 	"_pg_datetime_precision":      typeMeasure("datetime_precision"),
@@ -114,7 +114,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"_pg_truetypid":               belowDomain("atttypid", "typbasetype", datum.OID),
 	"_pg_truetypmod":              belowDomain("atttypmod", "typtypmod", datum.Int4),
 
-	// Nobody counts these.
+	// ssmr does not track these values.
 	"age":                         always(datum.NewInt(0)),
 	"mxid_age":                    always(datum.NewInt(0)),
 	"pg_stat_clear_snapshot":      always(text("")),
@@ -126,7 +126,7 @@ var catalogFunctions = map[string]catalogFunction{
 
 	"pg_database_size":       databaseSize,
 	"pg_tablespace_size":     tablespaceSize,
-	"pg_indexes_size":        always(datum.NewInt(0)), // rows are stored by their keys
+	"pg_indexes_size":        always(datum.NewInt(0)), // rows are stored in key order
 	"pg_relation_size":       relationSize,
 	"pg_table_size":          relationSize,
 	"pg_total_relation_size": relationSize,
@@ -141,14 +141,15 @@ func yesOrNull(b bool) datum.Datum {
 	return datum.Null
 }
 
-// isBuiltin reports whether a number is in a relation of what is visible to all; NULL if it is not.
+// isBuiltin returns a pg_*_is_visible function for a catalog that has only built-in rows, which are visible to
+// every session. The function returns true if the OID exists, and NULL otherwise.
 func isBuiltin(relation string) catalogFunction {
 	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
 		return yesOrNull(builtins(relation).byOID[oidOf(a[0])] != nil), nil
 	}
 }
 
-// sequenceLastValue is pg_sequence_last_value.
+// sequenceLastValue implements pg_sequence_last_value.
 func sequenceLastValue(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if c == nil || c.definition == nil || s.LastValue == nil {
@@ -165,7 +166,8 @@ func isTable(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(c != nil && c.table != nil && c.kind == tableKind), nil
 }
 
-// relationIsUpdatable is pg_relation_is_updatable: a bit for each of INSERT, UPDATE and DELETE.
+// relationIsUpdatable implements pg_relation_is_updatable. The result has one bit each for INSERT, UPDATE and
+// DELETE.
 func relationIsUpdatable(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if c == nil || c.table == nil || c.kind != tableKind && (c.kind != viewKind || c.table.View.Writable == nil) {
@@ -182,7 +184,8 @@ func tableIsVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(s.visible(c)), nil
 }
 
-// rowSecurityActive is row_security_active: whether policies keep rows of a table from the session.
+// rowSecurityActive implements row_security_active, which reports whether row security policies restrict the
+// session's access to a table.
 func rowSecurityActive(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if a[0].Kind() == datum.KindText {
@@ -195,7 +198,7 @@ func rowSecurityActive(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(s.Actor != nil && c != nil && c.table != nil && s.Actor.Secured(c.table)), nil
 }
 
-// toReg is to_regclass and its like: NULL where there is nothing of the name.
+// toReg implements to_regclass and the other to_reg* functions. It returns NULL if the named object does not exist.
 func (s *Source) toReg(kind, name string) (datum.Datum, error) {
 	t, err := datum.ByName("reg"+kind, nil)
 	if err != nil {
@@ -238,15 +241,15 @@ func userByID(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(fmt.Sprintf("unknown (OID=%d)", oidOf(a[0]))), nil
 }
 
-// storedExpression is pg_get_expr.
+// storedExpression implements pg_get_expr.
 func storedExpression(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(s.definition(a[0].Text(), pretty(a, 2))), nil
 }
 
-// pretty reports whether an argument is there, and true.
+// pretty reports whether the optional Boolean argument at the given index is present and true.
 func pretty(a []datum.Datum, at int) bool { return len(a) > at && a[at].Bool() }
 
-// constraintDefinition is pg_get_constraintdef.
+// constraintDefinition implements pg_get_constraintdef.
 func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	oid := oidOf(a[0])
 	t := s.tableOfPart(oid)
@@ -289,7 +292,7 @@ func relationSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return s.bytesOf([]*catalog.Table{c.table})
 }
 
-// databaseSize is pg_database_size.
+// databaseSize implements pg_database_size.
 func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	var in *catalog.Snapshot
 	need := catalog.Need{Class: catalog.DatabaseClass, Rights: privilege.Connect}
@@ -316,7 +319,8 @@ func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.Null, nil
 }
 
-// tablespaceSize is pg_tablespace_size. All tables are in the default tablespace, whose size every role may know.
+// tablespaceSize implements pg_tablespace_size. All tables are in the default tablespace, whose size every role may
+// see.
 func tablespaceSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	const globalOID = 1664
 	if global := a[0].Kind() == datum.KindText && a[0].Text() == "pg_global" || a[0].Kind() == datum.KindInt && oidOf(a[0]) == globalOID; global && !s.mayWatch(nil) {
@@ -325,7 +329,7 @@ func tablespaceSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return s.bytesOf(s.allTables())
 }
 
-// currentLogfile is pg_current_logfile. The log goes to stderr, so there is no file.
+// currentLogfile implements pg_current_logfile. The log goes to stderr, so there is no file.
 func currentLogfile(s *Source, _ []datum.Datum) (datum.Datum, error) {
 	if s.Actor != nil && !s.Actor.Superuser {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_current_logfile")
@@ -355,7 +359,7 @@ func (s *Source) bytesOf(tables []*catalog.Table) (datum.Datum, error) {
 	return datum.NewInt(sum), nil
 }
 
-// function is a row of pg_proc, as far as names need it.
+// function holds the pg_proc columns that are needed to resolve and describe a function.
 type function struct {
 	oid        uint32
 	name       string
@@ -365,7 +369,7 @@ type function struct {
 	set        bool
 	aggregate  bool
 	strict     bool
-	volatility string // its first letter
+	volatility string // "i", "s" or "v", as in pg_proc.provolatile
 }
 
 type functionIndex struct {
@@ -402,12 +406,12 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 
 func functionByOID(oid uint32) *function { return functionsIndex().byOID[oid] }
 
-// functionsNamed are those of a name in some schemas.
+// functionsNamed returns the functions with the given name in the given schemas.
 func (s *Source) functionsNamed(name string, schemas ...object.OID) []*function {
 	return slices.DeleteFunc(slices.Clone(functionsIndex().byName[name]), func(f *function) bool { return !slices.Contains(schemas, s.schemaOf(f)) })
 }
 
-// schemaOf is the schema of a function; 0 for one of an extension that was not created.
+// schemaOf returns the schema of a function, or 0 if the function belongs to an extension that is not installed.
 func (s *Source) schemaOf(f *function) object.OID {
 	if f.oid < firstOwnFunction {
 		return catalog.CatalogSchema
@@ -418,7 +422,7 @@ func (s *Source) schemaOf(f *function) object.OID {
 	return 0
 }
 
-// functionArguments is pg_get_function_arguments.
+// functionArguments implements pg_get_function_arguments.
 func functionArguments(_ *Source, a []datum.Datum) (datum.Datum, error) {
 	f := functionByOID(oidOf(a[0]))
 	if f == nil {
@@ -432,7 +436,7 @@ func functionArguments(_ *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(names), nil
 }
 
-// functionDefinition is pg_get_functiondef. All functions are built in.
+// functionDefinition implements pg_get_functiondef. All functions are built in.
 func functionDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	f := functionByOID(oidOf(a[0]))
 	switch {
@@ -452,7 +456,7 @@ func functionDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 		expr.QuoteIdent(s.SchemaName(schema)), expr.QuoteIdent(f.name), args.Text(), result.Text(), traits, f.name)), nil
 }
 
-// vectorTypes is oidvectortypes.
+// vectorTypes implements oidvectortypes.
 func vectorTypes(s *Source, a []datum.Datum) (datum.Datum, error) {
 	var names []string
 	for _, t := range a[0].Array().Elems {

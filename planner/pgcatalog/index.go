@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// indexOf is the index that a class is: one of the table's, or that of its primary key.
+// indexOf returns the index that c represents. For the table's primary key, it constructs a descriptor.
 func indexOf(c *class) *catalog.Index {
 	if c.index != nil {
 		return c.index
@@ -20,10 +20,10 @@ func indexOf(c *class) *catalog.Index {
 	return x
 }
 
-// methods are the numbers of access methods.
+// accessMethodOIDs maps the names of index access methods to their OIDs.
 var methods = map[string]int{"btree": btreeMethod, "hash": 405, "gist": 783, "gin": 2742, "brin": 3580, "spgist": 4000}
 
-// indexColumns are the columns of an index, as pg_attribute has them.
+// indexColumns returns the columns of an index for pg_attribute.
 func indexColumns(c *class) []column {
 	x := indexOf(c)
 	list := make([]column, 0, len(x.Keys)+len(x.Include))
@@ -46,7 +46,7 @@ func indexColumns(c *class) []column {
 	return list
 }
 
-// indexesOf are the classes of a table's indexes, the primary key's first.
+// indexesOf returns the pg_class rows of a table's indexes, starting with the primary key.
 func (s *Source) indexesOf(t *catalog.Table) (list []*class) {
 	if !t.HiddenKey() {
 		list = append(list, s.class(partOID(t, keyIndex)))
@@ -57,7 +57,7 @@ func (s *Source) indexesOf(t *catalog.Table) (list []*class) {
 	return list
 }
 
-// pgIndex is pg_index.
+// pgIndex computes pg_index.
 func pgIndex(r *rows) {
 	classes := r.classesOf("indexrelid")
 	if oid, ok := r.wanted("indrelid"); ok {
@@ -124,7 +124,8 @@ func pgIndex(r *rows) {
 	}
 }
 
-// keyText is a key of an index as its definition has it; bare leaves out how it is sorted.
+// keyText returns an index key as it appears in the index definition. If bare is set, it omits the operator class
+// and sort order.
 func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, bare, pretty bool) string {
 	var key string
 	if k.Column >= 0 {
@@ -147,7 +148,8 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 	return key
 }
 
-// isCall reports whether an expression stands in an index without parentheses of its own.
+// isCall reports whether an encoded expression is a function call, which needs no extra parentheses as an index
+// key.
 func isCall(encoded []byte) bool {
 	e, err := expr.Decode(encoded)
 	if err != nil {
@@ -158,7 +160,7 @@ func isCall(encoded []byte) bool {
 	return ok && name != "" && name == expr.QuoteIdent(name) && strings.HasSuffix(text, ")")
 }
 
-// indexDefinition is pg_get_indexdef: of an index, or of one of its columns.
+// indexDefinition implements pg_get_indexdef, for a whole index or for one of its columns.
 func indexDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if c == nil || c.kind != indexKind {
@@ -177,7 +179,8 @@ func indexDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(s.indexDefinition(c, !pretty(a, 2))), nil
 }
 
-// indexDefinition is the statement that would make an index. full has the schema of the table always, and all parentheses.
+// indexDefinition returns the CREATE INDEX statement for an index. If full is set, the table name is always
+// schema-qualified and expressions keep all their parentheses.
 func (s *Source) indexDefinition(c *class, full bool) string {
 	table, x := s.class(uint32(c.table.OID)), indexOf(c)
 	var b strings.Builder
@@ -214,7 +217,7 @@ func columnNames(t *catalog.Table, columns []int) string {
 	return strings.Join(names, ", ")
 }
 
-// foreignKeyDefinition is a foreign key as pg_get_constraintdef has it.
+// foreignKeyDefinition returns the definition of a foreign key for pg_get_constraintdef.
 func (s *Source) foreignKeyDefinition(t *catalog.Table, k *catalog.ForeignKey) string {
 	parent := s.TableByOID(k.Parent)
 	d := "FOREIGN KEY (" + columnNames(t, k.Columns) + ") REFERENCES " +
@@ -238,7 +241,8 @@ func (s *Source) foreignKeyDefinition(t *catalog.Table, k *catalog.ForeignKey) s
 	return d
 }
 
-// checked says when a constraint is, as its definition has it.
+// deferrableClause returns the DEFERRABLE clause of a constraint definition, or "" if the constraint is not
+// deferrable.
 func checked(deferrable, deferred bool) string {
 	switch {
 	case deferred:
@@ -249,8 +253,8 @@ func checked(deferrable, deferred bool) string {
 	return ""
 }
 
-// relationDefinition is the definition of a constraint that is about more than a row; NULL if there is none
-// of the number.
+// multiRowConstraintDefinition returns the definition of a foreign key or of a constraint that is enforced by a
+// unique index. It returns NULL if no such constraint has the OID.
 func (s *Source) relationDefinition(oid uint32) datum.Datum {
 	t := s.tableOfConstraint(oid)
 	if t == nil {
@@ -277,7 +281,7 @@ func (s *Source) relationDefinition(oid uint32) datum.Datum {
 	return datum.Null
 }
 
-// foreignKeys are those of a table whose parents there are.
+// foreignKeys returns the foreign keys of t whose referenced tables exist.
 func (s *Source) foreignKeys(t *catalog.Table) (list []*catalog.ForeignKey) {
 	for i := range t.ForeignKeys {
 		if k := &t.ForeignKeys[i]; s.TableByOID(k.Parent) != nil {
@@ -287,7 +291,7 @@ func (s *Source) foreignKeys(t *catalog.Table) (list []*catalog.ForeignKey) {
 	return list
 }
 
-// constraintKind is what a unique index keeps, as SQL has it.
+// constraintKind returns the SQL name of the kind of constraint that a unique index enforces.
 func constraintKind(x *catalog.Index) string {
 	if x.Primary {
 		return "PRIMARY KEY"
@@ -295,10 +299,11 @@ func constraintKind(x *catalog.Index) string {
 	return "UNIQUE"
 }
 
-// constraintOID is the number of the constraint that a unique index keeps.
+// constraintOID returns the OID of the constraint that a unique index enforces.
 func constraintOID(x *catalog.Index) uint32 { return uint32(x.Entries) }
 
-// relationConstraints passes the constraints of a table that are about more than a row.
+// emitMultiRowConstraints emits the pg_constraint rows for a table's foreign keys and for the constraints that are
+// enforced by unique indexes.
 func (r *rows) relationConstraints(t *catalog.Table) (more bool) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -343,7 +348,7 @@ func (r *rows) relationConstraints(t *catalog.Table) (more bool) {
 	return true
 }
 
-// referredIndex is the number of the index of the parent that a foreign key refers to.
+// referencedIndex returns the OID of the index on the parent table that a foreign key references.
 func referredIndex(parent *catalog.Table, k *catalog.ForeignKey) uint32 {
 	if x, _ := parent.UniqueKey(k.To); x != nil {
 		return uint32(x.OID)

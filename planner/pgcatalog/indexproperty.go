@@ -6,15 +6,16 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// What pg_indexam_has_property and its kin can be asked: of an access method, an index, and a column of one.
+// The properties that pg_indexam_has_property, pg_index_has_property and pg_index_column_has_property accept, in
+// that order.
 const (
 	methodProperties = " can_order can_unique can_multi_col can_exclude can_include "
 	indexProperties  = " clusterable index_scan bitmap_scan backward_scan "
 	columnProperties = " asc desc nulls_first nulls_last orderable distance_orderable returnable search_array search_nulls "
 )
 
-// propertiesOf are the properties that indexes of an access method have in PostgreSQL, those aside that a
-// column was given by its order.
+// propertiesOf lists the properties that the indexes of each access method have in PostgreSQL. It omits the
+// properties that depend on a column's sort order.
 var propertiesOf = map[string]string{
 	"btree": methodProperties + indexProperties + " orderable returnable search_array search_nulls ",
 	"hash":  " can_exclude index_scan bitmap_scan backward_scan ",
@@ -23,7 +24,8 @@ var propertiesOf = map[string]string{
 	"brin":  " can_multi_col bitmap_scan search_nulls ",
 }
 
-// hasProperty is NULL for a property that is none of those that can be asked.
+// hasProperty reports whether an access method has the named property. It returns NULL if the property is not
+// listed in known.
 func hasProperty(known, method, name string) datum.Datum {
 	name = " " + strings.ToLower(name) + " "
 	if !strings.Contains(known, name) {

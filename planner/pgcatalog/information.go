@@ -10,10 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// information_schema shows what its reader owns, or has a privilege on. Its relations have columns of the
-// same names for the same things, which these functions set.
+// information_schema shows only the objects that the current role owns or has a privilege on. Its relations share
+// column naming conventions, so the helpers below can set the columns of any of them.
 
-// inSchema sets the columns <what>_catalog, <what>_schema and <what>_name.
+// setQualifiedName sets the columns <what>_catalog, <what>_schema and <what>_name.
 func (r *rows) inSchema(what, schema, name string) {
 	r.set(what+"_catalog", text(r.Database))
 	r.set(what+"_schema", text(schema))
@@ -29,7 +29,7 @@ func yesOrNo(b bool) datum.Datum {
 	return text("NO")
 }
 
-// rightsOn are what the session's role may do with a class.
+// rightsOn returns the privileges that the current role has on a relation.
 func (s *Source) rightsOn(c *class) privilege.Set {
 	switch {
 	case s.Actor == nil || s.Actor.Superuser:
@@ -40,8 +40,8 @@ func (s *Source) rightsOn(c *class) privilege.Set {
 	return s.Actor.Rights(s.entryOf(c))
 }
 
-// hasAny reports whether the session's role owns a class, or has one of some rights on it or on a column of it.
-// catalog.NoColumn stands for any column.
+// hasAnyPrivilege reports whether the current role owns a relation, or has one of the given privileges on the
+// relation or on the given column. catalog.NoColumn stands for any column.
 func (s *Source) hasAny(c *class, rights privilege.Set, column int) bool {
 	if s.rightsOn(c)&rights != 0 || s.owns(c) {
 		return true
@@ -57,7 +57,7 @@ func (s *Source) hasAny(c *class, rights privilege.Set, column int) bool {
 	return false
 }
 
-// entryOf is the entry of a table, or of a sequence.
+// entryOf returns the catalog entry (owner and privileges) of a table or sequence.
 func (s *Source) entryOf(c *class) *catalog.Entry {
 	if c.definition != nil {
 		return s.Entry(c.definition.OID, c.definition.Class)
@@ -65,7 +65,8 @@ func (s *Source) entryOf(c *class) *catalog.Entry {
 	return s.Entry(c.table.OID, catalog.TableClass)
 }
 
-// known are the classes of some kinds that the session's role may know of: no temporary ones of other sessions.
+// accessibleRelations returns the relations of the given kinds that the current role owns or has any privilege on.
+// It omits the temporary relations of other sessions.
 func (r *rows) known(kinds ...byte) (list []*class) {
 	own := r.temporary()
 	for _, c := range r.classesOf("") {
@@ -78,7 +79,7 @@ func (r *rows) known(kinds ...byte) (list []*class) {
 	return list
 }
 
-// infoTables is information_schema.tables.
+// infoTables computes information_schema.tables.
 func infoTables(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		r.ofClass("table", c)
@@ -95,7 +96,7 @@ func infoTables(r *rows) {
 	}
 }
 
-// infoColumns is information_schema.columns.
+// infoColumns computes information_schema.columns.
 func infoColumns(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
@@ -137,7 +138,8 @@ func infoColumns(r *rows) {
 	}
 }
 
-// infoColumnUdtUsage is information_schema.column_udt_usage: the types of the columns of the role's tables.
+// infoColumnUdtUsage computes information_schema.column_udt_usage, which lists the column types of the tables that
+// the current role owns.
 func infoColumnUdtUsage(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
@@ -155,7 +157,7 @@ func infoColumnUdtUsage(r *rows) {
 	}
 }
 
-// udtName is the schema of a type, and its name in pg_type.
+// udtName returns the schema of a type and its name in pg_type.
 func (s *Source) udtName(t datum.Type) (schema, name string) {
 	d := s.Type(t)
 	switch {
@@ -167,7 +169,7 @@ func (s *Source) udtName(t datum.Type) (schema, name string) {
 	return s.SchemaName(d.Schema), d.Name
 }
 
-// number64 is an integer as the standard has it: a text.
+// integerText returns an integer as text, which is how information_schema represents sequence parameters.
 func number64(n int64) datum.Datum { return text(strconv.FormatInt(n, 10)) }
 
 func (r *rows) identity(t *catalog.Table, a column) {
@@ -183,7 +185,7 @@ func (r *rows) identity(t *catalog.Table, a column) {
 	r.set("identity_cycle", yesOrNo(d.Sequence.Cycle))
 }
 
-// typeNames sets what the standard and PostgreSQL call a type.
+// setTypeNames sets the columns for a type's SQL standard name (data_type) and its PostgreSQL name (udt_*).
 func (r *rows) typeNames(t datum.Type) {
 	name := standardName(t)
 	schema, udt := r.udtName(t)
@@ -194,19 +196,19 @@ func (r *rows) typeNames(t datum.Type) {
 	r.inSchema("udt", schema, udt)
 }
 
-// typeColumns sets what the standard tells of a column's type.
+// setTypeColumns sets the columns that describe a type: its names, length and precision.
 func (r *rows) typeColumns(t datum.Type) {
 	r.typeNames(t)
 	typeMeasures(t, r.set)
 }
 
-// infoConstraint is a constraint as information_schema tells of it.
+// infoConstraint is a constraint as information_schema presents it.
 type infoConstraint struct {
 	table   *class
 	name    string
 	kind    string // "PRIMARY KEY", "UNIQUE", "FOREIGN KEY" or "CHECK"
 	columns []int
-	clause  string // of a check
+	clause  string // the condition of a CHECK constraint
 	key     *catalog.ForeignKey
 	index   *catalog.Index
 }
@@ -241,7 +243,7 @@ func (r *rows) constraints() (list []infoConstraint) {
 	return list
 }
 
-// infoTableConstraints is information_schema.table_constraints.
+// infoTableConstraints computes information_schema.table_constraints.
 func infoTableConstraints(r *rows) {
 	for _, con := range r.constraints() {
 		if !r.hasAny(con.table, ^privilege.Select, catalog.NoColumn) {
@@ -262,7 +264,7 @@ func infoTableConstraints(r *rows) {
 	}
 }
 
-// infoKeyColumnUsage is information_schema.key_column_usage.
+// infoKeyColumnUsage computes information_schema.key_column_usage.
 func infoKeyColumnUsage(r *rows) {
 	for _, con := range r.constraints() {
 		if con.kind == "CHECK" {
@@ -287,7 +289,8 @@ func infoKeyColumnUsage(r *rows) {
 	}
 }
 
-// infoConstraintColumnUsage is information_schema.constraint_column_usage: of the tables that the role has.
+// infoConstraintColumnUsage computes information_schema.constraint_column_usage for the tables that the current
+// role owns.
 func infoConstraintColumnUsage(r *rows) {
 	for _, con := range r.constraints() {
 		if !r.owns(con.table) {
@@ -312,7 +315,7 @@ func (s *Source) owns(c *class) bool {
 	return s.Actor == nil || s.Actor.Superuser || c.table != nil && s.Actor.Owns(s.entryOf(c))
 }
 
-// infoConstraintTableUsage is information_schema.constraint_table_usage.
+// infoConstraintTableUsage computes information_schema.constraint_table_usage.
 func infoConstraintTableUsage(r *rows) {
 	for _, con := range r.constraints() {
 		if con.kind == "CHECK" || !r.owns(con.table) {
@@ -330,7 +333,7 @@ func infoConstraintTableUsage(r *rows) {
 	}
 }
 
-// referred are the name and the columns of the constraint that a foreign key refers to.
+// referencedConstraint returns the name and the columns of the constraint that a foreign key references.
 func (s *Source) referred(k *catalog.ForeignKey) (name string, columns []int) {
 	parent := s.TableByOID(k.Parent)
 	if x, _ := parent.UniqueKey(k.To); x != nil {
@@ -339,7 +342,7 @@ func (s *Source) referred(k *catalog.ForeignKey) (name string, columns []int) {
 	return parent.KeyName, parent.PrimaryKey
 }
 
-// infoReferentialConstraints is information_schema.referential_constraints.
+// infoReferentialConstraints computes information_schema.referential_constraints.
 func infoReferentialConstraints(r *rows) {
 	for _, con := range r.constraints() {
 		if con.key == nil || !r.hasAny(con.table, ^privilege.Select, catalog.NoColumn) {
@@ -357,7 +360,7 @@ func infoReferentialConstraints(r *rows) {
 	}
 }
 
-// infoCheckConstraints is information_schema.check_constraints.
+// infoCheckConstraints computes information_schema.check_constraints.
 func infoCheckConstraints(r *rows) {
 	for _, con := range r.constraints() {
 		if con.kind != "CHECK" || !r.owns(con.table) {
@@ -383,7 +386,8 @@ func infoCheckConstraints(r *rows) {
 	}
 }
 
-// infoSchemata is information_schema.schemata: the schemas that the role has.
+// infoSchemata computes information_schema.schemata, which lists the schemas that the current role owns or has a
+// privilege on.
 func infoSchemata(r *rows) {
 	for _, schema := range r.Schemas {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
@@ -399,7 +403,7 @@ func infoSchemata(r *rows) {
 	}
 }
 
-// infoSequences is information_schema.sequences, without those of identity columns.
+// infoSequences computes information_schema.sequences, which omits the sequences of identity columns.
 func infoSequences(r *rows) {
 	for _, c := range r.known(sequenceKind) {
 		seq := c.definition.Sequence
@@ -423,7 +427,7 @@ func infoSequences(r *rows) {
 	}
 }
 
-// infoCatalogName is information_schema.information_schema_catalog_name.
+// infoCatalogName computes information_schema.information_schema_catalog_name.
 func infoCatalogName(r *rows) {
 	r.set("catalog_name", text(r.Database))
 	r.pass()

@@ -7,8 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// infoElementTypes is information_schema.element_types: what the arrays of columns, domains, parameters and
-// results are made of. Its readers join it by the dtd_identifier that these have in their own relations.
+// infoElementTypes computes information_schema.element_types, which lists the element types of array-typed columns,
+// domains, parameters and function results. Clients join it on the dtd_identifier that each object has in its own
+// relation.
 func infoElementTypes(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
@@ -35,7 +36,8 @@ func infoElementTypes(r *rows) {
 	}
 }
 
-// element adds the elements' type if t is one of arrays; false ends the list.
+// emitElementType emits a row for the element type of t if t is an array type. It returns false if the consumer
+// wants no more rows.
 func (r *rows) element(schema, name, kind string, number int, t datum.Type, collation string) bool {
 	e, ok := t.Elem()
 	if !ok {

@@ -9,19 +9,19 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// grant is one privilege that a role has given to another one.
+// grant is one privilege that one role has granted to another.
 type grant struct {
 	grantor, grantee object.RoleID
 	right            privilege.Set
 	grantable        bool
 }
 
-// enabled reports whether the session has the privileges of a role.
+// isEnabledRole reports whether the session has the privileges of a role.
 func (r *rows) enabled(role object.RoleID) bool {
 	return r.Actor == nil || r.Actor.Superuser || r.Actor.Has(role)
 }
 
-// grantsOf are the privileges of a list that are among some rights and that the session's role may know of.
+// grantsOf returns the grants in acl that the current role may see, limited to the privileges in the set among.
 func (r *rows) grantsOf(acl privilege.List, among privilege.Set, owner object.RoleID) (list []grant) {
 	for _, it := range acl {
 		if it.Grantee != privilege.Public && !r.enabled(it.Grantee) && !r.enabled(it.Grantor) {
@@ -34,11 +34,11 @@ func (r *rows) grantsOf(acl privilege.List, among privilege.Set, owner object.Ro
 	return list
 }
 
-// passGrant sets who has given what to whom, and passes the row.
+// emitGrant sets the grantor, grantee and privilege columns and emits the row.
 func (r *rows) passGrant(g grant) bool { return r.passGrantAs(g, g.right.String()) }
 
-// passGrantAs is passGrant where the standard has another name for the privilege. The views that are named
-// role_... leave out what other roles have given to PUBLIC.
+// emitGrantAs is like emitGrant, for a privilege that has a different name in the SQL standard. The role_* views
+// omit the privileges that other roles have granted to PUBLIC.
 func (r *rows) passGrantAs(g grant, name string) bool {
 	if strings.HasPrefix(r.relation.Name, "role_") && !r.enabled(g.grantor) && (g.grantee == privilege.Public || !r.enabled(g.grantee)) {
 		return !r.ended
@@ -53,7 +53,8 @@ func (r *rows) passGrantAs(g grant, name string) bool {
 	return r.pass()
 }
 
-// tableGrants is information_schema.table_privileges and role_table_grants. The standard knows no MOVE.
+// tableGrants computes information_schema.table_privileges and role_table_grants. It omits MOVE, which is not a
+// standard privilege.
 func tableGrants(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		if c.table == nil {
@@ -69,7 +70,8 @@ func tableGrants(r *rows) {
 	}
 }
 
-// columnGrants is information_schema.column_privileges and role_column_grants: what was given on a column, or on its table.
+// columnGrants computes information_schema.column_privileges and role_column_grants, which list the privileges
+// granted on a column or on its table.
 func columnGrants(r *rows) {
 	const ofColumns = privilege.Select | privilege.Insert | privilege.Update | privilege.References
 	for _, c := range r.known(tableKind, viewKind) {
@@ -92,14 +94,14 @@ func columnGrants(r *rows) {
 	}
 }
 
-// usableByAll are the privileges on what every role may use: types and functions.
+// publicUsageGrants returns the grants on an object that every role may use, such as a type or a function.
 func (r *rows) usableByAll(owner object.RoleID) []grant {
 	return r.grantsOf(privilege.List{
 		{Grantee: privilege.Public, Grantor: owner, Rights: privilege.Usage}, {Grantee: owner, Grantor: owner, Rights: privilege.Usage},
 	}, privilege.Usage, owner)
 }
 
-// usageGrants is information_schema.usage_privileges and role_usage_grants.
+// usageGrants computes information_schema.usage_privileges and role_usage_grants.
 func usageGrants(r *rows) {
 	pass := func(kind string, schema object.OID, name string, grants ...grant) bool {
 		for _, g := range grants {
@@ -128,7 +130,8 @@ func usageGrants(r *rows) {
 	}
 }
 
-// typeGrants is information_schema.udt_privileges and role_udt_grants: they are about the types of tables' rows.
+// typeGrants computes information_schema.udt_privileges and role_udt_grants, which list the privileges on the row
+// types of tables.
 func typeGrants(r *rows) {
 	for _, c := range r.classesOf("") {
 		if c.table == nil || c.kind == indexKind {
@@ -143,7 +146,7 @@ func typeGrants(r *rows) {
 	}
 }
 
-// routineGrants is information_schema.routine_privileges and role_routine_grants.
+// routineGrants computes information_schema.routine_privileges and role_routine_grants.
 func routineGrants(r *rows) {
 	grants := r.usableByAll(catalog.BootstrapRole)
 	for _, f := range functions() {

@@ -8,15 +8,15 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// routine sets which function a row tells of.
+// setSpecificName sets the specific_* columns, which identify the function f.
 func (r *rows) routine(f *expr.Signature) {
 	r.inSchema("specific", r.SchemaName(catalog.CatalogSchema), specificName(f))
 }
 
-// specificName tells a function from others of its name: by its number.
+// specificName returns a name that distinguishes a function from its overloads, by appending its OID.
 func specificName(f *expr.Signature) string { return f.Name + "_" + strconv.Itoa(int(f.ID)) }
 
-// infoRoutines is information_schema.routines.
+// infoRoutines computes information_schema.routines.
 func infoRoutines(r *rows) {
 	for _, f := range functions() {
 		r.routine(&f)
@@ -41,7 +41,7 @@ func infoRoutines(r *rows) {
 	}
 }
 
-// infoParameters is information_schema.parameters.
+// infoParameters computes information_schema.parameters.
 func infoParameters(r *rows) {
 	for _, f := range functions() {
 		for i, t := range f.Args {
@@ -60,7 +60,7 @@ func infoParameters(r *rows) {
 	}
 }
 
-// standardName is a type of the system as the standard calls it.
+// standardName returns the SQL standard name of a built-in type.
 func standardName(t datum.Type) string {
 	switch {
 	case t.IsArray():
@@ -71,7 +71,8 @@ func standardName(t datum.Type) string {
 	return t.WithMod(-1).String()
 }
 
-// infoEnabledRoles is information_schema.enabled_roles: those whose privileges the session has.
+// infoEnabledRoles computes information_schema.enabled_roles, which lists the roles whose privileges the session
+// has.
 func infoEnabledRoles(r *rows) {
 	for i := range r.Roles {
 		if r.Actor != nil && !r.Actor.Superuser && !r.Actor.Has(r.Roles[i].ID) {
@@ -84,8 +85,9 @@ func infoEnabledRoles(r *rows) {
 	}
 }
 
-// infoApplicableRoles is information_schema.applicable_roles: the memberships of the session's roles; and
-// administrable_role_authorizations, those that they can give to others.
+// infoApplicableRoles computes information_schema.applicable_roles, which lists the memberships of the session's
+// roles. It also computes administrable_role_authorizations, which lists only the memberships with the admin
+// option.
 func infoApplicableRoles(r *rows) {
 	for i := range r.Roles {
 		role := &r.Roles[i]

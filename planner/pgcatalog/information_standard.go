@@ -1,12 +1,12 @@
 package pgcatalog
 
-// infoImplementation is information_schema.sql_implementation_info: what does not change is in its file, and two
-// rows follow from the settings.
+// infoImplementation computes information_schema.sql_implementation_info. The constant rows come from the built-in
+// file, and two more rows are derived from the session's settings.
 func infoImplementation(r *rows) {
 	if !r.passBuiltin() || r.Session.Settings == nil {
 		return
 	}
-	levels := map[string]int{"read uncommitted": 1, "read committed": 2, "repeatable read": 4, "serializable": 8} // as SQL/CLI numbers them
+	levels := map[string]int{"read uncommitted": 1, "read committed": 2, "repeatable read": 4, "serializable": 8} // the codes of SQL/CLI
 	for _, s := range r.Session.Settings() {
 		switch s.Name {
 		case "server_version":

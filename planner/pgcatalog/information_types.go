@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// typeMeasures calls set with the lengths and precisions that a type has, by their columns in information_schema.
+// typeMeasures calls set for each length or precision that applies to t, with the name of the corresponding
+// information_schema column.
 func typeMeasures(t datum.Type, set func(column string, v datum.Datum)) {
 	if n, ok := t.MaxLen(); ok {
 		set("character_maximum_length", integer(n))
@@ -48,7 +49,8 @@ func typeMeasures(t datum.Type, set func(column string, v datum.Datum)) {
 	}
 }
 
-// typeMeasure is a function that tells one of these for a type and its modifier, as _pg_char_max_length does.
+// typeMeasure returns a catalog function, such as _pg_char_max_length, that takes a type and a type modifier and
+// returns one of the values from typeMeasures.
 func typeMeasure(column string) catalogFunction {
 	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
 		measure := datum.Null
@@ -61,8 +63,9 @@ func typeMeasure(column string) catalogFunction {
 	}
 }
 
-// belowDomain is _pg_truetypid or _pg_truetypmod. Of rows of pg_attribute and pg_type, it returns a field of the
-// type where that is a domain, and one of the column otherwise.
+// trueTypeFunction implements _pg_truetypid and _pg_truetypmod. The returned function takes a pg_attribute row and
+// a pg_type row. It returns the type's field ofDomain if the type is a domain, and the attribute's field ofColumn
+// otherwise.
 func belowDomain(ofColumn, ofDomain string, result datum.Type) catalogFunction {
 	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
 		kind, err := field(a[1], "typtype", datum.QuotedChar)
@@ -76,7 +79,7 @@ func belowDomain(ofColumn, ofDomain string, result datum.Type) catalogFunction {
 	}
 }
 
-// field finds the field of a row that has a name and a type.
+// recordField returns the field of a record that has the given name and type.
 func field(row datum.Datum, name string, t datum.Type) (datum.Datum, error) {
 	of, fields := row.Record()
 	if i := slices.Index(of.Names, name); i >= 0 && of.Types[i].Is(t) {

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// infoColumnColumnUsage is information_schema.column_column_usage: what generated columns are computed from.
+// infoColumnColumnUsage computes information_schema.column_column_usage, which lists the columns that generated
+// columns depend on.
 func infoColumnColumnUsage(r *rows) {
 	for _, c := range r.known(tableKind) {
 		if c.table == nil || !r.owns(c) {
@@ -29,7 +30,7 @@ func infoColumnColumnUsage(r *rows) {
 	}
 }
 
-// infoColumnDomainUsage is information_schema.column_domain_usage.
+// infoColumnDomainUsage computes information_schema.column_domain_usage.
 func infoColumnDomainUsage(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
@@ -47,7 +48,7 @@ func infoColumnDomainUsage(r *rows) {
 	}
 }
 
-// infoDomainUdtUsage is information_schema.domain_udt_usage: the types below domains.
+// infoDomainUdtUsage computes information_schema.domain_udt_usage, which lists the base types of domains.
 func infoDomainUdtUsage(r *rows) {
 	for _, d := range r.domains() {
 		schema, name := r.udtName(d.Domain.Below())
@@ -59,7 +60,7 @@ func infoDomainUdtUsage(r *rows) {
 	}
 }
 
-// infoViewColumnUsage is information_schema.view_column_usage: of tables that the role has.
+// infoViewColumnUsage computes information_schema.view_column_usage for the tables that the current role owns.
 func infoViewColumnUsage(r *rows) {
 	for _, c := range r.known(viewKind) {
 		if c.table == nil {
@@ -85,7 +86,8 @@ func infoViewColumnUsage(r *rows) {
 	}
 }
 
-// infoDataTypePrivileges is information_schema.data_type_privileges: the columns and domains whose types the role may know.
+// infoDataTypePrivileges computes information_schema.data_type_privileges, which lists the columns and domains
+// whose types the current role may see.
 func infoDataTypePrivileges(r *rows) {
 	pass := func(schema, name, kind string, number int) bool {
 		r.inSchema("object", schema, name)
@@ -107,7 +109,7 @@ func infoDataTypePrivileges(r *rows) {
 	}
 }
 
-// infoCharacterSets is information_schema.character_sets.
+// infoCharacterSets computes information_schema.character_sets.
 func infoCharacterSets(r *rows) {
 	r.set("character_set_name", text("UTF8"))
 	r.set("character_repertoire", text("UCS"))
@@ -116,7 +118,7 @@ func infoCharacterSets(r *rows) {
 	r.pass()
 }
 
-// infoCollations is information_schema.collations and collation_character_set_applicability.
+// infoCollations computes information_schema.collations and collation_character_set_applicability.
 func infoCollations(r *rows) {
 	for _, row := range builtins("pg_collation").rows {
 		r.inSchema("collation", "pg_catalog", row[1].Text())

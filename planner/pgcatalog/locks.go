@@ -10,25 +10,27 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TableLock is a lock that a transaction has on a table, or waits for.
+// TableLock is a lock that a transaction holds or waits for, on a table or on one of its rows.
 type TableLock struct {
 	Table object.TableID
-	// Row says that it is one of a row in that table.
+	// Row is true for a lock on a row of the table.
 	Row         bool
-	Mode        string // in PostgreSQL's words
+	Mode        string // PostgreSQL's name for the lock mode
 	Transaction object.TransactionID
 	Granted     bool
 }
 
-// Contention is what transactions have locked, and whom they wait for.
+// LockState lists the table and row locks of transactions, and the transactions that each one waits for.
 type Contention struct {
 	Locks    []TableLock
 	WaitsFor map[object.TransactionID][]object.TransactionID
-	// PIDs are the sessions that transactions are of. A statement that is a transaction by itself is not there.
+	// PIDs maps transactions to the process IDs of their sessions. It omits single-statement (autocommit)
+	// transactions.
 	PIDs map[object.TransactionID]int32
 }
 
-// locks are those of all nodes, as far as anybody tells.
+// locks returns the advisory, table and row locks of all nodes, to the extent that the session's callbacks report
+// them.
 func (s *Source) locks() (entries []advisory.Entry, c Contention, err error) {
 	if s.Locks != nil {
 		entries, err = s.Locks()
@@ -39,7 +41,7 @@ func (s *Source) locks() (entries []advisory.Entry, c Contention, err error) {
 	return entries, c, err
 }
 
-// pgLocks is pg_locks. It does not tell which rows are locked; ssmr.locks does.
+// pgLocks computes pg_locks. It does not show which rows are locked; ssmr.locks does.
 func pgLocks(r *rows) {
 	entries, c, err := r.locks()
 	if r.err = err; err != nil {
@@ -77,7 +79,7 @@ func (r *rows) advisoryLock(l advisory.Entry) bool {
 	return r.pass()
 }
 
-// tableLock passes a lock, unless its table is of another database.
+// tableLock emits the row for a lock, unless the table belongs to another database.
 func (r *rows) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
 	if r.class(uint32(t.OID)) == nil {
 		return true
@@ -100,7 +102,7 @@ func (r *rows) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
 	return r.pass()
 }
 
-// blockingPIDs is pg_blocking_pids: whom a session waits for.
+// blockingPIDs implements pg_blocking_pids, which returns the sessions that block a given session.
 func blockingPIDs(s *Source, a []datum.Datum) (datum.Datum, error) {
 	entries, c, err := s.locks()
 	pid := int32(a[0].Int())
@@ -123,7 +125,7 @@ func blockingPIDs(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Int4, list), err
 }
 
-// advisoryBlockers are the sessions that hold the advisory lock that one waits for.
+// advisoryBlockers returns the sessions that hold an advisory lock that the session pid is waiting for.
 func advisoryBlockers(entries []advisory.Entry, pid int32) (pids []int32) {
 	for _, wanted := range entries {
 		if wanted.Granted || int32(wanted.Session.PID) != pid {

@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// NameOf is how regclass and its like are written (datum.Names).
+// NameOf implements datum.Names. It returns the text form of a regclass, regtype or similar value, or "" if the
+// object does not exist.
 func (s *Source) NameOf(t datum.Type, oid uint32) string {
 	switch t.OID {
 	case datum.RegClass.OID:
@@ -50,7 +51,7 @@ func (s *Source) NameOf(t datum.Type, oid uint32) string {
 	return ""
 }
 
-// collationNamed is the number of a collation; 0: there is none.
+// collationNamed returns the OID of the named collation, or 0 if it does not exist.
 func collationNamed(name string) uint32 {
 	for _, row := range builtins("pg_collation").rows {
 		if row[1].Text() == name {
@@ -60,7 +61,8 @@ func collationNamed(name string) uint32 {
 	return 0
 }
 
-// className is how a relation is written; empty if there is none.
+// className returns the SQL name of a relation, schema-qualified if necessary, or "" if the relation does not
+// exist.
 func (s *Source) className(oid uint32) string {
 	if c := s.class(oid); c != nil {
 		return s.qualified(c.schema, c.name, s.visible(c))
@@ -75,7 +77,8 @@ func quotedIfAny(name string) string {
 	return expr.QuoteIdent(name)
 }
 
-// nameOf is the second column of a row, which is a name wherever there are numbers.
+// nameOf returns the name in the row with the given OID, or "" if there is no such row. In every catalog that has
+// OIDs, the name is the second column.
 func (b *builtin) nameOf(oid uint32) string {
 	if row := b.byOID[oid]; row != nil {
 		return row[1].Text()
@@ -83,7 +86,7 @@ func (b *builtin) nameOf(oid uint32) string {
 	return ""
 }
 
-// qualified is a name with its schema, unless that is needless.
+// qualified returns a quoted name, prefixed with its schema unless plain is set.
 func (s *Source) qualified(schema object.OID, name string, plain bool) string {
 	if plain {
 		return expr.QuoteIdent(name)
@@ -91,7 +94,7 @@ func (s *Source) qualified(schema object.OID, name string, plain bool) string {
 	return expr.QuoteIdent(s.SchemaName(schema)) + "." + expr.QuoteIdent(name)
 }
 
-// visible reports whether a class is found by its bare name.
+// visible reports whether the search path finds a relation by its unqualified name.
 func (s *Source) visible(c *class) bool {
 	for _, schema := range s.Path {
 		if found := s.classNamed(catalog.Name{Schema: schema, Name: c.name}); found != nil {
@@ -101,7 +104,7 @@ func (s *Source) visible(c *class) bool {
 	return false
 }
 
-// typeName is a type's name as format_type writes it; empty if there is none.
+// typeName returns the name of a built-in type as format_type prints it, or "" if the type does not exist.
 func typeName(oid uint32) string {
 	if t, ok := datum.ByOID(oid); ok {
 		if t == datum.Char {
@@ -128,7 +131,7 @@ func typeNames(types []uint32, between string) string {
 	return strings.Join(names, between)
 }
 
-// OIDOf is the number of what a text names (datum.Names).
+// OIDOf implements datum.Names. It resolves name to an OID for t, which is regclass, regtype or a similar type.
 func (s *Source) OIDOf(t datum.Type, name string) (uint32, error) {
 	if err := s.CheckUsage(name); err != nil {
 		return 0, err
@@ -143,7 +146,7 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	}
 	bare, args, hasArgs := strings.Cut(name, "(")
 	if t.Is(datum.RegOper) || t.Is(datum.RegOperator) {
-		return 0, pgerror.NotSupported("the name of an operator as %s", t)
+		return 0, pgerror.NotSupported("converting an operator name to %s", t)
 	}
 	parts, err := SplitName(bare)
 	if err != nil {
@@ -196,7 +199,8 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	return found[0].oid, nil
 }
 
-// procedure finds the function of a name that takes arguments of the types that are listed.
+// resolveOverload returns the OID of the function in named whose argument types match the comma-separated list
+// args.
 func procedure(named []*function, name, args string, hasArgs bool) (uint32, error) {
 	if !hasArgs {
 		return 0, pgerror.New(pgerror.InvalidTextRepresentation, "expected a left parenthesis")
@@ -221,7 +225,7 @@ func procedure(named []*function, name, args string, hasArgs bool) (uint32, erro
 	return 0, pgerror.New(pgerror.UndefinedFunction, "function \"%s\" does not exist", name)
 }
 
-// SplitName reads a name with dots.
+// SplitName splits a possibly qualified name into its identifiers.
 func SplitName(name string) (parts []string, err error) {
 	for rest := strings.TrimSpace(name); ; {
 		part, after, ok := expr.CutIdent(rest, ".")
@@ -251,7 +255,7 @@ func (s *Source) CheckUsage(name string) error {
 	return nil
 }
 
-// find finds the class that a name means; nil if there is none.
+// findRelation resolves a possibly qualified name to a relation. It returns nil if the relation does not exist.
 func (s *Source) find(parts []string) *class {
 	name := parts[len(parts)-1]
 	if len(parts) > 1 {
@@ -278,7 +282,7 @@ func (s *Source) find(parts []string) *class {
 	return nil
 }
 
-// temporary is the schema of the session's temporary tables; 0 if there is none.
+// tempSchemaOID returns the OID of the session's temporary schema, or 0 if it has none.
 func (s *Source) temporary() object.OID {
 	for _, id := range s.Path {
 		if s.TemporarySchema(id) {
@@ -288,7 +292,7 @@ func (s *Source) temporary() object.OID {
 	return 0
 }
 
-// isOtherTemporary is pg_is_other_temp_schema.
+// isOtherTemporary implements pg_is_other_temp_schema.
 func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	id := object.OID(oidOf(a[0]))
 	return datum.NewBool(id != s.temporary() && s.TemporarySchema(id)), nil
@@ -334,10 +338,10 @@ func identifies(arg datum.Datum, oid uint32, name string) bool {
 	return oidOf(arg) == oid
 }
 
-// typeNamed finds the type that a text like 'timestamp with time zone' or 'int4[]' names.
+// typeNamed resolves the name of a built-in type, such as 'timestamp with time zone' or 'int4[]', to an OID.
 func typeNamed(text string) (uint32, error) {
 	name := strings.Join(strings.Fields(text), " ")
-	if open := strings.IndexByte(name, '('); open >= 0 { // a modifier does not count
+	if open := strings.IndexByte(name, '('); open >= 0 { // ignore the type modifier
 		if end := strings.IndexByte(name, ')'); end > open {
 			name = strings.TrimSpace(name[:open]) + name[end+1:]
 		}

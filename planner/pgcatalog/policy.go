@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// pgPolicy is pg_policy: the policies of row level security.
+// pgPolicy computes pg_policy, which lists the row security policies.
 func pgPolicy(r *rows) {
 	for _, c := range r.classesOf("polrelid") {
 		if c.kind != tableKind || c.table == nil {
@@ -38,7 +38,7 @@ func pgPolicy(r *rows) {
 	}
 }
 
-// pgPolicies is the view pg_policies.
+// pgPolicies computes the view pg_policies.
 func pgPolicies(r *rows) {
 	for _, c := range r.classesOf("") {
 		if c.kind != tableKind || c.table == nil {
@@ -64,7 +64,8 @@ func pgPolicies(r *rows) {
 	}
 }
 
-// conditionOf shows a condition as written, with the names that things have now, where it has subqueries.
+// conditionOf returns the text of a row security condition. A condition with subqueries is shown as it was written,
+// but with the current names of the objects that it references. Any other condition is formatted by show.
 func (s *Source) conditionOf(c *catalog.Condition, show func(encoded []byte) string) datum.Datum {
 	if c.Names != nil {
 		return text("(" + c.Source().Definition(s.Snapshot, s, expr.QuoteIdent) + ")")
@@ -82,7 +83,8 @@ func (s *Source) roleNames(roles []object.RoleID) datum.Datum {
 	return datum.NewArray(datum.Name, names)
 }
 
-// policyDependencies are the table of a policy, and what its conditions read.
+// policyDependencies returns the dependencies of row security policy i of t: the table itself, and the tables and
+// columns that its conditions read.
 func policyDependencies(t *catalog.Table, i int) []dependency {
 	p, oid := &t.Security.Policies[i], partOID(t, firstPolicy+part(i))
 	list := []dependency{{policyRelation, oid, 0, classRelation, uint32(t.OID), 0, "a"}}

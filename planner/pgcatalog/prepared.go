@@ -4,22 +4,23 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Cursor is a cursor of the session. Times are those of datum.NewTimestampTZ.
+// Cursor describes a cursor of the session. Since is its creation time, in the representation that
+// datum.NewTimestampTZ takes.
 type Cursor struct {
 	Name, Text                  string
 	Holdable, Binary, CanGoBack bool
 	Since                       int64
 }
 
-// Prepared is a prepared statement of the session.
+// PreparedStatement describes a prepared statement of the session.
 type Prepared struct {
 	Name, Text string
 	Since      int64
 	Params     []datum.Type
-	SQL        bool // by PREPARE
+	SQL        bool // true if created by the SQL command PREPARE
 }
 
-// pgCursors is pg_cursors.
+// pgCursors computes pg_cursors.
 func pgCursors(r *rows) {
 	if r.Session.Cursors == nil {
 		return
@@ -37,7 +38,7 @@ func pgCursors(r *rows) {
 	}
 }
 
-// pgPreparedStatements is pg_prepared_statements. Plans are not counted.
+// pgPreparedStatements computes pg_prepared_statements. The plan counters are always 0.
 func pgPreparedStatements(r *rows) {
 	if r.Session.Prepared == nil {
 		return

@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// Languages of functions, by their numbers.
+// internalLanguage is the OID of the language "internal" in pg_language.
 const internalLanguage = 12
 
-// pgProc is pg_proc: what expressions can call, and the functions of types.
+// pgProc computes pg_proc, which lists the functions that expressions can call and the support functions of types.
 func pgProc(r *rows) {
 	if !r.passBuiltin() {
 		return
@@ -69,24 +69,25 @@ func pgProc(r *rows) {
 // anyType is the pseudo-type "any".
 const anyType = 2276
 
-// firstOwnFunction is the first number of what is a word of the grammar in PostgreSQL, or a function of an extension.
+// firstCustomFunctionOID is the first OID of the functions that PostgreSQL's pg_proc does not have by default,
+// because they are special syntax there or belong to an extension.
 const firstOwnFunction = 90000
 
-// functions are what can be called by name and is in PostgreSQL's pg_proc.
+// functions returns the functions that can be called by name and that are also in PostgreSQL's pg_proc.
 var functions = sync.OnceValue(func() []expr.Signature {
 	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
 		return f.Kind == expr.OperatorSignature || f.ID >= firstOwnFunction
 	})
 })
 
-// extensionFunctions are those that are shown where their extension was created.
+// extensionFunctions returns the functions that are listed only if their extension is installed.
 var extensionFunctions = sync.OnceValue(func() []expr.Signature {
 	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
 		return f.Kind != expr.FunctionSignature || f.ID < firstOwnFunction || expr.ExtensionOf(f.Name) == ""
 	})
 })
 
-// functionVisible is pg_function_is_visible.
+// functionVisible implements pg_function_is_visible.
 func functionVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	f := functionByOID(oidOf(a[0]))
 	if f == nil {
@@ -95,7 +96,7 @@ func functionVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(f.oid < firstOwnFunction || s.extensionPrefix(expr.ExtensionOf(f.name)) == ""), nil
 }
 
-// pgAggregate is pg_aggregate.
+// pgAggregate computes pg_aggregate.
 func pgAggregate(r *rows) {
 	for _, f := range functions() {
 		if f.Kind != expr.AggregateSignature {

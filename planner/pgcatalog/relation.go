@@ -13,28 +13,29 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// relationsText has two lines for each relation: its name, number and kind, and its columns as
-// name:type, with the type's modifier in parentheses and ! where it is never NULL.
+// relationsText has two lines for each relation. The first has its name, OID and kind. The second lists its columns
+// as name:type, followed by the type modifier in parentheses, if any, and by ! if the column is NOT NULL.
 //
 //go:embed relations.txt
 var relationsText string
 
-// relation is a table or view of the system.
+// systemRelation is a system table or view.
 type relation struct {
 	plan.VirtualTable
 	oid     uint32
 	kind    byte // as in pg_class.relkind
 	notNull []bool
-	index   map[string]int // of the columns, by their names
-	rows    func(*rows)    // computes them; nil: there are none
-	// zero is a row of which nothing was said.
+	index   map[string]int // column indexes by name
+	rows    func(*rows)    // computes the rows; nil if the relation is always empty
+	// defaultRow holds the value that each column has unless it is set explicitly.
 	zero []datum.Datum
 }
 
-// functionKind is the kind of a function without arguments that returns rows: it is no class.
+// functionKind is the kind of a set-returning function without arguments. Such a function does not appear in
+// pg_class.
 const functionKind = 'f'
 
-// known are the relations, by schema and name, and in the order of their numbers.
+// relationSet holds the system relations, both by qualified name and in OID order.
 type known struct {
 	byName map[string]*relation
 	all    []*relation
@@ -45,7 +46,7 @@ var readRelations struct {
 	known
 }
 
-// relations are read from their text when they are first wanted.
+// relations returns the system relations. It parses relationsText on first use.
 func relations() *known {
 	k := &readRelations.known
 	readRelations.Do(func() {
@@ -114,25 +115,26 @@ func newRelation(head, columns []string, compute func(*rows)) *relation {
 	return r
 }
 
-// frozenTransaction is the number of what was there from the beginning.
+// frozenTransaction is PostgreSQL's frozen transaction ID, which marks a row as having always existed.
 const frozenTransaction = 2
 
-// hide adds a column that SELECT * does not show, which has one value.
+// addHiddenColumn adds a column with the constant value v that SELECT * does not show.
 func (r *relation) hide(name string, t datum.Type, v datum.Datum) {
 	r.index[name] = len(r.Columns)
 	r.Columns = append(r.Columns, plan.VirtualColumn{Name: name, Type: t, Hidden: true})
 	r.notNull, r.zero = append(r.notNull, true), append(r.zero, v)
 }
 
-// serverRelation is a relation of schema ssmr, of which pg_class tells too.
+// serverRelation describes a relation of schema ssmr, so that pg_class also lists it.
 func serverRelation(t *plan.VirtualTable) *relation {
 	return &relation{VirtualTable: *t, oid: firstServerOID + uint32(t.Kind), kind: 'v', notNull: make([]bool, len(t.Columns))}
 }
 
-// firstServerOID is below the numbers of the relations of schema ssmr.
+// firstServerOID is the base of the OIDs of the relations in schema ssmr.
 const firstServerOID = 13900
 
-// zeroOf is the value of a column that nothing is said of.
+// defaultValue returns the value of a column that is not set explicitly: NULL if the column is nullable, and
+// otherwise the zero value of its type.
 func zeroOf(t datum.Type, notNull bool) datum.Datum {
 	if !notNull {
 		return datum.Null
@@ -159,7 +161,7 @@ func number(s string) uint32 {
 	return uint32(n)
 }
 
-// Lookup finds a relation of pg_catalog or information_schema; nil if there is none that ssmr has.
+// Lookup returns a relation of pg_catalog or information_schema, or nil if ssmr does not have it.
 func Lookup(schema, name string) *plan.VirtualTable {
 	if r := relations().byName[schema+"."+name]; r != nil && r.Kind == plan.CatalogRelation {
 		return &r.VirtualTable
@@ -167,23 +169,23 @@ func Lookup(schema, name string) *plan.VirtualTable {
 	return nil
 }
 
-// rows computes the rows of a relation. A function that does sets the columns of a row, and passes it;
-// columns that it does not set are as they are in most rows: NULL, or 0, false or empty where they
-// cannot be.
+// rowEmitter is passed to the function that computes the rows of a relation. For each row, the function calls set
+// for some columns and then calls emit. A column that is not set is NULL if it is nullable, and otherwise 0, false
+// or empty.
 type rows struct {
 	*Source
-	ctx      context.Context // ends what takes long before the first row; a cursor outlives it
+	ctx      context.Context // cancels slow work before the first row; a cursor may outlive it
 	relation *relation
-	equal    map[string]datum.Datum // see wanted
+	equal    map[string]datum.Datum // equality filters by column name; see filterValue
 	row      []datum.Datum
 	yield    func([]datum.Datum) bool
 	ended    bool
-	err      error // ends the rows
+	err      error // if set, returned to the consumer after the last row
 }
 
-// Rows computes the rows of a relation that Lookup has found. equal has, for some of its columns, the one
-// value that rows are wanted of: others may be left out. A row is valid until the next one is made.
-// ctx counts until the first row.
+// Rows returns the rows of a relation that Lookup returned. equal holds the query's equality filters by column
+// name. Rows may omit the rows that do not match them, but need not. Each row is valid only until the next one is
+// produced. ctx applies only until the first row.
 func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[string]datum.Datum) iter.Seq2[[]datum.Datum, error] {
 	r := relations().byName[t.Schema+"."+t.Name]
 	return func(yield func([]datum.Datum, error) bool) {
@@ -199,7 +201,7 @@ func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[strin
 	}
 }
 
-// set gives a column of the row its value.
+// set sets a column of the current row. It panics if the relation has no such column.
 func (r *rows) set(column string, v datum.Datum) {
 	if i, ok := r.relation.index[column]; ok {
 		r.row[i] = v
@@ -208,7 +210,8 @@ func (r *rows) set(column string, v datum.Datum) {
 	panic("pgcatalog: " + r.relation.Name + " has no column " + column)
 }
 
-// pass gives the row out and begins the next one. It reports false when no more are wanted.
+// emit yields the current row and resets it to the default values. It returns false if the consumer wants no more
+// rows.
 func (r *rows) pass() bool {
 	if !r.ended {
 		r.ended = !r.yield(r.row)
@@ -217,13 +220,14 @@ func (r *rows) pass() bool {
 	return !r.ended
 }
 
-// wanted is the number that a column has in all rows that are wanted; false if any does.
+// filterValue returns the integer that the query requires column to equal. It returns false if there is no such
+// filter.
 func (r *rows) wanted(column string) (uint32, bool) {
 	v, ok := r.equal[column]
 	return uint32(v.Int()), ok && v.Kind() == datum.KindInt
 }
 
-// wantedOID is wanted; 0 if any number does.
+// filterOID is like filterValue, but returns 0 if there is no filter.
 func (r *rows) wantedOID(column string) uint32 {
 	n, _ := r.wanted(column)
 	return n
@@ -231,7 +235,7 @@ func (r *rows) wantedOID(column string) uint32 {
 
 func text[S ~string](s S) datum.Datum { return datum.NewText(string(s)) }
 
-// textOrNull is NULL for an empty text.
+// textOrNull returns s as text, or NULL if s is empty.
 func textOrNull[S ~string](s S) datum.Datum {
 	if s == "" {
 		return datum.Null

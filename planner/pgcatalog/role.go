@@ -8,20 +8,21 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// pgAuthid is pg_authid.
+// pgAuthid computes pg_authid.
 func pgAuthid(r *rows) {
 	r.roles(func(role *catalog.Role) datum.Datum { return textOrNull(role.Secret) })
 }
 
-// pgRoles is the view pg_roles, which shows nobody a password.
+// pgRoles computes the view pg_roles, which masks all passwords.
 func pgRoles(r *rows) {
 	r.roles(func(*catalog.Role) datum.Datum { return text("********") })
 }
 
-// guestRole is the number that a client without a role is shown under.
+// guestRole is the OID that is shown for a client that connected without an existing role.
 const guestRole = catalog.Admin + 1
 
-// shownRoles are the roles, and one for a client that has none of its name: tools ask what current_user may do.
+// shownRoles returns all roles. If the client's user name matches no role, it adds a synthetic role of that name,
+// because tools look up the privileges of current_user.
 func (s *Source) shownRoles() []catalog.Role {
 	if s.Guest == "" || s.Role(s.Guest) != nil {
 		return s.Roles
@@ -56,7 +57,8 @@ func (r *rows) roles(secret func(*catalog.Role) datum.Datum) {
 	}
 }
 
-// settingsOf are the values that parameters begin with for a role, a database or both, as name=value.
+// settingsOf returns the parameter defaults that are set for a role, a database or both, as an array of name=value
+// strings. It returns NULL if there are none.
 func (s *Source) settingsOf(role object.RoleID, database string) datum.Datum {
 	var list []datum.Datum
 	for _, set := range s.Snapshot.Settings {
@@ -70,7 +72,7 @@ func (s *Source) settingsOf(role object.RoleID, database string) datum.Datum {
 	return datum.NewArray(datum.Text, list)
 }
 
-// users is pg_user and pg_shadow: the roles that can log in.
+// pgUser computes pg_user and pg_shadow, which list the roles that can log in.
 func users(r *rows) {
 	shadow := r.relation.Name == "pg_shadow"
 	roles := r.shownRoles()
@@ -97,7 +99,7 @@ func users(r *rows) {
 	}
 }
 
-// groups is pg_group: the roles that cannot log in, with their members.
+// pgGroup computes pg_group, which lists the roles that cannot log in, with their members.
 func groups(r *rows) {
 	for i := range r.Roles {
 		role := &r.Roles[i]
@@ -121,7 +123,7 @@ func groups(r *rows) {
 	}
 }
 
-// pgAuthMembers is pg_auth_members.
+// pgAuthMembers computes pg_auth_members.
 func pgAuthMembers(r *rows) {
 	for i := range r.Roles {
 		for _, m := range r.Roles[i].MemberOf {
@@ -136,7 +138,7 @@ func pgAuthMembers(r *rows) {
 	}
 }
 
-// pgDbRoleSetting is pg_db_role_setting.
+// pgDbRoleSetting computes pg_db_role_setting.
 func pgDbRoleSetting(r *rows) {
 	type owner struct {
 		role     object.RoleID
@@ -163,7 +165,7 @@ func pgDbRoleSetting(r *rows) {
 	}
 }
 
-// pgDefaultACL is pg_default_acl.
+// pgDefaultACL computes pg_default_acl.
 func pgDefaultACL(r *rows) {
 	kinds := map[catalog.Class]string{catalog.TableClass: "r", catalog.SequenceClass: "S", catalog.SchemaClass: "n"}
 	for i := range r.Roles {

@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// defaultTablespace is the number of pg_default. That of pg_global follows.
+// defaultTablespace is the OID of pg_default. The OID of pg_global is one higher.
 const defaultTablespace = 1663
 
-// utf8 is the number of the encoding that all databases have.
+// utf8 is PostgreSQL's ID of the UTF8 encoding, which all databases use.
 const utf8 = 6
 
-// micros is a time in microseconds since 2000-01-01 UTC; NULL for 0.
+// timestampOrNull converts microseconds since 2000-01-01 UTC to a timestamptz. It returns NULL for 0.
 func micros(at int64) datum.Datum {
 	if at == 0 {
 		return datum.Null
@@ -25,7 +25,7 @@ func micros(at int64) datum.Datum {
 	return datum.NewTimestampTZ(at)
 }
 
-// pgNamespace is pg_namespace.
+// pgNamespace computes pg_namespace.
 func pgNamespace(r *rows) {
 	for _, schema := range r.Schemas {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
@@ -39,8 +39,8 @@ func pgNamespace(r *rows) {
 	}
 }
 
-// pgInitPrivs is pg_init_privs: the privileges on schemas that every database begins with. pg_dump leaves
-// them out.
+// pgInitPrivs computes pg_init_privs, which lists the initial privileges on the schemas that every database has.
+// pg_dump omits these privileges.
 func pgInitPrivs(r *rows) {
 	var initial catalog.Snapshot
 	for _, s := range [...]struct {
@@ -57,10 +57,10 @@ func pgInitPrivs(r *rows) {
 	}
 }
 
-// pgDatabase is pg_database.
+// pgDatabase computes pg_database.
 func pgDatabase(r *rows) { r.eachDatabase(r.database) }
 
-// eachDatabase calls pass with all databases, that of the session first, until it returns false.
+// eachDatabase calls pass for each database, starting with the current one, until pass returns false.
 func (s *Source) eachDatabase(pass func(object.OID, string) bool) {
 	if !pass(s.DatabaseOID(), s.Database) {
 		return
@@ -75,7 +75,7 @@ func (s *Source) eachDatabase(pass func(object.OID, string) bool) {
 	}
 }
 
-// databaseName is the name of a database; empty if there is none.
+// databaseName returns the name of a database, or "" if it does not exist.
 func (s *Source) databaseName(oid object.OID) (found string) {
 	s.eachDatabase(func(id object.OID, name string) bool {
 		if id == oid {
@@ -109,10 +109,11 @@ func (r *rows) database(oid object.OID, name string) bool {
 	return r.pass()
 }
 
-// hashTablespace is the number of the tablespace of all tables that do not say how they are placed.
+// hashTablespace is the OID of the pseudo-tablespace shared by all tables that have the default placement.
 const hashTablespace = defaultTablespace + 2
 
-// pgTablespace is pg_tablespace: PostgreSQL's own two, and those that tell how tables are placed.
+// pgTablespace computes pg_tablespace. It lists PostgreSQL's two standard tablespaces, and pseudo-tablespaces whose
+// names describe the placement of tables.
 func pgTablespace(r *rows) {
 	pass := func(oid object.OID, name string) bool {
 		r.set("oid", integer(oid))
@@ -133,8 +134,8 @@ func pgTablespace(r *rows) {
 	}
 }
 
-// tablespaceOf is the number of a table's tablespace; 0 where the session is not shown how it is placed. A table that
-// says how has one of its own.
+// tablespaceOf returns the OID of the pseudo-tablespace that describes a table's placement, or 0 if the placement
+// is hidden from the session. Each table with an explicit placement has its own pseudo-tablespace.
 func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 	shown := s.shownPlacements()
 	if t == nil || t.IsView() || shown == NoPlacements {
@@ -149,12 +150,13 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 	return 0
 }
 
-// Placements says of which tables a session is shown how they are placed.
+// PlacementVisibility selects the tables whose placement the catalog shows to a session.
 type Placements uint8
 
-// The choices. Tools that write definitions would name the tablespace of each table, which PostgreSQL does not have.
+// The values of PlacementVisibility. With AllPlacements, tools that generate DDL would name a tablespace for every
+// table, and those tablespaces do not exist in PostgreSQL.
 const (
-	ChosenPlacements Placements = iota // of those that say it
+	ChosenPlacements Placements = iota // only tables with an explicit placement
 	NoPlacements
 	AllPlacements
 )
@@ -166,7 +168,8 @@ func (s *Source) shownPlacements() Placements {
 	return s.Placements()
 }
 
-// tablespaceName says how a table is placed, for the last line of psql's \d.
+// tablespaceName returns a pseudo-tablespace name that describes a table's placement. psql shows it in the last
+// line of \d.
 func tablespaceName(t *catalog.Table) string {
 	name := t.Placement.Policy
 	if columns := t.PlacementOptions()[catalog.GroupOption]; columns != "" {
@@ -175,19 +178,20 @@ func tablespaceName(t *catalog.Table) string {
 	return name
 }
 
-// Setting is a run-time parameter, as pg_settings has it.
+// Setting describes a run-time parameter for pg_settings.
 type Setting struct {
 	Name, Value, Unit, Category, About string
-	// Context says who may change it, and Type what its values are, in PostgreSQL's words.
+	// Context determines who may change the parameter, and Type is the type of its values. Both use PostgreSQL's
+	// terms.
 	Context, Type string
-	Min, Max      string // empty: it is no number
+	Min, Max      string // empty if the parameter is not numeric
 	Options       []string
 	Boot, Reset   string
-	// Source is where the value comes from: "default", "session", ...
+	// Source is the origin of the current value, such as "default" or "session".
 	Source string
 }
 
-// pgSettings is pg_settings.
+// pgSettings computes pg_settings.
 func pgSettings(r *rows) {
 	if r.Session.Settings == nil {
 		return
@@ -219,56 +223,57 @@ func pgSettings(r *rows) {
 	}
 }
 
-// Activity is a session, as pg_stat_activity has it. Its times are microseconds since 2000-01-01 UTC; 0 is NULL.
+// Activity describes a session for pg_stat_activity. Times are in microseconds since 2000-01-01 UTC, and 0 is shown
+// as NULL.
 type Activity struct {
 	PID         int32      `json:"pid"`
 	User        string     `json:"user"`
-	Database    string     `json:"database"`     // as the client has named it
-	DatabaseOID object.OID `json:"database_oid"` // 0: the first one
-	Client      string     `json:"client"`       // its address
+	Database    string     `json:"database"`     // the name that the client connected with
+	DatabaseOID object.OID `json:"database_oid"` // 0 for the cluster's initial database
+	Client      string     `json:"client"`       // the client's network address
 	TLS         string     `json:"tls"`
-	Cipher      string     `json:"cipher"` // empty: it is not encrypted
+	Cipher      string     `json:"cipher"` // empty if the connection is not encrypted
 	Application string     `json:"application"`
 	Began       int64      `json:"began"`
 	// State is "active", "idle", "idle in transaction" or "idle in transaction (aborted)".
 	State         string `json:"state"`
-	Changed       int64  `json:"changed"` // the state
-	Query         string `json:"query"`   // that is executed, or was last
+	Changed       int64  `json:"changed"` // when State last changed
+	Query         string `json:"query"`   // the current or most recent query
 	QueryBegan    int64  `json:"query_began"`
-	InTransaction int64  `json:"in_transaction"` // since when; zero: it is in none
-	// Transaction is the one that it is in, or was last, as locks name it.
+	InTransaction int64  `json:"in_transaction"` // transaction start time; 0 outside a transaction
+	// Transaction is the ID of the current or most recent transaction, as it appears in locks.
 	Transaction object.TransactionID `json:"transaction"`
-	// Building is the index or the constraint that the session is building; nil: none.
+	// Building is the progress of the session's index or constraint build, or nil if none is running.
 	Building *Building `json:"building"`
-	// Copying is the COPY that it executes; zero: none.
+	// Copying is the progress of the session's COPY, or the zero value if none is running.
 	Copying Copying `json:"copying,omitzero"`
 }
 
-// Building tells how far a session is with building an index, or checking a constraint, over rows that there are.
+// BuildProgress is the progress of building an index, or validating a constraint, over existing rows.
 type Building struct {
 	Table    uint32 `json:"table"`
-	Index    uint32 `json:"index"`   // their numbers
-	Command  string `json:"command"` // CREATE INDEX
+	Index    uint32 `json:"index"`   // Table and Index are OIDs
+	Command  string `json:"command"` // for example, CREATE INDEX
 	Rows     int64  `json:"rows"`
-	RowsDone int64  `json:"rows_done"` // Rows is about right; 0: it is not known
+	RowsDone int64  `json:"rows_done"` // Rows is an estimate of the total, or 0 if unknown
 }
 
-// Copying tells how far a COPY is.
+// CopyProgress is the progress of a COPY.
 type Copying struct {
 	Command string `json:"command"` // COPY FROM or COPY TO
-	Table   uint32 `json:"table"`   // its number; 0 for a query
+	Table   uint32 `json:"table"`   // the table's OID; 0 when copying a query
 	Bytes   int64  `json:"bytes"`
 	Rows    int64  `json:"rows"`
 }
 
-// ofSession sets the columns that say which session a row is about.
+// setSessionColumns sets the pid, datid and datname columns, which identify a session.
 func (r *rows) ofSession(s *Activity) {
 	r.set("pid", integer(s.PID))
 	r.set("datid", integer(cmp.Or(s.DatabaseOID, catalog.Database)))
 	r.set("datname", text(s.Database))
 }
 
-// sessions are those of all nodes, by their process ids.
+// sessions returns the sessions of all nodes, ordered by process ID.
 func (r *rows) sessions() (list []Activity) {
 	if r.Sessions != nil {
 		list, r.err = r.Sessions()
@@ -277,7 +282,8 @@ func (r *rows) sessions() (list []Activity) {
 	return list
 }
 
-// Address is an end of a connection as an inet and a port; both are NULL where it is none of TCP.
+// Address splits a connection endpoint into an inet value and a port. Both are NULL if hostPort is not a TCP
+// address.
 func Address(hostPort string) (addr, port datum.Datum) {
 	at, err := netip.ParseAddrPort(hostPort)
 	if err != nil {
@@ -287,7 +293,7 @@ func Address(hostPort string) (addr, port datum.Datum) {
 	return addr, integer(at.Port())
 }
 
-// pgStatSSL is pg_stat_ssl.
+// pgStatSSL computes pg_stat_ssl.
 func pgStatSSL(r *rows) {
 	for _, s := range r.sessions() {
 		r.set("pid", integer(s.PID))
@@ -302,7 +308,7 @@ func pgStatSSL(r *rows) {
 	}
 }
 
-// pgStatGSSAPI is pg_stat_gssapi: no session uses it.
+// pgStatGSSAPI computes pg_stat_gssapi. No session uses GSSAPI.
 func pgStatGSSAPI(r *rows) {
 	for _, s := range r.sessions() {
 		r.set("pid", integer(s.PID))
@@ -314,7 +320,7 @@ func pgStatGSSAPI(r *rows) {
 	}
 }
 
-// pgTimezoneNames is pg_timezone_names.
+// pgTimezoneNames computes pg_timezone_names.
 func pgTimezoneNames(r *rows) {
 	if r.Now == nil {
 		return
@@ -333,7 +339,7 @@ func pgTimezoneNames(r *rows) {
 	}
 }
 
-// pgTimezoneAbbrevs is pg_timezone_abbrevs.
+// pgTimezoneAbbrevs computes pg_timezone_abbrevs.
 func pgTimezoneAbbrevs(r *rows) {
 	if r.Now == nil {
 		return
@@ -348,7 +354,7 @@ func pgTimezoneAbbrevs(r *rows) {
 	}
 }
 
-// pgStatProgressCreateIndex is pg_stat_progress_create_index.
+// pgStatProgressCreateIndex computes pg_stat_progress_create_index.
 func pgStatProgressCreateIndex(r *rows) {
 	for _, s := range r.sessions() {
 		b := s.Building
@@ -373,7 +379,7 @@ func pgStatProgressCreateIndex(r *rows) {
 	}
 }
 
-// pgStatProgressCopy is pg_stat_progress_copy. Nobody counts the rows that WHERE leaves out.
+// pgStatProgressCopy computes pg_stat_progress_copy. Rows excluded by a WHERE clause are not counted.
 func pgStatProgressCopy(r *rows) {
 	for _, s := range r.sessions() {
 		c := &s.Copying
@@ -395,7 +401,8 @@ func pgStatProgressCopy(r *rows) {
 	}
 }
 
-// pgStatActivity is pg_stat_activity. What others do is shown to those who may know it.
+// pgStatActivity computes pg_stat_activity. It shows the details of a session only if the current role may monitor
+// that session's role.
 func pgStatActivity(r *rows) {
 	for _, s := range r.sessions() {
 		role := r.Role(s.User)

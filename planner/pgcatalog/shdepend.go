@@ -9,9 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// pgShdepend is pg_shdepend: what roles own, have privileges on, and have policies for, in all databases.
+// pgShdepend computes pg_shdepend. For all databases, it lists the objects that depend on a role through ownership,
+// privileges or row security policies.
 func pgShdepend(r *rows) {
-	databaseOf := make(map[object.OID]object.OID) // by schema
+	databaseOf := make(map[object.OID]object.OID) // schema OID to database OID
 	for _, d := range append(r.Databases(), &catalog.Definition{}) {
 		in := r.In(d.OID)
 		for _, schema := range in.Schemas {
@@ -21,7 +22,7 @@ func pgShdepend(r *rows) {
 	for _, oid := range slices.Sorted(maps.Keys(r.Entries)) {
 		e, t := r.Entries[oid], r.TableByOID(oid)
 		database, found := databaseOf[r.SchemaOf(e)]
-		if !found && e.Class != catalog.DatabaseClass { // a policy of placement
+		if !found && e.Class != catalog.DatabaseClass { // a placement policy
 			continue
 		}
 		for _, d := range roleDependencies(e, t) {
@@ -42,7 +43,8 @@ func pgShdepend(r *rows) {
 	}
 }
 
-// roleDependencies are the roles that an entry names, and the policies of its table, which may be nil.
+// roleDependencies returns the dependencies of an object on roles: its owner, the roles in its ACLs, and the roles
+// in its row security policies. t is nil if the object is not a table or view.
 func roleDependencies(e *catalog.Entry, t *catalog.Table) (list []dependency) {
 	add := func(class, oid uint32, column int, kind string, roles ...object.RoleID) {
 		for _, role := range roles {
@@ -66,7 +68,7 @@ func roleDependencies(e *catalog.Entry, t *catalog.Table) (list []dependency) {
 	return list
 }
 
-// rolesIn are those that have, or have given, privileges of a list, but for the owner.
+// rolesIn returns the grantees and grantors in acl, except for the owner.
 func rolesIn(acl privilege.List, owner object.RoleID) (roles []object.RoleID) {
 	for _, it := range acl {
 		roles = append(roles, it.Grantee, it.Grantor)

@@ -16,72 +16,81 @@ import (
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
-// Source is what the relations are computed from: one snapshot of the catalog, as one session sees it.
+// Source is the input from which the system relations are computed: one catalog snapshot, as seen by one session.
 type Source struct {
 	*Index
 	Session
 }
 
-// Session is what relations and functions tell of a session, and ask by it.
+// Session holds the session state that the system relations and functions need, and callbacks for data that is not
+// in the catalog.
 type Session struct {
-	// Actor is whose privileges count; nil: who may do anything.
+	// Actor is the role whose privileges are checked. If it is nil, everything is allowed.
 	Actor *catalog.Actor
-	// User is what the session calls that role. A client that had to prove nothing may have come in under any name.
+	// User is the session's name for that role. A client that did not have to authenticate may have connected under
+	// any name.
 	User string
-	// Guest is the name of a client that has come in without a role; empty for others.
+	// Guest is the user name of a client that connected without an existing role. It is empty for other clients.
 	Guest string
-	// Path are the schemas that names without one are looked up in, pg_catalog among them.
+	// Path is the schema search path, including pg_catalog.
 	Path     []object.OID
 	Database string
-	// FirstDatabase is the name of the one that nobody has made, for sessions of the others.
+	// FirstDatabase is the name of the cluster's initial database, which was not made by CREATE DATABASE. Sessions
+	// in other databases need it.
 	FirstDatabase string
-	// Access are the rules by which the node lets clients in, for pg_hba_file_rules.
+	// Access holds the node's client authentication rules, for pg_hba_file_rules.
 	Access auth.Rules
-	// Settings are the run-time parameters, for pg_settings.
+	// Settings returns the run-time parameters, for pg_settings.
 	Settings func() []Setting
-	// Cursors and Prepared are the session's own, for pg_cursors and pg_prepared_statements.
+	// Cursors and Prepared return the session's cursors and prepared statements, for pg_cursors and
+	// pg_prepared_statements.
 	Cursors  func() []Cursor
 	Prepared func() []Prepared
-	// Size counts the objects of a table, and their bytes, as far as partitions tell; nil: nobody does.
+	// Size returns the number of rows in a table and their size in bytes, as reported by the partitions. It is nil
+	// if sizes are not available.
 	Size func(object.TableID) (objects, bytes int64, err error)
-	// Statistics are what is known of the values in a table; nil: nothing, and of no table where there is no function.
+	// Statistics returns the statistics of a table, or nil if the table has none. The function itself is nil if
+	// statistics are not available at all.
 	Statistics func(*catalog.Table) *statistics.Table
-	// LastValue is the last value that a sequence has given out; NULL: it has given out none. nil: nobody
-	// knows.
+	// LastValue returns the last value that a sequence has generated, or NULL if it has generated none. The
+	// function is nil if these values are not available.
 	LastValue func(sequence object.OID) (datum.Datum, error)
-	// Sessions are those of all nodes, for pg_stat_activity, and Locks the advisory ones, for pg_locks.
+	// Sessions returns the sessions of all nodes, for pg_stat_activity. AdvisoryLocks returns the advisory locks,
+	// for pg_locks.
 	Sessions func() ([]Activity, error)
 	Locks    func() ([]advisory.Entry, error)
-	// Contention tells of the locks of tables and rows; nil: nobody does.
+	// LockState returns the table and row locks. It is nil if they are not available.
 	Contention func() (Contention, error)
-	// Deparse writes the query of a view as PostgreSQL does for people, if it can; nil: nobody can.
+	// Deparse pretty-prints the query of a view as PostgreSQL does, and returns false if it cannot. It is nil if
+	// pretty-printing is not available.
 	Deparse func(view *catalog.Table) (query string, ok bool)
-	// Placements are those that the session is shown; nil: ChosenPlacements.
+	// Placements selects the tables whose placement the session sees. If it is nil, ExplicitPlacements applies.
 	Placements func() Placements
-	// Now is the time that pg_timezone_names is about; nil: it is empty.
+	// Now returns the time for which pg_timezone_names and pg_timezone_abbrevs are computed. If it is nil, both are
+	// empty.
 	Now func() time.Time
-	// Usage is what the statements of this node have cost, for pg_stat_statements; nil: nobody counts.
+	// Usage holds this node's statement statistics, for pg_stat_statements. It is nil if they are not collected.
 	Usage *usage.Table
 }
 
-// Index finds what a snapshot of the catalog has by its numbers and names.
+// SnapshotIndex looks up the objects of a catalog snapshot by OID and by name.
 type Index struct {
 	*catalog.Snapshot
 	once         sync.Once
-	classes      []*class // ascending by number
+	classes      []*class // in OID order
 	byOID        map[uint32]*class
 	byName       map[catalog.Name]*class
-	byPart       map[uint32]*catalog.Table // by partOID of the first part
+	byPart       map[uint32]*catalog.Table // keyed by partOID(table, 0)
 	byConstraint map[uint32]*catalog.Table
-	// dependents are the tables that depend on something, or whose parts do, by its number; nil until dependentTables has
-	// gone through all.
+	// dependents maps the OID of an object to the tables that depend on it, directly or through one of their parts.
+	// It is nil until dependentTables has scanned all tables.
 	dependents atomic.Pointer[map[uint32][]*catalog.Table]
 }
 
-// Indexes keeps the Index of the newest snapshot that was asked for.
+// SnapshotIndexCache caches the SnapshotIndex of the most recently requested snapshot.
 type Indexes struct{ newest atomic.Pointer[Index] }
 
-// Of is the index of a snapshot.
+// Of returns the index for a snapshot.
 func (x *Indexes) Of(s *catalog.Snapshot) *Index {
 	if newest := x.newest.Load(); newest != nil && newest.Snapshot == s {
 		return newest
@@ -91,19 +100,19 @@ func (x *Indexes) Of(s *catalog.Snapshot) *Index {
 	return fresh
 }
 
-// class is a row of pg_class: a table, an index, a sequence, or a relation of the system.
+// classRow is a row of pg_class: a table, view, index, sequence or system relation.
 type class struct {
 	oid        uint32
 	schema     object.OID
 	name       string
 	kind       byte
-	table      *catalog.Table      // that it is, or belongs to; nil for one of the system
-	index      *catalog.Index      // nil: that of the primary key
-	definition *catalog.Definition // of a sequence
+	table      *catalog.Table      // the table or view itself, or an index's table; otherwise nil
+	index      *catalog.Index      // set for indexes, except for the primary key's index
+	definition *catalog.Definition // set for sequences
 	system     *relation
 }
 
-// The kinds of classes, as in pg_class.relkind.
+// The kinds of relations, as in pg_class.relkind.
 const (
 	tableKind    = 'r'
 	viewKind     = 'v'
@@ -112,34 +121,36 @@ const (
 	sequenceKind = 'S'
 )
 
-// part is what a table has that has no number in ssmr's catalog.
+// tablePart identifies an object that belongs to a table but has no OID in ssmr's catalog, such as a check
+// constraint.
 type part uint32
 
-// The parts. Checks and defaults follow behind the first, by their places in the table.
+// The parts of a table. Check constraints, column defaults and row security policies are numbered by their position
+// in the table, starting at firstCheck, firstDefault and firstPolicy.
 const (
 	keyIndex part = iota
 	keyConstraint
 	viewRule
 	rowType
 	firstCheck part = 16
-	// firstDefault is behind as many checks as a table can sensibly have.
+	// firstDefault leaves room for as many check constraints as a table can reasonably have.
 	firstDefault part = 2048
-	// firstPolicy is behind the defaults of as many columns as a table can have.
+	// firstPolicy leaves room for the defaults of the maximum number of columns.
 	firstPolicy part = 3700
 )
 
-// partBits is the number of bits that a part takes.
+// partBits is the number of bits that a tablePart occupies in an OID.
 const partBits = 12
 
-// partOID is the number of a part of a table. It follows from the table's: numbers above 2^30 are
-// never given to anything else. (Tables whose numbers are 2^18 apart share them: nothing but look-ups
-// by these numbers would notice.)
+// partOID derives the OID of a table part from the table's OID. The result is at least 2^30, a range that is never
+// assigned to other objects. Tables whose OIDs differ by a multiple of 2^18 get the same part OIDs, which affects
+// only lookups by those OIDs.
 func partOID(t *catalog.Table, p part) uint32 { return p.of(uint32(t.OID)) }
 
-// of is partOID for the class of a number.
+// of is like partOID, but takes the OID of the relation.
 func (p part) of(class uint32) uint32 { return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1) }
 
-// build makes the index, when it is first used.
+// build builds the index on first use.
 func (x *Index) build() {
 	x.once.Do(func() {
 		for _, r := range relations().all {
@@ -148,7 +159,7 @@ func (x *Index) build() {
 				x.classes = append(x.classes, &class{oid: r.oid, schema: schema.ID, name: r.Name, kind: r.kind, system: r})
 			}
 		}
-		own := make(map[object.OID]bool, len(x.Schemas)) // others are of other databases
+		own := make(map[object.OID]bool, len(x.Schemas)) // the schemas of the current database
 		for _, schema := range x.Schemas {
 			own[schema.ID] = true
 		}
@@ -185,31 +196,32 @@ func (x *Index) build() {
 	})
 }
 
-// class finds a class by its number; nil if there is none.
+// class returns the relation with the given OID, or nil if there is none.
 func (x *Index) class(oid uint32) *class {
 	x.build()
 	return x.byOID[oid]
 }
 
-// tableOfPart finds the table that a part belongs to; nil if there is none.
+// tableOfPart returns the table that a part OID belongs to, or nil if there is none.
 func (x *Index) tableOfPart(oid uint32) *catalog.Table {
 	x.build()
 	return x.byPart[oid&^(1<<partBits-1)]
 }
 
-// tableOfConstraint finds the table that has a constraint; nil if there is none.
+// tableOfConstraint returns the table that has the given constraint, or nil if there is none.
 func (x *Index) tableOfConstraint(oid uint32) *catalog.Table {
 	x.build()
 	return x.byConstraint[oid]
 }
 
-// classNamed finds a class by its name in a schema; nil if there is none.
+// classNamed returns the relation with the given schema and name, or nil if there is none.
 func (x *Index) classNamed(n catalog.Name) *class {
 	x.build()
 	return x.byName[n]
 }
 
-// classesOf are all classes, or the one whose number is wanted.
+// classesOf returns all relations. If the query has an equality filter on column, it returns only the relation with
+// that OID.
 func (r *rows) classesOf(column string) []*class {
 	r.build()
 	oid, ok := r.wanted(column)

@@ -9,15 +9,15 @@ import (
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
-// hiddenQuery stands for the text of a statement that the session may not see.
+// hiddenQuery replaces the text of a statement that the session may not see.
 const hiddenQuery = "<insufficient privilege>"
 
-// mayWatch reports whether the session may know what a role executes.
+// mayMonitor reports whether the session may see the statements that a role executes.
 func (s *Source) mayWatch(role *catalog.Role) bool {
 	return s.Actor == nil || s.Actor.Superuser || s.Actor.Has(catalog.Monitor) || role != nil && s.Actor.Has(role.ID)
 }
 
-// Statements are those that the node has counted.
+// Statements returns the statement statistics that this node has collected.
 func (s *Source) Statements() []usage.Statement {
 	if s.Usage == nil {
 		return nil
@@ -25,7 +25,8 @@ func (s *Source) Statements() []usage.Statement {
 	return s.Usage.Statements()
 }
 
-// ShownQuery is the number and the text of a statement, as far as the session may know them.
+// ShownQuery returns the query ID and text of a statement. If the session may not see them, it returns NULL and a
+// placeholder text.
 func (s *Source) ShownQuery(st *usage.Statement) (id, query datum.Datum) {
 	if !s.mayWatch(s.RoleByID(st.Role)) {
 		return datum.Null, text(hiddenQuery)
@@ -33,7 +34,7 @@ func (s *Source) ShownQuery(st *usage.Statement) (id, query datum.Datum) {
 	return integer(st.Query), text(st.Text)
 }
 
-// DatabaseNames are the names of all databases, by their numbers.
+// DatabaseNames returns the names of all databases, keyed by OID.
 func (s *Source) DatabaseNames() map[object.OID]string {
 	names := make(map[object.OID]string)
 	s.eachDatabase(func(id object.OID, name string) bool {
@@ -43,8 +44,8 @@ func (s *Source) DatabaseNames() map[object.OID]string {
 	return names
 }
 
-// pgStatStatements computes pg_stat_statements, with the texts or without. What PostgreSQL counts of blocks,
-// of its log and of compiling is 0.
+// pgStatStatements returns the function that computes pg_stat_statements, with or without the query texts.
+// PostgreSQL's block, WAL and JIT counters are always 0.
 func pgStatStatements(texts bool) func(*rows) {
 	milliseconds := func(d time.Duration) datum.Datum { return datum.NewFloat(float64(d) / float64(time.Millisecond)) }
 	return func(r *rows) {
@@ -71,7 +72,7 @@ func pgStatStatements(texts bool) func(*rows) {
 	}
 }
 
-// pgStatStatementsInfo is pg_stat_statements_info.
+// pgStatStatementsInfo computes pg_stat_statements_info.
 func pgStatStatementsInfo(r *rows) {
 	if r.Usage == nil {
 		return

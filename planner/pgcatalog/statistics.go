@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// pgStats is the view pg_stats: what this node knows of the values in columns that the session may read.
+// pgStats computes the view pg_stats from this node's statistics, for the columns that the session may read.
 func pgStats(r *rows) {
 	for _, c := range r.classesOf("") {
 		if c.table == nil || c.kind != tableKind && c.kind != matviewKind || r.Statistics == nil || !r.Actor.MayRead(c.table) {
@@ -35,12 +35,12 @@ func pgStats(r *rows) {
 func (r *rows) columnStatistics(t datum.Type, c *statistics.Column, count float64) {
 	r.set("null_frac", datum.NewFloat(float64(float32(c.Nulls))))
 	width := int(t.Len())
-	if width <= 0 { // PostgreSQL counts the byte with the length
+	if width <= 0 { // PostgreSQL includes the length byte
 		width = int(c.Width+0.5) + 1
 	}
 	r.set("avg_width", integer(width))
 	distinct := c.Distinct
-	if distinct > 0.1*count { // PostgreSQL takes it to grow with the table then
+	if distinct > 0.1*count { // PostgreSQL then assumes that it grows with the table
 		distinct = -distinct / count
 	}
 	r.set("n_distinct", datum.NewFloat(float64(float32(distinct))))
@@ -57,7 +57,8 @@ func (r *rows) columnStatistics(t datum.Type, c *statistics.Column, count float6
 	}
 }
 
-// arrayText is an array as text: no column can have arrays of several types (anyarray).
+// arrayText formats values as the text of an array. PostgreSQL uses anyarray here, but a column in ssmr cannot hold
+// arrays of different types.
 func arrayText(t datum.Type, values []datum.Datum) datum.Datum {
 	array, ok := t.WithMod(-1).Array()
 	if !ok {
@@ -66,7 +67,7 @@ func arrayText(t datum.Type, values []datum.Datum) datum.Datum {
 	return datum.NewText(string(datum.AppendText(nil, datum.NewArray(t.WithMod(-1), values), array, nil)))
 }
 
-// tableStatistics sets how many rows a table had when it was sampled last.
+// tableStatistics sets reltuples to the table's row count at the time it was last sampled.
 func (r *rows) tableStatistics(c *class) {
 	if r.Statistics == nil {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// views are the views of users of a kind, by pg_class.relkind.
+// views returns the user-defined views of the given pg_class.relkind.
 func (r *rows) views(kind byte) (list []*class) {
 	for _, c := range r.classesOf("") {
 		if c.kind == kind && c.table != nil {
@@ -19,8 +19,8 @@ func (r *rows) views(kind byte) (list []*class) {
 	return list
 }
 
-// viewDefinition is the query of a view. Names have their schemas where the session would not find them
-// without.
+// viewDefinition returns the query of a view. A name is schema-qualified if the session's search path would not
+// find it otherwise.
 func (s *Source) viewDefinition(t *catalog.Table) string {
 	return " " + strings.TrimSpace(t.View.Definition(s.Snapshot, s, expr.QuoteIdent)) + ";"
 }
@@ -38,7 +38,8 @@ func (s *Source) TypeName(d *catalog.Definition) string {
 	return s.qualified(d.Schema, d.Name, s.typeVisible(d))
 }
 
-// getViewDefinition is pg_get_viewdef. What is not to be pretty, as for a dump, is as it was written.
+// getViewDefinition implements pg_get_viewdef. Without pretty-printing, as in a dump, it returns the query as it
+// was written.
 func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if a[0].Kind() == datum.KindText {
@@ -54,7 +55,8 @@ func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(s.shownQuery(c.table, len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()))), nil
 }
 
-// shownQuery is the query of a view, written anew where it is to be pretty and can be.
+// shownQuery returns the query of a view. It is deparsed if pretty is set and deparsing succeeds, and is otherwise
+// returned as it was written.
 func (s *Source) shownQuery(t *catalog.Table, pretty bool) string {
 	if pretty && s.Deparse != nil {
 		if query, ok := s.Deparse(t); ok {
@@ -64,7 +66,7 @@ func (s *Source) shownQuery(t *catalog.Table, pretty bool) string {
 	return s.viewDefinition(t)
 }
 
-// ruleDefinition is pg_get_ruledef. The only rules are those of views.
+// ruleDefinition implements pg_get_ruledef. Only views have rules.
 func ruleDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	t := s.tableOfPart(oidOf(a[0]))
 	if t == nil || t.View == nil || partOID(t, viewRule) != oidOf(a[0]) {
@@ -75,7 +77,7 @@ func ruleDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return text("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + name + " DO INSTEAD " + s.shownQuery(t, pretty)), nil
 }
 
-// viewOptions are the options of a view, as CREATE VIEW ... WITH has them; NULL where it has none.
+// viewOptions returns a view's options as they are written in CREATE VIEW ... WITH, or NULL if it has none.
 func viewOptions(v *catalog.View) datum.Datum {
 	var list []datum.Datum
 	if v.Barrier {
@@ -93,7 +95,7 @@ func viewOptions(v *catalog.View) datum.Datum {
 	return datum.NewArray(datum.Text, list)
 }
 
-// pgViews is pg_views.
+// pgViews computes pg_views.
 func pgViews(r *rows) {
 	for _, c := range r.views(viewKind) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
@@ -106,7 +108,7 @@ func pgViews(r *rows) {
 	}
 }
 
-// pgMatviews is pg_matviews.
+// pgMatviews computes pg_matviews.
 func pgMatviews(r *rows) {
 	for _, c := range r.views(matviewKind) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
@@ -121,7 +123,7 @@ func pgMatviews(r *rows) {
 	}
 }
 
-// pgRewrite is pg_rewrite: the rule of each view that its query is.
+// pgRewrite computes pg_rewrite, which has one _RETURN rule for the query of each view.
 func pgRewrite(r *rows) {
 	for _, c := range r.classesOf("ev_class") {
 		if c.kind != viewKind && c.kind != matviewKind {
@@ -140,7 +142,7 @@ func pgRewrite(r *rows) {
 	}
 }
 
-// viewDependencies are what the query of a view depends on.
+// viewDependencies returns the dependencies of a view's query.
 func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	rule := partOID(t, viewRule)
 	list := []dependency{{rewriteRelation, rule, 0, classRelation, uint32(t.OID), 0, "i"}}
@@ -156,7 +158,7 @@ func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 		if len(n.Used) == 0 {
 			list = append(list, dependency{rewriteRelation, rule, 0, classRelation, uint32(n.Table), 0, "n"})
 		}
-		if of := s.TableByOID(n.Table); n.Keyed && of != nil && of.DeclaredKey() != nil { // so a dump makes the view behind the key
+		if of := s.TableByOID(n.Table); n.Keyed && of != nil && of.DeclaredKey() != nil { // so that a dump creates the view after the key
 			key := partOID(of, keyConstraint)
 			if x := of.AddedKey(); x != nil {
 				key = constraintOID(x)
@@ -168,7 +170,7 @@ func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	return list
 }
 
-// infoViews is information_schema.views. Only owners see what a view is.
+// infoViews computes information_schema.views. Only the owner of a view sees its definition.
 func infoViews(r *rows) {
 	for _, c := range r.known(viewKind) {
 		if c.table == nil {
@@ -190,7 +192,7 @@ func infoViews(r *rows) {
 	}
 }
 
-// infoViewTableUsage is information_schema.view_table_usage: of tables that the role has.
+// infoViewTableUsage computes information_schema.view_table_usage for the tables that the current role owns.
 func infoViewTableUsage(r *rows) {
 	for _, c := range r.known(viewKind) {
 		if c.table == nil {
@@ -210,7 +212,7 @@ func infoViewTableUsage(r *rows) {
 	}
 }
 
-// writable reports whether a table, or a view, takes INSERT and its like.
+// writable reports whether a table or view accepts INSERT, UPDATE and DELETE.
 func (c *class) writable() bool {
 	return c.kind == tableKind && c.table != nil || c.kind == viewKind && c.table != nil && c.table.View.Writable != nil
 }

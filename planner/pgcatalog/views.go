@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// tables are the tables, in the order of their numbers: those of the system too.
+// tables returns all tables, including system tables, in OID order.
 func (r *rows) tables() (list []*class) {
 	for _, c := range r.classesOf("relid") {
 		if c.kind == tableKind {
@@ -18,7 +18,7 @@ func (r *rows) tables() (list []*class) {
 	return list
 }
 
-// pgTables is pg_tables.
+// pgTables computes pg_tables.
 func pgTables(r *rows) {
 	for _, c := range r.tables() {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
@@ -37,7 +37,7 @@ func pgTables(r *rows) {
 	}
 }
 
-// pgIndexes is pg_indexes.
+// pgIndexes computes pg_indexes.
 func pgIndexes(r *rows) {
 	for _, c := range r.classesOf("") {
 		if c.kind != indexKind {
@@ -53,12 +53,12 @@ func pgIndexes(r *rows) {
 	}
 }
 
-// mayRead reports whether the session may know what a sequence has given out.
+// mayReadSequence reports whether the session may see the last value of a sequence.
 func (s *Source) mayRead(c *class) bool {
 	return s.Actor == nil || s.Actor.Rights(s.entryOf(c))&(privilege.Usage|privilege.Select) != 0
 }
 
-// pgSequences is pg_sequences.
+// pgSequences computes pg_sequences.
 func pgSequences(r *rows) {
 	for _, c := range r.classesOf("") {
 		if c.kind != sequenceKind {
@@ -89,7 +89,8 @@ func pgSequences(r *rows) {
 	}
 }
 
-// statTables is pg_stat_user_tables and its kin: of what they count, ssmr knows how many rows a table has.
+// statTables computes pg_stat_user_tables and the related views. Of their counters, ssmr tracks only the number of
+// rows.
 func statTables(r *rows) {
 	for _, c := range r.classesOf("relid") {
 		if c.kind != tableKind && c.kind != matviewKind || !r.shows(c) {
@@ -113,15 +114,15 @@ func statTables(r *rows) {
 	}
 }
 
-// shows reports whether a view of statistics has a table: that of all, of users' (pg_stat_user_tables), or of
-// the system's (pg_stat_sys_tables).
+// statViewIncludes reports whether the statistics view being computed lists c. Depending on its name, a view lists
+// all tables, user tables (pg_stat_user_tables) or system tables (pg_stat_sys_tables).
 func (r *rows) shows(c *class) bool {
 	_, kind, _ := strings.Cut(strings.TrimPrefix(r.relation.Name, "pg_stat"), "_")
 	kind = strings.TrimPrefix(kind, "xact_")
 	return !strings.HasPrefix(kind, "user_") && !strings.HasPrefix(kind, "sys_") || (c.table == nil) == strings.HasPrefix(kind, "sys_")
 }
 
-// statIndexes is pg_stat_user_indexes and its kin. Nobody counts how indexes are used.
+// statIndexes computes pg_stat_user_indexes and the related views. ssmr does not track index usage.
 func statIndexes(r *rows) {
 	for _, c := range r.classesOf("indexrelid") {
 		if c.kind != indexKind {
@@ -138,7 +139,7 @@ func statIndexes(r *rows) {
 	}
 }
 
-// statSequences is pg_statio_all_sequences and its kin.
+// statSequences computes pg_statio_all_sequences and the related views.
 func statSequences(r *rows) {
 	for _, c := range r.classesOf("relid") {
 		if c.kind != sequenceKind {
@@ -153,7 +154,7 @@ func statSequences(r *rows) {
 	}
 }
 
-// statDatabases is pg_stat_database. Nobody counts what it would tell.
+// statDatabases computes pg_stat_database. ssmr does not track any of its counters.
 func statDatabases(r *rows) {
 	r.eachDatabase(func(oid object.OID, name string) bool {
 		r.set("datid", integer(oid))

@@ -13,78 +13,77 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Access says which objects of a table a statement may mean, from its
-// conditions on the primary key. The Program's filter says the rest.
+// Access is a table's access path. It describes which objects a statement may touch, based on its primary key and
+// index conditions. The pushed-down filter applies the remaining conditions.
 type Access struct {
 	Table *catalog.Table
-	Alias string // of the table in the statement; "": none
-	// Alternatives are united; no object can match where there are none. With All
-	// every object may, and there are no alternatives.
+	Alias string // the table's alias in the statement, if any
+	// Alternatives are ORed together, so no object matches if the list is empty. If All is set, every object may
+	// match and Alternatives is empty.
 	Alternatives []Alternative
 	All          bool
-	// Entries, where every object may match by its key, names those that can by the entries that they
-	// have in a global index, Index. Its Table is the table as if the index were its primary key.
+	// Entries, if not nil, finds the objects through the global index Index. It is used if the primary key does not
+	// restrict them. Entries.Table describes the table as if the index were its primary key.
 	Entries *Access
 	Index   *catalog.Index
-	// Or are other ways to find objects that may match, beside Entries: by unique global indexes, or by their keys.
+	// Or lists further access paths whose results are united with those of Entries. Each uses a unique global index
+	// or the primary key.
 	Or []*Access
-	// Lookup, where it is not nil, says how the objects can be found by a local index.
+	// Lookup, if not nil, lets partitions find the objects through a local index.
 	Lookup *Lookup
-	// Optional narrow its ranges in some executions. The filter says the same.
+	// Optional lists conditions that narrow the key ranges for some parameter values. The filter checks the same
+	// conditions.
 	Optional []Optional
 }
 
-// Optional is what a condition like "$1 IS NULL OR key > $1" says: unless the parameters make it true, only these
-// keys can match.
+// OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". Only Keys can match, except when the
+// parameters make Unless true.
 type Optional struct {
 	Unless expr.Expr
 	Keys   *Access
 }
 
-// Alternative is a conjunction of conditions on the columns of the key: values
-// for its first columns, and a range for the next.
+// KeyCondition is a conjunction of conditions on the key columns: lists of values for the leading columns, and a
+// range for the next column.
 type Alternative struct {
-	// Prefix holds the possible values of the key's columns, from the first; as
-	// many as the key has columns means single objects.
+	// Prefix holds the possible values of the leading key columns. If it covers the whole key, the condition
+	// selects individual objects.
 	Prefix []KeyValues
-	Range  Range // of the column behind Prefix
-	// Paired says that the arrays of Prefix are the columns of a list of keys: their n-th elements
-	// belong together. What is no array has one value, which belongs to all.
+	Range  Range // applies to the column after Prefix
+	// Paired means that the arrays in Prefix are zipped instead of cross-multiplied: their n-th elements form the
+	// n-th key. A column without an array has one value, which all keys share.
 	Paired bool
 }
 
-// KeyValues are the values that a column of the key may have.
+// KeyValues lists the possible values of one key column.
 type KeyValues struct {
-	Exprs []expr.Expr // over parameters
-	// Array is an expression over parameters whose elements are values; Exprs is
-	// empty then.
+	Exprs []expr.Expr // may refer to parameters, but not to columns
+	// Array, if not nil, is an expression over parameters whose elements are the values. Exprs is then empty.
 	Array expr.Expr
-	// Type is the type of the values. They are converted to the column's type
-	// exactly: one that the column cannot hold matches nothing, and neither does
-	// NULL.
+	// Type is the type of the values. They are converted to the column's type without rounding. NULL and values
+	// that the column cannot represent match nothing.
 	Type datum.Type
-	// Null says that the value is NULL itself, which a key of an index can be. Exprs has it as well.
+	// Null means that the condition is IS NULL, which an index key can satisfy. Exprs then holds the NULL.
 	Null bool
-	// Range leaves out what is not in it.
+	// Range excludes the values that lie outside it.
 	Range Range
 }
 
-// Objects is what an Access means with the values of one execution: some objects
-// by their ids, or some by ranges. Neither means none.
+// ResolvedKeys is the result of evaluating an Access with one execution's parameters: either object ids or key
+// ranges. If both are empty, no object matches.
 type Objects struct {
-	// IDs in ascending order, without duplicates.
+	// IDs is in ascending order and has no duplicates.
 	IDs []object.ID
-	// Spans in ascending order, disjoint; IDs is empty where there are some. The
-	// span of a single object is [id, id + a zero byte).
+	// Spans are disjoint and in ascending order. If there are any, IDs is empty, and a single object is represented
+	// as the span [id, id + "\x00").
 	Spans []command.Span
-	// Home says that all objects in Spans live together: they are of one group, or have the same
-	// static home. It is that of an object with the key in Spans[0].Start, which has all columns that
-	// decide it.
+	// Home means that all objects in Spans are colocated, because they belong to one placement group or have the
+	// same static home partition. Spans[0].Start contains all key columns that determine the partition.
 	Home bool
 }
 
-// Keys reports whether the access means objects by their ids alone: Resolve
-// never returns ranges.
+// IsPointLookup reports whether the access selects objects only by their full keys, so that Resolve never returns
+// ranges.
 func (a *Access) Keys() bool {
 	if a.All {
 		return false
@@ -97,7 +96,7 @@ func (a *Access) Keys() bool {
 	return true
 }
 
-// Single reports whether the access means at most one object, by its id.
+// IsSingleKey reports whether the access selects at most one object, by its full key.
 func (a *Access) Single() bool {
 	if a.All || !a.Keys() || len(a.Alternatives) > 1 {
 		return false
@@ -112,12 +111,11 @@ func (a *Access) Single() bool {
 	return true
 }
 
-// MaxObjects bounds the ids and ranges that one Access may resolve to.
+// MaxObjects limits the number of ids and ranges that one Access may resolve to.
 const MaxObjects = 1 << 20
 
-// Resolve computes which objects are meant with the parameters of env. Errors
-// are those of evaluating the expressions, and 54000 where there are more than
-// MaxObjects.
+// Resolve computes the ids or key ranges for the parameters in env. It fails if an expression fails, or with
+// SQLSTATE 54000 if there are more than MaxObjects.
 func (a *Access) Resolve(env *expr.Env) (Objects, error) {
 	if a.All {
 		return Objects{Spans: a.narrow(env, []command.Span{command.TableSpan(a.Table.ID)})}, nil
@@ -140,7 +138,7 @@ func (a *Access) Resolve(env *expr.Env) (Objects, error) {
 	return o, nil
 }
 
-// narrow cuts ranges to what the optional conditions allow. What fails here is left to the filter.
+// narrow restricts spans by the optional conditions. A condition that fails to evaluate is left to the filter.
 func (a *Access) narrow(env *expr.Env, spans []command.Span) []command.Span {
 	for _, c := range a.Optional {
 		if holds, _, err := expr.EvalBool(c.Unless, env); holds || err != nil {
@@ -153,7 +151,7 @@ func (a *Access) narrow(env *expr.Env, spans []command.Span) []command.Span {
 	return spans
 }
 
-// asSpans are the objects as ranges, also single ones.
+// asSpans returns the ranges, plus a one-object range for each id.
 func (o Objects) asSpans() []command.Span {
 	for _, id := range o.IDs {
 		o.Spans = append(o.Spans, command.Span{Start: id, End: id + "\x00"})
@@ -161,7 +159,7 @@ func (o Objects) asSpans() []command.Span {
 	return o.Spans
 }
 
-// intersect is what two lists of ascending, disjoint spans have in common.
+// intersect returns the intersection of two lists of ascending, disjoint spans.
 func intersect(a, b []command.Span) (both []command.Span) {
 	for len(a) > 0 && len(b) > 0 {
 		if s := (command.Span{Start: max(a[0].Start, b[0].Start), End: min(a[0].End, b[0].End)}); s.Start < s.End {
@@ -176,18 +174,17 @@ func intersect(a, b []command.Span) (both []command.Span) {
 	return both
 }
 
-// SinglePartition reports whether the access fixes the columns of the key that the table's groups, or its
-// static placement, are by, each to one value: all objects that it means live together.
+// SinglePartition reports whether all selected objects are colocated. That is the case if the access fixes each key
+// column that determines the table's placement group or static placement to one value.
 func (a *Access) SinglePartition() bool {
 	p := &a.Table.Placement
 	if a.All || !p.Static && !a.Table.Grouped() || len(p.Columns) == 0 {
 		return false
 	}
-	return a.FixedColumns() > slices.Max(p.Columns) // all before it are in what a span begins with
+	return a.FixedColumns() > slices.Max(p.Columns) // spans also start with all earlier columns
 }
 
-// FixedColumns counts the first columns of the key that have one value only, the same in
-// all alternatives.
+// FixedColumns returns the number of leading key columns that have the same single value in all alternatives.
 func (a *Access) FixedColumns() int {
 	if len(a.Alternatives) == 0 {
 		return 0
@@ -205,7 +202,7 @@ func (a *Access) FixedColumns() int {
 	return len(first)
 }
 
-// free reports whether no range leaves out values of the prefix.
+// prefixUnbounded reports whether no column of Prefix is also restricted by a range.
 func (alt *Alternative) free() bool {
 	for i := range alt.Prefix {
 		if !alt.Prefix[i].Range.open() {
@@ -215,7 +212,7 @@ func (alt *Alternative) free() bool {
 	return true
 }
 
-// one is the hot path: one object by its key.
+// resolveSingleKey is the fast path of Resolve for one object with a full key.
 func (a *Access) one(env *expr.Env, alt *Alternative) (Objects, error) {
 	var room [64]byte
 	key := appendTable(room[:0], a.Table.ID)
@@ -241,26 +238,26 @@ func appendTable(dst []byte, t object.TableID) []byte {
 	return append(dst, byte(t>>24), byte(t>>16), byte(t>>8), byte(t))
 }
 
-// resolver gathers ids and ranges.
+// keyResolver collects the ids and ranges of an Access.
 type resolver struct {
 	table *catalog.Table
 	env   *expr.Env
 	ids   []object.ID
 	spans []command.Span
-	made  int64 // bytes of keys that no memory was asked for yet
+	made  int64 // bytes of keys whose memory has not been reserved yet
 }
 
-// askedAtOnce is how many bytes of keys are made between two requests for memory.
+// chargeBatchBytes is how many bytes of keys are built between two memory reservations.
 const askedAtOnce = 1 << 20
 
-// count is called for each key, or part of one: a long value may be in each of them.
+// count accounts for the work and memory of one key or key part. A long value may be repeated in every key.
 func (r *resolver) count(bytes int) error {
 	if r.made += int64(bytes); r.made < askedAtOnce {
 		return r.env.Spend(keyWork)
 	}
 	made := r.made
 	r.made = 0
-	return r.env.Copies(2, made) // as an id, too
+	return r.env.Copies(2, made) // each key is copied again into an id
 }
 
 func (r *resolver) alternative(a *Alternative) error {
@@ -296,7 +293,7 @@ func (r *resolver) alternative(a *Alternative) error {
 	return nil
 }
 
-// prefixes are the first parts of the ids that an alternative means.
+// prefixes returns the id prefixes that a key condition selects.
 func (r *resolver) prefixes(a *Alternative) ([][]byte, error) {
 	prefixes := [][]byte{appendTable(nil, r.table.ID)}
 	if a.Paired {
@@ -317,9 +314,9 @@ func (r *resolver) prefixes(a *Alternative) ([][]byte, error) {
 	return prefixes, nil
 }
 
-// paired are the prefixes where the n-th values of all arrays belong together.
+// paired returns the id prefixes of a Paired condition, by zipping its arrays.
 func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
-	var prefixes [][]byte // nil: one that no object has
+	var prefixes [][]byte // a nil element is a key that cannot match
 	for i := range a.Prefix {
 		v := &a.Prefix[i]
 		var values [][]byte
@@ -335,7 +332,7 @@ func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
 			values = slices.Repeat(values, len(prefixes))
 		}
 		if len(values) != len(prefixes) {
-			return nil, pgerror.New(pgerror.InternalError, "the columns of a list of keys have %d and %d values", len(prefixes), len(values))
+			return nil, pgerror.New(pgerror.InternalError, "columns of a key list have different lengths: %d and %d", len(prefixes), len(values))
 		}
 		for n, key := range values {
 			if key == nil || prefixes[n] == nil {
@@ -353,10 +350,10 @@ func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
 
 func (r *resolver) keyType(i int) datum.Type { return r.table.Columns[r.table.PrimaryKey[i]].Type }
 
-// keyWork is what is spent for each key: there may be MaxObjects of them.
+// keyWork is the cost of one key in the units of expr.Env.Spend. There may be up to MaxObjects keys.
 const keyWork = 64
 
-// extend appends each value to each prefix.
+// extend returns every combination of a prefix followed by a value.
 func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 	out, err := turns.Grow[[]byte](r.env.Interrupt, nil, len(prefixes)*len(values))
 	if err != nil {
@@ -373,8 +370,8 @@ func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 	return out, nil
 }
 
-// keys evaluates the possible values of a column, as parts of keys; those that it cannot
-// have are left out.
+// keys evaluates a column's possible values and encodes them as key parts. It omits values that the column cannot
+// have.
 func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 	out := make([][]byte, 0, len(v.Exprs))
 	var ended error
@@ -388,8 +385,8 @@ func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 	return out, cmp.Or(err, ended)
 }
 
-// each evaluates the values of a column, as parts of keys, in their order: nil, and not ok, where
-// the column cannot have one.
+// each evaluates a column's possible values in order and passes each to f, encoded as a key part. It calls f(nil,
+// false) for a value that the column cannot have.
 func (r *resolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool)) error {
 	lower, upper, err := v.Range.edges(r.env, t)
 	if err != nil {
@@ -436,7 +433,7 @@ func (r *resolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool))
 	return nil
 }
 
-// objects sorts what was gathered, and merges it.
+// objects sorts the collected ids and ranges, removes duplicates and merges overlaps.
 func (r *resolver) objects() (o Objects, err error) {
 	if r.ids, err = expr.Sort(r.env, r.ids, cmp.Compare[object.ID]); err != nil {
 		return o, err

@@ -1,7 +1,7 @@
 package plan
 
-// Attempt answers a query with LIMIT. Few reads the first rows alone of the table that orders the result; where too few
-// of these are in the join, All reads what there is.
+// SpeculativeLimit executes an ordered join with LIMIT. Fast reads only the first rows of the table that determines
+// the order. If too few of them survive the join, Fallback runs the query over all rows.
 type Attempt struct {
 	Few, All Stage
 	Limit    *Limit

@@ -10,28 +10,28 @@ import (
 
 // Bound is one end of a range of a column's values.
 type Bound struct {
-	Expr      expr.Expr // over parameters
+	Expr      expr.Expr // may refer to parameters, but not to columns
 	Type      datum.Type
 	Inclusive bool
-	// Pattern, where there is one, says that Expr is what texts are matched with. The bound is
-	// that of all texts that begin as the pattern does.
+	// Pattern, if set, means that Expr is a text pattern. The bound then encloses all strings that start with the
+	// pattern's literal prefix.
 	Pattern Pattern
-	// NotNull says that it is the upper bound of all values but NULL, and there is no Expr.
+	// NotNull makes this the upper bound of all non-NULL values. Expr is then nil.
 	NotNull bool
 }
 
-// Range is the values of a column that all bounds allow; without bounds all.
+// Range is the set of column values that satisfy all of its bounds. Without bounds it includes all values.
 type Range struct{ Lower, Upper []Bound }
 
 func (r *Range) open() bool { return len(r.Lower) == 0 && len(r.Upper) == 0 }
 
-// edge is one end of a range among keys with the same first columns.
+// keyBoundary is one end of a range, as an encoded key part that follows a fixed key prefix.
 type edge struct {
 	key []byte
-	end bool // behind all keys; key is empty then
+	end bool // after all keys; key is then empty
 }
 
-// behind is the edge behind all keys that begin with key.
+// boundaryAfter returns the boundary after all keys that start with key.
 func behind(key []byte) edge {
 	next := datum.PrefixEnd(key)
 	return edge{key: next, end: next == nil}
@@ -49,7 +49,7 @@ func (e edge) compare(f edge) int {
 	return bytes.Compare(e.key, f.key)
 }
 
-// id is the edge's place among the keys that begin with prefix.
+// id returns the boundary as an object id under prefix.
 func (e edge) id(prefix []byte) object.ID {
 	if e.end {
 		return object.ID(datum.PrefixEnd(prefix))
@@ -57,8 +57,8 @@ func (e edge) id(prefix []byte) object.ID {
 	return object.ID(append(prefix[:len(prefix):len(prefix)], e.key...))
 }
 
-// edges evaluates the bounds: values of a column of type t lie from lower on and before
-// upper. There are none where these are not in that order.
+// boundaries evaluates the bounds for a column of type t and returns the half-open range [lower, upper). The range
+// is empty if lower is not less than upper.
 func (r *Range) edges(env *expr.Env, t datum.Type) (lower, upper edge, err error) {
 	upper.end = true
 	for i := range r.Lower {
@@ -82,8 +82,8 @@ func (r *Range) edges(env *expr.Env, t datum.Type) (lower, upper edge, err error
 	return lower, upper, nil
 }
 
-// edge evaluates a bound. A value that the column's type cannot hold is moved to the next
-// one that it can; NULL leaves no value.
+// boundary evaluates a bound. A value that the column's type cannot represent is rounded up to the next one that it
+// can. A NULL bound makes the range empty.
 func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 	first, last := edge{}, edge{end: true}
 	if b.NotNull {
@@ -121,7 +121,7 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 	v, how := ceiling(d, t)
 	switch how {
 	case isExact:
-	case isAbove: // v is the least value above d: at or above v, or below v
+	case isAbove: // v is the smallest value above d, so use >= v or < v
 		inclusive = lower
 	case belowAll:
 		return first, nil
@@ -129,9 +129,8 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 		return last, nil
 	}
 	key, err := datum.AppendKey(nil, v, t)
-	inclusive = inclusive || len(key) >= datum.MaxKeyPart // it is cut, and stands for all values that begin so
-	// A lower bound begins behind the value unless it is inclusive; an upper one
-	// ends behind it if it is.
+	inclusive = inclusive || len(key) >= datum.MaxKeyPart // a truncated key stands for all values with that prefix
+	// An exclusive lower bound starts after the value, and an inclusive upper bound ends after it.
 	if lower != inclusive {
 		return behind(key), err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// rowRules are what a table says of each of its rows, decoded once for a plan.
+// rowRules holds a table's generated columns and row constraints, decoded once for each plan.
 type rowRules struct {
 	generated   []command.Assignment
 	constraints command.RowConstraints
@@ -23,7 +23,7 @@ func rowRulesOf(t *catalog.Table) (r rowRules, err error) {
 	return r, err
 }
 
-// UseRules decodes what the table says of its rows, once for the plan; Build applies it.
+// DecodeRules decodes the table's generated columns and row constraints for Build. Call it once for each plan.
 func (n *Insert) UseRules() (err error) {
 	n.newKeys = !slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool {
 		return !slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool { return expr.MakesNew(row[c]) })
@@ -32,16 +32,16 @@ func (n *Insert) UseRules() (err error) {
 	return err
 }
 
-// NewKeys reports whether the rows have keys that no object can have had before.
+// NewKeys reports whether all rows get freshly generated keys that no existing object can have.
 func (n *Insert) NewKeys() bool { return n.newKeys }
 
-// Build computes row i: serial values are filled in, NOT NULL and CHECK are
-// checked. input is the source's row for INSERT ... SELECT (i is 0 then), nil
-// otherwise. serial may be nil for a table without serial columns. values is nil,
-// or the Values of an earlier row, which are overwritten; env.Row is used and restored.
+// Build computes row i, fills in its serial values, and checks its NOT NULL and CHECK constraints.
 //
-// A column's default and its serial value are taken for each row anew, so that
-// volatile defaults differ.
+// For INSERT ... SELECT, input is the source row and i is 0. Otherwise input is nil. values is nil or the Values of
+// an earlier row, which are overwritten. serial may be nil if the table has no serial columns. Build uses env.Row
+// and restores it.
+//
+// Defaults and serial values are evaluated separately for each row, so volatile defaults differ between rows.
 func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial Serial) (Created, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
@@ -89,7 +89,8 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	return Created{ID: id, Row: row, Values: values, Serial: drawn}, err
 }
 
-// serialValue is the value of column c where the statement has no expression for it.
+// serialValue returns the value of column c if the statement has no expression for it: the next sequence value for
+// a serial column, and otherwise NULL.
 func (n *Insert) serialValue(c int, serial Serial) (datum.Datum, error) {
 	col := &n.Table.Columns[c]
 	if !col.Serial || col.Dropped || serial == nil {

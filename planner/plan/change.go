@@ -13,51 +13,51 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Insert creates objects. Rows are computed and checked at the coordinator
-// (Build), because the key decides where each goes.
+// Insert creates objects. The coordinator computes and checks the rows (see Build), because each row's key
+// determines its partition.
 type Insert struct {
 	Table *catalog.Table
-	// Rows are the VALUES: for each row one expression for each column of the
-	// table, over parameters. nil means the sequence's next value for a serial
-	// column and NULL for any other.
+	// Rows is the VALUES list. Each row has one expression over parameters for each column of the table. A nil
+	// expression means the next sequence value for a serial column and NULL for any other column.
 	Rows [][]expr.Expr
-	// Source produces the rows of INSERT ... SELECT; Rows then has one element,
-	// whose expressions are over the source's row.
+	// Source produces the rows of INSERT ... SELECT. Rows then has one element, whose expressions refer to the
+	// source row.
 	Source Stage
-	// Security holds what row level security demands of the rows; without ON CONFLICT, also what views do.
+	// Security holds the row security checks for new rows. Without ON CONFLICT, it also holds the check options of
+	// views.
 	Security []command.RowCheck
-	// Conflict says what happens to a row whose key exists.
+	// Conflict is the action for a row whose key already exists.
 	Conflict command.OnConflict
-	// Arbiters are the unique indexes that Conflict is about, in place of the primary key; with DO NOTHING
-	// and AnyKey it is about all of them.
+	// Arbiters are the unique indexes that Conflict applies to instead of the primary key. With DO NOTHING and
+	// AnyKey, Conflict applies to the primary key and all unique indexes.
 	Arbiters []*catalog.Index
 	AnyKey   bool
 	// Program holds Set and ConflictFilter of DO UPDATE, and Project of RETURNING.
 	Program Program
-	// Updates is set, and Program has no Set, where DO UPDATE may give objects other keys, or partitions cannot compute
-	// what it sets.
+	// Updates is set if DO UPDATE may change an object's key or if partitions cannot compute its assignments.
+	// Program then has no Set.
 	Updates *Upsert
-	// Returning says that Program.Project makes the result's rows.
+	// Returning means that Program.Project produces the result rows.
 	Returning bool
 
 	rules   rowRules
 	newKeys bool
 }
 
-// Arbitrates reports whether Conflict is about an index.
+// IsArbiter reports whether the ON CONFLICT clause applies to index x.
 func (n *Insert) Arbitrates(x *catalog.Index) bool {
 	return x.Unique && (n.AnyKey || slices.ContainsFunc(n.Arbiters, func(a *catalog.Index) bool { return a.OID == x.OID }))
 }
 
-// Created is a row that Insert.Build has made.
+// InsertedRow is a row that Insert.Build has computed.
 type Created struct {
 	ID     object.ID
-	Row    []byte        // as datum.AppendRow, for command.Target
+	Row    []byte        // encoded by datum.AppendRow, for command.Target
 	Values []datum.Datum // one for each column of the table, for placement policies
-	Serial bool          // the key has a value of a sequence: it is new, as a rule
+	Serial bool          // the key contains a sequence value, so it is usually new
 }
 
-// Modify updates or deletes objects where they live.
+// Modify is an UPDATE or DELETE that is pushed down to the partitions that hold the objects.
 type Modify struct {
 	Kind      command.WriteKind // command.Update or command.Delete
 	Table     *catalog.Table
@@ -70,22 +70,21 @@ type Modify struct {
 type Move struct {
 	Table  *catalog.Table
 	Access *Access
-	// Program holds the filter. Project is the columns of the primary key, in key
-	// order (see KeyOf); where Partition is nil, all of Table.Columns, for the
-	// policy.
+	// Program holds the filter. It projects the primary key columns in key order (see KeyOf). If Partition is nil,
+	// it projects all of Table.Columns for the placement policy instead.
 	Program Program
-	// Partition is where to, an integer over parameters; nil means to where the
-	// table's policy wants each object.
+	// Partition is the destination, as an integer expression over parameters. If it is nil, the table's placement
+	// policy chooses a destination for each object.
 	Partition expr.Expr
-	// Pin is Pin or Unpin with a Partition, KeepPins or Unpin without.
+	// Pin is Pin or Unpin if Partition is set, and KeepPins or Unpin otherwise.
 	Pin catalog.PinMode
-	// Groups says that the groups of what is found are moved. Project is the group's columns then, where
-	// there is a Partition. Others find groups in the other tables that have them.
+	// Groups means that the placement groups of the matching rows are moved. If Partition is set, Program then
+	// projects the group's columns. Others search the other tables that share the placement groups.
 	Groups bool
 	Others []*Move
 }
 
-// GroupOf is the id of the group with the given values, in the order of the key.
+// PlacementGroupID returns the id of the placement group with the given column values, which are in key order.
 func GroupOf(t *catalog.Table, values []datum.Datum) (object.ID, error) {
 	var key []byte
 	for i := range t.Placement.Group.Columns {
@@ -97,10 +96,10 @@ func GroupOf(t *catalog.Table, values []datum.Datum) (object.ID, error) {
 	return object.NewID(t.Placement.Group.ID, key), nil
 }
 
-// Serial gives the next value of the sequence of a column of the table.
+// NextSerialFunc returns the next sequence value for a serial column of the table.
 type Serial func(column int) (int64, error)
 
-// KeyOf is the id of the object with the given key: its values in key order.
+// KeyOf returns the id of the object with the given primary key values, which are in key order.
 func KeyOf(t *catalog.Table, key []datum.Datum) (object.ID, error) {
 	var room [64]byte
 	b := appendTable(room[:0], t.ID)
@@ -113,7 +112,7 @@ func KeyOf(t *catalog.Table, key []datum.Datum) (object.ID, error) {
 	return object.ID(b), nil
 }
 
-// KeyText is the key of an object as people write it; empty where the id has none.
+// KeyText formats an object's primary key for display. It returns "" if id does not contain a complete key.
 func KeyText(t *catalog.Table, id object.ID) string {
 	types := t.KeyTypes()
 	key, err := datum.DecodeKey([]byte(id.Key()), types)
@@ -127,7 +126,7 @@ func KeyText(t *catalog.Table, id object.ID) string {
 	return strings.Join(texts, ", ")
 }
 
-// KeyOrHex is KeyText, or the key's bytes where they are no whole key.
+// KeyOrHex is like KeyText, but formats an incomplete key in hexadecimal.
 func KeyOrHex(t *catalog.Table, id object.ID) string {
 	if key := KeyText(t, id); key != "" {
 		return key
@@ -135,11 +134,12 @@ func KeyOrHex(t *catalog.Table, id object.ID) string {
 	return fmt.Sprintf("%x", id.Key())
 }
 
-// maxKeyBytes bounds a primary key, and that of an entry in a global index. Stores, the directory, locks and caches keep
-// keys in memory, many times over.
+// maxKeyBytes limits the size of a primary key or global index key. Stores, the directory, lock tables and caches
+// all keep copies of keys in memory.
 const maxKeyBytes = 16 << 10
 
-// CheckKey refuses the id of a new object, of a table or an index, whose key is too long.
+// CheckKeyLength fails if the key of a new row or index entry is too long. of names the table or index in the
+// error.
 func CheckKey(id object.ID, of string) error {
 	if size := len(id.Key()); size > maxKeyBytes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "index row size %d exceeds maximum %d for \"%s\"", size, maxKeyBytes, of).

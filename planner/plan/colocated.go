@@ -1,8 +1,8 @@
 package plan
 
-// Colocated answers a query over tables that live together. Joined has the partitions join them, each its
-// part. Apart is the same query with the tables read one by one: for transactions, which note what they read
-// of each, and while a group is on its way between partitions.
+// Colocated executes a query over colocated tables. Joined pushes the join down, so that each partition joins its
+// own rows. Separate is the same query with each table read separately. It is used in transactions, which track
+// their reads by table, and while a placement group is moving between partitions.
 type Colocated struct {
 	Joined, Apart Stage
 }

@@ -1,6 +1,6 @@
 package plan
 
-// SetOperator is UNION and its like.
+// SetOperator is UNION, INTERSECT or EXCEPT.
 type SetOperator uint8
 
 // The set operators.
@@ -15,37 +15,38 @@ func (o SetOperator) String() string {
 	return [...]string{"", "Union", "Intersect", "Except"}[o%4]
 }
 
-// SetOperation combines the rows of two inputs of equal width and types. Without All equal
-// rows come once; NULLs are equal here.
+// SetOperation combines the rows of two inputs with the same column types. Unless All is set, it removes
+// duplicates, treating NULLs as equal.
 type SetOperation struct {
 	Op          SetOperator
 	All         bool
 	Left, Right Stage
 }
 
-// Shared reads the rows of Plan.Shared[Number], which is run once, as far as it is read, and
-// kept for all who read it.
+// SharedScan reads the rows of Plan.Shared[Number]. That query runs once, only as far as it is read, and its rows
+// are stored for all readers.
 type Shared struct {
 	Number  int
 	Columns int
 }
 
-// Changed is an INSERT, UPDATE or DELETE of WITH. Its rows are those of RETURNING. It is one of Plan.Shared.
+// ModifyingCTE is an INSERT, UPDATE or DELETE in a WITH clause. It produces the RETURNING rows and is always an
+// element of Plan.Shared.
 type Changed struct {
 	Root    Root // *Insert or *ModifyRows
 	Columns int
 }
 
-// Recursive is WITH RECURSIVE: the rows of Base, then those of Step over the rows that came
-// last, until there are none. Without All a row that came before is dropped.
+// Recursive implements WITH RECURSIVE. It returns the rows of Base and then repeatedly runs Step over the previous
+// iteration's rows until an iteration returns none. Unless All is set, it drops rows that it has already returned.
 type Recursive struct {
-	// Number is that of the WorkingTable stages in Step.
+	// Number identifies this query's WorkingTable stages in Step.
 	Number     int
 	Base, Step Stage
 	All        bool
 }
 
-// WorkingTable reads, within the Step of a Recursive stage, the rows that came last.
+// WorkingTable reads the previous iteration's rows within the Step of a Recursive stage.
 type WorkingTable struct {
 	Number  int
 	Columns int

@@ -6,17 +6,17 @@ import (
 	"github.com/ssmr/ssmr/planner/copydata"
 )
 
-// Copy is what COPY reads or writes.
+// Copy describes the table, columns and format of a COPY statement.
 type Copy struct {
-	From    bool // the client sends rows
+	From    bool // COPY FROM: the client sends rows
 	Table   string
-	OID     object.OID // of the table; 0 for a query
+	OID     object.OID // the table's OID, or 0 for a query
 	Options copydata.Options
 	Columns []copydata.Column
-	Targets []*catalog.Column // of COPY FROM: those of the table
+	Targets []*catalog.Column // the table columns that COPY FROM fills
 }
 
-// CopyInput is the rows that the client of COPY sends.
+// CopyInput is the stage that produces the rows that the client sends for COPY FROM.
 type CopyInput struct {
 	Columns int
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// FoundRows is about how many of a table's rows an access finds.
+// EstimateRows estimates how many of a table's rows the access selects.
 func (a *Access) FoundRows(rows float64) float64 {
 	if a.All && a.Entries == nil {
 		return rows
@@ -23,7 +23,7 @@ func (a *Access) FoundRows(rows float64) float64 {
 	return min(rows, found)
 }
 
-// rows takes each column of a key to tell apart as much as the others.
+// rows estimates how many rows the condition selects. It assumes that all key columns are equally selective.
 func (a *Alternative) rows(rows float64, key int) float64 {
 	keys := 1.0
 	for i := range a.Prefix {
@@ -45,7 +45,7 @@ func (a *Alternative) rows(rows float64, key int) float64 {
 	return max(rows*keys, 1)
 }
 
-// Passes is about the share of rows for which a condition holds.
+// Selectivity estimates the fraction of rows for which a condition is true.
 func Passes(x expr.Expr) float64 {
 	switch x := x.(type) {
 	case *expr.And:
@@ -70,7 +70,7 @@ func Passes(x expr.Expr) float64 {
 	return 0.3
 }
 
-// tableRows is how many rows a table has, as far as that is known.
+// tableRows returns a table's row count, or a default if the count is unknown.
 func (f *Facts) tableRows(t *catalog.Table) float64 {
 	if f != nil {
 		if n, ok := f.Sizes[t.ID]; ok {

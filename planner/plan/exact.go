@@ -8,13 +8,12 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Comparable reports whether a condition that compares a column of a key with a
-// value of another type can be answered by keys: every value can be converted to
-// the column's type exactly, or be seen to lie between two values of it, and the
-// comparison orders values as the key does.
+// Comparable reports whether a comparison between a key column and a value of another type can be turned into a key
+// range. Every value must either convert exactly to the column's type or fall between two known values of that
+// type. The comparison must also order values as the key encoding does.
 func Comparable(column, value datum.Type) bool {
 	if column.Kind() == datum.KindText {
-		// character(n) compares without its trailing spaces, as no other type does.
+		// Only character(n) ignores trailing spaces in comparisons.
 		return value.Kind() == datum.KindText && (column.Is(datum.Char) == value.Is(datum.Char))
 	}
 	if column.Is(value) {
@@ -29,28 +28,28 @@ func Comparable(column, value datum.Type) bool {
 	return false
 }
 
-// Near reports whether a column and a value are points in time of different types. A bound by such a value has to be
-// inclusive, and may allow some more keys than the comparison does.
+// MixedTimeTypes reports whether a column and a value have different date or timestamp types. A bound on such a
+// value must be inclusive, and it may admit slightly more keys than the comparison does.
 func Near(column, value datum.Type) bool {
 	inTime := func(t datum.Type) bool { return t.Is(datum.Date) || t.Is(datum.Timestamp) || t.Is(datum.TimestampTZ) }
 	return !column.Is(value) && inTime(column) && inTime(value)
 }
 
-// closeness says how a converted value relates to the original.
+// conversionResult describes how a converted value relates to the original.
 type closeness uint8
 
 const (
 	isExact  closeness = iota
-	isAbove            // the least value of the type that is above the original
+	isAbove            // rounded up to the next value of the type
 	aboveAll           // the original is above all values of the type
 	belowAll           // the original is below all values of the type
 )
 
-// Exact is exact, for who looks for keys.
+// ConvertExact converts d to the type of a key column. It returns false if d is NULL or the type cannot represent
+// it exactly.
 func Exact(d datum.Datum, t datum.Type) (datum.Datum, bool) { return exact(d, t) }
 
-// exact converts a value to a column's type; false where the column cannot hold
-// it, and for NULL.
+// convertExact implements ConvertExact.
 func exact(d datum.Datum, t datum.Type) (datum.Datum, bool) {
 	if d.IsNull() {
 		return d, false
@@ -59,8 +58,7 @@ func exact(d datum.Datum, t datum.Type) (datum.Datum, bool) {
 	return v, how == isExact
 }
 
-// ceiling converts a value to the least value of a column's type that is not
-// below it.
+// ceiling returns the smallest value of type t that is greater than or equal to d.
 func ceiling(d datum.Datum, t datum.Type) (datum.Datum, closeness) {
 	switch {
 	case t.IsInteger():
@@ -108,7 +106,7 @@ func ceilInt(d *apd.Decimal, lo, hi int64) (datum.Datum, closeness) {
 		return datum.Null, belowAll
 	case d.Form == apd.Infinite:
 		return datum.Null, aboveAll
-	// Beyond 20 digits it is out of range; rounding would cost what the exponent says.
+	// More than 20 digits are out of range. Check this first, because the cost of rounding grows with the exponent.
 	case !d.IsZero() && d.NumDigits()+int64(d.Exponent) > 20:
 		if d.Negative {
 			return datum.Null, belowAll

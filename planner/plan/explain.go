@@ -6,79 +6,79 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Facts are what an execution, or its preparation, adds to a plan's text.
-// EXPLAIN resolves keys and asks where they live, and fills the first group;
-// EXPLAIN ANALYZE executes and fills both.
+// ExecStats holds the run-time information that EXPLAIN shows in addition to the plan. Plain EXPLAIN resolves and
+// locates the keys and fills in the fields before Analyzed. EXPLAIN ANALYZE executes the statement and also fills
+// in the measurements.
 type Facts struct {
-	// Objects are the objects that the statement names by key, at most the first
-	// MaxFactObjects of them; Keys counts them all. Ranges counts key ranges.
+	// Objects lists up to MaxExplainedObjects of the objects that the statement selects by key. Keys is their total
+	// number, and Ranges is the number of key ranges.
 	Objects []FactObject
 	Keys    int
 	Ranges  int
-	// Cached, Asked and Home count the objects whose location was known, had to be
-	// asked from the oracle, or followed from the static rule.
+	// Cached, Asked and Home count the objects whose location came from the cache, from the oracle, and from static
+	// placement.
 	Cached, Asked, Home int
-	// Partitions are those that take part, ascending.
+	// Partitions lists the participating partitions in ascending order.
 	Partitions []object.PartitionID
-	// Index are those of Partitions that have the entries of a global index by which objects are found.
+	// IndexPartitions lists the Partitions that hold the global index entries used to find the objects.
 	Index []object.PartitionID
-	// Together and Apart name the foreign keys and global indexes that a write concerns: those that are upheld in the
-	// partition of each row, and those that may need any other.
+	// LocalConstraints and CrossPartitionConstraints name the foreign keys and global indexes that a write affects.
+	// The former are enforced in each row's own partition. The latter may involve any other partition.
 	Together, Apart []string
-	// Needed is the number of partitions that are asked together, as far as is known:
-	// less than Partitions where the statement had to look for objects.
+	// ConcurrentPartitions is the number of partitions known to be contacted together. It is less than
+	// len(Partitions) if the statement had to search for objects.
 	Needed int
-	// Prefix says that a prefix of the key fixes the home of all objects, and that it is
-	// asked alone.
+	// Prefix means that a key prefix determines the home partition of all objects, so only that partition is
+	// contacted.
 	Prefix bool
-	// Rounds is the number of times that commands are sent out one after the other.
+	// Rounds is the number of sequential round trips.
 	Rounds int
 
-	// Sizes is how many objects tables have.
+	// Sizes is the number of objects in each table.
 	Sizes map[object.TableID]int64
 
 	Analyzed  bool
 	Redirects int   // objects that turned out to live elsewhere
-	Retries   int   // times that a command was sent again for other reasons
-	Rows      int64 // of the result, or changed
-	Travelled int64 // rows that came from partitions
-	Scanned   int64 // objects that partitions looked at
+	Retries   int   // commands resent for other reasons
+	Rows      int64 // rows returned or changed
+	Travelled int64 // rows received from partitions
+	Scanned   int64 // objects that partitions examined
 	Planning  time.Duration
 	Locating  time.Duration
 	Executing time.Duration
 	Stages    map[Stage]StageFacts
-	// Moves is the dry run of MOVE: from where to where.
+	// Moves is the result of a dry run of MOVE, by source and destination.
 	Moves []FactMove
 }
 
-// OmitLocations removes the keys of objects and everything that tells where they are.
+// OmitLocations removes the objects' keys and everything that reveals their locations.
 func (f *Facts) OmitLocations() {
 	f.Objects, f.Keys, f.Partitions, f.Index = nil, 0, nil, nil
 }
 
-// MaxFactObjects bounds Facts.Objects.
+// MaxExplainedObjects limits the length of ExecStats.Objects.
 const MaxFactObjects = 16
 
-// FactObject is where one object lives.
+// ExplainedObject is an object and its location, as EXPLAIN shows them.
 type FactObject struct {
 	ID object.ID
-	// Key is the key's values for people, "1, abc"; empty: the id is shown.
+	// Key is the key formatted for display, such as "1, abc". If it is empty, EXPLAIN shows the id.
 	Key      string
-	Location object.Location // zero: nowhere
+	Location object.Location // zero if the object has no location
 	From     Provenance
 }
 
-// Provenance says how a location was found.
+// LocationSource records how a location was found.
 type Provenance uint8
 
-// The ways to a location.
+// The sources of a location.
 const (
-	FromHome   Provenance = iota // the static rule
-	FromCache                    // the node's cache of the oracle
+	FromHome   Provenance = iota // computed by static placement
+	FromCache                    // the node's location cache
 	FromOracle                   // the oracle was asked
 )
 
-// String names the way.
+// String returns the word that EXPLAIN shows for the source.
 func (p Provenance) String() string {
 	switch p {
 	case FromHome:
@@ -91,26 +91,27 @@ func (p Provenance) String() string {
 	return "unknown"
 }
 
-// StageFacts is what happened in one stage. Time includes its inputs'.
+// StageStats holds the measurements of one stage. Time includes the time of the stage's inputs.
 type StageFacts struct {
 	Rows  int64
-	First time.Duration // until the first row
+	First time.Duration // time until the first row
 	Time  time.Duration
 	Use   StageUse
 }
 
-// StageUse is what a stage has taken. It is empty for stages that keep nothing.
+// StageUsage is a stage's memory and disk usage. It is zero for stages that buffer nothing.
 type StageUse struct {
-	Method  string // of a sort, in PostgreSQL's words
-	Batches int    // parts that were handled one after the other; 0: it has none
-	Buckets int    // of a join's hash table
-	Memory  int64  // bytes at most
+	Method  string // sort method, as PostgreSQL names it
+	Batches int    // number of hash batches; 0 if the stage does not hash
+	Buckets int    // buckets in a join's hash table
+	Memory  int64  // peak bytes
 	Disk    int64  // bytes written
-	// LookedUp is after how many left rows a look-up join has read its right side whole; 0: it has not.
+	// SwitchedAfter is the number of left rows after which a lookup join switched to reading its whole right side.
+	// It is 0 if the join did not switch.
 	LookedUp int64
 }
 
-// FactMove is how much would be moved from one partition to another.
+// PlannedMove is the amount of data that MOVE would move from one partition to another.
 type FactMove struct {
 	From, To object.PartitionID
 	Objects  int64

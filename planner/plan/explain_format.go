@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Format is what EXPLAIN writes.
+// ExplainFormat is the output format of EXPLAIN.
 type Format uint8
 
 // The formats.
@@ -19,15 +19,15 @@ const (
 	XMLFormat
 )
 
-// Text returns the plan as EXPLAIN shows it: lines, or one text in formats for programs. facts may be nil:
-// then it says what follows from the statement alone.
+// Text returns the EXPLAIN output: one string for each line in text format, or a single string in the structured
+// formats. If facts is nil, the output has no run-time information.
 func (e *Explain) Text(facts *Facts) []string {
 	lines, _ := e.TextWithin(facts, func(int) error { return nil })
 	return lines
 }
 
-// TextWithin is Text that tells take of the memory that it uses, and ends with its error. A text can be far larger than its plan:
-// lines are indented by their depth, and each sort shows the expressions of its keys again.
+// TextWithLimit is like Text, but calls take to reserve memory and stops if take fails. The output can be far
+// larger than the plan, because lines are indented by depth and each sort repeats its key expressions.
 func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string, error) {
 	m := &meter{take: take}
 	x := &explainer{plan: e.Plan, facts: facts, verbose: e.Verbose, meter: m}
@@ -53,7 +53,7 @@ func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string
 	return []string{strings.TrimPrefix(w.text.String(), "\n")}, m.err
 }
 
-// meter counts the memory of a text. After an error nothing more is made of it.
+// memoryMeter reserves memory for EXPLAIN output. After its first error, no more output is produced.
 type meter struct {
 	take func(bytes int) error
 	err  error
@@ -66,7 +66,7 @@ func (m *meter) allows(bytes int) bool {
 	return m.err == nil
 }
 
-// numbers are the estimates of a node, and what was measured.
+// nodeStats reports whether to show estimates and measurements for a node, and returns the measurements.
 func (e *Explain) numbers(n *node, facts *Facts) (estimates, measured bool, got StageFacts) {
 	if facts != nil && facts.Analyzed && n.stage != nil {
 		got, measured = facts.Stages[n.stage]
@@ -74,7 +74,7 @@ func (e *Explain) numbers(n *node, facts *Facts) (estimates, measured bool, got 
 	return !e.NoCosts, measured, got
 }
 
-// textWriter writes the tree as lines.
+// textWriter writes the plan tree in text format.
 type textWriter struct {
 	explain *Explain
 	facts   *Facts
@@ -88,7 +88,7 @@ func (t *textWriter) line(indent int, format string, args ...any) {
 	}
 }
 
-// node writes a node whose text begins at an indent, with an arrow unless it is the topmost.
+// node writes a node at the given indent. All nodes except the root get an arrow.
 func (t *textWriter) node(n *node, indent int) {
 	if t.meter.err != nil {
 		return
@@ -138,7 +138,7 @@ func (t *textWriter) field(f field, indent int) {
 			parts[i] = fmt.Sprint(v[i])
 		}
 		t.line(indent, "%s: %s", f.name, strings.Join(parts, ", "))
-	case float64: // a time
+	case float64: // a duration in milliseconds
 		t.line(indent, "%s: %.3f ms", f.name, v)
 	default:
 		t.line(indent, "%s: %v", f.name, v)
@@ -147,10 +147,10 @@ func (t *textWriter) field(f field, indent int) {
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// fields are an object of the formats for programs.
+// explainFields is an object in the structured formats (JSON, YAML and XML).
 type fields []field
 
-// object is a node for programs.
+// structuredNode converts a node and its inputs to an object for the structured formats.
 func (e *Explain) object(n *node, facts *Facts, relationship string) fields {
 	o := fields{{name: "Node Type", value: n.kind}}
 	if relationship != "" {
@@ -198,7 +198,7 @@ func (e *Explain) object(n *node, facts *Facts, relationship string) fields {
 	return o
 }
 
-// structWriter writes objects as JSON or as YAML, as PostgreSQL lays them out.
+// structWriter writes JSON or YAML in PostgreSQL's layout.
 type structWriter struct {
 	text  strings.Builder
 	yaml  bool
@@ -268,7 +268,7 @@ func (w *structWriter) object(o fields, depth int) {
 	w.write("}")
 }
 
-// below writes a value of YAML: what has parts begins on a line of its own.
+// below writes a YAML value. A nested object starts on a new line.
 func (w *structWriter) below(v any, depth int) {
 	if _, ok := v.(fields); ok {
 		w.newline(depth)

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// root is the node of what a plan does.
+// root returns the EXPLAIN node for a plan's root.
 func (x *explainer) root(root Root) *node {
 	switch r := root.(type) {
 	case *Query:
@@ -30,7 +30,7 @@ func (x *explainer) root(root Root) *node {
 	return &node{kind: "Result"}
 }
 
-// modifies is an INSERT, UPDATE or DELETE of what another node finds.
+// modifyTableNode returns the node for an INSERT, UPDATE or DELETE of the rows that input produces.
 func (x *explainer) modifies(kind command.WriteKind, t *catalog.Table, input *node) *node {
 	what := map[command.WriteKind]string{command.Create: "Insert", command.Update: "Update", command.Delete: "Delete"}[kind]
 	n := over("ModifyTable", nil, input).works(input.rows, false)
@@ -139,7 +139,7 @@ func (x *explainer) move(m *Move) *node {
 	var moves []string
 	for _, f := range x.facts.Moves {
 		what := fmt.Sprintf("%s, %d bytes", plural(int(f.Objects), "object"), f.Bytes)
-		if m.Groups { // of each one row was read
+		if m.Groups { // one row was read for each placement group
 			what = plural(int(f.Objects), "placement group")
 		}
 		moves = append(moves, fmt.Sprintf("%s, from partition %d to %d", what, f.From, f.To))
@@ -157,7 +157,7 @@ func (x *explainer) sharedName(number int) string {
 	return fmt.Sprintf("cte %d", number+1)
 }
 
-// apart are the queries that stand beside the tree: PostgreSQL has them below the topmost node.
+// subplanNodes returns the nodes of the CTEs and subqueries. PostgreSQL shows them under the root node.
 func (x *explainer) apart() (list []*node) {
 	for i, s := range x.plan.Shared {
 		n := x.stage(s)
@@ -166,7 +166,7 @@ func (x *explainer) apart() (list []*node) {
 	}
 	for i := range x.plan.Subqueries {
 		s := &x.plan.Subqueries[i]
-		if s.Stage == nil { // it became a join
+		if s.Stage == nil { // the optimizer turned it into a join
 			continue
 		}
 		n := x.stage(s.Stage)
@@ -181,7 +181,7 @@ func (x *explainer) apart() (list []*node) {
 	return list
 }
 
-// condition is what an access says of the columns of the key.
+// condition formats the key conditions of the access.
 func (a *Access) condition() string {
 	const shown = 4
 	var parts []string
@@ -195,7 +195,7 @@ func (a *Access) condition() string {
 	return strings.Join(parts, " OR ")
 }
 
-// column names a column of the key.
+// column returns the name of the i-th key column.
 func (a *Access) column(i int) string { return a.Table.Columns[a.Table.PrimaryKey[i]].Name }
 
 func (a *Access) alternative(alt *Alternative) []string {
@@ -221,13 +221,13 @@ func (a *Access) alternative(alt *Alternative) []string {
 	return parts
 }
 
-// texts are the conditions on a column that the bounds are.
+// texts formats the bounds as conditions on column.
 func (r *Range) texts(column string) []string {
 	var parts []string
 	add := func(list []Bound, op string) {
 		for _, b := range list {
 			switch {
-			case b.Pattern != NoPattern && op == "<", b.NotNull && len(r.Lower) > 0: // said where there is a lower bound
+			case b.Pattern != NoPattern && op == "<", b.NotNull && len(r.Lower) > 0: // the lower bound already shows it
 				continue
 			case b.NotNull:
 				parts = append(parts, column+" IS NOT NULL")

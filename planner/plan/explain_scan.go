@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/index"
 )
 
-// scan is what partitions do for a query, and how their rows come together.
+// scan returns the nodes for a Scan: the work that the partitions do, and the Gather that combines their rows.
 func (x *explainer) scan(s *Scan) *node {
 	p := &s.Program
 	n := x.find(s.Access, p, s.Reverse)
@@ -39,7 +39,7 @@ func (x *explainer) scan(s *Scan) *node {
 	if s.Limit != nil && (!s.Access.Single() || s.Joined != nil) {
 		n = over("Limit", nil, n)
 	}
-	n.stage = s // what was measured are the rows that come out of the partitions
+	n.stage = s // the measurements are of the rows that partitions return
 	if s.Access.Keys() || s.Access.SinglePartition() {
 		return n
 	}
@@ -52,7 +52,7 @@ func (x *explainer) scan(s *Scan) *node {
 	return n
 }
 
-// joinedThere is a join that each partition does of its part.
+// pushedDownJoinNode returns the node for a join that each partition performs on its own rows.
 func (x *explainer) joinedThere(left *node, a *Access, j *command.Join) *node {
 	right := x.find(a, &Program{Program: command.Program{Filter: j.Filter}}, false)
 	n := over("Hash Join", nil, left, right).works(left.rows, false)
@@ -68,7 +68,7 @@ func (x *explainer) joinedThere(left *node, a *Access, j *command.Join) *node {
 	return n
 }
 
-// pairs is the condition that values are equal, each with its like.
+// equalityText formats the condition that left[i] = right[i] for all i.
 func pairs(left, right []expr.Expr) string {
 	conds := make([]string, len(left))
 	for i := range conds {
@@ -80,8 +80,8 @@ func pairs(left, right []expr.Expr) string {
 	return "(" + strings.Join(conds, " AND ") + ")"
 }
 
-// sortFound is how partitions sort what they have found. By an index that has some of the order they find the
-// first rows without all others.
+// pushedDownSortNode returns the node for a sort in the partitions. If an index provides a prefix of the order, it
+// is an incremental sort, which finds the first rows without reading all the others.
 func (x *explainer) sortFound(s *Scan, n *node) *node {
 	l := s.Access.Lookup
 	if l == nil || l.Order == 0 {
@@ -99,7 +99,7 @@ func (x *explainer) sortFound(s *Scan, n *node) *node {
 	return n
 }
 
-// find is how the objects of a table are found.
+// accessNode returns the node that shows a table's access path.
 func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 	n := &node{kind: "Seq Scan", on: expr.QuoteIdent(a.Table.Name)}
 	switch {
@@ -160,7 +160,7 @@ func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 	return n
 }
 
-// byIndex says that objects are found by an index, or by the primary key.
+// byIndex makes n an Index Scan of an index or of the primary key.
 func (n *node) byIndex(name string, keys *Access, reverse bool) {
 	direction, title := "Forward", "Index Scan"
 	if reverse {
@@ -174,7 +174,7 @@ func (n *node) byIndex(name string, keys *Access, reverse bool) {
 	}
 }
 
-// byIndexes says that objects are found by one of several indexes.
+// byIndexes makes n an Index Scan that unites lookups in several indexes.
 func (n *node) byIndexes(list []*Lookup) {
 	var names, conditions []string
 	for _, l := range list {

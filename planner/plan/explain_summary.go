@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// summary is what EXPLAIN says of the whole statement: where its objects are, and what happened.
+// summary returns the fields that EXPLAIN shows for the whole statement: object locations and execution statistics.
 func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	var list fields
 	say := func(name string, value any) { list = append(list, field{name: name, value: value}) }
@@ -72,7 +72,7 @@ func numbers(parts []object.PartitionID) []any {
 	return list
 }
 
-// types is what the statement takes and gives.
+// describeTypes passes the statement's parameters and result columns to say.
 func (p *Plan) types(say func(name string, value any)) {
 	if len(p.Params) > 0 {
 		parts := make([]string, len(p.Params))
@@ -98,9 +98,9 @@ func (p *Plan) types(say func(name string, value any)) {
 	}
 }
 
-// atomicity says how what is done in several partitions is one step.
+// atomicity describes how the statement's work in several partitions is made atomic.
 func (p *Plan) atomicity(f *Facts) string {
-	if !p.severalSteps() && len(f.Apart) == 0 && (len(f.Index) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
+	if !p.severalSteps() && len(f.Apart) == 0 && (len(f.Index) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // otherwise Prefix and ConcurrentPartitions cover only one step
 		if f.Prefix {
 			return "one partition, determined by the key prefix"
 		}
@@ -124,7 +124,7 @@ func (p *Plan) atomicity(f *Facts) string {
 	return "consistent read across partitions"
 }
 
-// severalSteps reports whether a statement asks partitions for more than one scan or write.
+// isMultiStep reports whether a statement sends more than one scan or write to partitions.
 func (p *Plan) severalSteps() bool {
 	var query Stage
 	switch r := p.Root.(type) {
@@ -137,7 +137,7 @@ func (p *Plan) severalSteps() bool {
 	default:
 		return len(p.Scans(nil)) > 0
 	}
-	if first, ok := ScanOf(query); ok && first.Joined != nil { // the other plan, which reads table by table, does not count
+	if first, ok := ScanOf(query); ok && first.Joined != nil { // ignore the alternative plan, Colocated.Separate
 		return len(p.Scans(nil)) > 0
 	}
 	return len(p.Scans(query)) > 1

@@ -8,22 +8,24 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// node is a part of a plan as EXPLAIN shows it, in PostgreSQL's words. What partitions do is below a Gather.
+// explainNode is a plan node as EXPLAIN shows it, in PostgreSQL's terms. Work that partitions do appears below a
+// Gather node.
 type node struct {
-	kind    string // "Hash Join"
-	title   string // of the text, where that says more: "Hash Left Join"
-	on      string // the relation, as the text names it
+	kind    string // such as "Hash Join"
+	title   string // overrides kind in text format: "Hash Left Join"
+	on      string // the relation name shown in text format
 	fields  []field
-	counted int // of fields, by the meter
+	counted int // number of fields already charged to the meter
 	inputs  []*node
-	// label stands above the node in the text: "SubPlan 1".
+	// label is printed above the node in text format, such as "SubPlan 1".
 	label string
-	stage Stage // that was measured; nil: none
+	stage Stage // the stage whose measurements are shown, or nil
 
 	rows, width, startup, cost float64
 }
 
-// field is something that EXPLAIN says of a node. With structured it is for programs alone, with text for people.
+// explainField is a property of an explainNode. If structured is set, it appears only in JSON, YAML and XML. If
+// text is set, it appears only in text format.
 type field struct {
 	name       string
 	value      any // string, []string, bool, int64, float64, fields or []any
@@ -47,7 +49,7 @@ func (n *node) has(name string) bool {
 	return false
 }
 
-// explainer makes the nodes of a plan.
+// explainer builds the EXPLAIN nodes for a plan.
 type explainer struct {
 	plan    *Plan
 	facts   *Facts
@@ -55,7 +57,8 @@ type explainer struct {
 	meter   *meter
 }
 
-// over makes a node above another. Its rows are as many, until something else is said.
+// parentNode returns a new node above inputs. It starts with the first input's row estimate and the sum of the
+// inputs' costs.
 func over(kind string, s Stage, inputs ...*node) *node {
 	n := &node{kind: kind, stage: s, inputs: inputs}
 	for i, in := range inputs {
@@ -69,12 +72,12 @@ func over(kind string, s Stage, inputs ...*node) *node {
 }
 
 const (
-	roundCost = 10.0 // of asking partitions, in rows that are looked at
+	roundCost = 10.0 // a round trip to partitions, in multiples of rowCost
 	rowCost   = 0.01
 )
 
-// works adds what it costs to do something with so many rows; first says that all have to be there before
-// the first comes out.
+// addCost adds the cost of processing rows. first means that all rows must be processed before the first one is
+// returned.
 func (n *node) works(rows float64, first bool) *node {
 	if n.cost += rows * rowCost; first {
 		n.startup = n.cost
@@ -82,7 +85,7 @@ func (n *node) works(rows float64, first bool) *node {
 	return n
 }
 
-// stage makes the node of a stage, and counts its texts.
+// stage returns the node for a stage and reserves memory for its text.
 func (x *explainer) stage(s Stage) *node {
 	if x.meter.err != nil {
 		return &node{}
@@ -102,7 +105,7 @@ func (x *explainer) stage(s Stage) *node {
 	return n
 }
 
-// nodeOf makes the node of a stage over those of its inputs.
+// nodeOf builds the node for a stage, including the nodes of its inputs.
 func (x *explainer) nodeOf(s Stage) *node {
 	switch s := s.(type) {
 	case *Scan:
@@ -185,7 +188,7 @@ func (x *explainer) nodeOf(s Stage) *node {
 	return x.leaf(s)
 }
 
-// leaf is a stage that reads no table of the partitions, or combines two queries.
+// leaf builds the node for a stage that does not scan a stored table, or that combines two queries.
 func (x *explainer) leaf(s Stage) *node {
 	n := &node{stage: s, rows: 1, width: float64(8 * s.Width())}
 	switch s := s.(type) {
@@ -291,7 +294,7 @@ func (x *explainer) aggregate(s *Aggregate) *node {
 	return n
 }
 
-// groups says what an aggregate is grouped by.
+// setGroupKeys sets an aggregate node's strategy, GROUP BY keys and row estimate.
 func (n *node) groups(keys []string) {
 	if len(keys) == 0 {
 		n.rows = 1
@@ -349,14 +352,14 @@ func (x *explainer) join(s *Join) *node {
 	return n
 }
 
-// estimated gives a node the rows that were expected when the plan was made.
+// applyEstimate sets a node's row count to the optimizer's estimate, if there is one.
 func (x *explainer) estimated(n *node, s Stage) {
 	if rows, ok := x.plan.Estimates[s]; ok {
 		n.rows = max(rows, 1)
 	}
 }
 
-// joins says what kind of join a node is.
+// setJoinType adds the join type and join filter to a node.
 func (n *node) joins(kind JoinKind, cond expr.Expr) {
 	n.tell("Join Type", kind.String())
 	if kind != InnerJoin {
@@ -397,7 +400,7 @@ func orderKeys(order []command.Order, input Stage) []string {
 	return out
 }
 
-// widthOf is about how many bytes the values of expressions take.
+// widthOf estimates the total size of the expressions' values in bytes.
 func widthOf(list []expr.Expr) float64 {
 	width := 0.0
 	for _, x := range list {

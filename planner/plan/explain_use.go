@@ -2,7 +2,7 @@ package plan
 
 import "fmt"
 
-// used says what a stage has taken of memory and disk, as PostgreSQL does.
+// addUsage adds a stage's memory and disk usage to its node, in PostgreSQL's format.
 func (x *explainer) used(n *node, s Stage) {
 	if x.facts == nil || !x.facts.Analyzed {
 		return
@@ -35,7 +35,7 @@ func (x *explainer) used(n *node, s Stage) {
 	}
 }
 
-// wentOver says where a look-up join has become a hash join.
+// addHashJoinSwitch extends the node of a lookup join if it switched to a hash join at run time.
 func (x *explainer) wentOver(n *node, s *Join) {
 	if x.facts == nil || x.facts.Stages[s].Use.LookedUp == 0 {
 		return
@@ -46,7 +46,7 @@ func (x *explainer) wentOver(n *node, s *Join) {
 	n.inputs = append(n.inputs, hash)
 }
 
-// write says something in the text alone.
+// addTextField adds a field that appears only in text format.
 func (n *node) write(name, format string, args ...any) {
 	n.fields = append(n.fields, field{name: name, value: fmt.Sprintf(format, args...), text: true})
 }

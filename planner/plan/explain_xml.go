@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// xmlWriter writes objects as XML, as PostgreSQL lays them out.
+// xmlWriter writes XML in PostgreSQL's layout.
 type xmlWriter struct{ structWriter }
 
 // document writes the plan of a query.
@@ -30,7 +30,7 @@ func (w *xmlWriter) element(name string, v any, depth int) {
 	w.write("</" + tag + ">")
 }
 
-// content writes what is in an element, and reports whether that is elements.
+// content writes an element's content and reports whether it consists of nested elements.
 func (w *xmlWriter) content(name string, v any, depth int) (nested bool) {
 	switch v := v.(type) {
 	case fields:
@@ -61,7 +61,7 @@ func (w *xmlWriter) content(name string, v any, depth int) (nested bool) {
 
 var xmlEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\r", "&#x0d;")
 
-// xmlNameRune puts a hyphen for what cannot be in the name of an element.
+// xmlNameRune replaces a character that is invalid in an element name with a hyphen.
 func xmlNameRune(r rune) rune {
 	if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' || r == '.' {
 		return r

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// generatedOf are the generated columns of a table, with what computes them from the others.
+// generatedOf returns a table's generated columns with their decoded expressions.
 func generatedOf(t *catalog.Table) (list []command.Assignment, err error) {
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.Generated != nil && !c.Dropped {
@@ -36,15 +36,16 @@ func generate(list []command.Assignment, env *expr.Env, values []datum.Datum) er
 	return nil
 }
 
-// readsAny reports whether an expression reads a column that is set.
+// readsAny reports whether x reads any column that set assigns.
 func readsAny(x expr.Expr, set []command.Assignment) bool {
 	used := map[int]bool{}
 	expr.Columns(x, used)
 	return slices.ContainsFunc(set, func(s command.Assignment) bool { return used[s.Column] })
 }
 
-// WithGenerated adds the generated columns that change with what an update sets. They are computed from
-// what the others are set to, so partitions need not know of them.
+// WithGenerated returns set plus assignments for the generated columns that depend on it. The new values of the
+// assigned columns are substituted into the generation expressions, so partitions need no knowledge of generated
+// columns.
 func WithGenerated(t *catalog.Table, set []command.Assignment) ([]command.Assignment, error) {
 	list, err := generatedOf(t)
 	if err != nil {
@@ -71,7 +72,7 @@ func WithGenerated(t *catalog.Table, set []command.Assignment) ([]command.Assign
 	return out, nil
 }
 
-// Regenerates lists the generated columns that change where others are set.
+// AffectedGeneratedColumns returns the generated columns that depend on a column that set assigns.
 func Regenerates(t *catalog.Table, set []command.Assignment) (columns []int, err error) {
 	list, err := generatedOf(t)
 	for _, g := range list {
@@ -82,7 +83,7 @@ func Regenerates(t *catalog.Table, set []command.Assignment) (columns []int, err
 	return columns, err
 }
 
-// RegeneratesKey reports whether a generated column of the primary key changes where others are set.
+// AffectsGeneratedKey reports whether a generated primary key column depends on a column that set assigns.
 func RegeneratesKey(t *catalog.Table, set []command.Assignment) (bool, error) {
 	columns, err := Regenerates(t, set)
 	return slices.ContainsFunc(columns, func(c int) bool { return slices.Contains(t.PrimaryKey, c) }), err

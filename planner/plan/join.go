@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// JoinKind says which rows a join gives.
+// JoinKind is the type of a join: inner, left, full, semi or anti.
 type JoinKind = command.JoinKind
 
 // The kinds of joins.
@@ -18,7 +18,7 @@ const (
 	AntiJoin  = command.AntiJoin
 )
 
-// joinedWidth is the width of a join's rows.
+// joinedWidth returns the number of columns that a join produces.
 func joinedWidth(kind JoinKind, left, right Stage) int {
 	if kind.LeftOnly() {
 		return left.Width()
@@ -26,64 +26,70 @@ func joinedWidth(kind JoinKind, left, right Stage) int {
 	return left.Width() + right.Width()
 }
 
-// Join pairs the rows of two inputs, which are read independently. Its rows are the left
-// columns, then the right ones. As a rule the right side is kept in a hash table.
+// Join joins two inputs that are read independently. Each output row has the left columns followed by the right
+// columns. By default it is a hash join that builds its table from the right side.
 //
-// Rows match where LeftKeys[i] = RightKeys[i] for all i, and Cond is true. NULL equals
-// nothing. Without keys each left row is compared with each right one.
+// Two rows match if LeftKeys[i] = RightKeys[i] for all i and Cond is true. NULL keys match nothing. Without keys,
+// each left row is compared with each right row.
 type Join struct {
 	Kind        JoinKind
 	Left, Right Stage
-	// LeftKeys are over the left row, RightKeys over the right one. Each pair is of one type.
+	// LeftKeys refer to the left row and RightKeys to the right row. Both keys of a pair have the same type.
 	LeftKeys, RightKeys []expr.Expr
-	// Cond is over the left row, then the right one; nil: true.
+	// Cond refers to the left row followed by the right row. A nil Cond is always true.
 	Cond expr.Expr
-	// Arrays, if not nil, makes the join a look-up: Right is run for some hundred left rows at a
-	// time, and knows their keys. Parameter Arrays[i] (of Plan.Hidden, without an expression) is an
-	// array of the values of LeftKeys[i]; rows that have a NULL among their keys are left out.
-	// Alternative.Paired finds objects by such arrays. It is never a full join.
+	// LookupParams, if not nil, makes this a lookup join. Right runs once for each batch of a few hundred left rows
+	// and receives their keys. Parameter LookupParams[i], an element of Plan.Hidden without an expression, is set
+	// to an array of the values of LeftKeys[i]. Rows with a NULL key are omitted. KeyCondition.Paired uses such
+	// arrays to find objects. A lookup join is never a full join.
 	Arrays []int
-	// OneByOne has Right run once for each different key of these left rows. The parameters hold that key, and no arrays.
+	// OneByOne runs Right once for each distinct key in a batch. The parameters then hold that key instead of
+	// arrays.
 	OneByOne bool
-	// Whole, if not nil, is what a look-up reads in place of Right when there are more left rows than that pays for.
+	// Fallback, if not nil, replaces Right once a lookup join has seen so many left rows that a full scan is
+	// cheaper.
 	Whole *WholeSide
-	// Sorted says that both sides come in the ascending order of their keys, so that they are merged, and neither is
-	// kept. It is never a full join.
+	// Sorted makes this a merge join. Both sides arrive in ascending key order, so neither is buffered in full. A
+	// merge join is never a full join.
 	Sorted bool
-	// Filter, if not nil, has the right side read before the left one is opened. It is an inner join or a semi-join.
+	// Filter, if not nil, is built from the right side before the left side is opened. The join must be an inner
+	// join or a semi-join.
 	Filter *KeyFilter
-	// RightFilter, if not nil, is the same the other way round: first rows of the left side are read ahead, and where that is
-	// all of them partitions leave out right rows. There is no Filter then.
+	// RightFilter, if not nil, filters in the opposite direction. The join reads ahead on the left side, and if
+	// that exhausts it, partitions use the filter to skip right rows. Filter is then nil.
 	RightFilter *KeyFilter
 }
 
-// WholeSide is the right side of a look-up join with all its rows.
+// FullScanFallback is a plan that reads the whole right side of a lookup join.
 type WholeSide struct {
 	Stage Stage
-	// Table is what it reads, and KeyCost how many rows of that cost as much as one look-up.
+	// Table is the table that Stage reads. KeyCost is the number of its rows that cost as much to scan as one
+	// lookup.
 	Table   *catalog.Table
 	KeyCost int64
 }
 
-// KeyFilter is a semi-join filter: partitions leave out rows of one side whose key no row of the other has.
+// JoinBloomFilter is a semi-join filter that is built at run time from one side of a join. Partitions use it to
+// skip rows of the other side that cannot match.
 type KeyFilter struct {
-	Key int // which of the join's keys
-	// Most is how many rows the other side may have for it to be made: it would leave out too few otherwise.
+	Key int // index of the join key that is filtered
+	// MaxRows is the largest number of rows from which the filter is built. A larger filter would reject too few
+	// rows.
 	Most int
-	// Param is the expr.Bloom of the other side's values. A Scan has it among its Filters.
+	// Param receives the expr.Bloom. The filtered Scan lists it in its Filters.
 	Param *expr.Param
 }
 
-// Binding has a parameter hold a value of the current outer row. The parameter is one of
-// Plan.Hidden that has no expression.
+// ParamBinding sets a parameter to a value from the current outer row. The parameter is an element of Plan.Hidden
+// without an expression.
 type Binding struct {
-	Param int       // its index
-	Value expr.Expr // over the outer row
+	Param int       // the parameter's index
+	Value expr.Expr // refers to the outer row
 }
 
-// Apply runs the right side anew for each left row, whose columns it knows as parameters: a
-// LATERAL item of FROM, or a correlated subquery. Rows match where Cond is true; they are as
-// those of a Join. There is no full Apply.
+// Apply reruns its right side for each left row and passes the left row's values as parameters. It implements
+// LATERAL and correlated subqueries. Rows match if Cond is true, and the output has the same layout as a Join's.
+// Kind is never FullJoin.
 type Apply struct {
 	Kind        JoinKind
 	Left, Right Stage

@@ -6,25 +6,25 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// LockRows locks the objects that the rows of a join are made of, and passes the rows whose objects it has got. Input reads
-// without locks. So each object is read again under its lock, and the statement is started over where it is not what it was.
+// LockRows locks the objects that make up each row of a join and returns the rows whose locks it acquired. Input
+// reads without locks, so each object is reread under its lock. If it has changed, the statement restarts.
 type LockRows struct {
 	Input  Stage
-	Tables []LockedTable // those with a lock come first
-	// Limit, if not nil, is the Limit stage above: no more rows than it needs are locked.
+	Tables []LockedTable // tables with a Lock come first
+	// Limit, if not nil, is the Limit stage above this one. Only as many rows as it needs are locked.
 	Limit *Limit
 }
 
 // LockedTable is a table whose objects LockRows reads again.
 type LockedTable struct {
-	// Scan has the table's own conditions, and gives the primary key and then the other columns that the query uses. Without
-	// a Lock its objects are only read: see Scan.Draft.
+	// Scan applies the table's own conditions and returns the primary key followed by the other columns that the
+	// query uses. If it has no Lock, its objects are reread but not locked (see Scan.Provisional).
 	Scan *Scan
-	// Columns says where a row of the input has those of Scan.
+	// Columns maps each column of Scan to its position in the input row.
 	Columns []int
 }
 
-// Row picks the columns of Scan from a row of the input.
+// Row extracts the columns of Scan from an input row.
 func (t *LockedTable) Row(input []datum.Datum) []datum.Datum {
 	row := make([]datum.Datum, len(t.Columns))
 	for i, c := range t.Columns {
@@ -33,7 +33,7 @@ func (t *LockedTable) Row(input []datum.Datum) []datum.Datum {
 	return row
 }
 
-// Locked is how many of the tables have a lock.
+// NumLocked returns the number of tables that have a Lock.
 func (s *LockRows) Locked() int {
 	if i := slices.IndexFunc(s.Tables, func(t LockedTable) bool { return t.Scan.Lock == nil }); i >= 0 {
 		return i
@@ -41,7 +41,7 @@ func (s *LockRows) Locked() int {
 	return len(s.Tables)
 }
 
-// Skips reports whether rows are left out that others have locked.
+// SkipsLocked reports whether any table uses SKIP LOCKED.
 func (s *LockRows) Skips() bool {
 	return slices.ContainsFunc(s.Tables, func(t LockedTable) bool { return t.Scan.Lock.Skips() })
 }

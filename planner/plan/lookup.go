@@ -11,28 +11,30 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Lookup says by which entries of a local index partitions find the objects that an access means. The filter
-// says all of it, too: a look-up changes how long a statement takes, and nothing else.
+// IndexLookup selects the local index entries through which partitions can find the objects of an Access. The
+// filter checks the same conditions, so a lookup affects only performance and never the result.
 type Lookup struct {
-	// It is nil where Keys names single objects, as one of Or.
+	// Index is nil if this lookup is an element of Or and Keys selects objects by their primary keys.
 	Index *catalog.Index
-	// Keys are the keys of the entries. Its Table is the table as if these were its primary key: those of the
-	// index, and then its own.
+	// Keys selects the index entries. Keys.Table describes the table as if its primary key were the index columns
+	// followed by the real primary key.
 	Keys *Access
-	// Given are conditions over parameters: where one does not hold, a partial index may lack some rows.
+	// Preconditions are conditions on the parameters. If one is not true, the partial index may lack matching rows
+	// and is not used.
 	Given []expr.Expr
 	// Order and Reverse are as in command.Lookup.
 	Order   int
 	Reverse bool
-	// NullsApart says that NULLs of the first key that has no single value are at the other end of the order than they
-	// are in the index. Fixed is how many keys are before it.
+	// NullsReversed means that the query sorts NULLs at the opposite end from the index, in the first index column
+	// that is not fixed to one value. Fixed is the number of index columns before that column.
 	NullsApart bool
 	Fixed      int
-	// Or, where it is not nil, are look-ups by several indexes: an object that is meant is found by one of them. All else is zero.
+	// Or, if not nil, lists lookups in several indexes. Each matching object is found by at least one of them. All
+	// other fields are then zero.
 	Or []*Lookup
 }
 
-// FoundRows is about how many of a table's rows the look-up finds.
+// EstimateRows estimates how many of a table's rows the lookup finds.
 func (l *Lookup) FoundRows(rows float64) float64 {
 	if l.Or == nil {
 		return l.Keys.FoundRows(rows)
@@ -44,8 +46,8 @@ func (l *Lookup) FoundRows(rows float64) float64 {
 	return min(rows, found)
 }
 
-// Resolve computes which entries are meant with the parameters of env; nil where there is no look-up, or it does not
-// help. What fails here fails again where rows are filtered, or does not matter because there are none.
+// Resolve computes the index ranges for the parameters in env. It returns nil if l is nil or the index cannot be
+// used. Evaluation errors are ignored: the filter raises them again, unless there are no rows to filter.
 func (l *Lookup) Resolve(env *expr.Env) *command.Lookup {
 	if l == nil {
 		return nil
@@ -72,7 +74,7 @@ func (l *Lookup) Resolve(env *expr.Env) *command.Lookup {
 	return found
 }
 
-// nulls is where the NULLs begin that are apart, of the entries that have the same Fixed keys as one.
+// nulls returns the first index key that has the same Fixed columns as start and NULL in the next column.
 func (l *Lookup) nulls(start object.ID) (object.ID, error) {
 	fixed := start.Key()
 	rest := []byte(fixed)
@@ -86,7 +88,7 @@ func (l *Lookup) nulls(start object.ID) (object.ID, error) {
 	return object.NewID(start.Table(), key), err
 }
 
-// resolveAll is Resolve by several indexes.
+// resolveAll implements Resolve for Or.
 func (l *Lookup) resolveAll(env *expr.Env) *command.Lookup {
 	all := new(command.Lookup)
 	for _, one := range l.Or {
@@ -99,7 +101,7 @@ func (l *Lookup) resolveAll(env *expr.Env) *command.Lookup {
 	slices.SortFunc(all.Spans, func(a, b command.Span) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.End, b.End)) })
 	spans := all.Spans[:0]
 	for _, s := range all.Spans {
-		if last := len(spans) - 1; last >= 0 && s.Start < spans[last].End { // two look-ups by one index
+		if last := len(spans) - 1; last >= 0 && s.Start < spans[last].End { // overlapping lookups in the same index
 			spans[last].End = max(spans[last].End, s.End)
 			continue
 		}

@@ -10,42 +10,44 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// ModifyRows updates or deletes the objects that a query finds: UPDATE ... FROM, DELETE ... USING,
-// and what subqueries say of each row. An object that is found several times is changed once.
+// ModifyRows updates or deletes the objects that a query returns. It implements UPDATE ... FROM, DELETE ... USING,
+// and statements that evaluate subqueries for each row. An object that the query returns several times is changed
+// once.
 type ModifyRows struct {
 	Kind  command.WriteKind // command.Update or command.Delete
 	Table *catalog.Table
-	// Once refuses an object that is found several times, as MERGE does.
+	// Once makes it an error if the query returns an object several times, as MERGE requires.
 	Once bool
-	// Source gives rows that begin with the table's columns, as they are to be. Of a row that is
-	// deleted the key may be there alone.
+	// Source returns rows that start with the new values of the table's columns. For a delete, only the key columns
+	// have to be set.
 	Source Stage
-	// OldRow is where a row of Source has the table's columns as they were, where the statement sets some of
-	// the primary key; 0: objects keep their ids.
+	// OldRow is the position in a Source row at which the old column values start, if the statement assigns primary
+	// key columns. It is 0 if objects keep their ids.
 	OldRow int
-	// Program is that of an INSERT ... ON CONFLICT DO UPDATE: Set takes the columns that change
-	// from the new row.
+	// Program has the same form as for INSERT ... ON CONFLICT DO UPDATE. Its Set copies the changed columns from
+	// the new row.
 	Program Program
-	// Checks are what views demand of the new rows, where that takes queries for each row; else Program has them.
+	// Checks are the check options of views, if they need a subquery for each row. Otherwise they are part of
+	// Program.
 	Checks []command.RowCheck
-	// Serial are columns that get the next value of their sequence.
+	// Serial lists the columns that get the next value of their sequence.
 	Serial []int
-	// Returning are over the rows of Source; nil: no rows are returned.
+	// Returning holds the RETURNING expressions, which refer to the Source row. It is nil if no rows are returned.
 	Returning []expr.Expr
 
 	rules rowRules
 }
 
-// UseRules decodes what the table says of its rows, once for the plan.
+// DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan.
 func (m *ModifyRows) UseRules() (err error) {
 	m.rules, err = rowRulesOf(m.Table)
 	return err
 }
 
-// ID is the id of the object that a row of Source is of.
+// ID returns the current id of the object that a Source row describes.
 func (m *ModifyRows) ID(row []datum.Datum) (object.ID, error) { return IDOf(m.Table, row[m.OldRow:]) }
 
-// NewID is the id that the object will have.
+// NewID returns the id that the object will have after the update.
 func (m *ModifyRows) NewID(row []datum.Datum) (object.ID, error) {
 	if m.OldRow == 0 {
 		return m.ID(row)
@@ -57,19 +59,21 @@ func (m *ModifyRows) NewID(row []datum.Datum) (object.ID, error) {
 	return id, CheckKey(id, m.Table.Name)
 }
 
-// Upsert updates the objects that an INSERT has found in the way, as an UPDATE does. It has no Source: its rows are what
-// Updated makes.
+// Upsert updates the existing objects that an INSERT conflicts with, in the same way as an UPDATE. It has no
+// Source; Insert.UpsertRow computes its rows.
 type Upsert struct {
 	ModifyRows
-	// Assign and Where are what DO UPDATE says. They are over the row that Insert.Program.Set is over.
+	// Assign and Where are the SET and WHERE clauses of DO UPDATE. They refer to the same row as
+	// Insert.Program.Set.
 	Assign []command.Assignment
 	Where  expr.Expr
 	// Visible are the conditions of the views that the statement writes through. The existing row must meet them.
 	Visible []command.RowCheck
 }
 
-// Updated makes the row of Updates for an object that is there. was has its columns and its system columns, excluded the
-// columns of the one that was to be created. It is nil where the WHERE of DO UPDATE leaves the object alone.
+// UpsertRow computes the input row of n.Updates for a conflicting object. was holds the object's columns and system
+// columns, and excluded holds the columns of the row proposed for insertion. UpsertRow returns nil if the WHERE
+// clause of DO UPDATE is not satisfied.
 func (n *Insert) Updated(env *expr.Env, was, excluded []datum.Datum) ([]datum.Datum, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
@@ -95,7 +99,7 @@ func (n *Insert) Updated(env *expr.Env, was, excluded []datum.Datum) ([]datum.Da
 	return row, nil
 }
 
-// IDOf is the id of the object that a row of a table is of.
+// IDOf returns the object id for a full row of t.
 func IDOf(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 	var room [8]datum.Datum
 	key := room[:0]

@@ -7,27 +7,27 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Pattern is a way to match texts that may tell what they begin with.
+// PatternKind is a kind of text pattern from which a literal prefix may be extracted.
 type Pattern uint8
 
-// The ways.
+// The kinds of patterns.
 const (
 	NoPattern    Pattern = iota
 	LikePattern          // LIKE
-	TextPattern          // ^@ and starts_with: the text itself
+	TextPattern          // ^@ and starts_with: the pattern is the prefix
 	RegexPattern         // ~ and SIMILAR TO
 )
 
-// operator is the pattern's operator, for people.
+// operator returns the operator that EXPLAIN shows for the pattern.
 func (p Pattern) operator() string { return [...]string{"=", "~~", "^@", "~"}[p] }
 
-// Begins reports whether all texts that match have something to begin with.
+// HasLiteralPrefix reports whether the pattern fixes a prefix of all matching strings, or the whole string.
 func (p Pattern) Begins(pattern datum.Datum) bool {
 	text, whole := p.beginning(patternText(pattern))
 	return text != "" || whole
 }
 
-// patternText is the text of a pattern, or the bytes of one for bytea: keys have both in one form.
+// patternText returns a text or bytea pattern as a string. Both types have the same key encoding.
 func patternText(d datum.Datum) string {
 	if d.Kind() == datum.KindBytes {
 		return d.ByteString()
@@ -35,8 +35,8 @@ func patternText(d datum.Datum) string {
 	return d.Text()
 }
 
-// beginning returns what all texts begin with that match, or are where it is the whole: maybe
-// less than could be said, never more.
+// literalPrefix returns a prefix that all matching strings share. It may be shorter than the longest such prefix.
+// whole means that only the prefix itself matches.
 func (p Pattern) beginning(pattern string) (text string, whole bool) {
 	switch p {
 	case LikePattern:
@@ -67,10 +67,10 @@ func likeBeginning(pattern string) (text string, whole bool) {
 	return b.String(), true
 }
 
-// regexBeginning reads the letters behind ^, also those in parentheses.
+// regexPrefix returns the literal characters that follow a leading ^, including those in parentheses.
 func regexBeginning(pattern string) string {
 	rest, ok := strings.CutPrefix(pattern, "^")
-	if !ok || alternates(rest) || strings.Contains(rest, "(?#") { // a comment may stand before a quantifier
+	if !ok || alternates(rest) || strings.Contains(rest, "(?#") { // a regex comment could precede a quantifier
 		return ""
 	}
 	var b strings.Builder
@@ -84,7 +84,7 @@ func regexBeginning(pattern string) string {
 		}
 		if r == '\\' {
 			if len(rest) < 2 || wordByte(rest[1]) || rest[1] >= utf8.RuneSelf {
-				break // a class, a constraint, a character by its number, ...
+				break // a class, constraint or numeric escape
 			}
 			r, n = rune(rest[1]), 2
 		} else if strings.ContainsRune(`.[])*+?{}^$`, r) {
@@ -99,11 +99,12 @@ func regexBeginning(pattern string) string {
 	return b.String()
 }
 
-// optional reports whether what stands before s may be missing.
+// startsWithOptionalQuantifier reports whether s starts with a quantifier that may make the preceding atom
+// optional.
 func optional(s string) bool { return s != "" && strings.IndexByte("*?{", s[0]) >= 0 }
 
-// ungrouped is a pattern without the parentheses of the group that it begins in; "" where it
-// would not mean the same without.
+// unwrapGroup takes the part of a regular expression after an opening parenthesis and removes the matching closing
+// one. It returns "" if removing the parentheses could change the meaning.
 func ungrouped(s string) string {
 	s = strings.TrimPrefix(s, "?:")
 	end := groupEnd(s)
@@ -113,7 +114,7 @@ func ungrouped(s string) string {
 	return s[:end] + s[end+1:]
 }
 
-// alternates reports whether there may be a | outside of parentheses.
+// hasAlternation reports whether s may contain a | outside parentheses.
 func alternates(s string) bool {
 	depth := 0
 	for i := 0; i < len(s); i++ {
@@ -139,8 +140,8 @@ func wordByte(c byte) bool {
 	return c == '_' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 }
 
-// groupEnd returns where the parenthesis is closed that was opened before s; -1 where that is
-// not clear.
+// groupEnd returns the index of the parenthesis that closes a group opened just before s, or -1 if it cannot be
+// determined.
 func groupEnd(s string) int {
 	depth := 1
 	for i := 0; i < len(s); i++ {

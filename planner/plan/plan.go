@@ -16,137 +16,140 @@ import (
 type Plan struct {
 	// Tag is the command tag without its counts: "SELECT", "INSERT", "CREATE TABLE".
 	Tag string
-	// Columns describe the result; nil where the statement returns no rows.
+	// Columns describes the result. It is nil if the statement returns no rows.
 	Columns []session.Column
 	// Params are the types of the client's parameters $1, $2, ...
 	Params []datum.Type
-	// Places are the types of the places that these stand in: as Params, with modifiers.
+	// ParamContextTypes is like Params, but with the type modifiers of the contexts in which the parameters appear,
+	// such as numeric(6, 2).
 	Places []datum.Type
-	// Inputs are the types that their values are read as: as Params, with the modifiers of domains.
+	// ParamInputTypes are the types used to parse parameter values. They are like Params, but with the type
+	// modifiers of domains.
 	Inputs []datum.Type
 	// Hidden are parameters that follow the client's. The coordinator evaluates
 	// them once for each execution.
 	Hidden []Hidden
-	// Subqueries are the queries behind the expr.Subquery expressions, by number.
+	// Subqueries holds the plans of the expr.Subquery expressions, indexed by number.
 	Subqueries []Subquery
-	// Shared are the queries that Shared stages read, by number: what several of them read, or
-	// WITH says is computed once.
+	// Shared holds the queries that SharedScan stages read, indexed by number. A query is shared if several stages
+	// read it or if WITH requires it to be computed once.
 	Shared []Stage
-	// SharedNames are what WITH calls them; empty where the statement has no name for one.
+	// SharedNames are the WITH names of the Shared queries. A name is empty if the statement has none for that
+	// query.
 	SharedNames []string
-	// Tables are the descriptors that the plan was made against.
+	// Tables are the descriptors that the statement was planned against.
 	Tables []*catalog.Table
-	// Schemas are those that the statement names, as they were, and Passed the names that a table
-	// of the search path must not have for the statement to mean the same: those which were looked
-	// up before what was found.
+	// Schemas are the schemas that the statement names, as of planning. ShadowingNames are the names that were
+	// tried on the search path before each match. If a table with one of those names is created, the statement's
+	// meaning changes.
 	Schemas []catalog.SchemaRef
 	Passed  []catalog.Name
-	// Definitions are the sequences and types that the plan was made with.
+	// Definitions are the sequences and types that the plan depends on.
 	Definitions []catalog.DefinitionRef
-	// Needs are what who executes the plan must be allowed: it is asked at each execution, so
-	// that roles can share plans.
+	// RequiredPrivileges are the privileges needed to execute the plan. They are checked at each execution, so that
+	// roles can share plans.
 	Needs []catalog.Need
-	// Secured are those of Tables that have row level security, and Security is for whom the plan was
-	// made: for all whose catalog.Actor.SecurityKey it is.
+	// RowSecurityTables are the Tables that have row security. The plan is valid for all roles whose
+	// catalog.Actor.SecurityKey equals SecurityKey.
 	Secured  []*catalog.Table
 	Security string
-	// Copy, if not nil, says that it is COPY: rows go to the client as data, or come from it.
+	// Copy is set for COPY, whose rows are sent to or received from the client as copy data.
 	Copy *Copy
-	// Reads says that the statement changes nothing.
+	// ReadOnly means that the statement changes nothing.
 	Reads bool
-	// LocksRows says that there is a LockRows stage.
+	// LocksRows means that the plan has a LockRows stage.
 	LocksRows bool
-	// ReadsEntries says that a scan, wherever it stands, finds its rows by a global index and does not lock them. That is
-	// two reads, which have to be of one instant.
+	// ReadsGlobalIndex means that some scan in the plan finds its rows through a global index without locking them.
+	// That takes two reads, which must see the same snapshot.
 	ReadsEntries bool
-	// Cacheable says that the plan may be kept by its text and parameter types as
-	// long as Tables are current. Schema changes are bound anew each time.
+	// Cacheable means that the plan may be cached by statement text and parameter types for as long as Tables are
+	// current. DDL is bound again for each execution.
 	Cacheable bool
-	// ConstantBytes is about what constants take in memory that are larger than the text they come from.
+	// ConstantBytes is the approximate memory of the constants that are larger than their source text.
 	ConstantBytes int64
-	// GrownBytes is about what the rest takes beyond what the text tells: what views, stars and their like stand for.
+	// ExpansionBytes is the approximate memory that the plan uses for views, * and other constructs that expand
+	// beyond the statement text.
 	GrownBytes int64
-	// Sampled says by which statistics joins were planned (execute.Executor.Sampled); 0: there are none.
+	// StatsVersion is the version of the statistics that joins were planned with, or 0 if no statistics were used.
 	Sampled uint64
-	// Estimates is, for EXPLAIN, about how many rows come out of stages, as far as that was asked for.
+	// Estimates holds, for EXPLAIN, the row estimates of the stages for which the optimizer computed one.
 	Estimates map[Stage]float64
-	// Normal is what the statements that share the plan are counted as; zero where it is not kept.
+	// Normalized identifies the statement in usage statistics. It is zero if the plan is not cached.
 	Normal Normal
 	Root   Root
 }
 
-// Normal is a statement without its constants (dialect.Normalize).
+// NormalizedStatement is a statement with its constants removed (see dialect.Normalize).
 type Normal struct {
 	Text string
 	ID   int64
 }
 
-// Hidden is a parameter that the coordinator computes before all else: now(), current_user and
-// their like, which partitions must not evaluate, and subqueries whose value they need. One
-// without an expression is NULL until an outer row gives it a value (Binding, Subquery).
+// HiddenParam is a parameter that the coordinator computes before execution. It stands for an expression that
+// partitions must not evaluate, such as now() or current_user, or for a subquery whose value they need. A
+// HiddenParam without an expression is NULL until an outer row sets it (see ParamBinding and Subquery).
 type Hidden struct {
-	Expr expr.Expr // no columns; of parameters only those before it, within a subquery
+	Expr expr.Expr // uses no columns, and earlier parameters only within a subquery
 	Type datum.Type
 }
 
-// Root is what a plan does: *Query, *Insert, *Modify, *ModifyRows, *Move, *Explain,
-// *CreateTable, *Drop, *Truncate, *LockTable, *AlterTable, *ChangeSchema, *ChangeEntries, *ChangeDefinitions, *ChangePolicy,
-// *ChangePartition, *ChangeRoles, *Grant or *Utility.
+// Root is the top-level operation of a plan: *Query, *Insert, *Modify, *ModifyRows, *Move, *Explain, *CreateTable,
+// *Drop, *Truncate, *LockTable, *AlterTable, *ChangeSchema, *ChangePrivileges, *ChangeDefinitions,
+// *ChangePlacementPolicy, *ChangePartition, *ChangeRoles, *Grant or *Utility.
 type Root interface{ root() }
 
 // Query returns rows.
 type Query struct {
 	Stage Stage
-	// Positions are those of a cursor. What they say stands in the rows behind the columns of the result.
+	// Positions is set for a cursor. The key columns that it refers to follow the result columns in each row.
 	Positions []Position
 }
 
-// Position tells which row of a table a row of a cursor comes from.
+// CursorPosition identifies the table row that a cursor's row comes from.
 type Position struct {
 	Table  object.OID
-	Column int // of a row, where the primary key begins
+	Column int // index of the first primary key column in the row
 }
 
-// Explain shows another plan, or with Analyze executes it and shows what
-// happened. The result has one column, "QUERY PLAN": a row for each line of text, or one for all.
+// Explain shows another plan. With Analyze, it also executes the plan and shows measurements. The result has one
+// column, "QUERY PLAN", with one row for each line in text format and a single row otherwise.
 type Explain struct {
 	Plan    *Plan
 	Analyze bool
 	Verbose bool
 	Format  Format
-	// NoCosts and NoTiming leave out estimates, and times of stages.
+	// NoCosts omits the estimates, and NoTiming omits the times of stages.
 	NoCosts, NoTiming bool
 	// NoSummary leaves out the times of the whole statement.
 	NoSummary bool
 }
 
-// Utility is a statement about the session: SET, SHOW, BEGIN, PREPARE, ...
+// Utility is a statement that the session handles itself, such as SET, SHOW, BEGIN or PREPARE.
 type Utility struct {
 	Statement ast.Statement
 }
 
-// CountTag is the command tag with a number of rows.
+// CountTag returns the command tag including the row count.
 func (p *Plan) CountTag(rows int64) string {
 	switch {
-	case rows == 1 && p.Tag == "SELECT": // the most frequent ones take no memory
+	case rows == 1 && p.Tag == "SELECT": // avoid allocating for the most common tags
 		return "SELECT 1"
 	case rows == 1 && p.Tag == "UPDATE":
 		return "UPDATE 1"
-	case p.Tag == "INSERT": // between them PostgreSQL once had the oid of a row
+	case p.Tag == "INSERT": // the 0 was once the inserted row's OID in PostgreSQL
 		return p.Tag + " 0 " + strconv.FormatInt(rows, 10)
 	}
 	return p.Tag + " " + strconv.FormatInt(rows, 10)
 }
 
-// Program is what a partition computes, ready to be sent.
+// PushdownExpr holds the expressions that a partition evaluates, together with their encoding.
 type Program struct {
 	command.Program
-	// Encoded is the Program's encoding; nil where it does nothing.
+	// Encoded is the wire encoding. It is nil if there is nothing to evaluate.
 	Encoded []byte
-	// Params says that expressions refer to parameters; Context.Params may stay
-	// empty otherwise.
+	// UsesParams means that the expressions refer to parameters. Otherwise commands need not carry them.
 	Params bool
-	// Volatile says that expressions draw random values (Context.Seed).
+	// Volatile means that the expressions use random values, so commands must carry a seed.
 	Volatile bool
 }
 

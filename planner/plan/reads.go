@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 )
 
-// Executed is the plan whose root is carried out: that of the statement behind EXPLAIN ANALYZE, and else p.
+// ExecutedPlan returns the plan that actually runs: the inner plan for EXPLAIN ANALYZE, and p otherwise.
 func (p *Plan) Executed() *Plan {
 	if x, ok := p.Root.(*Explain); ok && x.Analyze {
 		return x.Plan
@@ -14,7 +14,7 @@ func (p *Plan) Executed() *Plan {
 	return p
 }
 
-// ScanOf is the first Scan that a stage reads from; false where it reads no table.
+// FirstScan returns the first Scan at or below a stage, or false if the stage reads no table.
 func ScanOf(s Stage) (*Scan, bool) {
 	for s != nil {
 		if scan, ok := s.(*Scan); ok {
@@ -32,14 +32,14 @@ func ScanOf(s Stage) (*Scan, bool) {
 	return nil, false
 }
 
-// Scans are all Scans of a query: also those of its subqueries, and of what it shares.
+// Scans returns all Scans of a query, including those in the plan's subqueries and shared queries.
 func (p *Plan) Scans(query Stage) []*Scan {
 	var all []*Scan
 	p.eachScan(query, func(s *Scan, _ bool) { all = append(all, s) })
 	return all
 }
 
-// eachScan calls visit for each Scan of a query, and says whether it may be run several times.
+// eachScan calls visit for each Scan of a query. again is true if the Scan may run more than once.
 func (p *Plan) eachScan(query Stage, visit func(s *Scan, again bool)) {
 	scansOf(query, false, visit)
 	for i := range p.Subqueries {
@@ -66,10 +66,10 @@ func scansOf(s Stage, again bool, visit func(s *Scan, again bool)) {
 	}
 }
 
-// joinsFound reports whether a scan first looks for what partitions are to join, by a global index.
+// joinsViaGlobalIndex reports whether a scan with a pushed-down join first looks up its rows in a global index.
 func (s *Scan) joinsFound() bool { return s.Joined != nil && s.Access.Entries != nil }
 
-// simple reports whether a query is a chain of stages, with one leaf that is read once.
+// isLinear reports whether a query is a chain of stages with a single leaf that is read once.
 func (p *Plan) simple(s Stage) bool {
 	for s != nil {
 		if scan, ok := s.(*Scan); ok && scan.joinsFound() {
@@ -84,8 +84,8 @@ func (p *Plan) simple(s Stage) bool {
 	return len(p.Subqueries)+len(p.Shared) == 0
 }
 
-// source is the query that a statement returns or writes by; nil where it has none. It returns false for a statement that
-// is neither a query nor a write or move of rows.
+// source returns the query whose rows the statement returns or writes, or nil if it has none. The boolean is false
+// if the statement is not a query, DML or MOVE.
 func (p *Plan) source() (Stage, bool) {
 	switch r := p.Root.(type) {
 	case *Query:
@@ -100,8 +100,8 @@ func (p *Plan) source() (Stage, bool) {
 	return nil, false
 }
 
-// ReadsSeveral reports whether a statement reads tables more than once, or may do so: all that it
-// reads has to be of one instant.
+// HasMultipleReads reports whether a statement may read tables more than once. All of its reads must then see the
+// same snapshot.
 func (p *Plan) ReadsSeveral() bool {
 	if x, ok := p.Root.(*Explain); ok {
 		if _, query := x.Plan.Root.(*Query); query || x.Analyze {
@@ -126,20 +126,20 @@ func (p *Plan) ReadsSeveral() bool {
 	return scans > 1 || p.Changes()
 }
 
-// ReadsLate reports whether a query may begin to read something after it has given its first row.
+// ReadsAfterFirstRow reports whether a query may start a new read after it has returned its first row.
 func (p *Plan) ReadsLate() bool {
 	q, ok := p.Root.(*Query)
 	if !ok {
 		return false
 	}
 	scan, reads := ScanOf(q.Stage)
-	if reads && scan.Joined != nil { // a transaction reads the tables one by one: see Colocated
+	if reads && scan.Joined != nil { // a transaction reads the tables separately; see Colocated
 		return true
 	}
 	return !p.simple(q.Stage) || reads && (scan.Access.Keys() || scan.Access.Entries != nil) && !scan.Access.Single()
 }
 
-// Changes reports whether there are statements of WITH that change data.
+// HasModifyingCTE reports whether the statement executes a data-modifying WITH query.
 func (p *Plan) Changes() bool {
 	if x, ok := p.Root.(*Explain); ok && !x.Analyze {
 		return false
@@ -152,8 +152,8 @@ func (p *Plan) Changes() bool {
 	return false
 }
 
-// MayChange reports whether a statement that changes something may change rows of a table: it names it, or a foreign key may
-// lead there.
+// MayChange reports whether a writing statement may change rows of t, either because it names t or through a
+// foreign key action.
 func (p *Plan) MayChange(t *catalog.Table) bool {
 	if slices.ContainsFunc(p.Tables, func(named *catalog.Table) bool { return named.ID == t.ID }) {
 		return true
@@ -161,8 +161,8 @@ func (p *Plan) MayChange(t *catalog.Table) bool {
 	return slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return max(k.OnDelete, k.OnUpdate) >= catalog.Cascade })
 }
 
-// ReadsAndWrites reports whether a statement changes or locks something by what it reads beside
-// that: rows of a query, or subqueries. Both have to be of one instant.
+// ReadsAndWrites reports whether a statement changes or locks rows based on separate reads, such as a source query
+// or subqueries. The reads and writes must then be atomic.
 func (p *Plan) ReadsAndWrites() bool {
 	p = p.Executed()
 	if p.Changes() || p.LocksRows {
@@ -182,8 +182,8 @@ func (p *Plan) ReadsAndWrites() bool {
 	return false
 }
 
-// ByGlobalIndex reports whether a statement finds what it is about by a global index alone: the entry, and
-// then the row, which have to be of one instant.
+// ByGlobalIndex reports whether a statement finds its rows only through a global index. The reads of the index
+// entry and of the row must see the same snapshot.
 func (p *Plan) ByGlobalIndex() bool {
 	p = p.Executed()
 	switch r := p.Root.(type) {
@@ -196,7 +196,7 @@ func (p *Plan) ByGlobalIndex() bool {
 	return false
 }
 
-// NoteEntries sets ReadsEntries, when all stages are there.
+// SetReadsGlobalIndex computes ReadsGlobalIndex. Call it after all stages have been built.
 func (p *Plan) NoteEntries() {
 	if source, ok := p.source(); ok {
 		p.eachScan(source, func(s *Scan, _ bool) {
@@ -205,7 +205,7 @@ func (p *Plan) NoteEntries() {
 	}
 }
 
-// LockOf is how a query locks what it reads; nil: not at all.
+// LockOf returns the first row lock that any scan of the query takes, or nil if there is none.
 func (p *Plan) LockOf(query Stage) *Lock {
 	var lock *Lock
 	p.eachScan(query, func(s *Scan, _ bool) {

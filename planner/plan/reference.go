@@ -5,7 +5,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// family is the same for the types of one of PostgreSQL's operator families, which are compared as they are.
+// operatorFamily returns the same representative type for all types in one of PostgreSQL's operator families. Such
+// types are compared without casts.
 func family(t datum.Type) datum.Type {
 	switch {
 	case t.IsInteger():
@@ -24,7 +25,7 @@ func family(t datum.Type) datum.Type {
 	return t.WithMod(-1)
 }
 
-// keyType is the type that values are looked for as, in a key of some type.
+// keyType returns the type to which values are cast for a lookup in a key of type t.
 func keyType(t datum.Type) datum.Type {
 	if t.Is(datum.Varchar) || t.Is(datum.CIDR) || t.Is(datum.Bit) {
 		return family(t)
@@ -32,8 +33,8 @@ func keyType(t datum.Type) datum.Type {
 	return t.WithMod(-1)
 }
 
-// Referable reports whether a foreign key can lead from a column of one type to a key of another: they are of one family, or
-// the former is cast to the latter implicitly, and partitions can do that.
+// CanReference reports whether a foreign key column of type from can reference a key of type to. The types must be
+// in the same operator family or have an implicit cast that partitions can evaluate.
 func Referable(from, to datum.Type) bool {
 	if _, array := to.Elem(); array || family(from) == family(to) {
 		return family(from) == family(to)
@@ -42,7 +43,7 @@ func Referable(from, to datum.Type) bool {
 	return err == nil && !expr.NeedsSession(cast)
 }
 
-// RefersTo is the condition that a value refers to a key, as a foreign key compares them.
+// RefersTo returns the equality condition that a foreign key uses to compare value with key.
 func RefersTo(value, key expr.Expr) (x expr.Expr, err error) {
 	if from, to := value.Type(), key.Type(); family(from) != family(to) && !Comparable(to, from) {
 		if value, err = expr.Coerce(value, keyType(to), expr.Implicit); err != nil {
@@ -52,7 +53,8 @@ func RefersTo(value, key expr.Expr) (x expr.Expr, err error) {
 	return expr.NewOperator("=", value, key)
 }
 
-// ReferredKey computes the key of some type that a value refers to; NULL, or an error of the cast, where it equals none.
+// ReferredKey returns an expression for the key of type to that value references. If no value of that type equals
+// value, the expression yields NULL or a cast error.
 func ReferredKey(value expr.Expr, to datum.Type) (expr.Expr, error) {
 	key, err := expr.Coerce(value, keyType(to), expr.Assignment)
 	if err != nil {

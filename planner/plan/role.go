@@ -2,19 +2,19 @@ package plan
 
 import "github.com/ssmr/ssmr/internal/catalog"
 
-// ChangeRoles makes, changes and drops roles. The plan's tag says which: CREATE, ALTER, DROP,
-// GRANT or REVOKE ROLE.
+// ChangeRoles creates, alters or drops roles, or changes their memberships. The plan's tag distinguishes CREATE,
+// ALTER, DROP, GRANT and REVOKE ROLE.
 type ChangeRoles struct {
 	Change catalog.RoleChange
-	// Notices are for the client: of roles that IF EXISTS excuses, and of what is so already.
+	// Notices report missing roles that IF EXISTS skips, and changes that are already in effect.
 	Notices []Notice
 }
 
-// Grant gives roles privileges, or takes them.
+// Grant grants or revokes privileges.
 type Grant struct {
 	Change catalog.EntryChange
-	// Defaults are roles with other Defaults than they had.
+	// Defaults updates the roles whose default privileges change.
 	Defaults catalog.RoleChange
-	// Notices are warnings of what the role could not give or take.
+	// Notices are warnings about privileges that the current role could not grant or revoke.
 	Notices []Notice
 }

@@ -9,39 +9,40 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// CreateTable makes a table. With Spec.IfNotExists a table of that name that
-// exists is a notice (ExistsNotice), also where the oracle says so.
+// CreateTable creates a table. With Spec.IfNotExists, an existing table causes only an ExistsNotice, even if the
+// oracle is the first to detect it.
 type CreateTable struct {
 	Spec catalog.TableSpec
-	// Exists says that the catalog that the plan was made from has the table, and
-	// that IF NOT EXISTS excuses it: there is nothing to do but the notice.
+	// Exists means that the table already existed at planning time and the statement has IF NOT EXISTS. Execution
+	// then only sends the notice.
 	Exists bool
-	// Notices are told to the client when it is done.
+	// Notices are sent to the client after the table is created.
 	Notices []Notice
 }
 
-// Drop drops tables and schemas, all or none.
+// Drop drops tables and schemas atomically.
 type Drop struct {
 	Spec catalog.Drop
-	// Altered are tables that change with it, before: their policies lose roles.
+	// Altered lists tables to change before the drop, because their row security policies lose roles.
 	Altered []catalog.Change
-	// Reduced are tables that lose columns or other parts, before. One that loses its key is written anew.
+	// Reduced lists tables that lose columns or other parts before the drop. A table that loses its primary key is
+	// rewritten.
 	Reduced []*AlterTable
-	// Settings are those of a database, which go with it.
+	// Settings removes the settings of a dropped database.
 	Settings []catalog.SettingChange
-	// Notices are told to the client when it is done: what goes with what was named, and what IF
-	// EXISTS excuses.
+	// Notices are sent to the client after the drop. They report cascaded drops and missing objects that IF EXISTS
+	// skips.
 	Notices []Notice
 }
 
-// ChangeSchema makes a schema, or renames one.
+// ChangeSchema creates or renames a schema.
 type ChangeSchema struct {
 	Change catalog.SchemaChange
-	// Notices, where there are some, say that there is nothing to do.
+	// Notices, if not empty, explain why there is nothing to do.
 	Notices []Notice
 }
 
-// ChangeEntries changes owners and privileges.
+// ChangePrivileges changes the owners and privileges of catalog objects.
 type ChangeEntries struct {
 	Change  catalog.EntryChange
 	Notices []Notice
@@ -50,72 +51,75 @@ type ChangeEntries struct {
 // LockTable locks tables until the end of the transaction.
 type LockTable struct {
 	Tables []*catalog.Table
-	Mode   command.RowLock // of all their objects; 0: nobody is kept out
+	Mode   command.RowLock // lock mode for all their rows; 0 means no row locks
 	NoWait bool
 }
 
-// Truncate empties tables, all or none.
+// Truncate empties tables atomically.
 type Truncate struct {
 	Spec    catalog.Truncate
-	Notices []Notice // of what goes with what was named
+	Notices []Notice // report the tables that CASCADE adds
 }
 
 // AlterTable replaces a table's descriptor.
 type AlterTable struct {
-	// Atomic says that the statement has to be a transaction: what it builds may fail, and it changes more than
-	// is taken back with that; or it may wait for a name.
+	// Atomic means that the statement must run in a transaction. This is needed if an index or constraint build may
+	// fail and undoing the build would not undo the statement's other changes, or if the statement may have to wait
+	// for a name.
 	Atomic bool
 	Spec   catalog.Change
-	// Drop are views that go with a column, before, and comments that follow a new name.
+	// Drop runs first. It drops the views that depend on a dropped column and updates the comments that follow a
+	// rename.
 	Drop catalog.Drop
-	// Altered are tables that lose foreign keys or defaults before, as what these need goes.
+	// Altered lists tables that first lose foreign keys or defaults whose dependencies are being dropped.
 	Altered []catalog.Change
-	// Refill plans what gives the rows which there are what the change makes of them: an UPDATE, or where
-	// Spec.Rekeyed an INSERT of what is in the old table. t is the new descriptor. nil: they stay as they are.
+	// PlanRewrite plans the table rewrite that converts the existing rows to the new descriptor t. The plan is an
+	// UPDATE or, if Spec.Rekeyed is set, an INSERT from the old table. PlanRewrite is nil if the rows do not
+	// change.
 	Refill func(ctx context.Context, t, old *catalog.Table) (*Plan, error)
-	// Validate are foreign keys that become valid, if all rows have their parents.
+	// Validate lists foreign keys to mark as valid after checking that every row has its referenced row.
 	Validate []object.OID
-	// Recheck are foreign keys from or to the table whose columns Refill gives other values. Of those that are
-	// NOT VALID only what the transaction has deferred is checked.
+	// Recheck lists foreign keys from or to the table whose column values the rewrite changes. For a NOT VALID key,
+	// only the transaction's deferred checks are run.
 	Recheck []object.OID
-	// Definitions change after the table.
+	// Definitions are changed after the table.
 	Definitions catalog.DefinitionChange
-	// None says that the table stays as it is (IF EXISTS, IF NOT EXISTS, a name
-	// that stays).
+	// NoOp means that the table does not change, because of IF EXISTS, IF NOT EXISTS or a rename to the same name.
 	None bool
-	// Notices are told to the client when the change is done.
+	// Notices are sent to the client after the change.
 	Notices []Notice
 }
 
-// ChangeDefinitions makes or replaces sequences and their like.
+// ChangeDefinitions creates or replaces catalog definitions, such as sequences and types.
 type ChangeDefinitions struct {
 	Change     catalog.DefinitionChange
-	Altered    []AlteredTable          // that change with it, before
-	Relabelled *Relabelled             // nil: no value of an enum gets another label
-	Settings   []catalog.SettingChange // of a database, which follow its name
+	Altered    []AlteredTable          // dependent tables, which are changed first
+	Relabelled *Relabelled             // nil unless an enum value is renamed
+	Settings   []catalog.SettingChange // database settings that follow a rename
 	Notices    []Notice
 }
 
-// Relabelled is what has a value of an enum whose label changes, and changes behind that.
+// EnumRename lists the tables and domains that contain a renamed enum value. They are changed after the enum
+// itself.
 type Relabelled struct {
-	Catalog uint64 // the version in which that is all
+	Catalog uint64 // the catalog version for which the lists are complete
 	Tables  []*AlterTable
 	Domains catalog.DefinitionChange
-	Keys    []object.OID // foreign keys over columns of the enum
+	Keys    []object.OID // foreign keys on columns of the enum type
 }
 
-// AlteredTable is a change of a table, and what none of its objects may be then.
+// AlteredTable is a table change, together with conditions that no existing row may satisfy afterwards.
 type AlteredTable struct {
 	catalog.Change
 	Violations []command.Violation
 }
 
-// CreatesDatabase reports whether it makes a database, which begins with a schema.
+// CreatesDatabase reports whether the change creates a database, which also needs an initial schema.
 func (c *ChangeDefinitions) CreatesDatabase() bool {
 	return len(c.Change.Set) == 1 && c.Change.Set[0].Class == catalog.DatabaseClass && c.Change.Set[0].OID == 0
 }
 
-// Notice is a message that a schema change tells the client.
+// Notice is a message that DDL sends to the client.
 type Notice struct {
 	Code    string
 	Message string
@@ -123,23 +127,25 @@ type Notice struct {
 	Hint    string
 }
 
-// ExistsNotice is what CREATE TABLE IF NOT EXISTS says of a table that exists.
+// ExistsNotice returns the notice that CREATE TABLE IF NOT EXISTS sends if the table exists.
 func ExistsNotice(table string) Notice {
 	return Notice{Code: "42P07", Message: `relation "` + table + `" already exists, skipping`}
 }
 
-// VirtualTable is a table in schema ssmr, or of the system, or a sequence, whose rows the executor supplies.
+// VirtualTable is a relation whose rows the executor computes: a table in schema ssmr, a system catalog or a
+// sequence.
 type VirtualTable struct {
 	Kind   VirtualKind
 	Schema string
 	Name   string // without the schema
-	// Guarded says that it tells keys of rows, or costs the cluster much: it is for members of
-	// pg_monitor.
+	// MonitorOnly restricts the table to members of pg_monitor, because it reveals row keys or is expensive for the
+	// cluster to compute.
 	Guarded bool
-	// Secret is set if only superusers may read it. It is the relation's kind as errors name it: "table" or "view".
+	// SuperuserOnlyKind is set if only superusers may read the relation. It is the relation's kind as errors name
+	// it: "table" or "view".
 	Secret  string
 	Columns []VirtualColumn
-	// Sequence is the number of the sequence that it is (SequenceRelation).
+	// Sequence is the sequence's OID if Kind is SequenceRelation.
 	Sequence object.OID
 }
 

@@ -11,65 +11,66 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Stage is one step of a query. *Scan, *Virtual, *PlacementHistory, *CopyInput, *Values, *Series, *Shared
-// and *WorkingTable are leaves; *Changed, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit, *Cut, *Window,
-// *LockRows, *Colocated and *Attempt have one input; *Join, *Apply, *SetOperation and *Recursive have two.
+// Stage is a node in a query's operator tree. *Scan, *VirtualScan, *PlacementHistory, *CopyInput, *Values, *Series,
+// *SharedScan and *WorkingTable are leaves. *ModifyingCTE, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit,
+// *TrimColumns, *Window, *LockRows, *Colocated and *SpeculativeLimit have one input. *Join, *Apply, *SetOperation
+// and *Recursive have two.
 type Stage interface {
-	// Width is the number of columns of the rows that come out.
+	// Width returns the number of output columns.
 	Width() int
 	stage()
 }
 
-// Scan reads objects of one table in the partitions. It is the leaf at which the
-// distributed part begins: Program runs there, what comes out here are the rows
-// of Program.Project, or for an aggregated program the groups with their partial
-// states.
+// Scan reads a table's objects from the partitions, which evaluate Program. It returns the rows of Program.Project
+// or, if Program aggregates, the GROUP BY values followed by partial aggregate states.
 type Scan struct {
 	Table   *catalog.Table
 	Access  *Access
 	Program Program
-	Columns int // width of the rows
-	// Reverse reads key ranges from their ends.
+	Columns int // number of output columns
+	// Reverse scans key ranges in descending order.
 	Reverse bool
-	// Order is set where every partition's rows come sorted by these columns and
-	// the coordinator has to merge the streams by them. It is never set for an
-	// Access by keys alone (those are few and sorted behind).
+	// Order is set if each partition returns its rows sorted by these columns and the coordinator must merge the
+	// streams. It is never set for a point lookup, whose few rows are sorted by a later stage.
 	Order []command.Order
-	// Limit, if not nil, says that no more than its limit plus offset rows are
-	// needed from any partition, and in all where rows are not merged by Order.
+	// Limit, if not nil, means that at most limit plus offset rows are needed from each partition. If Order is nil,
+	// that is also the most needed in total.
 	Limit *Limit
-	// Lock, if not nil, is FOR UPDATE or FOR SHARE: the objects whose rows come out are
-	// locked. The program is not aggregated then, and not distinct.
+	// Lock, if not nil, locks the returned objects, as for FOR UPDATE or FOR SHARE. Program then has neither
+	// aggregates nor DISTINCT.
 	Lock *Lock
-	// Above, if not nil, is the stage that reads its objects again, and does the locking in its place.
+	// LockedBy, if not nil, is the stage that rereads and locks the objects on behalf of this scan.
 	Above *LockRows
-	// Draft says that a transaction has read only those of its objects that Above gives: SKIP LOCKED tells nothing of the others.
+	// Provisional means that only the objects that LockedBy returns join the transaction's read set. SKIP LOCKED
+	// reveals nothing about the others.
 	Draft bool
-	// Joined are the tables of Program.Joins. Their columns, and system columns, follow in the row.
+	// Joined lists the tables of Program.Joins. Their columns and system columns follow those of Table in the row.
 	Joined []*catalog.Table
-	// Aliases are what the statement calls them, as in Access.
+	// Aliases are the aliases of the Joined tables, as in Access.Alias.
 	Aliases []string
-	// Filters are the parameters of Program that joins above give a value: see KeyFilter. They may stay NULL.
+	// Filters are the parameters of Program that joins above this scan set to Bloom filters (see JoinBloomFilter).
+	// They may remain NULL.
 	Filters []*expr.Param
-	// Short says that few objects were looked at when key ranges were read last: a hint for who reads them next.
+	// RecentlyShort is set if the last range scan examined few objects. It is a hint for the next execution.
 	Short atomic.Bool
 }
 
-// Lock is how a Scan locks what it reads.
+// Lock describes how a Scan locks the rows that it reads.
 type Lock struct {
 	Mode command.RowLock
 	Wait command.LockWait
-	// Judged says that another part of the statement has decided by the same rows, without locks: MERGE chooses
-	// its clauses so. The statement is started over where one has changed since.
+	// RequiresUnchanged means that another part of the statement made a decision from an unlocked read of the same
+	// rows, as MERGE does to choose a WHEN clause. The statement restarts if one of the rows has changed since.
 	Judged bool
-	// Implied says that the client has not asked for it: the rows are locked to be changed.
+	// Implied means that the client did not request the lock. The rows are locked because the statement changes
+	// them.
 	Implied bool
 }
 
-// Skips reports whether it is SKIP LOCKED. l may be nil.
+// SkipsLocked reports whether the lock is SKIP LOCKED. l may be nil.
 func (l *Lock) Skips() bool { return l != nil && l.Wait == command.LockSkips }
 
-// Virtual produces the rows of a table in schema ssmr.
+// VirtualScan produces the rows of a VirtualTable.
 type Virtual struct {
 	Table *VirtualTable
 }
@@ -86,7 +87,7 @@ type Values struct {
 type Series struct {
 	Kind SeriesKind
 	Args []expr.Expr
-	Type datum.Type // of the one column
+	Type datum.Type // type of the only output column
 }
 
 // SeriesKind names a set-returning function.
@@ -94,62 +95,59 @@ type SeriesKind uint8
 
 // The set-returning functions.
 const (
-	// GenerateSeries counts from Args[0] to Args[1] by Args[2] (1 where there are
-	// two); integers, numerics, or timestamps with an interval. A NULL argument is
-	// no rows, a step of zero is 22023.
+	// GenerateSeries counts from Args[0] to Args[1] in steps of Args[2], which defaults to 1. It accepts integers,
+	// numerics, or timestamps with an interval step. A NULL argument produces no rows, and a zero step fails with
+	// SQLSTATE 22023.
 	GenerateSeries SeriesKind = iota + 1
 	// Unnest yields the elements of the array Args[0].
 	Unnest
-	// Once yields the value Args[0], also where it is NULL.
+	// SingleValue yields one row with the value Args[0], even if it is NULL.
 	Once
 )
 
-// RowsFrom puts the rows of several set-returning functions side by side: NULL stands where one has ended
-// before the others.
+// RowsFrom implements ROWS FROM, with one column for each set-returning function. Functions that end early are
+// padded with NULLs.
 type RowsFrom struct {
 	Series []*Series
 	// Ordinality adds a column that counts the rows from 1.
 	Ordinality bool
 }
 
-// Filter lets rows pass for which Cond is true.
+// Filter returns the input rows for which Cond is true.
 type Filter struct {
 	Input Stage
 	Cond  expr.Expr
 }
 
-// Aggregate makes one row for each group: the values of the group, then the
-// result of each aggregate. Without groups there is exactly one row, also over
-// no input.
+// Aggregate returns one row for each group: the GROUP BY values followed by the result of each aggregate. Without
+// GROUP BY it returns exactly one row, even for empty input.
 type Aggregate struct {
 	Input Stage
-	// Groups are expressions over the input. With Partial the input is a Scan
-	// whose rows begin with the values of the groups (GroupCount of them), followed
-	// by the partial states, PartialWidth columns for each aggregate in order.
+	// Groups are the GROUP BY expressions over the input. If Partial is set, the input is a Scan whose rows have
+	// GroupCount grouping values followed by the partial states, with PartialWidth columns for each aggregate.
 	Groups     []expr.Expr
 	GroupCount int
 	Aggregates []*expr.Aggregate
 	Partial    bool
-	// Sets, if not nil, are the grouping sets, each as places of groups: there are rows for each of
-	// them, with NULL for the groups that are not in it. The number of the set stands behind the
-	// aggregates.
+	// Sets, if not nil, lists the grouping sets, each as indexes into the GROUP BY values. Each set produces its
+	// own rows, with NULL for the values that are not in the set. The set's number follows the aggregates in each
+	// row.
 	Sets [][]int
 }
 
-// Project computes new rows.
+// Project evaluates Exprs for each input row.
 type Project struct {
 	Input Stage
 	Exprs []expr.Expr
 }
 
-// Distinct drops rows that are equal in their first Columns columns to one that
-// passed before; the first one passes.
+// Distinct keeps only the first of all rows that are equal in their first Columns columns.
 type Distinct struct {
 	Input   Stage
 	Columns int
 }
 
-// Sorted reports whether the input is sorted in such a way that equal rows follow each other.
+// Sorted reports whether the input is sorted so that equal rows are adjacent.
 func (d *Distinct) Sorted() bool {
 	s, ok := d.Input.(*Sort)
 	if !ok {
@@ -169,23 +167,22 @@ func (d *Distinct) Sorted() bool {
 type Sort struct {
 	Input Stage
 	Order []command.Order
-	// Limit, if not nil, is the Limit stage above: only its limit plus offset
-	// first rows are needed.
+	// Limit, if not nil, is the Limit stage above this one. Only the first limit plus offset rows are needed.
 	Limit *Limit
 }
 
-// Limit skips Offset rows and passes Count rows. Either may be nil; a NULL value
-// means none.
+// Limit skips Offset rows and then returns Count rows. If either expression is nil or evaluates to NULL, it does
+// not apply.
 type Limit struct {
 	Input  Stage
 	Count  expr.Expr // bigint, over parameters
 	Offset expr.Expr // bigint, over parameters
-	// WithTies also passes the rows that Order does not tell from the last one.
+	// WithTies also returns the rows that tie with the last row under Order.
 	WithTies bool
 	Order    []command.Order
 }
 
-// Cut passes the first Columns columns of each row.
+// TrimColumns returns only the first Columns columns of each row.
 type Cut struct {
 	Input   Stage
 	Columns int
@@ -250,8 +247,8 @@ func (*Sort) stage()      {}
 func (*Limit) stage()     {}
 func (*Cut) stage()       {}
 
-// Rows evaluates the stage: how many rows to skip, and how many to pass then
-// (-1: all). Negative values are 2201X and 2201W.
+// Rows evaluates Offset and Count. count is -1 if there is no limit. A negative OFFSET or LIMIT fails with SQLSTATE
+// 2201X or 2201W.
 func (s *Limit) Rows(env *expr.Env) (offset, count int64, err error) {
 	count = -1
 	if s.Offset != nil {
@@ -278,8 +275,8 @@ func (s *Limit) Rows(env *expr.Env) (offset, count int64, err error) {
 	return offset, count, nil
 }
 
-// Needed is the number of rows that the input has to produce at most: offset and
-// count together; -1 where there is no bound.
+// RowsNeeded returns the maximum number of rows that the input must produce, which is offset plus count. It returns
+// -1 if there is no limit.
 func (s *Limit) Needed(env *expr.Env) (int64, error) {
 	if s == nil {
 		return -1, nil
@@ -291,7 +288,7 @@ func (s *Limit) Needed(env *expr.Env) (int64, error) {
 	return offset + count, nil
 }
 
-// inputs are the stages that a stage reads from; nil where there is none.
+// inputs returns a stage's inputs, with nil for each one that it lacks.
 func inputs(s Stage) (first, second Stage) {
 	switch s := s.(type) {
 	case *Filter:
@@ -312,9 +309,9 @@ func inputs(s Stage) (first, second Stage) {
 		return s.Input, nil
 	case *LockRows:
 		return s.Input, nil
-	case *Colocated: // as a rule
+	case *Colocated: // report the plan that usually runs
 		return s.Joined, nil
-	case *Attempt: // the same
+	case *Attempt: // report the plan that usually runs
 		return s.Few, nil
 	case *Join:
 		return s.Left, s.Right
@@ -335,8 +332,8 @@ func inputs(s Stage) (first, second Stage) {
 	return nil, nil
 }
 
-// Inputs are the stages that a stage reads from; none where it is a leaf. What its expressions
-// name (Plan.Subqueries) is not among them, nor is what a *Shared reads.
+// Inputs returns a stage's inputs, or nil for a leaf. It does not include the subqueries in the stage's expressions
+// or the query that a *SharedScan reads.
 func Inputs(s Stage) []Stage {
 	switch first, second := inputs(s); {
 	case first == nil:

@@ -2,22 +2,23 @@ package plan
 
 import "github.com/ssmr/ssmr/internal/expr"
 
-// SubqueryKind says what the value of a subquery is.
+// SubqueryKind determines how a subquery's rows become a value.
 type SubqueryKind uint8
 
 // The kinds of subqueries.
 const (
-	// ScalarSubquery is the only column of the only row; NULL without a row, 21000 with two.
+	// ScalarSubquery yields the only column of the only row. It yields NULL if there is no row and fails with
+	// SQLSTATE 21000 if there are several.
 	ScalarSubquery SubqueryKind = iota + 1
-	// ExistsSubquery is whether there is a row.
+	// ExistsSubquery yields true if there is at least one row.
 	ExistsSubquery
-	// AnySubquery is whether Test is true for any row: false without a row, and NULL where it is
-	// true for none and NULL for some. IN is one.
+	// AnySubquery yields true if Test is true for any row. Otherwise it yields NULL if Test is NULL for some row,
+	// and false if not. IN is an AnySubquery.
 	AnySubquery
-	// AllSubquery is whether Test is true for all rows: true without a row, and NULL where it is
-	// false for none and NULL for some.
+	// AllSubquery yields false if Test is false for any row. Otherwise it yields NULL if Test is NULL for some row,
+	// and true if not.
 	AllSubquery
-	// ArraySubquery is an array of the only column of all rows.
+	// ArraySubquery yields an array of the only column of all rows.
 	ArraySubquery
 )
 
@@ -26,21 +27,20 @@ func (k SubqueryKind) String() string {
 	return [...]string{"", "value", "exists", "any", "all", "array"}[k%6]
 }
 
-// Subquery is the query behind an expr.Subquery, which names it by its place in
-// Plan.Subqueries. It is run when the expression is evaluated, and not before; one that knows
-// nothing of the outer row is run once for an execution.
+// Subquery is the plan of an expr.Subquery, which refers to it by its index in Plan.Subqueries. It runs lazily,
+// when the expression is evaluated. An uncorrelated subquery runs at most once in each execution.
 type Subquery struct {
 	Kind  SubqueryKind
-	Stage Stage // nil where no expression names it any more
-	// Params are the parameters that the expression's arguments are the values of, in their
-	// order. Stage reads the first Outer of them. The others are read by Test alone: x in
-	// x IN (SELECT ...).
+	Stage Stage // nil if no expression refers to it any more
+	// Params are the parameters that receive the expression's arguments, in order. Stage reads the first Outer of
+	// them. Only Test reads the others, such as x in x IN (SELECT ...).
 	Params []int
 	Outer  int
-	// Repeatable says that it has the same value again for the same arguments.
+	// Deterministic means that the same arguments always produce the same value.
 	Repeatable bool
-	// KeepsLast says that it is not run again while the arguments stay the same: several expressions take fields of its value.
+	// KeepsLast reuses the last result for as long as the arguments stay the same. It is set if several expressions
+	// extract fields from the result.
 	KeepsLast bool
-	// Test is the condition of Any and All, over a row of Stage.
+	// Test is the condition of ANY or ALL. It refers to a row of Stage.
 	Test expr.Expr
 }

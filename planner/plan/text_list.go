@@ -17,11 +17,10 @@ func plural(n int, what string) string {
 	return strconv.Itoa(n) + " " + what + "s"
 }
 
-// maxShown is the expr.Size from which on a constant is left to expr.Excerpt.
+// maxShown is the expr.Size above which a constant is abbreviated by expr.Excerpt.
 const maxShown = 1 << 10
 
-// show writes an expression; a constant that stands alone is written without its
-// type.
+// formatExpr formats an expression for EXPLAIN. A bare constant is shown without its type.
 func show(x expr.Expr) string {
 	c, ok := x.(*expr.Const)
 	if !ok || expr.Size(c) > maxShown {
@@ -40,7 +39,7 @@ func show(x expr.Expr) string {
 	return expr.QuoteLiteral(text)
 }
 
-// maxListed bounds the expressions of a list that are shown.
+// maxListed limits how many expressions of a list are shown.
 const maxListed = 20
 
 func exprList(list []expr.Expr) string { return strings.Join(listed(list), ", ") }
@@ -75,7 +74,7 @@ func orderList(order []command.Order, input Stage) string {
 	return strings.Join(parts, ", ")
 }
 
-// label names a column of a stage's rows.
+// columnLabel returns the text that EXPLAIN shows for an output column of a stage.
 func label(s Stage, column int) string {
 	switch s := s.(type) {
 	case *Scan:

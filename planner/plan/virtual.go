@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// VirtualKind names a table in schema ssmr.
+// VirtualKind identifies a VirtualTable.
 type VirtualKind uint8
 
 // The tables in schema ssmr.
@@ -26,13 +26,13 @@ const (
 	GroupsTable
 	JobsTable
 	StatementsTable
-	// CatalogRelation is any of pg_catalog or information_schema (see package pgcatalog).
+	// CatalogRelation is any relation in pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
 	SequenceRelation
 )
 
-// SequenceTable is a sequence as SELECT reads it: one row that tells where it stands.
+// SequenceTable returns the relation that SELECT reads for a sequence. It has one row with the sequence's position.
 func SequenceTable(d *catalog.Definition) *VirtualTable {
 	return &VirtualTable{Kind: SequenceRelation, Name: d.Name, Sequence: d.OID, Columns: []VirtualColumn{
 		{Name: "last_value", Type: datum.Int8}, {Name: "log_cnt", Type: datum.Int8}, {Name: "is_called", Type: datum.Bool},
@@ -47,39 +47,39 @@ const VirtualSchema = "ssmr"
 var virtualTables = map[string]*VirtualTable{
 	"nodes": {Kind: NodesTable, Schema: VirtualSchema, Name: "nodes", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},
-		{Name: "address", Type: datum.Text},        // of the cluster port
-		{Name: "alive", Type: datum.Bool},          // as seen from the node that answers
-		{Name: "self", Type: datum.Bool},           // whether this is the node that answers
+		{Name: "address", Type: datum.Text},        // address of the cluster port
+		{Name: "alive", Type: datum.Bool},          // as seen from the queried node
+		{Name: "self", Type: datum.Bool},           // whether this is the queried node
 		{Name: "replicas", Type: datum.Int4},       // partitions that it holds a replica of
 		{Name: "leads", Type: datum.Int4},          // partitions that it leads
 		{Name: "leads_oracle", Type: datum.Bool},   //
-		{Name: "version", Type: datum.Text},        // of ssmr
-		{Name: "started", Type: datum.TimestampTZ}, // NULL where unknown
+		{Name: "version", Type: datum.Text},        // ssmr version
+		{Name: "started", Type: datum.TimestampTZ}, // NULL if unknown
 	}},
 	"partitions": {Kind: PartitionsTable, Schema: VirtualSchema, Name: "partitions", Columns: []VirtualColumn{
 		{Name: "partition", Type: datum.Int4},
 		{Name: "leader", Type: datum.Text},        // NULL during an election
 		{Name: "replicas", Type: datum.TextArray}, // names of nodes
 		{Name: "slots", Type: datum.Int4},         // slots of the static placement that it owns
-		{Name: "objects", Type: datum.Int8},       // NULL where the leader could not be asked
+		{Name: "objects", Type: datum.Int8},       // NULL if the leader could not be reached
 		{Name: "bytes", Type: datum.Int8},
 		{Name: "commands_per_second", Type: datum.Float8},
 		{Name: "applied", Type: datum.Int8},   // index of the last log entry that its leader applied
-		{Name: "labels", Type: datum.Text},    // "disk=ssd, region=eu"; NULL: none
-		{Name: "capacity", Type: datum.Int8},  // in bytes; NULL: no bound
-		{Name: "accepting", Type: datum.Bool}, // objects that are new, or move
+		{Name: "labels", Type: datum.Text},    // "disk=ssd, region=eu"; NULL if none
+		{Name: "capacity", Type: datum.Int8},  // in bytes; NULL if unlimited
+		{Name: "accepting", Type: datum.Bool}, // whether it accepts new or moved objects
 		{Name: "raft_group", Type: datum.Int4},
 	}},
 	"tables": {Kind: TablesTable, Schema: VirtualSchema, Name: "tables", Columns: []VirtualColumn{
 		{Name: "name", Type: datum.Text},
 		{Name: "id", Type: datum.Int8},
-		{Name: "version", Type: datum.Int8}, // of the schema
+		{Name: "version", Type: datum.Int8}, // descriptor version
 		{Name: "columns", Type: datum.Int4}, // without hidden and dropped ones
 		{Name: "key", Type: datum.TextArray},
-		{Name: "placement", Type: datum.Text}, // the policy's name
+		{Name: "placement", Type: datum.Text}, // name of the placement policy
 		{Name: "options", Type: datum.JSONB},
-		{Name: "static", Type: datum.Bool},  // home follows from the key alone
-		{Name: "objects", Type: datum.Int8}, // NULL where a leader could not be asked
+		{Name: "static", Type: datum.Bool},  // the key alone determines the home partition
+		{Name: "objects", Type: datum.Int8}, // NULL if a leader could not be reached
 		{Name: "bytes", Type: datum.Int8},
 		{Name: "schema", Type: datum.Text},
 	}},
@@ -94,35 +94,35 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "started", Type: datum.TimestampTZ},
 		{Name: "finished", Type: datum.TimestampTZ},
 		{Name: "error", Type: datum.Text},
-		{Name: "schema", Type: datum.Text}, // of the table
+		{Name: "schema", Type: datum.Text}, // the table's schema
 	}},
 	"policies": {Kind: PoliciesTable, Schema: VirtualSchema, Name: "policies", Columns: []VirtualColumn{
-		{Name: "node", Type: datum.Text}, // that the row is about: each runs its own copy
+		{Name: "node", Type: datum.Text}, // each node runs its own copy of a policy
 		{Name: "name", Type: datum.Text},
 		{Name: "kind", Type: datum.Text}, // builtin, plugin
 		{Name: "static", Type: datum.Bool},
 		{Name: "tables", Type: datum.Int4},  // tables that use it
-		{Name: "program", Type: datum.Text}, // NULL where it is built in
-		{Name: "version", Type: datum.Text}, // as the policy says itself
-		{Name: "sha256", Type: datum.Text},  // of the program, hexadecimal
+		{Name: "program", Type: datum.Text}, // plugin name; NULL for a built-in policy
+		{Name: "version", Type: datum.Text}, // as reported by the policy
+		{Name: "sha256", Type: datum.Text},  // hash of the plugin, in hexadecimal
 		{Name: "state", Type: datum.Text},   // ready, starting, failed
 		{Name: "error", Type: datum.Text},
-		{Name: "pid", Type: datum.Int4}, // NULL where it does not run
+		{Name: "pid", Type: datum.Int4}, // NULL if the plugin is not running
 		{Name: "calls", Type: datum.Int8},
-		{Name: "errors", Type: datum.Int8},     // calls without an answer in time, or with a wrong one
-		{Name: "fall_backs", Type: datum.Int8}, // objects that a table's fall-back has placed
+		{Name: "errors", Type: datum.Int8},     // calls that timed out or returned an invalid result
+		{Name: "fall_backs", Type: datum.Int8}, // objects placed by a table's fallback policy
 		{Name: "restarts", Type: datum.Int8},
-		{Name: "mean_latency", Type: datum.Float8}, // of calls, in milliseconds
+		{Name: "mean_latency", Type: datum.Float8}, // call latency in milliseconds
 		{Name: "max_latency", Type: datum.Float8},
 	}},
 	"jobs": {Kind: JobsTable, Schema: VirtualSchema, Name: "jobs", Columns: []VirtualColumn{
 		{Name: "job", Type: datum.Text},  // CREATE INDEX, ADD CONSTRAINT
-		{Name: "name", Type: datum.Text}, // of the index, or the constraint
+		{Name: "name", Type: datum.Text}, // name of the index or constraint
 		{Name: "table_name", Type: datum.Text},
 		{Name: "schema", Type: datum.Text},
 		{Name: "partitions", Type: datum.Int4},
-		{Name: "partitions_done", Type: datum.Int4}, // NULL where rows are not looked at partition by partition
-		{Name: "pid", Type: datum.Int4},             // of the session that waits for it; NULL: there is none
+		{Name: "partitions_done", Type: datum.Int4}, // NULL if the job does not run partition by partition
+		{Name: "pid", Type: datum.Int4},             // the session that waits for the job; NULL if none
 	}},
 	"cache": {Kind: CacheTable, Schema: VirtualSchema, Name: "cache", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},
@@ -139,51 +139,51 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "partition", Type: datum.Int4}, // 0 is the oracle
 		{Name: "node", Type: datum.Text},
 		{Name: "leads", Type: datum.Bool},
-		{Name: "applied", Type: datum.Int8},  // index of the log that the checksum is of; NULL where the replica did not answer
-		{Name: "checksum", Type: datum.Text}, // hexadecimal, of all that the replica holds, computed on demand
-		{Name: "error", Type: datum.Text},    // why the replica has stopped; NULL where it has not
-		{Name: "bytes", Type: datum.Int8},    // of all that the replica holds; NULL as the checksum
+		{Name: "applied", Type: datum.Int8},  // log index of the checksum; NULL if the replica did not respond
+		{Name: "checksum", Type: datum.Text}, // of all the replica's data, in hexadecimal; computed on demand
+		{Name: "error", Type: datum.Text},    // why the replica stopped; NULL if it is running
+		{Name: "bytes", Type: datum.Int8},    // size of the replica's data; NULL if checksum is NULL
 	}},
 	"transactions": {Kind: TransactionsTable, Schema: VirtualSchema, Name: "transactions", Columns: []VirtualColumn{
 		{Name: "transaction", Type: datum.Text},       // node/incarnation/sequence
-		{Name: "partition", Type: datum.Int4},         // that tells of it
+		{Name: "partition", Type: datum.Int4},         // the partition that reports the transaction
 		{Name: "state", Type: datum.Text},             // preparing, prepared, committed, aborted, locking, waiting
-		{Name: "coordinator", Type: datum.Text},       // the node that it began on
+		{Name: "coordinator", Type: datum.Text},       // the node on which it began
 		{Name: "participants", Type: datum.Int4Array}, // NULL for a session's locks
-		{Name: "age", Type: datum.Interval},           // since the partition's leader knows it; NULL where unknown
-		{Name: "waits_for", Type: datum.TextArray},    // transactions
+		{Name: "age", Type: datum.Interval},           // time since the partition's leader learned of it; NULL if unknown
+		{Name: "waits_for", Type: datum.TextArray},    // transaction ids
 	}},
 	"locks": {Kind: LocksTable, Schema: VirtualSchema, Name: "locks", Guarded: true, Columns: []VirtualColumn{
 		{Name: "partition", Type: datum.Int4},
 		{Name: "table_name", Type: datum.Text},
-		{Name: "key", Type: datum.Text},         // of an object, or a range of keys; NULL: the whole table
+		{Name: "key", Type: datum.Text},         // an object's key or a key range; NULL for the whole table
 		{Name: "mode", Type: datum.Text},        // shared, update, exclusive
-		{Name: "transaction", Type: datum.Text}, // NULL: a statement of its own
-		{Name: "granted", Type: datum.Bool},     // or waited for
-		{Name: "schema", Type: datum.Text},      // of the table
+		{Name: "transaction", Type: datum.Text}, // NULL for a statement outside a transaction
+		{Name: "granted", Type: datum.Bool},     // false while the lock is being waited for
+		{Name: "schema", Type: datum.Text},      // the table's schema
 	}},
 	"groups": {Kind: GroupsTable, Schema: VirtualSchema, Name: "groups", Guarded: true, Columns: []VirtualColumn{
-		{Name: "name", Type: datum.Text}, // of the groups, which MOVE GROUP takes
+		{Name: "name", Type: datum.Text}, // the placement group name that MOVE GROUP takes
 		{Name: "key", Type: datum.Text},  // the values of the group's columns
 		{Name: "partition", Type: datum.Int4},
-		{Name: "since", Type: datum.TimestampTZ}, // NULL where it is at the home of its key, and was never moved
-		{Name: "objects", Type: datum.Int8},      // NULL where it would take too long to count them
+		{Name: "since", Type: datum.TimestampTZ}, // NULL if it is in its home partition and was never moved
+		{Name: "objects", Type: datum.Int8},      // NULL if counting would take too long
 		{Name: "bytes", Type: datum.Int8},
 		{Name: "commands_per_second", Type: datum.Float8},
 		{Name: "pinned", Type: datum.Bool},
-		{Name: "reason", Type: datum.Text}, // why it is there, as its policy says
+		{Name: "reason", Type: datum.Text}, // the policy's reason for the placement
 		{Name: "schema", Type: datum.Text},
 	}},
 	"statements": {Kind: StatementsTable, Schema: VirtualSchema, Name: "statements", Columns: []VirtualColumn{
 		{Name: "query", Type: datum.Text},             // with $n for constants
-		{Name: "calls", Type: datum.Int8},             // that have succeeded, on the node that answers
+		{Name: "calls", Type: datum.Int8},             // successful calls on the queried node
 		{Name: "total_exec_time", Type: datum.Float8}, // in milliseconds
 		{Name: "mean_exec_time", Type: datum.Float8},
 		{Name: "max_exec_time", Type: datum.Float8},
 		{Name: "rows", Type: datum.Int8},       // returned or changed, by all calls
-		{Name: "partitions", Type: datum.Int8}, // that each call has asked, added up
-		{Name: "rounds", Type: datum.Int8},     // added up, too
-		{Name: "role", Type: datum.Text},       // NULL where it has been dropped
+		{Name: "partitions", Type: datum.Int8}, // partitions contacted, summed over all calls
+		{Name: "rounds", Type: datum.Int8},     // round trips, summed over all calls
+		{Name: "role", Type: datum.Text},       // NULL if the role has been dropped
 		{Name: "database", Type: datum.Text},
 		{Name: "queryid", Type: datum.Int8}, // the same on all nodes
 	}},
@@ -194,8 +194,8 @@ var virtualTables = map[string]*VirtualTable{
 	}},
 }
 
-// VirtualTables are the names of the tables of schema ssmr, ascending.
+// VirtualTables returns the names of the tables in schema ssmr, in ascending order.
 func VirtualTables() []string { return slices.Sorted(maps.Keys(virtualTables)) }
 
-// LookupVirtual looks a table of schema ssmr up; nil if there is none of that name.
+// LookupVirtual returns the table with the given name in schema ssmr, or nil if there is none.
 func LookupVirtual(name string) *VirtualTable { return virtualTables[name] }

@@ -5,9 +5,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// Window computes window functions of one window. The input comes sorted by the columns of
-// Partition, then by Order. Its rows are those of the input, each with the values of the
-// functions behind.
+// Window computes the window functions that share one window definition. Its input must be sorted by the Partition
+// columns and then by Order. Each output row is an input row followed by the functions' values.
 type Window struct {
 	Input     Stage
 	Partition []int
@@ -15,27 +14,27 @@ type Window struct {
 	Functions []WindowFunction
 }
 
-// WindowFunction is an aggregate over the frame of a row, or else a window function by name.
+// WindowFunction is either an aggregate over each row's frame or a call of a built-in window function.
 type WindowFunction struct {
 	Aggregate *expr.Aggregate
 	Call      *expr.WindowCall
 	Frame     Frame
 }
 
-// FrameMode says what the offsets of a frame count.
+// FrameMode is the unit of a frame's offsets: ROWS, RANGE or GROUPS.
 type FrameMode uint8
 
-// The modes.
+// The frame modes.
 const (
 	RowsFrame FrameMode = iota + 1
 	RangeFrame
 	GroupsFrame
 )
 
-// BoundKind is where a frame begins or ends.
+// BoundKind is the kind of a frame's start or end.
 type BoundKind uint8
 
-// The kinds of bounds, in the order in which they may stand in a frame.
+// The kinds of frame bounds, from earliest to latest.
 const (
 	UnboundedPreceding BoundKind = iota + 1
 	OffsetPreceding
@@ -47,17 +46,17 @@ const (
 // FrameBound is one end of a frame.
 type FrameBound struct {
 	Kind   BoundKind
-	Offset expr.Expr // over parameters; nil but for the two kinds that have one
-	// Within, with an offset of RANGE, is over a row of three: a value of the column that the
-	// window is ordered by, that of the current row, and the offset. It is whether the value is not
-	// beyond this end of the frame.
+	Offset expr.Expr // set only for OffsetPreceding and OffsetFollowing; may use parameters
+	// Within is set for a RANGE bound with an offset. It is evaluated on a row of three values: a candidate's ORDER
+	// BY value, the current row's ORDER BY value, and the offset. It is true if the candidate does not lie beyond
+	// this end of the frame.
 	Within expr.Expr
 }
 
-// Exclusion is what a frame leaves out of the rows around the current one.
+// FrameExclusion is a frame's EXCLUDE clause.
 type Exclusion uint8
 
-// The exclusions.
+// The frame exclusions.
 const (
 	ExcludeNothing Exclusion = iota
 	ExcludeCurrentRow
@@ -65,7 +64,7 @@ const (
 	ExcludeTies
 )
 
-// Frame is the part of a partition that a function is computed over.
+// Frame defines the rows of a window partition that a function is computed over.
 type Frame struct {
 	Mode       FrameMode
 	Start, End FrameBound
@@ -77,7 +76,7 @@ func (s *Window) Width() int { return s.Input.Width() + len(s.Functions) }
 
 func (*Window) stage() {}
 
-// String writes a frame as SQL.
+// String formats the frame as SQL.
 func (f *Frame) String() string {
 	s := [...]string{"", "ROWS", "RANGE", "GROUPS"}[f.Mode%4] + " BETWEEN " + f.Start.text() + " AND " + f.End.text()
 	return s + [...]string{"", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"}[f.Exclude%4]

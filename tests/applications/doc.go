@@ -1,4 +1,4 @@
-// Package applications holds that programs which others have written for PostgreSQL run on ssmr as they
-// come: each makes its tables and is used for a while, on one node, and on three of which one is lost
-// meanwhile. Programs that are not installed are skipped; .ci/run installs them.
+// Package applications tests that third-party applications written for PostgreSQL run unmodified on ssmr. Each
+// application creates its tables and is then exercised for a while, on a single node and on a three-node cluster
+// that loses a node during the test. Applications that are not installed are skipped; .ci/run installs them.
 package applications

@@ -7,17 +7,18 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// comparison runs scripts against PostgreSQL, or another version of ssmr, and ssmr in turns.
+// comparison runs scripts alternately against a baseline and against ssmr. The baseline is PostgreSQL or another
+// version of ssmr.
 type comparison struct {
 	r       *reporter
 	o       options
-	systems []system // what is compared with, ssmr
-	// pooled is PostgreSQL behind pgbouncer, as those run it who have many clients; without a
-	// host where pgbouncer is not installed.
+	systems []system // the baseline, then ssmr
+	// pooled is PostgreSQL behind pgbouncer, the usual setup for many clients. Its host is empty if pgbouncer is
+	// not in use.
 	pooled system
 }
 
-// From manyClients on PostgreSQL is also measured with a pool of poolSize connections.
+// With manyClients or more clients, PostgreSQL is also measured behind a pool of poolSize connections.
 const (
 	manyClients = 64
 	poolSize    = 16
@@ -30,7 +31,7 @@ func (c *comparison) usePgbouncer(pg system) {
 		}
 		c.pooled = system{name: "pgbouncer", host: harness.StartPgbouncer(c.r, pg.host, poolSize), user: pg.user, database: pg.database, protocol: pg.protocol}
 		if c.pooled.protocol == "prepared" {
-			c.pooled.protocol = "extended" // a connection of the pool does not know what was prepared on another
+			c.pooled.protocol = "extended" // prepared statements do not carry over between pooled connections
 		}
 		if c.pooled.host == "" {
 			c.r.Logf("pgbouncer is not installed: PostgreSQL is measured without it (Debian: apt-get install pgbouncer)")
@@ -41,11 +42,11 @@ func (c *comparison) usePgbouncer(pg system) {
 
 func (c *comparison) head() {
 	fmt.Printf("%-10s %8s %12s %12s %12s %8s %12s %10s %10s %10s %10s %10s %8s %8s %10s %10s\n", "traffic", "clients", c.systems[0].name+" tps", "pooled tps", "ssmr tps",
-		"ratio", "of rounds", "to pooled", "its ms", "ssmr ms", "its CPU ms", "ssmr CPU", "ratio", "retries", "its fail %", "ssmr fail %")
+		"ratio", "ratio range", "vs pooled", "its ms", "ssmr ms", "base CPU", "ssmr CPU", "ratio", "retries", "base fail%", "ssmr fail %")
 }
 
-// run prints a line for each number of clients. It has the means of the rounds, and the least and the most of their ratios: where the
-// machine's speed changes from second to second, many short rounds tell more than a few long ones.
+// run prints one line per client count, with the means over all rounds and the range of the per-round ratios. If
+// the machine's speed fluctuates, many short rounds are more informative than a few long ones.
 func (c *comparison) run(sc script) {
 	for _, n := range c.o.clients {
 		systems := c.systems
@@ -74,7 +75,7 @@ func (c *comparison) run(sc script) {
 	}
 }
 
-// mean is the result of rounds of one length, taken as one.
+// mean combines the results of equally long rounds. Per-transaction values are weighted by throughput.
 func mean(rounds []result) (m result) {
 	total := 0.0
 	for _, r := range rounds {

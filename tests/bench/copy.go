@@ -11,16 +11,16 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// copied is the number of rows that COPY brings in, and takes out.
+// copyRows is the number of rows that the COPY benchmark loads and dumps.
 const copied = 1_000_000
 
-// runCopy measures COPY of rows of about 100 bytes into an empty table, and out of it again.
+// runCopy measures COPY FROM into an empty table and COPY TO from that table, with rows of about 100 bytes.
 func runCopy(r *reporter, o options) {
 	systems := []system{
 		startPostgres(r, o),
 		startCluster(r, o, ""),
 	}
-	prepare(r, systems[1:]) // the client is at the leader, as PostgreSQL's is at its primary
+	prepare(r, systems[1:]) // moves leadership to the client's node, to match PostgreSQL's primary
 	var data bytes.Buffer
 	payload := strings.Repeat("x", 76)
 	for i := range copied {
@@ -48,10 +48,12 @@ func runCopy(r *reporter, o options) {
 	}
 }
 
-// copySteps are what is measured. Right behind COPY FROM partitions are still putting the rows in their places.
+// copySteps names the measurements. COPY TO is measured twice, because right after COPY FROM the partitions are
+// still applying the bulk load.
 var copySteps = [...]string{"in", "out", "out later"}
 
-// copyBoth copies data into a new table, and all rows out of it: at once, and when they can be read by their keys.
+// copyInAndOut copies data into a new table. It then copies all rows out twice: immediately, and again once the
+// rows can be read by key.
 func copyBoth(s system, data []byte) (took [len(copySteps)]time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
@@ -73,7 +75,7 @@ func copyBoth(s system, data []byte) (took [len(copySteps)]time.Duration, err er
 	if took[1], err = copyOut(ctx, conn); err != nil {
 		return took, err
 	}
-	for id := range 64 { // some are in each partition
+	for id := range 64 { // enough keys to reach every partition
 		if _, err := conn.Exec(ctx, fmt.Sprintf("SELECT n FROM bench_copy WHERE id = %d", id)).ReadAll(); err != nil {
 			return took, err
 		}
@@ -86,7 +88,7 @@ func copyOut(ctx context.Context, conn *pgconn.PgConn) (time.Duration, error) {
 	begun := time.Now()
 	tag, err := conn.CopyTo(ctx, io.Discard, "COPY bench_copy TO STDOUT")
 	if err == nil && tag.RowsAffected() != copied {
-		err = fmt.Errorf("COPY TO gave %d rows", tag.RowsAffected())
+		err = fmt.Errorf("COPY TO returned %d rows", tag.RowsAffected())
 	}
 	return time.Since(begun), err
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// runEncrypted measures point reads with TLS to the client, and without.
+// runTLS measures point reads with and without TLS on the client connection.
 func runEncrypted(r *reporter, o options) {
 	dir := harness.Certificates(r, []string{"n1", "n2", "n3"}, nil)
 	pg := startPostgres(r, o)

@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// A large room moves while it is written to, and while others are read and written.
+// In this benchmark a large chat room moves while clients write to it and other clients use the remaining rooms.
 const (
 	messageBytes = 1000
 	otherRooms   = 400
@@ -26,36 +26,38 @@ const (
 	groupWriters = 2
 )
 
-// groupMove measures what others notice while a group of some megabytes moves, and how long its own writers stop.
+// groupMoveBench measures the impact of moving a placement group of several megabytes: how much other clients slow
+// down, and how long writes to the placement group stall.
 type groupMove struct {
 	r     *reporter
 	o     options
 	nodes []system
-	phase atomic.Int32 // of still, moving and stillAgain
+	phase atomic.Int32 // beforeMove, duringMove or afterMove
 	done  [phases]atomic.Int64
 
-	mu     sync.Mutex              // guards what follows
-	waits  [phases][]time.Duration // of writes to the group
-	writes stops                   // to the group
-	others stops                   // where these are as long, the machine has stopped, or all of the cluster
-	disk   stops                   // of a file that is synced beside the cluster
+	mu     sync.Mutex              // guards the fields below
+	waits  [phases][]time.Duration // latencies of writes to the moving room
+	writes stops                   // stalls of writes to the moving room
+	others stops                   // stalls of other clients; long ones mean that the machine or cluster stalled
+	disk   stops                   // stalls of a reference file that is synced outside the cluster
 }
 
-// stops are the longest times in which nothing was answered.
+// stallTracker records stalls, which are periods in which no request completed.
 type stops struct {
 	last    time.Time
 	longest [phases]time.Duration
-	long    []stop // those of longStop and more
+	long    []stop // stalls of at least minRecordedStall
 }
 
 type stop struct{ from, to time.Time }
 
 func (s stop) length() time.Duration { return s.to.Sub(s.from) }
 
-// Stops are kept from longStop on, and printed one by one from toldStop on.
+// A stall is recorded if it lasts at least minRecordedStall, and printed individually if it lasts at least
+// minPrintedStall.
 const longStop, toldStop = 5 * time.Millisecond, 70 * time.Millisecond
 
-// within is the longest part that a stop has of another one.
+// longestOverlap returns the longest overlap between a recorded stall and other.
 func (s *stops) within(other stop) (longest time.Duration) {
 	for _, p := range s.long {
 		longest = max(longest, min(p.length(), other.length(), p.to.Sub(other.from), other.to.Sub(p.from)))
@@ -63,7 +65,7 @@ func (s *stops) within(other stop) (longest time.Duration) {
 	return longest
 }
 
-// around is the longest stop that reaches into the second before a moment, or the one behind.
+// longestNear returns the length of the longest stall that comes within one second of at.
 func (s *stops) around(at time.Time) (longest time.Duration) {
 	for _, p := range s.long {
 		if p.to.After(at.Add(-time.Second)) && p.from.Before(at.Add(time.Second)) {
@@ -99,9 +101,9 @@ func runGroupMove(r *reporter, o options) {
 	conn := m.connect(ctx, 0)
 	defer conn.Close(ctx)
 	m.load(ctx, conn)
-	fmt.Printf("\n# a group moves to another partition and back; %d clients write to it, %d read and write others; %d nodes, %d Raft groups\n",
+	fmt.Printf("\n# a placement group moves between partitions; %d clients write to it, %d read and write other groups; %d nodes, %d Raft groups\n",
 		groupWriters, otherClients, o.nodes, o.groups)
-	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s %10s %14s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'", "disk's", "at the switch")
+	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s %10s %14s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "vs no move", "p99 ms", "still's", "no write for ms", "still's", "others'", "disk's", "at the switch")
 	for range o.rounds {
 		m.round(ctx, conn)
 	}
@@ -118,7 +120,7 @@ func (m *groupMove) connect(ctx context.Context, node int) *pgx.Conn {
 func (m *groupMove) load(ctx context.Context, conn *pgx.Conn) {
 	m.exec(ctx, conn, "CREATE TABLE chat (room integer, id bigserial, body text NOT NULL, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	m.exec(ctx, conn, fmt.Sprintf("INSERT INTO chat (room, body) SELECT g, 'x' FROM generate_series(1, %d) g, generate_series(1, 20)", otherRooms))
-	m.r.Logf("loading a group of %d MB", m.o.size)
+	m.r.Logf("loading a placement group of %d MB", m.o.size)
 	for range m.o.size {
 		m.exec(ctx, conn, fmt.Sprintf("INSERT INTO chat (room, body) SELECT 0, '%s' FROM generate_series(1, %d)", strings.Repeat("x", messageBytes), 1_000_000/messageBytes))
 	}
@@ -130,11 +132,11 @@ func (m *groupMove) exec(ctx context.Context, conn *pgx.Conn, sql string) {
 	}
 }
 
-// round moves the group once, and prints a line.
+// round moves the placement group once and prints one line of results.
 func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	var from, to int
 	err := conn.QueryRow(ctx, "SELECT _partition FROM chat WHERE room = 0 LIMIT 1").Scan(&from)
-	if err == nil { // led by another Raft group, if there are several
+	if err == nil { // prefer a destination in another Raft group
 		err = conn.QueryRow(ctx, `SELECT partition FROM ssmr.partitions WHERE partition <> $1
 			ORDER BY raft_group = (SELECT raft_group FROM ssmr.partitions WHERE partition = $1), partition LIMIT 1`, from).Scan(&to)
 	}
@@ -151,7 +153,7 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 		running.Go(func() { m.write(clients, i) })
 	}
 	running.Go(func() { m.syncFile(clients) })
-	time.Sleep(pauseBeforeRun) // caches and leaders come to where they are needed
+	time.Sleep(pauseBeforeRun) // let caches fill and leadership follow the clients
 	m.forget()
 	var took [phases]time.Duration
 	began := time.Now()
@@ -182,13 +184,14 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 		milliseconds(m.others.longest[moving]), milliseconds(m.disk.longest[moving]), milliseconds(m.writes.around(arrived)))
 	for _, s := range m.writes.long {
 		if s.length() >= toldStop {
-			fmt.Printf("# no write for %.0f ms, %.1f s from the switch; for %.0f ms of these the file beside the cluster was not synced either\n",
+			fmt.Printf("# writes stalled for %.0f ms, %.1f s from the switchover; syncs of the reference file also stalled for %.0f ms of that time\n",
 				milliseconds(s.length()), s.from.Sub(arrived).Seconds(), milliseconds(m.disk.within(s)))
 		}
 	}
 }
 
-// awaitDiscard waits until the source has removed the rows that were left there, which is part of what a move costs.
+// awaitDiscard waits until the source partition has removed its copy of the rows, which counts toward the cost of
+// the move.
 func (m *groupMove) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
 	for discarding := true; discarding; time.Sleep(100 * time.Millisecond) {
 		if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM ssmr.moves WHERE state = 'discarding')").Scan(&discarding); err != nil {
@@ -197,7 +200,7 @@ func (m *groupMove) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
 	}
 }
 
-// forget begins the measurement.
+// resetStats discards the statistics collected so far and starts the measurement.
 func (m *groupMove) forget() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -209,7 +212,7 @@ func (m *groupMove) forget() {
 	m.others, m.disk = m.writes, m.writes
 }
 
-// quantile of sorted times, in milliseconds.
+// quantile returns the q-quantile of sorted durations, in milliseconds.
 func quantile(sorted []time.Duration, q float64) float64 {
 	if len(sorted) == 0 {
 		return 0
@@ -219,7 +222,7 @@ func quantile(sorted []time.Duration, q float64) float64 {
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// other reads the last messages of rooms that stay, and posts to them.
+// runOtherClient reads the latest messages of rooms that do not move, and posts to those rooms.
 func (m *groupMove) other(ctx context.Context, client int) {
 	conn := m.connect(ctx, client)
 	defer conn.Close(context.Background())
@@ -240,7 +243,7 @@ func (m *groupMove) other(ctx context.Context, client int) {
 	}
 }
 
-// write posts to the group that moves, and changes messages of it.
+// runGroupWriter inserts and updates messages in the moving room.
 func (m *groupMove) write(ctx context.Context, client int) {
 	conn := m.connect(ctx, client)
 	defer conn.Close(context.Background())
@@ -263,7 +266,8 @@ func (m *groupMove) write(ctx context.Context, client int) {
 	}
 }
 
-// syncFile syncs a file again and again. For as long as that stops, no write can be answered.
+// syncFile repeatedly syncs a reference file to detect stalls of the disk. No write can be acknowledged during such
+// a stall.
 func (m *groupMove) syncFile(ctx context.Context) {
 	f, err := os.OpenFile(filepath.Join(m.r.TempDir(), "synced"), os.O_CREATE|os.O_WRONLY|syscall.O_DSYNC, 0o644)
 	m.failed(ctx, err)
@@ -277,7 +281,7 @@ func (m *groupMove) syncFile(ctx context.Context) {
 	}
 }
 
-// answered notes when a write to the group was answered, and how long that took.
+// recordWrite records the completion time and latency of a write to the moving room.
 func (m *groupMove) answered(phase int32, at time.Time, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,7 +15,7 @@ const (
 	builtRows    = 1_000_000
 )
 
-// indexes prints what one local index costs inserts, and updates of another column.
+// indexes prints the overhead of one local index on inserts and on updates of a column that is not indexed.
 func (p *placements) indexes() {
 	tables := []string{"without_index", "with_index"}
 	for _, t := range tables {
@@ -23,7 +23,7 @@ func (p *placements) indexes() {
 		p.exec(fmt.Sprintf("INSERT INTO %s (k, n, payload) SELECT g * 7919 %% %d, 0, repeat('x', 100) FROM generate_series(1, %[2]d) g", t, rows))
 	}
 	p.exec("CREATE INDEX ON with_index (k)")
-	fmt.Printf("\n# one local index of random values, one run of %d nodes, %s a measurement, mean of %d\n", p.options.nodes, p.options.time, p.options.rounds)
+	fmt.Printf("\n# one local index on random values, one cluster of %d nodes, %s per measurement, mean of %d\n", p.options.nodes, p.options.time, p.options.rounds)
 	fmt.Printf("%-8s %8s %12s %12s %8s\n", "traffic", "clients", "tps without", "tps with", "ratio")
 	for n, sc := range []script{
 		{name: "update", text: "\\set id random(1, 100000)\nUPDATE $table SET n = n + 1 WHERE id = :id;\n"},
@@ -33,8 +33,8 @@ func (p *placements) indexes() {
 			return pgbench(p.reporter, p.system, script{name: sc.name, text: strings.ReplaceAll(sc.text, "$table", table)}, clients, length)
 		}
 		for _, t := range tables {
-			if n == 0 { // leadership comes, and the caches are filled
-				_, _ = run(t, 16, comeTime) // it fails again below
+			if n == 0 { // warm up: move leadership and fill the caches
+				_, _ = run(t, 16, comeTime) // an error would recur below
 			}
 		}
 		for _, clients := range p.options.clients {
@@ -44,7 +44,8 @@ func (p *placements) indexes() {
 	}
 }
 
-// runIndexBuilds prints how long it takes to build indexes in small servers, and what is left meanwhile of the traffic on the table.
+// runIndexBuilds prints how long index builds take on servers with little memory, and the throughput of concurrent
+// traffic on the table.
 func runIndexBuilds(r *reporter, o options) {
 	s := startCluster(r, o, "", "--limits-memory", "512MiB")
 	exec := func(sql string) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Orders and their lines are joined: those of one tenant, and all.
+// Sizes for the join benchmark, which joins orders with their lines for one tenant and for all tenants.
 const (
 	joinTenants      = 1000
 	ordersPerTenant  = 100
@@ -19,7 +19,7 @@ var joinPlacements = []struct{ suffix, with string }{
 	{"group", "placement = 'least_loaded', 'placement.group' = 'tenant', 'placement.group_name' = 'tenants'"},
 }
 
-// joins prints what it gains that tables which are joined live together.
+// joins prints the speedup from colocating the joined tables.
 func (p *placements) joins() {
 	names := make([]string, len(joinPlacements))
 	for i, placement := range joinPlacements {
@@ -34,9 +34,9 @@ func (p *placements) joins() {
 		}
 		p.exec("ANALYZE orders_" + names[i] + ", line_" + names[i])
 	}
-	fmt.Printf("\n# %d orders and %d lines of %d tenants are joined, one run of %d nodes, %s a measurement, mean of %d\n",
+	fmt.Printf("\n# join of %d orders and %d lines of %d tenants, one cluster of %d nodes, %s per measurement, mean of %d\n",
 		joinTenants*ordersPerTenant, joinTenants*ordersPerTenant*linesPerOrder, joinTenants, p.options.nodes, p.options.time, p.options.rounds)
-	fmt.Printf("%-12s %8s %-8s %10s %8s %10s\n", "of", "clients", "table", "tps", "of hash", "ms")
+	fmt.Printf("%-12s %8s %-8s %10s %8s %10s\n", "of", "clients", "table", "tps", "vs hash", "ms")
 	show := func(of string, clients int, means []result) {
 		for i, b := range means {
 			fmt.Printf("%-12s %8d %-8s %10.2f %8.2f %10.2f\n", of, clients, names[i], b.tps, b.tps/means[0].tps, b.latency)
@@ -62,7 +62,7 @@ func (p *placements) compareJoins(names []string, query string, clients int) []r
 	}, func(int) func() { return func() {} })
 }
 
-// repeat runs a query again and again.
+// repeat runs a query in a loop for the measurement time, and at least three times.
 func (p *placements) repeat(sql string) (result, error) {
 	start, count := time.Now(), 0
 	for time.Since(start) < p.options.time || count < 3 {

@@ -17,14 +17,14 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// script is one kind of traffic.
+// script defines one workload.
 type script struct {
 	name    string
 	text    string
-	builtin string // the name of one of pgbench's own, in place of text
-	// sysbench is the name of one of sysbench's, which runs it then.
+	builtin string // name of a built-in pgbench script, used instead of text
+	// sysbench is the name of a sysbench test. If it is set, sysbench runs the workload instead of pgbench.
 	sysbench string
-	simple   bool // it has several statements in a message, which takes the simple protocol
+	simple   bool // needs the simple protocol, because a message has several statements
 }
 
 const (
@@ -46,15 +46,15 @@ type options struct {
 	only    []string
 	nodes   int
 	groups  int
-	size    int // of the group that groupmove moves, in megabytes
-	// protocol is how statements are sent.
+	size    int // megabytes in the placement group that groupmove moves
+	// protocol is the query protocol, as for pgbench -M.
 	protocol string
 	// isolation is the default isolation level of every server that is started.
 	isolation string
-	// against is another ssmr-server, which is compared with in place of PostgreSQL.
+	// against is the path of another ssmr-server binary to use as the baseline instead of PostgreSQL.
 	against string
-	scale   float64 // of TPC-H's tables
-	query   int     // the only one of TPC-H's; 0: all
+	scale   float64 // TPC-H scale factor
+	query   int     // the only TPC-H query to run; 0 runs all
 }
 
 func main() {
@@ -64,18 +64,18 @@ func main() {
 	}
 	var clients, only string
 	var o options
-	flag.StringVar(&clients, "clients", "", "numbers of clients; by default 1,16,64,256, for tpcb 1,8,64")
-	flag.DurationVar(&o.time, "time", 5*time.Second, "length of one measurement")
-	flag.IntVar(&o.rounds, "rounds", 2, "measurements of each system, in turns")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "kinds of traffic; also read_only, read_write (sysbench's OLTP), tpcc (TPC-C's transactions), tpcb (pgbench's tpcb-like, scales 1 and 10), transfer1, transfer2 (transactions within one partition, and over two), transfer1s, transfer2s (the same as one statement), contended, contendeds (10 accounts), shares (of transfers over two partitions), tls (reads with TLS and without, for each system), copy (by itself: COPY of 1,000,000 rows, in and out), scans (by itself: statements that read 500,000 rows), and, without PostgreSQL, policyinserts (inserts by placement) tenants and tenantsnear (transactions over five objects of a tenant, by placement, with all clients at one node, and near their tenants), rooms (a chat, by placement), joins (orders and their lines, by placement), indexes (what a local index costs), indexbuilds (by itself: indexes on 1,000,000 rows beside traffic), and groupmove (a large group moves beside traffic)")
-	flag.IntVar(&o.size, "size", 64, "megabytes of the group that groupmove moves")
-	flag.IntVar(&o.nodes, "nodes", 3, "nodes of ssmr, and PostgreSQL servers")
-	flag.IntVar(&o.groups, "raft-groups", 0, "Raft groups that the partitions of ssmr share; 0 for as few as can be")
-	flag.StringVar(&o.protocol, "protocol", "prepared", "how statements are sent, as pgbench -M: prepared, or simple, with their values in their texts")
+	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64)")
+	flag.DurationVar(&o.time, "time", 5*time.Second, "duration of one measurement")
+	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
+	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
+	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
+	flag.StringVar(&o.protocol, "protocol", "prepared", "query protocol, as for pgbench -M: prepared, or simple (values are inlined in the statement text)")
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
-	flag.StringVar(&o.against, "against", "", "the program of another version of ssmr-server, to compare with in place of PostgreSQL")
-	flag.Float64Var(&o.scale, "scale", 0.1, "of the tables for -only tpch, the queries of TPC-H on one server each: 1 has 6,000,000 lines of orders")
-	flag.IntVar(&o.query, "query", 0, "the number of the only query of TPC-H; 0 for all")
+	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
+	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 line items")
+	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
 	if clients == "" {
@@ -157,7 +157,7 @@ func run(r *reporter, o options) {
 	if wantsSysbench(o.only) && c.loadSysbench() {
 		all = append(all, sysbenchScripts...)
 	}
-	fmt.Printf("# %d servers each, %d rows of 100 bytes, %d CPUs, statements are %s, %s a measurement, mean of %d\n",
+	fmt.Printf("# %d servers each, %d rows of 100 bytes, %d CPUs, %s statements, %s per measurement, mean of %d\n",
 		o.nodes, rows, runtime.NumCPU(), o.protocol, o.time, o.rounds)
 	if !slices.Equal(o.only, []string{"tpcc"}) {
 		c.head()
@@ -178,7 +178,7 @@ func run(r *reporter, o options) {
 	}
 }
 
-// needsTables reports whether a kind of traffic has no tables of its own.
+// needsTables reports whether a workload uses the shared tables that prepare creates.
 func needsTables(name string) bool {
 	return name != "tpcb" && name != "tpcc" && !wantsSysbench([]string{name})
 }
@@ -206,7 +206,8 @@ func (o options) serverFlags(more ...string) []string {
 	return append(flags, more...)
 }
 
-// startCluster starts ssmr; an empty program is that of this checkout.
+// startCluster starts an ssmr cluster that runs the given binary. If program is empty, the binary is built from
+// this checkout.
 func startCluster(r *reporter, o options, program string, flags ...string) system {
 	cluster := harness.Prepare(r, o.nodes, o.serverFlags(flags...)...)
 	name := "ssmr"
@@ -225,8 +226,8 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 	return s
 }
 
-// prepare loads all systems, and has their caches filled and leadership where the commands
-// come from.
+// prepare loads the shared tables into all systems and warms them up, so that caches are filled and leadership has
+// moved to the clients' node.
 func prepare(r *reporter, systems []system) {
 	for _, s := range systems {
 		r.Logf("loading %d rows into %s", rows, s.name)
@@ -241,7 +242,7 @@ func prepare(r *reporter, systems []system) {
 	}
 }
 
-// load makes and fills the tables.
+// load creates and fills the shared tables.
 func load(s system) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// Placements are compared with each other, on one cluster.
+// Names of the workloads that compare placements on a single ssmr cluster.
 
 const (
 	policyInserts = "policyinserts"
@@ -26,7 +26,7 @@ const (
 	joinTraffic   = "joins"
 )
 
-// wantsPlacements and wantsPostgres report what some of the traffic needs.
+// wantsPlacements reports whether any selected workload compares placement policies.
 func wantsPlacements(only []string) bool {
 	return slices.ContainsFunc(only, isPlacements)
 }
@@ -39,14 +39,14 @@ func isPlacements(name string) bool {
 	return name == policyInserts || name == tenantTraffic || name == tenantsNear || name == roomTraffic || name == joinTraffic || name == indexTraffic
 }
 
-// home is the least that a policy can be. This program serves it where a server has
-// started it.
+// homePolicy is the simplest possible placement policy. The bench binary serves it when a server starts the binary
+// as a plugin.
 type home struct{}
 
 func (home) Name() string    { return "home" }
 func (home) Version() string { return "1" }
 
-// Place leaves each object at its home.
+// Place places each object in its home partition.
 func (home) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range placed {
@@ -55,12 +55,12 @@ func (home) Place(_ context.Context, b *placement.Batch) ([]placement.Placement,
 	return placed, nil
 }
 
-// startedAsPolicy reports whether a server has started this program.
+// startedAsPolicy reports whether a server started this binary as a plugin.
 func startedAsPolicy() bool {
 	return os.Getenv(placement.Handshake.MagicCookieKey) == placement.Handshake.MagicCookieValue
 }
 
-// buildPolicies makes a folder of plugins: home-policy, and those of the examples.
+// buildPolicies creates a plugin directory that holds home-policy and the example plugins, and returns its path.
 func buildPolicies(r *reporter) string {
 	dir := r.TempDir()
 	self, err := os.Executable()
@@ -84,10 +84,10 @@ func buildPolicies(r *reporter) string {
 	return dir
 }
 
-// runPlacements compares placements.
+// runPlacements runs the selected workloads that compare placement policies.
 func runPlacements(r *reporter, o options) {
-	// A policy whose answers come too late on a busy machine is not followed, and then it is
-	// not a policy that is measured.
+	// Use a long call timeout. On a busy machine a plugin could otherwise time out, and the benchmark would measure
+	// the fallback instead.
 	cluster := harness.Start(r, o.nodes, o.serverFlags("--plugins-dir", buildPolicies(r), "--plugins-call-timeout", "10s")...)
 	var nodes []system
 	for _, n := range cluster.Nodes {
@@ -123,17 +123,17 @@ func runPlacements(r *reporter, o options) {
 	}
 }
 
-// placements is a comparison under way.
+// placementBench holds the cluster and options for the workloads that compare placement policies.
 type placements struct {
 	*reporter
 	options options
-	system  system // the node that clients talk to
+	system  system // the node that clients connect to
 	nodes   []system
-	conn    *pgx.Conn // to system
+	conn    *pgx.Conn // connected to system
 	cluster *harness.Cluster
 }
 
-// processorTime is what all nodes have used.
+// processorTime returns the total CPU time that all nodes have used.
 func (p *placements) processorTime() (sum time.Duration) {
 	for _, n := range p.cluster.Nodes {
 		sum += n.ProcessorTime()
@@ -160,12 +160,12 @@ func (p *placements) partitions() []int {
 	return ids
 }
 
-// pauseBeforeRun is what is waited before a run, so that it does not pay for what the one before
-// has left to be flushed and compacted.
+// pauseBeforeRun is the delay before each measurement. It keeps the flushes and compactions of the previous
+// measurement out of the result.
 const pauseBeforeRun = 2 * time.Second
 
-// compare measures each table, in turns, and returns the mean result of each. Each round
-// begins with another table. around is called before and after each measurement.
+// compare measures the tables alternately and returns the mean result for each. Every round starts with a different
+// table. compare calls around before each measurement, and the function that around returns after it.
 func (p *placements) compare(tables []string, measure func(at int) (result, error), around func(at int) (after func())) []result {
 	rounds := make([][]result, len(tables))
 	for round := range p.options.rounds {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// insertPlacements are what inserts are compared by. Built-in list has the oracle's round
-// and no call of a program: what it loses to hash is that round, what home loses to it is
-// the call. In the last table all rows of a statement are of one tenant, and so in one
-// partition.
+// insertPlacements lists the placements that the insert benchmark compares. The built-in list policy needs a round
+// trip to the oracle but no plugin call. The difference between hash and list is therefore that round trip, and the
+// difference between list and home is the plugin call. In the last table, all rows of a statement belong to one
+// tenant and thus to one partition.
 var insertPlacements = []struct {
 	table, policy, with string
 	tenant              bool
@@ -21,7 +21,7 @@ var insertPlacements = []struct {
 	{"insert_tenant", "tenant", "placement = 'tenant', tenant.column = 'country'", true},
 }
 
-// inserts prints how inserts through policies compare with those through hash.
+// inserts prints the insert performance of each placement policy relative to hash placement.
 func (p *placements) inserts() {
 	for i, id := range p.partitions() {
 		p.exec(fmt.Sprintf("ALTER PARTITION %d SET (labels = 'region=%s')", id, []string{"eu", "na"}[i%2]))
@@ -35,8 +35,8 @@ func (p *placements) inserts() {
 		}
 		p.exec("CREATE TABLE " + t.table + " (id bigserial PRIMARY KEY, country text NOT NULL, payload text NOT NULL)" + with)
 	}
-	fmt.Printf("\n# inserts by placement, one run of %d nodes, %s a measurement, mean of %d\n", p.options.nodes, p.options.time, p.options.rounds)
-	fmt.Printf("%8s %8s %-14s %10s %8s %10s %10s %12s %10s\n", "rows", "clients", "table", "tps", "of hash", "ms", "more ms", "policy ms", "calls")
+	fmt.Printf("\n# inserts by placement, one cluster of %d nodes, %s per measurement, mean of %d\n", p.options.nodes, p.options.time, p.options.rounds)
+	fmt.Printf("%8s %8s %-14s %10s %8s %10s %10s %12s %10s\n", "rows", "clients", "table", "tps", "vs hash", "ms", "extra ms", "policy ms", "calls")
 	for _, rows := range []int{1, 100} {
 		for _, n := range p.options.clients {
 			asked := make([]calls, len(tables))
@@ -65,8 +65,8 @@ func (p *placements) inserts() {
 	}
 }
 
-// insertScript inserts rows in one statement: of customers in four countries, or of one
-// tenant.
+// insertScript returns a script that inserts several rows in one statement. The rows belong to one tenant if tenant
+// is set, and otherwise to customers in four countries.
 func insertScript(table string, rows int, tenant bool) script {
 	countries := []string{"'de'", "'us'", "'fr'", "'ca'"}
 	var b strings.Builder
@@ -86,10 +86,10 @@ func insertScript(table string, rows int, tenant bool) script {
 	return script{name: fmt.Sprintf("%s_%d", table, rows), text: b.String()}
 }
 
-// calls are calls of a policy.
+// policyCallStats counts the calls to a placement policy and their total duration.
 type calls struct {
 	n     int64
-	spent float64 // ms
+	spent float64 // milliseconds
 }
 
 func (c calls) minus(d calls) calls { return calls{c.n - d.n, c.spent - d.spent} }
@@ -97,7 +97,8 @@ func (c calls) plus(d calls) calls  { return calls{c.n + d.n, c.spent + d.spent}
 
 func (c calls) mean() float64 { return c.spent / float64(max(c.n, 1)) }
 
-// calls returns what all nodes have counted of a policy; none where it has no name.
+// policyCalls returns the call statistics of a placement policy, summed over all nodes. It returns zero if the name
+// is empty.
 func (p *placements) calls(policy string) calls {
 	if policy == "" {
 		return calls{}

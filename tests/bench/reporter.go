@@ -6,8 +6,7 @@ import (
 	"slices"
 )
 
-// reporter is a harness.Reporter for a program: what is fatal ends it, after the
-// clean-up.
+// reporter implements harness.Reporter outside a test. A fatal error runs the cleanup functions and exits.
 type reporter struct {
 	cleanups []func()
 }
@@ -18,23 +17,23 @@ func (r *reporter) Helper() {}
 // Logf prints a line to standard error.
 func (r *reporter) Logf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
-// Fatal prints, cleans up and ends the program.
+// Fatal prints its arguments, runs the cleanup functions and exits.
 func (r *reporter) Fatal(args ...any) {
 	fmt.Fprintln(os.Stderr, append([]any{"bench:"}, args...)...)
 	r.finish()
 	os.Exit(1)
 }
 
-// Fatalf is Fatal with a format.
+// Fatalf is like Fatal but takes a format string.
 func (r *reporter) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
 
-// Failed reports false: a failure has ended the program.
+// Failed always returns false, because any failure exits the process.
 func (r *reporter) Failed() bool { return false }
 
-// Cleanup has f run at the end, last added first.
+// Cleanup registers f to run at exit. Functions run in reverse order of registration.
 func (r *reporter) Cleanup(f func()) { r.cleanups = append(r.cleanups, f) }
 
-// TempDir makes a folder that is removed at the end.
+// TempDir creates a directory that is removed at exit.
 func (r *reporter) TempDir() string {
 	dir, err := os.MkdirTemp("", "ssmr-bench-")
 	if err != nil {

@@ -10,20 +10,21 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A chat: rooms of which few get most of the traffic. A client reads the last messages of a room, and posts one.
+// Sizes for the chat benchmark, in which a few rooms receive most of the traffic. A client reads the latest
+// messages of a room and then posts one.
 const (
 	roomCount    = 10_000
-	roomMessages = 20 // that each has at first
-	lastMessages = 50 // that are read
+	roomMessages = 20 // initial messages per room
+	lastMessages = 50 // messages fetched by each read
 )
 
 var roomPlacements = []struct{ table, with string }{
 	{"room_hash", "placement = 'hash'"},
-	{"room_object", "placement = 'tenant', 'tenant.column' = 'room'"}, // a policy that places each message by itself
+	{"room_object", "placement = 'tenant', 'tenant.column' = 'room'"}, // a plugin that places each message individually
 	{"room_group", "placement = 'rooms', 'placement.group' = 'room'"},
 }
 
-// rooms prints what placements do for the traffic of a chat.
+// rooms prints the performance of the chat workload under each placement.
 func (p *placements) rooms() {
 	var tables []string
 	var directory []int64
@@ -32,7 +33,7 @@ func (p *placements) rooms() {
 		p.exec("CREATE TABLE " + r.table + " (room integer, id bigserial, body text NOT NULL, PRIMARY KEY (room, id)) WITH (" + r.with + ")")
 		p.Logf("loading %s", r.table)
 		var loading sync.WaitGroup
-		for first, node := range p.nodes { // through all at once, so that leadership stays where it is
+		for first, node := range p.nodes { // load through all nodes concurrently, so that leadership does not move
 			loading.Go(func() {
 				for i := first; i < roomMessages; i += len(p.nodes) {
 					p.execAt(node, fmt.Sprintf("INSERT INTO %s (room, body) SELECT g, '%s' FROM generate_series(1, %d) AS s(g)", r.table, strings.Repeat("x", 80), roomCount))
@@ -46,14 +47,14 @@ func (p *placements) rooms() {
 	for _, clients := range []struct {
 		where string
 		sites func() []site
-	}{ // in this order: leadership comes to one node, and does not spread again
-		{"clients at all nodes, as those of a pool", p.everyNode},
+	}{ // the order matters: once leadership is on one node, it stays there
+		{"clients spread over all nodes, as with a connection pool", p.everyNode},
 		{"the clients of each room at the node that leads it", p.nearRooms},
 		{"all clients at one node, which then leads all partitions", func() []site { return []site{{p.system, allRooms()}} }},
 	} {
-		fmt.Printf("\n# the last %d messages of a room are read, and one is posted; %d rooms (Zipf), %s; %d Raft groups, one run of %d nodes, %s a measurement, mean of %d\n",
+		fmt.Printf("\n# read the latest %d messages of a room and post one; %d rooms (Zipf), %s; %d Raft groups, one cluster of %d nodes, %s per measurement, mean of %d\n",
 			lastMessages, roomCount, clients.where, p.options.groups, p.options.nodes, p.options.time, p.options.rounds)
-		fmt.Printf("%8s %-14s %10s %8s %10s %14s %14s %14s %18s\n", "clients", "table", "tps", "of hash", "ms", "processor ms", "reads of one %", "posts of one %", "directory's bytes")
+		fmt.Printf("%8s %-14s %10s %8s %10s %14s %14s %14s %18s\n", "clients", "table", "tps", "vs hash", "ms", "CPU ms", "1-part reads %", "1-part posts %", "directory bytes")
 		for _, n := range p.options.clients {
 			p.roomsAt(clients.sites(), n, tables, directory)
 		}
@@ -61,7 +62,8 @@ func (p *placements) rooms() {
 	}
 }
 
-// roomsAt prints a line for each table. Before that, nodes learn where the groups are that their clients use.
+// roomsAt prints one line per table. A warm-up run first lets the nodes cache the locations of the placement groups
+// that their clients use.
 func (p *placements) roomsAt(sites []site, clients int, tables []string, directory []int64) {
 	for _, table := range tables {
 		if _, err := p.atOnce(sites, clients, func(rooms []int) script { return roomScript(table, rooms) }, comeTime); err != nil {
@@ -86,7 +88,7 @@ func (p *placements) roomsAt(sites []site, clients int, tables []string, directo
 	}
 }
 
-// execAt executes a statement on a connection of its own.
+// execAt executes a statement on a new connection to the node.
 func (p *placements) execAt(node system, sql string) {
 	conn, err := pgx.Connect(context.Background(), node.dsn())
 	if err == nil {
@@ -98,7 +100,7 @@ func (p *placements) execAt(node system, sql string) {
 	}
 }
 
-// leaders tells who leads each partition.
+// leaders returns the names of the nodes that lead the partitions, in partition order.
 func (p *placements) leaders() (list string) {
 	if err := p.conn.QueryRow(context.Background(), "SELECT coalesce(string_agg(leader, ' ' ORDER BY partition), '') FROM ssmr.partitions").Scan(&list); err != nil {
 		p.Fatal(err)
@@ -106,7 +108,7 @@ func (p *placements) leaders() (list string) {
 	return list
 }
 
-// everyNode has clients at each node.
+// everyNode returns a client layout in which every node serves all rooms.
 func (p *placements) everyNode() (sites []site) {
 	for _, s := range p.nodes {
 		sites = append(sites, site{s, allRooms()})
@@ -122,7 +124,8 @@ func allRooms() []int {
 	return rooms
 }
 
-// nearRooms has clients for the groups of each partition, at one node. Leadership comes to them.
+// nearRooms returns a client layout in which one node serves all rooms of a partition. The partition's leadership
+// then moves to that node.
 func (p *placements) nearRooms() (sites []site) {
 	for i, partition := range p.partitions() {
 		var rooms []int
@@ -137,14 +140,15 @@ func (p *placements) nearRooms() (sites []site) {
 	return sites
 }
 
-// roomScript is the traffic of some rooms, of which the first get most.
+// roomScript returns the chat script for the given rooms. The first rooms receive most of the traffic.
 func roomScript(table string, rooms []int) script {
 	return script{name: table, text: fmt.Sprintf("\\set i random_zipfian(1, %d, 1.05)\n\\set room %s\n"+
 		"SELECT id, body FROM %s WHERE room = :room ORDER BY id DESC LIMIT %d;\n"+
 		"INSERT INTO %[3]s (room, body) VALUES (:room, '%[5]s');\n", len(rooms), pick(rooms, 1), table, lastMessages, strings.Repeat("y", 80))}
 }
 
-// readsOfOne is the share of rooms whose last messages are read from one partition, in percent.
+// singlePartitionReadPercent returns the percentage of rooms whose latest messages are read from a single
+// partition.
 func (p *placements) readsOfOne(table string) float64 {
 	const tried = 200
 	one := 0
@@ -166,7 +170,7 @@ func (p *placements) readsOfOne(table string) float64 {
 	return 100 * float64(one) / tried
 }
 
-// directoryBytes is how much the oracle holds.
+// directoryBytes returns the size of the oracle's state.
 func (p *placements) directoryBytes() (n int64) {
 	if err := p.conn.QueryRow(context.Background(), "SELECT bytes FROM ssmr.replicas WHERE partition = 0 AND leads").Scan(&n); err != nil {
 		p.Fatal(err)

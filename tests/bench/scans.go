@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// scanned is the number of rows that each of the scans reads.
+// scanRows is the number of rows that each scan reads.
 const scanned = 500_000
 
 const scanColumns = "(id bigint PRIMARY KEY, g int NOT NULL, n int NOT NULL, amount numeric(12,2), name text NOT NULL, payload text NOT NULL)"
@@ -25,11 +25,13 @@ var scanTable = []string{
 const (
 	emptyCopy = "DROP TABLE IF EXISTS bench_copy; CREATE TABLE bench_copy " + scanColumns
 	insertAll = "INSERT INTO bench_copy SELECT * FROM bench_scan"
-	// readCopy waits until partitions have put the rows in their places, which they do behind the answer to the INSERT.
+	// readCopy blocks until the partitions have applied the bulk load, which they do after the INSERT is
+	// acknowledged.
 	readCopy = "SELECT id FROM bench_copy WHERE id IN (499997, 499998, 499999, 500000)"
 )
 
-// scans are timed. What comes before one is not; what comes behind it counts as processor time only.
+// scans lists the statements to time. The before statement is not measured. The behind statement runs afterwards
+// and counts only toward CPU time.
 var scans = []struct{ name, before, sql, behind string }{
 	{name: "count", sql: "SELECT count(*) FROM bench_scan"},
 	{name: "first 10", sql: "SELECT * FROM bench_scan ORDER BY n LIMIT 10"},
@@ -40,7 +42,8 @@ var scans = []struct{ name, before, sql, behind string }{
 	{name: "INSERT", before: emptyCopy, sql: insertAll, behind: readCopy},
 }
 
-// runScans reads all rows of a table on one node, and on one PostgreSQL server, in turns. Each statement was run once before.
+// runScans compares full table scans on a single ssmr node and a single PostgreSQL server. The first execution of
+// each statement is a warm-up.
 func runScans(r *reporter, o options) {
 	o.nodes = 1
 	systems := []system{
@@ -60,7 +63,7 @@ func runScans(r *reporter, o options) {
 			}
 		}
 	}
-	fmt.Printf("# scans of %d rows, one server each, best of %d; above 1 ssmr is faster, or uses less\n", scanned, o.rounds)
+	fmt.Printf("# scans of %d rows, one server each, best of %d; a ratio above 1 means that ssmr is faster or uses less CPU\n", scanned, o.rounds)
 	fmt.Printf("%-9s %12s %12s %8s %12s %12s %8s\n", "", "postgres ms", "ssmr ms", "ratio", "postgres CPU", "ssmr CPU ms", "ratio")
 	for _, scan := range scans {
 		var took, used [2]time.Duration
@@ -77,7 +80,7 @@ func runScans(r *reporter, o options) {
 				before := harness.ProcessorTime(s.pids)
 				t := run(scan.sql)
 				run(scan.behind)
-				time.Sleep(100 * time.Millisecond) // workers end behind the answer
+				time.Sleep(100 * time.Millisecond) // workers exit after the result is sent
 				u := harness.ProcessorTime(s.pids) - before
 				if round == 1 || round > 1 && t < took[i] {
 					took[i] = t

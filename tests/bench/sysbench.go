@@ -10,17 +10,18 @@ import (
 	"time"
 )
 
-// sysbench's OLTP transactions: ten look-ups and four ranges, and in read_write four changes behind them.
+// sysbenchScripts are sysbench's OLTP transactions: ten point lookups and four range queries, followed in
+// read_write by four writes.
 var sysbenchScripts = []script{{name: "read_only", sysbench: "oltp_read_only"}, {name: "read_write", sysbench: "oltp_read_write"}}
 
 func wantsSysbench(only []string) bool {
 	return strings.Contains(strings.Join(only, ","), "read_")
 }
 
-// loadSysbench has sysbench make and fill its tables; false where it is not installed.
+// loadSysbench runs sysbench to create and fill its tables. It returns false if sysbench is not installed.
 func (c *comparison) loadSysbench() bool {
 	if _, err := exec.LookPath("sysbench"); err != nil {
-		c.r.Logf("sysbench is not installed: read_only and read_write are left out (Debian: apt-get install sysbench)")
+		c.r.Logf("sysbench is not installed: skipping read_only and read_write (Debian: apt-get install sysbench)")
 		return false
 	}
 	for _, s := range c.systems {
@@ -54,7 +55,7 @@ var (
 	sysbenchLatency = regexp.MustCompile(`avg: +([0-9.]+)`)
 )
 
-// runSysbench measures one of its kinds of traffic. A transaction that fails is begun again with other values.
+// runSysbench measures one sysbench workload. sysbench retries a failed transaction with different values.
 func runSysbench(s system, sc script, clients int, length time.Duration) (result, error) {
 	out, err := sysbench(s, sc.sysbench, clients, "run", "--time="+strconv.Itoa(max(1, int(length.Seconds()))))
 	if err != nil {
@@ -62,7 +63,7 @@ func runSysbench(s system, sc script, clients int, length time.Duration) (result
 	}
 	done, ignored, latency := sysbenchDone.FindSubmatch(out), sysbenchIgnored.FindSubmatch(out), sysbenchLatency.FindSubmatch(out)
 	if done == nil || ignored == nil || latency == nil {
-		return result{}, fmt.Errorf("sysbench printed no figures:\n%s", out)
+		return result{}, fmt.Errorf("could not find results in sysbench output:\n%s", out)
 	}
 	number := func(b []byte) float64 {
 		n, _ := strconv.ParseFloat(string(b), 64)

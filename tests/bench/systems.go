@@ -17,23 +17,23 @@ import (
 // system is a database under test.
 type system struct {
 	name, host, user, database string
-	protocol                   string   // as pgbench -M has it
-	sslmode                    string   // empty: disable
-	pids                       []int    // of its servers
-	hosts                      []string // of all nodes of ssmr
+	protocol                   string   // as for pgbench -M
+	sslmode                    string   // empty means "disable"
+	pids                       []int    // process IDs of the servers
+	hosts                      []string // addresses of all nodes (ssmr only)
 }
 
 func (s system) dsn() string {
 	return fmt.Sprintf("postgres://%s@%s/%s?sslmode=disable", s.user, s.host, s.database)
 }
 
-// result is what one run of pgbench measured.
+// result holds the measurements of one pgbench run.
 type result struct {
-	tps     float64 // transactions a second, without the time to connect
+	tps     float64 // transactions per second, excluding connection time
 	latency float64 // mean, milliseconds
-	retries float64 // of a transaction, mean: serialization failures
-	failed  float64 // of 100 transactions, where none is begun again
-	// processor is what the servers have used for each transaction, in milliseconds.
+	retries float64 // mean serialization failures per transaction
+	failed  float64 // percentage of failed transactions, if retries are off
+	// cpuMillis is the servers' CPU time per transaction, in milliseconds.
 	processor float64
 }
 
@@ -45,7 +45,7 @@ var (
 	failedLine  = regexp.MustCompile(`number of failed transactions: ([0-9]+)`)
 )
 
-// measure runs one script for a while.
+// measure runs a script with pgbench or sysbench for the given time, and also measures the servers' CPU time.
 func measure(r *reporter, s system, sc script, clients int, length time.Duration) (res result, err error) {
 	before := harness.ProcessorTime(s.pids)
 	if sc.sysbench != "" {
@@ -57,7 +57,7 @@ func measure(r *reporter, s system, sc script, clients int, length time.Duration
 	return res, err
 }
 
-// pgbench runs one script for a while.
+// pgbench runs a script with pgbench for the given time and parses the output.
 func pgbench(r *reporter, s system, sc script, clients int, length time.Duration) (result, error) {
 	what := []string{"-b", sc.builtin, "--max-tries", "1"}
 	if sc.builtin == "" {
@@ -91,11 +91,11 @@ func pgbench(r *reporter, s system, sc script, clients int, length time.Duration
 		failed, _ = strconv.ParseFloat(string(m[1]), 64)
 	}
 	if m := doneLine.FindSubmatch(out); m != nil && string(m[1]) == "0" {
-		return result{}, nil // it may be that slow
+		return result{}, nil // a very slow system may complete no transaction
 	}
 	tps, latency := tpsLine.FindSubmatch(out), latencyLine.FindSubmatch(out)
 	if tps == nil || latency == nil {
-		return result{}, fmt.Errorf("pgbench printed no figures:\n%s", out)
+		return result{}, fmt.Errorf("could not find results in pgbench output:\n%s", out)
 	}
 	var res result
 	res.tps, _ = strconv.ParseFloat(string(tps[1]), 64)

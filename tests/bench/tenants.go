@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A tenant's objects, by placement. A transaction of several statements, sent one by one or
-// in one message, or of one statement, is about five objects of one tenant.
+// Sizes for the tenant benchmark. Each transaction updates five objects of one tenant. It consists of several
+// statements, sent one by one or in one message, or of a single statement.
 const (
 	tenantCount      = 200
 	objectsPerTenant = 100
@@ -26,13 +26,13 @@ var tenantPlacements = []struct{ table, with string }{
 	{"tenant_plugin", "placement = 'tenant'"},
 }
 
-// tenants prints what placements do for traffic that is about one tenant at a time: with all
-// clients at one node, which then leads all partitions, or, near, with those of each tenant
-// at the node that its objects are led at. Leadership comes to them.
+// tenants prints the performance of single-tenant transactions under each placement. If near is false, all clients
+// connect to one node, which then leads all partitions. If near is true, the clients of each partition's tenants
+// share a node, and the partition's leadership moves to that node.
 func (p *placements) tenants(near bool) {
 	p.loadTenants()
 	var tables []string
-	var sites [][]site // by table
+	var sites [][]site // indexed like tables
 	for _, t := range tenantPlacements {
 		tables = append(tables, t.table)
 		sites = append(sites, p.sites(t.table, near))
@@ -41,9 +41,9 @@ func (p *placements) tenants(near bool) {
 	if near {
 		where = "clients at all nodes, near their tenants"
 	}
-	fmt.Printf("\n# %d objects of one tenant by placement, %s, one run of %d nodes, %s a measurement, mean of %d\n",
+	fmt.Printf("\n# %d objects of one tenant by placement, %s, one cluster of %d nodes, %s per measurement, mean of %d\n",
 		objectsTogether, where, p.options.nodes, p.options.time, p.options.rounds)
-	fmt.Printf("%-12s %8s %-14s %10s %8s %10s %10s %16s\n", "as one", "clients", "table", "tps", "of hash", "ms", "retries", "one partition %")
+	fmt.Printf("%-12s %8s %-14s %10s %8s %10s %10s %16s\n", "as one", "clients", "table", "tps", "vs hash", "ms", "retries", "one partition %")
 	for _, kind := range []struct {
 		name   string
 		script func(table string, tenants []int) script
@@ -80,14 +80,14 @@ func (p *placements) loadTenants() {
 	}
 }
 
-// site is a node and the tenants whose clients are there.
+// clientSite is a node together with the tenants whose clients connect to it.
 type site struct {
 	system  system
 	tenants []int
 }
 
-// sites says which clients are where. Near, those of a tenant under hash are where they are
-// under column.
+// sites assigns each tenant's clients to a node. Hash placement spreads a tenant over all partitions, so with near
+// set it uses the same assignment as column placement.
 func (p *placements) sites(table string, near bool) []site {
 	if !near {
 		all := make([]int, tenantCount)
@@ -119,10 +119,11 @@ func (p *placements) sites(table string, near bool) []site {
 	return slices.DeleteFunc(sites, func(s site) bool { return len(s.tenants) == 0 })
 }
 
-// comeTime is what leadership needs to come to where the clients are.
+// leaderMigrationTime is the time that leadership needs to move to the clients' node.
 const comeTime = 8 * time.Second
 
-// atSites runs a script for the tenants of each site, there, with a share of the clients.
+// measureAtSites runs a script at each site for that site's tenants, dividing the clients among the sites. If near
+// is set, a warm-up run first lets leadership move.
 func (p *placements) atSites(sites []site, clients int, scriptOf func(tenants []int) script, near bool) (result, error) {
 	if near {
 		if _, err := p.atOnce(sites, clients, scriptOf, comeTime); err != nil {
@@ -156,8 +157,7 @@ func (p *placements) atOnce(sites []site, clients int, scriptOf func(tenants []i
 	return sum, errors.Join(errs...)
 }
 
-// chooseTogether is the part of a script that chooses a tenant and its objects, of which
-// no two are the same.
+// chooseTenantObjects returns the part of a script that chooses a tenant and distinct objects of that tenant.
 func chooseTogether(tenants []int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\\set i random(1, %d)\n\\set t %s\n", len(tenants), pick(tenants, 1))
@@ -168,22 +168,22 @@ func chooseTogether(tenants []int) string {
 	return b.String()
 }
 
-// pick is an expression of pgbench: the one of a list that i says, counted from first.
+// pick returns a pgbench expression that evaluates to list[:i - first]. The list must be sorted.
 func pick(list []int, first int) string {
-	if list[len(list)-1]-list[0] == len(list)-1 { // they follow each other
+	if list[len(list)-1]-list[0] == len(list)-1 { // the values are consecutive
 		return fmt.Sprintf(":i + %d", list[0]-first)
 	}
 	half := len(list) / 2
 	return fmt.Sprintf("case when :i < %d then %s else %s end", first+half, pick(list[:half], first), pick(list[half:], first+half))
 }
 
-// tenantTransaction updates the objects in a transaction of seven statements, each of which
-// is answered before the next one is sent.
+// tenantTransaction returns a script that updates the objects in a transaction of seven statements, each with its
+// own round trip.
 func tenantTransaction(table string, tenants []int) script {
 	return script{name: table + "_transaction", text: chooseTogether(tenants) + strings.Join(updates(table), ";\n") + ";\n"}
 }
 
-// tenantMessage sends the same in one message.
+// tenantMessage is like tenantTransaction but sends all statements in one message.
 func tenantMessage(table string, tenants []int) script {
 	return script{name: table + "_message", text: chooseTogether(tenants) + strings.Join(updates(table), "\\;\n") + ";\n", simple: true}
 }
@@ -196,7 +196,7 @@ func updates(table string) []string {
 	return append(list, "END")
 }
 
-// tenantStatement updates the objects in one statement.
+// tenantStatement returns a script that updates the objects in one statement.
 func tenantStatement(table string, tenants []int) script {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%sUPDATE %s SET n = n + 1 WHERE tenant = :t AND id IN (", chooseTogether(tenants), table)
@@ -209,16 +209,16 @@ func tenantStatement(table string, tenants []int) script {
 	return script{name: table + "_statement", text: b.String() + ");\n"}
 }
 
-// touched counts writing commands by how many partitions they touched.
+// partitionTouchCounts counts write commands that touched one partition and those that touched several.
 type touched struct{ one, several int64 }
 
 func (c touched) minus(d touched) touched { return touched{c.one - d.one, c.several - d.several} }
 func (c touched) plus(d touched) touched  { return touched{c.one + d.one, c.several + d.several} }
 
-// share is that of commands that touched one partition, in percent.
+// singlePartitionPercent returns the percentage of commands that touched only one partition.
 func (c touched) share() float64 { return 100 * float64(c.one) / float64(max(c.one+c.several, 1)) }
 
-// touched returns what all nodes have counted.
+// touchCounts returns the counts summed over all nodes.
 func (p *placements) touched() touched {
 	count := func(name string) (n int64) {
 		if err := p.conn.QueryRow(context.Background(), "SELECT sum(value) FROM ssmr.counters WHERE name = $1", name).Scan(&n); err != nil {

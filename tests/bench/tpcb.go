@@ -9,14 +9,13 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// tpcb is pgbench's own script, statement by statement, as applications work that were written
-// for PostgreSQL: nobody begins a transaction again that has failed. With scale 1 all transactions
-// update one row.
+// The tpcb workload runs pgbench's built-in script statement by statement. Like many applications written for
+// PostgreSQL, it does not retry failed transactions. At scale 1, all transactions update the same row.
 
-// tpcbScales are the numbers of branches.
+// tpcbScales lists the scale factors to run. The scale factor is the number of branches.
 var tpcbScales = []int{1, 10}
 
-// tpcb compares the systems, and holds that each has kept its money.
+// tpcb compares the systems and then checks that the balances in each are consistent.
 func (c *comparison) tpcb() {
 	for _, scale := range tpcbScales {
 		for _, s := range c.systems {
@@ -39,7 +38,7 @@ func (c *comparison) tpcb() {
 	}
 }
 
-// loadTPCB has pgbench make and fill its tables.
+// loadTPCB runs pgbench to create and fill its tables.
 func loadTPCB(s system, scale int) error {
 	if out, err := exec.Command("pgbench", "-i", "-q", "-s", strconv.Itoa(scale), s.dsn()).CombinedOutput(); err != nil {
 		return fmt.Errorf("pgbench -i: %w\n%s", err, out)
@@ -47,7 +46,7 @@ func loadTPCB(s system, scale int) error {
 	return nil
 }
 
-// checkTPCB holds that accounts, tellers, branches and history tell of the same money.
+// checkTPCB checks that the accounts, tellers, branches and history tables have the same total.
 func checkTPCB(s system) error {
 	ctx := context.Background()
 	conn, err := pgx.Connect(ctx, s.dsn())
@@ -65,7 +64,7 @@ func checkTPCB(s system) error {
 		}
 	}
 	if sums[1] != sums[0] || sums[2] != sums[0] || sums[3] != sums[0] {
-		return fmt.Errorf("accounts, tellers, branches and history tell of %v", sums)
+		return fmt.Errorf("totals of accounts, tellers, branches and history differ: %v", sums)
 	}
 	return nil
 }

@@ -18,19 +18,21 @@ import (
 	"github.com/ssmr/ssmr/tests/tpcc"
 )
 
-// tpccWarehouses is how many there are: PostgreSQL's users have several clients for each, too.
+// tpccWarehouses is the number of warehouses. Running several clients per warehouse is also common with PostgreSQL.
 const tpccWarehouses = 10
 
-// tpccRun is a system that has TPC-C's tables.
+// tpccRun is a system loaded with the TPC-C tables.
 type tpccRun struct {
 	system
 	data tpcc.Data
-	// near are the addresses that the terminals of each warehouse connect to, in place of the system's; nil as a rule.
+	// warehouseHosts maps each warehouse to the address that its terminals connect to. It is usually nil, and
+	// terminals then use the system's address.
 	near map[int]string
 }
 
-// tpcc compares TPC-C's transactions, in ssmr with one group for each warehouse, and by hash. With several Raft groups these two are
-// also compared where each warehouse's terminals are at the node that leads it.
+// tpcc compares TPC-C transactions on the baseline and on ssmr with two placements: one placement group per
+// warehouse, and hash. With several Raft groups, it also compares the two placements with each warehouse's
+// terminals connected to the node that leads the warehouse.
 func (c *comparison) tpcc() {
 	hash := tpcc.Data{Warehouses: tpccWarehouses}
 	other := tpccRun{system: c.systems[0], data: hash}
@@ -45,10 +47,10 @@ func (c *comparison) tpcc() {
 	runs := []tpccRun{grouped, hashed, other}
 	for _, r := range runs {
 		c.once(r, r.data.Load)
-		r.measure(16, comeTime) // caches are filled, and leadership comes
+		r.measure(16, comeTime) // warm up: fill the caches and move leadership
 	}
-	fmt.Printf("# TPC-C's five transactions, %d warehouses, no waiting; all that fails with 40001 or 40P01 is begun again\n", tpccWarehouses)
-	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped / it", "ms", "CPU ms", "retries", "ms by transaction")
+	fmt.Printf("# TPC-C's five transactions, %d warehouses, no think time; transactions that fail with 40001 or 40P01 are retried\n", tpccWarehouses)
+	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped/this", "ms", "CPU ms", "retries", "ms by transaction")
 	for _, n := range c.o.clients {
 		if n >= manyClients && c.pooled.host != "" {
 			c.inTurns(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash})
@@ -57,7 +59,7 @@ func (c *comparison) tpcc() {
 		}
 	}
 	if c.o.groups > 1 {
-		fmt.Println("# the terminals of each warehouse at the node that leads its group")
+		fmt.Println("# each warehouse's terminals connect to the node that leads its placement group")
 		c.once(grouped, grouped.goNear)
 		hashed.near = grouped.near
 		grouped.measure(16, 2*comeTime)
@@ -76,7 +78,7 @@ func (c *comparison) once(r tpccRun, f func(context.Context, *pgx.Conn) error) {
 	}
 }
 
-// goNear has the warehouses of each partition served by one node.
+// assignNodes assigns all warehouses of a partition to the same node.
 func (r *tpccRun) goNear(ctx context.Context, conn *pgx.Conn) error {
 	rows, err := conn.Query(ctx, "SELECT w_id, _partition FROM warehouse")
 	if err != nil {
@@ -91,7 +93,8 @@ func (r *tpccRun) goNear(ctx context.Context, conn *pgx.Conn) error {
 	return err
 }
 
-// inTurns measures systems round by round, and prints a line for each, with the ratio of the first one to it.
+// measureAlternately measures the systems round by round. It prints one line per system, including the ratio of the
+// first system's throughput to that system's.
 func (c *comparison) inTurns(clients int, runs ...tpccRun) {
 	counts, used := make([]mixed, len(runs)), make([]time.Duration, len(runs))
 	for i := range counts {
@@ -123,13 +126,13 @@ func onceConnected(s system, f func(context.Context, *pgx.Conn) error) error {
 	return f(ctx, conn)
 }
 
-// measured is the result of a mix of transactions.
+// tpccResult is the result of running the TPC-C transaction mix.
 type measured struct {
 	result
-	detail string // mean latencies by transaction, and errors
+	detail string // mean latency per transaction type, and any errors
 }
 
-// mixed are counts of one terminal, or of all.
+// tpccCounts holds the counters of one terminal, or their sum over all terminals.
 type mixed struct {
 	done, retries map[string]int
 	took          map[string]time.Duration
@@ -140,7 +143,7 @@ func newMixed() mixed {
 	return mixed{map[string]int{}, map[string]int{}, map[string]time.Duration{}, map[string]int{}}
 }
 
-// measure has each client execute transactions for a while.
+// measure runs one terminal per client for the given time and returns the summed counters.
 func (r tpccRun) measure(clients int, length time.Duration) mixed {
 	ctx, cancel := context.WithTimeout(context.Background(), length+time.Minute)
 	defer cancel()
@@ -170,7 +173,7 @@ func (all mixed) add(m mixed) {
 	}
 }
 
-// over is what the counts come to where they were made in so much time.
+// summarize converts counters that were collected over the given time into rates and means.
 func (all mixed) over(length time.Duration) measured {
 	var out measured
 	done, took, retries := 0, time.Duration(0), 0
@@ -190,7 +193,7 @@ func (all mixed) over(length time.Duration) measured {
 	return out
 }
 
-// terminal is one client.
+// terminal runs one client until end.
 func (r tpccRun) terminal(ctx context.Context, warehouse int, end time.Time) mixed {
 	m, s := newMixed(), r.system
 	s.host = cmp.Or(r.near[warehouse], s.host)
@@ -199,7 +202,7 @@ func (r tpccRun) terminal(ctx context.Context, warehouse int, end time.Time) mix
 		m.errors[err.Error()]++
 		return m
 	}
-	if s.protocol != "prepared" { // a connection of a pool does not know what was prepared on another
+	if s.protocol != "prepared" { // prepared statements do not carry over between pooled connections
 		cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
 	}
 	conn, err := pgx.ConnectConfig(ctx, cfg)

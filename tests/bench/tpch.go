@@ -12,11 +12,11 @@ import (
 	"github.com/ssmr/ssmr/tests/tpch"
 )
 
-// mostPerQuery bounds one execution of a query.
+// queryTimeout limits one execution of a query.
 const mostPerQuery = 2 * time.Minute
 
-// runTPCH runs the queries of TPC-H on one node, and on one PostgreSQL server, in turns. The tables of both
-// are analyzed; each query was run once before, and the best of the others counts.
+// runTPCH compares the TPC-H queries on a single ssmr node and a single PostgreSQL server. The tables are analyzed
+// on both. The first execution of each query is a warm-up, and the fastest of the remaining executions is reported.
 func runTPCH(r *reporter, o options) {
 	o.nodes = 1
 	data := tpch.Data{Scale: o.scale, Seed: 1}
@@ -71,14 +71,14 @@ func runTPCH(r *reporter, o options) {
 		product += math.Log(ratio)
 		answered++
 	}
-	fmt.Printf("%-6s %12s %12s %8.2f  of %d queries, geometric mean of the times as shares of PostgreSQL's\n", "all", "", "", math.Exp(product/float64(max(answered, 1))), answered)
+	fmt.Printf("%-6s %12s %12s %8.2f  geometric mean of ssmr's time relative to PostgreSQL's, over %d queries\n", "all", "", "", math.Exp(product/float64(max(answered, 1))), answered)
 }
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// timed is how long a query takes until its last row is here.
+// timeQuery runs a query and returns the time until its last row arrived.
 func timed(conn *pgconn.PgConn, sql string) (time.Duration, error) {
-	// A context that ends would close the connection; the server's own limit leaves it.
+	// Use statement_timeout, because an expired context would close the connection.
 	limit := fmt.Sprintf("SET statement_timeout = %d", mostPerQuery.Milliseconds())
 	if _, err := conn.Exec(context.Background(), limit).ReadAll(); err != nil {
 		return 0, err

@@ -9,19 +9,19 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Transfers move money between two accounts. An account belongs to a branch, and
-// in ssmr a branch lives in one partition: so a script chooses how many partitions
-// its commands need, and both systems run the same script.
+// The transfer workloads move money between two accounts. An account belongs to a branch, and ssmr keeps each
+// branch in one partition. A script can therefore control how many partitions its transactions touch, and both
+// systems run the same script.
 
 const (
 	accountsPerBranch = 10_000
-	contended         = 10 // accounts
+	contended         = 10 // number of accounts in the contended workloads
 )
 
 const createAccounts = "CREATE TABLE account (branch integer, id integer, balance bigint NOT NULL, payload text NOT NULL, PRIMARY KEY (branch, id))"
 
-// loadAccounts makes one branch for each partition, and returns their numbers.
-// Where branches are not given, it looks for them.
+// loadAccounts creates and fills the accounts of the given branches, and returns the branch numbers. If branches is
+// nil, it finds one branch for each ssmr partition.
 func loadAccounts(s system, branches []int) ([]int, error) {
 	ctx := context.Background()
 	conn, err := pgx.Connect(ctx, s.dsn())
@@ -56,7 +56,7 @@ func loadAccounts(s system, branches []int) ([]int, error) {
 	return branches, nil
 }
 
-// findBranches returns a branch for each partition.
+// findBranches returns one branch number for each partition.
 func findBranches(ctx context.Context, conn *pgx.Conn) ([]int, error) {
 	var partitions int
 	if err := conn.QueryRow(ctx, "SELECT count(*) FROM ssmr.partitions").Scan(&partitions); err != nil {
@@ -78,14 +78,14 @@ func findBranches(ctx context.Context, conn *pgx.Conn) ([]int, error) {
 		return nil, err
 	}
 	if len(branches) != partitions {
-		return nil, fmt.Errorf("200 branches are in %d of %d partitions", len(branches), partitions)
+		return nil, fmt.Errorf("200 branches cover only %d of %d partitions", len(branches), partitions)
 	}
 	_, err = conn.Exec(ctx, "DELETE FROM account WHERE id = 0")
 	return branches, err
 }
 
-// choose is the part of a script that chooses accounts a and b of branches ba and bb:
-// of two branches in share of 100 commands, of one in the others.
+// chooseAccounts returns the part of a script that chooses account a in branch ba and account b in branch bb. The
+// two branches differ in share percent of the transactions.
 func choose(branches []int, share int, accounts int) string {
 	n := len(branches)
 	var b strings.Builder
@@ -101,23 +101,23 @@ func choose(branches []int, share int, accounts int) string {
 		return c.String() + " end"
 	}
 	fmt.Fprintf(&b, "\\set ba %s\n\\set bb %s\n", pick("p"), pick("q"))
-	// Never the same account twice.
+	// The two account numbers always differ.
 	fmt.Fprintf(&b, "\\set a random(1, %d)\n\\set b 1 + mod(:a + random(0, %d), %d)\n", accounts, accounts-2, accounts)
 	return b.String()
 }
 
-// inTransaction transfers by an explicit transaction of two updates.
+// inTransaction is a transfer written as an explicit transaction with two updates.
 const inTransaction = `BEGIN;
 UPDATE account SET balance = balance - 1 WHERE branch = :ba AND id = :a;
 UPDATE account SET balance = balance + 1 WHERE branch = :bb AND id = :b;
 END;
 `
 
-// inStatement transfers by one statement.
+// inStatement is a transfer written as a single statement.
 const inStatement = `UPDATE account SET balance = balance + CASE WHEN branch = :ba AND id = :a THEN -1 ELSE 1 END WHERE (branch, id) IN ((:ba, :a), (:bb, :b));
 `
 
-// transfers are the scripts about accounts, by name.
+// transfers returns the scripts of the transfer workloads.
 func transfers(branches []int) []script {
 	return []script{
 		{name: "transfer1", text: choose(branches, 0, accountsPerBranch) + inTransaction},
@@ -129,14 +129,13 @@ func transfers(branches []int) []script {
 	}
 }
 
-// shares are the shares of commands over two partitions that -shares compares.
+// crossPartitionPercents lists the percentages of two-partition transfers that the shares workload compares.
 var shares = []int{0, 1, 5, 10, 50, 100}
 
-// runShares prints how throughput falls with the share of commands over two
-// partitions.
+// runShares prints how throughput drops as the percentage of two-partition transfers grows.
 func runShares(r *reporter, s system, branches []int, o options) {
-	fmt.Printf("\n# share of transfers over two partitions (one statement each) against throughput, %s\n", s.name)
-	fmt.Printf("%8s %8s %14s %14s\n", "clients", "share %", "tps", "of share 0")
+	fmt.Printf("\n# throughput by percentage of two-partition transfers (one statement each), %s\n", s.name)
+	fmt.Printf("%8s %8s %14s %14s\n", "clients", "share %", "tps", "vs 0%")
 	for _, n := range o.clients {
 		var alone float64
 		for _, share := range shares {
@@ -159,7 +158,7 @@ func runShares(r *reporter, s system, branches []int, o options) {
 	}
 }
 
-// wantsAccounts reports whether some of the traffic is about accounts.
+// wantsAccounts reports whether any selected workload needs the account table.
 func wantsAccounts(only []string) bool {
 	return slices.ContainsFunc(only, func(name string) bool {
 		return name == "shares" || strings.HasPrefix(name, "transfer") || strings.HasPrefix(name, "contended")

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Check looks for anomalies in a history.
+// Check searches a history for anomalies.
 func Check(h *History, options Options) *Report {
 	if options.Limit <= 0 {
 		options.Limit = 8
@@ -41,53 +41,52 @@ func Check(h *History, options Options) *Report {
 	return c.report
 }
 
-// check is one run of the checker.
+// analysis holds the state of one call to Check.
 type check struct {
 	history *History
 	options Options
 	report  *Report
 
-	index map[string]int32 // of keys
+	index map[string]int32 // maps a key name to its position in keys
 	keys  []key
-	// visible are the transactions that took effect: those that committed, and those
-	// whose outcome is unknown where others have seen them.
+	// visible marks the transactions that took effect. These are the committed transactions, and those with an
+	// unknown outcome whose writes were read.
 	visible []bool
-	queue   []int32 // visible, not looked at yet
+	queue   []int32 // visible transactions, in the order in which they are summarised
 	graph   graph
 }
 
-// key is what is known of one key.
+// keyHistory collects the reads and writes of one key.
 type key struct {
 	name    string
 	lists   bool
-	written map[int64]written // by value
-	// longest is the longest list that was read, longestBy who read it.
+	written map[int64]written // keyed by the written value
+	// longest is the longest list that was read, and longestBy is the transaction that read it.
 	longest   []int64
 	longestBy int32
-	accesses  []access // by visible transactions
+	accesses  []access // one per visible transaction that used the key
 }
 
-// written says who wrote a value.
+// writeInfo describes the write of one value.
 type written struct {
 	transaction int32
-	seen        bool // somebody has read it
-	last        bool // the transaction wrote nothing to the key after it
+	seen        bool // some transaction read the value
+	last        bool // this was the transaction's last write to the key
 }
 
-// access is what a visible transaction did to one key.
+// keyAccess summarises the operations of one visible transaction on one key.
 type access struct {
 	transaction int32
-	// external says that it read the key before it wrote it; it found the value,
-	// or the list of that length.
+	// external is true if the transaction read a state of the key that it had not written itself. The fields absent
+	// and value, or length for a list, describe that state.
 	external, absent bool
 	value            int64
 	length           int
-	// writes are its own values, in order.
+	// writes holds the values that the transaction wrote, in order.
 	writes []int64
 }
 
-// read numbers the keys and notes who wrote what. It reports whether the history can be
-// checked.
+// indexWrites numbers the keys and records the writer of each value. It reports whether the history is well formed.
 func (c *check) read() bool {
 	for i := range c.history.Transactions {
 		t := &c.history.Transactions[i]
@@ -107,7 +106,8 @@ func (c *check) malformed(i int, why string) {
 	c.found("malformed", []int{i}, "  "+why+"\n")
 }
 
-// note takes one operation in; it says what is wrong with it.
+// indexOperation indexes one operation. It returns a description of the problem if the operation is malformed, and
+// "" otherwise.
 func (c *check) note(i int32, o *Operation) string {
 	lists := o.Kind == Append || o.Kind == List
 	n, known := c.index[o.Key]
@@ -118,7 +118,7 @@ func (c *check) note(i int32, o *Operation) string {
 	}
 	k := &c.keys[n]
 	if o.Kind > Read || lists != k.lists {
-		return fmt.Sprintf("%s: the key is used in another way before", o)
+		return fmt.Sprintf("%s: the key is used both as a list and as a single value", o)
 	}
 	if o.Kind == List || o.Kind == Read {
 		return ""
@@ -130,7 +130,7 @@ func (c *check) note(i int32, o *Operation) string {
 	return ""
 }
 
-// found reports an anomaly. The transactions are printed before the text.
+// reportAnomaly adds an anomaly to the report. The transactions are printed before the text.
 func (c *check) found(name string, transactions []int, text string) {
 	c.anomaly(Anomaly{Name: name, Transactions: transactions, Text: text})
 }
@@ -151,7 +151,7 @@ func (c *check) describe(transactions []int) string {
 	return text
 }
 
-// observe finds out which transactions took effect, and what they have seen.
+// observe determines which transactions took effect and summarises their operations.
 func (c *check) observe() {
 	c.visible = make([]bool, len(c.history.Transactions))
 	for i := range c.history.Transactions {
@@ -165,7 +165,7 @@ func (c *check) observe() {
 	}
 }
 
-// summarise looks at the operations of a transaction, key by key.
+// summarise builds a keyAccess for each key that transaction i used.
 func (c *check) summarise(i int32) {
 	operations := c.history.Transactions[i].Operations
 	keys := make([]int32, len(operations))
@@ -197,12 +197,13 @@ func (c *check) summarise(i int32) {
 	}
 }
 
-// see notes that a transaction has read a value.
+// markRead records that a transaction read a value. It reports values that were never written or whose writer
+// failed, and it makes a writer with an unknown outcome visible.
 func (c *check) see(reader, k int32, value int64) {
 	w, found := c.keys[k].written[value]
 	if !found {
 		c.found("unwritten value", []int{int(reader)},
-			fmt.Sprintf("  T%d read %d in %s, which nobody has written\n", reader, value, c.keys[k].name))
+			fmt.Sprintf("  T%d read %d in %s, which was never written\n", reader, value, c.keys[k].name))
 		return
 	}
 	if w.seen {
@@ -222,20 +223,20 @@ func (c *check) see(reader, k int32, value int64) {
 	}
 }
 
-// node returns the transaction that wrote a value of a key, if it is in the graph.
+// writerOf returns the transaction that wrote a value to key k, and whether that was its last write to the key.
+// found is false if the writer is not in the graph.
 func (c *check) node(k int32, value int64) (node int32, last, found bool) {
 	w, found := c.keys[k].written[value]
 	return w.transaction, w.last, found && c.visible[w.transaction]
 }
 
-// intermediate reports a read of a value that its writer overwrote.
+// reportIntermediateRead reports a read of a value that the writing transaction later overwrote (G1b).
 func (c *check) intermediate(reader, writer, k int32, value int64) {
 	c.found("G1b", []int{int(reader), int(writer)},
-		fmt.Sprintf("  T%d read %s as it was in the middle of T%d, with its %d and not what it wrote later\n", reader, c.keys[k].name, writer, value))
+		fmt.Sprintf("  T%d read %s in an intermediate state of T%d: it saw %d but not the later writes\n", reader, c.keys[k].name, writer, value))
 }
 
-// lostUpdates finds transactions that have written a key after they read the same
-// version of it.
+// lostUpdates reports pairs of transactions that read the same version of a key and then both wrote the key.
 func (c *check) lostUpdates() {
 	type version struct {
 		value  int64

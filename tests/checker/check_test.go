@@ -43,9 +43,9 @@ func TestAnomalies(t *testing.T) {
 			tx(0, 10, ls("x", 1)), failed(tx(0, 10, ap("x", 1))))},
 		{"aborted read, value", "G1a", "T1 failed", history(
 			tx(0, 10, rea("x", 1)), failed(tx(0, 10, wri("x", 1))))},
-		{"intermediate read, list", "G1b", "in the middle of T0", history(
+		{"intermediate read, list", "G1b", "in an intermediate state of T0", history(
 			tx(0, 10, ap("x", 1), ap("x", 2)), tx(0, 10, ls("x", 1)), tx(20, 30, ls("x", 1, 2)))},
-		{"intermediate read, value", "G1b", "in the middle of T0", history(
+		{"intermediate read, value", "G1b", "in an intermediate state of T0", history(
 			tx(0, 10, wri("x", 1), wri("x", 2)), tx(0, 10, rea("x", 1)))},
 		{"circular information, lists", "G1c", "T1 read x with its 1", history(
 			tx(0, 10, ap("x", 1), ls("y", 11)), tx(0, 10, ap("y", 11), ls("x", 1)))},
@@ -86,17 +86,17 @@ func TestAnomalies(t *testing.T) {
 			tx(0, 10, wri("x", 1)), tx(20, 30, rea("x", 1), wri("x", 2)), tx(20, 30, rea("x", 1), wri("x", 3)))},
 		{"lost update of lists that nobody reads", "lost update", "", history(
 			tx(0, 10, ls("x"), ap("x", 1)), tx(0, 10, ls("x"), ap("x", 2)))},
-		{"own append is missing", "internal", "without what it had appended", history(
+		{"own append is missing", "internal", "without its own appends", history(
 			tx(0, 10, ap("x", 1), ls("x")))},
-		{"not repeatable", "internal", "others changed it meanwhile", history(
+		{"not repeatable", "internal", "another transaction changed it in between", history(
 			tx(0, 10, ls("x"), ls("x", 1)), tx(0, 10, ap("x", 1)))},
-		{"own write is missing", "internal", "which is not what it read or wrote before", history(
+		{"own write is missing", "internal", "contradicts the transaction's earlier read or write", history(
 			tx(0, 10, wri("x", 1), none("x")))},
 		{"two orders", "incompatible orders", "x was [2] for T3 and [1 2] for T2", history(
 			tx(0, 10, ap("x", 1)), tx(0, 10, ap("x", 2)), tx(0, 10, ls("x", 1, 2)), tx(0, 10, ls("x", 2)))},
 		{"executed twice", "duplicate", "read 1 in x twice", history(
 			tx(0, 10, ap("x", 1)), tx(0, 10, ls("x", 1, 1)))},
-		{"out of nowhere", "unwritten value", "which nobody has written", history(
+		{"out of nowhere", "unwritten value", "which was never written", history(
 			tx(0, 10, ls("x", 7)))},
 	} {
 		t.Run(test.name, func(t *testing.T) {

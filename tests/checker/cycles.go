@@ -1,13 +1,14 @@
 package checker
 
-// Bounds of the search for a short cycle in one knot: where a knot is larger, the cycle
-// that is reported may not be the shortest.
+// Limits on the search for a short cycle in one strongly connected component. In a larger component, the reported
+// cycle may not be the shortest.
 const (
 	maxOrigins = 512
 	maxVisits  = 4_000_000
 )
 
-// cycles reports one cycle of each knot, of the strongest kind that it has.
+// cycles reports one cycle for each strongly connected component, choosing the most severe kind of anomaly in the
+// component.
 func (c *check) cycles() {
 	c.graph.index()
 	const all = ww | wr | rw | byTime | wwTime | rwTime | carry
@@ -44,8 +45,8 @@ func (c *check) knot(knot []int32, of []int32, mask kinds, reported []bool) {
 	if cycle == nil {
 		cycle = s.shortest(knot, mask)
 	}
-	if cycle == nil { // the budget was used up
-		c.found("G2", []int{int(knot[0]), int(knot[1])}, "  these are in a cycle that is too long to tell\n")
+	if cycle == nil { // the search budget is exhausted
+		c.found("G2", []int{int(knot[0]), int(knot[1])}, "  these transactions are in a cycle that is too long to report\n")
 		return
 	}
 	transactions := make([]int, len(cycle))
@@ -61,10 +62,10 @@ func (c *check) knot(knot []int32, of []int32, mask kinds, reported []bool) {
 	c.anomaly(Anomaly{Name: name, ByTime: byTime, Transactions: transactions, Text: text})
 }
 
-// step is an edge between two transactions, without the auxiliary nodes.
+// dependency is an edge between two transactions, with any auxiliary nodes in between collapsed.
 type step struct{ edge }
 
-// classify names a cycle.
+// classify returns the name of a cycle's anomaly, and whether the cycle depends on real-time order.
 func classify(cycle []step) (name string, timed bool) {
 	reads, anti := 0, 0
 	for _, s := range cycle {
@@ -89,9 +90,9 @@ func classify(cycle []step) (name string, timed bool) {
 	return name, timed
 }
 
-// search looks for cycles within one component. A state is a node and whether another
-// transaction than the origin lies on the way to it: a way from a transaction over
-// auxiliary nodes back to itself means nothing.
+// cycleSearch searches for cycles within one strongly connected component. A search state is a node plus a flag
+// that records whether the path has visited a transaction other than the origin. The flag is needed because a path
+// that returns to its origin through auxiliary nodes alone is not an anomaly.
 type search struct {
 	graph     *graph
 	of        []int32
@@ -110,7 +111,7 @@ type arrival struct {
 	from state
 }
 
-// shortest returns the shortest cycle.
+// shortest returns the shortest cycle that it finds within the search limits.
 func (s *search) shortest(knot []int32, mask kinds) []step {
 	var best []step
 	for _, origin := range knot[:min(len(knot), maxOrigins)] {
@@ -125,7 +126,7 @@ func (s *search) shortest(knot []int32, mask kinds) []step {
 	return best
 }
 
-// single returns the shortest cycle that has one rw edge only.
+// shortestSingleRW returns the shortest cycle with exactly one rw edge, or nil if it finds none.
 func (s *search) single(knot []int32, mask kinds) []step {
 	const anti = rw | rwTime
 	var best []step
@@ -148,8 +149,8 @@ func (s *search) single(knot []int32, mask kinds) []step {
 	return best
 }
 
-// back looks for the shortest way to a transaction, level by level: steps to auxiliary
-// nodes cost nothing. It is to be shorter than bound, unless that is 0.
+// shortestPathTo finds the shortest path to the target transaction by breadth-first search. Edges to auxiliary
+// nodes do not count toward the length. If bound is not 0, the path must be shorter than bound.
 func (s *search) back(start state, target int32, mask kinds, first *edge, bound int) []step {
 	s.came = map[state]arrival{start: {edge: -1}}
 	level := []state{start}
@@ -192,7 +193,7 @@ func (s *search) back(start state, target int32, mask kinds, first *edge, bound 
 	return nil
 }
 
-// path returns the steps of the way that was found.
+// path reconstructs the path that the search found.
 func (s *search) path(at state, last int32, first *edge) []step {
 	reversed := []*edge{&s.graph.edges[last]}
 	for a := s.came[at]; a.edge >= 0; a = s.came[a.from] {

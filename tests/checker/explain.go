@@ -2,7 +2,7 @@ package checker
 
 import "fmt"
 
-// explain says in words why one transaction comes before another.
+// explain returns a sentence that describes why one transaction precedes another.
 func (c *check) explain(s step) string {
 	why := ""
 	if s.kind == byTime {

@@ -6,37 +6,37 @@ import (
 	"slices"
 )
 
-// kinds is a set of kinds of edges.
+// edgeKinds is a bit set of edge kinds.
 type kinds uint8
 
-// The kinds of edges. An edge to an auxiliary node says what the one who it comes from
-// has to do with all those that can be reached from there by carry.
+// Edge kinds. An edge into an auxiliary node stands for an edge of the same kind to every transaction that is
+// reachable from that node through auxiliaryEdge edges.
 const (
 	ww kinds = 1 << iota
 	wr
 	rw
-	byTime // one completed before the other was invoked
-	wwTime // ww and rw between values whose order follows from time
+	byTime // the source completed before the target was invoked
+	wwTime // ww and rw edges whose version order is inferred from real time
 	rwTime
 	carry
 )
 
-// edge says that one transaction comes before another, because of a key: a is what the
-// first has written or read, b what the second wrote.
+// edge records that one transaction precedes another because of a key. a is the value that the source wrote or
+// read, and b is the value that the target wrote.
 type edge struct {
 	from, to int32
 	kind     kinds
-	absent   bool // the first has read that there was no value
+	absent   bool // the source read that the key had no value
 	key      int32
 	a, b     int64
 }
 
-// graph is the dependency graph. Nodes up to transactions are these, the others are
-// auxiliary: they keep the number of edges linear.
+// graph is the dependency graph. Nodes numbered below transactions are transactions. The other nodes are auxiliary
+// and keep the number of edges linear.
 type graph struct {
 	transactions, nodes int32
 	edges               []edge
-	first               []int32 // of each node's edges, once they are sorted
+	first               []int32 // position of each node's first edge, set by index
 }
 
 func (g *graph) auxiliary() int32 {
@@ -50,7 +50,7 @@ func (g *graph) add(e edge) {
 	}
 }
 
-// index sorts the edges by their origin.
+// index sorts the edges by source node and fills in first.
 func (g *graph) index() {
 	g.first = make([]int32, g.nodes+1)
 	for i := range g.edges {
@@ -67,8 +67,8 @@ func (g *graph) index() {
 	g.edges = sorted
 }
 
-// realTime makes the edges between transactions that did not overlap. A chain of nodes
-// stands for "all that had completed by then".
+// addRealTimeEdges orders transactions that did not overlap in time. It builds a chain of auxiliary nodes, each of
+// which represents all transactions that had completed by some point.
 func (c *check) realTime() {
 	var done []int32
 	for i := range c.history.Transactions {
@@ -100,9 +100,9 @@ func (c *check) realTime() {
 	}
 }
 
-// knots returns the strongly connected components that hold several transactions, by
-// edges of some kinds only (R. Tarjan, 1972, without recursion). of tells for each node
-// which component it is in.
+// cyclicComponents returns the strongly connected components that contain more than one transaction, considering
+// only the edge kinds in mask. The result named of maps each node to its component. This is an iterative version of
+// Tarjan's algorithm (R. Tarjan, 1972).
 func (g *graph) knots(mask kinds) (knots [][]int32, of []int32) {
 	const unseen = math.MaxInt32
 	low, of := make([]int32, g.nodes), make([]int32, g.nodes)

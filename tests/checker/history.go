@@ -5,59 +5,59 @@ import (
 	"strings"
 )
 
-// History is what clients have done and seen. The order of the transactions does not
-// matter.
+// History holds the transactions that clients ran and the results that they observed. The order of the transactions
+// does not matter.
 type History struct {
 	Transactions []Transaction `json:"transactions"`
 }
 
-// Transaction is what one client has done in one transaction.
+// Transaction records the operations and the outcome of one transaction.
 type Transaction struct {
-	Process int `json:"process"` // names the client
-	// Invoke and Complete are times on one clock, in any unit: it was invoked before
-	// anything of it took effect, and completed after its client knew the outcome. Complete
-	// of an Unknown one has no meaning.
+	Process int `json:"process"` // identifies the client
+	// Invoke and Complete are times on a common clock, in any unit. Invoke must be taken before the transaction can
+	// have any effect, and Complete after the client has learned the outcome. Complete is ignored if the outcome is
+	// Unknown.
 	Invoke     int64       `json:"invoke"`
 	Complete   int64       `json:"complete"`
 	Outcome    Outcome     `json:"outcome"`
 	Operations []Operation `json:"operations"`
-	// Note is printed with the transaction; the checker does not look at it.
+	// Note is printed with the transaction. It does not affect the check.
 	Note string `json:"note,omitempty"`
 }
 
-// Outcome is what a client knows of its transaction.
+// Outcome is the result of a transaction as known to its client.
 type Outcome uint8
 
-// The outcomes.
+// The possible outcomes of a transaction.
 const (
 	Committed Outcome = iota
-	Failed            // nothing took effect, and nothing will
+	Failed            // the transaction had no effect and never will
 	Unknown
 )
 
-// Kind says what an Operation does.
+// Kind is the type of an Operation.
 type Kind uint8
 
 // The kinds of Operation.
 const (
-	Append Kind = iota // Value to the list Key
-	List               // the list Key was read
-	Write              // Value to Key
-	Read               // Key was read
+	Append Kind = iota // appends Value to the list at Key
+	List               // reads the list at Key
+	Write              // writes Value to Key
+	Read               // reads the value of Key
 )
 
 // Operation is one step of a transaction.
 type Operation struct {
 	Kind  Kind   `json:"kind"`
 	Key   string `json:"key"`
-	Value int64  `json:"value,omitempty"` // appended, written or read
-	// Absent says of a Read that there was no value.
+	Value int64  `json:"value,omitempty"` // the value that was appended, written or read
+	// Absent is true if a Read found no value.
 	Absent bool `json:"absent,omitempty"`
-	// Values are what a List found.
+	// Values is the result of a List.
 	Values []int64 `json:"values,omitempty"`
 }
 
-// String names the outcome.
+// String returns the name of the outcome.
 func (o Outcome) String() string {
 	switch o {
 	case Committed:
@@ -68,7 +68,7 @@ func (o Outcome) String() string {
 	return "unknown"
 }
 
-// String names the kind.
+// String returns the name of the kind.
 func (k Kind) String() string {
 	names := [...]string{"append", "list", "write", "read"}
 	if int(k) < len(names) {
@@ -77,7 +77,7 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// String says what was done.
+// String describes the operation.
 func (o Operation) String() string {
 	switch o.Kind {
 	case Append:
@@ -93,7 +93,7 @@ func (o Operation) String() string {
 	return fmt.Sprintf("read %s = %d", o.Key, o.Value)
 }
 
-// String tells the transaction in one line.
+// String describes the transaction in one line.
 func (t *Transaction) String() string {
 	var b strings.Builder
 	if t.Outcome == Unknown {
@@ -114,7 +114,7 @@ func (t *Transaction) String() string {
 	return b.String()
 }
 
-// maxPrinted bounds how much of a list is printed.
+// maxPrinted is the maximum number of list elements that are printed.
 const maxPrinted = 40
 
 func listText(values []int64) string {

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// accessList looks at what a transaction did to a list.
+// accessList fills in a from one transaction's operations on a list, and checks that they are consistent with each
+// other.
 func (c *check) accessList(k int32, a *access, operations []Operation, order []int) {
 	var base []int64
 	for _, j := range order {
@@ -18,7 +19,7 @@ func (c *check) accessList(k int32, a *access, operations []Operation, order []i
 		switch {
 		case n < 0 || !slices.Equal(o.Values[n:], a.writes):
 			c.found("internal", []int{int(a.transaction)},
-				fmt.Sprintf("  T%d read %s without what it had appended\n", a.transaction, c.keys[k].name))
+				fmt.Sprintf("  T%d read %s without its own appends\n", a.transaction, c.keys[k].name))
 		case !a.external:
 			a.external = true
 			base = o.Values[:n]
@@ -26,7 +27,7 @@ func (c *check) accessList(k int32, a *access, operations []Operation, order []i
 			c.seeList(a.transaction, k, o.Values[:n])
 		case !slices.Equal(base, o.Values[:n]):
 			c.found("internal", []int{int(a.transaction)},
-				fmt.Sprintf("  T%d read %s twice, and others changed it meanwhile\n", a.transaction, c.keys[k].name))
+				fmt.Sprintf("  T%d read %s twice, and another transaction changed it in between\n", a.transaction, c.keys[k].name))
 		}
 	}
 	if a.external {
@@ -35,8 +36,8 @@ func (c *check) accessList(k int32, a *access, operations []Operation, order []i
 	}
 }
 
-// seeList compares a list with what others have read. It reports whether one is the
-// beginning of the other.
+// mergeListRead compares a list with the longest list read so far, and keeps the longer one. It returns false if
+// neither is a prefix of the other or if the list has a duplicate.
 func (c *check) seeList(reader, k int32, list []int64) bool {
 	key := &c.keys[k]
 	n := min(len(list), len(key.longest))
@@ -59,11 +60,11 @@ func (c *check) seeList(reader, k int32, list []int64) bool {
 	return true
 }
 
-// orderList makes the edges of a list.
+// addListEdges adds the dependency edges for a key that holds a list.
 func (c *check) orderList(k int32) {
 	key := &c.keys[k]
-	// next[i] is the first position from i on whose value has a transaction in the graph,
-	// previous[i] the last one before i; -1 where there is none.
+	// next[i] is the first position at or after i whose value was written by a transaction in the graph.
+	// previous[i] is the last such position before i. Both are -1 if there is none.
 	n := len(key.longest)
 	next, previous := make([]int, n+1), make([]int, n+1)
 	next[n], previous[0] = -1, -1
@@ -85,7 +86,7 @@ func (c *check) orderList(k int32) {
 		}
 	}
 	unseen := c.unseen(k)
-	end := int32(-1) // stands for "after the longest list"
+	end := int32(-1) // auxiliary node for the appends after the longest list
 	if len(unseen) > 0 {
 		end = c.graph.auxiliary()
 		for _, v := range unseen {
@@ -104,8 +105,8 @@ func (c *check) orderList(k int32) {
 	}
 }
 
-// unseen returns the first values that visible transactions have appended to a list and
-// nobody has read.
+// unreadAppends returns, for each visible transaction, the first value that it appended to the list and that was
+// never read.
 func (c *check) unseen(k int32) []int64 {
 	var values []int64
 	for i := range c.keys[k].accesses {
@@ -125,7 +126,7 @@ func (c *check) listEdge(k int32, kind kinds, a, b int64) {
 	c.graph.add(edge{from: from, to: to, kind: kind, key: k, a: a, b: b})
 }
 
-// listReader makes the edges of one who read a list.
+// addListReaderEdges adds the wr and rw edges of a transaction that read a list.
 func (c *check) listReader(k int32, a *access, next, previous []int, end int32) {
 	longest := c.keys[k].longest
 	if p := previous[a.length]; p >= 0 {

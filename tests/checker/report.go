@@ -5,53 +5,53 @@ import (
 	"strings"
 )
 
-// Level is what a history is held against.
+// Level is the isolation level that a history is checked against.
 type Level uint8
 
-// The levels.
+// The supported isolation levels.
 const (
-	StrictSerializable Level = iota // serializable, in an order that real time allows
+	StrictSerializable Level = iota // serializable in an order consistent with real time
 	Serializable
-	// ReadCommitted forbids G0, G1a, G1b and G1c: what transactions write is in one order, and
-	// what they read was committed. It allows what comes of rows that change between two
-	// statements: two reads of one transaction that differ, lost updates, and cycles with
-	// anti-dependencies (G-single, G2). It is checked of lists; of single values nobody knows
-	// the order then.
+	// ReadCommitted forbids G0, G1a, G1b and G1c: writes are consistently ordered, and reads return only committed
+	// data. It allows the anomalies caused by rows that change between statements: non-repeatable reads, lost
+	// updates, and cycles with anti-dependencies (G-single, G2). Use it only with lists, because the version order
+	// of single values cannot be inferred at this level.
 	ReadCommitted
 )
 
-// Options say what is checked. The zero value means strict serializability.
+// Options configures Check. The zero value checks strict serializability.
 type Options struct {
 	Level Level
-	// Limit bounds the anomalies that are reported. Default: 8.
+	// Limit is the maximum number of anomalies to report. The default is 8.
 	Limit int
 }
 
-// Anomaly is one thing that no strictly serializable database shows.
+// Anomaly is one violation of the isolation level.
 type Anomaly struct {
-	// Name says what it is: "G0", "G1a", "G1b", "G1c", "G-single", "G2", "lost update",
-	// "incompatible orders", "internal", "duplicate", "unwritten value", "malformed".
+	// Name is the kind of anomaly: "G0", "G1a", "G1b", "G1c", "G-single", "G2", "lost update", "incompatible
+	// orders", "internal", "duplicate", "unwritten value" or "malformed".
 	Name string
-	// ByTime says that it is one only because of the real time of the transactions.
+	// ByTime is true if the anomaly depends on the real-time order of the transactions.
 	ByTime bool
-	// Transactions are indexes into History.Transactions: for a cycle in its order, each
-	// comes before the next, and the last before the first.
+	// Transactions holds indexes into History.Transactions. For a cycle, each transaction precedes the next, and
+	// the last precedes the first.
 	Transactions []int
-	// Text explains it, in several lines.
+	// Text is a multi-line explanation.
 	Text string
 }
 
-// Report is what Check has found.
+// Report is the result of Check.
 type Report struct {
 	Anomalies []Anomaly
-	// Total counts the anomalies found, those beyond Options.Limit included. It is not
-	// exact for cycles: one is reported for each knot of the graph.
+	// Total is the number of anomalies found, including those beyond Options.Limit. Only one cycle is counted for
+	// each strongly connected component of the graph.
 	Total int
-	// Transactions that took effect, and edges between them.
+	// Visible is the number of transactions that took effect, and Edges is the number of edges in the dependency
+	// graph.
 	Visible, Edges int
 }
 
-// OK reports whether the history is what it should be.
+// OK reports whether the history has no anomalies.
 func (r *Report) OK() bool { return r.Total == 0 }
 
 // Has reports whether an anomaly of that name was reported.
@@ -82,7 +82,7 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// Title is the name with what it rests on.
+// Title returns the anomaly's name, followed by "by time" if ByTime is set.
 func (a *Anomaly) Title() string {
 	if a.ByTime {
 		return a.Name + " by time"

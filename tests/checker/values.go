@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// accessValue looks at what a transaction did to a single value.
+// accessValue fills in a from one transaction's operations on a single value, and checks that they are consistent
+// with each other.
 func (c *check) accessValue(k int32, a *access, operations []Operation, order []int) {
 	known := false
 	var value int64
@@ -29,7 +30,7 @@ func (c *check) accessValue(k int32, a *access, operations []Operation, order []
 		}
 		if absent != o.Absent || !absent && value != o.Value {
 			c.found("internal", []int{int(a.transaction)},
-				fmt.Sprintf("  T%d has: %s, which is not what it read or wrote before\n", a.transaction, o))
+				fmt.Sprintf("  T%d: %s contradicts the transaction's earlier read or write\n", a.transaction, o))
 		}
 	}
 	if a.external && !a.absent {
@@ -37,17 +38,18 @@ func (c *check) accessValue(k int32, a *access, operations []Operation, order []
 	}
 }
 
-// version is one value of a key, with all who wrote or read it.
+// version is one value of a key, together with its writer and its readers.
 type version struct {
 	value   int64
-	writer  int32 // -1: there was no value at first
+	writer  int32 // -1 for the initial version, in which the key has no value
 	readers []int32
-	next    []int32 // transactions that read it and wrote the next one
-	// done is when the first of them had completed, begun when the last was invoked.
+	next    []int32 // transactions that read this version and wrote the next
+	// firstCompletion is the earliest completion time among the writer and the readers, and lastInvocation is their
+	// latest invocation time.
 	done, begun int64
 }
 
-// orderValue makes the edges of a single value.
+// addValueEdges adds the dependency edges for a key that holds a single value.
 func (c *check) orderValue(k int32) {
 	versions := c.versions(k)
 	for i := range versions {
@@ -75,7 +77,7 @@ func (c *check) orderValue(k int32) {
 	}
 }
 
-// before makes edges from all who wrote or read a version.
+// addEdgesFromVersion adds edges to a node from the writer and from all readers of a version.
 func (c *check) before(k int32, v *version, to int32, writer, reader kinds) {
 	if v.writer >= 0 {
 		c.graph.add(edge{from: v.writer, to: to, kind: writer, key: k, a: v.value})
@@ -85,7 +87,7 @@ func (c *check) before(k int32, v *version, to int32, writer, reader kinds) {
 	}
 }
 
-// versions gathers the values of a key; the first one is that there was none.
+// versions returns the versions of a key. The first is the initial version, in which the key has no value.
 func (c *check) versions(k int32) []version {
 	accesses := c.keys[k].accesses
 	versions := []version{{writer: -1, done: math.MaxInt64, begun: math.MinInt64}}
@@ -115,7 +117,7 @@ func (c *check) versions(k int32) []version {
 		if !a.absent {
 			n, found = of[a.value]
 		}
-		if !found { // nobody wrote it, or its writer failed, or wrote another one after it
+		if !found { // never written, or written by a failed transaction, or intermediate
 			if w, last, visible := c.node(k, a.value); visible && !last && w != a.transaction {
 				c.intermediate(a.transaction, w, k, a.value)
 				c.graph.add(edge{from: w, to: a.transaction, kind: wr, key: k, a: a.value})
@@ -142,16 +144,15 @@ func (c *check) lastWrite(k, transaction int32) int64 {
 	return 0
 }
 
-// maxOverlaps bounds the versions that are compared one by one with another. More of
-// them overlap in time only where the history is wrong, and some of those compared
-// show it.
+// maxOverlaps limits how many versions are compared individually with one version. Only an invalid history has more
+// versions that overlap in time, and the versions that are compared are enough to show the anomaly.
 const maxOverlaps = 256
 
-// orderByTime makes the edges between versions that follow from time: one comes before
-// another if anybody who wrote or read it was done before somebody who wrote or read
-// the other had begun.
+// orderByTime adds the edges between versions that real time implies. Version a precedes version b if a writer or
+// reader of a completed before a writer or reader of b began.
 //
-// Versions are sorted by that moment, and a chain of nodes stands for "all up to here".
+// Versions are sorted by their first completion time. Each node in a chain of auxiliary nodes represents a prefix
+// of that order.
 func (c *check) orderByTime(k int32, versions []version) {
 	order := make([]*version, 0, len(versions))
 	for i := range versions {

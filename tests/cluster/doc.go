@@ -1,3 +1,3 @@
-// Package cluster drives clusters of server processes under load and failures,
-// and checks what clients saw.
+// Package cluster tests clusters of server processes under load and failures, and checks the results that clients
+// observed.
 package cluster

@@ -1,4 +1,4 @@
-// Package drivers holds that people can come with the driver that they have: pgx,
-// lib/pq, libpq (psql, pgbench, psycopg2), node-postgres, postgres.js, JDBC, ODBC, tokio-postgres and others, each in the ways in
-// which it speaks the protocol, and the ORMs above them. A driver whose runtime is not installed is skipped.
+// Package drivers tests that existing PostgreSQL drivers work with ssmr: pgx, lib/pq, libpq (psql, pgbench,
+// psycopg2), node-postgres, postgres.js, JDBC, ODBC, tokio-postgres and others. Each driver is tested in each of
+// its protocol modes, along with ORMs built on it. A driver is skipped if its runtime is not installed.
 package drivers

@@ -9,19 +9,19 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// beside is something that is done to the tables beside the traffic.
+// backgroundTask is a stream of moves or DDL statements that runs concurrently with the workloads.
 type beside struct {
 	name string
 	help string
-	// statement makes the next statement.
+	// statement returns the next statement.
 	statement func(*besideState) string
-	// least and most are how long to wait between two.
+	// minPause and maxPause bound the random pause between two statements.
 	least, most time.Duration
-	// patience, if not 0, is how long the client waits at most for some of them, which it then cancels.
+	// If maxCancelDelay is not 0, the client cancels some statements after a random time of up to maxCancelDelay.
 	patience time.Duration
 }
 
-// besides is everything that can be done beside.
+// backgroundTasks lists all available background tasks.
 var besides = []beside{
 	{"moves", "MOVE of random rows to random partitions", moveSome, time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond},
 	{"policies", "ALTER TABLE ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
@@ -29,15 +29,15 @@ var besides = []beside{
 	{"schema", "ALTER TABLE ... ADD COLUMN, DROP COLUMN", changeSchema, 300 * time.Millisecond, 2 * time.Second, 0},
 }
 
-// besideState is what a statement is made of.
+// backgroundState holds the state from which a background task generates its statements.
 type besideState struct {
 	rnd    *rand.Rand
 	tables []table
 	number int
-	// columns are those that were added, or may have been, by table.
+	// columns lists, for each table, the columns that may have been added.
 	columns map[string][]string
-	moved   string   // the table whose policy was changed last
-	indexes []string // those that were made, or may have been
+	moved   string   // the table whose placement policy was changed last
+	indexes []string // indexes that may have been created
 }
 
 func moveSome(s *besideState) string {
@@ -52,7 +52,7 @@ func changePolicy(s *besideState) string {
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", name)
 	}
 	t := s.tables[s.rnd.IntN(len(s.tables))]
-	if t.grouped { // it keeps its placement
+	if t.grouped { // tables with placement groups keep their policy
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.moved())
 	}
 	s.moved = t.name
@@ -60,7 +60,8 @@ func changePolicy(s *besideState) string {
 	return fmt.Sprintf("ALTER TABLE %s SET (placement = %s)", s.moved, policies[s.rnd.IntN(len(policies))])
 }
 
-// changeIndexes makes an index of a random table, or drops one. What a unique one is on is so anyway, or it is refused.
+// changeIndexes returns a statement that creates an index on a random table or drops an index. A unique index is
+// either on values that are already unique or is rejected.
 func changeIndexes(s *besideState) string {
 	if len(s.indexes) > 3 || len(s.indexes) > 0 && s.rnd.IntN(3) == 0 {
 		name := s.indexes[0]
@@ -96,7 +97,7 @@ func changeSchema(s *besideState) string {
 	return fmt.Sprintf("ALTER TABLE %s ADD COLUMN %s text DEFAULT 'x%d'", name, column, s.number)
 }
 
-// run does one statement after another until the run ends.
+// run executes statements one after another until stop is cancelled.
 func (b beside) run(stop context.Context, c *client, tables []table) {
 	defer c.close()
 	state := &besideState{rnd: c.rnd, tables: tables, columns: make(map[string][]string)}
@@ -121,8 +122,8 @@ func (b beside) run(stop context.Context, c *client, tables []table) {
 	}
 }
 
-// tolerated makes an ordinary refusal of an error that a schema change may meet: a
-// change whose outcome was unknown has taken effect, or is under way.
+// tolerateDDLError converts errors that a schema change can legitimately hit into ordinary rejections. They occur
+// if an earlier change with an unknown outcome has taken effect or is still in progress.
 func tolerated(err error) error {
 	pg, ok := err.(*pgconn.PgError)
 	if !ok {

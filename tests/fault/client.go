@@ -16,35 +16,34 @@ import (
 const (
 	operationTimeout = 10 * time.Second
 	connectTimeout   = 3 * time.Second
-	// operationsOfConnection is after how many operations, on average, a client goes
-	// to another node.
+	// operationsPerConnection is the average number of operations after which a client reconnects to a random node.
 	operationsOfConnection = 50
 )
 
-// outcome is what a client knows of what it asked for.
+// outcome is the result of an operation as known to the client.
 type outcome uint8
 
 const (
-	done    outcome = iota // it was acknowledged
-	refused                // nothing took effect, and nothing will
-	unknown                // it may have taken effect, or still may
+	done    outcome = iota // the operation was acknowledged
+	refused                // the operation had no effect and never will
+	unknown                // the operation may have taken effect, or may do so later
 )
 
 func (o outcome) String() string { return [...]string{"done", "refused", "unknown"}[o] }
 
-// result is what became of one operation.
+// result records the outcome and timing of one operation.
 type result struct {
 	outcome
 	client         int
-	call, returned int64 // of the history's clock
+	call, returned int64 // times on the history's clock
 	steps          []string
 	err            error
 }
 
-// before reports whether an operation was acknowledged before another one began.
+// before reports whether r was acknowledged before other began.
 func (r *result) before(other *result) bool { return r.outcome == done && r.returned < other.call }
 
-// client does one operation after another, on a connection to a node.
+// client runs operations one at a time on a connection to a node.
 type client struct {
 	id      int
 	traffic string
@@ -53,15 +52,15 @@ type client struct {
 	log     *history
 	tally   *tally
 	verdict *verdict
-	// transactions says that the server has BEGIN and COMMIT.
+	// transactions is true if the server supports BEGIN and COMMIT.
 	transactions bool
 
 	conn *pgx.Conn
 	node *node
 }
 
-// ready connects the client to a random node if it has to. It reports false where
-// that has failed.
+// ensureConnected connects the client to a random node if it has no connection, and occasionally replaces a working
+// connection. It returns false if connecting fails.
 func (c *client) ready(ctx context.Context) bool {
 	if c.conn != nil && (c.conn.IsClosed() || c.rnd.IntN(operationsOfConnection) == 0) {
 		c.close()
@@ -96,27 +95,27 @@ func (c *client) close() {
 	c.conn = nil
 }
 
-// operation is what a client does under way: its statements are noted.
+// operation is a client operation in progress. It collects notes for the history.
 type operation struct {
 	conn  *pgx.Conn
 	steps []string
-	begun bool // it has used a transaction
-	// committed says that the transaction was one of READ COMMITTED.
+	begun bool // the operation began an explicit transaction
+	// readCommitted is true if that transaction ran at READ COMMITTED.
 	committed bool
 }
 
-// note adds a line to what the history tells of the operation.
+// note adds a line to the operation's record in the history.
 func (o *operation) note(format string, args ...any) {
 	o.steps = append(o.steps, fmt.Sprintf(format, args...))
 }
 
-// run does one operation and notes it. What f notes is kept; its error says what
-// became of it.
+// run runs f as one operation and writes it to the history, together with the notes that f adds. The error that f
+// returns determines the outcome.
 func (c *client) run(what string, f func(ctx context.Context, o *operation) error) result {
 	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 	defer cancel()
 	o := &operation{conn: c.conn}
-	late := time.AfterFunc(operationTimeout/2, func() { c.node.site.dump(fmt.Sprintf("%s of client %d takes long", c.traffic, c.id)) })
+	late := time.AfterFunc(operationTimeout/2, func() { c.node.site.dump(fmt.Sprintf("%s operation of client %d is slow", c.traffic, c.id)) })
 	defer late.Stop()
 	r := result{client: c.id, call: c.log.now()}
 	r.err = f(ctx, o)
@@ -138,14 +137,13 @@ func (c *client) run(what string, f func(ctx context.Context, o *operation) erro
 	return r
 }
 
-// undone is the error of a transaction that was never asked to commit, or was rolled
-// back.
+// rolledBackError wraps the error of a transaction that was rolled back or never sent COMMIT, and so had no effect.
 type undone struct{ error }
 
-// Unwrap returns the reason.
+// Unwrap returns the underlying error.
 func (u undone) Unwrap() error { return u.error }
 
-// undone runs f behind a savepoint of a transaction, and takes back what it has done.
+// withSavepointRollback sets a savepoint, runs f, and rolls back to the savepoint.
 func (o *operation) undone(ctx context.Context, f func() error) error {
 	if _, err := o.conn.Exec(ctx, "SAVEPOINT before"); err != nil {
 		return err
@@ -157,19 +155,21 @@ func (o *operation) undone(ctx context.Context, f func() error) error {
 	return err
 }
 
-// The statements that begin transactions. Each names its isolation level, so that no traffic depends on the server's default.
+// Statements that begin a transaction. Each names its isolation level, so that no workload depends on the server's
+// default.
 const (
 	beginReadCommitted = "BEGIN ISOLATION LEVEL READ COMMITTED"
 	beginSerializable  = "BEGIN ISOLATION LEVEL SERIALIZABLE"
 	beginSnapshot      = beginSerializable + " READ ONLY"
 )
 
-// beginEither starts a transaction at a random level, for traffic whose invariants must hold at both.
+// beginEither returns a BEGIN statement with a random isolation level, for workloads whose invariants must hold at
+// both levels.
 func (c *client) beginEither() string {
 	return []string{beginReadCommitted, beginSerializable}[c.rnd.IntN(2)]
 }
 
-// transaction runs f between BEGIN and COMMIT. Where f fails nothing takes effect.
+// transaction runs f between BEGIN and COMMIT. If f fails, the transaction is rolled back.
 func (o *operation) transaction(ctx context.Context, begin string, f func() error) error {
 	o.begun, o.committed = true, begin == beginReadCommitted
 	if _, err := o.conn.Exec(ctx, begin); err != nil {
@@ -185,25 +185,26 @@ func (o *operation) transaction(ctx context.Context, begin string, f func() erro
 	}
 	tag, err := o.conn.Exec(ctx, "COMMIT")
 	if err == nil && tag.String() != "COMMIT" {
-		return undone{fmt.Errorf("COMMIT was answered with %s", tag)}
+		return undone{fmt.Errorf("COMMIT returned the command tag %s", tag)}
 	}
 	return err
 }
 
-// wrongAnswer is an error of a client that got an answer that must not be.
+// wrongResultError reports that the server returned an incorrect result.
 type wrongAnswer string
 
-// Error says what is wrong.
+// Error describes the incorrect result.
 func (w wrongAnswer) Error() string { return string(w) }
 
-// gaveUp is an error of a client that has found nothing to do.
+// abandonedError reports that the client abandoned an operation, for example because there was nothing to do.
 type gaveUp string
 
-// Error says why.
+// Error returns the reason.
 func (g gaveUp) Error() string { return string(g) }
 
-// outcomeOf says what an error means, by what ssmr promises: all SQLSTATEs but 40003
-// say that nothing took effect. A lost connection, or a time-out, says nothing.
+// outcomeOf maps an error to an outcome according to ssmr's guarantees. A lost connection, a timeout, SQLSTATE
+// 40003 and the classes 08 and XX leave the outcome unknown. Every other SQLSTATE means that the operation had no
+// effect.
 func outcomeOf(err error) outcome {
 	var u undone
 	if errors.As(err, &u) {
@@ -213,7 +214,7 @@ func outcomeOf(err error) outcome {
 	switch {
 	case err == nil:
 		return done
-	case !errors.As(err, &pg): // pgconn.SafeToRetry also says so of a query that was sent
+	case !errors.As(err, &pg): // pgconn.SafeToRetry is no help: it can be true for a query that was sent
 		return unknown
 	case pg.Code == "40003" || pg.Code[:2] == "XX" || pg.Code[:2] == "08":
 		return unknown
@@ -221,8 +222,8 @@ func outcomeOf(err error) outcome {
 	return refused
 }
 
-// forbidden says what is wrong with an error that no failure and no concurrency
-// explains; "" for nothing.
+// violationOf returns a description of err if neither failures nor concurrency can explain it. Otherwise it returns
+// "".
 func forbidden(err error, begun bool) string {
 	var wrong wrongAnswer
 	if errors.As(err, &wrong) {
@@ -236,10 +237,10 @@ func forbidden(err error, begun bool) string {
 	case "XX":
 		return "an internal error"
 	case "0A", "21", "22", "25", "26", "34", "42":
-		return "an error that nothing explains"
+		return "an unexpected error"
 	case "40":
 		if pg.Code == "40P01" && !begun {
-			return "a deadlock of a single statement"
+			return "a deadlock reported to a single statement"
 		}
 	}
 	return ""
@@ -257,7 +258,7 @@ func describeError(err error) string {
 	return text
 }
 
-// codeOf names an error in a tally.
+// codeOf returns the name under which an error is counted.
 func codeOf(err error) string {
 	var pg *pgconn.PgError
 	var gave gaveUp
@@ -272,9 +273,9 @@ func codeOf(err error) string {
 	return "connection"
 }
 
-// tally counts the outcomes of one traffic.
+// outcomeCounts counts the outcomes and error codes of one workload.
 type tally struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	outcomes [3]int
 	codes    map[string]int
 }
@@ -289,7 +290,7 @@ func (t *tally) count(r result, begun bool) {
 		}
 		code := codeOf(r.err)
 		if code == "40001" && !begun {
-			code = "40001 alone" // a statement by itself is tried again by the server
+			code = "40001 alone" // counted separately, because the server retries single statements
 		}
 		t.codes[code]++
 	}
@@ -307,11 +308,11 @@ func (t *tally) code(name string) int {
 	return t.codes[name]
 }
 
-// String tells the counts.
+// String formats the counts.
 func (t *tally) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := fmt.Sprintf("%d done, %d refused, %d unknown", t.outcomes[done], t.outcomes[refused], t.outcomes[unknown])
+	text := fmt.Sprintf("%d done, %d rejected, %d unknown", t.outcomes[done], t.outcomes[refused], t.outcomes[unknown])
 	if len(t.codes) > 0 {
 		text += ", errors " + strings.TrimPrefix(fmt.Sprint(t.codes), "map")
 	}

@@ -2,14 +2,14 @@ package main
 
 import "time"
 
-// setClock prepares the clock of a node that has just started.
+// patchClock makes the wall clock of a newly started node adjustable.
 func (n *node) setClock() {
 	c, err := newClock(n.Pid())
 	if err != nil {
 		select {
-		case <-n.Exited(): // that is why
+		case <-n.Exited(): // patching failed because the process exited
 		default:
-			n.site.verdict.doubt("the clock of %s cannot jump: %v", n.Name, err)
+			n.site.verdict.doubt("could not patch the clock of %s: %v", n.Name, err)
 		}
 	}
 	n.mu.Lock()
@@ -17,7 +17,7 @@ func (n *node) setClock() {
 	n.clock = c
 }
 
-// jump has the node's wall clock be wrong by an offset, in whole seconds.
+// setClockOffset skews the node's wall clock by offset, truncated to whole seconds.
 func (n *node) jump(offset time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -25,6 +25,6 @@ func (n *node) jump(offset time.Duration) {
 		return
 	}
 	if err := n.clock.set(offset); err != nil && n.alive() {
-		n.site.verdict.doubt("the clock of %s does not jump: %v", n.Name, err)
+		n.site.verdict.doubt("could not set the clock offset of %s: %v", n.Name, err)
 	}
 }

@@ -13,17 +13,16 @@ import (
 	"time"
 )
 
-// clock is the wall clock of a process, which can be made wrong: in the process's own
-// copy of the kernel's vDSO the function clock_gettime is replaced with one that makes
-// the system call and adds an offset to CLOCK_REALTIME. The monotonic clock stays,
-// as it does where an operator or NTP sets the time.
+// clock skews the wall clock of another process. It replaces clock_gettime in the process's private copy of the
+// kernel's vDSO with code that makes the system call and adds an offset to CLOCK_REALTIME. The monotonic clock is
+// unaffected, just as when an operator or NTP sets the time.
 type clock struct {
 	memory string
-	at     int64 // where the offset is, in seconds
+	at     int64 // address of the offset, which is in seconds
 }
 
-// fakeClock is the function: system call 228, then the offset where the first argument
-// is CLOCK_REALTIME (0).
+// fakeClock is the machine code that replaces clock_gettime. It makes system call 228 and adds the offset if the
+// first argument is CLOCK_REALTIME (0).
 var fakeClock = []byte{
 	0xb8, 0xe4, 0x00, 0x00, 0x00, // mov eax, 228
 	0x0f, 0x05, // syscall
@@ -39,10 +38,10 @@ var fakeClock = []byte{
 
 const offsetOfClock = 32
 
-// newClock replaces the clock of a process that has just started.
+// newClock patches the clock of a newly started process.
 func newClock(pid int) (*clock, error) {
 	from, to, err := vdso(pid)
-	for range 100 { // a process maps it a moment after it has begun
+	for range 100 { // the vDSO is mapped shortly after the process starts
 		if err == nil {
 			break
 		}
@@ -72,7 +71,7 @@ func newClock(pid int) (*clock, error) {
 		start := from + int64(s.Value)
 		aligned := (start + 15) &^ 15
 		if aligned != start {
-			return nil, fmt.Errorf("clock_gettime is at %#x", start)
+			return nil, fmt.Errorf("clock_gettime is at the unaligned address %#x", start)
 		}
 		c.at = start + offsetOfClock
 		return c, whileStopped(pid, start, start+int64(s.Size), func() error { return c.write(start, fakeClock) })
@@ -80,7 +79,7 @@ func newClock(pid int) (*clock, error) {
 	return nil, fmt.Errorf("the vDSO has no clock_gettime")
 }
 
-// set makes the clock wrong by an offset.
+// set skews the clock by offset.
 func (c *clock) set(offset time.Duration) error {
 	return c.write(c.at, binary.LittleEndian.AppendUint64(nil, uint64(int64(offset/time.Second))))
 }
@@ -98,7 +97,7 @@ func (c *clock) access(f func(*os.File) error) error {
 	return f(file)
 }
 
-// vdso returns where the vDSO of a process is.
+// vdso returns the address range of a process's vDSO.
 func vdso(pid int) (from, to int64, err error) {
 	f, err := os.Open(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
@@ -114,8 +113,8 @@ func vdso(pid int) (from, to int64, err error) {
 	return 0, 0, fmt.Errorf("process %d has no vDSO", pid)
 }
 
-// whileStopped does something while the process is stopped and none of its threads is
-// between two addresses.
+// whileStopped stops the process at a moment when none of its threads is executing in the address range [from, to),
+// calls do, and resumes the process.
 func whileStopped(pid int, from, to int64, do func() error) error {
 	for range 100 {
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
@@ -132,12 +131,11 @@ func whileStopped(pid int, from, to int64, do func() error) error {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	return fmt.Errorf("process %d does not stop outside of clock_gettime", pid)
+	return fmt.Errorf("could not stop process %d outside of clock_gettime", pid)
 }
 
-// outside reports whether all threads of a process have stopped, outside of a range of
-// addresses. /proc/pid/task/tid/syscall ends with the stack pointer and the program
-// counter of a thread that does not run.
+// stoppedOutside reports whether all threads of a process are stopped outside the address range [from, to). For a
+// thread that is not running, /proc/pid/task/tid/syscall ends with the stack pointer and the program counter.
 func outside(pid int, from, to int64) bool {
 	for range 100 {
 		tasks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/syscall", pid))
@@ -146,7 +144,7 @@ func outside(pid int, from, to int64) bool {
 			text, err := os.ReadFile(task)
 			fields := strings.Fields(string(text))
 			if err != nil || len(fields) < 3 {
-				running = true // "running"
+				running = true // the file contains only "running"
 				break
 			}
 			var at int64

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// errNoClocks says that clocks cannot be made to jump here.
-var errNoClocks = errors.New("the clock of a process can be made to jump on Linux on amd64 only")
+// errNoClocks reports that this platform does not support clock jumps.
+var errNoClocks = errors.New("clock jumps are supported only on linux/amd64")
 
 // clock is the wall clock of a process.
 type clock struct{}

@@ -10,13 +10,13 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// cycles is traffic of transactions of which the cycle checker decides whether they are
-// what their isolation level promises, which is strictly serializable as a rule.
+// graphTraffic is a workload of random transactions. Package checker verifies their dependency graph against the
+// isolation level, which is strict serializability by default.
 type cycles struct {
-	name           string // of the traffic
+	name           string // name of the workload
 	table, columns string
-	keys           int64 // that are in use at once
-	ops            int64 // transactions that are begun before new keys are taken
+	keys           int64 // number of keys in use at a time
+	ops            int64 // transactions to start before switching to fresh keys
 	access         accesses
 	// level is the isolation level that the transactions ask for and are checked against.
 	level checker.Level
@@ -25,15 +25,15 @@ type cycles struct {
 	begun atomic.Int64
 }
 
-// accesses are what transactions do, and record. The keys in use are those from first on.
+// accessPattern performs and records the reads and writes of a transaction. The keys in use start at first.
 type accesses interface {
-	// some does something random.
+	// randomAccess performs one random read or write.
 	some(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error
-	// all reads all keys.
+	// readAll reads all keys in use.
 	all(ctx context.Context, o *operation, rec *checker.Recording, first int64) error
 }
 
-// first is the least of the keys in use, by how many transactions were begun.
+// first returns the lowest key in use, given the number of transactions started so far.
 func (t *cycles) first(begun int64) int64 { return begun / t.ops * t.keys }
 
 func (t *cycles) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
@@ -72,7 +72,7 @@ func (t *cycles) step(c *client) {
 	}))
 }
 
-// end records what became of a transaction.
+// recordOutcome ends a recording with the transaction's outcome.
 func end(rec *checker.Recording, res result) {
 	switch res.outcome {
 	case done:

@@ -1,34 +1,32 @@
-// Command fault runs traffic against a cluster of ssmr-server processes on this machine
-// while things fail, records what the clients saw, and checks it.
+// Command fault runs workloads against a local cluster of ssmr-server processes while it injects failures. It
+// records the results that clients observed and checks them for consistency.
 //
 //	go run ./tests/fault -traffic bank -failure kill,pause,netsplit -duration 10m -seed 7
 //	go run ./tests/fault -traffic all -failure all -moves -policies -schema
 //	go run ./tests/fault -plant double-move -traffic register -moves -failure none -duration 10s
 //
-// It prints what it does, the seed, and a verdict with the smallest explanation of each
-// violation; the exit code is 0 where there is none, 1 where there is, and 2 where the
-// run says nothing. The history is a file of one JSON object a line: every operation
-// of every client with the time of its call and of its return, and every failure.
+// It prints its actions, the seed, and a verdict with a minimal explanation of each violation. The exit code is 0
+// if there is no violation, 1 if there is one, and 2 if the run is inconclusive. The history file has one JSON
+// object per line. It lists every client operation with its call and return times, and every injected failure.
 //
-// A run with a seed makes the same random choices again, but processes and the network
-// do not take the same time twice: a violation that a seed has found is found again after
-// some runs, or not.
+// The same seed repeats the same random choices, but the timing of processes and the network varies. Reproducing a
+// violation may therefore take several runs, or may not succeed at all.
 //
-// README.md lists traffic and failures, and the bugs that were found. Adding a traffic, or
-// a failure, means adding a file, and a line in the table of traffic.go or failure.go.
+// README.md lists the workloads and failures. To add one, add a file and an entry to the table in traffic.go or
+// failure.go.
 //
-// # How failures are made
+// # Fault injection
 //
-// Nodes are reached by each other through a proxy for each node (cluster.listen), which
-// reads from the greeting of a connection who has opened it; so each direction between
-// two nodes can be cut or slowed. Disks fail in a file system under Pebble that is in
-// binaries with the build tag fault only (internal/storage). Clocks jump in the process's
-// own copy of the kernel's vDSO, so that the program is the ordinary one.
+// Each node listens (cluster.listen) behind its own proxy, through which the other nodes reach it. The proxy
+// identifies the calling node from the connection's handshake, so each direction between two nodes can be cut or
+// delayed separately. Disk failures are injected by a file system layer under Pebble (internal/storage), which
+// exists only in binaries built with the tag fault. Clock jumps patch the process's private copy of the kernel's
+// vDSO, so they need no support in the binary.
 //
-// # What an outcome means
+// # Outcomes
 //
-// What ssmr promises is what is held against it: only 40003, a lost connection and a
-// time-out leave an outcome unknown. All other SQLSTATEs say that nothing took effect. An
-// internal error, a deadlock of a single statement, or an error that neither failures nor other
-// clients explain is a violation by itself.
+// The checks hold ssmr to its documented guarantees. Only SQLSTATE 40003, a lost connection or a timeout leaves the
+// outcome of an operation unknown. Every other SQLSTATE means that the operation had no effect. Some errors are
+// violations in themselves: an internal error, a deadlock reported to a single statement, and any error that
+// neither a failure nor a concurrent client can explain.
 package main

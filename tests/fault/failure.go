@@ -6,41 +6,40 @@ import (
 	"time"
 )
 
-// failure is one kind of thing that goes wrong. Adding one means adding a file, and a
-// line here.
+// failure is one kind of failure that can be injected. To add one, add a file and an entry to failures.
 type failure struct {
 	name string
 	help string
-	// strike has it go wrong once, and puts it right again before it returns.
+	// inject injects the failure once and undoes it before returning.
 	strike func(*strike)
-	// hooks and several say that it needs a binary with hooks for failures, and several
-	// nodes.
+	// needsHooks is true if the failure needs a binary with fault injection hooks. needsSeveralNodes is true if it
+	// needs more than one node.
 	hooks, several bool
 }
 
-// failures is every kind of failure.
+// failures lists all kinds of failure.
 var failures = []failure{
-	{name: "kill", help: "kill -9 one node, sometimes two, and start them again", strike: kill},
-	{name: "restart", help: "kill -9 all nodes at once and start them again", strike: restart},
-	{name: "terminate", help: "SIGTERM one node, which has to end well, and start it again", strike: terminate},
+	{name: "kill", help: "kill -9 one node, sometimes two, and restart them", strike: kill},
+	{name: "restart", help: "kill -9 all nodes at once and restart them", strike: restart},
+	{name: "terminate", help: "SIGTERM one node, which must exit cleanly, and restart it", strike: terminate},
 	{name: "pause", help: "SIGSTOP one node, sometimes two, for up to six seconds", strike: pause},
 	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", strike: netsplit, several: true},
-	{name: "slow-net", help: "delay what nodes say to each other", strike: slowNet, several: true},
-	{name: "clock", help: "wall clocks jump, up to a day", strike: jumpClocks},
+	{name: "slow-net", help: "delay messages between nodes", strike: slowNet, several: true},
+	{name: "clock", help: "make wall clocks jump by up to a day", strike: jumpClocks},
 	{name: "oracle", help: "kill or pause the leader of the oracle while objects move", strike: oracleLost},
-	{name: "step", help: "kill or stop the leader of the oracle at a step of a move or of a schema change", strike: stepLost, hooks: true},
+	{name: "step", help: "kill or pause the leader of the oracle at a step of a move or of a schema change", strike: stepLost, hooks: true},
 	{name: "disk-full", help: "no space left on a node's disk", strike: diskFull, hooks: true},
-	{name: "fsync", help: "fsync fails and drops what it was to make safe", strike: fsyncFails, hooks: true},
+	{name: "fsync", help: "fsync fails and drops the unsynced data", strike: fsyncFails, hooks: true},
 	{name: "slow-disk", help: "fsync takes up to 200 ms", strike: slowDisk, hooks: true},
-	{name: "power", help: "the power of one node, or of all, fails: what is not synced is lost", strike: powerLost, hooks: true},
-	{name: "torn", help: "a stopped node's newest log file ends in rubbish, or early", strike: tornLog, several: true},
+	{name: "power", help: "power failure on some or all nodes: unsynced data is lost", strike: powerLost, hooks: true},
+	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", strike: tornLog, several: true},
 	{name: "flip", help: "a byte is flipped in any file of a stopped node", strike: flipByte, several: true},
 	{name: "truncate", help: "any file of a stopped node is truncated", strike: truncateFile, several: true},
 	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", strike: removeFile, several: true},
 	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", strike: rollBack, several: true},
 }
 
-// failureNamed finds a failure.
+// failureNamed looks up a failure by name.
 func failureNamed(name string) (failure, bool) {
 	for _, f := range failures {
 		if f.name == name {
@@ -50,23 +49,22 @@ func failureNamed(name string) (failure, bool) {
 	return failure{}, false
 }
 
-// strike is what a failure works with.
+// injector gives a failure access to the cluster and to a source of randomness.
 type strike struct {
 	*site
 	rnd    *rand.Rand
-	stop   context.Context // ends with the run; what was begun is put right all the same
-	tables []table         // of the traffic
-	breath time.Duration   // the longest time between two failures
+	stop   context.Context // cancelled when the run ends; a failure in progress is still undone
+	tables []table         // the workloads' tables
+	breath time.Duration   // maximum time between two failures
 	victim *node           // the only node whose files are damaged
 }
 
-// mostBreath is the longest time between two failures in a long run.
+// maxFailureGap is the maximum time between two failures in a long run.
 const mostBreath = 4 * time.Second
 
-// node returns a random node.
 func (s *strike) node() *node { return s.nodes[s.rnd.IntN(len(s.nodes))] }
 
-// some returns one random node, sometimes two.
+// randomNodes returns one random node, or sometimes two.
 func (s *strike) some() []*node {
 	n := 1
 	if s.rnd.IntN(4) == 0 {
@@ -84,7 +82,7 @@ func (s *strike) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(s.rnd.Int64N(int64(most-least)))
 }
 
-// wait waits for a random time, or for the end of the run.
+// wait sleeps for a random time, or until the run ends.
 func (s *strike) wait(least, most time.Duration) {
 	select {
 	case <-time.After(s.between(least, most)):
@@ -104,7 +102,8 @@ func namesOf(nodes []*node) string {
 	return text
 }
 
-// strikeAll has one failure after another happen until the run ends.
+// injectFailures injects random failures one at a time until the run ends. It returns how often it injected each
+// kind.
 func strikeAll(s *strike, chosen []failure) map[string]int {
 	counts := make(map[string]int)
 	s.victim = s.node()

@@ -2,12 +2,12 @@ package main
 
 import "time"
 
-// jumps are how far clocks jump, forward or backward.
+// jumps lists the amounts by which clocks jump forward or backward.
 var jumps = []time.Duration{
 	time.Second, 2 * time.Second, 5 * time.Second, 30 * time.Second, 10 * time.Minute, time.Hour, 24 * time.Hour,
 }
 
-// jumpClocks has the wall clocks of some nodes jump, once or to and fro.
+// jumpClocks makes the wall clocks of some nodes jump, either once or repeatedly back and forth.
 func jumpClocks(s *strike) {
 	strobe := 1
 	if s.rnd.IntN(3) == 0 {
@@ -32,7 +32,7 @@ func jumpClocks(s *strike) {
 		}
 	}
 	if strobe > 1 {
-		s.announce("clocks went to and fro")
+		s.announce("clocks jumped back and forth")
 	}
 	s.wait(500*time.Millisecond, 5*time.Second)
 	for _, n := range s.nodes {

@@ -19,7 +19,7 @@ import (
 // repairLimit bounds how long a damaged node may take until it votes again.
 const repairLimit = 2 * time.Minute
 
-// flipByte flips a byte in any file.
+// flipByte flips a byte in a random file.
 func flipByte(s *strike) {
 	s.damageFile(func(path string, content []byte, offset int) (string, error) {
 		content[offset] ^= 0x55
@@ -27,14 +27,14 @@ func flipByte(s *strike) {
 	})
 }
 
-// truncateFile cuts off the end of any file.
+// truncateFile truncates a random file.
 func truncateFile(s *strike) {
 	s.damageFile(func(path string, _ []byte, offset int) (string, error) {
 		return fmt.Sprintf("is truncated at offset %d", offset), os.Truncate(path, int64(offset))
 	})
 }
 
-// removeFile removes any file, or sometimes a whole store.
+// removeFile removes a random file, or sometimes a whole store.
 func removeFile(s *strike) {
 	s.damageFile(func(path string, _ []byte, _ int) (string, error) {
 		if dir := filepath.Dir(path); dir != s.victim.Dir && s.rnd.IntN(6) == 0 {
@@ -83,8 +83,8 @@ func (s *strike) randomFile() (string, error) {
 	return paths[s.rnd.IntN(len(paths))], nil
 }
 
-// syncedBytes returns the length of the part of a file in which damage differs from a torn write. The failure "torn"
-// damages the rest.
+// syncedBytes returns the length of the synced part of a file, in which the node can distinguish damage from a torn
+// write. The failure "torn" damages the rest.
 func syncedBytes(path string, content []byte) int {
 	points, _ := os.ReadFile(filepath.Join(filepath.Dir(path), "SYNCPOINTS"))
 	if _, rest, found := bytes.Cut(points, []byte(filepath.Base(path))); found && len(rest) >= 8 {
@@ -99,8 +99,9 @@ func rollBack(s *strike) {
 		return
 	}
 	n := s.victim
-	// The peers always notice that a restart is missing from the copy. They may not notice that the last moment of a running
-	// process is missing, so a copy of a running node is restored only while the other replicas are current.
+	// The peers always notice if the copy is missing a restart. They may not notice if it is only missing the last
+	// moments of a running process. A copy of a running node is therefore restored only while the other replicas
+	// are up to date.
 	running := s.rnd.IntN(2) == 0
 	if running {
 		n.Stop()
@@ -118,7 +119,7 @@ func rollBack(s *strike) {
 	s.wait(100*time.Millisecond, 2*time.Second)
 	s.damageVictim(!running, func() error {
 		if directoryID(old) != directoryID(n.Dir) {
-			return nil // the node has repaired earlier damage meanwhile, and the cluster would reject the copy for good
+			return nil // the node has since repaired earlier damage, so the cluster would permanently reject the copy
 		}
 		part := [...]string{"", "", "", "log", "state", "ssmr.json"}[s.rnd.IntN(6)]
 		s.announce("%s is rolled back to a copy (taken while it was running: %t)", filepath.Join(n.Dir, part), running)
@@ -149,10 +150,11 @@ func directoryID(dir string) (id string) {
 	return id
 }
 
-// damageVictim stops the victim, calls damage, starts the victim again and waits until it is repaired.
+// damageVictim stops the victim, calls damage, restarts the victim and waits until it is repaired.
 //
-// If tempting is true, it first arranges the situation in which a vote of the victim would lose writes: a second node is
-// behind, and all nodes that are current stay down while those two run. Otherwise the other replicas are current.
+// If tempting is true, it first arranges the situation in which a vote by the victim would lose writes: a second
+// node lags, and all up-to-date nodes stay down while the victim and the lagging node run. Otherwise the other
+// replicas are up to date.
 func (s *strike) damageVictim(tempting bool, damage func() error) {
 	if !s.awaitRepaired() {
 		return
@@ -194,7 +196,8 @@ func (s *strike) damageVictim(tempting bool, damage func() error) {
 	s.awaitRepaired()
 }
 
-// awaitRepaired waits until all nodes serve, and all replicas vote and hold the same data.
+// awaitRepaired waits until all nodes serve queries, and all replicas vote and hold the same data. It records a
+// violation and returns false if that takes longer than repairLimit.
 func (s *strike) awaitRepaired() bool {
 	var found []replica
 	var err error

@@ -7,46 +7,46 @@ import (
 	"time"
 )
 
-// diskFull leaves a node without space on its disk for a while. It may live on, or end
-// because its write-ahead log is broken off.
+// diskFull makes a node's disk full for a while. The node may survive, or it may exit because a write to its
+// write-ahead log was cut short.
 func diskFull(s *strike) {
 	n := s.node()
 	s.announce("the disk of %s is full", n.Name)
 	badDisk(s, n, "full")
 }
 
-// fsyncFails has an fsync fail. The node has to end: what it has confirmed to others
-// must not rest on what may be lost.
+// fsyncFails makes fsync fail on a node. The node must exit, because it must not acknowledge writes that may have
+// been lost.
 func fsyncFails(s *strike) {
 	n := s.node()
 	s.announce("fsync fails on %s", n.Name)
 	badDisk(s, n, "fsync")
 }
 
-// badDisk gives a node a bad disk for a while.
+// badDisk puts a node's disk into the given failure mode for a while, and restarts the node if it exits.
 func badDisk(s *strike, n *node, mode string) {
 	n.expect(true)
 	printed := n.printed()
 	n.setDisk(mode)
 	s.wait(300*time.Millisecond, 3*time.Second)
 	n.setDisk("")
-	time.Sleep(300 * time.Millisecond) // what was under way has met it or not
+	time.Sleep(300 * time.Millisecond) // let in-flight I/O finish or fail
 	if n.hasPrinted(printed, "store has failed") {
-		// Until it ends it may answer as if nothing were.
+		// Wait for the exit, because until then the node may still answer queries as if it were healthy.
 		select {
 		case <-n.Exited():
 		case <-time.After(endLimit):
-			n.site.verdict.add(violation{where: n.Name, what: "it does not end though its store has failed", text: n.Log(15)})
+			n.site.verdict.add(violation{where: n.Name, what: "the process did not exit after its store failed", text: n.Log(15)})
 			n.kill()
 		}
 	}
 	if !n.alive() {
-		s.announce("%s has ended, and is started again", n.Name)
+		s.announce("%s has exited and is restarted", n.Name)
 	}
 	n.recover()
 }
 
-// printed is how much all processes of the node have printed, in bytes.
+// logSize returns the size of the node's log file in bytes.
 func (n *node) printed() int64 {
 	info, err := os.Stat(n.LogFile())
 	if err != nil {
@@ -55,13 +55,13 @@ func (n *node) printed() int64 {
 	return info.Size()
 }
 
-// hasPrinted reports whether a text is in what was printed since so much was.
+// loggedSince reports whether the node's log file contains the given text after the byte offset since.
 func (n *node) hasPrinted(since int64, what string) bool {
 	text, err := os.ReadFile(n.LogFile())
 	return err == nil && int64(len(text)) > since && bytes.Contains(text[since:], []byte(what))
 }
 
-// slowDisk slows the fsyncs of some nodes.
+// slowDisk slows down fsync on some nodes.
 func slowDisk(s *strike) {
 	for _, n := range s.nodes {
 		if s.rnd.IntN(2) == 0 {
@@ -77,14 +77,13 @@ func slowDisk(s *strike) {
 	}
 }
 
-// powerLost takes the power of one node, or of all at once: what no fsync has
-// confirmed is gone.
+// powerLost simulates a power failure on some or all nodes. Data that was not synced is lost.
 func powerLost(s *strike) {
 	nodes := s.some()
 	if s.rnd.IntN(3) == 0 {
 		nodes = s.nodes
 	}
-	s.announce("the power of %s fails", namesOf(nodes))
+	s.announce("power failure on %s", namesOf(nodes))
 	for _, n := range nodes {
 		n.expect(true)
 		n.setDisk("power")
@@ -93,7 +92,7 @@ func powerLost(s *strike) {
 		select {
 		case <-n.Exited():
 		case <-time.After(endLimit):
-			n.site.verdict.doubt("%s did not notice that its power failed", n.Name)
+			n.site.verdict.doubt("%s did not react to the simulated power failure", n.Name)
 			n.Kill()
 		}
 		n.setDisk("")

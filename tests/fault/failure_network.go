@@ -11,7 +11,7 @@ func netsplit(s *strike) {
 	cut := func(from, to *node) { s.network.cut(from.Name, to.Name) }
 	what := ""
 	switch kind := s.rnd.IntN(5); kind {
-	case 0, 1: // one node alone, in both directions
+	case 0, 1: // isolate one node in both directions
 		what = fmt.Sprintf("%s is cut off", lonely.Name)
 		for _, n := range s.nodes {
 			if n != lonely {
@@ -20,25 +20,25 @@ func netsplit(s *strike) {
 			}
 		}
 	case 2:
-		what = fmt.Sprintf("%s hears nobody", lonely.Name)
+		what = fmt.Sprintf("%s cannot receive", lonely.Name)
 		for _, n := range s.nodes {
 			if n != lonely {
 				cut(n, lonely)
 			}
 		}
 	case 3:
-		what = fmt.Sprintf("nobody hears %s", lonely.Name)
+		what = fmt.Sprintf("%s cannot send", lonely.Name)
 		for _, n := range s.nodes {
 			if n != lonely {
 				cut(lonely, n)
 			}
 		}
-	case 4: // two nodes do not hear each other, everybody else does
+	case 4: // cut only the link between two nodes
 		other := s.node()
 		for other == lonely {
 			other = s.node()
 		}
-		what = fmt.Sprintf("%s and %s do not hear each other", lonely.Name, other.Name)
+		what = fmt.Sprintf("%s and %s cannot reach each other", lonely.Name, other.Name)
 		cut(lonely, other)
 		cut(other, lonely)
 	}
@@ -47,7 +47,7 @@ func netsplit(s *strike) {
 	s.network.mend(s.rnd.IntN(2) == 0)
 }
 
-// slowNet delays what some nodes say to others.
+// slowNet delays the messages between some pairs of nodes.
 func slowNet(s *strike) {
 	most := s.between(2*time.Millisecond, 300*time.Millisecond)
 	s.announce("slow network, up to %s", most.Round(time.Millisecond))

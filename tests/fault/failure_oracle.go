@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// oracleLost kills or pauses the oracle's leader while it moves objects: after a random
-// time, so that every step of a move is met.
+// oracleLost kills or pauses the oracle's leader during a move. The delay is random, so that repeated runs hit
+// every step of a move.
 func oracleLost(s *strike) {
 	leader := s.oracleLeader(s.node())
 	other := s.node()
@@ -31,7 +31,8 @@ func oracleLost(s *strike) {
 	<-moved
 }
 
-// try has a statement executed, whatever comes of it; what it returns is closed at its end.
+// execAsync executes a statement in the background and ignores the result. The returned channel is closed when the
+// statement has finished.
 func (n *node) try(sql string) <-chan struct{} {
 	ended := make(chan struct{})
 	go func() {

@@ -15,9 +15,9 @@ func kill(s *strike) {
 	}
 }
 
-// restart kills all nodes at once.
+// restart kills all nodes at once and restarts them.
 func restart(s *strike) {
-	s.announce("kill -9 all, and start them again")
+	s.announce("kill -9 all nodes and restart them")
 	for _, n := range s.nodes {
 		n.expect(true)
 	}
@@ -33,7 +33,7 @@ func restart(s *strike) {
 	}
 }
 
-// terminate ends one node as an operator does.
+// terminate shuts down one node with SIGTERM and restarts it.
 func terminate(s *strike) {
 	n := s.node()
 	s.announce("SIGTERM %s", n.Name)
@@ -42,7 +42,7 @@ func terminate(s *strike) {
 	n.start()
 }
 
-// pause stops one or two nodes for a while.
+// pause suspends one or two nodes for a while.
 func pause(s *strike) {
 	nodes := s.some()
 	s.announce("SIGSTOP %s", namesOf(nodes))

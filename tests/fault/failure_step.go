@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Steps of what the oracle's leader drives, as internal/crashpoint names them.
+// The internal/crashpoint names of the steps that the oracle's leader drives.
 var (
 	stepsOfMoves   = []string{"Depart", "Arrive", "finish", "Settle", "settled", "Discard"}
 	stepsOfSchemas = []string{"InstallTable", "advance"}
 )
 
-// stepLost kills or stops the oracle's leader right before or after a step of a move or of a
-// schema change: of the next one that is taken, whoever has asked for it.
+// failAtCrashPoint kills or pauses the oracle's leader right before or after a step of a move or of a schema
+// change. It hits the next such step, regardless of which client caused it.
 func stepLost(s *strike) {
 	t := s.tables[s.rnd.IntN(len(s.tables))]
 	steps, sql := stepsOfMoves, t.move(s.rnd)
@@ -44,7 +44,8 @@ func stepLost(s *strike) {
 	}
 }
 
-// stepMet waits for a node to come to the step; nil where none does.
+// awaitCrashPoint waits for a node to reach the crash point and returns that node. It returns nil if no node does
+// so in time.
 func (s *strike) stepMet(most time.Duration) *node {
 	for deadline := time.Now().Add(most); time.Now().Before(deadline) && s.stop.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		for _, n := range s.nodes {
@@ -56,13 +57,14 @@ func (s *strike) stepMet(most time.Duration) *node {
 	return nil
 }
 
-// setStep says before or after which step the process is to end; "" for none.
+// setCrashPoint sets the step before or after which the process is killed or paused. An empty text clears the crash
+// point.
 func (n *node) setStep(text string) {
 	err := os.WriteFile(n.step, []byte(text), 0o600)
 	if text == "" {
 		err = os.Remove(n.step)
 	}
 	if err != nil && !os.IsNotExist(err) {
-		n.site.verdict.doubt("the step of %s: %v", n.Name, err)
+		n.site.verdict.doubt("could not set the crash point of %s: %v", n.Name, err)
 	}
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// tornLog damages the end of the newest write-ahead log of one of the victim's stores, as a write that is in flight during
-// a power failure does. The node cannot detect the loss of the final record, so the other replicas are current.
+// tornLog damages the end of the newest write-ahead log of one of the victim's stores, like a write that is in
+// flight during a power failure. The node cannot detect the loss of the final record, so this is done only while
+// the other replicas are up to date.
 func tornLog(s *strike) {
 	store := "log"
 	if s.rnd.IntN(3) == 0 {
@@ -45,16 +46,16 @@ func tear(rnd *rand.Rand, content []byte) (torn []byte, what string) {
 		return content[:len(content)-n], fmt.Sprintf("ends %d bytes early", n)
 	case 1:
 		copy(content[len(content)-n:], rubbish)
-		return content, fmt.Sprintf("ends in %d bytes of rubbish", min(n, len(rubbish)))
+		return content, fmt.Sprintf("ends in %d bytes of garbage", min(n, len(rubbish)))
 	case 2:
 		clear(content[len(content)-n:])
 		return content, fmt.Sprintf("ends in %d bytes of zeros", n)
 	}
-	return append(content, rubbish...), fmt.Sprintf("has %d bytes of rubbish behind its end", len(rubbish))
+	return append(content, rubbish...), fmt.Sprintf("has %d bytes of garbage appended", len(rubbish))
 }
 
-// level waits until all replicas hold the same, but for those of a node that is down;
-// false where that does not come about in time.
+// awaitCaughtUp waits until all replicas hold the same data, ignoring those on the node that is down. It returns
+// false on timeout.
 func (s *strike) level(down *node) bool {
 	ask := s.nodes[0]
 	if ask == down {
@@ -74,7 +75,7 @@ func (s *strike) level(down *node) bool {
 	return false
 }
 
-// replica is a row of ssmr.replicas.
+// replicaStatus is a row of ssmr.replicas.
 type replica struct {
 	Partition int
 	Node      string
@@ -83,7 +84,7 @@ type replica struct {
 	Error     string
 }
 
-// replicas has all replicas compared.
+// replicas queries ssmr.replicas, which makes the cluster compare all replicas.
 func replicas(ctx context.Context, n *node) ([]replica, error) {
 	conn, err := n.Connect(ctx)
 	if err != nil {
@@ -97,7 +98,7 @@ func replicas(ctx context.Context, n *node) ([]replica, error) {
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[replica])
 }
 
-// complete reports whether all replicas have answered.
+// allResponded reports whether every replica returned its applied index and checksum.
 func complete(all []replica) bool {
 	for _, r := range all {
 		if r.Applied == nil || r.Checksum == nil {
@@ -107,7 +108,7 @@ func complete(all []replica) bool {
 	return len(all) > 0
 }
 
-// differences lists replicas that differ from others of their group.
+// differences describes each replica that differs from another replica of the same partition.
 func differences(all []replica) []string {
 	var out []string
 	first := make(map[int]replica)

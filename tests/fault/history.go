@@ -8,29 +8,28 @@ import (
 	"time"
 )
 
-// history is the file of what happened in a run: one JSON object a line. Times are
-// nanoseconds since the run began, on the monotonic clock.
+// history writes the events of a run to a file, one JSON object per line. Times are nanoseconds since the start of
+// the run, on the monotonic clock.
 type history struct {
 	start time.Time
 	file  string
 
-	mu  sync.Mutex // guards what follows
+	mu  sync.Mutex // guards the fields below
 	f   *os.File
 	w   *bufio.Writer
 	err error
 }
 
-// line is one line of the file: an operation of a client, or something that was done
-// to the cluster.
+// historyEntry is one line of the history file. It records a client operation or an injected failure.
 type line struct {
-	Who     string   `json:"who"`              // the traffic, or what is done beside it
-	Client  int      `json:"client,omitempty"` // of the traffic
+	Who     string   `json:"who"`              // name of the workload or background task
+	Client  int      `json:"client,omitempty"` // ID of the workload's client
 	Node    string   `json:"node,omitempty"`
 	From    int64    `json:"from"`
 	To      int64    `json:"to"`
 	Do      string   `json:"do"`
 	Outcome string   `json:"outcome,omitempty"`
-	Got     string   `json:"got,omitempty"` // the answer, or the error
+	Got     string   `json:"got,omitempty"` // the result or the error
 	Steps   []string `json:"steps,omitempty"`
 }
 
@@ -42,10 +41,10 @@ func newHistory(file string) (*history, error) {
 	return &history{start: time.Now(), file: file, f: f, w: bufio.NewWriterSize(f, 1<<16)}, nil
 }
 
-// now is the time of the run.
+// now returns the nanoseconds since the start of the run.
 func (h *history) now() int64 { return int64(time.Since(h.start)) }
 
-// write adds a line.
+// write appends an entry. Any error is returned later by close.
 func (h *history) write(l line) {
 	text, err := json.Marshal(l)
 	h.mu.Lock()
@@ -58,7 +57,7 @@ func (h *history) write(l line) {
 	}
 }
 
-// close ends the file, and returns what went wrong with it.
+// close flushes and closes the file. It returns the first error that occurred while writing.
 func (h *history) close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -10,39 +10,40 @@ import (
 	"time"
 )
 
-// losses holds that a transaction of READ COMMITTED is told 40001 only where its locks may have been lost: while a failure lasts,
-// or when a Raft group gets another leader. Times are those of the history.
+// lockLossChecker checks that a READ COMMITTED transaction fails with 40001 only if its locks may have been lost,
+// that is, during a failure or when a Raft group changes its leader. Times are on the history's clock.
 type losses struct {
-	mu       sync.Mutex // guards what follows
-	times    []period   // in which locks may be lost
+	mu       sync.Mutex // guards the fields below
+	times    []period   // periods in which locks may be lost
 	refusals []line
 }
 
-// period is a time of the history, both ends included.
+// period is an interval on the history's clock, including both ends.
 type period struct{ from, to int64 }
 
 const (
-	// failureLate is how long after its end a failure may cost locks.
+	// failureGracePeriod is how long after its end a failure may still cause locks to be lost.
 	failureLate = 2 * time.Second
-	// electionLook is how often logs are looked at for elections, and how late they may tell of one.
+	// electionPollInterval is how often the logs are checked for elections. It is also the delay allowed between an
+	// election and its log line.
 	electionLook = 100 * time.Millisecond
 )
 
-// mayLose notes a time in which locks may be lost.
+// addWindow records a period in which locks may be lost.
 func (l *losses) mayLose(from, to int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.times = append(l.times, period{from, to})
 }
 
-// refused notes a transaction of READ COMMITTED that was told 40001.
+// addSerializationFailure records a READ COMMITTED transaction that failed with 40001.
 func (l *losses) refused(transaction line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.refusals = append(l.refusals, transaction)
 }
 
-// check finds the refusals that no loss explains.
+// check returns a violation for each 40001 that does not overlap a period in which locks may be lost.
 func (l *losses) check() (out []violation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,7 +56,8 @@ func (l *losses) check() (out []violation) {
 	return out
 }
 
-// watchElections notes when the nodes' logs tell of new leaders, until ctx ends. A busy machine has elections without any failure.
+// watchElections polls the nodes' logs for new leaders until ctx is cancelled, and records each election as a
+// possible loss of locks. On a busy machine, elections happen even without an injected failure.
 func (s *site) watchElections(ctx context.Context) {
 	known, looked := s.elections(), s.log.now()
 	for ctx.Err() == nil {

@@ -37,27 +37,27 @@ func main() {
 	os.Exit(verdict.code())
 }
 
-// parse makes a configuration of arguments.
+// parse builds a config from the command-line arguments.
 func parse(args []string, w io.Writer) (config, error) {
 	var cfg config
 	var traffic, chosen string
 	flags := flag.NewFlagSet("fault", flag.ContinueOnError)
 	flags.SetOutput(w)
-	flags.StringVar(&traffic, "traffic", "all", "kinds of traffic, separated by commas, or all")
-	flags.StringVar(&chosen, "failure", "kill,pause,netsplit", "kinds of failure, separated by commas, or all, or none")
-	flags.DurationVar(&cfg.duration, "duration", time.Minute, "how long it runs, without start and check")
-	flags.Uint64Var(&cfg.seed, "seed", 0, "seed of all random choices; 0 draws one")
-	flags.IntVar(&cfg.nodes, "nodes", 3, "nodes of the cluster")
-	flags.IntVar(&cfg.groups, "raft-groups", 0, "Raft groups that the four partitions share, 1 to 4; 0: 1 with odd seeds, 4 with even ones")
-	flags.IntVar(&cfg.clients, "clients", 4, "clients of each traffic")
-	flags.StringVar(&cfg.program, "server", "", "an ssmr-server that was built with -tags fault; empty: it is built")
-	flags.StringVar(&cfg.tags, "tags", "", "build tags beside fault")
-	flags.StringVar(&cfg.plant, "plant", "", "a bug to be planted: "+plantNames())
-	flags.StringVar(&cfg.history, "history", "", "file of the history; empty: one in the folder for temporary files")
-	flags.BoolVar(&cfg.keep, "keep", false, "keep data folders and logs of the nodes after a violation")
+	flags.StringVar(&traffic, "traffic", "all", "comma-separated workloads, or all")
+	flags.StringVar(&chosen, "failure", "kill,pause,netsplit", "comma-separated kinds of failure, or all, or none")
+	flags.DurationVar(&cfg.duration, "duration", time.Minute, "length of the run, excluding startup and the final checks")
+	flags.Uint64Var(&cfg.seed, "seed", 0, "seed for all random choices; 0 picks a random seed")
+	flags.IntVar(&cfg.nodes, "nodes", 3, "number of nodes in the cluster")
+	flags.IntVar(&cfg.groups, "raft-groups", 0, "number of Raft groups that the four partitions share, 1 to 4; 0 uses 1 for odd seeds and 4 for even seeds")
+	flags.IntVar(&cfg.clients, "clients", 4, "number of clients per workload")
+	flags.StringVar(&cfg.program, "server", "", "path of an ssmr-server built with -tags fault; if empty, one is built")
+	flags.StringVar(&cfg.tags, "tags", "", "build tags in addition to fault")
+	flags.StringVar(&cfg.plant, "plant", "", "bug to plant in the server: "+plantNames())
+	flags.StringVar(&cfg.history, "history", "", "path of the history file; if empty, one is created in the temporary directory")
+	flags.BoolVar(&cfg.keep, "keep", false, "keep the nodes' data directories and logs after a violation")
 	with := make(map[string]*bool)
 	for _, b := range besides {
-		with[b.name] = flags.Bool(b.name, false, "beside: "+b.help)
+		with[b.name] = flags.Bool(b.name, false, "also run in the background: "+b.help)
 	}
 	flags.Usage = func() { usage(flags) }
 	if err := flags.Parse(args); err != nil {
@@ -81,7 +81,7 @@ func parse(args []string, w io.Writer) (config, error) {
 	case cfg.groups < 0 || cfg.groups > 4:
 		return cfg, fmt.Errorf("-raft-groups must be from 0 to 4")
 	case cfg.groups > 0:
-	case cfg.plant != "" || cfg.seed%2 == 0: // where they share one, some bugs cannot be made
+	case cfg.plant != "" || cfg.seed%2 == 0: // some planted bugs cannot occur with a single Raft group
 		cfg.groups = 4
 	default:
 		cfg.groups = 1
@@ -95,7 +95,7 @@ func parse(args []string, w io.Writer) (config, error) {
 	return cfg, cfg.choose(traffic, chosen)
 }
 
-// choose finds traffic and failures by their names.
+// choose looks up the workloads and failures by name and stores them in cfg.
 func (cfg *config) choose(traffic, chosen string) error {
 	if traffic == "all" {
 		cfg.traffic = kinds
@@ -103,7 +103,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 		for name := range strings.SplitSeq(traffic, ",") {
 			k, ok := kindNamed(name)
 			if !ok {
-				return fmt.Errorf("there is no traffic %q", name)
+				return fmt.Errorf("unknown traffic %q", name)
 			}
 			cfg.traffic = append(cfg.traffic, k)
 		}
@@ -118,7 +118,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 	for name := range strings.SplitSeq(chosen, ",") {
 		f, ok := failureNamed(name)
 		if !ok {
-			return fmt.Errorf("there is no failure %q", name)
+			return fmt.Errorf("unknown failure %q", name)
 		}
 		cfg.failures = append(cfg.failures, f)
 	}
@@ -135,7 +135,7 @@ func plantNames() string {
 
 func usage(flags *flag.FlagSet) {
 	w := flags.Output()
-	fmt.Fprintln(w, "fault runs traffic against a cluster of ssmr-server processes while things fail, and checks what the clients saw.")
+	fmt.Fprintln(w, "fault runs workloads against a cluster of ssmr-server processes while injecting failures, and checks the results that clients observed.")
 	flags.PrintDefaults()
 	fmt.Fprintln(w, "\ntraffic:")
 	for _, k := range kinds {

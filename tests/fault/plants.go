@@ -2,7 +2,8 @@ package main
 
 import "github.com/ssmr/ssmr/internal/planted"
 
-// plant is a bug that a binary with the build tag planted can have, and what shows it.
+// plantedBug is a deliberate bug that can be enabled in a binary built with the tag planted, together with the
+// workloads and failures that expose it.
 type plant struct {
 	bug     planted.Bug
 	traffic string
@@ -10,7 +11,7 @@ type plant struct {
 	besides string
 }
 
-// plants are the planted bugs.
+// plantedBugs lists all planted bugs.
 var plants = []plant{
 	{planted.StaleRead, "register,counter,longfork", "netsplit,pause", ""},
 	{planted.LostRelease, "bank", "none", ""},

@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// network carries what nodes say to each other through proxies, one in front of each
-// node's cluster port. A proxy reads from the greeting of a connection who has opened
-// it, so that it can hold up what one node says to one other.
+// network routes the traffic between nodes through proxies, one in front of each node's cluster port. A proxy
+// identifies the calling node from the connection's handshake, so it can block or delay each direction between two
+// nodes separately.
 type network struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	links   map[string]map[string]*link // by who sends, and to whom
+	links   map[string]map[string]*link // keyed by sender, then by receiver
 }
 
-// link is one direction between two nodes.
+// link is one direction of the network between two nodes.
 type link struct {
 	delay atomic.Int64 // nanoseconds
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	open  chan struct{}
 	isCut bool
 	conns map[net.Conn]bool
@@ -44,7 +44,7 @@ func newNetwork(names []string) *network {
 	return n
 }
 
-// serve proxies connections that come to an address on to a node.
+// serve accepts connections on l and forwards them to the node named to, which listens at address.
 func (n *network) serve(l net.Listener, to, address string) {
 	n.running.Go(func() {
 		defer context.AfterFunc(n.ctx, func() { _ = l.Close() })()
@@ -58,7 +58,7 @@ func (n *network) serve(l net.Listener, to, address string) {
 	})
 }
 
-// forward carries one connection.
+// forward proxies one connection.
 func (n *network) forward(conn net.Conn, to, address string) {
 	defer conn.Close()
 	greeting, from, err := readGreeting(conn)
@@ -90,8 +90,8 @@ func (n *network) forward(conn net.Conn, to, address string) {
 	both.Wait()
 }
 
-// readGreeting reads the greeting of the dialing side (internal/cluster: magic, version,
-// four short strings) and tells who it is.
+// readGreeting reads the handshake of the dialing node and returns it with that node's name. The format is defined
+// in internal/cluster: magic, version, and four short strings.
 func readGreeting(r io.Reader) (greeting []byte, from string, err error) {
 	read := func(n int) ([]byte, error) {
 		at := len(greeting)
@@ -118,7 +118,7 @@ func readGreeting(r io.Reader) (greeting []byte, from string, err error) {
 	return greeting, from, nil
 }
 
-// chunk is what was read at once.
+// chunk is the data from one read, with the time at which to deliver it.
 type chunk struct {
 	due  time.Time
 	data []byte
@@ -129,8 +129,7 @@ const (
 	chunksAhead = 64
 )
 
-// carry copies one direction of a connection, as late as its link says, until one of
-// the sides ends.
+// relay copies one direction of a connection, applying the link's delay, until either side closes.
 func (n *network) carry(to, from net.Conn, l *link) {
 	chunks := make(chan chunk, chunksAhead)
 	n.running.Go(func() {
@@ -164,13 +163,13 @@ func (n *network) carry(to, from net.Conn, l *link) {
 			break
 		}
 	}
-	l.wait(n.ctx) // the end of a connection does not get through either
+	l.wait(n.ctx) // a cut link also delays the close
 	_, _ = to.Close(), from.Close()
 	for range chunks {
 	}
 }
 
-// wait returns when something can get through, false at the end of the run.
+// wait blocks while the link is cut. It returns false if the run has ended.
 func (l *link) wait(ctx context.Context) bool {
 	for {
 		l.mu.Lock()
@@ -197,8 +196,8 @@ func (l *link) track(c net.Conn, open bool) {
 	}
 }
 
-// cut holds up what one node says to another. What was sent gets through, late, when
-// the link is mended, as TCP sends it again.
+// cut blocks the traffic from one node to another. The blocked data is delivered after the link heals, as TCP's
+// retransmission would do.
 func (n *network) cut(from, to string) {
 	l := n.links[from][to]
 	l.mu.Lock()
@@ -208,8 +207,8 @@ func (n *network) cut(from, to string) {
 	}
 }
 
-// mend lets everything through again, without delay. With reset, connections that
-// were held up break.
+// heal restores all links and removes their delays. If reset is true, it closes the connections on links that were
+// cut.
 func (n *network) mend(reset bool) {
 	for _, to := range n.links {
 		for _, l := range to {
@@ -229,7 +228,7 @@ func (n *network) mend(reset bool) {
 	}
 }
 
-// slow delays what one node says to another.
+// slow delays the traffic from one node to another.
 func (n *network) slow(from, to string, delay time.Duration) {
 	n.links[from][to].delay.Store(int64(delay))
 }
@@ -240,8 +239,8 @@ func (n *network) close() {
 	n.running.Wait()
 }
 
-// through opens proxies for nodes, and returns their addresses as the nodes'
-// configuration has them.
+// startProxies starts a proxy for each node. It returns their addresses in the name=address form that the nodes'
+// configuration uses.
 func (n *network) through(names, addresses []string) ([]string, error) {
 	var out []string
 	for i, name := range names {

@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// config says what a run does.
+// config holds the options of a run.
 type config struct {
 	traffic  []kind
 	failures []failure
@@ -25,16 +25,16 @@ type config struct {
 	duration time.Duration
 	seed     uint64
 	nodes    int
-	groups   int    // Raft groups of the partitions
-	clients  int    // of each traffic
-	program  string // an ssmr-server that was built before; empty: it is built
-	tags     string // build tags beside fault
-	plant    string // the bug that is planted
-	history  string // the file
-	keep     bool   // data folders, after a violation
+	groups   int    // number of Raft groups for the partitions
+	clients  int    // per workload
+	program  string // path of a prebuilt ssmr-server; empty to build one
+	tags     string // build tags in addition to fault
+	plant    string // name of the bug to plant, if any
+	history  string // path of the history file
+	keep     bool   // keep the data directories after a violation
 }
 
-// The streams of random numbers of a run, beside those of clients.
+// IDs of the run's random number streams. Workload clients use their client IDs as stream IDs.
 const (
 	streamPlacement = 1 << 32
 	streamFailures  = 2 << 32
@@ -42,14 +42,14 @@ const (
 	streamFinish    = 4 << 32
 )
 
-// load is one traffic in a run.
+// activeWorkload is a workload that takes part in a run, together with its outcome counts.
 type load struct {
 	kind
 	traffic
 	tally *tally
 }
 
-// run is one run.
+// testRun holds the state of one run.
 type run struct {
 	cfg     config
 	report  harness.Reporter
@@ -59,19 +59,19 @@ type run struct {
 	site    *site
 	loads   []load
 	beside  map[string]*tally
-	grouped map[string]bool // see world
-	// transactions says that the server has BEGIN and COMMIT.
+	grouped map[string]bool // see workloadEnv.grouped
+	// transactions is true if the server supports BEGIN and COMMIT.
 	transactions bool
 }
 
-// start does a run, and returns what is to be said of it. It prints what it does.
+// start performs a complete run and returns its verdict. It prints progress through say.
 func start(cfg config, report harness.Reporter, say func(string, ...any)) (*verdict, error) {
 	log, err := newHistory(cfg.history)
 	if err != nil {
 		return nil, err
 	}
 	r := &run{cfg: cfg, report: report, say: say, log: log, verdict: &verdict{}, beside: make(map[string]*tally), grouped: make(map[string]bool)}
-	say("seed %d, %s, %d nodes, %d groups, %d clients of each traffic; history: %s",
+	say("seed %d, %s, %d nodes, %d Raft groups, %d clients per workload; history: %s",
 		cfg.seed, cfg.duration, cfg.nodes, cfg.groups, cfg.clients, cfg.history)
 	if err := r.prepare(); err != nil {
 		_ = log.close()
@@ -94,7 +94,7 @@ func start(cfg config, report harness.Reporter, say func(string, ...any)) (*verd
 // rand returns one of the run's streams of random numbers.
 func (r *run) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.cfg.seed, stream)) }
 
-// prepare starts the cluster and makes the tables.
+// prepare starts the cluster and creates the tables.
 func (r *run) prepare() error {
 	program := r.cfg.program
 	if program == "" {
@@ -143,7 +143,7 @@ func (r *run) makeTables(ctx context.Context, conn *pgx.Conn) error {
 	}}
 	for _, k := range r.cfg.traffic {
 		if k.transactions && !r.transactions {
-			r.say("%s: without transactions, which this server does not have", k.name)
+			r.say("%s: running without transactions, which this server does not support", k.name)
 		}
 		t := k.make()
 		if err := t.setup(ctx, conn, w); err != nil {
@@ -154,7 +154,6 @@ func (r *run) makeTables(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// client makes a client.
 func (r *run) client(who string, id int, stream uint64, t *tally) *client {
 	return &client{
 		id: id, traffic: who, nodes: r.site.nodes, rnd: r.rand(stream), log: r.log, tally: t, verdict: r.verdict,
@@ -162,7 +161,7 @@ func (r *run) client(who string, id int, stream uint64, t *tally) *client {
 	}
 }
 
-// tables returns all tables of the traffic.
+// tables returns the tables of all workloads.
 func (r *run) tables() []table {
 	var out []table
 	for _, l := range r.loads {
@@ -174,7 +173,7 @@ func (r *run) tables() []table {
 	return out
 }
 
-// drive has clients, failures and what goes on beside run side by side.
+// drive runs the clients, the background tasks and the failures concurrently until the run ends.
 func (r *run) drive() {
 	stop, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -215,13 +214,13 @@ func (r *run) drive() {
 }
 
 const (
-	fewestAnswers = 10 // of a traffic, for a run to say anything
-	// mostLonger is how much longer than asked for a run may last.
+	fewestAnswers = 10 // per workload; with fewer, the run is inconclusive
+	// maxOvertime is how long a run may continue beyond its configured duration.
 	mostLonger = 2 * time.Minute
 )
 
-// lasts returns when the run is over: a slow machine, or failures that follow each other
-// closely, may need longer until every traffic has had its answers.
+// awaitEnd returns when the run should end. It extends the run until every workload has minSuccesses successful
+// operations, which can take longer on a slow machine or with frequent failures.
 func (r *run) lasts() {
 	time.Sleep(r.cfg.duration)
 	for end := time.Now().Add(mostLonger); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
@@ -231,12 +230,12 @@ func (r *run) lasts() {
 	}
 }
 
-// summary tells what has happened.
+// summary prints the outcome counts and the number of failures of each kind.
 func (r *run) summary(struck map[string]int) {
 	for _, l := range r.loads {
 		r.say("%s: %s", l.name, l.tally)
 		if l.tally.done() < fewestAnswers {
-			r.verdict.doubt("%s: too little happened for the run to say anything", l.name)
+			r.verdict.doubt("%s: too few operations succeeded", l.name)
 		}
 	}
 	for _, b := range r.cfg.besides {
@@ -251,13 +250,12 @@ func (r *run) summary(struck map[string]int) {
 	}
 }
 
-// finishLimit bounds how long a read may be tried after all failures have ended.
+// finishLimit bounds how long a final read is retried after all failures have ended.
 const finishLimit = 30 * time.Second
 
-// finish makes all well again, reads everything through every node and compares the
-// replicas.
+// finish undoes all failures, reads all data through every node, and runs the final checks of the cluster's state.
 func (r *run) finish() {
-	r.say("all failures end; reading what is left through every node")
+	r.say("undoing all failures and reading the final state through every node")
 	r.site.heal()
 	for j, l := range r.loads {
 		for i, n := range r.site.nodes {
@@ -286,8 +284,8 @@ func (r *run) finish() {
 	}
 }
 
-// finishOne has a traffic read what is left through one node. Without failures that has
-// to succeed; it reports whether it did.
+// finalRead runs a workload's final read through one node and reports whether it succeeded. All failures have
+// ended, so a read that keeps failing is a violation.
 func (r *run) finishOne(c *client, l load) bool {
 	defer c.close()
 	var err error
@@ -299,14 +297,14 @@ func (r *run) finishOne(c *client, l load) bool {
 			return true
 		}
 		if forbidden(err, false) != "" {
-			return false // the verdict has it
+			return false // the violation is already recorded
 		}
 	}
 	r.verdict.add(violation{where: l.name, what: fmt.Sprintf("nothing can be read through %s after all failures have ended", c.nodes[0].Name), text: fmt.Sprint(err)})
 	return false
 }
 
-// goesOn does a few operations more, which have to be answered.
+// checkProgress runs a few more operations. It records a violation and returns false if one of them times out.
 func (r *run) goesOn(c *client, l load) bool {
 	defer c.close()
 	for range 10 {
@@ -321,12 +319,12 @@ func (r *run) goesOn(c *client, l load) bool {
 	return true
 }
 
-// checkTransactions finds transactions and locks that stay when all clients have gone.
+// checkTransactions reports transactions and locks that remain after all clients have disconnected.
 func (r *run) checkTransactions() {
 	var left []string
 	limit := finishLimit
 	if r.verdict.code() == exitViolation {
-		limit = time.Second // something is wrong anyway, and this tells more of it
+		limit = time.Second // the run has already failed, so only collect more detail
 	}
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -341,10 +339,10 @@ func (r *run) checkTransactions() {
 		}
 	}
 	r.verdict.add(violation{where: "transactions", text: explain(left...),
-		what: fmt.Sprintf("%d are under way %s after all clients have gone", len(left), limit)})
+		what: fmt.Sprintf("%d transactions or locks remain %s after all clients disconnected", len(left), limit)})
 }
 
-// unfinished lists what is under way.
+// listTransactionsAndLocks describes all unfinished transactions and all locks.
 func unfinished(ctx context.Context, n *node) ([]string, error) {
 	conn, err := n.Connect(ctx)
 	if err != nil {
@@ -369,18 +367,18 @@ func unfinished(ctx context.Context, n *node) ([]string, error) {
 	return append(found, locks...), err
 }
 
-// checkCopies finds rows that are in two partitions.
+// checkDuplicateRows reports rows that exist in two partitions.
 func (r *run) checkCopies() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	conn, err := r.site.nodes[0].Connect(ctx)
 	if err != nil {
-		r.verdict.doubt("copies were not looked for: %v", err)
+		r.verdict.doubt("could not check for duplicate rows: %v", err)
 		return
 	}
 	defer conn.Close(ctx)
 	for _, t := range r.tables() {
-		if t.several && !t.grouped { // each of the rows with an id lives by itself
+		if t.several && !t.grouped { // rows with the same id may be in different partitions
 			continue
 		}
 		where := make(map[int64]int64)
@@ -396,18 +394,18 @@ func (r *run) checkCopies() {
 			})
 		}
 		if err != nil {
-			r.verdict.doubt("copies of %s were not looked for: %v", t.name, err)
+			r.verdict.doubt("could not check %s for duplicate rows: %v", t.name, err)
 		}
 	}
 }
 
-// checkTables has the server compare the rows of each table with its indexes, and with what foreign keys refer to.
+// checkTables runs ssmr.check_table, which verifies each table against its indexes and foreign keys.
 func (r *run) checkTables() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	conn, err := r.site.nodes[0].Connect(ctx)
 	if err != nil {
-		r.verdict.doubt("tables were not checked: %v", err)
+		r.verdict.doubt("could not check the tables: %v", err)
 		return
 	}
 	defer conn.Close(ctx)
@@ -418,15 +416,15 @@ func (r *run) checkTables() {
 			found, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		}
 		if err != nil {
-			r.verdict.doubt("%s was not checked: %v", t.name, err)
+			r.verdict.doubt("could not check table %s: %v", t.name, err)
 		}
 		if len(found) > 0 {
-			r.verdict.add(violation{where: t.name, what: "its rows do not agree with its indexes and constraints", text: explain(found...)})
+			r.verdict.add(violation{where: t.name, what: "the table's rows are inconsistent with its indexes or constraints", text: explain(found...)})
 		}
 	}
 }
 
-// checkReplicas compares the replicas of each group.
+// checkReplicas checks that all replicas of each partition are identical.
 func (r *run) checkReplicas() {
 	var found []replica
 	var err error
@@ -441,15 +439,15 @@ func (r *run) checkReplicas() {
 			return
 		}
 	}
-	r.verdict.addf("replicas", "not all have answered: %v %+v", err, found)
+	r.verdict.addf("replicas", "not all replicas responded: %v %+v", err, found)
 }
 
-// checkLog finds what a node must not log.
+// checkLog reports the first panic, fatal error or data race in a node's log.
 func checkLog(v *verdict, name, text string) {
 	lines := strings.SplitAfter(text, "\n")
 	for i, l := range lines {
 		if strings.HasPrefix(l, "panic:") || strings.Contains(l, "panicked") || strings.HasPrefix(l, "fatal error:") || strings.Contains(l, "DATA RACE") {
-			v.add(violation{where: name, what: "its log says: " + strings.TrimSpace(l), text: strings.Join(lines[i:min(i+40, len(lines))], "")})
+			v.add(violation{where: name, what: "the log contains: " + strings.TrimSpace(l), text: strings.Join(lines[i:min(i+40, len(lines))], "")})
 			return
 		}
 	}

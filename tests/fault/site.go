@@ -18,11 +18,11 @@ import (
 
 const (
 	readyLimit = 90 * time.Second
-	// endLimit bounds how long a process may take that has to end by itself.
+	// exitTimeout bounds the wait for a process that should exit by itself.
 	endLimit = 20 * time.Second
 )
 
-// site is the cluster with all that can be done to it.
+// testCluster is the cluster under test, with the controls for injecting failures.
 type site struct {
 	nodes   []*node
 	network *network
@@ -30,36 +30,37 @@ type site struct {
 	verdict *verdict
 	losses  losses
 	say     func(format string, args ...any)
-	// hooks says that the binary has hooks for failures, clocks that clocks can jump.
+	// hooks is true if the binary has fault injection hooks. clocks is true if the nodes' clocks are patched so
+	// that they can jump.
 	hooks, clocks bool
-	dumped        atomic.Int64 // when locks were noted last
+	dumped        atomic.Int64 // time of the last call to dumpLocks that took effect
 }
 
-// node is one server with the switches of its failures.
+// node is one server with its fault injection controls.
 type node struct {
 	*harness.Node
 	site *site
-	disk string // the file that says what is wrong with its disk
-	step string // the file that says at which step it ends
+	disk string // path of the file that sets the disk's failure mode
+	step string // path of the file that sets the crash point
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	clock *clock
-	// expected says that its process may end: it was killed, or its disk is bad.
+	// mayExit is true if an exit of the process is not a violation, because it was killed or its disk is failing.
 	expected bool
-	ended    chan struct{} // closed when the end of the process was noticed
+	ended    chan struct{} // closed after the exit of the process has been handled
 }
 
-// siteConfig says what a site is made of.
+// clusterConfig configures a testCluster.
 type siteConfig struct {
 	nodes   int
 	groups  int
-	program string   // an ssmr-server
-	env     []string // of all nodes
+	program string   // path of the ssmr-server binary
+	env     []string // extra environment for all nodes
 	hooks   bool     // program was built with the tag fault
 	clocks  bool
 }
 
-// newSite starts a cluster.
+// newTestCluster starts a cluster and waits until it is ready.
 func newSite(r harness.Reporter, cfg siteConfig, log *history, v *verdict, say func(string, ...any)) (*site, error) {
 	s := &site{log: log, verdict: v, say: say, hooks: cfg.hooks, clocks: cfg.clocks}
 	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
@@ -88,7 +89,7 @@ func newSite(r harness.Reporter, cfg siteConfig, log *history, v *verdict, say f
 		}
 		s.nodes = append(s.nodes, member)
 	}
-	r.Cleanup(func() { // before the harness ends the processes
+	r.Cleanup(func() { // runs before the harness kills the processes
 		for _, n := range s.nodes {
 			n.expect(true)
 		}
@@ -102,7 +103,7 @@ func newSite(r harness.Reporter, cfg siteConfig, log *history, v *verdict, say f
 	return s, nil
 }
 
-// start starts the process, and has its end noticed.
+// start starts the process and watches it. An unexpected exit is a violation.
 func (n *node) start() {
 	n.Start()
 	ended := make(chan struct{})
@@ -116,7 +117,7 @@ func (n *node) start() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if !n.expected {
-			n.site.verdict.add(violation{where: n.Name, what: "the process has ended by itself", text: n.Log(15)})
+			n.site.verdict.add(violation{where: n.Name, what: "the process exited unexpectedly", text: n.Log(15)})
 		}
 	}()
 	if n.site.clocks {
@@ -124,14 +125,14 @@ func (n *node) start() {
 	}
 }
 
-// expect says whether the process may end.
+// allowExit sets whether the process may exit without causing a violation.
 func (n *node) expect(may bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.expected = may
 }
 
-// alive reports whether the process runs.
+// alive reports whether the process is running.
 func (n *node) alive() bool {
 	select {
 	case <-n.Exited():
@@ -141,13 +142,13 @@ func (n *node) alive() bool {
 	}
 }
 
-// kill ends the process with SIGKILL.
+// kill kills the process with SIGKILL.
 func (n *node) kill() {
 	n.expect(true)
 	n.Kill()
 }
 
-// terminate asks the process to end, and holds it to do that well.
+// terminate sends SIGTERM and checks that the process exits in time with code 0.
 func (n *node) terminate() {
 	n.expect(true)
 	n.Signal(syscall.SIGTERM)
@@ -157,12 +158,12 @@ func (n *node) terminate() {
 			n.site.verdict.add(violation{where: n.Name, what: fmt.Sprintf("exit code %d after SIGTERM", code), text: n.Log(15)})
 		}
 	case <-time.After(endLimit + 10*time.Second):
-		n.site.verdict.add(violation{where: n.Name, what: "it does not end after SIGTERM", text: n.Log(15)})
+		n.site.verdict.add(violation{where: n.Name, what: "the process did not exit after SIGTERM", text: n.Log(15)})
 		n.Kill()
 	}
 }
 
-// setDisk says what is wrong with the node's disk; "" for nothing.
+// setDisk sets the failure mode of the node's disk. An empty mode makes the disk healthy.
 func (n *node) setDisk(mode string) {
 	next := n.disk + ".new"
 	err := os.WriteFile(next, []byte(mode), 0o600)
@@ -170,12 +171,12 @@ func (n *node) setDisk(mode string) {
 		err = os.Rename(next, n.disk)
 	}
 	if err != nil {
-		n.site.verdict.doubt("the disk of %s: %v", n.Name, err)
+		n.site.verdict.doubt("could not set the disk mode of %s: %v", n.Name, err)
 	}
 }
 
-// recover has a node run and serve again, whose process may have ended, or may be about
-// to; it and others may have stopped themselves.
+// ensureServing waits until the node serves queries. It restarts the process if it has exited or exits during the
+// wait. It also resumes all nodes, because they may have suspended themselves at a crash point.
 func (n *node) recover() {
 	for deadline := time.Now().Add(readyLimit); ; {
 		if !n.alive() {
@@ -189,7 +190,7 @@ func (n *node) recover() {
 			break
 		}
 		if time.Now().After(deadline) {
-			n.site.verdict.add(violation{where: n.Name, what: fmt.Sprintf("it does not serve again within %s", readyLimit), text: n.Log(25)})
+			n.site.verdict.add(violation{where: n.Name, what: fmt.Sprintf("the node did not serve queries again within %s", readyLimit), text: n.Log(25)})
 			break
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -197,7 +198,7 @@ func (n *node) recover() {
 	n.expect(false)
 }
 
-// serves reports whether the node answers a statement for which it needs the others.
+// serves reports whether the node can execute a query that needs the other nodes.
 func (n *node) serves() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
@@ -226,8 +227,8 @@ func (s *site) heal() {
 	}
 }
 
-// oracleLeader returns the node that leads the oracle, as far as one of the others
-// knows; a random one of nodes where nobody does.
+// oracleLeader returns the node that leads the oracle, according to the first node that knows. It returns otherwise
+// if no node knows.
 func (s *site) oracleLeader(otherwise *node) *node {
 	for _, n := range s.nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
@@ -252,11 +253,11 @@ func (n *node) newestLog(store string) (string, error) {
 	if err != nil || len(names) == 0 {
 		return "", fmt.Errorf("no log in %s: %v", filepath.Join(n.Dir, store), err)
 	}
-	slices.Sort(names) // Pebble numbers them with leading zeros
+	slices.Sort(names) // Pebble pads the file numbers with leading zeros
 	return names[len(names)-1], nil
 }
 
-// dump notes who waits for whom, at most every two seconds.
+// dumpLocks writes the unfinished transactions and locks to the history, at most once every two seconds.
 func (s *site) dump(why string) {
 	now, last := s.log.now(), s.dumped.Load()
 	if now-last < int64(2*time.Second) || !s.dumped.CompareAndSwap(last, now) {
@@ -273,7 +274,7 @@ func (s *site) dump(why string) {
 	}
 }
 
-// announce prints and notes what is about to be done.
+// announce prints a failure that is being injected and writes it to the history.
 func (s *site) announce(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	s.say("%7s  %s", time.Duration(s.log.now()).Round(10*time.Millisecond), text)

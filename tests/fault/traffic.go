@@ -10,51 +10,53 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// partitions is how many the clusters have.
+// partitions is the number of partitions in the test cluster.
 const partitions = 4
 
-// traffic is one kind of load with what must hold of it. Its clients call step side by
-// side; all other methods are called one at a time.
+// traffic is a workload together with its invariants. Clients call step concurrently. All other methods are called
+// one at a time.
 type traffic interface {
-	// setup makes its tables, and what has to be in them.
+	// setup creates the workload's tables and initial rows.
 	setup(ctx context.Context, conn *pgx.Conn, w *world) error
-	// step does one operation.
+	// step runs one operation.
 	step(c *client)
-	// finish reads through one node what is there in the end, when all is well again.
+	// finish reads the final state through one node, after all failures have been undone.
 	finish(c *client) error
-	// check finds what must not be in what the clients have seen.
+	// check reports violations in the results that the clients observed.
 	check(v *verdict)
-	// tables are what moves, policies and schema changes may touch.
+	// tables returns the tables that moves, placement changes and schema changes may target.
 	tables() []table
 }
 
-// world is what a traffic knows of the run.
+// workloadEnv is the part of a run that a workload uses during setup.
 type world struct {
-	placement func() string // draws a placement for a table
+	placement func() string // returns a random placement for a table
 	history   *history
 	say       func(format string, args ...any)
-	grouped   map[string]bool // tables whose rows live in groups, of one row each
+	grouped   map[string]bool // tables that use placement groups
 }
 
-// table is a table whose primary key is an integer named id.
+// table describes a workload's table. Its primary key starts with an integer column named id.
 type table struct {
 	name string
-	key  func(*rand.Rand) int64 // draws one of the keys in use, or of the groups
-	// grouped says that its rows live in groups, by id, or by the column group.
+	key  func(*rand.Rand) int64 // returns a random key or placement group key in use
+	// grouped is true if the table uses placement groups. They are keyed by the column that group names, or by id
+	// if group is empty.
 	grouped bool
 	group   string
-	// indexed is a column that is written, and on which indexes are made; empty: id.
+	// indexed is a column that the workload writes and on which background tasks create indexes. If it is empty, id
+	// is used.
 	indexed string
-	// several says that there is more in its key than id.
+	// compositeKey is true if the primary key has more columns than id.
 	several bool
 }
 
-// move is a statement that moves a few of the rows to some partition.
+// move returns a statement that moves a few random rows to a random partition.
 func (t table) move(rnd *rand.Rand) string {
 	return fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moved(), t.some(rnd), 1+rnd.IntN(partitions))
 }
 
-// moved is what MOVE is to name.
+// moveTarget returns the table as a MOVE statement must name it.
 func (t table) moved() string {
 	if t.grouped {
 		return "GROUP " + t.name
@@ -62,7 +64,7 @@ func (t table) moved() string {
 	return t.name
 }
 
-// some is a condition that a few of the rows fulfil.
+// randomPredicate returns a WHERE condition that matches a few random rows.
 func (t table) some(rnd *rand.Rand) string {
 	key, column := t.key(rnd), cmp.Or(t.group, "id")
 	if rnd.IntN(4) > 0 {
@@ -71,7 +73,7 @@ func (t table) some(rnd *rand.Rand) string {
 	return fmt.Sprintf("%[1]s >= %[2]d AND %[1]s < %[3]d", column, key, key+1+rnd.Int64N(8))
 }
 
-// create makes a table with a random placement.
+// create creates a table with a random placement.
 func (w *world) create(ctx context.Context, conn *pgx.Conn, name, columns string) error {
 	placement := w.placement()
 	w.say("table %s: placement = %s", name, placement)
@@ -80,33 +82,33 @@ func (w *world) create(ctx context.Context, conn *pgx.Conn, name, columns string
 	return err
 }
 
-// kind names a traffic. Adding one means adding a file, and a line here.
+// trafficKind registers a workload under a name. To add one, add a file and an entry to trafficKinds.
 type kind struct {
 	name string
 	help string
 	make func() traffic
-	// transactions says that it needs BEGIN and COMMIT.
+	// transactions is true if the workload needs BEGIN and COMMIT.
 	transactions bool
 }
 
-// kinds is every kind of traffic.
+// trafficKinds lists all workloads.
 var kinds = []kind{
-	{"register", "one row: read, upsert, add, insert, delete, also under READ COMMITTED; porcupine", func() traffic { return newRegisters() }, false},
-	{"counter", "UPDATE n = n + 1 over one to four rows; each exactly once", func() traffic { return newCounter() }, false},
-	{"set", "INSERT of one to four rows, also under READ COMMITTED, and scans; none is lost, all or none, no dirty reads", func() traffic { return newSet() }, false},
-	{"longfork", "INSERT of one row, reads of all; the reads are of one line of states", func() traffic { return newLongFork() }, false},
+	{"register", "single-row read, upsert, add, insert and delete, also under READ COMMITTED; each row is linearizable", func() traffic { return newRegisters() }, false},
+	{"counter", "UPDATE n = n + 1 on one to four rows; each update is applied exactly once", func() traffic { return newCounter() }, false},
+	{"set", "INSERT of one to four rows, also under READ COMMITTED, and scans; no lost, partial or dirty writes are seen", func() traffic { return newSet() }, false},
+	{"longfork", "single-row INSERT and multi-row reads; all reads see the inserts in the same order", func() traffic { return newLongFork() }, false},
 	{"bank", "transfers between accounts, in one statement or several; the sum is constant", func() traffic { return newBank() }, true},
-	{"append", "lists: transactions that read and append; cycle checker", func() traffic { return newLists() }, true},
-	{"committed", "as append, under READ COMMITTED: G0 and G1a to G1c must not be", func() traffic { return newCommitted() }, true},
-	{"rwregister", "values: transactions that read and write; cycle checker", func() traffic { return newValues() }, true},
-	{"monotonic", "INSERT of the greatest value plus one; unique, and in the order of time", func() traffic { return newMonotonic() }, true},
-	{"constraints", "unique labels, foreign keys, rows in groups; they hold in every read", func() traffic { return newConstraints() }, true},
-	{"rooms", "rows go from group to group by UPDATE and upsert; each is in one, and changed once", func() traffic { return newRooms() }, true},
-	{"orders", "unique e-mail addresses, orders with lines that go with them, an index; they agree in every read", func() traffic { return newOrders() }, true},
+	{"append", "transactions that read and append to lists; the dependency graph has no cycle", func() traffic { return newLists() }, true},
+	{"committed", "like append, under READ COMMITTED; G0, G1a, G1b and G1c do not occur", func() traffic { return newCommitted() }, true},
+	{"rwregister", "transactions that read and write single values; the dependency graph has no cycle", func() traffic { return newValues() }, true},
+	{"monotonic", "INSERT of the maximum value plus one; values are unique and increase in real time", func() traffic { return newMonotonic() }, true},
+	{"constraints", "unique constraints and foreign keys on rows in placement groups; every read satisfies them", func() traffic { return newConstraints() }, true},
+	{"rooms", "UPDATE and upsert move rows between placement groups; each row is in one, and each change is applied once", func() traffic { return newRooms() }, true},
+	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
 	{"queue", "SELECT FOR UPDATE SKIP LOCKED, DELETE; each item is taken once", func() traffic { return newQueue() }, true},
 }
 
-// kindNamed finds a traffic.
+// trafficKindNamed looks up a workload by name.
 func kindNamed(name string) (kind, bool) {
 	for _, k := range kinds {
 		if k.name == name {
@@ -116,7 +118,7 @@ func kindNamed(name string) (kind, bool) {
 	return kind{}, false
 }
 
-// span tells the time of a result for an explanation.
+// span describes the client, time span and outcome of a result, for use in the explanation of a violation.
 func (r *result) span() string {
 	if r.outcome == unknown {
 		return fmt.Sprintf("client %d, from %s on, unknown (%s)", r.client, seconds(r.call), describeError(r.err))
@@ -126,10 +128,10 @@ func (r *result) span() string {
 
 func seconds(t int64) string { return fmt.Sprintf("%.6fs", float64(t)/1e9) }
 
-// explain makes lines of pairs of results and what they did.
+// explain joins the lines of a violation's explanation.
 func explain(lines ...string) string { return strings.Join(lines, "\n") }
 
-// draw returns n different numbers below limit.
+// randomDistinct returns n distinct random numbers in [0, limit).
 func draw(rnd *rand.Rand, n, limit int) []int64 {
 	var out []int64
 	for _, i := range rnd.Perm(limit)[:min(n, limit)] {
@@ -138,7 +140,8 @@ func draw(rnd *rand.Rand, n, limit int) []int64 {
 	return out
 }
 
-// collect reads pairs of integers into a map. The same key twice is an error.
+// queryPairs runs a query that returns pairs of integers and adds them to a map. A duplicate key is a
+// wrongResultError.
 func collect(ctx context.Context, conn *pgx.Conn, into map[int64]int64, sql string, args ...any) error {
 	rows, err := conn.Query(ctx, sql, args...)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 const listKeys = 10
 
-// lists are accesses that append to lists and read them.
+// listAccess is the accessPattern that appends to lists and reads them.
 type lists struct {
 	table string
 	value atomic.Int64
@@ -33,7 +33,7 @@ func newCommitted() *cycles {
 func listsIn(name, table string) *cycles {
 	return &cycles{
 		name: name, table: table, columns: "id bigint PRIMARY KEY, v text NOT NULL",
-		keys: listKeys, ops: 300, access: &lists{table: table}, // lists stay short
+		keys: listKeys, ops: 300, access: &lists{table: table}, // keeps the lists short
 	}
 }
 
@@ -66,7 +66,7 @@ func (l *lists) all(ctx context.Context, o *operation, rec *checker.Recording, f
 	return l.read(ctx, o, rec, keys...)
 }
 
-// append adds a value to a list.
+// append appends a unique value to a list and records the append.
 func (l *lists) append(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	value := l.value.Add(1)
 	rec.Append(strconv.FormatInt(key, 10), value)
@@ -80,13 +80,13 @@ func (l *lists) put(ctx context.Context, o *operation, key, value int64) error {
 	return err
 }
 
-// takeBack adds a value behind a savepoint, and takes it back: who reads it has read what nobody
-// has written.
+// appendAndRollBack appends a value and rolls back to a savepoint. The append is not recorded, so the checker
+// reports any read of the value as an unwritten value.
 func (l *lists) takeBack(ctx context.Context, o *operation, key int64) error {
 	return o.undone(ctx, func() error { return l.put(ctx, o, key, l.value.Add(1)) })
 }
 
-// readByError reads a list by the error of a statement, which a savepoint takes back.
+// readByError reads a list from the error message of a failing cast, and then rolls back to a savepoint.
 func (l *lists) readByError(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	var found []int64
 	err := o.undone(ctx, func() error {
@@ -107,7 +107,7 @@ func (l *lists) readByError(ctx context.Context, o *operation, rec *checker.Reco
 		return err
 	}
 	rec.List(strconv.FormatInt(key, 10), found)
-	o.note("an error says that list %d is %v", key, found)
+	o.note("error message shows that list %d is %v", key, found)
 	return nil
 }
 
@@ -119,7 +119,7 @@ func (l *lists) read(ctx context.Context, o *operation, rec *checker.Recording, 
 	return l.query(ctx, o, rec, "SELECT id, v FROM "+l.table+" WHERE id = ANY ($1)", keys...)
 }
 
-// query reads lists by a query with one parameter: the key, or all keys.
+// query reads lists with a query whose only parameter is a single key or an array of keys.
 func (l *lists) query(ctx context.Context, o *operation, rec *checker.Recording, sql string, keys ...int64) error {
 	var which any = keys
 	if len(keys) == 1 {
@@ -150,7 +150,7 @@ func parseList(text string) ([]int64, error) {
 	for part := range strings.SplitSeq(text, ",") {
 		n, err := strconv.ParseInt(part, 10, 64)
 		if err != nil {
-			return nil, wrongAnswer(fmt.Sprintf("%q is no list of numbers", text))
+			return nil, wrongAnswer(fmt.Sprintf("%q is not a list of numbers", text))
 		}
 		out = append(out, n)
 	}

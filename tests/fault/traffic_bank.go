@@ -14,17 +14,17 @@ import (
 
 const (
 	bankAccounts = 12
-	bankBalance  = 100 // of each account at first
-	// One of bankSlow transfers under READ COMMITTED keeps a lock for bankPause, which is longer than a move waits.
+	bankBalance  = 100 // initial balance of each account
+	// One in bankSlow READ COMMITTED transfers holds a lock for bankPause, which is longer than a move waits for a
+	// lock.
 	bankSlow  = 25
 	bankPause = 400 * time.Millisecond
 )
 
-// bank is traffic that transfers between accounts: every read of all accounts finds the
-// same sum, none is ever below zero, and in the end each has what the acknowledged
-// transfers have given it.
+// bankTraffic transfers money between accounts. Every read of all accounts must find the same total and no negative
+// balance. The final balances must match the acknowledged transfers.
 type bank struct {
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	reads     []bankRead
 	transfers []bankTransfer
 	finals    []bankRead
@@ -91,7 +91,7 @@ func (b *bank) step(c *client) {
 	b.transfers = append(b.transfers, t)
 }
 
-// atOnce transfers in one statement.
+// singleStatement runs the transfer as one UPDATE.
 func (t *bankTransfer) atOnce(ctx context.Context, o *operation) error {
 	tag, err := o.conn.Exec(ctx, "UPDATE bank SET balance = balance + CASE WHEN id = $1 THEN -$3::bigint ELSE $3::bigint END WHERE id IN ($1, $2)",
 		t.from, t.to, t.amount)
@@ -101,7 +101,7 @@ func (t *bankTransfer) atOnce(ctx context.Context, o *operation) error {
 	return err
 }
 
-// inSteps reads both accounts, computes, and writes both.
+// readThenWrite reads both accounts, computes the new balances in the client, and writes them.
 func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) error {
 	return o.transaction(ctx, beginSerializable, func() error {
 		balance := make(map[int64]int64)
@@ -123,7 +123,8 @@ func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) e
 	})
 }
 
-// relative changes both accounts without a look at them, always in the order of their ids. A pause follows each.
+// relativeUpdates adds to both balances without reading them, always in order of account ID. It sleeps for pause
+// after each update.
 func (t *bankTransfer) relative(ctx context.Context, o *operation, begin string, pause time.Duration) error {
 	return o.transaction(ctx, begin, func() error {
 		changes := [][2]int64{{t.from, -t.amount}, {t.to, t.amount}}
@@ -140,17 +141,17 @@ func (t *bankTransfer) relative(ctx context.Context, o *operation, begin string,
 	})
 }
 
-// read reads all accounts.
+// read reads all accounts with the method that way selects, and appends the result to into.
 func (b *bank) read(c *client, way int, into *[]bankRead) error {
 	r := bankRead{balances: make(map[int64]int64), how: [...]string{
 		"a scan", "keys", "a transaction", "a transaction that writes", "a statement of a READ COMMITTED transaction",
-		"a statement for each",
+		"one statement per account",
 	}[way]}
 
 	if !c.transactions {
 		way %= 2
 	}
-	consistent := false // all was read, whatever became of the transaction
+	consistent := false // true once all accounts are read, even if the transaction then fails
 	r.result = c.run("read all by "+r.how, func(ctx context.Context, o *operation) (err error) {
 		defer func() { o.note("%v", r.balances) }()
 		switch way {
@@ -194,11 +195,11 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 				_, err := o.conn.Exec(ctx, "UPDATE bank SET balance = balance WHERE id = $1", middle)
 				return err
 			}
-			time.Sleep(time.Duration(c.rnd.IntN(50)) * time.Millisecond) // others go on
+			time.Sleep(time.Duration(c.rnd.IntN(50)) * time.Millisecond) // let other clients commit
 			again := make(map[int64]int64)
 			err := collect(ctx, o.conn, again, "SELECT id, balance FROM bank")
 			if err == nil && !maps.Equal(again, r.balances) {
-				err = wrongAnswer(fmt.Sprintf("a READ ONLY transaction finds %v later", again))
+				err = wrongAnswer(fmt.Sprintf("a READ ONLY transaction found %v on its second read", again))
 			}
 			return err
 		})
@@ -219,8 +220,8 @@ func (b *bank) check(v *verdict) {
 	v.add(checkBalances(b.transfers, b.finals)...)
 }
 
-// checkSums finds reads of another sum than the constant one. The explanation has the
-// transfers that were under way.
+// checkSums reports reads with a wrong total, a missing account or a negative balance. The explanation lists the
+// transfers that were concurrent with the read.
 func checkSums(reads []bankRead, transfers []bankTransfer) []violation {
 	var out []violation
 	for i := range reads {
@@ -246,7 +247,7 @@ func checkSums(reads []bankRead, transfers []bankTransfer) []violation {
 	return out
 }
 
-// checkBalances compares what accounts have in the end with the transfers.
+// checkBalances checks that the final balances match the transfers.
 func checkBalances(transfers []bankTransfer, finals []bankRead) []violation {
 	var out []violation
 	least, most := make(map[int64]int64), make(map[int64]int64)
@@ -268,7 +269,7 @@ func checkBalances(transfers []bankTransfer, finals []bankRead) []violation {
 		for id, n := range finals[i].balances {
 			if n < least[id] || n > most[id] {
 				out = append(out, violation{where: "bank", text: finals[i].describe(),
-					what: fmt.Sprintf("account %d has %d in the end; the transfers have left it from %d to %d", id, n, least[id], most[id])})
+					what: fmt.Sprintf("account %d has a final balance of %d; the transfers allow %d to %d", id, n, least[id], most[id])})
 			}
 		}
 	}

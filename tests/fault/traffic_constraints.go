@@ -12,12 +12,14 @@ import (
 
 const (
 	constraintOwners = 8
-	constraintThings = 6  // of each owner
-	constraintLabels = 30 // and names
+	constraintThings = 6  // per owner
+	constraintLabels = 30 // also the number of owner names
 )
 
-// constraints is traffic of two tables: things refer to their owners, live in groups by them, and have labels that
-// no two have (two indexes say so, one of them within each group). Whoever looks finds that so, and who is refused finds the reason.
+// constraintTraffic exercises constraints on two tables. Each thing has a foreign key to its owner and lives in
+// that owner's placement group. Things have unique labels, enforced by two indexes, one of which is local to the
+// placement group. Every read must satisfy the constraints, and a client whose write is rejected must be able to
+// see the cause.
 type constraints struct{}
 
 func newConstraints() *constraints { return &constraints{} }
@@ -63,9 +65,10 @@ func (t *constraints) step(c *client) {
 	}
 }
 
-// refused inserts in a transaction. Where that is refused, the reason is there.
+// insertAndVerifyRejection inserts a thing in a transaction. If a constraint rejects the insert, it checks that the
+// same transaction can see the cause.
 func (*constraints) refused(c *client, id, n, label int64) {
-	c.run(fmt.Sprintf("insert thing %d %d with label %d, and find out why not", id, n, label), func(ctx context.Context, o *operation) error {
+	c.run(fmt.Sprintf("insert thing %d %d with label %d, and verify any rejection", id, n, label), func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, beginSerializable, func() error {
 			if _, err := o.conn.Exec(ctx, "SAVEPOINT before"); err != nil {
 				return err
@@ -86,22 +89,22 @@ func (*constraints) refused(c *client, id, n, label int64) {
 			}
 			o.note("%d things, %d owners", things, owners)
 			if pg.Code == "23505" && things == 0 || pg.Code == "23503" && owners > 0 {
-				return wrongAnswer("a statement was refused for a reason that is not there")
+				return wrongAnswer("a statement was rejected for a constraint violation that does not exist")
 			}
 			return nil
 		})
 	})
 }
 
-// look reads everything at one instant.
+// checkInvariants reads both tables in one statement and checks the constraints.
 func (t *constraints) look(c *client) {
-	c.run("look at owners and things", func(ctx context.Context, o *operation) error {
+	c.run("read owners and things", func(ctx context.Context, o *operation) error {
 		_, err := labels(ctx, o.conn)
 		return err
 	})
 }
 
-// labels returns which thing has which label, if all is as it must be.
+// readLabels returns a map from label to thing. It returns a wrongResultError if a constraint is violated.
 func labels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
 	rows, err := conn.Query(ctx, "SELECT thing.id || '/' || thing.n, thing.label, owner.id FROM thing LEFT JOIN owner ON owner.id = thing.id")
 	if err != nil {
@@ -125,9 +128,9 @@ func labels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
 	return with, err
 }
 
-// finish also looks things up by their labels.
+// finish checks the constraints, and also that a lookup by label agrees with the full scan.
 func (t *constraints) finish(c *client) error {
-	return c.run("look at owners and things, and by labels", func(ctx context.Context, o *operation) error {
+	return c.run("read owners and things, then look up each label", func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, beginSnapshot, func() error {
 			with, err := labels(ctx, o.conn)
 			if err != nil {
@@ -140,7 +143,7 @@ func (t *constraints) finish(c *client) error {
 					return err
 				}
 				if found != with[label] {
-					return wrongAnswer(fmt.Sprintf("label %d is that of thing %q, and by its index that of %q", label, with[label], found))
+					return wrongAnswer(fmt.Sprintf("label %d belongs to thing %q in a scan, but to %q in the index", label, with[label], found))
 				}
 			}
 			return nil
@@ -148,5 +151,5 @@ func (t *constraints) finish(c *client) error {
 	}).err
 }
 
-// check has nothing to do: what is wrong was seen at once.
+// check does nothing, because the operations report violations immediately.
 func (*constraints) check(*verdict) {}

@@ -13,19 +13,19 @@ import (
 
 const counterKeys = 24
 
-// counter is traffic that counts: every update that was acknowledged has taken effect
-// once, every other at most once, and each row's values come in the order of time.
+// counterTraffic increments counters. Every acknowledged increment must take effect exactly once, and every other
+// increment at most once. Each row's values must increase in real-time order.
 type counter struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	counts []counted
 	finals []counted
 }
 
-// counted is an update of some rows, or a read of all.
+// counterOp records an increment of some rows or a read of all rows.
 type counted struct {
 	result
 	keys   []int64
-	values map[int64]int64 // what was returned
+	values map[int64]int64 // the returned value of each row
 }
 
 func newCounter() *counter { return &counter{} }
@@ -74,8 +74,7 @@ func (k *counter) finish(c *client) error {
 
 func (k *counter) check(v *verdict) { v.add(checkCounts(k.counts, k.finals)...) }
 
-// checkCounts finds updates that are lost, or were executed more than once, or in
-// another order than that of time.
+// checkCounts reports increments that were lost, applied more than once, or applied out of real-time order.
 func checkCounts(counts, finals []counted) []violation {
 	var out []violation
 	bad := func(what, text string) { out = append(out, violation{where: "counter", what: what, text: text}) }
@@ -101,7 +100,7 @@ func checkCounts(counts, finals []counted) []violation {
 				byValue[key] = make(map[int64]*counted)
 			}
 			if other := byValue[key][value]; other != nil {
-				bad(fmt.Sprintf("two updates have brought row %d to %d", key, value), explain(other.describe(), c.describe()))
+				bad(fmt.Sprintf("two updates both set row %d to %d", key, value), explain(other.describe(), c.describe()))
 			}
 			byValue[key][value] = c
 		}
@@ -117,14 +116,14 @@ func checkCounts(counts, finals []counted) []violation {
 			}
 		}
 		if len(finals[i].values) != counterKeys {
-			bad(fmt.Sprintf("%d rows are there in the end, want %d", len(finals[i].values), counterKeys), finals[i].describe())
+			bad(fmt.Sprintf("%d rows exist in the end, want %d", len(finals[i].values), counterKeys), finals[i].describe())
 		}
 	}
 	return out
 }
 
-// countsInOrder finds a greater value that was acknowledged before the update that made a
-// lesser one began.
+// countsInOrder reports an increment that returned a lower value than another increment that was acknowledged
+// before it began.
 func countsInOrder(key int64, values map[int64]*counted) []violation {
 	type made struct {
 		value int64
@@ -135,7 +134,7 @@ func countsInOrder(key int64, values map[int64]*counted) []violation {
 		all = append(all, made{value, by})
 	}
 	slices.SortFunc(all, func(a, b made) int { return cmp.Compare(b.value, a.value) })
-	var earliest *made // the first of greater values to return
+	var earliest *made // among the higher values, the one that was returned first
 	for i := range all {
 		m := &all[i]
 		if earliest != nil && earliest.by.before(&m.by.result) {

@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	forkKeys = 6  // of a group
-	forkOps  = 40 // operations on a group before the next one is taken
+	forkKeys = 6  // keys per key group
+	forkOps  = 40 // operations on a key group before switching to the next
 )
 
-// longFork is traffic in which each row is inserted once, and reads look at a group of
-// rows: of any two reads one must have found all that the other has. (Parallel snapshot
-// isolation lets two readers see two writes in different orders.)
+// longForkTraffic detects the long fork anomaly, in which two readers see two writes in different orders. Parallel
+// snapshot isolation allows this anomaly. Each row is inserted once, and each read covers a group of consecutive
+// keys. Of any two reads of a key group, one must have found every row that the other found.
 type longFork struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	ops      int64
-	inserted map[int64]int // keys of a group that were given out
+	inserted map[int64]int // number of keys used so far in each key group
 	inserts  map[int64]result
-	reads    map[int64][]forkRead // by group
+	reads    map[int64][]forkRead // keyed by key group
 }
 
 type forkRead struct {
@@ -70,7 +70,7 @@ func (f *longFork) step(c *client) {
 	f.inserts[key] = res
 }
 
-// read reads a group: by a range of keys, by the keys, or one by one in a transaction.
+// read reads a key group with a range scan, with a list of keys, or row by row in a transaction.
 func (f *longFork) read(c *client, group int64) error {
 	var keys []int64
 	for i := range int64(forkKeys) {
@@ -112,7 +112,7 @@ func (f *longFork) read(c *client, group int64) error {
 	return nil
 }
 
-// ids reads a column of integers.
+// queryIDs runs a query that returns one integer column.
 func ids(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]int64, error) {
 	rows, err := conn.Query(ctx, sql, args...)
 	if err != nil {
@@ -137,8 +137,8 @@ func (f *longFork) check(v *verdict) {
 	}
 }
 
-// checkForks finds two reads of a group that do not contain one another, and reads that
-// miss what was acknowledged before, or what an earlier read found.
+// checkForks reports two reads of a key group of which neither contains the other. It also reports a read that
+// misses a row that was acknowledged or read before it began.
 func checkForks(group int64, reads []forkRead, inserts map[int64]result) []violation {
 	bad := func(what string, lines ...string) []violation {
 		return []violation{{where: "longfork", what: what, text: explain(lines...)}}
@@ -170,7 +170,7 @@ func checkForks(group int64, reads []forkRead, inserts map[int64]result) []viola
 	return nil
 }
 
-// missingFrom returns those of some numbers that others do not contain.
+// missingFrom returns the elements of some that are not in others.
 func missingFrom(others, some []int64) []int64 {
 	var out []int64
 	for _, n := range some {

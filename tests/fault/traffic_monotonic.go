@@ -12,20 +12,19 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// monotonicOps is how many values are inserted before the next sequence is begun.
+// monotonicOps is the number of inserts after which a new sequence starts.
 const monotonicOps = 150
 
-// monotonic is traffic that inserts the greatest value plus one, in a transaction: no value
-// comes twice, and later ones are greater. What was found first is a condition on rows
-// that do not exist yet, so this is about phantoms.
+// monotonicTraffic runs transactions that read the maximum value and insert that value plus one. Values must be
+// unique and must increase over time. The read depends on the absence of rows, so this workload detects phantoms.
 type monotonic struct {
-	mu    sync.Mutex // guards what follows
-	next  int64      // keys; they are spread over the partitions
+	mu    sync.Mutex // guards the fields below
+	next  int64      // the next key; keys are spread over the partitions
 	all   []monotone
 	reads []monotone
 }
 
-// monotone is a value that was inserted, or read as the greatest.
+// monotonicOp records a value that was inserted, or that was read as the maximum.
 type monotone struct {
 	result
 	sequence, value int64
@@ -110,7 +109,7 @@ func (m *monotonic) finish(c *client) error {
 
 func (m *monotonic) check(v *verdict) { v.add(checkMonotonic(m.all, m.reads)...) }
 
-// checkMonotonic finds values that came twice, and such that are not in the order of time.
+// checkMonotonic reports values that were inserted twice or that contradict real-time order.
 func checkMonotonic(inserted, reads []monotone) []violation {
 	bySequence := make(map[int64][]monotone)
 	for _, at := range inserted {
@@ -143,7 +142,8 @@ func checkMonotonic(inserted, reads []monotone) []violation {
 	return out
 }
 
-// inOrder finds something acknowledged before another began that has a lesser value.
+// inOrder returns a violation if an operation has a lower value than one that was acknowledged before it began.
+// Otherwise it returns nil.
 func inOrder(all []monotone) *violation {
 	slices.SortFunc(all, func(a, b monotone) int { return cmp.Compare(b.value, a.value) })
 	earliest := &monotone{result: result{returned: math.MaxInt64}}

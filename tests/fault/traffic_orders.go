@@ -11,15 +11,15 @@ import (
 
 const (
 	orderCustomers = 10
-	orderAddresses = 12 // so few that customers want the same
+	orderAddresses = 12 // few enough that customers compete for an address
 	orderIDs       = 60
 	orderStates    = 5
 )
 
-// orders is traffic as applications have it: customers with unique e-mail addresses, their orders, whose state an index
-// finds, and the lines of these. A customer who is deleted takes his orders along, and an order its lines. Whoever looks finds no
-// address twice, nothing without what it belongs to, the sum of the lines in each order, and the same by the index
-// as without.
+// orderTraffic imitates a typical application. It has customers with unique e-mail addresses, their orders with an
+// index on the order state, and order lines. Deletes cascade from customers to orders and from orders to lines. No
+// read may find a duplicate address, an orphaned row, or an order whose total differs from the sum of its lines.
+// Index scans must agree with full scans.
 type orders struct{}
 
 func newOrders() *orders { return &orders{} }
@@ -107,7 +107,8 @@ func (*orders) buy(c *client, customer, order int64) {
 	})
 }
 
-// audit joins all three tables within a transaction, and then gives one order of a customer another line.
+// audit checks a customer's orders by joining all three tables, and then adds a line to one of the orders in the
+// same transaction.
 func (*orders) audit(c *client, customer int64) {
 	const (
 		wrong = "SELECT p.id FROM purchase p LEFT JOIN customer c ON c.id = p.customer LEFT JOIN line l ON l.id = p.id WHERE p.customer = $1 " +
@@ -134,7 +135,8 @@ func (*orders) audit(c *client, customer int64) {
 	})
 }
 
-// byIndex counts the orders of a state, or of a customer, by the index, and by looking at all of them.
+// checkIndex counts the orders of a state or of a customer, once with the index and once with a full scan, and
+// compares the counts.
 func (*orders) byIndex(c *client) error {
 	column, value := "state", c.rnd.Int64N(orderStates)
 	if c.rnd.IntN(2) == 0 {
@@ -147,19 +149,19 @@ func (*orders) byIndex(c *client) error {
 			return err
 		}
 		if found != all {
-			return wrongAnswer(fmt.Sprintf("%d orders are of %s %d, and %d by the index", all, column, value, found))
+			return wrongAnswer(fmt.Sprintf("a full scan finds %d orders with %s %d, but the index finds %d", all, column, value, found))
 		}
 		return nil
 	}).err
 }
 
-// look reads everything in one statement.
+// checkInvariants checks each invariant with one statement.
 func (*orders) look(c *client) error {
-	return c.run("look for what must not be", func(ctx context.Context, o *operation) error {
+	return c.run("check invariants", func(ctx context.Context, o *operation) error {
 		for _, q := range []struct{ wrong, sql string }{
-			{"e-mail addresses that are there twice", "SELECT email FROM customer GROUP BY email HAVING count(*) > 1"},
+			{"duplicate e-mail addresses", "SELECT email FROM customer GROUP BY email HAVING count(*) > 1"},
 			{"orders without a customer", "SELECT p.id::text FROM purchase p LEFT JOIN customer c ON c.id = p.customer WHERE c.id IS NULL"},
-			{"lines that are not those of their order", "SELECT coalesce(p.id, l.id) || ': ' || coalesce(p.total::text, 'none') || ', ' || coalesce(l.total::text, 'none') FROM purchase p " +
+			{"orders whose total differs from their lines", "SELECT coalesce(p.id, l.id) || ': ' || coalesce(p.total::text, 'none') || ', ' || coalesce(l.total::text, 'none') FROM purchase p " +
 				"FULL JOIN (SELECT id, sum(amount) AS total FROM line GROUP BY id) l ON l.id = p.id WHERE p.total IS DISTINCT FROM l.total"},
 		} {
 			rows, err := o.conn.Query(ctx, q.sql)
@@ -185,5 +187,5 @@ func (t *orders) finish(c *client) error {
 	return t.byIndex(c)
 }
 
-// check has nothing to do: what is wrong was seen at once.
+// check does nothing, because the operations report violations immediately.
 func (*orders) check(*verdict) {}

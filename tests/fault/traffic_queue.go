@@ -11,11 +11,10 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// queue is traffic of producers that insert items and consumers that take one with
-// SELECT ... FOR UPDATE SKIP LOCKED and delete it: each item is taken once, and none is
-// lost.
+// queueTraffic runs producers that insert items, and consumers that lock an item with SELECT ... FOR UPDATE SKIP
+// LOCKED and delete it. No item may be taken twice or lost.
 type queue struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	next     int64
 	put      map[int64]result
 	taken    []queueTake
@@ -27,7 +26,7 @@ type queueTake struct {
 	id int64
 }
 
-// queueLeft is what a read has found in the end.
+// queueFinalRead records the items that remain at the end of the run.
 type queueLeft struct {
 	result
 	ids []int64
@@ -47,7 +46,7 @@ func (q *queue) tables() []table {
 	}}}
 }
 
-// nextItem are ways to lock the first item that is free.
+// nextItem lists equivalent queries that lock the first unlocked item.
 var nextItem = []string{
 	"SELECT id FROM queue ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
 	"SELECT q.id FROM queue q JOIN queue same USING (id) ORDER BY q.id LIMIT 1 FOR UPDATE OF q SKIP LOCKED",
@@ -70,7 +69,7 @@ func (q *queue) step(c *client) {
 			o.note("item %d", take.id)
 			tag, err := o.conn.Exec(ctx, "DELETE FROM queue WHERE id = $1", take.id)
 			if err == nil && tag.RowsAffected() != 1 {
-				return wrongAnswer(fmt.Sprintf("item %d was locked and is not there", take.id))
+				return wrongAnswer(fmt.Sprintf("item %d was locked but does not exist", take.id))
 			}
 			return err
 		})
@@ -118,8 +117,7 @@ func (q *queue) finish(c *client) error {
 
 func (q *queue) check(v *verdict) { v.add(checkQueue(q.put, q.taken, q.leftover)...) }
 
-// checkQueue finds items that were taken twice, or are lost, or were taken and are there
-// still.
+// checkQueue reports items that were taken twice, were lost, or still exist after they were taken.
 func checkQueue(put map[int64]result, taken []queueTake, leftover []queueLeft) []violation {
 	var out []violation
 	bad := func(what string, lines ...string) {

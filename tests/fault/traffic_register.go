@@ -15,22 +15,22 @@ import (
 
 const (
 	registerKeys = 12
-	// registerOps is how many operations are done before new keys are taken, so that the
-	// history of one key stays short enough to be checked.
+	// registerOps is the number of operations after which the workload switches to fresh keys. It keeps the history
+	// of each key short enough to check.
 	registerOps    = 1500
 	porcupineLimit = 2 * time.Minute
 )
 
-// registers is traffic on single rows, each of which has to be linearizable. Half of the operations are single
+// registerTraffic operates on single rows, each of which must be linearizable. Half of the operations are single
 // statements, and half run in READ COMMITTED transactions.
 type registers struct {
-	begun atomic.Int64 // operations
+	begun atomic.Int64 // number of operations started
 	seen  register.History
 }
 
 func newRegisters() *registers { return &registers{} }
 
-// first is the least of the keys in use, by how many operations were begun.
+// first returns the lowest key in use, given the number of operations started so far.
 func (r *registers) first(begun int64) int64 { return begun / registerOps * registerKeys }
 
 func (r *registers) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
@@ -68,7 +68,7 @@ func (r *registers) step(c *client) {
 	}
 }
 
-// finish reads all rows by one scan: each is a read of its row.
+// finish scans the table and records the result as one read of each key.
 func (r *registers) finish(c *client) error {
 	found := make(map[int64]int64)
 	res := c.run("read all", func(ctx context.Context, o *operation) error {

@@ -12,13 +12,14 @@ import (
 const (
 	roomCount = 6
 	roomPosts = 24
-	// largeRooms have so many rows more that they are copied, in several steps.
+	// The first largeRooms rooms have roomFiller extra rows, so that a move copies them in several steps.
 	largeRooms = 2
 	roomFiller = 700
 )
 
-// rooms is traffic of posts that go from room to room, which are groups that move. Whoever looks finds each post in
-// one room, and each room in one partition; each change of a post has taken effect once.
+// roomTraffic moves posts between rooms. Each room is a placement group and may itself be moved. Every read must
+// find each post in exactly one room and each room in exactly one partition. Each change of a post must take effect
+// once.
 type rooms struct {
 	changed, unknown atomic.Int64
 }
@@ -57,16 +58,16 @@ func (t *rooms) step(c *client) {
 	case way == 5 && c.transactions:
 		t.visit(c)
 	case way == 6:
-		c.run("look where the rooms are", func(ctx context.Context, o *operation) error { return wholeRooms(ctx, o.conn) })
+		c.run("check the rooms' partitions", func(ctx context.Context, o *operation) error { return wholeRooms(ctx, o.conn) })
 	default:
-		c.run("look at all posts", func(ctx context.Context, o *operation) error {
+		c.run("read all posts", func(ctx context.Context, o *operation) error {
 			_, err := posts(ctx, o.conn)
 			return err
 		})
 	}
 }
 
-// change takes a post to a room.
+// change runs a statement that moves a post to a room, and counts the outcome.
 func (t *rooms) change(c *client, sql string, id, room int64) {
 	res := c.run(fmt.Sprintf("%.6s post %d: to room %d", sql, id, room), func(ctx context.Context, o *operation) error {
 		tag, err := o.conn.Exec(ctx, sql, id, room)
@@ -83,7 +84,7 @@ func (t *rooms) change(c *client, sql string, id, room int64) {
 	}
 }
 
-// visit goes through all rooms in one transaction, and meets each post once.
+// visit reads the rooms one by one in a transaction and checks that it sees each post exactly once.
 func (t *rooms) visit(c *client) {
 	begin := []string{beginSerializable, beginSnapshot}[c.rnd.IntN(2)]
 	c.run(begin+", visit all rooms", func(ctx context.Context, o *operation) error {
@@ -99,7 +100,7 @@ func (t *rooms) visit(c *client) {
 	})
 }
 
-// posts reads how often each post was changed.
+// readPosts returns how often each post was changed.
 func posts(ctx context.Context, conn *pgx.Conn) (map[int64]int64, error) {
 	found := make(map[int64]int64)
 	if err := collect(ctx, conn, found, "SELECT id, n FROM post"); err != nil {
@@ -110,25 +111,25 @@ func posts(ctx context.Context, conn *pgx.Conn) (map[int64]int64, error) {
 
 func allPosts(found map[int64]int64) error {
 	if len(found) != roomPosts {
-		return wrongAnswer(fmt.Sprintf("%d posts were found, of %d", len(found), roomPosts))
+		return wrongAnswer(fmt.Sprintf("found %d posts, want %d", len(found), roomPosts))
 	}
 	return nil
 }
 
-// wholeRooms looks whether each room is in one partition, and the large ones with all their rows.
+// checkRoomsIntact checks that each room is in a single partition and that the large rooms have all their rows.
 func wholeRooms(ctx context.Context, conn *pgx.Conn) error {
 	var divided, filler int64
 	err := conn.QueryRow(ctx, `SELECT count(*), (SELECT count(*) FROM filler) FROM (
 		SELECT room FROM (SELECT room, _partition FROM post UNION SELECT room, _partition FROM filler) r GROUP BY room HAVING count(*) > 1) d`).Scan(&divided, &filler)
 	if err == nil && (divided > 0 || filler != largeRooms*roomFiller) {
-		return wrongAnswer(fmt.Sprintf("%d rooms are in several partitions; the large ones have %d rows more", divided, filler))
+		return wrongAnswer(fmt.Sprintf("%d rooms span several partitions; the large rooms have %d filler rows", divided, filler))
 	}
 	return err
 }
 
-// finish holds that each change has taken effect once.
+// finish checks that each change took effect once.
 func (t *rooms) finish(c *client) error {
-	return c.run("look at all posts, and where the rooms are", func(ctx context.Context, o *operation) error {
+	return c.run("read all posts and check the rooms' partitions", func(ctx context.Context, o *operation) error {
 		found, err := posts(ctx, o.conn)
 		if err != nil {
 			return err
@@ -138,11 +139,11 @@ func (t *rooms) finish(c *client) error {
 			sum += n
 		}
 		if most := least + t.unknown.Load(); sum < least || sum > most {
-			return wrongAnswer(fmt.Sprintf("posts were changed %d times, and not %d to %d times", sum, least, most))
+			return wrongAnswer(fmt.Sprintf("posts were changed %d times, want %d to %d", sum, least, most))
 		}
 		return wholeRooms(ctx, o.conn)
 	}).err
 }
 
-// check has nothing to do: what is wrong was seen at once.
+// check does nothing, because the operations report violations immediately.
 func (*rooms) check(*verdict) {}

@@ -10,7 +10,7 @@ import (
 
 const valueKeys = 8
 
-// values are accesses that read and write single values.
+// valueAccess is the accessPattern that reads and writes single values.
 type values struct{ value atomic.Int64 }
 
 func newValues() *cycles {
@@ -35,7 +35,7 @@ func (l *values) all(ctx context.Context, o *operation, rec *checker.Recording, 
 	return l.read(ctx, o, rec, first, first+valueKeys)
 }
 
-// write writes a value that is written once only.
+// write writes a unique value to a key and records the write.
 func (l *values) write(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	value := l.value.Add(1)
 	rec.Write(strconv.FormatInt(key, 10), value)
@@ -44,7 +44,7 @@ func (l *values) write(ctx context.Context, o *operation, rec *checker.Recording
 	return err
 }
 
-// read reads the keys from one to below another.
+// read reads the keys in [from, to).
 func (l *values) read(ctx context.Context, o *operation, rec *checker.Recording, from, to int64) error {
 	found := make(map[int64]int64)
 	var err error

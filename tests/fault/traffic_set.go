@@ -12,19 +12,18 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// setRows is how many rows are inserted before clients go to the next range of keys,
-// so that scans stay short.
+// setRows is the number of rows after which clients switch to the next key range. It keeps scans short.
 const setRows = 400
 
 // setRange is the width of a range of keys.
 const setRange = 1 << 20
 
-// set is traffic that inserts and scans: a scan finds everything that was acknowledged
-// before it began, nothing that was refused, of each insert all rows or none, and
-// everything that an earlier scan has found. Half of the inserts are READ COMMITTED transactions of several
-// statements, so a scan also shows whether their commits are atomic and whether it has read uncommitted data.
+// setTraffic inserts rows and scans them. A scan must find every row that was acknowledged, or found by another
+// scan, before it began. It must find no row of a rejected insert, and either all or none of the rows of any other
+// insert. Half of the inserts are multi-statement READ COMMITTED transactions, so the scans also detect non-atomic
+// commits and dirty reads.
 type set struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	next    int64
 	inserts []setInsert
 	scans   []setScan
@@ -39,9 +38,10 @@ type setInsert struct {
 
 type setScan struct {
 	result
-	from, to int64 // the keys
+	from, to int64 // the key range
 	ids      []int64
-	// intermediate are the rows that had a value which their transaction overwrites before it commits.
+	// intermediate lists the rows that the scan saw with a value that their transaction overwrites before it
+	// commits.
 	intermediate []int64
 }
 
@@ -59,7 +59,7 @@ func (s *set) tables() []table {
 	}}}
 }
 
-// key is the n-th id.
+// key returns the n-th row ID.
 func (s *set) key(n int64) int64 { return n/setRows*setRange + n%setRows*37%setRange }
 
 func (s *set) step(c *client) {
@@ -187,7 +187,7 @@ func (s *set) finish(c *client) error { return s.scan(c, 0, math.MaxInt64) }
 
 func (s *set) check(v *verdict) { v.add(checkSet(s.inserts, s.scans)...) }
 
-// checkSet compares scans with inserts, and with each other.
+// checkSet checks the scans against the inserts and against each other.
 func checkSet(inserts []setInsert, scans []setScan) []violation {
 	var out []violation
 	bad := func(what string, lines ...string) {
@@ -201,7 +201,7 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 			by[id] = &inserts[i]
 		}
 	}
-	// seen is, for each row, the scan that found it and returned first.
+	// seen maps each row to the earliest-returning scan that found it.
 	seen := make(map[int64]*setScan)
 	for i := range scans {
 		for _, id := range scans[i].ids {
@@ -223,7 +223,7 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 			case in == nil:
 				bad(fmt.Sprintf("row %d was never inserted", id), scan.describe())
 			case in.outcome == refused:
-				bad(fmt.Sprintf("aborted read: row %d is there, and its insert was refused or rolled back", id), in.describe()+": "+describeError(in.err), scan.describe())
+				bad(fmt.Sprintf("aborted read: row %d exists, but its insert was rejected or rolled back", id), in.describe()+": "+describeError(in.err), scan.describe())
 			case in.call > scan.returned:
 				bad(fmt.Sprintf("dirty read: row %d was seen before it was committed", id), scan.describe(), in.describe())
 			}
@@ -239,7 +239,7 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 	return out
 }
 
-// compare holds a scan against one insert.
+// compare reports a violation if the scan wrongly missed rows of the insert.
 func (s *setScan) compare(in *setInsert, seen map[int64]*setScan) []violation {
 	var missing, there []int64
 	for _, id := range in.ids {
@@ -276,7 +276,7 @@ func (s *setScan) describe() string {
 
 func (in *setInsert) describe() string { return fmt.Sprintf("%s: insert %v", in.span(), in.ids) }
 
-// insertValues is a statement that inserts rows of an id.
+// insertValues returns a statement that inserts one row for each ID.
 func insertValues(table string, ids []int64) string {
 	text := "INSERT INTO " + table + " (id) VALUES "
 	for i, id := range ids {

@@ -7,26 +7,26 @@ import (
 	"sync"
 )
 
-// violation is something that must not be.
+// violation describes a broken invariant.
 type violation struct {
-	where string // a traffic, a node, ...
-	what  string // in one line
-	text  string // the smallest explanation, in lines
+	where string // the workload, node or table concerned
+	what  string // one-line summary
+	text  string // minimal multi-line explanation
 }
 
-// maxViolations bounds what a verdict keeps of one place; the others are counted.
+// maxViolations is the number of violations that a verdict keeps for each workload, node or table. Further
+// violations are only counted.
 const maxViolations = 5
 
-// verdict gathers violations, and what keeps a run from saying anything.
+// verdict collects a run's violations and any reasons why the run is inconclusive.
 type verdict struct {
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	violations   []violation
-	counts       map[string]int // by where
+	counts       map[string]int // keyed by violation.where
 	total        int
 	inconclusive []string
 }
 
-// add adds violations.
 func (v *verdict) add(found ...violation) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -41,12 +41,12 @@ func (v *verdict) add(found ...violation) {
 	}
 }
 
-// addf adds a violation that is explained in one line.
+// addf adds a violation that has only a one-line summary.
 func (v *verdict) addf(where, format string, args ...any) {
 	v.add(violation{where: where, what: fmt.Sprintf(format, args...)})
 }
 
-// doubt notes why the run does not say anything.
+// markInconclusive records a reason why the run is inconclusive.
 func (v *verdict) doubt(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -60,7 +60,7 @@ const (
 	exitInconclusive = 2
 )
 
-// code is the exit code.
+// code returns the exit code for the verdict.
 func (v *verdict) code() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -73,7 +73,7 @@ func (v *verdict) code() int {
 	return exitFine
 }
 
-// print tells what was found.
+// print writes the violations and the final verdict to w.
 func (v *verdict) print(w io.Writer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -9,18 +9,18 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// patience bounds one step of a test: it ends long after any should have.
+// stepTimeout limits one step of a test. It is far longer than any step should take.
 const patience = time.Minute
 
-// Bounded returns a context for one step of a test.
+// StepContext returns a context with a generous timeout for one step of a test.
 func Bounded(t Reporter) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// Connect opens a connection to a node, which is closed with the test. Each change is made
-// to how it is opened.
+// Connect opens a connection to a node and closes it when the test ends. The functions in changes may modify the
+// connection's configuration first.
 func Connect(t Reporter, n *Node, changes ...func(*pgx.ConnConfig)) *pgx.Conn {
 	t.Helper()
 	cfg, err := pgx.ParseConfig(n.DSN())
@@ -38,7 +38,7 @@ func Connect(t Reporter, n *Node, changes ...func(*pgx.ConnConfig)) *pgx.Conn {
 	return conn
 }
 
-// MustExec executes a statement that must not fail.
+// MustExec executes a statement and fails the test on error.
 func MustExec(t Reporter, conn *pgx.Conn, sql string, args ...any) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -48,7 +48,7 @@ func MustExec(t Reporter, conn *pgx.Conn, sql string, args ...any) {
 	}
 }
 
-// SQLState is that of an error; empty where it has none.
+// SQLState returns the SQLSTATE of err, or "" if err has none.
 func SQLState(err error) string {
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) {

@@ -1,5 +1,5 @@
-// Package harness starts whole clusters of ssmr-server processes for tests, and
-// does to them what the world does: kill, stop, continue, restart.
+// Package harness starts clusters of ssmr-server processes for tests, and can kill, suspend, resume and restart
+// their nodes. It can also start PostgreSQL and pgbouncer for comparisons.
 package harness
 
 import (
@@ -28,8 +28,8 @@ var (
 	buildErr  error
 )
 
-// Binary builds ssmr-server once for a test process and returns its path. The environment's
-// SSMR_BINARY names one that is built already.
+// Binary builds ssmr-server once per test process and returns its path. If the environment variable SSMR_BINARY is
+// set, Binary returns that path instead.
 func Binary(t Reporter) string {
 	t.Helper()
 	if given := os.Getenv("SSMR_BINARY"); given != "" {
@@ -53,23 +53,22 @@ func Binary(t Reporter) string {
 	return binary
 }
 
-// Environ is this process's environment without the variables that configure a
-// server: a node is what its arguments say. With the setting of Go's runtime that the server
-// otherwise starts itself anew with, a process stays what it was when it was started.
+// Environ returns the environment for a server process. It omits the SSMR_ variables, so that only a node's
+// arguments configure it. It also sets the GODEBUG value that the server would otherwise re-execute itself with, so
+// that the process image does not change after the start.
 func Environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SSMR_") || strings.HasPrefix(v, "GODEBUG=") })
 	return append(env, "GODEBUG=schedtrace=2147483647")
 }
 
-// Cleanup removes what Binary built. Call it from TestMain.
+// Cleanup removes the binary that Binary built. Call it from TestMain.
 func Cleanup() {
 	if binary != "" {
 		_ = os.RemoveAll(filepath.Dir(binary))
 	}
 }
 
-// Reporter is what the harness needs of a test; testing.TB is one. Fatal does not
-// return.
+// Reporter is the subset of testing.TB that the harness needs. Fatal and Fatalf must not return.
 type Reporter interface {
 	Helper()
 	Fatal(args ...any)
@@ -90,21 +89,21 @@ type Cluster struct {
 type Node struct {
 	t    Reporter
 	Name string
-	SQL  string // host:port of the PostgreSQL protocol
-	Dir  string // data folder
+	SQL  string // host:port for PostgreSQL clients
+	Dir  string // data directory
 	args []string
 	log  *logFile
-	// program is what runs; empty for what Binary builds.
+	// program is the path of the server binary. If it is empty, the result of Binary is used.
 	program string
 	env     []string
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
 
-// Start starts a cluster of n nodes, waits until it serves, and ends it with the
-// test. Extra arguments go to every node.
+// Start starts a cluster of n nodes and waits until it is ready. The cluster is killed when the test ends. The
+// extra arguments are passed to every node.
 func Start(t Reporter, n int, extra ...string) *Cluster {
 	t.Helper()
 	c := Prepare(t, n, extra...)
@@ -112,7 +111,7 @@ func Start(t Reporter, n int, extra ...string) *Cluster {
 	return c
 }
 
-// Start starts all nodes, and waits until they serve.
+// Start starts all nodes and waits until they are ready.
 func (c *Cluster) Start() {
 	c.t.Helper()
 	for _, node := range c.Nodes {
@@ -123,7 +122,7 @@ func (c *Cluster) Start() {
 	}
 }
 
-// Prepare is Start that starts no process.
+// Prepare configures a cluster like Start, but does not start any process.
 func Prepare(t Reporter, n int, extra ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -149,9 +148,9 @@ func Prepare(t Reporter, n int, extra ...string) *Cluster {
 	return c
 }
 
-// Ports for servers are below those that the system gives to outgoing connections, one of which could
-// take the place of a node that is down. Test processes run side by side, so each has ranges of its
-// own: those whose first port it listens on, until it ends.
+// Server ports lie below the ephemeral port range, so that an outgoing connection cannot take the port of a node
+// that is down. Test processes run concurrently, so each reserves its own ranges of ports. A process reserves a
+// range by listening on its first port until the process exits.
 const (
 	leastPort, mostPort = 12_000, 32_000
 	portsOfRange        = 100
@@ -159,11 +158,11 @@ const (
 
 var ports struct {
 	sync.Mutex
-	guards    []net.Listener // on the first port of each range
-	next, end int            // of the last range
+	guards    []net.Listener // listeners on the first port of each reserved range
+	next, end int            // the unused ports of the most recent range
 }
 
-// FreePorts returns n addresses on loopback that no other test gets, also while nobody listens there.
+// FreePorts returns n loopback addresses. No other test receives them, even while nothing listens on them.
 func FreePorts(t Reporter, n int) []string {
 	t.Helper()
 	ports.Lock()
@@ -175,7 +174,7 @@ func FreePorts(t Reporter, n int) []string {
 		}
 		address := loopback(ports.next)
 		ports.next++
-		if l, err := net.Listen("tcp", address); err == nil { // no other program has it
+		if l, err := net.Listen("tcp", address); err == nil { // the port is not in use by another program
 			_ = l.Close()
 			out = append(out, address)
 		}
@@ -183,7 +182,7 @@ func FreePorts(t Reporter, n int) []string {
 	return out
 }
 
-// takePorts takes a range that no other process has.
+// reservePortRange reserves a range of ports that no other process has reserved. It returns false if there is none.
 func takePorts() bool {
 	const ranges = (mostPort - leastPort) / portsOfRange
 	for i, first := 0, rand.IntN(ranges); i < ranges; i++ {
@@ -213,12 +212,12 @@ func (n *Node) Connect(ctx context.Context) (*pgx.Conn, error) {
 	return pgx.Connect(ctx, n.DSN())
 }
 
-// DSN is the connection string of the node.
+// DSN returns the node's connection string.
 func (n *Node) DSN() string {
 	return fmt.Sprintf("postgres://test@%s/test?sslmode=disable&connect_timeout=30", n.SQL)
 }
 
-// Start starts the process. It must not be running.
+// Start starts the node's process, which must not be running.
 func (n *Node) Start() {
 	n.t.Helper()
 	out, err := n.log.open()
@@ -248,7 +247,7 @@ func (n *Node) Start() {
 	n.mu.Unlock()
 }
 
-// WaitReady waits until the node answers a statement.
+// WaitReady waits until the node can execute a query. It fails the test if that takes longer than limit.
 func (n *Node) WaitReady(limit time.Duration) {
 	n.t.Helper()
 	deadline := time.Now().Add(limit)
@@ -276,13 +275,13 @@ func (n *Node) ping() error {
 	return conn.QueryRow(ctx, "SELECT count(*) FROM ssmr.partitions WHERE leader IS NOT NULL").Scan(&count)
 }
 
-// Kill ends the process with SIGKILL and waits for its end.
+// Kill sends SIGKILL to the process and waits for it to exit.
 func (n *Node) Kill() {
 	n.signal(syscall.SIGKILL)
 	n.wait()
 }
 
-// Terminate asks the process to end with SIGTERM, waits, and returns its exit code.
+// Terminate sends SIGTERM to the process, waits for it to exit, and returns its exit code.
 func (n *Node) Terminate() int {
 	n.signal(syscall.SIGTERM)
 	n.wait()
@@ -297,7 +296,8 @@ func (n *Node) Terminate() int {
 // Signal sends the process a signal.
 func (n *Node) Signal(s syscall.Signal) { n.signal(s) }
 
-// WaitExit waits until the process has ended, and returns its exit code.
+// WaitExit waits for the process to exit and returns its exit code. It fails the test if that takes longer than
+// limit.
 func (n *Node) WaitExit(limit time.Duration) int {
 	n.t.Helper()
 	n.mu.Lock()
@@ -307,15 +307,15 @@ func (n *Node) WaitExit(limit time.Duration) int {
 	case <-exited:
 		return cmd.ProcessState.ExitCode()
 	case <-time.After(limit):
-		n.t.Fatalf("%s has not ended after %s\n%s", n.Name, limit, n.log.tail(40))
+		n.t.Fatalf("%s has not exited after %s\n%s", n.Name, limit, n.log.tail(40))
 		return -1
 	}
 }
 
-// Configure adds arguments to those of the next start.
+// Configure appends command-line arguments, which take effect at the next start.
 func (n *Node) Configure(args ...string) { n.args = append(n.args, args...) }
 
-// Argument returns the value of a flag of the next start.
+// Argument returns the value that a flag will have at the next start, or "" if the flag is not set.
 func (n *Node) Argument(flag string) string {
 	for i := len(n.args) - 2; i >= 0; i-- {
 		if n.args[i] == flag {
@@ -325,13 +325,13 @@ func (n *Node) Argument(flag string) string {
 	return ""
 }
 
-// Stop suspends the process (SIGSTOP); Continue goes on.
+// Stop suspends the process with SIGSTOP.
 func (n *Node) Stop() { n.signal(syscall.SIGSTOP) }
 
-// Continue ends a Stop.
+// Continue resumes a process that Stop suspended.
 func (n *Node) Continue() { n.signal(syscall.SIGCONT) }
 
-// Log returns the last lines of what the process printed.
+// Log returns the last lines of the node's output.
 func (n *Node) Log(lines int) string { return n.log.tail(lines) }
 
 func (n *Node) signal(s syscall.Signal) {
@@ -351,7 +351,7 @@ func (n *Node) wait() {
 	}
 }
 
-// logFile gathers what the starts of one node print.
+// logFile collects the output of one node across restarts.
 type logFile struct{ path string }
 
 func (l *logFile) open() (*os.File, error) {
@@ -374,8 +374,7 @@ func (l *logFile) tail(n int) string {
 	return strings.Join(lines, "\n")
 }
 
-// PeakMemory returns the most memory that the process has had resident, in bytes;
-// 0 where the system does not tell.
+// PeakMemory returns the peak resident set size of the process in bytes, or 0 if it is not available.
 func (n *Node) PeakMemory() int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -395,8 +394,8 @@ func (n *Node) PeakMemory() int64 {
 	return 0
 }
 
-// ProcessorTime returns what the process has used of processors since its start, to some hundredths of a second;
-// 0 where the system does not tell.
+// ProcessorTime returns the CPU time that the process has used since it started, or 0 if it is not available. It is
+// accurate to a few hundredths of a second.
 func (n *Node) ProcessorTime() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -407,7 +406,7 @@ func (n *Node) ProcessorTime() time.Duration {
 	if err != nil {
 		return 0
 	}
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // behind the name, which may have spaces
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // skip the command name, which may contain spaces
 	if len(fields) < 13 {
 		return 0
 	}

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// StartPgbouncer puts pgbouncer in front of a PostgreSQL server that StartPostgres has
-// started, with a pool of so many connections in transaction mode, and returns its address;
-// empty where it is not installed (Debian: apt-get install pgbouncer).
+// StartPgbouncer starts pgbouncer in front of a server from StartPostgres and returns pgbouncer's address. It uses
+// transaction pooling with pool connections. It returns "" if pgbouncer is not installed (Debian: apt-get install
+// pgbouncer).
 func StartPgbouncer(r Reporter, server string, pool int) string {
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
@@ -57,7 +57,7 @@ logfile = %s
 			return address
 		}
 		if time.Now().After(deadline) {
-			r.Fatalf("pgbouncer does not listen: %v", err)
+			r.Fatalf("pgbouncer is not listening: %v", err)
 		}
 	}
 }

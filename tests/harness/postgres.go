@@ -14,17 +14,16 @@ import (
 	"time"
 )
 
-// HavePostgres reports whether a PostgreSQL server is installed that tests can
-// compare with.
+// HavePostgres reports whether a PostgreSQL server is installed for tests to compare with.
 func HavePostgres() bool { return postgresBin() != "" }
 
-// OtherClients are the folders in which other versions of psql, pg_dump and their kin are: those that the variable
-// POSTGRES_CLIENTS lists, as PATH does.
+// PostgresClientDirs returns the directories that hold other versions of psql, pg_dump and related tools. They come
+// from the environment variable POSTGRES_CLIENTS, which has the same format as PATH.
 func OtherClients() []string { return filepath.SplitList(os.Getenv("POSTGRES_CLIENTS")) }
 
-// StartPostgres starts a PostgreSQL primary whose commits wait for one of its
-// standbys (none for one server), ends it with the test, and returns its address.
-// The user is postgres, the database postgres.
+// StartPostgres starts a PostgreSQL primary with servers-1 standbys and returns the primary's address. If there are
+// standbys, commits wait for one of them. The servers are stopped when the test ends. Both the user and the
+// database are named postgres.
 func StartPostgres(r Reporter, servers int) string {
 	bin := postgresBin()
 	if bin == "" {
@@ -61,7 +60,7 @@ func StartPostgres(r Reporter, servers int) string {
 	return ports[0]
 }
 
-// postgres runs PostgreSQL's programs as a user that they accept.
+// postgres runs PostgreSQL's programs as a non-root user.
 type postgres struct {
 	r          Reporter
 	bin        string
@@ -83,7 +82,7 @@ func (p *postgres) run(name string, args ...string) string {
 	return string(out)
 }
 
-// start starts a server on a data folder and ends it with the benchmark.
+// start starts a server on a data directory and stops it when the test ends.
 func (p *postgres) start(data string) {
 	p.run("pg_ctl", "-D", data, "-l", data+".log", "-w", "start")
 	p.r.Cleanup(func() { _, _ = p.command("pg_ctl", "-D", data, "-m", "immediate", "stop").CombinedOutput() })
@@ -98,13 +97,13 @@ func (p *postgres) waitForStandbys(port string, n int) {
 			return
 		}
 		if time.Now().After(deadline) {
-			p.r.Fatalf("PostgreSQL's standbys do not follow: %s of %d", strings.TrimSpace(out), n)
+			p.r.Fatalf("PostgreSQL's standbys are not streaming: only %s of %d", strings.TrimSpace(out), n)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// postgresBin finds the programs of the newest installed server; "" for none.
+// postgresBin returns the bin directory of the newest installed PostgreSQL server, or "" if there is none.
 func postgresBin() string {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	if len(found) == 0 {
@@ -118,8 +117,8 @@ func postgresBin() string {
 	return filepath.Dir(found[len(found)-1])
 }
 
-// unprivileged gives the folder to a user that PostgreSQL runs as, where this
-// process is root's: PostgreSQL refuses to run as root.
+// unprivileged returns the credential to run PostgreSQL with, because PostgreSQL does not run as root. If this
+// process is root, it makes the user postgres the owner of dir and returns that user. Otherwise it returns nil.
 func unprivileged(r Reporter, dir string) *syscall.Credential {
 	if os.Getuid() != 0 {
 		return nil

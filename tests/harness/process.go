@@ -5,7 +5,7 @@ import (
 	"os/exec"
 )
 
-// Build builds ssmr-server with build tags (separated by commas) to a file.
+// Build builds ssmr-server with the comma-separated build tags and writes it to file.
 func Build(file, tags string) error {
 	cmd := exec.Command("go", "build", "-tags", tags, "-o", file, "github.com/ssmr/ssmr/server/ssmr-server")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -14,13 +14,13 @@ func Build(file, tags string) error {
 	return nil
 }
 
-// Use has the next starts of the node run another program than what Binary builds.
+// UseBinary makes later starts of the node run the given binary instead of the one that Binary builds.
 func (n *Node) Use(program string) { n.program = program }
 
-// Setenv adds variables ("NAME=value") to the environment of the next starts.
+// Setenv adds variables ("NAME=value") to the environment of later starts.
 func (n *Node) Setenv(variables ...string) { n.env = append(n.env, variables...) }
 
-// Pid returns the number of the process; 0 where none was started.
+// Pid returns the process ID, or 0 if the node was never started.
 func (n *Node) Pid() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -30,13 +30,13 @@ func (n *Node) Pid() int {
 	return n.cmd.Process.Pid
 }
 
-// Exited is closed when the process that was started last has ended; nil where none
-// was started.
+// Exited returns a channel that is closed when the most recently started process exits. It returns nil if the node
+// was never started.
 func (n *Node) Exited() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.exited
 }
 
-// LogFile is the file that holds what all starts of the node have printed.
+// LogFile returns the path of the file that holds the node's output across all restarts.
 func (n *Node) LogFile() string { return n.log.path }

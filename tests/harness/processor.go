@@ -12,25 +12,25 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// tick is the unit of processor time in /proc, on every platform of Linux that Go knows.
+// tick is the unit of CPU time in /proc on every Linux platform that Go supports.
 const tick = 10 * time.Millisecond
 
-// ProcessorTime returns what processes and their children have used, those that have ended
-// included; 0 where the system does not tell.
+// ProcessorTime returns the total CPU time of the given processes and their descendants, including children that
+// have exited. It returns 0 if the time is not available.
 func ProcessorTime(pids []int) time.Duration {
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	used, children := map[int]time.Duration{}, map[int][]int{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
-		// The name of the program is in parentheses, and may have anything in it.
+		// Skip the command name, which is in parentheses and may contain any character.
 		fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
 		parent, _ := strconv.Atoi(string(fields[1]))
 		children[parent] = append(children[parent], pid)
-		for _, field := range fields[11:15] { // utime, stime, and those of children that have ended
+		for _, field := range fields[11:15] { // utime, stime, cutime, cstime
 			n, _ := strconv.Atoi(string(field))
 			used[pid] += time.Duration(n) * tick
 		}
@@ -44,7 +44,7 @@ func ProcessorTime(pids []int) time.Duration {
 	return sum
 }
 
-// PostgresPids returns the numbers of the processes that StartPostgres has started.
+// PostgresPids returns the process IDs of the servers that StartPostgres started. address is the primary's address.
 func PostgresPids(r Reporter, address string) []int {
 	r.Helper()
 	ctx := Bounded(r)

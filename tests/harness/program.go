@@ -7,17 +7,17 @@ import (
 	"sync"
 )
 
-// Program is a Reporter for a program: what is fatal ends it, after the clean-up.
+// StandaloneReporter implements Reporter outside a test. A fatal error runs the cleanup functions and exits.
 type Program struct {
 	name string
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	cleanups []func()
 	failed   bool
 	keep     bool
 }
 
-// NewProgram makes the reporter of a program of that name.
+// NewStandaloneReporter returns a reporter for the command with the given name.
 func NewProgram(name string) *Program { return &Program{name: name} }
 
 // Helper does nothing.
@@ -26,24 +26,24 @@ func (p *Program) Helper() {}
 // Logf prints a line to standard error.
 func (p *Program) Logf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
-// Fatal prints, cleans up and ends the program with exit code 2.
+// Fatal prints its arguments, runs the cleanup functions and exits with code 2.
 func (p *Program) Fatal(args ...any) {
 	fmt.Fprintln(os.Stderr, append([]any{p.name + ":"}, args...)...)
 	p.Finish()
 	os.Exit(2)
 }
 
-// Fatalf is Fatal with a format.
+// Fatalf is like Fatal but takes a format string.
 func (p *Program) Fatalf(format string, args ...any) { p.Fatal(fmt.Sprintf(format, args...)) }
 
-// Fail has Failed report true.
+// Fail marks the run as failed.
 func (p *Program) Fail() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failed = true
 }
 
-// Keep has the folders of TempDir stay.
+// Keep prevents the directories from TempDir from being removed.
 func (p *Program) Keep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,14 +57,14 @@ func (p *Program) Failed() bool {
 	return p.failed
 }
 
-// Cleanup has f run at the end, last added first.
+// Cleanup registers f to be run by Finish. Functions run in reverse order of registration.
 func (p *Program) Cleanup(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cleanups = append(p.cleanups, f)
 }
 
-// TempDir makes a folder that is removed at the end.
+// TempDir creates a directory that Finish removes, unless Keep was called.
 func (p *Program) TempDir() string {
 	dir, err := os.MkdirTemp("", "ssmr-"+p.name+"-")
 	if err != nil {
@@ -83,7 +83,7 @@ func (p *Program) TempDir() string {
 	return dir
 }
 
-// Finish cleans up. Calling it again is harmless.
+// Finish runs the cleanup functions. It is safe to call more than once.
 func (p *Program) Finish() {
 	p.mu.Lock()
 	cleanups := p.cleanups

@@ -13,8 +13,9 @@ import (
 	"github.com/ssmr/ssmr/internal/certs"
 )
 
-// Certificates makes an authority in a new folder, with the certificates of nodes, which name
-// this machine, and of users. They end with the test's hour.
+// Certificates creates a certificate authority in a new directory, issues certificates for the given nodes and
+// users, and returns the directory. The node certificates are valid for localhost. All certificates expire after
+// one hour.
 func Certificates(t Reporter, nodes, users []string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "certs")
@@ -36,9 +37,9 @@ func Certificates(t Reporter, nodes, users []string) (dir string) {
 	return dir
 }
 
-// SecurePostgres has a server that StartPostgres has started use a certificate (NAME of
-// NAME.crt and NAME.key in a folder of Certificates), and let clients in by rules. It may be
-// called again.
+// SecurePostgres enables TLS on a server from StartPostgres and sets its pg_hba.conf rules. The server uses
+// name.crt and name.key from dir, a directory that Certificates created. SecurePostgres may be called more than
+// once.
 func SecurePostgres(r Reporter, address, dir, name string, rules ...string) {
 	r.Helper()
 	ctx := Bounded(r)
@@ -73,7 +74,7 @@ func SecurePostgres(r Reporter, address, dir, name string, rules ...string) {
 	}
 }
 
-// writeAs writes a file that belongs to whom its folder belongs to.
+// writeAsDirOwner writes a file and gives it the same owner as its directory.
 func writeAs(dir, name, text string) error {
 	info, err := os.Stat(dir)
 	if err != nil {

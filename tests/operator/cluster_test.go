@@ -50,7 +50,7 @@ func TestNodesThatDoNotFit(t *testing.T) {
 			// Who comes first ends; the other one may wait for it, and has said why.
 			awaitLog(t, n1, c.want)
 			awaitLog(t, n2, c.want)
-			gaveUp := func() bool { return strings.Contains(n1.Log(100)+n2.Log(100), "ssmr-server: forming the cluster: ") }
+			gaveUp := func() bool { return strings.Contains(n1.Log(100)+n2.Log(100), "ssmr-server: could not form the cluster: ") }
 			for deadline := time.Now().Add(startLimit); !gaveUp(); time.Sleep(20 * time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatalf("neither has given up:\n%s\n%s", n1.Log(100), n2.Log(100))
@@ -109,7 +109,7 @@ func TestClusterOfThree(t *testing.T) {
 		t.Fatal(err)
 	}
 	stopped.Start()
-	awaitLog(t, stopped, "formed with another data folder of node")
+	awaitLog(t, stopped, "to have a different data directory than")
 	if last := stopped.Log(1); !strings.Contains(last, stopped.Dir) {
 		t.Errorf("the last line is %q", last)
 	}

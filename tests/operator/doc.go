@@ -1,3 +1,3 @@
-// Package operator tests what whoever runs a server sees of it: whole processes,
-// what they print, how they end, and what they make of clients that mean harm.
+// Package operator tests server processes from an operator's point of view: their output, how they exit, and how
+// they handle hostile clients.
 package operator

@@ -272,7 +272,7 @@ func (r *randomRun) report(latencies []time.Duration) {
 	for _, node := range r.cluster.Nodes {
 		r.t.Logf("%s took %d MiB", node.Name, node.PeakMemory()>>20)
 		for line := range strings.Lines(node.Log(1000)) {
-			if strings.Contains(line, "took long") {
+			if strings.Contains(line, "slow log entry") {
 				r.t.Log(line)
 			}
 		}

@@ -165,7 +165,7 @@ func replaceOneOf(t *testing.T, nodes int) {
 	}
 	driver.Kill()
 	driver.Start()
-	if said := <-done; !strings.Contains(said, "in the place of the lost one") {
+	if said := <-done; !strings.Contains(said, "has replaced the lost node") {
 		t.Fatalf("replace has said %q", said)
 	}
 	lost.WaitReady(startLimit)

@@ -1,4 +1,3 @@
-// Package policies tests placement policies that are programs, as an operator has them:
-// whole clusters, and real processes that break in every way that can be thought of while
-// clients insert, update and read.
+// Package policies tests placement plugins end to end. It runs whole clusters with real plugin processes that fail
+// in many different ways while clients insert, update and read.
 package policies

@@ -13,16 +13,16 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// History is what clients have seen. The zero History is empty; its methods may be called
-// from many goroutines.
+// History holds the operations that clients ran and their results. The zero value is an empty history. It is safe
+// for concurrent use.
 type History struct {
 	mu  sync.Mutex // guards ops
 	ops []porcupine.Operation
 }
 
-// Add adds an operation and when it was called and has returned, in nanoseconds. One with an
-// unknown outcome may take effect at any time later; a read of that kind says nothing. One
-// that was refused is not to be added.
+// Add records an operation with its call and return times in nanoseconds. A write with an unknown outcome may take
+// effect at any later time, and a read with an unknown outcome is ignored. Do not add operations that the server
+// rejected.
 func (h *History) Add(client int, in Input, out Output, called, returned int64) {
 	if out.Unknown {
 		if in.Kind == Read {
@@ -35,8 +35,8 @@ func (h *History) Add(client int, in Input, out Output, called, returned int64) 
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Output: out, Call: called, Return: returned})
 }
 
-// Check decides whether each row is linearizable, unless that takes longer than limit. The
-// text shows, of one that is not, what is needed to see it.
+// Check checks whether the history of each row is linearizable, giving up after limit. If a row is not
+// linearizable, text shows a minimal counterexample.
 func (h *History) Check(limit time.Duration) (result porcupine.CheckResult, text string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -47,13 +47,13 @@ func (h *History) Check(limit time.Duration) (result porcupine.CheckResult, text
 	text = smallest(h.ops)
 	file := filepath.Join(os.TempDir(), fmt.Sprintf("ssmr-register-%d.html", os.Getpid()))
 	if err := porcupine.VisualizePath(model, info, file); err == nil {
-		text += "\npicture: " + file
+		text += "\nvisualization: " + file
 	}
 	return result, text
 }
 
-// smallest finds a row that is not linearizable, the shortest beginning of its history that
-// is not, and leaves out all reads that are not needed for that.
+// minimalCounterexample finds a row that is not linearizable and returns the shortest prefix of its history that
+// shows the violation. It omits all reads that the violation does not depend on.
 func smallest(ops []porcupine.Operation) string {
 	for _, part := range model.Partition(ops) {
 		if legal(part) {
@@ -84,13 +84,13 @@ func smallest(ops []porcupine.Operation) string {
 	return ""
 }
 
-// list tells operations, the last of them where there are many.
+// formatOperations prints one operation per line. If there are many, it prints only the last ones.
 func list(ops []porcupine.Operation) string {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return int(min(max(a.Call-b.Call, -1), 1)) })
 	var lines []string
 	const shown = 14
 	if n := len(ops) - shown; n > 0 {
-		lines = append(lines, fmt.Sprintf("(%d operations before)", n))
+		lines = append(lines, fmt.Sprintf("(%d earlier operations)", n))
 		ops = ops[n:]
 	}
 	seconds := func(t int64) string { return fmt.Sprintf("%.6fs", float64(t)/1e9) }
@@ -108,7 +108,8 @@ func legal(ops []porcupine.Operation) bool {
 	return porcupine.CheckOperationsTimeout(model, ops, 5*time.Second) != porcupine.Illegal
 }
 
-// upTo is the beginning of a history: what has not returned by then is unknown.
+// upTo returns the prefix of a history up to time end. Writes that have not returned by then get an unknown
+// outcome, and such reads are dropped.
 func upTo(ops []porcupine.Operation, end int64) []porcupine.Operation {
 	var out []porcupine.Operation
 	for _, op := range ops {

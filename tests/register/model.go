@@ -6,7 +6,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// state is a row as the model has it.
+// rowState is the state of a row in the model.
 type state struct {
 	exists bool
 	value  int64

@@ -1,8 +1,8 @@
-// Package register is load on single rows, and what has to hold of each: it is linearizable
-// (Herlihy and Wing 1990), which porcupine decides.
+// Package register generates operations on single rows and checks that the history of each row is linearizable
+// (Herlihy and Wing 1990). It uses porcupine for the check.
 //
-//	in := register.Draw(rnd, key)
-//	out, err := in.Execute(ctx, conn) // on a table register (register.Columns)
+//	in := register.RandomInput(rnd, key)
+//	out, err := in.Execute(ctx, conn) // needs a table "register" with register.Columns
 //	history.Add(client, in, out, called, returned)
 //	result, text := history.Check(time.Minute)
 package register
@@ -16,23 +16,23 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Columns are those of the table register.
+// Columns holds the column definitions of the table "register".
 const Columns = "id bigint PRIMARY KEY, v bigint NOT NULL"
 
-// Kind is what an operation does to one row with one value.
+// Kind is the type of an operation on a row.
 type Kind int
 
 // The kinds of operations.
 const (
-	Read   Kind = iota // the value, or none
+	Read   Kind = iota // returns the value, if the row exists
 	Upsert             // sets the value
-	Add                // adds to the value of a row that is there
-	Insert             // creates the row unless it is there
-	Delete             // deletes the row, and says what it was
-	Kinds              // how many there are
+	Add                // adds to the value, if the row exists
+	Insert             // creates the row, unless it exists
+	Delete             // deletes the row and returns its value
+	Kinds              // the number of kinds
 )
 
-// String names the kind.
+// String returns the name of the kind.
 func (k Kind) String() string {
 	return [...]string{"read", "upsert", "add", "insert", "delete"}[k]
 }
@@ -44,14 +44,14 @@ type Input struct {
 	Value int64
 }
 
-// Output is what the client was told.
+// Output is the result that the client received.
 type Output struct {
-	Unknown bool // nothing certain
-	Exists  bool // Read, Add, Delete: the row was there; Insert: it was created
+	Unknown bool // the outcome is unknown
+	Exists  bool // Read, Add, Delete: the row existed; Insert: it was created
 	Value   int64
 }
 
-// Draw makes a random operation on a row.
+// RandomInput returns a random operation on the row with the given key.
 func Draw(rnd *rand.Rand, key int64) Input {
 	in := Input{Key: key, Value: rnd.Int64N(1000)}
 	switch n := rnd.IntN(100); {
@@ -69,7 +69,7 @@ func Draw(rnd *rand.Rand, key int64) Input {
 	return in
 }
 
-// Execute does the operation.
+// Execute runs the operation on conn.
 func (in Input) Execute(ctx context.Context, conn *pgx.Conn) (Output, error) {
 	var out Output
 	row := func(sql string, args ...any) error {
@@ -96,7 +96,7 @@ func (in Input) Execute(ctx context.Context, conn *pgx.Conn) (Output, error) {
 	return out, row("DELETE FROM register WHERE id = $1 RETURNING v", in.Key)
 }
 
-// Describe tells the operation and what came of it.
+// Describe returns a description of the operation and its result.
 func (in Input) Describe(out Output) string {
 	text := fmt.Sprintf("%s of row %d", in.Kind, in.Key)
 	if in.Kind != Read && in.Kind != Delete {

@@ -9,24 +9,24 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// errGivenUp ends a statement that has gone on for too long. It had no effect.
-var errGivenUp = errors.New("given up")
+// errGivenUp ends a statement that has taken too long. The statement had no effect.
+var errGivenUp = errors.New("gave up")
 
-// errResultLost: the transaction was committed, and what it returned is lost.
-var errResultLost = errors.New("committed, but the answer is lost")
+// errResultLost reports that the transaction committed but its result was lost.
+var errResultLost = errors.New("committed, but the result was lost")
 
-// client carries out its transactions, one after the other.
+// client runs its planned transactions one after another.
 type client struct {
 	n     int
 	node  *node
-	next  int64 // the next value that it appends
-	done  int   // transactions that were begun
-	ended bool  // all of them
+	next  int64 // counter for nextValue
+	done  int   // number of transactions started
+	ended bool  // all transactions have finished
 	rec   *record
 }
 
-// run carries out what is left to do. After a crash of the node the client goes on when
-// that has started again: what was under way has an unknown outcome.
+// run runs the client's remaining transactions. If the node crashes, the transaction in flight keeps an unknown
+// outcome, and run is called again after the restart.
 func (c *client) run(t *task) {
 	list := t.w.plan.Clients[c.n].Transactions
 	for c.done < len(list) {
@@ -42,20 +42,20 @@ func (c *client) run(t *task) {
 	t.w.say("client %d has ended", c.n)
 }
 
-// begin starts the record of a transaction. Until it is ended its outcome is unknown.
+// begin starts recording a transaction. Its outcome is unknown until end is called.
 func (c *client) begin(t *task) *record {
 	c.rec = &record{client: c.n, invoke: t.w.now, outcome: checker.Unknown}
 	t.w.records = append(t.w.records, c.rec)
 	return c.rec
 }
 
-// end notes the outcome.
+// end records the outcome of the current transaction.
 func (c *client) end(t *task, outcome checker.Outcome, note string) {
 	c.rec.outcome, c.rec.complete, c.rec.note = outcome, t.w.now, note
 	t.w.say("%s", c.rec)
 }
 
-// value returns a number that nobody else appends.
+// nextValue returns a value that is unique across all clients.
 func (c *client) value() int64 {
 	c.next++
 	return int64(c.n+1)*1000 + c.next
@@ -72,7 +72,7 @@ func (c *client) transaction(t *task, plan *transactionPlan) {
 	}
 }
 
-// single is a statement about one object, outside of a transaction.
+// runSingleObject runs a statement on one object, outside of a transaction.
 func (c *client) single(t *task, op opPlan) {
 	rec := c.begin(t)
 	rec.ops = []recordedOp{{do: op.Do, key: op.Key}}
@@ -111,10 +111,10 @@ func (c *client) single(t *task, op opPlan) {
 	}
 }
 
-// maxRounds bounds the partitions that a statement follows an object to.
+// maxRounds limits how often a statement is retried, for example to follow an object to another partition.
 const maxRounds = 60
 
-// readOne reads an object, wherever it lives.
+// readOne reads an object, following redirects to its partition.
 func (c *client) readOne(t *task, k int) (*command.Chunk, error) {
 	r := &ref{key: k}
 	table := t.w.table(k)
@@ -152,7 +152,8 @@ func (c *client) readOne(t *task, k int) (*command.Chunk, error) {
 	return nil, errGivenUp
 }
 
-// refused takes a refusal; again says that the statement has to be sent again.
+// handleRejection handles a partition's rejection of a command, if there is one. again is true if the statement
+// must be sent again.
 func (c *client) refused(t *task, refs []*ref, refusal *command.Refusal) (again bool, err error) {
 	if refusal == nil {
 		return false, nil
@@ -168,12 +169,12 @@ func (c *client) refused(t *task, refs []*ref, refusal *command.Refusal) (again 
 	case command.Expired:
 		return false, &unanswered{unknown: true}
 	default:
-		return false, fmt.Errorf("refused: %s", refusal.Reason)
+		return false, fmt.Errorf("rejected: %s", refusal.Reason)
 	}
 	return true, nil
 }
 
-// write makes the command of an operation.
+// writeCommand builds the Write command for an operation.
 func (w *world) write(op do, target command.Target, k int, value int64) *command.Write {
 	table := w.table(k)
 	b := &command.Write{Table: table.ID, Schema: table.Version}
@@ -193,8 +194,8 @@ func (w *world) write(op do, target command.Target, k int, value int64) *command
 	return b
 }
 
-// writeOne writes an object, wherever it lives. effect says whether it took effect: an
-// object that is to be created was not there, any other was.
+// writeOne writes an object, following redirects to its partition. effect is true if the write changed the object.
+// A create does so only if the object did not exist, and any other write only if it did.
 func (c *client) writeOne(t *task, op opPlan, value int64) (effect bool, err error) {
 	r := &ref{key: op.Key}
 	for range maxRounds {

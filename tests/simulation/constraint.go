@@ -2,23 +2,25 @@ package main
 
 import "math/rand/v2"
 
-// Some plans have objects that constraints relate, as if they were rows of these tables:
+// Some plans have objects that are related by constraints, as if they were rows of these tables:
 //
 //	CREATE TABLE orders (id int PRIMARY KEY, label int NOT NULL UNIQUE)
 //	CREATE TABLE lines (id int PRIMARY KEY, of int NOT NULL REFERENCES orders ON DELETE CASCADE)
 //
-// They are upheld in the way of planner/execute. The entry of the unique index is an object that the label names: who writes
-// an order creates or deletes it in the same transaction. Who creates a line reads its order, and who deletes an order
-// deletes its line. An order and its entry begin with the same value.
+// The constraints are enforced as in planner/execute. An entry of the unique index is an object whose key is the
+// label. A transaction that writes an order also creates or deletes that entry. A transaction that creates a line
+// reads its order, and one that deletes an order deletes its line. The lists of an order and of its index entry
+// start with the same value.
 
-// Keys from plan.Related on: the orders, the entries of labels, and a line of the first order.
+// The keys starting at plan.Related are the orders, then the index entries of the labels, then one line of the
+// first order.
 const (
 	orders  = 2
 	labels  = 2
 	related = orders + labels + 1
 )
 
-// relate has clients change related objects, and move them.
+// addConstraintOps adds the related objects to the plan, with transactions that change and move them.
 func (p *plan) relate(r *rand.Rand) {
 	p.Related = len(p.Keys)
 	static := r.IntN(2) == 0
@@ -44,7 +46,8 @@ func (p *plan) relate(r *rand.Rand) {
 	}
 }
 
-// related carries out a statement about an order or a line, and what constraints ask for beside it.
+// runConstrained runs a statement on an order or a line, together with the reads and writes that enforce the
+// constraints.
 func (s *session) related(t *task, plan *transactionPlan) error {
 	op, first := plan.Ops[0], t.w.plan.Related
 	line, label := first+related-1, first+orders+op.Label
@@ -89,7 +92,7 @@ func (s *session) related(t *task, plan *transactionPlan) error {
 	return err
 }
 
-// unlabel deletes the entry of an order, which begins with a value.
+// deleteLabelEntry deletes an order's index entry, which it recognises by the first value of its list.
 func (s *session) unlabel(step func(do, int, int64) (recordedOp, error), value int64) error {
 	for i := range labels {
 		key := s.c.node.w.plan.Related + orders + i
@@ -104,7 +107,8 @@ func (s *session) unlabel(step func(do, int, int64) (recordedOp, error), value i
 	return nil
 }
 
-// broken ends a statement that a constraint refuses, or that has failed.
+// constraintError returns the error that ends a statement: err if a step failed, or errRolledBack if err is nil
+// because a constraint rejected the statement.
 func broken(err error) error {
 	if err == nil {
 		return errRolledBack
@@ -112,7 +116,7 @@ func broken(err error) error {
 	return err
 }
 
-// checkConstraints holds what is there in the end against the constraints.
+// checkConstraints checks that the final state satisfies the constraints.
 func (w *world) checkConstraints(final [][]int64) {
 	if w.plan.Related == 0 {
 		return
@@ -134,7 +138,7 @@ func (w *world) checkConstraints(final [][]int64) {
 		delete(entries, order[0])
 	}
 	if len(entries) > 0 {
-		w.fail("labels are taken by orders that are gone: %v", final)
+		w.fail("labels are held by orders that no longer exist: %v", final)
 	}
 	if final[related-1] != nil && final[0] == nil {
 		w.fail("a line has no order: %v", final)

@@ -7,27 +7,27 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 )
 
-// provenance says where a location comes from, and so what a partition's "there is no
-// such object" means.
+// locationSource records how a location was obtained. It determines whether a partition's report that an object
+// does not exist can be trusted.
 type provenance uint8
 
 const (
 	fromNowhere provenance = iota
-	fromCache              // it may be old: the oracle has to confirm it
+	fromCache              // may be stale, so the oracle must confirm it
 	fromOracle
-	fromHome // the static rule: the home knows
+	fromHome // static placement: the home partition is authoritative
 )
 
-// ref is an object that a statement names, and what is believed of where it lives.
+// objectRef is an object that a statement uses, together with its presumed location.
 type ref struct {
 	key      int
-	part     object.PartitionID // 0: not known
+	part     object.PartitionID // 0 if unknown
 	version  object.LocationVersion
 	arriving bool
 	from     provenance
-	doubt    bool // the oracle has to be asked
-	nowhere  bool // it has no location: there is no such object
-	tries    int  // how often the oracle has confirmed what a partition does not know
+	doubt    bool // the location must be fetched from the oracle
+	nowhere  bool // the object has no location and so does not exist
+	tries    int  // how often the oracle confirmed a location that the partition rejected
 }
 
 func (r *ref) follow(l object.Location, from provenance, arriving bool) {
@@ -38,8 +38,7 @@ func (r *ref) target(w *world) command.Target {
 	return command.Target{ID: w.id(r.key), Version: r.version, Arriving: r.arriving}
 }
 
-// askOracle has the oracle's leader execute a command. It may be executed several
-// times.
+// askOracle sends a command to the oracle's leader. Retries may execute the command more than once.
 func (n *node) askOracle(t *task, what string, entry []byte) (any, error) {
 	t.w.say("%s -> oracle: %s", n, what)
 	outcome, _, err := ask(t, n, t.w.oracleGroup(), what, patience, func(s *task, r *replica, _ bool) (any, error) {
@@ -50,7 +49,8 @@ func (n *node) askOracle(t *task, what string, entry []byte) (any, error) {
 	return outcome, err
 }
 
-// confirm asks the oracle's leader where an object is; zero where it has no entry.
+// lookUpLocation asks the oracle's leader for an object's location. It returns the zero location if there is no
+// directory entry.
 func (n *node) confirm(t *task, k int) (object.Location, error) {
 	id := t.w.entry(k)
 	l, _, err := ask(t, n, t.w.oracleGroup(), "confirm", patience, func(s *task, r *replica, _ bool) (l object.Location, err error) {
@@ -70,7 +70,7 @@ func (n *node) confirm(t *task, k int) (object.Location, error) {
 	return l, err
 }
 
-// locate finds out where an object lives, as far as it is not known.
+// locate determines an object's location, unless r already has one that is not in doubt.
 func (n *node) locate(t *task, r *ref) error {
 	w := t.w
 	static := w.keys[r.key].Static
@@ -100,7 +100,7 @@ func (n *node) resolveDoubt(t *task, r *ref) error {
 	return nil
 }
 
-// place takes what the oracle says.
+// applyLookup updates r with the location that the oracle returned.
 func (n *node) place(t *task, r *ref, l object.Location) {
 	switch {
 	case l.Partition != 0:
@@ -112,7 +112,7 @@ func (n *node) place(t *task, r *ref, l object.Location) {
 	}
 }
 
-// assign gives an object without a location one.
+// assign asks the oracle to assign a location to an object that has none.
 func (n *node) assign(t *task, r *ref, to int) error {
 	items := []catalog.Assignment{{ID: t.w.entry(r.key), Partition: object.PartitionID(to)}}
 	for range 50 {
@@ -131,7 +131,7 @@ func (n *node) assign(t *task, r *ref, to int) error {
 	return errGivenUp
 }
 
-// elsewhere takes what a partition said of objects that it does not own.
+// handleRedirects updates refs and the location cache from a partition's rejection of objects that it does not own.
 func (n *node) elsewhere(t *task, refs []*ref, refusal *command.Refusal) {
 	found := false
 	for _, o := range refusal.Objects {
@@ -155,7 +155,8 @@ func (n *node) elsewhere(t *task, refs []*ref, refusal *command.Refusal) {
 	}
 }
 
-// learnRedirect takes where an object lives. Of one in a group, others may still be where they were.
+// learnRedirect updates the location cache from a redirect. A redirect for one row of a placement group may only
+// invalidate the cache entry, because the other rows may not have moved yet.
 func (n *node) learnRedirect(r command.Redirect) {
 	t := n.w.tables.static
 	if r.ID.Table() == n.w.tables.directory.ID {
@@ -171,13 +172,13 @@ func (n *node) learnRedirect(r command.Redirect) {
 	n.learn(id, r.Location, true)
 }
 
-// absent takes a partition's word that it has no value of an object. It reports whether
-// that is final; else the object is to be asked for again.
+// confirmAbsent handles a partition's report that an object does not exist. It returns true if the report is final.
+// Otherwise the caller must request the object again.
 //
-// It is where the location still stands after that: also one that the oracle itself
-// gave may be old when it is used, and the partition may have forgotten since that the
-// object has left it. One that is newer than what the oracle knows is of a move that has not ended: until then
-// nothing leaves the partition that it has come to.
+// The report is final if the oracle still has the same location afterwards. Even a location that came from the
+// oracle may be stale by the time it is used, and the partition may have forgotten that the object moved away. The
+// report is also final if the location is newer than the oracle's. Such a location belongs to an unfinished move,
+// and the object cannot leave the destination until that move finishes.
 func (n *node) absent(t *task, r *ref) (final bool, err error) {
 	if r.from == fromHome {
 		return true, nil

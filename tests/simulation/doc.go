@@ -1,40 +1,39 @@
-// Simulation runs the oracle, partitions and coordinators of a whole cluster in one
-// goroutine, with the network, the clock and the scheduler in its hand: one seed is one
-// run. It is the first thing to run after a change of the protocol:
+// Command simulation is a deterministic simulation of a whole cluster. It runs the oracle, the partitions and the
+// transaction coordinators on a single thread of control, with a simulated network, clock and scheduler. The same
+// seed always produces the same run. Run it first after any change to the protocol:
 //
 //	go run ./tests/simulation -seed 1 -schedules 1000
 //	go run ./tests/simulation -seed 5000 -schedules 0 -duration 10m
-//	go run ./tests/simulation -seed 592 -schedules 1 -v           # what happened, in words
+//	go run ./tests/simulation -seed 592 -schedules 1 -v   # print a trace of the run
 //	go run ./tests/simulation -plan tests/simulation/testdata/x.json
 //
-// A seed that fails is minimised (clients, transactions, operations and faults are taken away
-// while it still fails) and printed as a trace; -save keeps the small plan, which
-// becomes a test in testdata.
+// If a seed fails, its plan is minimised by removing clients, transactions, operations and faults for as long as it
+// still fails. The minimised run is printed as a trace. The -save flag writes the minimised plan to a file, which
+// becomes a regression test when added to testdata.
 //
-// # What is real, and what is not
+// # Real and simulated components
 //
-// Real: the state machines of the oracle and of partitions (oracle.Machine, state.Machine) on
-// stores in memory, all encodings of commands, and the core of the coordinator
-// (partitions/attempt). Written anew over the same commands, because the originals have
-// goroutines and clocks: the oracle's driver of moves, the client of partitions (numbering,
-// retries, transactions, snapshots), the recovery of transactions, and a small executor that
-// follows locations and keeps sessions' writes.
+// The simulation uses the real state machines of the oracle and the partitions (oracle.Machine, state.Machine) on
+// in-memory stores, the real command encodings, and the real core of the coordinator (partitions/attempt).
 //
-// Replication is a model: one log for each group; two replicas apply it at their own pace,
-// several entries in one batch or one by one. Leaders change; a proposal may be lost, or be
-// applied although its answer is lost. Messages get lost, come late, come twice, or not at all
-// while nodes are cut off from one another. Nodes crash, also between any two steps of
-// a coordinator, and start again on what they had stored, or on something older, or on the
-// state of another replica.
+// Components that depend on goroutines and clocks are reimplemented on top of the same commands. These are the
+// oracle's move driver, the partition client (sequence numbers, retries, transactions, snapshots), transaction
+// recovery, and a small executor that follows object locations and buffers a session's writes.
 //
-// # What is checked
+// Replication is modelled. Each Raft group has one log, which two replicas apply at their own pace, one entry at a
+// time or in batches. Leaders change. A proposal may be lost, or it may be applied although its response is lost.
+// Messages are lost, delayed or duplicated, and netsplits cut nodes off from each other. Nodes crash at any time,
+// including between any two steps of a coordinator. A replica restarts from its stored state, from an older state,
+// or from the state of another replica.
 //
-//   - What clients saw is strictly serializable: by the graph of package checker for
-//     objects that are never deleted, and by a search for a serial order for all.
+// # Checks
+//
+//   - The clients' history is strictly serializable. Package checker verifies this for objects that are never
+//     deleted, and a search for a serial order verifies it for all objects.
 //   - Replicas that have applied the same log hold the same bytes.
-//   - Each object is in one partition, or in none; local indexes have the entries of their objects.
-//   - Of related objects (constraint.go) each order has its entry in the unique index, each entry its order, and each line
-//     its order.
-//   - When faults have ended everything ends: no statement hangs, no transaction is left
-//     prepared, no lock is held, no move is outgoing.
+//   - Each object is in at most one partition, and local indexes match their objects.
+//   - The constraints in constraint.go hold: orders and unique index entries correspond one to one, and each line
+//     has its order.
+//   - Everything finishes after the faults end: no statement hangs, no transaction stays prepared, no lock is held,
+//     and no outgoing move remains.
 package main

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 )
 
-// drive does what the oracle's log intends while the replica leads: moves, releases, what
-// is to be settled, and the floor. Whatever it does may be done again by the next one.
+// runOracleDriver performs the oracle's pending work for as long as the replica leads: moves, releases, cleanup of
+// move sources, and raising the version floor. The next leader may repeat any of these steps.
 func drive(t *task, r *replica) {
 	active := make(map[string]bool)
 	term := r.g.term
@@ -63,7 +63,7 @@ func drive(t *task, r *replica) {
 	}
 }
 
-// driveExecute has a partition execute a command; a refusal is an error.
+// driveExecute sends a command to a partition and converts a rejection into an error.
 func driveExecute(t *task, r *replica, p object.PartitionID, body command.Body) (any, error) {
 	t.atStep()
 	outcome, err := r.node.send(t, p, body)
@@ -74,11 +74,11 @@ func driveExecute(t *task, r *replica, p object.PartitionID, body command.Body) 
 	switch o := outcome.(type) {
 	case *command.Departed:
 		if o.Refusal != nil {
-			return nil, fmt.Errorf("refused: %s", o.Refusal.Reason)
+			return nil, fmt.Errorf("rejected: %s", o.Refusal.Reason)
 		}
 	case *command.Result:
 		if o.Refusal != nil {
-			return nil, fmt.Errorf("refused: %s", o.Refusal.Reason)
+			return nil, fmt.Errorf("rejected: %s", o.Refusal.Reason)
 		}
 	}
 	return outcome, nil
@@ -93,7 +93,8 @@ func drivePropose(t *task, r *replica, entry []byte) error {
 	return err
 }
 
-// atStep has happen what a test wants before or after a step of what the oracle's leader drives.
+// atStep runs the test hook world.onStep, if it is set. It is called before and after each step of the oracle's
+// driver.
 func (t *task) atStep() {
 	if t.w.onStep != nil {
 		t.w.after(0, t.w.onStep)
@@ -101,7 +102,7 @@ func (t *task) atStep() {
 	}
 }
 
-// driveMove takes a batch from its source to its destination.
+// driveMove moves a batch of objects from its source to its destination.
 func driveMove(t *task, r *replica, b oracle.Batch) error {
 	live := func() bool {
 		for _, x := range r.machine.(*oracle.Machine).Work().Batches {
@@ -118,7 +119,7 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 		return overIfNot(live, driveDiscard(t, r, b))
 	}
 	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: t.w.groupSpans(b.IDs), CopyOnly: b.CopyOnly}
-	for _, id := range b.IDs { // in place of the partition's leader, which finds other locks at each attempt
+	for _, id := range b.IDs { // simulate the source's leader, which finds different locks on each attempt
 		if t.w.plan.Locked > 0 && b.To != 0 && !b.CopyOnly && t.rng.Float64() < t.w.plan.Locked {
 			depart.Locked = append(depart.Locked, id)
 		}
@@ -143,7 +144,7 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 		case d.Row != nil:
 			t.w.tally["moves"]++
 		}
-		if home := r.machine.(*oracle.Machine).Home(b.IDs[i]); b.To == 0 && d.Gone && home != 0 && home != b.From { // it hears of a release
+		if home := r.machine.(*oracle.Machine).Home(b.IDs[i]); b.To == 0 && d.Gone && home != 0 && home != b.From { // notify the home partition of a release
 			if arrivals[home] == nil {
 				arrivals[home] = &command.Arrive{Move: b.Move}
 			}
@@ -161,13 +162,13 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 			}
 		}
 	}
-	if b.To != 0 && t.rng.IntN(3) > 0 { // the source hears of it, or does not
+	if b.To != 0 && t.rng.IntN(3) > 0 { // the source is only sometimes notified of the arrival
 		_, _ = driveExecute(t, r, b.From, &command.Settle{Moves: []object.LocationVersion{b.Move}, Arrived: true})
 	}
 	return overIfNot(live, drivePropose(t, r, oracle.FinishEntry(b.Move, departed)))
 }
 
-// driveDiscard ends the copies of groups.
+// driveDiscard discards the leftover copies of placement groups at the destination and the source.
 func driveDiscard(t *task, r *replica, b oracle.Batch) error {
 	for _, p := range []object.PartitionID{b.To, b.From} {
 		for more := true; more; {
@@ -182,7 +183,7 @@ func driveDiscard(t *task, r *replica, b oracle.Batch) error {
 	return drivePropose(t, r, oracle.DiscardedEntry(b.Move, len(b.IDs)))
 }
 
-// groupSpans are where the rows of groups are; none where the ids are those of objects.
+// groupSpans returns the key spans of the placement groups among ids. IDs of individual objects have no span.
 func (w *world) groupSpans(ids []object.ID) (spans []command.Span) {
 	for _, t := range []*catalog.Table{w.tables.directory, w.tables.static} {
 		for _, id := range ids {
@@ -201,7 +202,7 @@ func overIfNot(live func() bool, err error) error {
 	return err
 }
 
-// driveSettle tells a source which of its moves are finished.
+// driveCleanUp notifies a source partition that its moves have finished, so that it can clean up.
 func driveSettle(t *task, r *replica, e oracle.Settling) error {
 	if _, err := driveExecute(t, r, e.From, &command.Settle{Moves: e.Moves}); err != nil {
 		return err
@@ -209,7 +210,8 @@ func driveSettle(t *task, r *replica, e oracle.Settling) error {
 	return drivePropose(t, r, oracle.SettledEntry(e.Moves))
 }
 
-// move is MOVE: it intends to move objects and waits, within bounds, until they are.
+// move simulates MOVE by asking the oracle to move objects. If the plan has placement groups, it sometimes cancels
+// the move shortly afterwards.
 func (c *client) move(t *task, plan *transactionPlan) {
 	to := plan.Ops[0].To
 	var ids []object.ID
@@ -228,7 +230,7 @@ func (c *client) move(t *task, plan *transactionPlan) {
 	}
 }
 
-// release tells the oracle of objects that were deleted, some time later.
+// release notifies the oracle of a deleted object after a random delay. It sometimes skips the notification.
 func (n *node) release(t *task, k int) {
 	if t.rng.IntN(3) == 0 {
 		return

@@ -10,32 +10,31 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// stateMachine is what both the oracle's and the partitions' machines are.
+// stateMachine is the interface common to the state machines of the oracle and the partitions.
 type stateMachine interface {
 	replication.StateMachine
 	replication.Committer
 }
 
-// pending is an outcome to come: a command waits in the state machine's queue.
+// pendingOutcome is the future outcome of a command that waits in the state machine's queue.
 type pending interface {
 	Done() <-chan struct{}
 	Outcome() any
 }
 
-// group stands for a Raft group: one log that all its replicas apply. What replication
-// promises is taken for granted here (it has tests of its own); what it does not
-// promise is done: proposals are gathered into entries, answers are lost
-// with the leader though the command is or will be applied, replicas lag.
+// raftGroup models a Raft group as one log that all its replicas apply. The model assumes the guarantees of
+// replication, which has its own tests, and exercises the behaviour that replication permits. Proposals are batched
+// into entries, replicas lag, and a leader change loses responses even for commands that are applied.
 type group struct {
 	w        *world
 	id       object.GroupID
 	rng      *rand.Rand
 	replicas []*replica
-	log      []logEntry // index i is at i-1
+	log      []logEntry // the entry with index i is log[i-1]
 	term     uint64
 	leader   *replica // nil during an election
-	// gathering holds proposals that are in no entry yet, flight those of an entry that
-	// is being replicated; waiting those in the log, or in the queue of the state machine.
+	// queued holds the proposals that are not yet in an entry. inFlight holds those in the entry that is being
+	// replicated. waiting holds those that are in the log or in the state machine's queue.
 	gathering, flight []*proposal
 	waiting           []*proposal
 	machine           func(r *replica) stateMachine
@@ -46,26 +45,26 @@ type logEntry struct {
 	commands [][]byte
 }
 
-// proposal is a command on its way through the log.
+// proposal is a command that has been proposed and not yet answered.
 type proposal struct {
 	command []byte
-	index   uint64 // of its entry, once it has one
-	n       int    // of the command in the entry
+	index   uint64 // index of the log entry, once committed
+	n       int    // position of the command in the entry
 	queued  pending
 	reply   func(outcome any, err error)
 }
 
 var (
-	// errInterrupted: it may have been, or may be, applied.
+	// errInterrupted reports that the leader was lost. The command may have been applied, or may be applied later.
 	errInterrupted = errors.New("the leader was lost")
 )
 
-// notLeader says that the replica does not lead. The call had no effect.
+// notLeaderError reports that the replica is not the leader. The call had no effect.
 type notLeader struct{ leader *node }
 
 func (*notLeader) Error() string { return "not the leader" }
 
-// replica is a node's copy of a group.
+// replica is one node's replica of a Raft group.
 type replica struct {
 	g       *group
 	node    *node
@@ -73,14 +72,14 @@ type replica struct {
 	machine stateMachine
 	applied uint64
 	down    bool
-	busy    bool // a step is to come
-	ready   bool // it leads, and has applied what the leaders before it committed
+	busy    bool // an apply step is scheduled
+	ready   bool // the replica leads and has applied all entries of earlier terms
 	holds   []*hold
 	kept    *checkpoint
 	arrived []waiter
 }
 
-// checkpoint is the content of a replica at an index, as a crash leaves it.
+// checkpoint is the content of a replica's store at a log index. A crash may roll the store back to it.
 type checkpoint struct {
 	index   uint64
 	content map[string]string
@@ -95,7 +94,7 @@ func (g *group) String() string {
 
 func (r *replica) String() string { return fmt.Sprintf("%s on %s", r.g, r.node) }
 
-// open starts the state machine on what is stored.
+// open creates the state machine and opens it on the replica's store.
 func (r *replica) open() {
 	r.machine = r.g.machine(r)
 	if err := r.machine.Open(r.space); err != nil {
@@ -103,8 +102,8 @@ func (r *replica) open() {
 	}
 }
 
-// propose puts a command into the log. reply is called once: with its outcome, or
-// with a *notLeader error, or errInterrupted.
+// propose proposes a command. reply is called once, with the command's outcome, a *notLeaderError or
+// errInterrupted.
 func (r *replica) propose(command []byte, reply func(any, error)) {
 	g := r.g
 	if g.leader != r {
@@ -122,7 +121,7 @@ func (r *replica) hint() error {
 	return &notLeader{}
 }
 
-// replicate makes an entry of what has gathered, one at a time.
+// replicate starts replicating the queued proposals as one entry. Only one entry is in flight at a time.
 func (g *group) replicate() {
 	if len(g.flight) > 0 || len(g.gathering) == 0 || g.leader == nil {
 		return
@@ -138,7 +137,7 @@ func (g *group) replicate() {
 	})
 }
 
-// commit puts what is in flight into the log.
+// commit appends the in-flight entry to the log.
 func (g *group) commit() {
 	e := logEntry{term: g.term}
 	for n, p := range g.flight {
@@ -153,7 +152,7 @@ func (g *group) commit() {
 	}
 }
 
-// schedule has the replica apply what it lacks.
+// schedule schedules the replica to apply the entries that it has not applied yet.
 func (r *replica) schedule() {
 	if r.busy || r.down || r.applied == uint64(len(r.g.log)) {
 		return
@@ -217,7 +216,7 @@ func (r *replica) step() {
 	}
 }
 
-// answer hands out outcomes of the leader.
+// answer delivers the leader's results to the waiting proposals.
 func (g *group) answer(results map[uint64][]any) {
 	var rest, done []*proposal
 	var outcomes []any
@@ -248,7 +247,7 @@ func (g *group) answer(results map[uint64][]any) {
 	}
 }
 
-// elect makes another replica, or the same in another term, the leader.
+// elect starts a new term with r as the leader. r may be the current leader, or nil for no leader.
 func (g *group) elect(r *replica) {
 	lost := append(append(g.waiting, g.flight...), g.gathering...)
 	flight := g.flight
@@ -263,7 +262,7 @@ func (g *group) elect(r *replica) {
 		g.w.say("%s is elected, term %d", r, g.term)
 	}
 	if len(flight) > 0 && g.rng.IntN(2) == 0 {
-		// The entry had reached the next leader.
+		// Simulate that the in-flight entry had already reached the next leader.
 		g.flight = flight
 		for _, p := range flight {
 			p.reply(nil, errInterrupted)
@@ -277,7 +276,7 @@ func (g *group) elect(r *replica) {
 	if r == nil {
 		return
 	}
-	// Its first entry is empty: what was committed before is applied when that is.
+	// A new leader starts with an empty entry. Once that is applied, all earlier entries have been applied.
 	g.log = append(g.log, logEntry{term: g.term})
 	for _, r := range g.replicas {
 		r.schedule()
@@ -285,7 +284,8 @@ func (g *group) elect(r *replica) {
 	g.replicate()
 }
 
-// read runs fn on the leader's state, at one instant of its lease.
+// read runs fn on the leader's state, modelling a read under the leader's lease. It fails if r is not a ready
+// leader.
 func (r *replica) read(fn func() error) error {
 	if r.g.leader != r || !r.ready || r.down {
 		return r.hint()
@@ -293,7 +293,7 @@ func (r *replica) read(fn func() error) error {
 	return fn()
 }
 
-// crash ends the replica's process.
+// crash marks the replica as down and starts an election if it was the leader.
 func (r *replica) crash() {
 	r.down = true
 	r.ready = false
@@ -304,7 +304,7 @@ func (r *replica) crash() {
 	}
 }
 
-// campaign has a replica elected, after a while, if there is no leader then.
+// campaign elects a replica after a random delay, unless there is a leader by then.
 func (g *group) campaign() {
 	g.w.after(between(g.rng, 2*millisecond, 10*millisecond), func() {
 		if g.leader != nil {
@@ -317,7 +317,7 @@ func (g *group) campaign() {
 			}
 		}
 		for _, r := range g.replicas {
-			if !r.down { // all that run are stopped
+			if !r.down { // all live replicas are paused
 				g.campaign()
 				return
 			}
@@ -325,8 +325,8 @@ func (g *group) campaign() {
 	})
 }
 
-// restart opens what a crash has left: everything that was applied, or what an older
-// state of the store was.
+// restart reopens the replica after a crash. The store either has all applied entries or is rolled back to the last
+// checkpoint.
 func (r *replica) restart() {
 	if k := r.kept; k != nil && r.g.rng.IntN(2) == 0 && k.index <= r.applied {
 		r.replace(k)
@@ -339,7 +339,7 @@ func (r *replica) restart() {
 	}
 }
 
-// replace changes the content of the store.
+// restoreCheckpoint replaces the content of the store with a checkpoint.
 func (r *replica) replace(k *checkpoint) {
 	batch := r.space.NewBatch()
 	defer batch.Close()
@@ -353,13 +353,12 @@ func (r *replica) replace(k *checkpoint) {
 	r.applied = k.index
 }
 
-// install gives a follower the state of another replica, as replication does with
-// one that is too far behind.
+// install copies another replica's state to a follower, as replication does when a follower lags too far.
 func (r *replica) install(from *replica) {
 	if r == r.g.leader || r.down || from.down || from.applied <= r.applied {
 		return
 	}
-	r.g.w.say("%s is given the state of %s", r, from.node)
+	r.g.w.say("%s installs the state of %s", r, from.node)
 	r.replace(&checkpoint{index: from.applied, content: from.content()})
 	r.kept = nil
 	if err := r.machine.Open(r.space); err != nil {
@@ -368,7 +367,7 @@ func (r *replica) install(from *replica) {
 	r.schedule()
 }
 
-// content returns all that a replica stores.
+// content returns all keys and values in the replica's store.
 func (r *replica) content() map[string]string {
 	it, err := r.space.NewIterator(nil, nil)
 	if err != nil {
@@ -383,7 +382,7 @@ func (r *replica) content() map[string]string {
 	return all
 }
 
-// wakeArrived is the state machine's Events.Arrived.
+// wakeArrived wakes the tasks in awaitArrival. It is the state machine's Events.Arrived callback.
 func (r *replica) wakeArrived() {
 	for _, x := range r.arrived {
 		r.g.w.after(0, func() { x.t.wake(x.turn) })
@@ -391,13 +390,13 @@ func (r *replica) wakeArrived() {
 	r.arrived = nil
 }
 
-// awaitArrival waits for Events.Arrived, or that long.
+// awaitArrival waits for Events.Arrived, for at most limit.
 func (r *replica) awaitArrival(t *task, limit micros) {
 	r.arrived = append(r.arrived, waiter{t, t.turn})
 	t.sleep(limit)
 }
 
-// hold is a time during which the leader shows nothing newer.
+// applyPause is a period in which the leader applies no entries, so that it exposes no newer state.
 type hold struct{ broken, released bool }
 
 func (r *replica) held() bool {
@@ -410,8 +409,7 @@ func (r *replica) held() bool {
 	return false
 }
 
-// hold runs fn, which pins the state, and shows nothing newer from then on until it is
-// released, or the limit has passed.
+// hold runs fn, which pins the state. It then pauses applying entries until release is called or limit has passed.
 func (r *replica) hold(limit micros, fn func() error) (*hold, error) {
 	h := &hold{}
 	if err := r.read(fn); err != nil {
@@ -427,7 +425,7 @@ func (r *replica) hold(limit micros, fn func() error) (*hold, error) {
 	return h, nil
 }
 
-// release ends a hold; it reports whether nothing newer was shown until then.
+// release ends a pause. It reports whether the pause was still intact, which means that no newer state was exposed.
 func (r *replica) release(h *hold) bool {
 	h.released = true
 	r.schedule()

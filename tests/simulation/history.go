@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// record is what a client did and saw in one transaction.
+// txnRecord records the operations and results of one transaction.
 type record struct {
 	client           int
 	invoke, complete micros
@@ -19,15 +19,15 @@ type record struct {
 	note             string
 }
 
-// recordedOp is one step. known says that the client has seen what came of it: for a
-// read the list, or that there is no object; for the others whether it took effect.
+// recordedOp is one operation of a transaction. known is true if the client saw its result. For a read, the result
+// is the list or the absence of the object. For a write, it is whether the write took effect.
 type recordedOp struct {
 	do    do
 	key   int
-	value int64 // appended, or the first of a created object
+	value int64 // the appended value, or the first value of a created object
 	known bool
-	there bool    // the object was there (read), or the step took effect
-	list  []int64 // of a read
+	there bool    // a read found the object, or a write took effect
+	list  []int64 // the result of a read
 }
 
 func (o recordedOp) String() string {
@@ -62,7 +62,7 @@ func (r *record) String() string {
 	return s
 }
 
-// listText is how a list is stored: "12,34,".
+// parseList parses a list in its stored form, such as "12,34,".
 func parseList(s string) ([]int64, error) {
 	var list []int64
 	for part := range strings.SplitSeq(strings.TrimSuffix(s, ","), ",") {
@@ -80,11 +80,11 @@ func parseList(s string) ([]int64, error) {
 
 func element(v int64) string { return strconv.FormatInt(v, 10) + "," }
 
-// decodeRow reads a row of programs.read.
+// decodeRow decodes a row that programs.read produced.
 func (w *world) decodeRow(b []byte) (k int, list []int64) {
 	values, err := datum.DecodeTuple(b, nil)
 	if err != nil || len(values) != 2 {
-		w.fail("a row that cannot be read: %x: %v", b, err)
+		w.fail("could not decode row %x: %v", b, err)
 		return 0, nil
 	}
 	list, err = parseList(values[1].Text())
@@ -94,8 +94,8 @@ func (w *world) decodeRow(b []byte) (k int, list []int64) {
 	return int(values[0].Int()), list
 }
 
-// history is what the graph of dependencies is made from: all that was done to lasting
-// objects. Every append to one takes effect if its transaction does.
+// history returns the input for package checker, which consists of all operations on objects that are never
+// deleted. An append to such an object takes effect whenever its transaction does.
 func (w *world) history() *checker.History {
 	h := &checker.History{}
 	for _, r := range w.records {
@@ -125,11 +125,11 @@ func (w *world) history() *checker.History {
 	return h
 }
 
-// database is the content of all objects: nil where there is none.
+// modelState holds the list of every object, indexed by key. The list is nil if the object does not exist.
 type database [][]int64
 
-// apply carries out a transaction that took effect. It reports whether the client would
-// have seen what it saw.
+// apply returns the state after a transaction. It returns false if the results that the client observed are
+// impossible when starting from d.
 func (d database) apply(r *record) (database, bool) {
 	next := slices.Clone(d)
 	for i := range r.ops {

@@ -13,13 +13,13 @@ import (
 func main() {
 	var (
 		seed      = flag.Uint64("seed", 1, "the first seed")
-		schedules = flag.Int("schedules", 1000, "how many seeds, from the first on; 0: as many as fit in the duration")
-		duration  = flag.Duration("duration", 0, "for how long at most; 0: no bound")
-		parallel  = flag.Int("parallel", runtime.GOMAXPROCS(0), "how many runs at a time")
-		file      = flag.String("plan", "", "run the plan in this file, and no seeds")
-		save      = flag.String("save", "", "write the minimised plan of a failure to this folder")
+		schedules = flag.Int("schedules", 1000, "number of consecutive seeds to run; 0 runs as many as fit in the duration")
+		duration  = flag.Duration("duration", 0, "maximum total time; 0 means no limit")
+		parallel  = flag.Int("parallel", runtime.GOMAXPROCS(0), "number of concurrent runs")
+		file      = flag.String("plan", "", "run the plan in this file instead of seeds")
+		save      = flag.String("save", "", "write the minimised plan of a failure to this directory")
 		verbose   = flag.Bool("v", false, "print the plan and the trace of each run, one at a time")
-		most      = flag.Int("failures", 1, "stop after so many failures")
+		most      = flag.Int("failures", 1, "stop after this many failures")
 	)
 	flag.Parse()
 	if *schedules == 0 && *duration == 0 {
@@ -76,7 +76,8 @@ func end(err error) {
 	}
 }
 
-// explain minimises a failure and tells it.
+// reportFailure minimises a failing plan and prints it with its trace. If save is not empty, it also writes the
+// plan to that directory.
 func explain(p *plan, err error, save string) {
 	fmt.Printf("seed %d fails: %v\n", p.Seed, err)
 	stores := &stores{}

@@ -5,12 +5,12 @@ import (
 	"fmt"
 )
 
-// maxTries bounds the runs of one minimisation.
+// maxTries limits the number of runs in one minimisation.
 const maxTries = 600
 
-// minimise makes a plan smaller as long as it still fails: fewer clients, transactions,
-// operations and faults, and a better network. What is left of it keeps its place, so
-// that it does as it did.
+// minimise shrinks a plan for as long as it still fails. It removes clients, transactions, operations and faults,
+// and makes the network more reliable. The remaining clients and faults keep their positions, so that they behave
+// as before.
 func minimise(p *plan, fails func(*plan) bool) *plan {
 	tries := 0
 	attempt := func(change func(q *plan) bool) bool {
@@ -40,14 +40,14 @@ func (p *plan) copy() *plan {
 	if err == nil {
 		err = json.Unmarshal(text, q)
 	}
-	if err != nil { // a plan holds nothing that JSON cannot say
+	if err != nil { // a plan is always representable as JSON
 		panic(err)
 	}
 	return q
 }
 
-// changes are ways to make the plan smaller, the larger ones first. Each reports whether
-// it changes anything.
+// reductions returns functions that each shrink a plan in one way, the largest reductions first. Each function
+// reports whether it changed the plan.
 func (p *plan) changes() []func(q *plan) bool {
 	var list []func(q *plan) bool
 	add := func(change func(q *plan) bool) { list = append(list, change) }
@@ -115,13 +115,13 @@ func (p *plan) changes() []func(q *plan) bool {
 	return list
 }
 
-// check refuses a plan that names what is not there.
+// validate rejects a plan that refers to nodes, partitions or keys that do not exist.
 func (p *plan) check() error {
 	if p.Partitions < 1 || p.Partitions > 64 || p.Nodes < 2 || p.Nodes > 64 {
-		return fmt.Errorf("a plan of %d partitions on %d nodes", p.Partitions, p.Nodes)
+		return fmt.Errorf("invalid plan size: %d partitions on %d nodes", p.Partitions, p.Nodes)
 	}
 	if p.Related < 0 || p.Related > 0 && p.Related+related > len(p.Keys) {
-		return fmt.Errorf("keys from %d on are related, of %d", p.Related, len(p.Keys))
+		return fmt.Errorf("related keys starting at %d do not fit into %d keys", p.Related, len(p.Keys))
 	}
 	for i := range p.Clients {
 		if n := p.Clients[i].Node; n < 0 || n >= p.Nodes {
@@ -133,7 +133,7 @@ func (p *plan) check() error {
 			}
 			for _, o := range t.Ops {
 				if o.Key < 0 || o.Key >= len(p.Keys) || o.To < 0 || o.To > p.Partitions || o.Label < 0 || o.Label >= labels || t.Way == wayRelated && p.Related == 0 {
-					return fmt.Errorf("client %d: operation %+v", i, o)
+					return fmt.Errorf("client %d: invalid operation %+v", i, o)
 				}
 			}
 		}
@@ -144,7 +144,7 @@ func (p *plan) check() error {
 			bound = p.Partitions + 1
 		}
 		if f.A < 0 || f.A >= bound || f.At < 0 || f.For < 0 {
-			return fmt.Errorf("fault %+v", f)
+			return fmt.Errorf("invalid fault %+v", f)
 		}
 	}
 	return nil

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// errUnreachable says that a call was not delivered. It had no effect.
+// errUnreachable reports that a call was not delivered and had no effect.
 var errUnreachable = errors.New("unreachable")
 
-// cut says whether messages from one node to another get lost now.
+// cut reports whether a netsplit currently drops the messages from one node to another.
 func (w *world) cut(from, to *node) bool {
 	if w.quiet || from == to {
 		return false
@@ -25,9 +25,9 @@ func (w *world) cut(from, to *node) bool {
 	return false
 }
 
-// call has another node serve a request, and waits for the answer. serve runs as a task
-// of that node and may be run twice; its answer may get lost. Errors: errUnreachable, errTimeout
-// (it may have been served, or may be later), or what serve gave.
+// call simulates an RPC and waits for the response. serve runs as a task on the target node. It may run twice, and
+// its response may be lost. call returns serve's result, errUnreachable or errTimeout. After errTimeout, the
+// request may have been served or may be served later.
 func call[T any](t *task, from, to *node, what string, limit micros, serve func(s *task) (T, error)) (T, error) {
 	w := t.w
 	answer := newFuture[T](w)

@@ -8,31 +8,31 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// node is a process: it runs clients' statements, replicas, and a cache of locations.
+// node is a simulated server process. It runs clients and replicas, and has a location cache.
 type node struct {
 	w           *world
 	n           int
 	name        object.NodeID
 	rng         *rand.Rand
 	down        bool
-	paused      micros // its process is stopped until then
+	paused      micros // the process is paused until this time
 	incarnation uint64
 	lanes       map[object.PartitionID]*lane
 	cache       map[object.ID]cached
-	tasks       []*task                       // that end with the process
-	next        uint64                        // sequence of the next transaction
-	undecided   map[object.TransactionID]bool // that the node is about to decide
+	tasks       []*task                       // killed when the process crashes
+	next        uint64                        // counter for transaction sequence numbers
+	undecided   map[object.TransactionID]bool // transactions that this node is still coordinating
 }
 
 func (n *node) String() string { return string(n.name) }
 
-// cached is what a node knows of an object's location.
+// cachedLocation is an entry in a node's location cache.
 type cached struct {
 	object.Location
 	arriving bool
 }
 
-// learn takes a location, unless something newer is known.
+// learn caches a location, unless the cache has a newer one.
 func (n *node) learn(id object.ID, l object.Location, arriving bool) {
 	have, known := n.cache[id]
 	switch {
@@ -45,7 +45,8 @@ func (n *node) learn(id object.ID, l object.Location, arriving bool) {
 	}
 }
 
-// lane numbers the node's commands to one partition.
+// clientSession assigns sequence numbers to a node's commands for one partition, and caches that partition's
+// leader.
 type lane struct {
 	base     uint64
 	answered []bool
@@ -75,7 +76,7 @@ func (l *lane) end(sequence uint64) {
 	}
 }
 
-// spawn starts a task that ends with the process.
+// spawn starts a task that is killed if the node crashes.
 func (n *node) spawn(name string, body func(t *task)) *task {
 	t := n.w.spawn(fmt.Sprintf("%s.%d %s", n.name, n.incarnation, name), body)
 	t.home = n
@@ -83,7 +84,7 @@ func (n *node) spawn(name string, body func(t *task)) *task {
 	return t
 }
 
-// stopped returns for how long the process is stopped still.
+// remainingPause returns how much longer the process stays paused.
 func (n *node) stopped() micros {
 	if n == nil || n.down || n.w.quiet {
 		return 0
@@ -91,13 +92,12 @@ func (n *node) stopped() micros {
 	return max(n.paused-n.w.now, 0)
 }
 
-// pause stops the process for a while: others take it for dead, and it goes on as if
-// nothing had been.
+// pause suspends the process for d. The other nodes consider it dead, and it later resumes with its memory intact.
 func (n *node) pause(d micros) {
 	if n.down {
 		return
 	}
-	n.w.say("%s is stopped for %.3f ms", n, float64(d)/1000)
+	n.w.say("%s is paused for %.3f ms", n, float64(d)/1000)
 	n.w.tally["pauses"]++
 	n.paused = n.w.now + d
 	for _, g := range n.w.groups {
@@ -108,23 +108,23 @@ func (n *node) pause(d micros) {
 	}
 }
 
-// start is what happens when the process starts.
+// start begins a new incarnation of the process with empty in-memory state.
 func (n *node) start() {
 	n.down = false
 	n.incarnation++
 	n.lanes = make(map[object.PartitionID]*lane)
 	n.cache = make(map[object.ID]cached)
 	n.undecided = make(map[object.TransactionID]bool)
-	n.next = uint64(n.rng.IntN(64)) // so that short runs see all of its bits
+	n.next = uint64(n.rng.IntN(64)) // a random start lets short runs cover all low-bit patterns
 }
 
-// transaction names a new transaction.
+// transaction returns a new transaction ID.
 func (n *node) transaction() object.TransactionID {
 	n.next++
 	return object.TransactionID{Node: n.name, Incarnation: n.incarnation, Sequence: n.next}
 }
 
-// crash ends the process with all that it holds in memory.
+// crash kills the process, which loses its in-memory state.
 func (n *node) crash() {
 	if n.down {
 		return
@@ -145,7 +145,7 @@ func (n *node) crash() {
 	}
 }
 
-// restart starts the process again.
+// restart restarts a crashed process with its replicas and unfinished clients.
 func (n *node) restart() {
 	if !n.down {
 		return
@@ -166,7 +166,7 @@ func (n *node) restart() {
 	}
 }
 
-// command numbers a command to a partition.
+// command assigns the next sequence number to a command for partition p and encodes the command.
 func (n *node) command(p object.PartitionID, body command.Body) (encoded []byte, sequence uint64) {
 	sequence, acknowledged := n.lane(p).begin()
 	return command.AppendCommand(nil, &command.Command{

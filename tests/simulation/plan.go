@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// plan is what a run does. It is made from a seed, or read from a file where a failure was
-// minimised; the same plan gives the same run.
+// plan describes the clients, transactions and faults of a run. It is generated from a seed, or read from the file
+// of a minimised failure. The same plan always produces the same run.
 type plan struct {
-	// Found says what it has found, where it is kept as a test.
+	// Found describes the bug that the plan exposed, if the plan is kept as a regression test.
 	Found      string       `json:"found,omitempty"`
 	Seed       uint64       `json:"seed"`
 	Partitions int          `json:"partitions"`
@@ -17,70 +17,71 @@ type plan struct {
 	Keys       []keyPlan    `json:"keys"`
 	Clients    []clientPlan `json:"clients"`
 	Faults     []fault      `json:"faults"`
-	// Loss and Twice are the shares of messages that get lost, or are delivered twice;
-	// Slow that of delays that are much longer.
+	// Loss and Duplication are the probabilities that a message is lost or delivered twice. Slow is the probability
+	// that a delay is much longer than usual.
 	Loss  float64 `json:"loss"`
 	Twice float64 `json:"twice"`
 	Slow  float64 `json:"slow"`
-	// Stumble is the chance that a coordinator's node crashes before a step that it would
-	// take.
+	// CoordinatorCrash is the probability that a coordinator's node crashes before each step.
 	Stumble float64 `json:"stumble"`
-	// Locked is the chance that a move finds an object, or a group, locked.
+	// Locked is the probability that a move finds an object or a placement group locked.
 	Locked float64 `json:"locked,omitempty"`
-	// Checkpoints has crashes lose what was applied lately: it is applied again.
+	// Checkpoints lets a crash lose recently applied entries, which are then applied again.
 	Checkpoints bool `json:"checkpoints"`
-	// Group, if not 0, has up to four rows of a table live in one group. So many of them move in one step.
+	// If Group is not 0, the tables use placement groups of up to four rows. Group is then the number of rows that
+	// move in one step.
 	Group int `json:"group,omitempty"`
-	// Related, if not 0, is the first of the keys of objects that constraints relate.
+	// If Related is not 0, it is the first key of the objects that are related by constraints.
 	Related int `json:"related,omitempty"`
 }
 
-// keyPlan is an object that clients use.
+// keyPlan describes an object that the clients use.
 type keyPlan struct {
 	Static bool `json:"static,omitempty"`
-	// Lasting objects are there from the beginning and are not deleted.
+	// Permanent objects exist from the start and are never deleted.
 	Lasting bool `json:"lasting,omitempty"`
 }
 
-// clientPlan is what one client does, one transaction after the other.
+// clientPlan lists the transactions that one client runs, in order.
 type clientPlan struct {
 	Node         int               `json:"node"`
 	Transactions []transactionPlan `json:"transactions"`
 }
 
-// transactionPlan is one transaction, or a move.
+// transactionPlan describes one transaction or move.
 type transactionPlan struct {
 	Way way      `json:"way"`
 	Ops []opPlan `json:"ops"`
-	// Pause is what the client waits before it, and between statements.
+	// Pause is the maximum time in microseconds that the client waits before the transaction and between its
+	// statements.
 	Pause int64 `json:"pause,omitempty"`
 }
 
-// way says how a transaction is carried out.
+// transactionKind selects how a transaction is executed.
 type way string
 
 const (
 	waySingle    way = "single"    // one Write or Read of one object
 	wayWrites    way = "writes"    // one statement that writes several objects
 	wayReads     way = "reads"     // one statement that reads several objects, from a snapshot
-	wayScan      way = "scan"      // all objects of a table, from a snapshot
+	wayScan      way = "scan"      // reads all objects of a table from a snapshot
 	waySweep     way = "sweep"     // appends to all objects of a table
 	waySession   way = "session"   // BEGIN, statements, COMMIT
 	wayRollback  way = "rollback"  // BEGIN, statements, ROLLBACK
 	wayScanWrite way = "scanwrite" // BEGIN, a scan, writes, COMMIT
-	wayRelated   way = "related"   // a change of an order or a line, with what constraints ask for
-	wayMove      way = "move"      // objects are moved; no transaction
+	wayRelated   way = "related"   // changes an order or a line and enforces the constraints
+	wayMove      way = "move"      // moves objects; not a transaction
 )
 
-// opPlan is one operation.
+// opPlan describes one operation.
 type opPlan struct {
 	Do  do  `json:"do"`
 	Key int `json:"key"`
-	// To is where a new or moved object goes.
+	// To is the destination partition of a created or moved object.
 	To int `json:"to,omitempty"`
-	// Strict has a creation of what is there fail, and the statement with it.
+	// Strict makes the whole statement fail if the object to create already exists.
 	Strict bool `json:"strict,omitempty"`
-	// Label is that of an order from then on.
+	// Label is the label that the operation gives to an order.
 	Label int `json:"label,omitempty"`
 }
 
@@ -94,29 +95,29 @@ const (
 	doMove   do = "move"
 )
 
-// fault is something that goes wrong at a time.
+// fault is a failure that is injected at a given time.
 type fault struct {
 	Kind   faultKind `json:"kind"`
 	At     int64     `json:"at"`            // microseconds
 	For    int64     `json:"for,omitempty"` // microseconds
-	A      int       `json:"a"`             // a node, or a group
-	B      int       `json:"b,omitempty"`   // another node; -1: all others
+	A      int       `json:"a"`             // a node or a Raft group, depending on Kind
+	B      int       `json:"b,omitempty"`   // a second node; -1 means all other nodes
 	OneWay bool      `json:"oneWay,omitempty"`
 }
 
 type faultKind string
 
 const (
-	faultCrash    faultKind = "crash"    // of node A
-	faultElection faultKind = "election" // in group A
-	faultNetsplit faultKind = "netsplit" // node A from B
-	faultInstall  faultKind = "install"  // a follower of group A is given the state of another
-	faultPause    faultKind = "pause"    // of the process of node A
+	faultCrash    faultKind = "crash"    // node A crashes
+	faultElection faultKind = "election" // Raft group A elects a leader
+	faultNetsplit faultKind = "netsplit" // node A is cut off from node B
+	faultInstall  faultKind = "install"  // a follower of Raft group A installs another replica's state
+	faultPause    faultKind = "pause"    // node A is paused
 	faultAll      faultKind = "all"      // all nodes crash
-	faultNone     faultKind = "none"     // it was taken away to make a plan smaller
+	faultNone     faultKind = "none"     // the fault was removed during minimisation
 )
 
-// delay draws a time, now and then a much longer one.
+// delay returns a random delay between from and to. With probability Slow, the upper bound is 30 times as high.
 func (p *plan) delay(r *rand.Rand, from, to micros) micros {
 	if r.Float64() < p.Slow {
 		to *= 30
@@ -124,7 +125,7 @@ func (p *plan) delay(r *rand.Rand, from, to micros) micros {
 	return between(r, from, to)
 }
 
-// newPlan makes a plan from a seed.
+// newPlan generates a plan from a seed.
 func newPlan(seed uint64) *plan {
 	r := rand.New(rand.NewPCG(seed, 0x5eed))
 	p := &plan{
@@ -164,7 +165,8 @@ func newPlan(seed uint64) *plan {
 	return p
 }
 
-// moveGroup has clients move a group of several objects again and again, and others use it.
+// addPlacementGroupMoves makes clients repeatedly move a placement group of several objects while other clients use
+// it.
 func (p *plan) moveGroup(r *rand.Rand) {
 	static := r.IntN(2) == 0
 	for len(p.Keys) < groupRows {
@@ -180,8 +182,8 @@ func (p *plan) moveGroup(r *rand.Rand) {
 	}
 }
 
-// changeGroups has clients take objects from one group to another, as an UPDATE of the group's columns does: one is deleted
-// and one created, in one transaction.
+// addPlacementGroupChanges makes clients transfer objects between placement groups, like an UPDATE of the placement
+// group's columns. One transaction deletes the old object and creates the new one.
 func (p *plan) changeGroups(r *rand.Rand) {
 	for len(p.Keys) < 2*groupRows {
 		p.Keys = append(p.Keys, keyPlan{Static: r.IntN(2) == 0})
@@ -224,7 +226,7 @@ func (p *plan) transaction(r *rand.Rand, moves bool) transactionPlan {
 	for _, k := range r.Perm(len(p.Keys))[:min(n, len(p.Keys))] {
 		t.Ops = append(t.Ops, p.op(r, t.Way, k))
 		if t.Way == waySession && r.IntN(3) == 0 {
-			t.Ops = append(t.Ops, p.op(r, t.Way, k)) // the same again
+			t.Ops = append(t.Ops, p.op(r, t.Way, k)) // a second operation on the same key
 		}
 	}
 	return t
@@ -278,12 +280,12 @@ func (p *plan) faults(r *rand.Rand) {
 	}
 }
 
-// String tells the plan in a few lines.
+// String returns a multi-line description of the plan.
 func (p *plan) String() string {
-	s := fmt.Sprintf("seed %d: %d partitions, %d nodes, loss %v, twice %v, slow %v, stumble %v, checkpoints %v, group %d\n",
+	s := fmt.Sprintf("seed %d: %d partitions, %d nodes, loss %v, duplication %v, slow %v, coordinator crash %v, checkpoints %v, group %d\n",
 		p.Seed, p.Partitions, p.Nodes, p.Loss, p.Twice, p.Slow, p.Stumble, p.Checkpoints, p.Group)
 	for k, key := range p.Keys {
-		s += fmt.Sprintf("  object %d: static %v, lasting %v\n", k, key.Static, key.Lasting)
+		s += fmt.Sprintf("  object %d: static %v, permanent %v\n", k, key.Static, key.Lasting)
 	}
 	for c := range p.Clients {
 		if len(p.Clients[c].Transactions) == 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// watch recovers transactions that are prepared for too long, finishes those that nobody
-// has forget, and has indexes built, while the replica leads.
+// runPartitionMaintenance runs for as long as the replica leads. It recovers transactions that have been prepared
+// for too long, finishes committed transactions that were never forgotten, and builds indexes.
 func watch(t *task, r *replica) {
 	term := r.g.term
 	type firstSeen struct {
@@ -66,13 +66,13 @@ func transactionsOf(r *replica) []state.TransactionInfo {
 	return list
 }
 
-// recoverOne ends one transaction.
+// recoverOne drives one transaction to completion in place of its coordinator.
 func recoverOne(t *task, r *replica, info *state.TransactionInfo) {
 	n := r.node
 	t.w.tally["recoveries"]++
 	t.w.say("%s: recovers %s, which is %s", r, info.ID, info.State)
-	// Leaders ask the coordinator before they have others forget; the state machine has a
-	// rule of its own for those who do not.
+	// A real leader checks with the coordinator before it lets participants forget a transaction. Sometimes skip
+	// that check, to exercise the state machine's own safeguard.
 	careless := t.rng.IntN(2) == 0
 	x := &running{n: n, id: info.ID, forget: func(s *task) bool {
 		if careless {
@@ -91,7 +91,8 @@ func recoverOne(t *task, r *replica, info *state.TransactionInfo) {
 	}
 }
 
-// lives asks a transaction's node. known is false where it does not answer: it may live.
+// coordinatorAlive asks the node that started a transaction whether it is still coordinating it. known is false if
+// the node does not respond, in which case the coordinator may still be alive.
 func (n *node) lives(t *task, id object.TransactionID) (alive, known bool) {
 	for _, owner := range t.w.nodes {
 		if owner.name != id.Node {

@@ -15,13 +15,13 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// outcome is what came of a run.
+// runResult is the result of one simulation run.
 type outcome struct {
-	err    error          // nil: everything was as it should be
-	counts map[string]int // of what happened, by kind
+	err    error          // nil if all checks passed
+	counts map[string]int // number of events of each kind
 }
 
-// simulate carries out a plan. The trace goes to out, unless that is nil.
+// simulate runs a plan. It writes the trace to out, unless out is nil.
 func simulate(p *plan, store *storage.Store, out io.Writer) outcome {
 	return newWorld(p, store).simulate(out)
 }
@@ -40,7 +40,7 @@ func (w *world) simulate(out io.Writer) outcome {
 	return outcome{err: w.failure, counts: w.counts()}
 }
 
-// close lets go of what the run has used.
+// close kills all tasks and releases the run's pinned states and stored data.
 func (w *world) close() {
 	for _, t := range w.tasks {
 		t.kill()
@@ -58,7 +58,7 @@ func (w *world) close() {
 	}
 }
 
-// begin starts clients, what leaders do, and faults.
+// begin starts the leaders' background tasks and the clients, and schedules the faults.
 func (w *world) begin() {
 	for _, g := range w.groups {
 		w.lead(g.leader)
@@ -80,7 +80,7 @@ func (w *world) begin() {
 	}
 }
 
-// lead starts what a leader does beside serving calls.
+// startLeaderTasks starts the background task of a new leader.
 func (w *world) lead(r *replica) {
 	name := fmt.Sprintf("leads %s in term %d", r.g, r.g.term)
 	if r.g.id == object.OracleGroup {
@@ -120,26 +120,25 @@ func (w *world) inject(f *fault, draw func(int) int) {
 	}
 }
 
-// quiesce ends all faults and lets everything come to its end: moves, recoveries, the
-// replicas that lag.
+// quiesce ends all faults and runs until moves and recoveries have finished and all replicas have caught up.
 func (w *world) quiesce() {
 	if w.failure != nil {
 		return
 	}
 	w.quiet = true
-	w.say("the clients have ended, and so have the faults")
+	w.say("all clients have finished; faults are disabled")
 	for _, n := range w.nodes {
 		n.restart()
 	}
 	w.calm()
-	// What is left of releases goes with the floor.
+	// Raising the version floor removes the state that releases left behind.
 	if w.failure == nil {
 		w.oracleGroup().leader.propose(oracle.RaiseFloorEntry(), func(any, error) {})
 		w.calm()
 	}
 }
 
-// calm runs until nothing happens any more.
+// runUntilIdle runs the simulation until the cluster is idle and has made no progress for a while.
 func (w *world) calm() {
 	calm := w.now
 	last := w.fingerprint()
@@ -154,7 +153,7 @@ func (w *world) calm() {
 	})
 }
 
-// fingerprint changes with every entry that is logged or applied.
+// progress returns a value that changes whenever an entry is logged or applied.
 func (w *world) fingerprint() [2]int {
 	f := [2]int{}
 	for _, g := range w.groups {
@@ -166,7 +165,8 @@ func (w *world) fingerprint() [2]int {
 	return f
 }
 
-// idle reports whether nothing is left to be done.
+// idle reports whether every Raft group has a leader and has applied all proposals, and the oracle has no pending
+// work.
 func (w *world) idle() bool {
 	for _, g := range w.groups {
 		if g.leader == nil || !g.leader.ready || len(g.waiting)+len(g.flight)+len(g.gathering) > 0 {
@@ -182,7 +182,7 @@ func (w *world) idle() bool {
 	return len(work.Batches) == 0 && len(work.Settling) == 0
 }
 
-// check holds what the clients have seen, and what is left, against what must be.
+// check verifies the final state and the clients' history.
 func (w *world) check() {
 	w.checkReplicas()
 	w.checkLocks()
@@ -191,8 +191,8 @@ func (w *world) check() {
 	if w.failure != nil {
 		return
 	}
-	// All that is there in the end is what a last client reads.
-	last := &record{client: len(w.plan.Clients), invoke: w.now + 1, complete: w.now + 2, outcome: checker.Committed, note: "what is there in the end"}
+	// Record the final state as a read by one more client.
+	last := &record{client: len(w.plan.Clients), invoke: w.now + 1, complete: w.now + 2, outcome: checker.Committed, note: "final state"}
 	for k, list := range final {
 		last.ops = append(last.ops, recordedOp{do: doRead, key: k, known: true, there: list != nil, list: list})
 	}
@@ -216,7 +216,7 @@ func (w *world) check() {
 	}
 }
 
-// checkReplicas: replicas that have applied the same hold the same bytes (invariant 5).
+// checkReplicas checks that replicas that have applied the same log hold the same bytes (invariant 5).
 func (w *world) checkReplicas() {
 	for _, g := range w.groups {
 		a, b := g.replicas[0].content(), g.replicas[1].content()
@@ -245,7 +245,7 @@ func orNone(v string, found bool) string {
 	return fmt.Sprintf("%q", v)
 }
 
-// checkLocks: nothing is locked, waits, or is prepared for ever, and indexes agree with their objects.
+// checkLocks checks that no transaction, lock or outgoing move remains, and that indexes match their objects.
 func (w *world) checkLocks() {
 	for _, g := range w.groups[1:] {
 		for _, r := range g.replicas {
@@ -266,8 +266,8 @@ func (w *world) checkLocks() {
 	}
 }
 
-// checkCopies: of each object there is one copy, or none (invariant 1). It returns what
-// is there.
+// checkSingleCopy checks that each object exists in at most one partition (invariant 1). It returns the final list
+// of each object, indexed by key.
 func (w *world) checkCopies() [][]int64 {
 	final := make([][]int64, len(w.keys))
 	where := make([]object.PartitionID, len(w.keys))
@@ -280,7 +280,7 @@ func (w *world) checkCopies() [][]int64 {
 			}
 			chunk, err := whole(query)
 			if err != nil || chunk.Refusal != nil || chunk.Err != nil {
-				w.fail("the last scan of %s: %v %+v", g, err, chunk)
+				w.fail("final scan of %s failed: %v %+v", g, err, chunk)
 				return final
 			}
 			for _, row := range chunk.Rows {
@@ -295,7 +295,7 @@ func (w *world) checkCopies() [][]int64 {
 	return final
 }
 
-// scan reads a whole table.
+// scan returns a command that reads a whole table.
 func (w *world) scan(static bool) *command.Read {
 	table := w.tables.directory
 	if static {
@@ -307,12 +307,12 @@ func (w *world) scan(static bool) *command.Read {
 	}
 }
 
-// spans are all keys of a table.
+// spans returns the key span that covers a whole table.
 func (w *world) spans(table *catalog.Table) []command.Span {
 	return []command.Span{{Start: object.NewID(table.ID, nil), End: object.NewID(table.ID+1, nil)}}
 }
 
-// counts tells what happened, for whoever wants to know whether the runs are worth it.
+// counts returns the number of events of each kind, which shows how much the runs exercise.
 func (w *world) counts() map[string]int {
 	counts := w.tally
 	for _, r := range w.records {

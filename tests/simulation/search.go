@@ -11,17 +11,17 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// stores gives runs a store in memory. Several use one, in spaces of their own, because
-// to open one costs as much as a run. It belongs to one goroutine.
+// storeCache provides an in-memory store for runs. Opening a store costs as much as a run, so consecutive runs
+// share one store and use separate spaces in it. It is not safe for concurrent use.
 type stores struct {
 	store *storage.Store
 	runs  int
 }
 
-// runsOfStore bounds the runs that share a store.
+// runsPerStore is the maximum number of runs that share a store.
 const runsOfStore = 200
 
-// simulate carries out a plan.
+// simulate runs a plan on the cached store.
 func (s *stores) simulate(p *plan, out io.Writer) outcome {
 	store, err := s.open()
 	if err != nil {
@@ -53,22 +53,22 @@ func (s *stores) close() {
 	}
 }
 
-// search runs seeds until one of its bounds is reached.
+// seedSearch runs consecutive seeds until it reaches one of its limits.
 type search struct {
 	first  uint64
-	count  int       // of seeds; 0: no bound
-	until  time.Time // zero: no bound
-	most   int       // failures
+	count  int       // number of seeds; 0 means no limit
+	until  time.Time // zero means no deadline
+	most   int       // stop after this many failures
 	report func(p *plan, err error)
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	next   int
 	done   int
 	failed int
 	counts map[string]int
 }
 
-// take returns the next seed.
+// take returns the next seed. more is false once a limit is reached.
 func (s *search) take() (seed uint64, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,8 +79,7 @@ func (s *search) take() (seed uint64, more bool) {
 	return s.first + uint64(s.next-1), true
 }
 
-// run runs the seeds, several at a time: each run is by itself, and depends on nothing but
-// its plan.
+// run runs the seeds concurrently. Each run is independent and depends only on its plan.
 func (s *search) run(parallel int) {
 	s.counts = make(map[string]int)
 	var all sync.WaitGroup

@@ -10,15 +10,15 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// maxTried bounds the search for a serial order.
+// maxTried limits the number of steps in the search for a serial order.
 const maxTried = 200_000
 
-// serial looks for an order of all transactions, one that real time allows, in which
-// each saw what it saw (the algorithm of J. Wing and C. Gong, with G. Lowe's memory of
-// what was tried). decided is false where the search took too long.
+// findSerialOrder searches for an order of all transactions that is consistent with real time and explains every
+// observed result. It uses the algorithm of J. Wing and C. Gong with G. Lowe's memoization. decided is false if the
+// search reached its limit.
 //
-// A transaction whose outcome is unknown may have taken effect at any time since it was
-// invoked, or not at all, which is the same as after everything else.
+// A transaction with an unknown outcome may have taken effect at any time after its invocation. It may also never
+// have taken effect, which is equivalent to ordering it last.
 func serial(records []*record, start database) (found, decided bool, longest []*record) {
 	var list []*record
 	for _, r := range records {
@@ -45,7 +45,8 @@ func (s *serialSearch) search(d database, known int) bool {
 	if s.budget++; s.budget >= maxTried {
 		return false
 	}
-	// What completes first of those that are left bounds what may come next.
+	// The next transaction must have been invoked before the earliest completion among the remaining committed
+	// transactions.
 	bound, left := micros(math.MaxInt64), false
 	for i, r := range s.records {
 		if !s.used[i] && r.outcome == checker.Committed {
@@ -100,7 +101,8 @@ func (s *serialSearch) key(d database) string {
 	return b.String()
 }
 
-// explainSerial says how far the search has come.
+// explainSerial describes the longest valid order that the search found, and the transactions that could not follow
+// it.
 func explainSerial(records, longest []*record) string {
 	var b strings.Builder
 	b.WriteString("no serial order explains what the clients saw. The longest that was found:\n")

@@ -11,15 +11,15 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// Times of the simulated nodes.
+// Timeouts of the simulated nodes.
 const (
-	attemptFor   = 12 * millisecond  // a call that takes longer is made again
-	parkedFor    = 6 * millisecond   // what waits at a leader for an arrival
-	patience     = 300 * millisecond // of a client for one command
-	recoverAfter = 25 * millisecond  // of a transaction that is prepared
+	attemptFor   = 12 * millisecond  // a call that takes longer is retried
+	parkedFor    = 6 * millisecond   // how long a leader waits for a moving object to arrive
+	patience     = 300 * millisecond // how long a client retries one command
+	recoverAfter = 25 * millisecond  // age at which a prepared transaction is recovered
 )
 
-// replicaOf returns the node's replica of a group; nil where it has none.
+// replicaOf returns the node's replica of a Raft group, or nil if it has none.
 func (n *node) replicaOf(g *group) *replica {
 	for _, r := range g.replicas {
 		if r.node == n {
@@ -29,14 +29,14 @@ func (n *node) replicaOf(g *group) *replica {
 	return nil
 }
 
-// refusedCall reports whether an error says that the call had no effect.
+// hadNoEffect reports whether err guarantees that the call had no effect.
 func refusedCall(err error) bool {
 	var n *notLeader
 	return errors.As(err, &n) || errors.Is(err, errUnreachable)
 }
 
-// ask calls the leader of a group, wherever it is, until there is an answer. unknown
-// says that an attempt may have had an effect.
+// callLeader finds and calls the leader of a Raft group, retrying until it gets a response or limit has passed.
+// unknown is true if a failed attempt may have had an effect.
 func ask[T any](t *task, n *node, g *group, what string, limit micros, serve func(s *task, r *replica, unknown bool) (T, error)) (answer T, unknown bool, err error) {
 	l := n.lane(object.PartitionID(g.id))
 	deadline := t.w.now + limit
@@ -73,20 +73,19 @@ func ask[T any](t *task, n *node, g *group, what string, limit micros, serve fun
 	}
 }
 
-// unanswered is the error of a command that got no answer.
+// noResponseError reports that a command got no response. unknown is true if the command may have taken effect.
 type unanswered struct{ unknown bool }
 
 func (e *unanswered) Error() string {
 	return "no answer" + map[bool]string{true: ", and it may have taken effect", false: ""}[e.unknown]
 }
 
-// send has a partition execute a command, at most once, however often it is sent.
+// send sends a command to a partition. The command is executed at most once, however often it is retried.
 func (n *node) send(t *task, p object.PartitionID, body command.Body) (any, error) {
 	return n.sendWithin(t, p, body, 0)
 }
 
-// sendWithin is send that takes the command out of the queue after some time, unless
-// that is 0.
+// sendWithin is like send, but cancels the command if it is still queued after limit. A limit of 0 means no limit.
 func (n *node) sendWithin(t *task, p object.PartitionID, body command.Body, limit micros) (any, error) {
 	encoded, sequence := n.command(p, body)
 	lane := n.lane(p)
@@ -114,7 +113,7 @@ func (n *node) sendWithin(t *task, p object.PartitionID, body command.Body, limi
 	return outcome, nil
 }
 
-// execute is what a leader does with a command.
+// execute handles a command on the leader. It proposes the command and waits for the outcome.
 func execute(t *task, r *replica, encoded []byte, body command.Body, conclusive bool) (any, error) {
 	if r.g.leader != r {
 		return nil, r.hint()
@@ -136,8 +135,8 @@ func execute(t *task, r *replica, encoded []byte, body command.Body, conclusive 
 	return answer.wait(t, 1000*millisecond)
 }
 
-// park waits while objects of a write are on their way. It reports whether they still
-// are.
+// waitForArrivals waits up to arrivalTimeout for the objects of a write to finish moving to this partition. It
+// reports whether any are still missing.
 func park(t *task, r *replica, w *command.Write) (bool, error) {
 	m := r.machine.(*state.Machine)
 	deadline := t.w.now + parkedFor
@@ -154,7 +153,7 @@ func park(t *task, r *replica, w *command.Write) (bool, error) {
 	}
 }
 
-// read has a partition's leader answer a read.
+// read reads from a partition, through the node's own follower if possible and otherwise through the leader.
 func (n *node) read(t *task, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
 	t.w.number++
 	what := fmt.Sprintf("read %d", t.w.number)
@@ -172,8 +171,9 @@ func (n *node) read(t *task, p object.PartitionID, q *command.Read) (*command.Ch
 	return chunk, err
 }
 
-// follow reads the node's own replica, now and then, if it follows and has applied exactly
-// what the leader says that it has; nil where it does not, or has to wait.
+// followerRead sometimes serves a read from the node's own follower. The follower must have applied exactly the
+// index that the leader reports. It returns nil if the read must go to the leader, including when an object has not
+// arrived yet.
 func (n *node) follow(t *task, p object.PartitionID, q *command.Read) *command.Chunk {
 	own := n.replicaOf(t.w.partition(p))
 	if own == nil || own.g.leader == own || t.rng.IntN(2) == 0 {
@@ -199,7 +199,8 @@ func (n *node) follow(t *task, p object.PartitionID, q *command.Read) *command.C
 	return chunk
 }
 
-// readAt answers a read, when nothing of it is on its way any more.
+// readAt serves a read on the leader. It waits up to arrivalTimeout for objects that are still moving to the
+// partition.
 func readAt(t *task, r *replica, q *command.Read) (*command.Chunk, error) {
 	deadline := t.w.now + parkedFor
 	for {
@@ -210,7 +211,7 @@ func readAt(t *task, r *replica, q *command.Read) (*command.Chunk, error) {
 			return nil, err
 		}
 		if t.rng.IntN(4) == 0 {
-			t.sleep(between(t.rng, 10, 500)) // what is applied now is not seen
+			t.sleep(between(t.rng, 10, 500)) // the query must not see entries applied during this sleep
 		}
 		chunk, err := whole(query)
 		if err != nil || !awaited(chunk.Refusal) || t.w.now >= deadline {
@@ -222,7 +223,7 @@ func readAt(t *task, r *replica, q *command.Read) (*command.Chunk, error) {
 
 func awaited(r *command.Refusal) bool { return r != nil && r.Reason == command.Awaited }
 
-// whole reads all chunks of a query.
+// readAllChunks runs a query to completion and merges its chunks.
 func whole(query *reads.Query) (*command.Chunk, error) {
 	defer query.Close()
 	all := &command.Chunk{}

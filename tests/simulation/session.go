@@ -8,17 +8,17 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// session is a transaction of several statements: what it has read is checked, and what
-// it writes is kept until COMMIT, which does both in one command.
+// session is a multi-statement transaction. It tracks its read set and buffers its writes. COMMIT validates the
+// reads and applies the writes in one command.
 type session struct {
 	c       *client
 	refs    []*ref
-	seen    map[int]object.Revision // of what was read; 0: it was not there
+	seen    map[int]object.Revision // revision of each key read; 0 if the object did not exist
 	readIn  map[int]object.PartitionID
-	since   map[object.PartitionID]uint64 // an entry before all that was read there
+	since   map[object.PartitionID]uint64 // per partition, a log index no later than any of the reads
 	own     map[int]*command.Overlaid
 	ranges  map[object.PartitionID][]command.Range
-	static  bool // the table of ranges
+	static  bool // ranges belong to the table with static placement
 	written bool
 }
 
@@ -33,7 +33,7 @@ func (s *session) ref(k int) *ref {
 	return r
 }
 
-// session carries the transaction out.
+// session runs a multi-statement transaction.
 func (c *client) session(t *task, plan *transactionPlan) error {
 	s := &session{
 		c: c, seen: make(map[int]object.Revision), own: make(map[int]*command.Overlaid),
@@ -51,7 +51,8 @@ func (c *client) session(t *task, plan *transactionPlan) error {
 	if err == nil || errors.As(err, &u) && u.unknown || errors.Is(err, errResultLost) {
 		return err
 	}
-	// What was read, and not written before, was of one state.
+	// The transaction had no effect, but its reads must still be consistent. Keep those that did not follow one of
+	// its own writes.
 	t.w.say("client %d rolls back: %v", c.n, err)
 	var reads []recordedOp
 	wrote := make(map[int]bool)
@@ -91,8 +92,8 @@ func (s *session) statements(t *task, plan *transactionPlan) error {
 	return nil
 }
 
-// view is what a statement about one object sees, and checks: what was read before in
-// the same partition.
+// view returns the View for a statement on one object. It holds the session's own write of the object, and the
+// earlier reads in the same partition for validation.
 func (s *session) view(t *task, r *ref) command.View {
 	v := command.View{Track: true}
 	if o := s.own[r.key]; o != nil {
@@ -102,7 +103,8 @@ func (s *session) view(t *task, r *ref) command.View {
 	return v
 }
 
-// checks is what was read in a partition, as far as it lies there still.
+// checks returns the session's reads that partition p must validate, or nil if there are none. It includes the
+// selected objects that are currently believed to be in p.
 func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool, ranges bool) *command.Part {
 	part := &command.Part{}
 	if ranges && len(s.ranges[p]) > 0 {
@@ -132,7 +134,7 @@ func addTable(w *world, part *command.Part, static bool) {
 	}
 }
 
-// statement carries out one statement about one object, which gets a value.
+// statement runs one operation on one object. value is the value to write, if any.
 func (s *session) statement(t *task, plan *transactionPlan, op opPlan, value int64) error {
 	c, r := s.c, s.ref(op.Key)
 	for range maxRounds {
@@ -154,7 +156,7 @@ func (s *session) statement(t *task, plan *transactionPlan, op opPlan, value int
 		if again {
 			continue
 		}
-		// What was read before must not have changed when this was read.
+		// The earlier reads must still have been valid at the time of this read.
 		if !before {
 			if err := s.validate(t, r); err != nil {
 				return err
@@ -166,7 +168,8 @@ func (s *session) statement(t *task, plan *transactionPlan, op opPlan, value int
 	return errGivenUp
 }
 
-// saw notes the revision that an object was found with, in a state that has an entry of the log.
+// recordRead records the revision of an object that was read at the given log index. It returns errConflict if the
+// session saw a different revision before.
 func (s *session) saw(r *ref, revision object.Revision, entry uint64) error {
 	have, before := s.seen[r.key]
 	if before && have != revision {
@@ -182,7 +185,8 @@ func (s *session) saw(r *ref, revision object.Revision, entry uint64) error {
 	return nil
 }
 
-// told holds that a partition tells of each object that has changed since it was read there.
+// checkChangesReported checks that a partition that found a conflict on an object also lists that object among the
+// changes since the session's reads.
 func (s *session) told(w *world, p object.PartitionID, out *command.Validation) {
 	if out.Conflict == nil || s.since[p] == 0 || out.Changes.All || out.Changes.Index == 0 {
 		return
@@ -190,7 +194,7 @@ func (s *session) told(w *world, p object.PartitionID, out *command.Validation) 
 	for _, r := range s.refs {
 		id := w.id(r.key)
 		if id == out.Conflict.ID && s.readIn[r.key] == p && !slices.Contains(out.Changes.Objects, id) && !slices.Contains(out.Changes.Objects, object.NewID(id.Table(), nil)) {
-			w.fail("p%d does not tell that key %d has changed since entry %d, only %d others", p, r.key, s.since[p], len(out.Changes.Objects))
+			w.fail("p%d did not report that key %d changed since entry %d, only %d other changes", p, r.key, s.since[p], len(out.Changes.Objects))
 		}
 	}
 }
@@ -220,11 +224,11 @@ func (s *session) read(t *task, r *ref) (o recordedOp, again bool, err error) {
 			return o, true, ignore(err)
 		}
 		if r.nowhere {
-			return o, true, nil // it is to be locked somewhere
+			return o, true, nil // retry, so that the object gets a location at which it can be locked
 		}
 	}
 	if len(chunk.Revisions) != 1 {
-		w.fail("a tracked read has told %d revisions of one object", len(chunk.Revisions))
+		w.fail("a tracked read of one object returned %d revisions", len(chunk.Revisions))
 		return o, false, errConflict
 	}
 	for _, row := range chunk.Rows {
@@ -241,7 +245,7 @@ func ignore(err error) error {
 	return nil
 }
 
-// refused takes a refusal, which may be about what was read before.
+// handleRejection handles a rejection, which may concern r or an object that was read earlier.
 func (s *session) refused(t *task, r *ref, refusal *command.Refusal) (again bool, err error) {
 	return s.c.refused(t, append([]*ref{r}, s.refs...), refusal)
 }
@@ -269,7 +273,7 @@ func (s *session) write(t *task, r *ref, op opPlan, value int64) (o recordedOp, 
 		}
 	}
 	if len(e.Effects) != 1 || e.Effects[0].ID != w.id(r.key) {
-		w.fail("evaluate has told %d effects of one object: %s", len(e.Effects), describePart(w, &command.Part{Effects: e.Effects}))
+		w.fail("evaluate returned %d effects for one object: %s", len(e.Effects), describePart(w, &command.Part{Effects: e.Effects}))
 		return o, false, errConflict
 	}
 	effect := &e.Effects[0]
@@ -286,14 +290,15 @@ func (s *session) write(t *task, r *ref, op opPlan, value int64) (o recordedOp, 
 		s.written = true
 	}
 	if o.there != (effect.Kind != command.EffectNone) {
-		w.fail("evaluate tells of %d affected, and of the effect %d", e.Result.Affected, effect.Kind)
+		w.fail("evaluate returned %d affected rows but effect kind %d", e.Result.Affected, effect.Kind)
 	}
 	return o, false, nil
 }
 
-// validate compares what was read before in other partitions than the one that was read
-// just now, which has compared its own with that. What did not exist may have come and gone
-// between; where there is some of that, what was read just now is compared after it.
+// validate validates the earlier reads in all partitions except that of the last read, which validated its own as
+// part of the read. An object that was absent may have been created and deleted again in between. If the other
+// partitions have such reads or range reads, the partition of the last read is therefore validated again
+// afterwards.
 func (s *session) validate(t *task, last *ref) error {
 	read := last.part
 	if err := s.compare(t, func(p object.PartitionID) bool { return p != read }); err != nil {
@@ -313,9 +318,9 @@ func (s *session) validate(t *task, last *ref) error {
 	return s.compare(t, func(p object.PartitionID) bool { return p == last.part })
 }
 
-// compare has partitions compare what was read in them.
+// validateIn validates the session's reads in the partitions that wanted selects.
 func (s *session) compare(t *task, wanted func(object.PartitionID) bool) error {
-	meant := make(map[int]bool) // also where they move meanwhile
+	meant := make(map[int]bool) // chosen up front, so that objects that move are still validated
 	for _, r := range s.refs {
 		meant[r.key] = wanted(r.part)
 	}
@@ -361,7 +366,7 @@ func (s *session) compare(t *task, wanted func(object.PartitionID) bool) error {
 	return errGivenUp
 }
 
-// scan reads a whole table.
+// scan reads the whole table of key k and adds it to the read set.
 func (s *session) scan(t *task, k int) error {
 	for range maxRounds {
 		found, prints, err := s.c.scanAll(t, k, true)
@@ -382,7 +387,7 @@ func (s *session) scan(t *task, k int) error {
 	return errGivenUp
 }
 
-// commit checks what was read and writes what was written, in one command.
+// commit validates the read set and applies the buffered writes atomically.
 func (s *session) commit(t *task, plan *transactionPlan) error {
 	for range maxRounds {
 		if err := s.c.locateAll(t, s.refs, plan); err != nil {
@@ -418,7 +423,7 @@ func (s *session) commit(t *task, plan *transactionPlan) error {
 	return errGivenUp
 }
 
-// part is what the transaction means in one partition.
+// part returns the transaction's reads and writes in one partition.
 func (s *session) part(w *world, p object.PartitionID, refs []*ref) command.Part {
 	part := command.Part{Ranges: s.ranges[p]}
 	if len(part.Ranges) > 0 {

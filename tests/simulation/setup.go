@@ -14,8 +14,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// tables are the two that objects live in: (id integer primary key, v text), a list of
-// numbers. Where rows live in groups there is a third column, and the key begins with it.
+// tables holds the two tables of the simulation, one with directory placement and one with static placement. Both
+// have the columns (id integer primary key, v text), and v holds a list of numbers. With placement groups, a third
+// column is the first column of the primary key.
 type tables struct {
 	directory, static *catalog.Table
 	slots             []object.Location
@@ -28,7 +29,7 @@ func (w *world) table(k int) *catalog.Table {
 	return w.tables.directory
 }
 
-// id is the object of a key.
+// id returns the object ID for key k.
 func (w *world) id(k int) object.ID {
 	var key []byte
 	if w.plan.Group > 0 {
@@ -37,7 +38,7 @@ func (w *world) id(k int) object.ID {
 	return object.NewID(w.table(k).ID, appendInt(key, k))
 }
 
-// groupRows is how many keys a group has.
+// placementGroupRows is the number of keys in a placement group.
 const groupRows = 4
 
 func appendInt(key []byte, n int) []byte {
@@ -48,15 +49,15 @@ func appendInt(key []byte, n int) []byte {
 	return key
 }
 
-// entry is the id by which the directory knows where the object of a key lives.
+// directoryID returns the ID under which the directory stores the location of key k.
 func (w *world) entry(k int) object.ID { return w.table(k).DirectoryID(w.id(k)) }
 
-// keyOf is the key of an object.
+// keyOf returns the key for an object ID.
 func (w *world) keyOf(id object.ID) int {
 	types := w.tables.static.KeyTypes()
 	list, err := datum.DecodeKey([]byte(id.Key()), types)
 	if err != nil || len(list) != len(types) {
-		w.fail("an object id that nobody has made: %x", string(id))
+		w.fail("unknown object ID %x", string(id))
 		return 0
 	}
 	return int(list[len(list)-1].Int())
@@ -70,7 +71,7 @@ func (w *world) row(k int, list string) []byte {
 	return datum.AppendRow(nil, values)
 }
 
-// programs are what statements compute.
+// programs holds the encoded pushed-down expressions that the statements use.
 var programs = struct{ read, append, returning []byte }{
 	read: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnID, columnV}, KeyOrder: true}),
 	append: command.EncodeProgram(&command.Program{
@@ -93,11 +94,10 @@ func operator(op string, left, right expr.Expr) expr.Expr {
 	return e
 }
 
-// spaces numbers the spaces of all runs of the process, which share stores.
+// spaces allocates storage space IDs that are unique within the process, because runs share stores.
 var spaces atomic.Uint32
 
-// newWorld sets a cluster up: its partitions, tables, and the objects that are there
-// from the beginning.
+// newWorld sets up a cluster with its partitions, tables and permanent objects.
 func newWorld(p *plan, store *storage.Store) *world {
 	w := &world{plan: p, store: store, keys: p.Keys, tally: make(map[string]int)}
 	for n := range p.Nodes {
@@ -118,7 +118,7 @@ func newWorld(p *plan, store *storage.Store) *world {
 	return w
 }
 
-// addGroup makes a group of two replicas.
+// addRaftGroup adds a Raft group with two replicas.
 func (w *world) addGroup(id object.GroupID) {
 	g := &group{w: w, id: id, rng: w.random(fmt.Sprintf("group %d", id)), term: 1}
 	g.machine = func(r *replica) stateMachine {
@@ -142,7 +142,7 @@ func (w *world) addGroup(id object.GroupID) {
 	w.groups = append(w.groups, g)
 }
 
-// do applies a command on all replicas at once, before time begins.
+// applyNow applies a command on all replicas immediately. It is used for setup, before simulated time starts.
 func (g *group) do(encoded []byte) any {
 	var outcome any
 	g.flight = []*proposal{{command: encoded, reply: func(v any, err error) { outcome = v }}}
@@ -162,14 +162,14 @@ func (w *world) oracleGroup() *group { return w.groups[0] }
 
 func (w *world) partition(p object.PartitionID) *group { return w.groups[p] }
 
-// command applies a command on a partition, before time begins.
+// command applies a command on a partition during setup.
 func (w *world) command(p object.PartitionID, body command.Body) any {
 	encoded, sequence := w.nodes[0].command(p, body)
 	w.nodes[0].lane(p).end(sequence)
 	return w.partition(p).do(encoded)
 }
 
-// found makes partitions and tables known.
+// bootstrap registers the partitions with the oracle, creates the tables, and installs them in the partitions.
 func (w *world) found() {
 	var partitions []catalog.Partition
 	for _, g := range w.groups[1:] {
@@ -191,7 +191,7 @@ func (w *world) found() {
 		id := oracle.CreatedTable(o.do(oracle.CreateTableEntry(oracle.RequestID{byte(len(name))}, catalog.TableSpec{Table: spec})))
 		t := machine.Snapshot().Tables[id]
 		if t == nil {
-			panic("the oracle has not made a table")
+			panic("the oracle did not create the table")
 		}
 		return t
 	}
@@ -211,12 +211,12 @@ func (w *world) found() {
 	}
 }
 
-// home is where the static rule puts an object.
+// home returns the partition that static placement assigns to key k.
 func (w *world) home(k int) object.PartitionID {
 	return w.tables.slots[w.table(k).Slot(w.id(k))].Partition
 }
 
-// create makes a lasting object, empty.
+// create creates a permanent object with an empty list.
 func (w *world) create(k int) {
 	id := w.id(k)
 	at := object.Location{Partition: w.home(k)}

@@ -11,10 +11,10 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// holdFor bounds how long a leader shows nothing newer for a snapshot.
+// maxApplyPause limits how long a leader pauses applying entries for a snapshot.
 const holdFor = 8 * millisecond
 
-// snapshot is the state of several partitions at one moment.
+// snapshot is the state of several partitions at a single instant.
 type snapshot struct {
 	n     *node
 	parts map[object.PartitionID]*pinnedPart
@@ -22,7 +22,7 @@ type snapshot struct {
 
 type pinnedPart struct {
 	node     *node
-	run      uint64 // the incarnation of the node that holds it
+	run      uint64 // incarnation of the node when it pinned the state
 	r        *replica
 	term     uint64
 	hold     *hold
@@ -33,7 +33,8 @@ type pinnedPart struct {
 	outgoing []object.LocationVersion
 }
 
-// snapshot pins partitions, and those that these need, at one moment.
+// snapshot pins the given partitions at a single instant. It also pins any partitions that share a prepared
+// transaction or a move with them.
 func (n *node) snapshot(t *task, parts []object.PartitionID) (*snapshot, error) {
 	wanted := slices.Compact(slices.Sorted(slices.Values(parts)))
 	for range 40 {
@@ -53,8 +54,8 @@ func (n *node) snapshot(t *task, parts []object.PartitionID) (*snapshot, error) 
 	return nil, errGivenUp
 }
 
-// pinAll holds and pins all, and then releases them; nil where there was no moment at
-// which all were what was pinned.
+// pinAll pauses and pins all wanted partitions, and then resumes them. It returns nil if it cannot confirm that all
+// pinned states were current at the same instant.
 func (n *node) pinAll(t *task, wanted []object.PartitionID) *snapshot {
 	t.w.say("%s: pins %v", n, wanted)
 	s := &snapshot{n: n, parts: make(map[object.PartitionID]*pinnedPart)}
@@ -93,7 +94,7 @@ func (n *node) pinAll(t *task, wanted []object.PartitionID) *snapshot {
 	return s
 }
 
-// pin pins the state of a leader.
+// pin pins the leader's state. If held is true, it also pauses applying entries.
 func (r *replica) pin(held bool) (*pinnedPart, error) {
 	part := &pinnedPart{node: r.node, run: r.node.incarnation, r: r, term: r.g.term}
 	take := func() (err error) {
@@ -114,8 +115,7 @@ func (r *replica) pin(held bool) (*pinnedPart, error) {
 	return part, nil
 }
 
-// release ends the hold. It reports whether what was pinned is what could be read until
-// now.
+// release ends the pause. It reports whether the pinned state was still the partition's current state until now.
 func (p *pinnedPart) release() bool {
 	ok := p.lives() && p.r.g.leader == p.r && p.r.g.term == p.term
 	if p.hold != nil {
@@ -131,7 +131,7 @@ func (p *pinnedPart) release() bool {
 	return ok
 }
 
-// lives reports whether the node still has the pinned state.
+// available reports whether the node still has the pinned state, which a crash destroys.
 func (p *pinnedPart) lives() bool { return !p.node.down && p.node.incarnation == p.run }
 
 func (p *pinnedPart) stateOf(id object.TransactionID) command.TransactionState {
@@ -143,8 +143,8 @@ func (p *pinnedPart) stateOf(id object.TransactionID) command.TransactionState {
 	return command.TransactionUnknown
 }
 
-// complete decides which prepared transactions count, and where objects in transit
-// are. more are partitions that have to be pinned too.
+// resolveInFlight decides which prepared transactions the snapshot includes, and in which partition each moving
+// object is visible. It returns any further partitions that must be pinned to decide this.
 func (s *snapshot) complete() (more []object.PartitionID, err error) {
 	for _, p := range s.ids() {
 		part := s.parts[p]
@@ -194,7 +194,7 @@ func (s *snapshot) ids() []object.PartitionID {
 	return ids
 }
 
-// read reads a pinned state; an error says that it is gone.
+// read reads from a partition's pinned state. An error means that the state is no longer available.
 func (s *snapshot) read(t *task, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
 	part := s.parts[p]
 	q.View.Include, q.View.Outgoing = part.include, part.outgoing
@@ -224,7 +224,7 @@ func (s *snapshot) close() {
 	}
 }
 
-// evaluate has a partition compute what a Write would do.
+// evaluate asks a partition to compute the effects of a Write without applying them.
 func (n *node) evaluate(t *task, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	t.w.say("%s evaluates at p%d: %s%s", n, p, describeWrite(t.w, e.Write), describeView(t.w, &e.View))
 	out, _, err := ask(t, n, t.w.partition(p), "evaluate", patience, func(s *task, r *replica, _ bool) (out *command.Evaluation, err error) {
@@ -245,7 +245,7 @@ func (n *node) evaluate(t *task, p object.PartitionID, e *command.Evaluate) (*co
 	return out, err
 }
 
-// validate has a partition compare what was read.
+// validate asks a partition whether earlier reads are still valid.
 func (n *node) validate(t *task, p object.PartitionID, v *command.Validate) (*command.Validation, error) {
 	out, _, err := ask(t, n, t.w.partition(p), "validate", patience, func(s *task, r *replica, _ bool) (out *command.Validation, err error) {
 		err = outside(s, r, func(m *state.Machine) (bool, error) {
@@ -265,7 +265,8 @@ func (n *node) validate(t *task, p object.PartitionID, v *command.Validate) (*co
 	return out, err
 }
 
-// outside computes something of the newest state, again while it is refused as Awaited.
+// retryUntilArrived runs compute on the latest state. It retries for up to arrivalTimeout while compute reports
+// that an object has not arrived yet.
 func outside(t *task, r *replica, compute func(m *state.Machine) (awaited bool, err error)) error {
 	deadline := t.w.now + parkedFor
 	for {

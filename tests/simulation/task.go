@@ -7,25 +7,25 @@ import (
 	"runtime/debug"
 )
 
-// task is code that waits: a coroutine of the world. It runs only when the world
-// resumes it, and gives control back when it waits.
+// task is a coroutine in the simulation. It runs only when the scheduler resumes it, and yields when it waits.
 type task struct {
 	w     *world
 	name  string
-	home  *node // that it runs on; nil: none
+	home  *node // the node that the task runs on, or nil
 	rng   *rand.Rand
 	next  func() (struct{}, bool)
 	stop  func()
 	yield func(struct{}) bool
-	turn  uint64 // counts its waits: who wakes it means one of them
+	turn  uint64 // counts the task's waits, so that stale wakeups can be ignored
 	ended bool
-	calls int // that it has made
+	calls int // number of calls made, used to name child tasks
 }
 
-// errKilled unwinds a task that was ended from outside.
+// errKilled is the panic value that unwinds a killed task.
 var errKilled = errors.New("killed")
 
-// spawn starts a task.
+// spawn starts a task. The name seeds the task's random numbers, so changing it changes the run that a plan
+// produces.
 func (w *world) spawn(name string, body func(t *task)) *task {
 	t := &task{w: w, name: name, rng: w.random(name)}
 	t.next, t.stop = iter.Pull(func(yield func(struct{}) bool) {
@@ -44,7 +44,7 @@ func (w *world) spawn(name string, body func(t *task)) *task {
 	return t
 }
 
-// wake resumes the task if it still waits as it did in that turn.
+// wake resumes the task if it is still in the wait that turn identifies.
 func (t *task) wake(turn uint64) {
 	if t.ended || t.turn != turn {
 		return
@@ -57,7 +57,7 @@ func (t *task) wake(turn uint64) {
 	t.next()
 }
 
-// kill ends the task. It is not called by the task itself.
+// kill terminates the task. A task must not kill itself.
 func (t *task) kill() {
 	if !t.ended {
 		t.ended = true
@@ -66,21 +66,21 @@ func (t *task) kill() {
 	}
 }
 
-// park gives control back until the task is woken.
+// park yields to the scheduler until the task is woken.
 func (t *task) park() {
 	if !t.yield(struct{}{}) {
 		panic(errKilled)
 	}
 }
 
-// sleep waits.
+// sleep waits for d of simulated time.
 func (t *task) sleep(d micros) {
 	turn := t.turn
 	t.w.after(d, func() { t.wake(turn) })
 	t.park()
 }
 
-// future is an answer to come.
+// future is a result that tasks can wait for.
 type future[T any] struct {
 	w       *world
 	done    bool
@@ -96,7 +96,7 @@ type waiter struct {
 
 func newFuture[T any](w *world) *future[T] { return &future[T]{w: w} }
 
-// resolve gives the answer; later ones are ignored.
+// resolve sets the result and wakes the waiters. Later calls are ignored.
 func (f *future[T]) resolve(value T, err error) {
 	if f.done {
 		return
@@ -108,10 +108,10 @@ func (f *future[T]) resolve(value T, err error) {
 	f.waiters = nil
 }
 
-// errTimeout says that an answer did not come in time.
-var errTimeout = errors.New("no answer in time")
+// errTimeout reports that a result did not arrive in time.
+var errTimeout = errors.New("timed out")
 
-// wait returns the answer, or errTimeout.
+// wait returns the result, or errTimeout if it is not set within limit.
 func (f *future[T]) wait(t *task, limit micros) (T, error) {
 	if !f.done {
 		f.waiters = append(f.waiters, waiter{t, t.turn})

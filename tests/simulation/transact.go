@@ -11,12 +11,12 @@ import (
 	"github.com/ssmr/ssmr/partitions/attempt"
 )
 
-// hastyAttempts is how often all participants are asked at once before they are asked
-// one after another.
+// noWaitAttempts is the number of attempts that prepare all participants concurrently without waiting for locks.
+// Later attempts prepare them one after another.
 const hastyAttempts = 2
 
-// transact has parts executed in all partitions or in none, as Client.Transact of
-// package partitions does. An error is an *unanswered one, or errGivenUp.
+// transact executes parts atomically across their partitions, like partitions.Client.Transact. The error is a
+// *noResponseError, errResultLost or errGivenUp.
 func (n *node) transact(t *task, parts []command.Share) ([]*command.Vote, error) {
 	slices.SortFunc(parts, func(a, b command.Share) int { return cmp.Compare(a.Partition, b.Partition) })
 	for attempts := 0; ; attempts++ {
@@ -35,7 +35,7 @@ func (n *node) transact(t *task, parts []command.Share) ([]*command.Vote, error)
 	}
 }
 
-// again reports whether another attempt is worth it.
+// shouldRetry reports whether the votes show a failure that another attempt could overcome.
 func again(votes []*command.Vote) bool {
 	again := false
 	for _, v := range votes {
@@ -53,20 +53,20 @@ func again(votes []*command.Vote) bool {
 	return again || slices.ContainsFunc(votes, func(v *command.Vote) bool { return !v.Yes() })
 }
 
-// running is one attempt under way: it does the steps of an attempt.Attempt.
+// coordinator runs one attempt at two-phase commit by performing the steps of an attempt.Attempt.
 type running struct {
 	n        *node
 	id       object.TransactionID
 	name     string
-	parts    []command.Share // nil: it is recovered
+	parts    []command.Share // nil when recovering another node's transaction
 	a        *attempt.Attempt
 	votes    []*command.Vote
 	decided  *future[attempt.Decision]
 	released *future[bool]
-	// forget is asked before a participant is told to forget; nil: it may.
+	// forget reports whether a participant may forget the transaction. If it is nil, every participant may.
 	forget func(t *task) bool
-	// split has parts sent in two commands; stumble is the chance at each step that the
-	// node crashes.
+	// split sends each participant's part in two commands. crashProbability is the probability that the node
+	// crashes at each step.
 	split   bool
 	stumble float64
 }
@@ -76,7 +76,7 @@ func (n *node) attempt(t *task, parts []command.Share, wait bool) ([]*command.Vo
 		n: n, id: n.transaction(), parts: parts, votes: make([]*command.Vote, len(parts)),
 		split: t.rng.IntN(6) == 0, stumble: t.w.plan.Stumble,
 	}
-	if len(parts) == 1 && (!x.split || len(parts[0].Part.Effects) < 2) { // one entry commits it
+	if len(parts) == 1 && (!x.split || len(parts[0].Part.Effects) < 2) { // commits in a single log entry
 		outcome, err := n.send(t, parts[0].Partition, x.prepare(0, wait))
 		if err != nil {
 			return nil, err
@@ -121,7 +121,7 @@ func (n *node) attempt(t *task, parts []command.Share, wait bool) ([]*command.Vo
 	return x.votes, nil
 }
 
-// prepare makes the command for a participant.
+// prepare builds the Prepare command for participant i.
 func (x *running) prepare(i int, wait bool) *command.Prepare {
 	b := &command.Prepare{Transaction: x.id, Wait: wait, Part: x.parts[i].Part}
 	for j := range x.parts {
@@ -136,7 +136,7 @@ func (x *running) begin(t *task, a *attempt.Attempt) {
 	x.report(t, func(*attempt.Attempt) {})
 }
 
-// report tells the attempt what has happened, and does what follows.
+// report passes an event to the attempt by calling f, and starts the steps that result.
 func (x *running) report(t *task, f func(*attempt.Attempt)) {
 	before := x.a.Decision()
 	f(x.a)
@@ -160,7 +160,7 @@ func (x *running) report(t *task, f func(*attempt.Attempt)) {
 	}
 }
 
-// stumble has a node crash at once, and start again some time later.
+// crashAndRestart crashes a node immediately and restarts it after a random delay.
 func (w *world) stumble(n *node) {
 	rng, incarnation := n.rng, n.incarnation
 	w.after(0, func() {
@@ -188,7 +188,7 @@ func (x *running) perform(t *task, s attempt.Step) {
 			t.sleep(between(t.rng, 500, 5000))
 		}
 	case attempt.Commit, attempt.Abort:
-		t.sleep(t.w.plan.delay(t.rng, 0, 1500)) // it gathers with others
+		t.sleep(t.w.plan.delay(t.rng, 0, 1500)) // simulates batching with other transactions
 		x.n.conclude(t, p, x.id, s.Kind == attempt.Commit)
 		x.report(t, func(a *attempt.Attempt) { a.Concluded(p) })
 	case attempt.Forget:
@@ -200,7 +200,7 @@ func (x *running) perform(t *task, s attempt.Step) {
 	}
 }
 
-// conclude tells a partition what became of a transaction, until it has heard.
+// finalize sends the commit or abort decision to a partition, retrying until the partition has applied it.
 func (n *node) conclude(t *task, p object.PartitionID, id object.TransactionID, commit bool) {
 	for {
 		b := &command.Conclude{Abort: []object.TransactionID{id}}

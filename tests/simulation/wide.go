@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// wide carries out a transaction of several objects.
+// runMultiObject runs a transaction that may use several objects, and records its outcome.
 func (c *client) wide(t *task, plan *transactionPlan) {
 	c.begin(t)
 	var err error
@@ -30,8 +30,7 @@ func (c *client) wide(t *task, plan *transactionPlan) {
 	c.conclude(t, err)
 }
 
-// errRolledBack ends a transaction that took no effect, and all of whose recorded reads
-// were of one state.
+// errRolledBack ends a transaction that had no effect but whose recorded reads must be consistent.
 var errRolledBack = errors.New("rolled back")
 
 func (c *client) conclude(t *task, err error) {
@@ -48,7 +47,8 @@ func (c *client) conclude(t *task, err error) {
 	}
 }
 
-// groups sorts objects by the partition that they are believed to be in.
+// groupByPartition groups objects by their presumed partition. It also returns the partition IDs in ascending
+// order.
 func groups(refs []*ref) (ids []object.PartitionID, of map[object.PartitionID][]*ref) {
 	of = make(map[object.PartitionID][]*ref)
 	for _, r := range refs {
@@ -61,8 +61,8 @@ func groups(refs []*ref) (ids []object.PartitionID, of map[object.PartitionID][]
 	return ids, of
 }
 
-// locateAll finds out where objects live; those that have no location are given one,
-// so that there is somebody who can say that they do not exist.
+// locateAll determines the locations of objects. It assigns a location to each object that has none, so that some
+// partition can confirm that the object does not exist.
 func (c *client) locateAll(t *task, refs []*ref, plan *transactionPlan) error {
 	for _, r := range refs {
 		before := *r
@@ -70,8 +70,9 @@ func (c *client) locateAll(t *task, refs []*ref, plan *transactionPlan) error {
 			return errGivenUp
 		}
 		if before.doubt && before.part == r.part && before.version == r.version {
-			// The partition knows nothing of it any more, and so does not say that it does
-			// not exist: it is released and assigned anew, or on its way.
+			// The oracle confirmed a location that the partition rejected. Either the object is still moving there,
+			// or the partition has forgotten it and cannot confirm its absence. In the second case the location
+			// must be released and assigned again.
 			if r.tries++; r.tries > 2 && r.from == fromOracle {
 				t.calls++
 				_, _ = c.node.askOracle(t, "release "+name(t.w, t.w.id(r.key)), releaseEntry(t.w.entry(r.key)))
@@ -93,15 +94,15 @@ func (c *client) locateAll(t *task, refs []*ref, plan *transactionPlan) error {
 	return nil
 }
 
-// unsure is a target of a transaction: where its location may be old, the partition is not
-// to take the object for absent.
+// transactionTarget returns the object's target for use in a transaction. A cached location is marked as possibly
+// stale, so that the partition does not treat a missing object as absent.
 func (r *ref) unsure(w *world) command.Target {
 	target := r.target(w)
 	target.Unsure = r.from == fromCache
 	return target
 }
 
-// writes is one statement that writes several objects.
+// writes runs one statement that writes several objects.
 func (c *client) writes(t *task, plan *transactionPlan) error {
 	rec := c.rec
 	refs := make([]*ref, len(plan.Ops))
@@ -163,8 +164,8 @@ func (c *client) writes(t *task, plan *transactionPlan) error {
 	return errGivenUp
 }
 
-// judge looks at votes: again says that the transaction is to be made again, with what was
-// learnt.
+// handleVotes processes the participants' votes and updates the locations from any redirects. again is true if the
+// transaction must be retried.
 func (c *client) judge(t *task, parts []command.Share, of map[object.PartitionID][]*ref, votes []*command.Vote) (again bool, err error) {
 	for i, v := range votes {
 		switch {
@@ -188,10 +189,10 @@ func (c *client) judge(t *task, parts []command.Share, of map[object.PartitionID
 	return again, nil
 }
 
-// errConflict is 40001: something that was read has changed.
+// errConflict corresponds to SQLSTATE 40001: an object that the transaction read has changed.
 var errConflict = errors.New("conflict")
 
-// everywhere lists all partitions.
+// allPartitions returns the IDs of all partitions.
 func (w *world) everywhere() []object.PartitionID {
 	var ids []object.PartitionID
 	for _, g := range w.groups[1:] {
@@ -200,7 +201,7 @@ func (w *world) everywhere() []object.PartitionID {
 	return ids
 }
 
-// sweep is one statement that appends to all objects of a table.
+// appendToAll runs one statement that appends to every object in the table of key k.
 func (c *client) sweep(t *task, k int) error {
 	table, value := t.w.table(k), c.value()
 	at := make(map[int]int)
@@ -234,7 +235,7 @@ func (c *client) sweep(t *task, k int) error {
 			for _, row := range v.Results[0].Rows {
 				values, err := datum.DecodeTuple(row, nil)
 				if err != nil || len(values) != 1 {
-					t.w.fail("a row that cannot be read: %x", row)
+					t.w.fail("could not decode row %x", row)
 					return nil
 				}
 				o := &c.rec.ops[at[int(values[0].Int())]]
@@ -249,7 +250,7 @@ func (c *client) sweep(t *task, k int) error {
 	return errGivenUp
 }
 
-// reads is one statement that reads several objects, from one state.
+// reads runs one statement that reads several objects from one snapshot.
 func (c *client) reads(t *task, plan *transactionPlan) error {
 	refs := make([]*ref, len(plan.Ops))
 	for i, op := range plan.Ops {
@@ -278,11 +279,11 @@ func (c *client) reads(t *task, plan *transactionPlan) error {
 	return errGivenUp
 }
 
-// readAll reads objects from a snapshot of the partitions that they are believed to be in.
-// again says that some may be elsewhere.
+// readAll reads objects from a snapshot of their presumed partitions. again is true if some objects may be
+// elsewhere and the read must be retried.
 //
-// An object that the oracle has no location of is one that does not exist at a moment
-// before the snapshot, which may not be its moment: it is confirmed after it.
+// If the oracle had no location for an object, that only shows that the object did not exist at some time before
+// the snapshot. The oracle is therefore asked again afterwards.
 func (c *client) readAll(t *task, refs []*ref) (found map[int][]int64, again bool, err error) {
 	var known []*ref
 	for _, r := range refs {
@@ -352,7 +353,7 @@ func (c *client) readAll(t *task, refs []*ref) (found map[int][]int64, again boo
 	return found, again, nil
 }
 
-// scan reads all objects of a table, from one state.
+// scan reads all objects in the table of key k from one snapshot.
 func (c *client) scan(t *task, k int) error {
 	for range maxRounds {
 		found, _, err := c.scanAll(t, k, false)
@@ -378,8 +379,8 @@ func (c *client) recordScan(t *task, k int, found map[int][]int64) {
 	}
 }
 
-// scanAll reads a table from a snapshot of all partitions; found is nil where it has to
-// be done again. With track it also tells what is to be checked later.
+// scanAll reads a table from a snapshot of all partitions. found is nil if the scan must be retried. If track is
+// true, it also returns each partition's range fingerprint for later validation.
 func (c *client) scanAll(t *task, k int, track bool) (found map[int][]int64, prints map[object.PartitionID]command.Fingerprint, err error) {
 	s, err := c.node.snapshot(t, t.w.everywhere())
 	if err != nil {
@@ -401,7 +402,7 @@ func (c *client) scanAll(t *task, k int, track bool) (found map[int][]int64, pri
 		for _, row := range chunk.Rows {
 			other, list := t.w.decodeRow(row)
 			if _, twice := found[other]; twice {
-				t.w.fail("a scan of one moment has found object %d in two partitions", other)
+				t.w.fail("a snapshot scan found object %d in two partitions", other)
 			}
 			found[other] = append([]int64{}, list...)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/locks"
 )
 
-// The trace in words.
+// name returns the name of an object or placement group in the trace.
 
 func name(w *world, id object.ID) string {
 	if len(id) <= 4 {

@@ -11,24 +11,23 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// micros is simulated time.
+// micros is simulated time in microseconds.
 type micros int64
 
 const millisecond micros = 1000
 
-// world is one run: its clock, and what is to happen. Everything happens on one
-// goroutine, one event after the other, ordered by time and then by who came
-// first; whatever is random follows from the plan's seed.
+// world holds the state of one simulation run, including its clock and event queue. Events run one at a time,
+// ordered by time and then by the order in which they were scheduled. All randomness derives from the plan's seed.
 type world struct {
 	plan   *plan
 	store  *storage.Store
-	out    io.Writer // of the trace; nil: none
+	out    io.Writer // receives the trace; nil if tracing is off
 	now    micros
 	number uint64
 	events events
 
 	nodes  []*node
-	groups []*group // the oracle's, then those of partitions 1, 2, ...
+	groups []*group // the oracle's Raft group, then those of partitions 1, 2, ...
 	keys   []keyPlan
 	tables tables
 
@@ -36,15 +35,15 @@ type world struct {
 	pins       []*reads.Pinned
 	records    []*record
 	failure    error
-	quiet      bool           // faults are over
-	tally      map[string]int // of what happened
+	quiet      bool           // set when the clients have finished
+	tally      map[string]int // number of events of each kind
 	tasks      []*task
-	clients    int // under way
+	clients    int // number of clients that have not finished
 	steps      int
-	onStep     func() // see task.atStep; nil: nothing
+	onStep     func() // optional test hook; see task.atStep
 }
 
-// event is something that happens at a time.
+// event is a function that is scheduled to run at a simulated time.
 type event struct {
 	at     micros
 	number uint64
@@ -67,21 +66,21 @@ func (e *events) Pop() any {
 	return last
 }
 
-// after has something happen when that time has passed.
+// after schedules a function to run after d of simulated time.
 func (w *world) after(d micros, do func()) {
 	w.number++
 	heap.Push(&w.events, event{at: w.now + max(d, 0), number: w.number, do: do})
 }
 
-// random makes a source of randomness that depends on the seed and the name only: what
-// one source is asked does not change what another gives.
+// random returns a random number generator that depends only on the seed and the name. Drawing from one generator
+// therefore does not affect any other.
 func (w *world) random(name string) *rand.Rand {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, name)
 	return rand.New(rand.NewPCG(w.plan.Seed, h.Sum64()))
 }
 
-// fail ends the run. The first failure counts.
+// fail ends the run with an error. Only the first failure is kept.
 func (w *world) fail(format string, args ...any) {
 	if w.failure == nil {
 		w.failure = fmt.Errorf(format, args...)
@@ -89,28 +88,28 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// say tells the trace what happened.
+// tracef writes a line to the trace.
 func (w *world) say(format string, args ...any) {
 	if w.out != nil {
 		fmt.Fprintf(w.out, "%9.3f ms  %s\n", float64(w.now)/1000, fmt.Sprintf(format, args...))
 	}
 }
 
-// Bounds of one run. A run that reaches one has failed: something does not end.
+// Limits for one run. A run that exceeds one fails, because some activity does not terminate.
 const (
 	maxSteps = 400_000
 	maxTime  = 120_000 * millisecond
 )
 
-// run lets things happen until done says that it is enough.
+// run processes events until done returns true or the run fails.
 func (w *world) run(done func() bool) {
 	for w.failure == nil && !done() {
 		if len(w.events) == 0 {
-			w.fail("nothing happens any more")
+			w.fail("the run is stuck: no events are scheduled")
 			return
 		}
 		if w.steps++; w.steps > maxSteps || w.now > maxTime {
-			w.fail("it does not end: %d events, %.0f ms of simulated time", w.steps, float64(w.now)/1000)
+			w.fail("the run does not terminate: %d events, %.0f ms of simulated time", w.steps, float64(w.now)/1000)
 			return
 		}
 		e := heap.Pop(&w.events).(event)
@@ -119,7 +118,7 @@ func (w *world) run(done func() bool) {
 	}
 }
 
-// between draws a time.
+// between returns a random duration in [from, to].
 func between(r *rand.Rand, from, to micros) micros {
 	return from + micros(r.Int64N(int64(to-from)+1))
 }

@@ -1,13 +1,14 @@
-// Package tpcc has the tables of TPC-C and its five transactions, written from its specification (revision 5.11)
-// for pgx: statement by statement, as applications send them. Nobody waits between two, and districts
-// have fewer customers and orders than the specification wants, so its results are not those of TPC-C.
+// Package tpcc implements the tables and the five transactions of TPC-C for pgx, following revision 5.11 of the
+// specification. Transactions are sent statement by statement, as applications send them. There is no think time,
+// and districts have fewer customers and orders than the specification requires, so the results are not valid TPC-C
+// results.
 //
 //	data := tpcc.Data{Warehouses: 10}
 //	err := data.Load(ctx, conn)
 //	...
-//	terminal := data.Terminal(conn, 1, 7)       // one for each connection
-//	name, err := terminal.Next(ctx)             // executes the next transaction
-//	err = data.Check(ctx, conn)                 // consistency conditions 1 to 4
+//	terminal := data.Terminal(conn, 1, 7) // one per connection
+//	name, err := terminal.Next(ctx)       // executes the next transaction
+//	err = data.Check(ctx, conn)           // consistency conditions 1 to 4
 package tpcc
 
 import (
@@ -18,21 +19,22 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Data is how much there is.
+// Data describes the size and placement of a TPC-C data set.
 type Data struct {
 	Warehouses int
-	// Grouped has everything that belongs to a warehouse live together, and the items, which all read, in one partition. That is for ssmr alone.
+	// Grouped puts all rows of a warehouse into one placement group, and the item table, which every warehouse
+	// reads, into one partition. It works only with ssmr.
 	Grouped bool
 }
 
 const (
 	districts = 10
-	customers = 120  // of a district; the specification has 3,000, and as many orders
+	customers = 120  // per district; the specification has 3,000, and as many orders
 	items     = 5000 // the specification has 100,000
-	lines     = 10   // of an order that is loaded
+	lines     = 10   // per initially loaded order
 )
 
-// tables have a %s where what says how rows are placed comes; the column that names the warehouse is the first.
+// tables lists the TPC-C tables. In every table except item, the first column identifies the warehouse.
 var tables = []struct{ name, columns string }{
 	{"warehouse", `w_id int, w_name text, w_street text, w_city text, w_state text, w_zip text, w_tax numeric(4,4), w_ytd numeric(12,2), PRIMARY KEY (w_id)`},
 	{"district", `d_w_id int, d_id int, d_name text, d_street text, d_city text, d_state text, d_zip text, d_tax numeric(4,4), d_ytd numeric(12,2),
@@ -49,7 +51,7 @@ var tables = []struct{ name, columns string }{
 	{"item", `i_id int PRIMARY KEY, i_im_id int, i_name text, i_price numeric(5,2), i_data text`},
 }
 
-// Load makes and fills the tables, in place of those that are there.
+// Load creates and fills the tables, replacing any existing ones.
 func (d Data) Load(ctx context.Context, conn *pgx.Conn) error {
 	statements := make([]string, 0, 3*len(tables))
 	for _, t := range tables {
@@ -88,17 +90,17 @@ func (d Data) Load(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// delivered are the orders of a district that are not new when they are loaded: seven of ten.
+// delivered is the number of orders per district that are loaded as already delivered: seven in ten.
 const delivered = customers * 7 / 10
 
-// Check holds consistency conditions 1 to 4 of the specification (3.3.2).
+// Check verifies consistency conditions 1 to 4 of the specification (section 3.3.2).
 func (d Data) Check(ctx context.Context, conn *pgx.Conn) error {
 	for _, c := range []struct{ what, wrong string }{
-		{"a warehouse has been paid what its districts have", `SELECT count(*) FROM warehouse JOIN (SELECT d_w_id, sum(d_ytd) AS paid FROM district GROUP BY d_w_id) AS d ON d_w_id = w_id WHERE w_ytd <> paid`},
-		{"the next order of a district follows its last one", `SELECT count(*) FROM district JOIN (SELECT o_w_id, o_d_id, max(o_id) AS last FROM orders GROUP BY o_w_id, o_d_id) AS o
+		{"a warehouse's year-to-date payments equal the sum over its districts", `SELECT count(*) FROM warehouse JOIN (SELECT d_w_id, sum(d_ytd) AS paid FROM district GROUP BY d_w_id) AS d ON d_w_id = w_id WHERE w_ytd <> paid`},
+		{"a district's next order ID follows its last order", `SELECT count(*) FROM district JOIN (SELECT o_w_id, o_d_id, max(o_id) AS last FROM orders GROUP BY o_w_id, o_d_id) AS o
 			ON o_w_id = d_w_id AND o_d_id = d_id WHERE d_next_o_id <> last + 1`},
-		{"no new order is missing between others", `SELECT count(*) FROM (SELECT 1 AS x FROM new_order GROUP BY no_w_id, no_d_id HAVING max(no_o_id) - min(no_o_id) + 1 <> count(*)) AS n`},
-		{"orders have the lines that they say", `SELECT count(*) FROM (SELECT o_w_id, o_d_id, sum(o_ol_cnt) AS said FROM orders GROUP BY o_w_id, o_d_id) AS o
+		{"the IDs of new orders have no gaps", `SELECT count(*) FROM (SELECT 1 AS x FROM new_order GROUP BY no_w_id, no_d_id HAVING max(no_o_id) - min(no_o_id) + 1 <> count(*)) AS n`},
+		{"the line counts of orders match their order lines", `SELECT count(*) FROM (SELECT o_w_id, o_d_id, sum(o_ol_cnt) AS said FROM orders GROUP BY o_w_id, o_d_id) AS o
 			JOIN (SELECT ol_w_id, ol_d_id, count(*) AS there FROM order_line GROUP BY ol_w_id, ol_d_id) AS l ON ol_w_id = o_w_id AND ol_d_id = o_d_id WHERE said <> there`},
 	} {
 		var wrong int
@@ -106,7 +108,7 @@ func (d Data) Check(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 		if wrong > 0 {
-			return fmt.Errorf("it does not hold that %s: %d times", c.what, wrong)
+			return fmt.Errorf("consistency condition violated (%s): %d times", c.what, wrong)
 		}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// Terminal executes transactions over one connection. It is for one goroutine.
+// Terminal executes transactions on one connection. It is not safe for concurrent use.
 type Terminal struct {
 	data      Data
 	conn      *pgx.Conn
@@ -17,15 +17,16 @@ type Terminal struct {
 	r         *rand.Rand
 }
 
-// Terminal makes one that belongs to a warehouse; its choices follow from the seed.
+// Terminal returns a terminal for the given home warehouse. The seed determines its random choices.
 func (d Data) Terminal(conn *pgx.Conn, warehouse int, seed uint64) *Terminal {
 	return &Terminal{data: d, conn: conn, warehouse: warehouse, r: rand.New(rand.NewPCG(seed, uint64(warehouse)))}
 }
 
-// errInvalidItem rolls a New-Order back, as one of a hundred has to be.
-var errInvalidItem = errors.New("an item that there is not")
+// errInvalidItem rolls back a New-Order transaction, as the specification requires for one in a hundred.
+var errInvalidItem = errors.New("item does not exist")
 
-// Next executes the next transaction of the mix, once: who gets 40001 or 40P01 may call again. The first result is its name.
+// Next executes the next transaction of the mix and returns its name. It does not retry. After error 40001 or
+// 40P01, the caller may call Next again.
 func (t *Terminal) Next(ctx context.Context) (string, error) {
 	name, run := "stock-level", t.stockLevel
 	switch n := t.r.IntN(100); {
@@ -47,7 +48,7 @@ func (t *Terminal) Next(ctx context.Context) (string, error) {
 
 func (t *Terminal) between(low, high int) int { return low + t.r.IntN(high-low+1) }
 
-// uneven is NURand (2.1.6): some values come more often than others.
+// nuRand is the non-uniform random function NURand (section 2.1.6).
 func (t *Terminal) uneven(a, low, high int) int {
 	const constant = 42
 	return ((t.between(0, a)|t.between(low, high))+constant)%(high-low+1) + low
@@ -56,7 +57,7 @@ func (t *Terminal) uneven(a, low, high int) int {
 func (t *Terminal) customer() int { return t.uneven(63, 1, customers) }
 func (t *Terminal) item() int     { return t.uneven(1023, 1, items) }
 
-// remote is another warehouse, if there is one.
+// remoteWarehouse returns a random other warehouse, or the home warehouse if it is the only one.
 func (t *Terminal) remote() int {
 	if t.data.Warehouses == 1 {
 		return t.warehouse
@@ -68,7 +69,7 @@ func (t *Terminal) remote() int {
 	return w
 }
 
-// newOrder is section 2.4.
+// newOrder runs the New-Order transaction (section 2.4).
 func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 	w, d, c, count := t.warehouse, t.between(1, districts), t.customer(), t.between(5, 15)
 	invalid := t.r.IntN(100) == 0
@@ -137,7 +138,8 @@ func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 	return nil
 }
 
-// find is the customer that is named: by the last name in three of five cases, and then the one in the middle of all who have it.
+// chooseCustomer returns the ID of a random customer. In three of five cases it selects by last name and takes the
+// middle one of the matching customers.
 func (t *Terminal) find(ctx context.Context, tx pgx.Tx, w, d int) (int, error) {
 	c := t.customer()
 	if t.r.IntN(100) >= 60 {
@@ -154,13 +156,13 @@ func (t *Terminal) find(ctx context.Context, tx pgx.Tx, w, d int) (int, error) {
 	return ids[len(ids)/2], nil
 }
 
-// lastName is the name of a number (4.3.2.3).
+// lastName returns the customer last name for a number (section 4.3.2.3).
 func lastName(n int) string {
 	syllables := [...]string{"BAR", "OUGHT", "ABLE", "PRI", "PRES", "ESE", "ANTI", "CALLY", "ATION", "EING"}
 	return syllables[n/100%10] + syllables[n/10%10] + syllables[n%10]
 }
 
-// payment is section 2.5.
+// payment runs the Payment transaction (section 2.5).
 func (t *Terminal) payment(ctx context.Context, tx pgx.Tx) error {
 	w, d, amount := t.warehouse, t.between(1, districts), float64(t.between(100, 500_000))/100
 	cw, cd := w, d
@@ -192,7 +194,7 @@ func (t *Terminal) payment(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// orderStatus is section 2.6.
+// orderStatus runs the Order-Status transaction (section 2.6).
 func (t *Terminal) orderStatus(ctx context.Context, tx pgx.Tx) error {
 	w, d := t.warehouse, t.between(1, districts)
 	c, err := t.find(ctx, tx, w, d)
@@ -217,7 +219,7 @@ func (t *Terminal) orderStatus(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// delivery is section 2.7, without its queue.
+// delivery runs the Delivery transaction (section 2.7) directly, without the specification's queue.
 func (t *Terminal) delivery(ctx context.Context, tx pgx.Tx) error {
 	w, carrier := t.warehouse, t.between(1, 10)
 	for d := 1; d <= districts; d++ {
@@ -249,7 +251,7 @@ func (t *Terminal) delivery(ctx context.Context, tx pgx.Tx) error {
 	return nil
 }
 
-// stockLevel is section 2.8.
+// stockLevel runs the Stock-Level transaction (section 2.8).
 func (t *Terminal) stockLevel(ctx context.Context, tx pgx.Tx) error {
 	w, d := t.warehouse, t.between(1, districts)
 	var next, low int

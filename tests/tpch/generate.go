@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Tables are the names of the tables.
+// Tables lists the names of the tables.
 var Tables = []string{"region", "nation", "supplier", "part", "partsupp", "customer", "orders", "lineitem"}
 
-// Data are the rows of all tables at a scale: 1 has 6,000,000 lines of orders.
+// Data identifies a data set by its scale factor and seed. Scale 1 has 6,000,000 line items.
 type Data struct {
 	Scale float64
 	Seed  uint64
 }
 
-// day is a date, in days since the first one of an order.
+// day is a date, in days since the earliest order date.
 type day int
 
 var firstDay = time.Date(1992, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -30,7 +30,7 @@ const (
 
 func (d day) String() string { return firstDay.AddDate(0, 0, int(d)).Format(time.DateOnly) }
 
-// money is in hundredths.
+// money is an amount in cents.
 type money int64
 
 func (m money) String() string {
@@ -41,7 +41,7 @@ func (m money) String() string {
 	return fmt.Sprintf("%s%d.%02d", sign, m/100, m%100)
 }
 
-// writer makes the rows of one table, as the text format of COPY has them.
+// rowGenerator writes the rows of one table in COPY's text format.
 type writer struct {
 	*rand.Rand
 	out       *bufio.Writer
@@ -89,12 +89,12 @@ func (d Data) Write(to io.Writer, table string) error {
 				w.among(segments), w.comment(29, 116))
 		}
 	case "orders", "lineitem":
-		from(7) // both are parts of the same
+		from(7) // both tables come from the same random stream
 		for i := range w.orders {
 			w.writeOrder(i, table == "orders")
 		}
 	default:
-		return fmt.Errorf("tpch: there is no table %s", table)
+		return fmt.Errorf("tpch: unknown table %s", table)
 	}
 	return w.out.Flush()
 }
@@ -103,7 +103,7 @@ func (w *writer) writeSuppliers() {
 	for i := 1; i <= w.suppliers; i++ {
 		nation := w.IntN(len(nations))
 		comment := w.comment(25, 70)
-		switch i % 2000 { // 5 of 10,000 have either
+		switch i % 2000 { // 5 in 10,000 suppliers get each remark
 		case 3:
 			comment += " Customer " + w.among(prose) + " Complaints"
 		case 7:
@@ -126,11 +126,11 @@ func (w *writer) writeParts() {
 	}
 }
 
-// writeOrder writes an order, or its lines.
+// writeOrder generates order i. It writes the order's row if order is true, and its line items otherwise.
 func (w *writer) writeOrder(i int, order bool) {
-	key := i/8*32 + i%8 + 1 // of 32 keys 8 are used
+	key := i/8*32 + i%8 + 1 // only 8 of every 32 keys are used
 	customer := w.between(1, w.customers)
-	for customer%3 == 0 { // a third has no orders
+	for customer%3 == 0 { // a third of the customers have no orders
 		customer = w.between(1, w.customers)
 	}
 	ordered := day(w.IntN(lastOrder + 1))
@@ -169,16 +169,16 @@ func (w *writer) writeOrder(i int, order bool) {
 	}
 }
 
-// price is what a part costs.
+// price returns the retail price of a part.
 func price(part int) money { return money(90_000 + part/10%20_001 + 100*(part%1000)) }
 
-// supplierOf is one of the four suppliers of a part. They differ at any scale.
+// supplierOf returns supplier i of a part's four suppliers. The four are distinct at any scale.
 func (w *writer) supplierOf(part, i int) int {
 	s := w.suppliers
 	return (part+(part-1)/s+i*(s/4))%s + 1
 }
 
-// row writes a row. No value has characters that COPY would read in another way.
+// row writes a row. No generated value needs escaping for COPY.
 func (w *writer) row(values ...any) {
 	for i, v := range values {
 		if i > 0 {
@@ -194,12 +194,12 @@ func (w *writer) row(values ...any) {
 	w.out.WriteByte('\n')
 }
 
-// between chooses a number from least to most.
+// between returns a random number in the given range, including both ends.
 func (w *writer) between(least, most int) int { return least + w.IntN(most-least+1) }
 
 func (w *writer) among(list []string) string { return list[w.IntN(len(list))] }
 
-// comment is some words, of least to most characters.
+// comment returns random words with a total length in the given range.
 func (w *writer) comment(least, most int) string {
 	length := w.between(least, most)
 	var b strings.Builder
@@ -223,5 +223,5 @@ func (w *writer) phone(nation int) string {
 	return fmt.Sprintf("%d-%d-%d-%d", nation+10, w.between(100, 999), w.between(100, 999), w.between(1000, 9999))
 }
 
-// spaced is a name of which a blank was written as an underscore.
+// spaced replaces the underscores in a name with spaces.
 func spaced(name string) string { return strings.ReplaceAll(name, "_", " ") }

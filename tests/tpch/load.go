@@ -18,7 +18,7 @@ var schema string
 //go:embed queries.sql
 var queries string
 
-// Queries are the 22 queries, in their order. One has a share that goes down with the scale.
+// Queries returns the 22 queries in order. One query has a fraction parameter that shrinks as the scale grows.
 func (d Data) Queries() []string {
 	var out []string
 	for text := range strings.SplitSeq(strings.ReplaceAll(queries, ":scale", fmt.Sprint(d.Scale)), ";\n") {
@@ -35,10 +35,10 @@ func (d Data) Queries() []string {
 	return out
 }
 
-// Load makes the tables, fills them, and has the database analyze them.
+// Load creates, fills and analyzes the tables.
 func Load(ctx context.Context, conn *pgconn.PgConn, d Data) error {
 	if _, err := conn.Exec(ctx, schema).ReadAll(); err != nil {
-		return fmt.Errorf("making the tables: %w", err)
+		return fmt.Errorf("creating the tables: %w", err)
 	}
 	for _, table := range Tables {
 		if err := copyTable(ctx, conn, d, table); err != nil {
@@ -51,7 +51,8 @@ func Load(ctx context.Context, conn *pgconn.PgConn, d Data) error {
 	return nil
 }
 
-// copyBytes is about how much one COPY takes: each is a transaction, and the tables of scale 1 are too large for one.
+// copyBytes is the approximate size of one COPY. Each COPY is a transaction, and the tables at scale 1 are too
+// large for a single transaction.
 const copyBytes = 16 << 20
 
 func copyTable(ctx context.Context, conn *pgconn.PgConn, d Data, table string) error {

@@ -4,7 +4,7 @@ import "strings"
 
 var (
 	regions = strings.Fields("AFRICA AMERICA ASIA EUROPE MIDDLE_EAST")
-	// nations are the names of the nations, and the numbers of their regions.
+	// nations lists each nation's name and region number.
 	nations = []struct {
 		name   string
 		region int
@@ -33,7 +33,7 @@ var (
 	priorities   = []string{"1-URGENT", "2-HIGH", "3-MEDIUM", "4-NOT SPECIFIED", "5-LOW"}
 	instructions = []string{"DELIVER IN PERSON", "COLLECT COD", "NONE", "TAKE BACK RETURN"}
 	modes        = strings.Fields("REG_AIR AIR RAIL SHIP TRUCK MAIL FOB")
-	// prose is what comments are made of.
+	// prose holds the words that generated comments consist of.
 	prose = strings.Fields(`accounts packages requests deposits instructions theodolites pinto beans foxes ideas
 		dependencies platelets asymptotes excuses special pending unusual express furious sly careful quick final
 		regular bold even ironic silent above along among across the sleep wake haggle nag cajole detect integrate

@@ -1,10 +1,10 @@
-// Package storagetest gives tests a disk that they own: it forgets what was not
-// synced when the power goes, and fails when it is told to.
+// Package storagetest provides an in-memory disk for tests. It can inject errors, stall operations and simulate
+// power failures.
 //
 //	disk := storagetest.NewDisk()
 //	store, err := storage.Open("state", storage.Options{FS: disk.FS()})
 //	disk.Fail(storagetest.Sync, errors.New("no"))
-//	after := disk.Crash() // the disk as a power loss would leave it now
+//	after := disk.Crash() // the disk as a power failure would leave it now
 package storagetest
 
 import (
@@ -33,18 +33,18 @@ const (
 	Read
 )
 
-// Disk is a file system in memory.
+// Disk is an in-memory file system with fault injection.
 type Disk struct {
 	mem *memory
 	fs  storage.FS
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	fails map[Op]error
 	only  string
 	stall map[Op]stall
 }
 
-// stall is a wait of operations on files whose path contains a text.
+// stallRule blocks operations on files whose path contains only, until over is closed.
 type stall struct {
 	only string
 	over chan struct{}
@@ -62,10 +62,10 @@ func newDisk(mem *vfs.MemFS) *Disk {
 // FS returns the disk for storage.Options.
 func (d *Disk) FS() storage.FS { return d.fs }
 
-// Fail makes operations of a kind fail from now on; nil ends it.
+// Fail makes all further operations of a kind return err. A nil err clears the fault.
 func (d *Disk) Fail(op Op, err error) { d.FailIn("", op, err) }
 
-// FailIn is Fail for files whose path contains a text.
+// FailIn is like Fail, but affects only files whose path contains the given substring.
 func (d *Disk) FailIn(path string, op Op, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,7 +76,7 @@ func (d *Disk) FailIn(path string, op Op, err error) {
 // Stall makes operations of a kind wait until resume is called.
 func (d *Disk) Stall(op Op) (resume func()) { return d.StallIn("", op) }
 
-// StallIn is Stall for files whose path contains a text.
+// StallIn is like Stall, but affects only files whose path contains the given substring.
 func (d *Disk) StallIn(path string, op Op) (resume func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -121,26 +121,24 @@ func kindOf(op errorfs.OpKind) (Op, bool) {
 	return 0, false
 }
 
-// Crash returns the disk as a power loss would leave it now: nothing that was not
-// synced. It is a disk of its own.
+// Crash returns an independent copy of the disk without any unsynced data, as after a power failure.
 func (d *Disk) Crash() *Disk { return newDisk(d.mem.CrashClone(vfs.CrashCloneCfg{})) }
 
-// CrashSome returns the disk as a power loss would leave it now, where of each
-// thing that was not synced a part may have reached the disk nevertheless.
+// CrashSome is like Crash, but a random half of the unsynced data survives.
 func (d *Disk) CrashSome(seed uint64) *Disk {
 	return newDisk(d.mem.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(seed, seed)),
 	}))
 }
 
-// Copy returns the disk as it is now, as after the process was killed.
+// Copy returns a copy of the disk that includes unsynced data, as after the process was killed.
 func (d *Disk) Copy() *Disk {
 	return newDisk(d.mem.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1)),
 	}))
 }
 
-// Files lists the files of a folder.
+// Files lists the files in a directory.
 func (d *Disk) Files(dir string) ([]string, error) { return d.mem.List(dir) }
 
 // ReadFile returns the content of a file.

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// memory is a MemFS that can be cloned at any time. In Pebble 2.1 three operations take the lock against clones twice,
-// and hang for good, with the clone, where one begins in between.
+// cloneableFS is a MemFS that can be cloned safely at any time. In Pebble 2.1, three operations take the clone lock
+// twice, and deadlock if a clone starts between the two acquisitions.
 type memory struct {
 	*vfs.MemFS
 	cloning sync.RWMutex

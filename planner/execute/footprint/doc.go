@@ -1,21 +1,24 @@
-// Package footprint keeps what a transaction has read and what it has written, on
-// the node that its session is on. It computes; it sends nothing.
+// Package footprint tracks a transaction's read/write set on the node that runs its session. It only does
+// bookkeeping and sends no requests.
 //
 //	f := footprint.New(64 << 20)
-//	err := f.Use(table)                   // false: the table has changed meanwhile
-//	conflict := f.Read(id, place, revision)
-//	f.Write(id, command.EffectPut, row)   // what was read before
-//	view.Overlay, err = f.Overlay(ctx, table, spans, partition)
-//	view.Checks, view.Since, err = f.ViewOf(ctx, partition, targets) // so that all that was read is of one state
-//	f.Told(partition, answer.Changes)
-//	ok := f.Holds(version)                // else other partitions are asked: Advance, Unproven, Proven
+//	ok := f.UseTable(table) // false if the table's descriptor has changed
+//	checks, since, err := f.ChecksForObjects(ctx, partition, targets) // send these with the read
+//	overlay, err := f.Overlay(ctx, table.ID, spans, partition) // the transaction's own writes
+//	f.RecordChanges(partition, &response.Changes)
+//	ok = f.Read(id, location, revision, used) // false on a conflict
+//	ok = f.IsConsistent(catalogVersion) // if false, validate in the other partitions
+//	f.Write(id, command.EffectPut, row) // the object must have been read
 //
-// An object has one entry however often it is read and written: the revision of the
-// first read, and what the transaction makes of it in the end. So a delete and a
-// create of one id are an update, and a create and a delete are a check that the
-// object does not exist. Key ranges that were read are kept with the fingerprint that
-// their partition gave.
+// All reads of a transaction must belong to one read view: a point in time at which every one of them was current.
+// If IsConsistent returns false, the caller finds a later read view with AdvanceReadView, PendingValidation and
+// MarkConsistent.
 //
-// Savepoints concern what is written alone. What was read stays read: the client
-// has seen it.
+// An object has one entry, however often it is read and written. The entry holds the revision that was read and the
+// transaction's final effect on the object. A delete followed by a create of the same id is therefore an update,
+// and a create followed by a delete is only a check that the object does not exist. Key ranges that were read are
+// stored with the fingerprint that their partition returned.
+//
+// Rolling back to a savepoint undoes writes only. Reads stay in the read set, because the client has seen their
+// results.
 package footprint

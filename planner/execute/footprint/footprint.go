@@ -15,88 +15,88 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Object is what a transaction knows of one object, and does to it.
+// TrackedObject records the transaction's read of one object and its buffered write, if any.
 type Object struct {
 	ID object.ID
 	Place
-	// Revision is that of the last read; 0: it did not exist. Used is what the transaction has used
-	// of it: it may have had another one before.
+	// Revision is the revision that the last read saw, or 0 if the object did not exist. Used identifies the
+	// columns that the transaction has used. Earlier reads may have seen another revision with the same values in
+	// those columns.
 	Revision object.Revision
 	Used     command.Used
 	Kind     command.EffectKind
 	Row      []byte // for EffectPut
-	// Origin is who has chosen Place for an object that the transaction creates; nil:
-	// nobody.
+	// Origin records which policy or user chose the location of an object that the transaction creates. It is nil
+	// if no choice was made.
 	Origin *catalog.Origin
-	// replaces says that columns were set whose update makes the policy be asked again.
+	// relocate is set if the transaction updated a column that the table's placement policy depends on.
 	replaces bool
 
 	in    *reads
-	at    int    // in in.objects
-	due   bool   // in in.due
-	dueAt int    // where
-	asked *reads // whose question under way has it as due
+	at    int    // index in partitionSet.objects
+	due   bool   // is in partitionSet.pending
+	dueAt int    // index in partitionSet.pending
+	asked *reads // set whose in-flight request validates this object
 
-	listed bool   // in writtenTable.list
-	turn   uint64 // Footprint.turn when it was written
+	listed bool   // is in writtenTable.list
+	turn   uint64 // ReadWriteSet.writeSeq at its last write
 }
 
-// Place is where an object is believed to live.
+// Place is the location at which the transaction believes an object to live.
 type Place struct {
-	object.Location // zero: nowhere; the directory had no entry
+	object.Location // zero if the directory had no entry
 	Arriving        bool
-	// Doubt says that the partition does not know of it: the oracle has to be asked.
+	// InDoubt is set if the partition does not know the object, so the oracle must be asked for its location.
 	Doubt bool
 }
 
-// Range is key ranges of one partition that were read. Its reader may extend it, as
-// it reads on.
+// TrackedRange is a set of key ranges that the transaction has read in one partition. The scan may extend it as it
+// advances.
 type Range struct {
 	Partition object.PartitionID
 	command.Range
 	size int64
-	due  bool // in reads.dueRanges
+	due  bool // is in partitionReads.pendingRanges
 }
 
-// Footprint is what a transaction has read and written. It belongs to one
-// goroutine.
+// ReadWriteSet holds a transaction's reads and buffered writes. It is not safe for concurrent use.
 type Footprint struct {
 	max     int64
 	bytes   int64
 	tables  map[object.TableID]*catalog.Table
 	objects map[object.ID]*Object
-	order   []*Object // as they were first read
+	order   []*Object // in the order of their first read
 	in      map[object.PartitionID]*reads
-	parts   []object.PartitionID             // the keys of in
-	written map[object.TableID]*writtenTable // objects that were ever written
+	parts   []object.PartitionID             // the keys of byPartition
+	written map[object.TableID]*writtenTable // includes writes that were rolled back
 	ranges  []*Range
-	params  map[datum.Memory]int // how many ranges keep each long parameter
-	writes  int                  // objects that are written as it stands
+	params  map[datum.Memory]int // number of ranges that reference each long parameter
+	writes  int                  // number of objects with a buffered write
 	turn    uint64
-	// replaces says that some object's is set.
+	// anyRelocate is set if TrackedObject.relocate is set for any object.
 	replaces bool
-	// Reads counts what was read that was not known before.
+	// reads counts the reads that added new information to the read set.
 	reads   uint64
 	journal []undo
 	points  []savepoint
 	past    past
 
-	held     bool   // all that was read was so at the moment
-	catalog  uint64 // the version of one that is not later than the moment
-	answered *reads // whose answer is being noted
-	judged   int    // objects of that answer
+	held     bool   // all reads are known to belong to the read view
+	catalog  uint64 // a catalog version that is not later than the read view
+	answered *reads // partition whose response is being recorded
+	judged   int    // objects recorded from that response so far
 }
 
-// writtenTable lists written objects of a table. The first of them are ordered by id: sorted says how many.
+// writtenTable lists the written objects of one table. list[:sorted] is ordered by id.
 type writtenTable struct {
 	list   []*Object
 	sorted int
 }
 
-// New makes the footprint of a transaction that may keep max bytes.
+// New returns an empty read/write set with a memory limit of max bytes.
 func New(max int64) *Footprint { return &Footprint{max: max} }
 
-// set is m[k] = v of a map that is made when it is needed: many transactions need few.
+// set assigns m[k] = v and allocates the map on first use. Many transactions need only a few of the maps.
 func set[K comparable, V any](m *map[K]V, k K, v V) {
 	if *m == nil {
 		*m = make(map[K]V)
@@ -104,8 +104,8 @@ func set[K comparable, V any](m *map[K]V, k K, v V) {
 	(*m)[k] = v
 }
 
-// Use notes that the transaction reads or writes a table; false where it has done so
-// with another descriptor.
+// UseTable records that the transaction reads or writes a table. It returns false if the transaction has already
+// used another version of the descriptor.
 func (f *Footprint) Use(t *catalog.Table) bool {
 	old := f.tables[t.ID]
 	if old == nil {
@@ -115,20 +115,21 @@ func (f *Footprint) Use(t *catalog.Table) bool {
 	return old.Version == t.Version
 }
 
-// Table is the descriptor that the transaction has used; nil if it has not.
+// Table returns the descriptor that the transaction has used, or nil if it has not used the table.
 func (f *Footprint) Table(id object.TableID) *catalog.Table { return f.tables[id] }
 
-// Tables are the descriptors that the transaction has used, in no order.
+// Tables returns the descriptors that the transaction has used, in no particular order.
 func (f *Footprint) Tables() iter.Seq[*catalog.Table] { return maps.Values(f.tables) }
 
-// Uses reports whether the transaction can go on with this descriptor.
+// CanUseTable reports whether t is consistent with the descriptor version that the transaction has used so far, if
+// any.
 func (f *Footprint) Uses(t *catalog.Table) bool {
 	old := f.tables[t.ID]
 	return old == nil || old.Version == t.Version
 }
 
-// Adopt has the transaction go on with newer descriptors of tables that it has changed itself: newest
-// returns nil for all others.
+// AdoptDescriptors switches to newer descriptors for the tables that the transaction itself has altered. newest
+// must return nil for all other tables.
 func (f *Footprint) Adopt(newest func(object.TableID) *catalog.Table) {
 	for id := range f.tables {
 		if t := newest(id); t != nil {
@@ -140,24 +141,24 @@ func (f *Footprint) Adopt(newest func(object.TableID) *catalog.Table) {
 // Empty reports whether nothing was read or written.
 func (f *Footprint) Empty() bool { return len(f.objects) == 0 && len(f.ranges) == 0 }
 
-// Writes counts the objects that are written as it stands.
+// Writes returns the number of objects that currently have a buffered write.
 func (f *Footprint) Writes() int { return f.writes }
 
-// Reads counts what was read and was not known before; it only grows.
+// Reads returns the number of reads that added new information to the read set. It never decreases.
 func (f *Footprint) Reads() uint64 { return f.reads }
 
-// Bytes is about what is kept.
+// Bytes returns the approximate memory that the set uses.
 func (f *Footprint) Bytes() int64 { return f.bytes }
 
-// Max is how many bytes may be kept.
+// Max returns the memory limit in bytes.
 func (f *Footprint) Max() int64 { return f.max }
 
-// objectBytes is about what an entry takes beside its id and row.
+// objectBytes is the approximate size of an entry, excluding its id and row.
 const objectBytes = 200
 
-// Read notes that an object was read in this revision, at this place, and what was used of it;
-// false where that has changed since it was read before. Told was called with the answer that it is of. Of an object that the transaction has written
-// only the place is taken.
+// Read records that an object was read at the given location and revision, and which columns were used. It returns
+// false if this conflicts with an earlier read of the object. The caller must first pass the response to
+// RecordChanges. If the transaction has written the object, only the location is updated.
 func (f *Footprint) Read(id object.ID, at Place, revision object.Revision, used command.Used) bool {
 	f.judge(id, at, revision)
 	if o := f.objects[id]; o != nil {
@@ -165,7 +166,7 @@ func (f *Footprint) Read(id object.ID, at Place, revision object.Revision, used 
 		if at.Version >= o.Version {
 			f.locate(o, at, false)
 		}
-		if o.Revision != revision { // other columns of it may be seen from now on
+		if o.Revision != revision { // its other columns may be read from now on
 			f.reads++
 		}
 		return o.Kind != command.EffectNone || o.reread(revision, used, checked)
@@ -179,8 +180,8 @@ func (f *Footprint) Read(id object.ID, at Place, revision object.Revision, used 
 	return true
 }
 
-// reread notes that an object was read again. checked says that what was used of it before was
-// compared in the same state.
+// reread records a repeated read and returns false on a conflict. checked means that the previously used columns
+// were validated against the same state that this read saw.
 func (o *Object) reread(revision object.Revision, used command.Used, checked bool) bool {
 	changed := slices.Equal(o.Used.Columns, used.Columns) && o.Used.Sum != used.Sum
 	if o.Revision != revision && (o.Used.Sum == 0 || revision == 0 || !checked || changed && used.Sum != 0) {
@@ -188,13 +189,13 @@ func (o *Object) reread(revision object.Revision, used command.Used, checked boo
 	}
 	o.Revision = revision
 	if !o.Used.Equal(used) {
-		o.Used = command.Used{} // from now on all of it counts
+		o.Used = command.Used{} // from now on, validate the whole row
 	}
 	return true
 }
 
-// Reread is Read of an object that may have changed since it was read last. What the
-// transaction has written stands against the state that it was computed from.
+// Reread is like Read, but accepts that the object has changed since the last read. If the transaction has written
+// the object, the entry keeps the revision that the write was computed from.
 func (f *Footprint) Reread(id object.ID, at Place, revision object.Revision) {
 	f.Read(id, at, revision, command.Used{})
 	if o := f.objects[id]; o.Kind == command.EffectNone {
@@ -202,7 +203,7 @@ func (f *Footprint) Reread(id object.ID, at Place, revision object.Revision) {
 	}
 }
 
-// Written are the objects that are written as it stands.
+// Written returns the objects that currently have a buffered write.
 func (f *Footprint) Written() []*Object {
 	written := make([]*Object, 0, f.writes)
 	for _, o := range f.order {
@@ -213,13 +214,13 @@ func (f *Footprint) Written() []*Object {
 	return written
 }
 
-// Object is what is known of an object; nil where it was not read.
+// Object returns the entry for id, or nil if the object has not been read.
 func (f *Footprint) Object(id object.ID) *Object { return f.objects[id] }
 
-// Objects are all that were read, in that order.
+// Objects returns all entries in the order of their first read.
 func (f *Footprint) Objects() []*Object { return f.order }
 
-// Own returns an object as the transaction has written it; false where it has not.
+// OwnWrite returns the entry for id if the transaction has a buffered write for it.
 func (f *Footprint) Own(id object.ID) (*Object, bool) {
 	o := f.objects[id]
 	if o == nil || o.Kind == command.EffectNone {
@@ -228,14 +229,14 @@ func (f *Footprint) Own(id object.ID) (*Object, bool) {
 	return o, true
 }
 
-// Create notes that the transaction creates an object that nobody else can know of. It was not read: only COMMIT checks
-// that it does not exist.
+// Create records the creation of an object whose id no other transaction can know. The object is not read first, so
+// only COMMIT checks that it does not exist.
 func (f *Footprint) Create(id object.ID, at Place, row []byte) {
 	f.add(id, at)
 	f.Write(id, command.EffectPut, row)
 }
 
-// add adds an object that was not read.
+// add creates an entry for an object that has not been read.
 func (f *Footprint) add(id object.ID, at Place) *Object {
 	o := &Object{ID: id, Place: at}
 	set(&f.objects, id, o)
@@ -244,8 +245,8 @@ func (f *Footprint) add(id object.ID, at Place) *Object {
 	return o
 }
 
-// Write notes what the transaction does to an object that it has read. An object that
-// did not exist and is deleted again is only checked.
+// Write buffers a write to an object that the transaction has read. If an object is created and then deleted,
+// COMMIT only checks that it does not exist.
 func (f *Footprint) Write(id object.ID, kind command.EffectKind, row []byte) {
 	o := f.objects[id]
 	if o == nil {
@@ -262,7 +263,7 @@ func (f *Footprint) Write(id object.ID, kind command.EffectKind, row []byte) {
 	o.turn = f.turn
 }
 
-// list puts an object among the written ones of its table.
+// addToWritten adds o to its table's list of written objects.
 func (f *Footprint) list(o *Object) {
 	if o.listed {
 		return
@@ -275,10 +276,10 @@ func (f *Footprint) list(o *Object) {
 	o.listed, w.list = true, append(w.list, o)
 }
 
-// Turn is a moment between two calls of Write.
+// WriteSeq returns a counter that each Write increments, for use with WrittenSince.
 func (f *Footprint) Turn() uint64 { return f.turn }
 
-// WrittenSince reports whether an object was written after a Turn, as it stands.
+// WrittenSince reports whether the object has a buffered write that was made after WriteSeq returned turn.
 func (f *Footprint) WrittenSince(turn uint64, id object.ID) bool {
 	if f.turn == turn {
 		return false
@@ -300,7 +301,7 @@ func count(k command.EffectKind) int {
 	return 1
 }
 
-// Placed notes who has chosen the place of an object that the transaction creates.
+// SetOrigin records which policy or user chose the location of an object that the transaction creates.
 func (f *Footprint) Placed(id object.ID, by *catalog.Origin) {
 	if o := f.objects[id]; o != nil {
 		o.Origin = by
@@ -308,16 +309,15 @@ func (f *Footprint) Placed(id object.ID, by *catalog.Origin) {
 	}
 }
 
-// Replace notes that columns of an object were set whose update makes the policy of its
-// table be asked again where it is to live.
+// MarkForRelocation records that the transaction updated a column that the table's placement policy depends on, so
+// the policy must be asked again about the object.
 func (f *Footprint) Replace(id object.ID) {
 	if o := f.objects[id]; o != nil {
 		o.replaces, f.replaces = true, true
 	}
 }
 
-// Replaced are the objects of which Replace was told, as far as the transaction writes
-// them as it stands.
+// RelocationCandidates returns the objects marked by MarkForRelocation that still have a buffered put.
 func (f *Footprint) Replaced() (ids []object.ID) {
 	if !f.replaces {
 		return nil
@@ -330,7 +330,8 @@ func (f *Footprint) Replaced() (ids []object.ID) {
 	return ids
 }
 
-// Follow takes what is known of where an object lives, if it is newer.
+// UpdateLocation records an object's location if it is newer than the known one. If at has no partition, the object
+// is marked as in doubt.
 func (f *Footprint) Follow(id object.ID, at Place) {
 	o := f.objects[id]
 	switch {
@@ -342,23 +343,24 @@ func (f *Footprint) Follow(id object.ID, at Place) {
 	}
 }
 
-// Doubt notes that an object is not where it was, or lives nowhere.
+// MarkInDoubt records that an object has left its known location or has no location.
 func (f *Footprint) Doubt(o *Object) {
 	at := o.Place
 	at.Doubt = true
 	f.locate(o, at, false)
 }
 
-// Found notes where an object was found to be as it was read. One that may have been different in between, and was looked
-// for elsewhere, is compared once more: it is not known to have been so when the other partitions were asked.
+// ConfirmLocation records the location at which an object was validated. If the object was expected elsewhere and
+// may have changed and changed back, it is validated once more: its state at the time when the other partitions
+// were asked is unknown.
 func (f *Footprint) Found(o *Object, at Place) {
 	f.locate(o, at, o.fleeting() && (o.Doubt || o.Partition != at.Partition))
 }
 
-// fewWritten are so few that they are put into their places one by one.
+// maxInsertionSort is the largest number of unsorted objects that sort inserts one by one.
 const fewWritten = 16
 
-// sort orders the written objects of a table by id. After each statement there are some more.
+// sort orders the list by id. Each statement appends some unsorted objects to the sorted prefix.
 func (w *writtenTable) sort(ctx context.Context) error {
 	if len(w.list)-w.sorted > fewWritten {
 		list, err := expr.Sort(&expr.Env{Interrupt: ctx}, slices.Clone(w.list), func(a, b *Object) int { return cmp.Compare(a.ID, b.ID) })
@@ -376,20 +378,20 @@ func (w *writtenTable) sort(ctx context.Context) error {
 	return nil
 }
 
-// ended reports, at every 256th step of a loop, whether ctx has ended.
+// pollCancel reports whether ctx is done. It checks only at every 256th step of a loop.
 func ended(ctx context.Context, step int) bool { return step%256 == 255 && ctx.Err() != nil }
 
-// from returns where the objects begin that have an id, or a greater one.
+// searchByID returns the index of the first object whose id is at least id.
 func from(list []*Object, id object.ID) (at int, found bool) {
 	return slices.BinarySearchFunc(list, id, func(o *Object, id object.ID) int { return cmp.Compare(o.ID, id) })
 }
 
-// Wrote reports whether objects of a table may have been written.
+// Wrote reports whether the transaction may have written objects of a table.
 func (f *Footprint) Wrote(t object.TableID) bool { return f.written[t] != nil }
 
-// Overlay is what a read of key ranges in a partition has to see in place of the
-// state: rows where the objects are believed to live, elsewhere that they are not to be
-// shown. p is 0 where all of them live in the partition that is read.
+// Overlay returns the buffered writes that a range read in partition p must see instead of the stored state. An
+// object's row is included only if the object is believed to live in p. For other objects, the overlay entry hides
+// the stored object. Pass 0 for p if all objects live in the partition being read.
 func (f *Footprint) Overlay(ctx context.Context, t object.TableID, spans []command.Span, p object.PartitionID) (out []command.Overlaid, err error) {
 	w := f.written[t]
 	if w == nil {
@@ -417,8 +419,8 @@ func (f *Footprint) Overlay(ctx context.Context, t object.TableID, spans []comma
 	return out, nil
 }
 
-// OverlayOf is what a read of single objects has to see in place of the state: the
-// partition that it goes to takes them for its own.
+// OverlayOf returns the buffered writes that a point read of targets must see instead of the stored state. The
+// partition that receives the overlay treats the objects as its own.
 func (f *Footprint) OverlayOf(targets []command.Target) []command.Overlaid {
 	var out []command.Overlaid
 	for i := range targets {

@@ -6,14 +6,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Mark is a moment between two reads.
+// ReadMark is a position in the sequence of a transaction's reads.
 type Mark struct{ objects, ranges int }
 
-// Mark returns the present one.
+// Mark returns the current position, for use with Forget and ForgetObjects.
 func (f *Footprint) Mark() Mark { return Mark{len(f.order), len(f.ranges)} }
 
-// Forget takes back what was first read since a mark, of which the client has learnt nothing. Nobody may read on in these ranges.
-// All that stays is compared anew: a question about it may have been left without an answer.
+// Forget removes the objects and ranges that were first read after a mark. The client must not have seen any result
+// of those reads, and no scan may extend the removed ranges. All remaining reads are validated again, because a
+// validation request for them may have gone unanswered.
 func (f *Footprint) Forget(since Mark) {
 	f.ForgetObjects(since, func(object.ID) bool { return false })
 	gone := make(map[*Range]bool)
@@ -33,7 +34,8 @@ func (f *Footprint) Forget(since Mark) {
 	}
 }
 
-// ForgetObjects takes back the objects that were first read since a mark, but for those that keep names or that were ever written.
+// ForgetObjects removes the objects that were first read after a mark, unless keep returns true for them or they
+// were ever written.
 func (f *Footprint) ForgetObjects(since Mark, keep func(object.ID) bool) {
 	kept := slices.DeleteFunc(f.order[since.objects:], func(o *Object) bool {
 		if o.listed || keep(o.ID) {

@@ -10,25 +10,28 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// All that a transaction has read was so at one moment. To find a later one, every partition in which it has read is asked. That
-// is needless where what it reads now was the same at the moment that it has: its partition tells what has changed since, and
-// the object is not among that. (So the lazy snapshot algorithm of Riegel, Felber and Fetzer, 2006, extends a snapshot only when
-// it meets a newer version.)
+// All reads of a transaction were current at one point in time, its read view. Moving the read view forward takes a
+// request to every partition that the transaction has read from. That is unnecessary if a newly read object had the
+// same value in the existing read view, which is the case if the object is not among the changes that its partition
+// has reported since then. (The lazy snapshot algorithm of Riegel, Felber and Fetzer, 2006, likewise extends a
+// snapshot only when it meets a newer version.)
 
-// history is what has changed in a partition, from a state that is not later than the moment to that of its last answer.
+// changeHistory lists the objects that changed in a partition between a state no later than the read view and the
+// partition's last response.
 type history struct {
 	known   bool
 	changed []uint64 // hashes of ids
 }
 
 const (
-	// maxHistory bounds the changes that are kept of a partition.
+	// maxHistory limits the number of changes remembered for one partition.
 	maxHistory = 256
-	// maxJudged bounds the objects of one answer that are looked for among them, and those that may vouch for a group.
+	// maxCheckedObjects limits how many objects of one response are looked up in the change history. It also limits
+	// how many rows are examined to prove that a placement group has not moved.
 	maxJudged = 32
 )
 
-// add takes the changes since the answer before.
+// add appends the changes since the previous response.
 func (h *history) add(changes *command.Changes) {
 	h.known = h.known && changes.Index != 0 && !changes.All && len(h.changed)+len(changes.Objects) <= maxHistory
 	for _, id := range changes.Objects {
@@ -39,12 +42,13 @@ func (h *history) add(changes *command.Changes) {
 	}
 }
 
-// untouched reports whether it is known that an object has not changed.
+// unchanged reports whether the object is known not to have changed.
 func (h *history) untouched(id object.ID) bool {
 	return h.known && (len(h.changed) == 0 || !slices.Contains(h.changed, xxhash.Sum64String(string(id))))
 }
 
-// judge notes whether an object of the last answer was at the moment as it was read.
+// checkAgainstReadView clears f.consistent unless an object of the last response is known to have had the same
+// value in the read view.
 func (f *Footprint) judge(id object.ID, at Place, revision object.Revision) {
 	in := f.answered
 	f.judged++
@@ -52,8 +56,9 @@ func (f *Footprint) judge(id object.ID, at Place, revision object.Revision) {
 		in.history.untouched(id) && (revision != 0 || f.owned(in, id, at))
 }
 
-// owned reports whether an id without an object has been the partition's all the time, so that there was none elsewhere. The home
-// of a static object tells when it comes back, and a group is where one of its rows has stayed.
+// ownedThroughout reports whether the partition has owned the id of a missing object ever since the read view, so
+// that the object cannot have existed elsewhere. With static placement, the home partition reports a change when an
+// object returns to it. A placement group has not moved if one of its rows has stayed unchanged.
 func (f *Footprint) owned(in *reads, id object.ID, at Place) bool {
 	t := f.tables[id.Table()]
 	if t == nil {
@@ -70,15 +75,16 @@ func (f *Footprint) owned(in *reads, id object.ID, at Place) bool {
 	})
 }
 
-// Holds reports whether all that was read is known to have been so at the moment. It is called when the objects of a partition's
-// answer were noted, behind Told. catalog is the version of the newest one: a schema change is committed together with rows, and
-// the partition that has answered need not have heard of it since.
+// IsConsistent reports whether all reads are known to belong to the read view. Call it after RecordChanges and
+// after recording the objects of the response. catalog is the newest catalog version. It is compared because a
+// schema change commits together with rows, and the responding partition may not have seen that commit.
 func (f *Footprint) Holds(catalog uint64) bool {
 	f.answered = nil
 	return f.held && catalog == f.catalog
 }
 
-// Advance gives the moment up for one that is not before any answer so far. Proven says that such a one was found.
+// AdvanceReadView abandons the read view in favor of one that is no earlier than any response so far. Call
+// MarkConsistent after the reads have been validated for the new read view.
 func (f *Footprint) Advance() {
 	f.held, f.answered = false, nil
 	for _, p := range f.parts {
@@ -87,6 +93,6 @@ func (f *Footprint) Advance() {
 	}
 }
 
-// Proven says that there was a moment, since Advance, at which all that was read was so. catalog is the version of one that was
-// published before it.
+// MarkConsistent records that all reads were current at one point in time after AdvanceReadView. catalog is a
+// catalog version that was published before that point.
 func (f *Footprint) Proven(catalog uint64) { f.held, f.catalog = true, catalog }

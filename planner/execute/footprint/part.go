@@ -11,9 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// AddRange notes key ranges that were read. With whole, nothing will be added to them,
-// and what was read before is kept once; the result is false where that has
-// changed since.
+// AddRange records a range read. If whole is true, the range will not be extended, and a repeat of an earlier range
+// read is not stored again. In that case AddRange returns false if the fingerprint has changed.
 func (f *Footprint) AddRange(r *Range, whole bool) bool {
 	in, question := f.readsIn(r.Partition), r.question()
 	f.held = false
@@ -33,8 +32,8 @@ func (f *Footprint) AddRange(r *Range, whole bool) bool {
 	return true
 }
 
-// question is a hash of what was asked: sameQuestion is true only of ranges that have the same. It does not change
-// when the range is extended.
+// queryHash returns a hash of the range's query. Ranges for which sameQuery is true have the same hash. Extending a
+// range does not change it.
 func (r *Range) question() uint64 {
 	h := r.Context.Seed ^ xxhash.Sum64(r.Program)
 	if len(r.Spans) > 0 {
@@ -48,13 +47,12 @@ func (r *Range) question() uint64 {
 	return h
 }
 
-// Extend notes that a range that is kept was read on: it has other Spans, and another
-// Print.
+// Extend replaces the spans and fingerprint of a recorded range after its scan has advanced.
 func (f *Footprint) Extend(r *Range, spans []command.Span, print command.Fingerprint) {
 	r.Spans, r.Print = spans, print
 	in := f.readsIn(r.Partition)
-	in.since = min(in.since, print.Index) // others may have been read later
-	f.held = false                        // and the moment may be later
+	in.since = min(in.since, print.Index) // other reads may be more recent
+	f.held = false                        // the read view may be more recent as well
 	f.reads++
 	f.resize(r)
 }
@@ -73,14 +71,16 @@ func (f *Footprint) resize(r *Range) {
 }
 
 const (
-	// shortParam bounds what a parameter takes beside its slot that is not counted by itself.
+	// shortParam is the size, excluding its slot, up to which a parameter is not accounted for individually.
 	shortParam = 32
-	paramBytes = 64 // of an entry in Footprint.params
-	// longParam is the size from which on parameters are not compared: only those that share their memory are the same.
+	paramBytes = 64 // size of an entry in ReadWriteSet.params
+	// longParam is the size above which parameters are not compared by value. Two such parameters are equal only if
+	// they share their memory.
 	longParam = 256 << 10
 )
 
-// countParams notes that one range more (1) or less (-1) keeps parameters. Their memory counts once, however many do.
+// countParams adds more (1 or -1) to the reference counts of params. A parameter's memory is counted once, however
+// many ranges reference it.
 func (f *Footprint) countParams(params []datum.Datum, more int) {
 	for _, p := range params {
 		size := p.MemoryBytes()
@@ -97,7 +97,7 @@ func (f *Footprint) countParams(params []datum.Datum, more int) {
 	}
 }
 
-// exactly are the entries of an index that the range is about; nil: it does not depend on an index.
+// exactIndexSpans returns the index entries that define the range, or nil if the range does not depend on an index.
 func (r *Range) exactly() []command.Span {
 	if r.Lookup == nil || !r.Lookup.Exact {
 		return nil
@@ -105,7 +105,7 @@ func (r *Range) exactly() []command.Span {
 	return r.Lookup.Spans
 }
 
-// sameQuestion reports whether two ranges are what one read has asked twice.
+// sameQuery reports whether two ranges come from identical read requests.
 func (r *Range) sameQuestion(o *Range) bool {
 	return r.Partition == o.Partition && r.Table == o.Table && r.Home == o.Home && slices.Equal(r.Spans, o.Spans) && slices.Equal(r.exactly(), o.exactly()) &&
 		bytes.Equal(r.Program, o.Program) && r.Context.Format == o.Context.Format && r.Context.Seed == o.Context.Seed &&
@@ -122,10 +122,10 @@ func same(a, b datum.Datum) bool {
 	return a.Kind() == b.Kind() && (a.MemoryBytes() > longParam || datum.Equal(a, b))
 }
 
-// Ranges are all key ranges that were read.
+// Ranges returns all key ranges that were read.
 func (f *Footprint) Ranges() []*Range { return f.ranges }
 
-// builder makes a Part.
+// partBuilder builds the command.Part for one partition.
 type builder struct {
 	f    *Footprint
 	part command.Part
@@ -155,7 +155,7 @@ func (b *builder) add(r *Range) {
 func (b *builder) effect(e command.Effect) {
 	b.table(e.ID.Table())
 	if n := len(b.part.Effects); n == cap(b.part.Effects) {
-		b.part.Effects = slices.Grow(b.part.Effects, max(n, 1)) // append would copy many of them five times
+		b.part.Effects = slices.Grow(b.part.Effects, max(n, 1)) // doubling; append would copy a long slice about five times
 	}
 	b.part.Effects = append(b.part.Effects, e)
 }
@@ -167,7 +167,7 @@ func (b *builder) done() *command.Part {
 	return &b.part
 }
 
-// Effect is what an object is checked for, and with write what becomes of it.
+// Effect returns the validation check for the object. If write is true, it includes the buffered write.
 func (o *Object) Effect(target command.Target, write bool) command.Effect {
 	e := command.Effect{Target: target, Revision: o.Revision, Used: o.checkedFor()}
 	switch {
@@ -182,7 +182,8 @@ func (o *Object) Effect(target command.Target, write bool) command.Effect {
 	return e
 }
 
-// checkedFor is what an object that is not written is checked for.
+// columnsToCheck returns the used columns of an object that was only read. For a written object it returns the zero
+// value, which validates the whole row.
 func (o *Object) checkedFor() command.Used {
 	if o.Kind != command.EffectNone {
 		return command.Used{}
@@ -190,13 +191,13 @@ func (o *Object) checkedFor() command.Used {
 	return o.Used
 }
 
-// Parts are the parts of partitions that are being made.
+// PartsBuilder builds a transaction's parts, one for each participating partition.
 type Parts struct {
 	f  *Footprint
 	of map[object.PartitionID]*builder
 }
 
-// Parts begins to make the part of every partition, with the ranges that were read there.
+// Parts returns a builder that already has each of the ranges in its partition's part.
 func (f *Footprint) Parts(ranges []*Range) *Parts {
 	p := &Parts{f: f, of: make(map[object.PartitionID]*builder)}
 	for _, r := range ranges {
@@ -214,10 +215,10 @@ func (p *Parts) at(id object.PartitionID) *builder {
 	return b
 }
 
-// Add adds what is checked of an object, and done to it, where it lives.
+// Add adds an object's check and write to the part for partition at.
 func (p *Parts) Add(at object.PartitionID, e command.Effect) { p.at(at).effect(e) }
 
-// Shares are the parts that have something, ascending by partition.
+// Build returns the non-empty parts in ascending partition order.
 func (p *Parts) Shares() []command.Share {
 	var out []command.Share
 	for id, b := range p.of {

@@ -2,13 +2,15 @@ package footprint
 
 import "github.com/ssmr/ssmr/internal/command"
 
-// past is what objects were before a statement whose parts do not see what the others write.
+// statementSnapshot holds the buffered writes as they were before the current statement. It is used for statements
+// whose parts must not see each other's writes.
 type past struct {
 	objects map[*Object]undo
-	shown   bool // reads see it
+	shown   bool // reads see the snapshot, not the latest writes
 }
 
-// Begin begins such a statement; end ends it.
+// BeginStatementSnapshot hides subsequent writes from reads until end is called. It is used for statements whose
+// parts must not see each other's writes.
 func (f *Footprint) Begin() (end func()) {
 	around := f.past
 	f.past = past{objects: make(map[*Object]undo), shown: true}
@@ -20,21 +22,21 @@ func (f *Footprint) Begin() (end func()) {
 	}
 }
 
-// Present has reads see the newest state, until what it returns is called.
+// ReadLatest makes reads see the latest buffered writes until end is called.
 func (f *Footprint) Present() (end func()) {
 	was := f.past.shown
 	f.past.shown = false
 	return func() { f.past.shown = was }
 }
 
-// Past has reads see what was there before such a statement, until what it returns is called.
+// ReadStatementSnapshot makes reads see the state at BeginStatementSnapshot until end is called.
 func (f *Footprint) Past() (end func()) {
 	was := f.past.shown
 	f.past.shown = true
 	return func() { f.past.shown = was }
 }
 
-// remember notes what an object is, before it is written.
+// saveToSnapshot saves o's state before the statement first writes it.
 func (f *Footprint) remember(o *Object) {
 	if _, known := f.past.objects[o]; f.past.objects == nil || known {
 		return
@@ -43,13 +45,13 @@ func (f *Footprint) remember(o *Object) {
 	f.bytes += undoBytes + int64(len(o.Row))
 }
 
-// Rewritten reports whether the statement has written an object already.
+// WrittenByStatement reports whether o has been written since BeginStatementSnapshot.
 func (f *Footprint) Rewritten(o *Object) bool {
 	_, known := f.past.objects[o]
 	return known
 }
 
-// seen is an object as reads see it.
+// visibleWrite returns the buffered write of o that reads currently see.
 func (f *Footprint) seen(o *Object) (command.EffectKind, []byte) {
 	if u, changed := f.past.objects[o]; changed && f.past.shown {
 		return u.kind, u.row

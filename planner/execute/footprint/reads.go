@@ -9,42 +9,48 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// reads is what was read in one partition; in that of number 0 are objects that are in doubt, or live nowhere.
+// partitionReads is the part of the read set that lives in one partition. Partition 0 holds the objects that are in
+// doubt or have no location.
 //
-// All of it is to be as it was read each time that the transaction reads something else. To compare little is
-// easily done. Of more the partition only tells what has changed since an entry of its log, and no more than that
-// is compared: so a statement costs the same however much was read before it.
+// Each new read must confirm that all earlier reads are still valid. A small read set is simply validated in full.
+// For a larger one, the partition reports the objects that changed since a log index, and only those are validated.
+// The cost of a statement therefore does not grow with the read set.
 type reads struct {
 	partition object.PartitionID
 	objects   []*Object
 	ranges    []*Range
-	questions map[uint64][]*Range // the same, by Range.question
-	// since is an entry at which all but what is due was as it was read; 0: it is not known.
+	questions map[uint64][]*Range // ranges, indexed by TrackedRange.queryHash
+	// since is a log index at which all reads were valid, except the pending ones. It is 0 if no such index is
+	// known.
 	since uint64
-	// due is what may have changed and was not compared since. lost says that this may be anything.
+	// pending and pendingRanges are the reads that may have changed and have not been validated since.
+	// changesUnknown means that any read may have changed.
 	due       []*Object
 	dueRanges []*Range
 	lost      bool
-	// asking says that a question is under way, and askedRanges what of dueRanges is in it.
+	// inFlight is set while a validation request is in flight. askedRanges are the pendingRanges that the request
+	// includes.
 	asking      bool
 	askedRanges []*Range
-	// askedAll says that all is compared by it, and askedSince that it asks for changes.
+	// askedAll means that the request validates all reads. askedSince means that it asks for a list of changes.
 	askedAll, askedSince bool
 
 	history history
 }
 
 const (
-	// fewReads are so few that comparing them costs less than hearing of changes: objects that are not there take long.
+	// maxDirectChecks is the number of objects up to which validating all of them is cheaper than asking for
+	// changes. It is small because validating missing objects is slow.
 	fewReads = 4
-	// rangeReads is the same for who is about to read objects in ranges, which may be those: of one that has changed he
-	// could not say whether the transaction had used what is another now.
+	// maxDirectChecksForScan replaces maxDirectChecks before a range scan that may return objects that were read
+	// earlier. If such an object has changed, the scan alone cannot determine whether the change affects the
+	// columns that the transaction used.
 	rangeReads = 16
-	// moreChanges are told at most beside as many as there are objects.
+	// extraChanges is how many changes a partition may report in addition to one for each object that was read.
 	moreChanges = 64
 )
 
-// readsIn returns what was read in a partition.
+// readsIn returns the reads in partition p, creating an empty set if needed.
 func (f *Footprint) readsIn(p object.PartitionID) *reads {
 	in := f.in[p]
 	if in == nil {
@@ -55,7 +61,7 @@ func (f *Footprint) readsIn(p object.PartitionID) *reads {
 	return in
 }
 
-// locate notes where an object is believed to live. With due it was not found there yet.
+// locate sets the believed location of o. If due is true, o still has to be validated at that location.
 func (f *Footprint) locate(o *Object, at Place, due bool) {
 	o.Place = at
 	p := at.Partition
@@ -73,7 +79,7 @@ func (f *Footprint) locate(o *Object, at Place, due bool) {
 	}
 }
 
-// leave takes an object out of what was read in a partition.
+// removeFromPartition removes o from its partitionReads.
 func (o *Object) leave() {
 	was := o.in
 	if was == nil {
@@ -97,9 +103,12 @@ func (in *reads) objectDue(o *Object) {
 	}
 }
 
-// question is what of it is to be compared, and since when changes are asked for; Told takes the answer. here
-// says that it is compared in the state that is read, and not later: then it does not matter whether it was
-// different in between. Up to most objects are compared by all means; changes are asked for beside that where they may save asking other partitions.
+// beginValidation returns the reads to validate in a partition and the query for its changes. Pass the response to
+// RecordChanges.
+//
+// here means that the reads are validated against the same state that the new read sees, so it does not matter
+// whether they changed and changed back. A read set of up to most objects is validated in full. Changes are then
+// requested as well if they may save requests to other partitions.
 func (f *Footprint) question(in *reads, here bool, most int) (objects []*Object, ranges []*Range, since command.Since) {
 	in.asking, in.askedRanges = true, slices.Clone(in.dueRanges)
 	for _, o := range in.due {
@@ -116,11 +125,12 @@ func (f *Footprint) question(in *reads, here bool, most int) (objects []*Object,
 	return in.due, in.dueRanges, since
 }
 
-// fleeting reports whether an object that is found as it was read may have been different in between.
+// mayHaveReverted reports whether o could pass validation although it changed and changed back. This applies to
+// missing objects and to objects that are validated by their used columns.
 func (o *Object) fleeting() bool { return o.Revision == 0 || o.checkedFor().Sum != 0 }
 
-// Told takes a partition's answer to the question: what was to be compared is as it was read. It may come in
-// several parts.
+// RecordChanges records a partition's response to a successful validation request. A response may arrive in several
+// chunks, with one call for each.
 func (f *Footprint) Told(p object.PartitionID, changes *command.Changes) {
 	in := f.readsIn(p)
 	in.history.known = in.history.known && in.asking && in.askedSince
@@ -134,7 +144,7 @@ func (f *Footprint) Told(p object.PartitionID, changes *command.Changes) {
 	} else {
 		in.since, in.lost = min(in.since, changes.Index), in.lost || changes.All
 	}
-	if changes.All { // Read must not take them for compared
+	if changes.All { // Read must not treat the objects as validated
 		for _, o := range in.objects {
 			in.objectDue(o)
 		}
@@ -160,7 +170,8 @@ func (f *Footprint) Told(p object.PartitionID, changes *command.Changes) {
 	in.askedRanges = nil
 }
 
-// changed notes that an object, or all of a table, may have changed in a partition.
+// markChanged marks the reads affected by a change of id as pending. An id without a key stands for a whole table
+// or for all tables that share placement groups.
 func (f *Footprint) changed(in *reads, id object.ID) {
 	if id.Key() == "" {
 		for _, o := range in.objects {
@@ -179,7 +190,8 @@ func (f *Footprint) changed(in *reads, id object.ID) {
 	}
 }
 
-// meets reports whether an object, or one of a table or group, may be in the range.
+// mayContain reports whether id may be in the range. An id without a key stands for a whole table or group of
+// tables and always matches.
 func (r *Range) meets(id object.ID) bool {
 	if id.Key() == "" {
 		return true
@@ -187,14 +199,14 @@ func (r *Range) meets(id object.ID) bool {
 	return slices.ContainsFunc(r.Spans, func(s command.Span) bool { return s.Start <= id && id < s.End })
 }
 
-// ViewOf is what a read of single objects in a partition has compared in the state that it sees, and since when it asks for
-// changes. It fails where ctx ends.
+// ChecksForObjects returns the checks and the change query to send with a point read of targets in partition p. The
+// partition validates the checks against the state that the read sees. It fails only if ctx is done.
 func (f *Footprint) ViewOf(ctx context.Context, p object.PartitionID, targets []command.Target) (*command.Part, command.Since, error) {
 	f.Due(p, targets)
 	return f.view(ctx, f.readsIn(p), fewReads)
 }
 
-// Due has the next view of a partition compare those of some objects that were read before.
+// MarkPending makes the next request to partition p validate those targets that were read before.
 func (f *Footprint) Due(p object.PartitionID, targets []command.Target) {
 	in := f.readsIn(p)
 	for i := range targets {
@@ -204,7 +216,8 @@ func (f *Footprint) Due(p object.PartitionID, targets []command.Target) {
 	}
 }
 
-// RangeView is ViewOf for a read of ranges. objects says that Read will be told of those in them.
+// ChecksForRanges is like ChecksForObjects, for a range read. objects means that the caller will pass the objects
+// in the ranges to Read.
 func (f *Footprint) RangeView(ctx context.Context, p object.PartitionID, objects bool) (*command.Part, command.Since, error) {
 	if objects {
 		return f.view(ctx, f.readsIn(p), rangeReads)
@@ -230,19 +243,22 @@ func (f *Footprint) view(ctx context.Context, in *reads, most int) (_ *command.P
 	return b.done(), since, nil
 }
 
-// Unproven is what is to be asked so that all that was read is known to have held at one moment.
+// PendingValidation lists the validation that is needed to prove that all reads belong to one read view.
 type Unproven struct {
 	Objects []*Object
 	Ranges  []*Range
-	// Partitions are those to ask, with Since, also where nothing is compared.
+	// Partitions are the partitions to ask, each with its change query in Since. They must be asked even if they
+	// have no reads to validate.
 	Partitions []object.PartitionID
 	Since      []command.Since
-	// Fleeting are those of them where something is compared that may have been different since the moment.
+	// MayHaveReverted are the Partitions with a read to validate that may have changed and changed back since the
+	// read view.
 	Fleeting []object.PartitionID
 }
 
-// Unproven returns that. held are partitions of which it is known already, but for what is due; doubt has those
-// objects in it that only the oracle can tell of.
+// PendingValidation returns the validation that is still needed. held are the partitions whose reads are already
+// known to be valid, except for pending ones. If doubt is true, the result includes the objects that only the
+// oracle can locate.
 func (f *Footprint) Unproven(held []object.PartitionID, doubt bool) (u Unproven) {
 	for _, p := range f.parts {
 		in := f.in[p]
@@ -264,22 +280,23 @@ func (f *Footprint) Unproven(held []object.PartitionID, doubt bool) (u Unproven)
 	return u
 }
 
-// Locked notes that an object was locked. If it was read before it may have changed until then, and is due: the statement may fail
-// before it reads it again.
+// MarkLocked records that an object was locked. If it was read earlier, it may have changed before the lock was
+// granted. It is marked as pending because the statement may fail before it rereads the object.
 func (f *Footprint) Locked(id object.ID) {
 	if o := f.objects[id]; o != nil && o.in != nil && o.in.partition != 0 {
 		o.in.objectDue(o)
 	}
 }
 
-// Guarded reports whether all that was read in a partition is few objects, which are all locked.
+// AllReadsLocked reports whether the reads in partition p consist of a few validated objects, all of which are
+// locked.
 func (f *Footprint) Guarded(p object.PartitionID, locked func(object.ID) bool) bool {
 	in := f.in[p]
 	return in != nil && !in.lost && len(in.ranges)+len(in.due) == 0 && len(in.objects) <= rangeReads &&
 		!slices.ContainsFunc(in.objects, func(o *Object) bool { return !locked(o.ID) })
 }
 
-// InDoubt reports whether there are objects that only the oracle can tell of.
+// InDoubt reports whether the read set has objects that only the oracle can locate.
 func (f *Footprint) InDoubt() bool {
 	in := f.in[0]
 	return in != nil && len(in.objects) > 0

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// undo is what an object was before a write.
+// undoRecord is the state of an object's buffered write before it was overwritten.
 type undo struct {
 	object *Object
 	kind   command.EffectKind
@@ -15,25 +15,25 @@ type undo struct {
 	turn   uint64
 }
 
-// undoBytes is about what one takes.
+// undoBytes is the approximate size of an undoRecord, excluding its row.
 const undoBytes = 64
 
-// savepoint is a place in the journal.
+// savepoint is a named position in the undo journal.
 type savepoint struct {
 	name string
 	at   int
 }
 
-// Savepoints is how many there are.
+// Savepoints returns the number of savepoints.
 func (f *Footprint) Savepoints() int { return len(f.points) }
 
-// Savepoint makes a savepoint. One of the same name is hidden by it.
+// Savepoint creates a savepoint. It shadows any earlier savepoint with the same name.
 func (f *Footprint) Savepoint(name string) {
 	f.points = append(f.points, savepoint{name, len(f.journal)})
 	f.bytes += undoBytes + int64(len(name))
 }
 
-// find returns the newest savepoint of a name; -1 where there is none.
+// find returns the index of the newest savepoint with the name, or -1.
 func (f *Footprint) find(name string) int {
 	for i := len(f.points) - 1; i >= 0; i-- {
 		if f.points[i].name == name {
@@ -43,8 +43,8 @@ func (f *Footprint) find(name string) int {
 	return -1
 }
 
-// RollbackTo takes back what was written since the newest savepoint of a name, and
-// forgets the savepoints behind it. It reports whether there is such a one.
+// RollbackTo undoes the writes since the newest savepoint with the name and destroys all later savepoints. It
+// reports whether the savepoint exists.
 func (f *Footprint) RollbackTo(name string) bool {
 	i := f.find(name)
 	if i < 0 {
@@ -63,15 +63,16 @@ func (f *Footprint) RollbackTo(name string) bool {
 	return true
 }
 
-// Created is an object that the transaction has created, and has kept elsewhere so far.
+// CreatedObject is an object that the transaction has created but has so far stored outside the read/write set.
 type Created struct {
 	ID  object.ID
 	At  object.Location
 	Row []byte
 }
 
-// Backdate is Create of objects as of a time when there were so many savepoints: those made since do not take them back.
-// Objects that the transaction has written stay as they are.
+// CreateAtSavepoint is like Create for objects that were created when the transaction had the given number of
+// savepoints. Rolling back to a later savepoint does not undo them. Objects that already have a buffered write are
+// left unchanged.
 func (f *Footprint) Backdate(savepoints int, created []Created) {
 	var undos []undo
 	for _, c := range created {
@@ -98,11 +99,11 @@ func (f *Footprint) Backdate(savepoints int, created []Created) {
 	f.bytes += undoBytes * int64(len(undos))
 }
 
-// CreatedBytes is about what Backdate keeps for each object, beside its id and row.
+// CreatedBytes is the approximate memory that CreateAtSavepoint uses for each object, excluding its id and row.
 const CreatedBytes = objectBytes + undoBytes
 
-// Release forgets the newest savepoint of a name, and those behind it. It reports
-// whether there is such a one.
+// Release destroys the newest savepoint with the name and all later savepoints. It reports whether the savepoint
+// exists.
 func (f *Footprint) Release(name string) bool {
 	i := f.find(name)
 	if i < 0 {

@@ -5,10 +5,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// keptStates bounds the states that a partition remembers to tell of changes.
+// maxPastStates limits the past states that a partition remembers in order to report changes.
 const keptStates = 256
 
-// changes tells what has changed in a partition, to who reads its state, or a pinned one.
+// changes returns the changes in a partition for a reader of base, which is either the live state or a snapshot.
 func (w *World) changes(base *partition, since command.Since) command.Changes {
 	live := w.partition(base.id)
 	told := command.Changes{Index: base.applied}
@@ -34,7 +34,7 @@ func (w *World) changes(base *partition, since command.Since) command.Changes {
 	return told
 }
 
-// changedSince compares the partition with what it was.
+// changedSince returns the ids that differ between p and its earlier state was.
 func (p *partition) changedSince(was *partition) []object.ID {
 	changed := make(map[object.ID]bool)
 	for id, o := range p.objects {

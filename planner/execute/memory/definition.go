@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// ChangeDefinitions makes and replaces definitions.
+// ChangeDefinitions creates and replaces definitions.
 func (w *World) ChangeDefinitions(_ context.Context, c catalog.DefinitionChange) error {
 	return w.alter(defining(c))
 }
@@ -20,7 +20,7 @@ func defining(c catalog.DefinitionChange) edit {
 		for _, d := range c.Set {
 			old := s.Definitions[d.OID]
 			if d.OID != 0 && (old == nil || old.Version != d.Version) {
-				return pgerror.New(pgerror.SerializationFailure, "a definition has been changed")
+				return pgerror.New(pgerror.SerializationFailure, "definition was changed concurrently")
 			}
 			if d.OID == 0 {
 				d.OID = d.Class.Number(object.OID(number()))
@@ -32,7 +32,7 @@ func defining(c catalog.DefinitionChange) edit {
 	}
 }
 
-// own makes the entry of something new.
+// addOwnerEntry creates the ownership and privilege entry for a new catalog object.
 func own(s *catalog.Snapshot, id object.OID, c catalog.Class, schema object.OID, owner object.RoleID) {
 	s.Entries[id] = s.RoleByID(max(owner, catalog.BootstrapRole)).NewEntry(id, c, s.SchemaByID(schema).Scope())
 	s.Entries[id].Version = s.Version
@@ -59,8 +59,8 @@ func undefine(s *catalog.Snapshot, id object.OID) {
 	}
 }
 
-// ownSequences makes the sequences that new columns of a table ask for, and drops those of columns that are
-// gone.
+// syncOwnedSequences creates the sequences that a table's new columns need and drops the sequences of removed
+// columns.
 func ownSequences(s *catalog.Snapshot, t *catalog.Table, owner object.RoleID, number func() uint64) {
 	for _, d := range s.Sequences(t) {
 		i := d.Sequence.Owner.Column - 1
@@ -93,7 +93,7 @@ func ownSequences(s *catalog.Snapshot, t *catalog.Table, owner object.RoleID, nu
 	}
 }
 
-// restartSequences has the sequences of a table begin anew.
+// restartSequences resets a table's sequences to their start values.
 func restartSequences(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 	for _, d := range s.Sequences(t) {
 		next, fresh := *d, *d.Sequence
@@ -107,7 +107,7 @@ func cloneDefinitions(s *catalog.Snapshot) {
 	s.Definitions, s.Defined = maps.Clone(s.Definitions), maps.Clone(s.Defined)
 }
 
-// standing finds a sequence, and where it stands; the caller holds mu.
+// findSequence returns a sequence and its current position. The caller must hold mu.
 func (w *World) standing(s *catalog.Snapshot, id object.OID) (*catalog.Definition, catalog.Position, error) {
 	d := s.Definitions[id]
 	if d == nil || d.Sequence == nil {
@@ -151,17 +151,17 @@ func (w *World) position(s *catalog.Snapshot, id object.OID) (catalog.Position, 
 	return p, err
 }
 
-// AllocateSequence gives out values.
+// AllocateSequence allocates up to count values from a sequence.
 func (w *World) AllocateSequence(_ context.Context, id object.OID, count int) (catalog.Block, error) {
 	return w.allocate(w.Catalog(), id, count)
 }
 
-// RestartSequence sets where a sequence stands.
+// RestartSequence sets a sequence's position.
 func (w *World) RestartSequence(_ context.Context, id object.OID, to catalog.Position) error {
 	return w.restart(w.Catalog(), id, to)
 }
 
-// SequencePosition tells where a sequence stands.
+// SequencePosition returns a sequence's current position.
 func (w *World) SequencePosition(_ context.Context, id object.OID) (catalog.Position, error) {
 	return w.position(w.Catalog(), id)
 }

@@ -1,17 +1,16 @@
-// Package memory is an in-memory twin of the oracle and the partitions, for
-// tests of package execute and of sessions: one process, maps for state, the
-// same rules of ownership, redirects, schema versions and moves.
+// Package memory is an in-memory fake of the oracle and the partitions, for tests of package execute and of
+// sessions. It runs in one process and stores its state in maps, but follows the real rules for ownership,
+// redirects, descriptor versions and moves.
 //
 //	w := memory.New(4)
 //	executor, err := execute.New(execute.Config{}, w.Dependencies())
 //
-// A test can step in between any two calls (World.SetHook), make the node's cache or
-// catalog old, move objects in two steps, and lose answers.
+// A test can intervene between any two calls (FakeCluster.SetHook), make the node's location cache or catalog
+// stale, move objects in two steps, and drop responses.
 //
-// The planner must not import the partitions, and their state machine needs a log, a
-// store and a clock for what tests of the planner say in a line. So this is a second
-// implementation of the contract in execute/deps.go. What both must agree on, it does not
-// write again: expressions are evaluated by package expr, constraints are tested and
-// worded by package command, and waiting for locks is package locks. Whether the
-// planner agrees with the real partitions is for tests/beside and tests/protocol.
+// The planner must not import the partitions. Their state machine also needs a log, a store and a clock to set up
+// situations that a planner test describes in one line. This package is therefore a second implementation of the
+// contract in execute/deps.go. It shares the code on which both must agree: package expr evaluates expressions,
+// package command checks constraints and words their errors, and package locks handles lock waits. The planner is
+// tested against the real partitions in tests/beside and tests/protocol.
 package memory

@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// draft implements execute.Draft. A World holds no tables for it: two transactions that change the
-// schema find out when they are committed.
+// catalogTxn implements execute.Draft. It does not reserve tables, so two transactions that change the schema
+// discover their conflict only at commit.
 type draft struct {
 	w     *World
 	steps []draftStep
@@ -20,13 +20,13 @@ type draft struct {
 	decision         *catalog.Table
 }
 
-// draftStep is an edit with the numbers that it gives out.
+// catalogTxnStep is one edit, with the last id allocated before it, so that a replay allocates the same ids.
 type draftStep struct {
 	make edit
 	last uint64
 }
 
-// Catalog is the node's copy with the changes.
+// Catalog returns the node's catalog with the uncommitted changes applied.
 func (d *draft) Catalog() *catalog.Snapshot {
 	if public := d.w.Catalog(); public != d.public {
 		next := public
@@ -59,7 +59,7 @@ func (d *draft) change(make edit) error {
 		}
 	}
 	for id, t := range now.Tables {
-		if next.Tables[id] == nil { // its rows may be read for the table that takes its place
+		if next.Tables[id] == nil { // its rows may be read to fill the table that replaces it
 			d.own[id] = t
 		}
 	}
@@ -117,7 +117,8 @@ func (d *draft) Bytes() int64                         { return int64(len(d.steps
 func (d *draft) Failed() error                        { return d.failed }
 func (d *draft) Mark() int                            { return len(d.steps) }
 
-// Undo gives tables that are left a new version: partitions may know the one that is taken back.
+// Undo rolls back to mark. It assigns new versions to the remaining changed tables, because partitions may have
+// installed a version that was rolled back.
 func (d *draft) Undo(mark int) int {
 	if mark == len(d.steps) {
 		return mark
@@ -137,7 +138,7 @@ func (d *draft) Undo(mark int) int {
 	return len(d.steps)
 }
 
-// Prepare refuses a draft that cannot be made over the newest catalog.
+// Prepare fails if the changes cannot be applied to the newest catalog.
 func (d *draft) Prepare(ctx context.Context, alone bool) (*catalog.Table, error) {
 	if err := d.w.Refresh(ctx); err != nil {
 		return nil, err
@@ -167,7 +168,7 @@ func (d *draft) Commit(context.Context) {
 	}
 }
 
-// Rollback has partitions know tables as they are.
+// Rollback restores the committed descriptors in all partitions.
 func (d *draft) Rollback() {
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()

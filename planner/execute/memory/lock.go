@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// NewTransaction names a transaction.
+// NewTransaction returns a new transaction id.
 func (w *World) NewTransaction() object.TransactionID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -18,7 +18,7 @@ func (w *World) NewTransaction() object.TransactionID {
 	return object.TransactionID{Node: "one", Incarnation: 1, Sequence: w.last}
 }
 
-// await waits until a request is granted. The error is of ctx, or a deadlock.
+// await waits until a lock request is granted. It fails if ctx is done or on a deadlock.
 func (w *World) await(ctx context.Context, r *locks.Request) error {
 	if w.locks.Acquire(r) {
 		return nil
@@ -43,8 +43,8 @@ func (w *World) await(ctx context.Context, r *locks.Request) error {
 	}
 }
 
-// pass waits until no other transaction than owner has locked what writes mean, and ids.
-// The function that it returns says that they are executed.
+// awaitWriteLocks waits until no transaction other than owner holds a lock on ids or on the targets of writes. Call
+// passed after the writes have been executed.
 func (w *World) pass(ctx context.Context, owner object.TransactionID, writes []*command.Write, ids []object.ID) (passed func(), err error) {
 	r := &locks.Request{Owner: owner, Mode: command.ForUpdate, IDs: ids}
 	for _, cmd := range writes {
@@ -85,7 +85,7 @@ func (w *World) Lock(ctx context.Context, id object.PartitionID, l *command.Lock
 	return answer, w.hook("locked", id)
 }
 
-// lockTargets is Lock of what a call names; nil where it wants no locks.
+// lockTargets acquires the locks that l requests on targets. It does nothing if l is nil.
 func (w *World) lockTargets(ctx context.Context, p object.PartitionID, l *command.LockRequest, targets []command.Target) (*command.LockAnswer, error) {
 	if l == nil {
 		return new(command.LockAnswer), nil
@@ -97,16 +97,16 @@ func (w *World) lockTargets(ctx context.Context, p object.PartitionID, l *comman
 	return w.Lock(ctx, p, &named)
 }
 
-// UnlockObjects gives up some locks of a transaction.
+// UnlockObjects releases a transaction's locks on ids.
 func (w *World) UnlockObjects(_ object.PartitionID, owner object.TransactionID, ids []object.ID) {
 	w.locks.ReleaseObjects(owner, ids)
 }
 
-// Unlock gives up the locks of a transaction.
+// Unlock releases all locks of a transaction.
 func (w *World) Unlock(owner object.TransactionID) { w.locks.Release(owner) }
 
 // Held lists the locks of sessions.
 func (w *World) Held() []locks.Held { return w.locks.List(1000) }
 
-// Locks counts the objects that sessions have locked.
+// Locks returns the number of objects that sessions have locked.
 func (w *World) Locks() int { return len(w.locks.List(1000)) }

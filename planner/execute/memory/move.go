@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Move moves objects in one step each.
+// Move moves the objects one at a time, completing each move immediately.
 func (w *World) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.MoveResult, error) {
 	out := make([]catalog.MoveResult, len(r.IDs))
 	for i, id := range r.IDs {
@@ -57,7 +57,7 @@ func (w *World) moveOne(id object.ID, to object.PartitionID, pin catalog.PinMode
 	return catalog.Moved
 }
 
-// barred asks the oracle's catalog whether a partition must not get an object.
+// destinationForbidden reports whether the oracle's catalog forbids placing the object in partition to.
 func (w *World) barred(id object.ID, to object.PartitionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,8 +72,8 @@ func (w *World) holder(id object.ID) object.PartitionID {
 	return 0
 }
 
-// Depart is the first step of a move: the object has left its partition and has
-// not arrived.
+// Depart performs the first step of a move. Afterwards the object has left its partition but has not arrived at the
+// destination.
 func (w *World) Depart(id object.ID, to object.PartitionID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,8 +92,7 @@ func (w *World) Depart(id object.ID, to object.PartitionID) {
 	}
 }
 
-// Arrive is the second step: the object is in its new partition, and the
-// directory says so.
+// Arrive performs the second step of a move. It stores the object in its new partition and updates the directory.
 func (w *World) Arrive(id object.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -9,24 +9,24 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// partition is one partition's state. World.mu guards it.
+// partition is the state of one partition. It is guarded by FakeCluster.mu.
 type partition struct {
 	id      object.PartitionID
 	applied uint64
 	objects map[object.ID]stored
-	// arrived remembers the moves that came here.
+	// arrived holds the location versions of the moves that have arrived here.
 	arrived map[object.LocationVersion]bool
-	// gone remembers ids that left: where to, or nowhere (released).
+	// departed maps each id that left to its new location. The location has no partition if the id was released.
 	gone    map[object.ID]object.Location
 	tables  map[object.TableID]*catalog.Table
 	dropped map[object.TableID]bool
 	cursors map[uint64][]*command.Chunk
-	last    uint64 // cursor
-	// past are states that it had, by applied, without what they have of it. outgoing says of a pinned state that
-	// objects are in it which are on their way.
+	last    uint64 // the last cursor id issued
+	// pastStates are copies of earlier states by applied index, without their own pastStates. outgoing is set in a
+	// snapshot that includes objects in transit to another partition.
 	past     map[uint64]*partition
 	outgoing bool
-	// own are the objects of a View's overlay, which the partition takes for its own.
+	// overlayIDs are the objects in a read's overlay, which the partition treats as its own.
 	own map[object.ID]bool
 }
 
@@ -54,7 +54,7 @@ func (p *partition) count(t object.TableID) int {
 	return n
 }
 
-// schema refuses a command that was planned against another descriptor.
+// checkSchema returns the table's descriptor, or a rejection if the command was planned against another version.
 func (p *partition) schema(t object.TableID, v object.SchemaVersion) (*catalog.Table, *command.Refusal) {
 	if p.dropped[t] {
 		return nil, &command.Refusal{Reason: command.SchemaOld}
@@ -71,8 +71,8 @@ func (p *partition) schema(t object.TableID, v object.SchemaVersion) (*catalog.T
 	return have, nil
 }
 
-// owns says whether the partition executes commands on an id; otherwise why not,
-// and what it knows.
+// owns returns a zero reason if the partition may execute commands on target. Otherwise it returns the reason for
+// the rejection and the object's location, if known.
 func (w *World) owns(p *partition, t *catalog.Table, target *command.Target) (command.Reason, object.Location) {
 	if _, ok := p.objects[target.ID]; ok || p.own[target.ID] {
 		return 0, object.Location{}
@@ -86,7 +86,7 @@ func (w *World) owns(p *partition, t *catalog.Table, target *command.Target) (co
 	return 0, object.Location{}
 }
 
-// ownsAbsent is owns for an id that the partition has no object of.
+// ownsAbsent implements owns for an id that has no object in the partition.
 func (w *World) ownsAbsent(p *partition, t *catalog.Table, target *command.Target) (command.Reason, object.Location) {
 	marker, left := p.gone[target.ID]
 	if tr, moving := w.transit[target.ID]; moving && tr.to == p.id && target.Arriving && target.Version == tr.version {
@@ -95,7 +95,7 @@ func (w *World) ownsAbsent(p *partition, t *catalog.Table, target *command.Targe
 	switch {
 	case left && target.Version <= marker.Version:
 		if marker.Partition == 0 && t.Placement.Static && w.home(t, target.ID) == p.id {
-			return 0, object.Location{} // home again
+			return 0, object.Location{} // the id has reverted to its home partition
 		}
 		if marker.Partition == 0 {
 			marker.Version = 0
@@ -106,13 +106,13 @@ func (w *World) ownsAbsent(p *partition, t *catalog.Table, target *command.Targe
 	case target.Version == 0:
 		return command.Elsewhere, object.Location{}
 	case (target.Arriving || t.Placement.Static) && !p.arrived[target.Version]:
-		return command.Awaited, object.Location{} // made by a move that has not come
+		return command.Awaited, object.Location{} // the location comes from a move that has not arrived
 	}
 	return 0, object.Location{}
 }
 
-// refuseHome refuses what is for the home of all objects in spans, if that is another
-// partition or not all of them are here.
+// checkHome rejects a command that expects all objects in spans to be in their home partition, if p is not that
+// partition or some of the objects have moved away.
 func (w *World) refuseHome(p *partition, t *catalog.Table, spans []command.Span) *command.Refusal {
 	for _, s := range spans {
 		if !t.Placement.Static || w.home(t, s.Start) != p.id {
@@ -131,7 +131,7 @@ func (w *World) home(t *catalog.Table, id object.ID) object.PartitionID {
 	return w.catalog.Home(t, id).Partition
 }
 
-// refuse looks for a reason not to execute a command about these targets.
+// checkOwnership returns a rejection unless the partition owns all targets.
 func (w *World) refuse(p *partition, t *catalog.Table, targets []command.Target) *command.Refusal {
 	var r *command.Refusal
 	for i := range targets {
@@ -171,7 +171,7 @@ func (w *World) Write(ctx context.Context, id object.PartitionID, cmd *command.W
 	return result, nil
 }
 
-// Read begins a read.
+// Read starts a read and returns its first chunk.
 func (w *World) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
 	if err := w.hook("read", id); err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (w *World) Read(ctx context.Context, id object.PartitionID, r *command.Read
 	return chunk, nil
 }
 
-// Next continues a read.
+// Next returns the next chunk of a read.
 func (w *World) Next(ctx context.Context, id object.PartitionID, c command.Cursor) (*command.Chunk, error) {
 	if err := w.hook("next", id); err != nil {
 		return nil, err
@@ -228,7 +228,7 @@ func (w *World) CloseCursor(id object.PartitionID, c command.Cursor) {
 	delete(w.partition(id).cursors, c.ID)
 }
 
-// Cursors counts the reads that are open.
+// Cursors returns the number of open cursors.
 func (w *World) Cursors() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -239,7 +239,7 @@ func (w *World) Cursors() int {
 	return n
 }
 
-// Execute installs a table.
+// Execute handles command.InstallTable and ignores all other commands.
 func (w *World) Execute(ctx context.Context, id object.PartitionID, body command.Body) (any, error) {
 	if err := w.hook("install", id); err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// Placement knows the policies "hash", "column" (option column.columns) and
-// "chosen", which World.Choose decides. It implements bind.Policies.
+// Placement implements bind.Policies. It supports the placement policies "hash", "column" (with option
+// column.columns) and "chosen", which calls FakeCluster.Choose.
 func (w *World) Placement(_ context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	p := catalog.Placement{Policy: policy, Options: options}
 	switch policy {
@@ -45,12 +45,12 @@ func (w *World) Placement(_ context.Context, t *catalog.Table, policy string, op
 	return p, nil
 }
 
-// Builtin knows the policies of Placement that are no programs.
+// Builtin reports whether policy is one of the fake's built-in placement policies.
 func (w *World) Builtin(policy string) bool {
 	return policy == "hash" || policy == "column" || policy == "chosen"
 }
 
-// Fallback allows hash.
+// Fallback accepts only "hash" as a fallback policy.
 func (w *World) Fallback(_ *catalog.Table, policy string) error {
 	if policy != "hash" {
 		return pgerror.New(pgerror.InvalidParameterValue, "policy %q cannot be a fall-back", policy)
@@ -58,12 +58,12 @@ func (w *World) Fallback(_ *catalog.Table, policy string) error {
 	return nil
 }
 
-// version is that of all policies here.
+// policyVersion is the version that all fake placement policies report.
 const version = "1.0"
 
-// Place asks World.Choose; objects whose answer is wrong, or not allowed, go to their
-// homes, or if that is barred to any partition that is not. Where it fails, those that are
-// not new stay.
+// Place calls FakeCluster.Choose. An object for which it chooses an unknown partition goes to its home partition.
+// If a partition is not allowed, the first allowed one is used instead. If Choose fails, new objects go to their
+// home partitions and existing objects stay.
 func (w *World) Place(_ context.Context, r execute.PlaceRequest) (execute.Places, error) {
 	if err := w.hook("place", 0); err != nil {
 		return execute.Places{}, err
@@ -73,7 +73,7 @@ func (w *World) Place(_ context.Context, r execute.PlaceRequest) (execute.Places
 		chosen, err := w.Choose(r)
 		if err != nil || len(chosen) != len(r.Homes) {
 			out.Policy, out.Version, out.Notice = "hash", "", "the policy failed"
-			copy(out.Partitions, r.Current) // what is not new stays
+			copy(out.Partitions, r.Current) // existing objects stay
 		} else {
 			copy(out.Partitions, chosen)
 		}
@@ -100,7 +100,7 @@ func reasons(policy string, n int) []string {
 	return slices.Repeat([]string{policy + " said so"}, n)
 }
 
-// allowed reports whether a partition may get objects of a table, by a snapshot's limits.
+// allowed reports whether the placement rules and partition limits in s let partition p receive objects of t.
 func allowed(s *catalog.Snapshot, t *catalog.Table, p object.PartitionID) (why string, ok bool) {
 	if found := s.Partition(p); found != nil && t != nil {
 		return t.Rules.Allows(p, &found.PartitionLimits)
@@ -108,7 +108,7 @@ func allowed(s *catalog.Snapshot, t *catalog.Table, p object.PartitionID) (why s
 	return "", true
 }
 
-// open is the first partition that is allowed; 0 where none is.
+// firstAllowedPartition returns the first partition that may receive objects of t, or 0 if there is none.
 func open(s *catalog.Snapshot, t *catalog.Table) object.PartitionID {
 	for _, p := range s.Partitions {
 		if _, ok := allowed(s, t, p.ID); ok {
@@ -118,7 +118,7 @@ func open(s *catalog.Snapshot, t *catalog.Table) object.PartitionID {
 	return 0
 }
 
-// ReplaceColumns are the columns that World.Replaces names, of tables with a policy.
+// RelocateColumns returns the columns of t that are named in FakeCluster.RelocateOn.
 func (w *World) ReplaceColumns(t *catalog.Table) []int {
 	var out []int
 	for i := range t.Columns {
@@ -129,7 +129,7 @@ func (w *World) ReplaceColumns(t *catalog.Table) []int {
 	return out
 }
 
-// Replace asks World.Rechoose; where that fails, or is nil, all objects stay.
+// Relocate calls FakeCluster.Rechoose. If Rechoose is nil or fails, all objects stay.
 func (w *World) Replace(_ context.Context, r execute.PlaceRequest) (execute.Places, error) {
 	if err := w.hook("replace", 0); err != nil {
 		return execute.Places{}, err
@@ -144,7 +144,7 @@ func (w *World) Replace(_ context.Context, r execute.PlaceRequest) (execute.Plac
 	return out, nil
 }
 
-// Allowed asks the node's copy of the catalog.
+// Allowed fails if the node's copy of the catalog does not let partition p receive objects of t.
 func (w *World) Allowed(t *catalog.Table, p object.PartitionID, _ int64) error {
 	if why, ok := allowed(w.Catalog(), t, p); !ok {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "%s", why)
@@ -152,7 +152,7 @@ func (w *World) Allowed(t *catalog.Table, p object.PartitionID, _ int64) error {
 	return nil
 }
 
-// Check knows all programs but "missing".
+// Check accepts every plugin except the one named "missing".
 func (w *World) Check(_ context.Context, p catalog.Policy) error {
 	if err := w.hook("check", 0); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (w *World) Check(_ context.Context, p catalog.Policy) error {
 	return nil
 }
 
-// ChangePolicy keeps a policy's description.
+// ChangePolicy creates, alters or drops a placement policy in the catalog.
 func (w *World) ChangePolicy(_ context.Context, change catalog.PolicyChange) error {
 	if err := w.hook("policy", 0); err != nil {
 		return err
@@ -201,7 +201,7 @@ func (w *World) ChangePolicy(_ context.Context, change catalog.PolicyChange) err
 	return nil
 }
 
-// ChangePartition keeps a partition's limits.
+// ChangePartition stores a partition's limits in the catalog.
 func (w *World) ChangePartition(_ context.Context, change catalog.PartitionChange) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -218,28 +218,28 @@ func (w *World) ChangePartition(_ context.Context, change catalog.PartitionChang
 	return nil
 }
 
-// History is what was placed here.
+// History returns an object's placement history.
 func (w *World) History(_ context.Context, id object.ID) ([]catalog.Placed, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.history[id]), nil
 }
 
-// placed notes an event in an object's history; the caller holds mu.
+// recordPlacement appends an event to an object's placement history. The caller must hold mu.
 func (w *World) placed(id object.ID, from, to object.PartitionID, by catalog.Origin) {
 	w.history[id] = append(w.history[id], catalog.Placed{
 		At: time.Unix(int64(w.index), 0), From: from, To: to, Origin: by, Pinned: w.pinned[id],
 	})
 }
 
-// forget gives up what the directory knows of an id; the caller holds mu.
+// forget removes an id's directory entry, pin and history. The caller must hold mu.
 func (w *World) forget(id object.ID) {
 	delete(w.directory, id)
 	delete(w.pinned, id)
 	delete(w.history, id)
 }
 
-// Pinned reports whether a user has moved an object by hand.
+// Pinned reports whether a user has pinned an object by moving it manually.
 func (w *World) Pinned(id object.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

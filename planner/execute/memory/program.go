@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// machine evaluates one command.
+// evaluator evaluates the pushed-down expressions of one command.
 type machine struct {
 	w    *World
 	p    *partition
@@ -32,7 +32,7 @@ func (w *World) machine(p *partition, t *catalog.Table, program []byte, c *comma
 	return m, err
 }
 
-// row decodes an object: its columns, then the system columns.
+// row decodes an object into its columns, followed by the system columns.
 func (m *machine) row(o stored) ([]datum.Datum, error) {
 	n := len(m.t.Columns)
 	row := make([]datum.Datum, n+len(catalog.SystemColumns))
@@ -76,7 +76,7 @@ func (m *machine) project(row []datum.Datum) ([]byte, error) {
 	return datum.AppendTuple(nil, out), nil
 }
 
-// set computes and checks a new row from an old one.
+// set applies the SET assignments, evaluated against over, to a copy of row and checks the new row's constraints.
 func (m *machine) set(over, row []datum.Datum) ([]datum.Datum, error) {
 	m.env.Row = over
 	out := slices.Clone(row)
@@ -108,7 +108,7 @@ func failed(err error) *command.Result {
 	return &command.Result{Err: pgerror.New(pgerror.InternalError, "%v", err)}
 }
 
-// write executes a command: all or nothing.
+// write executes a command atomically.
 func (w *World) write(p *partition, cmd *command.Write) *command.Result {
 	t, refusal := p.schema(cmd.Table, cmd.Schema)
 	if refusal == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// read answers a read of a partition's state, which may be a pinned one, whole, and cuts
-// the answer into chunks. live is the partition that keeps the cursor.
+// read computes the whole result of a read against base, which is the live state or a snapshot, and splits it into
+// chunks. It returns the first chunk. The cursor for the others is stored in live.
 func (w *World) read(live, base *partition, r *command.Read) *command.Chunk {
 	t, refusal := base.schema(r.Table, r.Schema)
 	conflict := (*command.Conflict)(nil)
@@ -31,7 +31,7 @@ func (w *World) read(live, base *partition, r *command.Read) *command.Chunk {
 	if refusal != nil || conflict != nil {
 		return &command.Chunk{Refusal: refusal, Conflict: conflict}
 	}
-	if r.CheckIndexes { // it keeps none
+	if r.CheckIndexes { // the fake has no local indexes
 		return &command.Chunk{}
 	}
 	var changes command.Changes
@@ -42,7 +42,7 @@ func (w *World) read(live, base *partition, r *command.Read) *command.Chunk {
 	if err != nil {
 		return &command.Chunk{Err: failed(err).Err}
 	}
-	if len(m.prog.Joins) > 0 { // the world does not join: who asks does
+	if len(m.prog.Joins) > 0 { // the fake does not join; the coordinator does
 		return &command.Chunk{Refusal: &command.Refusal{Reason: command.Apart}}
 	}
 	first := &command.Chunk{Changes: changes}
@@ -76,9 +76,8 @@ func (w *World) read(live, base *partition, r *command.Read) *command.Chunk {
 	return live.keep(w.tracked(base, t, r, chunks, of))
 }
 
-// tracked has each chunk tell, where that is wanted, how far a read of key ranges has come,
-// and the fingerprint until there. of[i] is the object of row i, nil where rows are not
-// objects.
+// addFingerprints sets the position and the cumulative fingerprint in each chunk of a tracked range read. of[i] is
+// the id of row i. of is nil if rows do not correspond to objects.
 func (w *World) tracked(base *partition, t *catalog.Table, r *command.Read, chunks []*command.Chunk, of []object.ID) []*command.Chunk {
 	if !r.View.Track || r.Spans == nil {
 		return chunks
@@ -98,8 +97,8 @@ func (w *World) tracked(base *partition, t *catalog.Table, r *command.Read, chun
 	return chunks
 }
 
-// fingerprint is that of the objects in spans which the filter accepts, or fails at, up to
-// an id.
+// fingerprint returns the fingerprint of the objects in spans that pass the filter or make it fail. It stops before
+// upto, unless upto is empty.
 func (m *machine) fingerprint(spans []command.Span, reverse bool, upto object.ID) command.Fingerprint {
 	print := command.Fingerprint{Index: m.p.applied}
 	for _, id := range m.p.within(spans, reverse) {
@@ -121,7 +120,7 @@ func (m *machine) fingerprint(spans []command.Span, reverse bool, upto object.ID
 	return print
 }
 
-// cut makes chunks of an answer.
+// splitIntoChunks splits rows into chunks of at most size rows.
 func cut(first *command.Chunk, rows [][]byte, size int) []*command.Chunk {
 	if size <= 0 {
 		size = 64
@@ -136,7 +135,7 @@ func cut(first *command.Chunk, rows [][]byte, size int) []*command.Chunk {
 	return chunks
 }
 
-// keep returns the first chunk and keeps the others for a cursor.
+// openCursor returns the first chunk and stores the others, if any, under a new cursor.
 func (p *partition) keep(chunks []*command.Chunk) *command.Chunk {
 	if len(chunks) > 1 {
 		p.last++
@@ -146,8 +145,7 @@ func (p *partition) keep(chunks []*command.Chunk) *command.Chunk {
 	return chunks[0]
 }
 
-// answer computes the rows of a read, and which object each is of, where rows are
-// objects in the order of ids.
+// resultRows computes the rows of a read. If the rows correspond to objects in id order, it also returns their ids.
 func (m *machine) answer(ids []object.ID, limit int64) (out [][]byte, of []object.ID, err error) {
 	aggregated := len(m.prog.GroupBy) > 0 || len(m.prog.Aggregates) > 0
 	groups := &grouping{m: m, byKey: make(map[string]int)}
@@ -192,8 +190,8 @@ func (m *machine) answer(ids []object.ID, limit int64) (out [][]byte, of []objec
 	return out, of, nil
 }
 
-// first returns the first rows in an order, and gives them out in another one:
-// only KeyOrder promises an order.
+// topN returns the first limit rows by ORDER BY. It deliberately returns them in reverse, because only KeyOrder
+// guarantees an order.
 func (m *machine) first(rows [][]byte, limit int64) ([][]byte, error) {
 	decoded := make([][]datum.Datum, len(rows))
 	for i, b := range rows {
@@ -234,7 +232,7 @@ func compare(a, b []datum.Datum, order []command.Order) int {
 	return 0
 }
 
-// grouping gathers the groups of an aggregated read.
+// aggregator collects the GROUP BY groups of an aggregated read.
 type grouping struct {
 	m      *machine
 	byKey  map[string]int

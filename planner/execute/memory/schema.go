@@ -16,10 +16,11 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// edit makes a schema change in a copy of the catalog. number gives a number that nothing else has.
+// catalogEdit applies a schema change to a copy of the catalog. number allocates a unique id.
 type edit func(s *catalog.Snapshot, number func() uint64) error
 
-// edited makes a new snapshot, with numbers behind last, and returns the last one that was given out.
+// applyEdit applies an edit to a copy of old, allocating ids greater than last. It returns the new snapshot and the
+// last id allocated.
 func edited(old *catalog.Snapshot, last uint64, make edit) (*catalog.Snapshot, uint64, error) {
 	s := *old
 	s.SetTables(maps.Clone(s.Tables))
@@ -30,7 +31,7 @@ func edited(old *catalog.Snapshot, last uint64, make edit) (*catalog.Snapshot, u
 	return &s, max(last, s.Version), err
 }
 
-// alter makes a schema change, and has the partitions know it.
+// alter applies a schema change and installs the new descriptors in all partitions.
 func (w *World) alter(make edit) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,7 +43,7 @@ func (w *World) alter(make edit) error {
 	return err
 }
 
-// publish makes a snapshot the newest one; the caller holds mu.
+// publish makes next the current catalog. The caller must hold mu.
 func (w *World) publish(next *catalog.Snapshot) {
 	before := w.catalog
 	if w.catalog = next; !w.lagging {
@@ -69,21 +70,21 @@ func (w *World) publish(next *catalog.Snapshot) {
 	}
 }
 
-// seize takes the locks of a table's rows from whoever has them.
+// seizeRowLocks revokes all row locks on a table.
 func (w *World) seize(t object.TableID) {
 	r := &locks.Request{Mode: command.ForUpdate, Spans: []command.Span{{Start: object.NewID(t, nil), End: object.NewID(t+1, nil)}}}
 	w.locks.Seize(r)
 	w.locks.Done(r)
 }
 
-// change edits the catalog where nothing can be refused; the caller holds mu.
+// change applies a catalog edit that cannot fail. The caller must hold mu.
 func (w *World) change(make func(*catalog.Snapshot)) {
 	next, last, _ := edited(w.catalog, w.index, func(s *catalog.Snapshot, _ func() uint64) error { make(s); return nil })
 	w.index = last
 	w.publish(next)
 }
 
-// CreateTable makes a table and installs it in all partitions.
+// CreateTable creates a table and installs it in all partitions.
 func (w *World) CreateTable(_ context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
 	err = w.alter(creating(spec, &t, &created))
 	return t, created, err
@@ -110,7 +111,8 @@ func creating(spec catalog.TableSpec, made **catalog.Table, created *bool) edit 
 	}
 }
 
-// relate numbers the new indexes and foreign keys of a table, and tells the tables that these refer to.
+// linkIndexesAndKeys allocates ids for a table's new indexes and foreign keys, and registers the table with the
+// tables that it references.
 func relate(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 	t.Indexes, t.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
 	for i := range t.Indexes {
@@ -137,7 +139,7 @@ func relate(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 	}
 }
 
-// ChangeEntries replaces entries.
+// ChangeEntries replaces ownership and privilege entries.
 func (w *World) ChangeEntries(_ context.Context, c catalog.EntryChange) error {
 	return w.alter(replacing(c))
 }
@@ -146,7 +148,7 @@ func replacing(c catalog.EntryChange) edit {
 	return func(s *catalog.Snapshot, _ func() uint64) error {
 		for i := range c.Set {
 			if old := s.Entries[c.Set[i].OID]; old != nil && old.Version != c.Set[i].Version {
-				return pgerror.New(pgerror.SerializationFailure, "the privileges have been changed")
+				return pgerror.New(pgerror.SerializationFailure, "privileges were changed concurrently")
 			}
 		}
 		replaceEntries(s, c.Set)
@@ -161,7 +163,7 @@ func replaceEntries(s *catalog.Snapshot, set []catalog.Entry) {
 	}
 }
 
-// ChangeSchema makes a schema, or renames one.
+// ChangeSchema creates or renames a schema.
 func (w *World) ChangeSchema(_ context.Context, c catalog.SchemaChange) error {
 	return w.alter(naming(c))
 }
@@ -169,11 +171,11 @@ func (w *World) ChangeSchema(_ context.Context, c catalog.SchemaChange) error {
 func naming(c catalog.SchemaChange) edit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
 		if s.HasSchema(c.Schema.FullName()) {
-			return pgerror.New(pgerror.SerializationFailure, "the schema has been changed")
+			return pgerror.New(pgerror.SerializationFailure, "schema was changed concurrently")
 		}
 		next := c.Schema
 		if next.Version = s.Version; next.ID == 0 {
-			for next.ID == 0 || s.SchemaByID(next.ID) != nil { // the system schemas have small numbers too
+			for next.ID == 0 || s.SchemaByID(next.ID) != nil { // skip the small ids of the system schemas
 				next.ID = object.OID(number())
 			}
 			s.Entries[next.ID] = &catalog.Entry{OID: next.ID, Class: catalog.SchemaClass, Version: s.Version, Owner: max(c.Owner, catalog.BootstrapRole)}
@@ -183,8 +185,7 @@ func naming(c catalog.SchemaChange) edit {
 	}
 }
 
-// Forget makes a partition forget a table's descriptor, as if it had not had it
-// yet.
+// ForgetDescriptor removes a table's descriptor from a partition, as if the partition had not received it yet.
 func (w *World) Forget(p object.PartitionID, t object.TableID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -194,7 +195,7 @@ func (w *World) Forget(p object.PartitionID, t object.TableID) {
 func current(s *catalog.Snapshot, refs ...catalog.TableRef) error {
 	for _, ref := range refs {
 		if t := s.Tables[ref.ID]; t == nil || t.Version != ref.Version {
-			return pgerror.New(pgerror.SerializationFailure, "table \"%s\" has been changed", ref.Name)
+			return pgerror.New(pgerror.SerializationFailure, "table \"%s\" was changed concurrently", ref.Name)
 		}
 	}
 	return nil
@@ -282,7 +283,7 @@ func (w *World) drop(t object.TableID) {
 	}
 }
 
-// TruncateTables gives tables new ids.
+// TruncateTables empties tables by assigning them new ids.
 func (w *World) TruncateTables(_ context.Context, tr catalog.Truncate) error {
 	return w.alter(emptying(tr))
 }
@@ -311,7 +312,7 @@ func emptying(tr catalog.Truncate) edit {
 	}
 }
 
-// ChangeRoles keeps roles, and settings for them.
+// ChangeRoles applies a change to roles and their settings.
 func (w *World) ChangeRoles(_ context.Context, c catalog.RoleChange) error {
 	return w.alter(changingRoles(c))
 }
@@ -332,7 +333,7 @@ func changingRoles(c catalog.RoleChange) edit {
 	}
 }
 
-// view is what schema ssmr shows of a world.
+// statusSource supplies the data for the tables in schema ssmr.
 type view struct{ w *World }
 
 func (v view) Nodes(context.Context) ([]status.Node, error) {
@@ -408,7 +409,7 @@ func (v view) Locks(context.Context) ([]status.Lock, error) {
 	return out, nil
 }
 
-// Groups are not kept.
+// Groups returns nothing, because the fake does not track placement groups.
 func (view) Groups(context.Context) ([]status.Group, error) { return nil, nil }
 
 func (v view) Counters(context.Context) ([]status.Counter, error) {

@@ -16,8 +16,7 @@ type snapshot struct {
 	closed bool
 }
 
-// Snapshot copies partitions. An object on its way counts as being where it came
-// from.
+// Snapshot copies the given partitions. An object in transit appears in its source partition.
 func (w *World) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
 	if err := w.hook("snapshot", 0); err != nil {
 		return nil, err
@@ -60,7 +59,7 @@ func (s *snapshot) Read(ctx context.Context, id object.PartitionID, r *command.R
 	return chunk, nil
 }
 
-// Evaluate computes what a write would do in the snapshot.
+// Evaluate computes the effects of a write against the snapshot without applying them.
 func (s *snapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	if err := s.w.hook("evaluate", id); err != nil {
 		return nil, err
@@ -70,10 +69,10 @@ func (s *snapshot) Evaluate(ctx context.Context, id object.PartitionID, e *comma
 	return s.w.evaluate(s.parts[id], e), ctx.Err()
 }
 
-// Keep does nothing: it is kept until Close.
+// Keep does nothing, because a fake snapshot lives until Close.
 func (s *snapshot) Keep(time.Duration) {}
 
-// Close lets it go.
+// Close releases the snapshot.
 func (s *snapshot) Close() {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
@@ -83,7 +82,7 @@ func (s *snapshot) Close() {
 	}
 }
 
-// Snapshots counts those that are open.
+// Snapshots returns the number of open snapshots.
 func (w *World) Snapshots() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// overlaid is the partition as a transaction sees it by its own writes.
+// withOverlay returns the partition with a transaction's buffered writes applied on top.
 func (p *partition) overlaid(list []command.Overlaid) *partition {
 	if len(list) == 0 {
 		return p
@@ -29,7 +29,7 @@ func (p *partition) overlaid(list []command.Overlaid) *partition {
 	return c
 }
 
-// clone is a copy of the objects; what is only read is shared.
+// clone copies the partition's maps. Immutable values, such as rows and descriptors, are shared.
 func (p *partition) clone() *partition {
 	c := *p
 	c.objects, c.gone, c.arrived = maps.Clone(p.objects), maps.Clone(p.gone), maps.Clone(p.arrived)
@@ -37,8 +37,8 @@ func (p *partition) clone() *partition {
 	return &c
 }
 
-// checkRead is check of what the transaction of a statement has read before it: a table that was changed since is a
-// conflict.
+// checkRead is like check, for the earlier reads that accompany a statement. It reports a changed descriptor as a
+// conflict instead of a rejection.
 func (w *World) checkRead(p *partition, part *command.Part) (*command.Refusal, *command.Conflict) {
 	for _, t := range part.Tables {
 		if _, refusal := p.schema(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
@@ -48,7 +48,7 @@ func (w *World) checkRead(p *partition, part *command.Part) (*command.Refusal, *
 	return w.check(p, part)
 }
 
-// check compares what a transaction has read with a state.
+// check validates a transaction's reads against the state of p.
 func (w *World) check(p *partition, part *command.Part) (*command.Refusal, *command.Conflict) {
 	for _, t := range part.Tables {
 		if _, refusal := p.schema(t.Table, t.Schema); refusal != nil {
@@ -93,14 +93,14 @@ func (w *World) check(p *partition, part *command.Part) (*command.Refusal, *comm
 	return nil, nil
 }
 
-// Compared counts the objects that were compared with what transactions have read.
+// Compared returns the number of object validations performed so far.
 func (w *World) Compared() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.compared
 }
 
-// vote executes a part in a partition, whose state the caller keeps a copy of.
+// vote validates and applies a transaction's part in p. The caller keeps a copy of p in order to roll back.
 func (w *World) vote(p *partition, part *command.Part) *command.Vote {
 	refusal, conflict := w.check(p, part)
 	for _, cmd := range part.Writes {
@@ -140,8 +140,8 @@ func (w *World) vote(p *partition, part *command.Part) *command.Vote {
 	return v
 }
 
-// passing reports whether an object of these ranges has left the partition and has
-// not arrived: a write over ranges would miss it.
+// hasObjectInTransit reports whether an object in spans has left p but not yet arrived at its destination. A range
+// write would miss that object.
 func (w *World) passing(p *partition, spans []command.Span) bool {
 	for id, t := range w.transit {
 		for _, s := range spans {
@@ -167,7 +167,7 @@ func (w *World) apply(p *partition, e *command.Effect) {
 	}
 }
 
-// Transact executes parts, all or none.
+// Transact executes all parts of a transaction atomically.
 func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
 	if err := w.hook("transact", 0); err != nil {
 		return nil, err
@@ -227,7 +227,7 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 	return votes, nil
 }
 
-// withLoad returns a transaction whose parts have the objects of its load, too.
+// withBulkLoad returns a copy of t whose parts also include the objects of its bulk load.
 func (w *World) withLoad(t *command.Transaction) (*command.Transaction, error) {
 	whole := &command.Transaction{Parts: slices.Clone(t.Parts), Owner: t.Owner}
 	return whole, t.Load.Stream(func(parts []command.Share) ([]*command.Vote, error) {
@@ -246,7 +246,7 @@ func (w *World) withLoad(t *command.Transaction) (*command.Transaction, error) {
 	})
 }
 
-// Found is execute.Founder, which Dependencies leaves out.
+// AssignAndCreate implements execute.Founder. Dependencies does not enable it.
 func (w *World) Found(ctx context.Context, assignments []catalog.Assignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
 	if err := w.hook("found", 0); err != nil {
 		return 0, nil, err
@@ -282,7 +282,8 @@ func (w *World) Found(ctx context.Context, assignments []catalog.Assignment, t *
 	return version, votes, nil
 }
 
-// assignNew gives ids a location if none of them has one and all may get it; 0: not so.
+// assignNew assigns all the locations and returns their version. It assigns none and returns 0 if an id already has
+// a location or its partition is not allowed.
 func (w *World) assignNew(assignments []catalog.Assignment) object.LocationVersion {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -299,10 +300,10 @@ func (w *World) assignNew(assignments []catalog.Assignment) object.LocationVersi
 	return version
 }
 
-// Near says yes of every other partition.
+// Near returns true for partitions with even ids.
 func (w *World) Near(id object.PartitionID) bool { return id%2 == 0 }
 
-// Validate compares what was read with the newest state.
+// Validate validates a transaction's reads against the current state.
 func (w *World) Validate(ctx context.Context, id object.PartitionID, v *command.Validate) (*command.Validation, error) {
 	if err := w.hook("validate", id); err != nil {
 		return nil, err
@@ -315,7 +316,7 @@ func (w *World) Validate(ctx context.Context, id object.PartitionID, v *command.
 	}, ctx.Err()
 }
 
-// Evaluate computes what a write would do.
+// Evaluate computes the effects of a write without applying them.
 func (w *World) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	if err := w.hook("evaluate", id); err != nil {
 		return nil, err
@@ -332,7 +333,7 @@ func (w *World) Evaluate(ctx context.Context, id object.PartitionID, e *command.
 	out := w.evaluate(w.partition(id), e)
 	if e.View.Lock != nil {
 		if out.Grant = w.locks.GrantOf(e.View.Lock.Owner); out.Grant == (command.LockGrant{}) {
-			out.Grant.Term = 1 // it was lost meanwhile
+			out.Grant.Term = 1 // the lock was lost after it was granted
 		}
 	}
 	return out, ctx.Err()

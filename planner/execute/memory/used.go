@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// used is what a read uses of an object; zero where that is all of it.
+// usedColumns returns the columns of o that the read uses, with their checksum. It returns the zero value if the
+// read uses the whole row.
 func (m *machine) used(o stored) command.Used {
 	if len(m.prog.Aggregates)+len(m.prog.GroupBy) > 0 {
 		return command.Used{}
@@ -45,7 +46,8 @@ func (m *machine) sum(o stored, columns datum.Columns) uint64 {
 	return sum
 }
 
-// same reports whether an object is as a transaction has read it, as far as it has used it.
+// unchangedSinceRead reports whether an object still has the revision that a transaction read, or the same values
+// in the columns that it used.
 func (w *World) same(p *partition, t *catalog.Table, e *command.Effect) bool {
 	o, exists := p.objects[e.ID]
 	if o.revision == e.Revision {

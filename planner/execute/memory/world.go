@@ -15,32 +15,35 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// Hook is called before every call ("lookup", "locate", "confirm", "assign", "refresh", "write", "read", "next",
-// "install", "transact", "evaluate", "validate", "snapshot", "lock", "move", "place", "replace", "check", "policy",
-// "found") and, with "written", "answered", "transacted" and "locked", between a call's execution and its answer. An
-// error is returned in place of the answer. No lock is held, and partitions are asked side by side.
+// Hook lets a test intervene in a call. It runs before the steps "lookup", "locate", "confirm", "assign",
+// "refresh", "write", "read", "next", "install", "transact", "evaluate", "validate", "snapshot", "lock", "move",
+// "place", "replace", "check", "policy" and "found". With the steps "written", "answered", "transacted" and
+// "locked", it runs after a call has executed but before it returns. If the hook returns an error, the call returns
+// that error instead of its response. The hook runs with no lock held and may run concurrently for different
+// partitions.
 type Hook func(step string, p object.PartitionID) error
 
-// World is the oracle, the partitions, and one node's cache of both.
+// FakeCluster simulates the oracle, the partitions, and one node's cached catalog and locations.
 type World struct {
-	// Choose is the policy of tables that are not static; nil chooses the home.
+	// Choose is the placement policy for tables without static placement. If it is nil, objects go to their home
+	// partitions.
 	Choose func(execute.PlaceRequest) ([]object.PartitionID, error)
-	// Replaces names the columns whose update has Rechoose asked, of tables whose policy is
-	// not static; nil Rechoose: objects stay.
+	// RelocateOn names the columns whose update triggers a call of Rechoose, for tables without static placement.
+	// If Rechoose is nil, objects stay.
 	Replaces []string
 	Rechoose func(execute.PlaceRequest) ([]object.PartitionID, error)
-	// Defers says whether a table's budget has no room for a move that a policy wants.
+	// Defers reports whether a move that a placement policy requests exceeds the table's move budget.
 	Defers func(object.ID) bool
-	// ChunkRows bounds the rows of a chunk. 0 means 64.
+	// ChunkRows is the maximum number of rows in a chunk. 0 means 64.
 	ChunkRows int
 
 	between atomic.Pointer[Hook]
 
-	mu         sync.Mutex // guards what follows
-	index      uint64     // of the oracle's log
+	mu         sync.Mutex // guards the fields below
+	index      uint64     // the oracle's log index
 	catalog    *catalog.Snapshot
-	node       *catalog.Snapshot // the node's copy
-	lagging    bool              // the node's copy is renewed by Refresh only
+	node       *catalog.Snapshot // the node's copy of catalog
+	lagging    bool              // only Refresh updates nodeCatalog
 	directory  map[object.ID]object.Location
 	cache      map[object.ID]catalog.Located
 	stats      catalog.CacheStats
@@ -51,15 +54,15 @@ type World struct {
 	history    map[object.ID][]catalog.Placed
 	moves      []catalog.Move
 	released   []object.ID
-	delayed    []func() // see Delay
-	last       uint64   // transaction
-	snapshots  int      // that are open
-	compared   int      // objects
+	delayed    []func() // see DelayInstall
+	last       uint64   // the last transaction sequence number issued
+	snapshots  int      // number of open snapshots
+	compared   int      // number of object validations
 
 	locks locks.Table
 }
 
-// transfer is an object on its way.
+// inTransitObject is an object that has departed from one partition and not yet arrived at another.
 type transfer struct {
 	from, to object.PartitionID
 	version  object.LocationVersion
@@ -67,7 +70,7 @@ type transfer struct {
 	revision object.Revision
 }
 
-// New makes a world of some partitions.
+// New returns a fake cluster with the given number of partitions.
 func New(partitions int) *World {
 	w := &World{
 		directory: make(map[object.ID]object.Location), cache: make(map[object.ID]catalog.Located),
@@ -91,7 +94,7 @@ func New(partitions int) *World {
 	return w
 }
 
-// Dependencies plugs the world into an executor.
+// Dependencies returns executor dependencies that are backed by w.
 func (w *World) Dependencies() execute.Dependencies {
 	return execute.Dependencies{
 		Catalog: w, Directory: w, Schema: w, Mover: w, Sequences: w, Partitions: w, Policies: w, Status: view{w},
@@ -101,7 +104,7 @@ func (w *World) Dependencies() execute.Dependencies {
 	}
 }
 
-// SetHook has a test step in from now on; nil: no more. It may be called at any time.
+// SetHook installs a hook, or removes it if h is nil. It may be called at any time.
 func (w *World) SetHook(h Hook) {
 	if h == nil {
 		w.between.Store(nil)
@@ -124,14 +127,14 @@ func (w *World) partition(p object.PartitionID) *partition {
 	return w.partitions[p-1]
 }
 
-// Catalog returns the node's copy.
+// Catalog returns the node's copy of the catalog.
 func (w *World) Catalog() *catalog.Snapshot {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.node
 }
 
-// Refresh brings the node's copy up to date.
+// Refresh brings the node's copy of the catalog up to date.
 func (w *World) Refresh(ctx context.Context) error {
 	if err := w.hook("refresh", 0); err != nil {
 		return err
@@ -142,13 +145,13 @@ func (w *World) Refresh(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// RefreshPlaces is Refresh.
+// RefreshPlaces is the same as Refresh.
 func (w *World) RefreshPlaces(ctx context.Context) error { return w.Refresh(ctx) }
 
-// Current does nothing: Lag says how old the node's copy may be.
+// Current does nothing. Tests control the staleness of the node's catalog with SetCatalogLag.
 func (*World) Current(context.Context) error { return nil }
 
-// AwaitInstalled gives partitions the descriptors that Delay has kept from them.
+// AwaitInstalled installs the descriptors that DelayInstall has withheld.
 func (w *World) AwaitInstalled(context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -158,7 +161,7 @@ func (w *World) AwaitInstalled(context.Context) {
 	w.delayed = nil
 }
 
-// Delay takes a descriptor from a partition, until somebody waits for it.
+// DelayInstall withholds a descriptor from a partition until AwaitInstalled is called.
 func (w *World) Delay(p object.PartitionID, t *catalog.Table) {
 	w.Forget(p, t.ID)
 	w.mu.Lock()
@@ -166,7 +169,7 @@ func (w *World) Delay(p object.PartitionID, t *catalog.Table) {
 	w.delayed = append(w.delayed, func() { w.partition(p).tables[t.ID] = t })
 }
 
-// Lag keeps the node's copy of the catalog from following by itself.
+// SetCatalogLag stops or resumes automatic updates of the node's copy of the catalog.
 func (w *World) Lag(lag bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -176,7 +179,7 @@ func (w *World) Lag(lag bool) {
 	}
 }
 
-// Lookup asks the node's cache.
+// Lookup returns an object's location from the node's cache.
 func (w *World) Lookup(id object.ID) (catalog.Located, bool) {
 	if w.hook("lookup", 0) != nil {
 		return catalog.Located{}, false
@@ -192,7 +195,7 @@ func (w *World) Lookup(id object.ID) (catalog.Located, bool) {
 	return l, ok
 }
 
-// Locate asks the cache, and the directory for the rest.
+// Locate returns locations from the node's cache and falls back to the directory on a miss.
 func (w *World) Locate(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
 	if err := w.hook("locate", 0); err != nil {
 		return nil, err
@@ -211,7 +214,7 @@ func (w *World) Locate(ctx context.Context, ids []object.ID) ([]catalog.Located,
 	return out, ctx.Err()
 }
 
-// Confirm asks the directory.
+// Confirm returns locations from the directory and updates the cache.
 func (w *World) Confirm(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
 	if err := w.hook("confirm", 0); err != nil {
 		return nil, err
@@ -236,7 +239,8 @@ func (w *World) learn(id object.ID, l object.Location, arriving bool) {
 	w.cache[id] = catalog.Located{Location: l, Cached: true, Arriving: arriving}
 }
 
-// Assign gives ids a location, first come first served, where they may live.
+// Assign assigns locations to ids and returns them. An id that already has a location keeps it. Assign fails if a
+// partition is not allowed for a new id.
 func (w *World) Assign(ctx context.Context, assignments []catalog.Assignment) ([]object.Location, error) {
 	if err := w.hook("assign", 0); err != nil {
 		return nil, err
@@ -266,7 +270,7 @@ func (w *World) Assign(ctx context.Context, assignments []catalog.Assignment) ([
 	return out, ctx.Err()
 }
 
-// Learn takes redirects into the cache.
+// Learn adds the locations in redirects to the cache.
 func (w *World) Learn(redirects []command.Redirect) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -276,15 +280,14 @@ func (w *World) Learn(redirects []command.Redirect) {
 	}
 }
 
-// Release queues ids; Sweep carries it out.
+// Release queues ids for removal from the directory by Sweep.
 func (w *World) Release(ids []object.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.released = append(w.released, ids...)
 }
 
-// Sweep gives up the released ids that no partition holds an object of, and
-// returns how many were.
+// Sweep removes the directory entries of the released ids that have no object, and returns their number.
 func (w *World) Sweep() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -308,7 +311,7 @@ func (w *World) Sweep() int {
 	return n
 }
 
-// Floor makes the partitions forget which ids were given up, as they do after a while.
+// RaiseVersionFloor makes the partitions forget which ids were released, as real partitions eventually do.
 func (w *World) Floor() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -317,8 +320,7 @@ func (w *World) Floor() {
 	}
 }
 
-// SetCached makes the node's cache believe in a location; the zero one makes it
-// forget.
+// SetCached sets an object's location in the node's cache. A zero location evicts the entry.
 func (w *World) SetCached(id object.ID, l object.Location) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -342,14 +344,14 @@ func (w *World) Where(id object.ID) []object.PartitionID {
 	return out
 }
 
-// Directory returns the directory's entry of an id.
+// Directory returns the directory entry for an id.
 func (w *World) Directory(id object.ID) object.Location {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.directory[id]
 }
 
-// IDs returns the ids of a table's objects, ascending.
+// IDs returns the ids of a table's objects in ascending order.
 func (w *World) IDs(t object.TableID) []object.ID {
 	w.mu.Lock()
 	defer w.mu.Unlock()

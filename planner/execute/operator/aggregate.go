@@ -9,26 +9,26 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// aggregateRows makes one row for each group of its input: by merging the
-// partial states that partitions computed, or from the rows themselves. Where the groups do not fit into
-// work_mem, rows of those that are not there yet are put aside, with their keys.
+// aggregateRows is a hash aggregate that returns one row for each GROUP BY group. Its input is either plain rows or
+// the partial states that partitions computed. Once the groups fill work_mem, rows of new groups spill to disk,
+// prefixed with their keys.
 type aggregateRows struct {
 	run    *Runtime
-	input  Rows // or a part of what was put aside
+	input  Rows // the input stage, or a spilled batch
 	plan   *plan.Aggregate
 	memory Memory
-	states Memory         // what accumulators have grown by
-	fixed  int64          // of states, what could not go to disk
-	inputs []orderedInput // of what went there; nil: nothing did
+	states Memory         // memory that the accumulators have grown by
+	fixed  int64          // the part of states that cannot spill
+	inputs []orderedInput // spilled inputs of ordered aggregates; nil if none spilled
 	aside  overflow
 
-	ordered bool    // there are aggregates that take their rows in an order
-	keys    int     // columns of a group's key: the groups, and the number of the grouping set
-	heads   []int32 // hash table of groups
+	ordered bool    // some aggregate needs its input sorted
+	keys    int     // key width, including the grouping set number, if any
+	heads   []int32 // hash buckets: index of the first group in each chain
 	groups  []aggregateGroup
 	room    arena
 	filled  bool
-	again   bool // the input is what was put aside
+	again   bool // input is a spilled batch
 	at      int
 	row     []datum.Datum
 	key     []datum.Datum
@@ -39,14 +39,14 @@ type aggregateRows struct {
 // aggregateGroup is the state of one group.
 type aggregateGroup struct {
 	hash uint64
-	next int32 // the next group with the same head; -1: none
+	next int32 // next group in the hash chain, or -1
 	key  []datum.Datum
 	accs []expr.Accumulator
-	size int64 // of the accumulators, as counted in memory
+	size int64 // accumulator bytes charged so far
 }
 
-// groupBytes is about what a group takes beside its key and its accumulators, and accumulatorBytes what one of
-// these takes as long as it does not grow with its rows.
+// groupBytes is the approximate size of a group, excluding its key and accumulators. accumulatorBytes is the
+// approximate size of an accumulator that does not grow with its input.
 const (
 	groupBytes       = 96
 	accumulatorBytes = 128
@@ -83,7 +83,8 @@ func (r *aggregateRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row, true, nil
 }
 
-// fill reads the whole input, or the next part of what was put aside of it; false: there is none.
+// fill aggregates the whole input on the first call and the next spilled batch on later calls. It returns false if
+// no batch is left.
 func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 	if r.filled {
 		r.clear()
@@ -113,14 +114,14 @@ func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 		}
 	}
 	r.input.Close()
-	r.heads, r.buf, r.key = nil, nil, nil // the values of the last row are not counted any more
+	r.heads, r.buf, r.key = nil, nil, nil // the last row's values are no longer charged
 	if r.inputs != nil {
 		return true, r.mergeInputs(ctx)
 	}
 	return true, nil
 }
 
-// always makes the groups that exist also without any row: those by nothing.
+// createEmptyKeyGroups creates the groups that have no grouping columns. They exist even if the input is empty.
 func (r *aggregateRows) always(ctx context.Context) error {
 	if r.plan.Sets == nil && r.plan.GroupCount == 0 {
 		_, err := r.group(ctx, hashRow(r.run.Env, nil), nil, true)
@@ -138,7 +139,8 @@ func (r *aggregateRows) always(ctx context.Context) error {
 	return nil
 }
 
-// keyOf is the key of a row's group in a grouping set: the groups that are in it, and its number.
+// keyOf returns a row's key in a grouping set: the grouping values, with NULL for those not in the set, followed by
+// the set's number.
 func (r *aggregateRows) keyOf(set int, groups []datum.Datum) []datum.Datum {
 	r.inSet = append(r.inSet[:0], make([]datum.Datum, len(groups))...)
 	for _, i := range r.plan.Sets[set] {
@@ -148,8 +150,8 @@ func (r *aggregateRows) keyOf(set int, groups []datum.Datum) []datum.Datum {
 	return r.inSet
 }
 
-// take takes a row of the input: one to aggregate, partial states behind their groups, or one that was
-// put aside, behind its key.
+// addRow aggregates one input row. The row is a plain row, grouping values followed by partial states, or a spilled
+// row prefixed with its key.
 func (r *aggregateRows) take(ctx context.Context, row []datum.Datum) error {
 	if r.again {
 		return r.takeInto(ctx, row[:r.keys], row[r.keys:])
@@ -179,7 +181,7 @@ func (r *aggregateRows) take(ctx context.Context, row []datum.Datum) error {
 	return nil
 }
 
-// takeInto has the group of a key take a row, or puts it aside.
+// addToGroup adds row to the group with the given key, or spills it if the group does not fit into memory.
 func (r *aggregateRows) takeInto(ctx context.Context, key, row []datum.Datum) error {
 	hash := hashRow(r.run.Env, key)
 	g, err := r.group(ctx, hash, key, false)
@@ -202,7 +204,7 @@ func (r *aggregateRows) takeInto(ctx context.Context, key, row []datum.Datum) er
 	return r.weigh(ctx, g)
 }
 
-// merge takes a group's partial states.
+// merge merges partial states into a group's accumulators.
 func (r *aggregateRows) merge(ctx context.Context, g *aggregateGroup, states []datum.Datum) error {
 	for i, a := range r.plan.Aggregates {
 		width := a.PartialWidth()
@@ -217,8 +219,8 @@ func (r *aggregateRows) merge(ctx context.Context, g *aggregateGroup, states []d
 	return r.weigh(ctx, g)
 }
 
-// group finds or makes the group of a key. It is nil where there is no room for another one; always says
-// that it has to be there.
+// group finds or creates the group for key. It returns nil if a new group does not fit into memory, unless always
+// is true.
 func (r *aggregateRows) group(ctx context.Context, hash uint64, key []datum.Datum, always bool) (*aggregateGroup, error) {
 	if len(r.heads) > 0 {
 		for at := r.heads[hash&uint64(len(r.heads)-1)]; at >= 0; at = r.groups[at].next {
@@ -233,9 +235,9 @@ func (r *aggregateRows) group(ctx context.Context, hash uint64, key []datum.Datu
 		if err := r.memory.Need(ctx, size); err != nil {
 			return nil, err
 		}
-	case r.aside.any(): // maybe with this key
+	case r.aside.any(): // rows with this key may already have spilled
 		return nil, nil
-	case r.memory.disk && r.states.used > r.states.limit/4: // those that are there will grow
+	case r.memory.disk && r.states.used > r.states.limit/4: // leave memory for the existing groups to grow
 		return nil, nil
 	default:
 		if fits, err := r.memory.Fits(ctx, size); !fits || err != nil {
@@ -270,8 +272,9 @@ func (r *aggregateRows) grow() {
 	}
 }
 
-// weigh counts what the group's accumulators have grown by. Beyond work_mem what can go to disk does. The rest is the
-// aggregates' values, which have to be in memory, as those of expressions have.
+// chargeGrowth charges the growth of a group's accumulators. Beyond work_mem, the inputs of ordered aggregates
+// spill to disk. Other accumulators hold the aggregates' values, which must stay in memory like the values of
+// expressions.
 func (r *aggregateRows) weigh(ctx context.Context, g *aggregateGroup) error {
 	size := g.grown()
 	grown := size - g.size
@@ -288,7 +291,7 @@ func (r *aggregateRows) weigh(ctx context.Context, g *aggregateGroup) error {
 	return nil
 }
 
-// grown is what the accumulators take by now.
+// accumulatorSize returns the current size of the group's accumulators in bytes.
 func (g *aggregateGroup) grown() (size int64) {
 	for _, acc := range g.accs {
 		size += int64(acc.Size())
@@ -310,5 +313,5 @@ func (r *aggregateRows) Close() {
 	r.filled = true
 }
 
-// Used implements Measured.
+// Used implements UsageReporter.
 func (r *aggregateRows) Used() plan.StageUse { return r.aside.used(&r.memory) }

@@ -9,16 +9,16 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 )
 
-// orderedInput is what went to disk of the rows that one aggregate takes in an order: sorted runs, by the place of the
-// row's group and then as the aggregate wants them.
+// orderedInput is the spilled input of one ordered aggregate. Its runs are sorted by group index and then by the
+// aggregate's own order.
 type orderedInput struct {
 	order  []command.Order
 	runs   []*spill.Run
-	counts []int      // rows of each group
-	merged *mergeRows // of runs, when all are there
+	counts []int      // number of rows in each group
+	merged *mergeRows // merges the runs; nil until all input has been read
 }
 
-// spillInputs writes the rows that accumulators keep to disk, where they keep them.
+// spillInputs writes the rows that the accumulators of ordered aggregates have buffered to disk.
 func (r *aggregateRows) spillInputs(ctx context.Context) error {
 	if r.inputs == nil {
 		r.inputs = make([]orderedInput, len(r.plan.Aggregates))
@@ -69,7 +69,7 @@ func (r *aggregateRows) spillInput(in *orderedInput, aggregate int) error {
 	return to.Finish()
 }
 
-// mergeInputs has the rows on disk be read by Next, group by group.
+// mergeInputs prepares the spilled runs so that Next can read them group by group.
 func (r *aggregateRows) mergeInputs(ctx context.Context) error {
 	if err := r.spillInputs(ctx); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (r *aggregateRows) mergeInputs(ctx context.Context) error {
 	return nil
 }
 
-// final is the value of an aggregate for the group whose turn it is.
+// final returns an aggregate's result for the current group.
 func (r *aggregateRows) final(ctx context.Context, aggregate int, acc expr.Accumulator) (datum.Datum, error) {
 	if r.inputs == nil || r.inputs[aggregate].merged == nil {
 		return acc.Final()
@@ -111,7 +111,7 @@ func (r *aggregateRows) final(ctx context.Context, aggregate int, acc expr.Accum
 		return row[1:], nil
 	}
 	value, err := acc.(*expr.Ordered).FinalOf(rest, next)
-	for rest > 0 && err == nil { // it did not want them all
+	for rest > 0 && err == nil { // skip the rows that the aggregate did not read
 		_, err = next()
 	}
 	return value, err

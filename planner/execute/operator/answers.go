@@ -5,28 +5,29 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// answers are the values that a subquery has had for values of the outer row: many rows often have few of these. The
-// zero value has none.
+// subqueryCache memoizes the results of a correlated subquery by its arguments, since many outer rows often share
+// few distinct values. The zero value is an empty cache.
 type answers struct {
 	memory Memory
-	known  map[string]datum.Datum // by the arguments, as a tuple
-	key    []byte                 // of what is looked for; empty: it is not kept
+	known  map[string]datum.Datum // keyed by the arguments, encoded as a tuple
+	key    []byte                 // key of the last lookup; empty if it must not be cached
 	asked  int
 	found  int
 }
 
-// Where fewer than one of seldomAnswered was found among the first triedAnswers, none are kept any more.
+// After cacheTrialLookups lookups, the cache turns itself off if fewer than one in maxLookupsPerHit were hits.
 const (
 	triedAnswers   = 1024
 	seldomAnswered = 16
-	answerBytes    = 96 // is about what one takes beside its key and its value
+	answerBytes    = 96 // approximate size of an entry, excluding key and value
 )
 
-// maxAnswerKey bounds the arguments whose value is kept: each subquery has room for its last key, which is not counted.
+// maxCacheKeyBytes limits the size of cacheable arguments, because each subquery's key buffer is not charged to any
+// memory account.
 const maxAnswerKey = 4 << 10
 
-// find returns the value for some arguments. It may have been another one that they equal: they are told apart by how they are
-// written, as 1.0 and 1.
+// find returns the cached result for args. Arguments are compared by their encoding, because equal values such as
+// 1.0 and 1 may produce different results.
 func (a *answers) find(s *plan.Subquery, args []datum.Datum) (datum.Datum, bool) {
 	if a.key = a.key[:0]; !s.Repeatable || a.asked >= triedAnswers && a.found < a.asked/seldomAnswered {
 		if a.known != nil {
@@ -51,7 +52,7 @@ func (a *answers) find(s *plan.Subquery, args []datum.Datum) (datum.Datum, bool)
 	return value, known
 }
 
-// add keeps the value for what was looked for. Where there is no room for it the others go.
+// add caches value under the key of the last find. If the entry does not fit, it empties the cache instead.
 func (a *answers) add(r *Runtime, value datum.Datum) {
 	if len(a.key) == 0 {
 		return

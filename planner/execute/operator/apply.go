@@ -8,13 +8,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// applied runs the right side anew for each left row.
+// lateralMatcher implements joinMatcher for plan.Apply. It reruns the right side for each left row.
 type applied struct {
 	run    *Runtime
 	plan   *plan.Apply
-	memory Memory // of the left row, and params
+	memory Memory // charged for the left row and params
 
-	right  Rows // of the current left row; nil: none
+	right  Rows // right side for the current left row, or nil
 	params []datum.Datum
 }
 
@@ -68,7 +68,7 @@ func (a *applied) close() {
 	a.memory.Release()
 }
 
-// useParams has expressions see other parameters, and returns those that they have seen so far.
+// useParams sets the parameters that expressions see and returns the previous ones.
 func (r *Runtime) useParams(params []datum.Datum) (before []datum.Datum) {
 	before, r.Env.Params = r.Env.Params, params
 	return before

@@ -7,16 +7,18 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// mostAttempted is how many rows are kept at most until it is known that they are enough.
+// maxSpeculativeRows is the largest LIMIT for which the fast plan is tried. Its rows are buffered until it is known
+// that there are enough.
 const mostAttempted = 1000
 
-// attemptRows are the rows of a plan.Attempt.
+// speculativeLimitRows executes a plan.Attempt. It returns the rows of the fast plan if there are enough, and runs
+// the fallback plan otherwise.
 type attemptRows struct {
 	run    *Runtime
 	plan   *plan.Attempt
 	memory Memory
 	few    [][]datum.Datum
-	all    Rows // nil: few are enough, or it is not known yet
+	all    Rows // nil unless the fast plan returned too few rows
 	begun  bool
 }
 

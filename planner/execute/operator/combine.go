@@ -7,12 +7,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// unionRows gives the rows of one input after the other.
+// unionRows returns the rows of each input in turn.
 type unionRows struct {
 	inputs []Rows
 }
 
-// Concat gives the rows of one input after the other, and closes them.
+// Concat returns a stream of the rows of each input in turn. The stream closes its inputs.
 func Concat(inputs ...Rows) Rows { return &unionRows{inputs: inputs} }
 
 // Next implements Rows.

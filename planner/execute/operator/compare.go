@@ -5,12 +5,12 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Compare orders two rows by columns.
+// Compare compares two rows by the given sort keys.
 func Compare(a, b []datum.Datum, order []command.Order) int {
 	return compareBy(datum.Compare, a, b, order)
 }
 
-// compareBy is Compare with another order of values.
+// compareBy is like Compare, with a custom function for comparing values.
 func compareBy(compare func(a, b datum.Datum) int, a, b []datum.Datum, order []command.Order) int {
 	for _, o := range order {
 		x, y := a[o.Column], b[o.Column]

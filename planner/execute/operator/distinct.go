@@ -18,12 +18,13 @@ func (r *Runtime) openDistinct(s *plan.Distinct) (Rows, error) {
 	return r.distinct(input, s.Columns, "DISTINCT"), nil
 }
 
-// uniqueRows drops rows that are equal to the one before in the columns in front.
+// uniqueRows implements DISTINCT on sorted input. It drops a row if its leading columns equal those of the previous
+// row.
 type uniqueRows struct {
 	run     *Runtime
 	input   Rows
 	columns int
-	last    []datum.Datum // nil: none yet
+	last    []datum.Datum // nil before the first row
 }
 
 // Next implements Rows.
@@ -47,13 +48,13 @@ func (r *uniqueRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 // Close implements Rows.
 func (r *uniqueRows) Close() { r.input.Close() }
 
-// distinctRows drops rows that are equal to one that passed before, in the columns in front. Those of which
-// it cannot know in work_mem are put aside.
+// distinctRows implements DISTINCT by hashing. It drops a row if its leading columns equal those of an earlier row.
+// Once the hash table fills work_mem, rows with new keys spill to disk.
 type distinctRows struct {
 	run    *Runtime
-	input  Rows // or a part of what was put aside
+	input  Rows // the input stage, or a spilled batch
 	memory Memory
-	seen   table // the columns that count
+	seen   table // keys of the rows returned so far
 	aside  overflow
 }
 
@@ -109,5 +110,5 @@ func (r *distinctRows) Close() {
 	r.aside.close()
 }
 
-// Used implements Measured.
+// Used implements UsageReporter.
 func (r *distinctRows) Used() plan.StageUse { return r.aside.used(&r.memory) }

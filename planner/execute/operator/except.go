@@ -7,13 +7,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// exceptRows is INTERSECT and EXCEPT: the left rows that are, or are not, among the right ones,
-// which are kept and counted. Right rows that do not fit into work_mem are put aside, and then left ones of
-// which is not known whether they are among these.
+// setOpRows implements INTERSECT and EXCEPT. It counts the right rows in a hash table and probes the table with
+// each left row. Right rows that do not fit into work_mem spill to disk, as do the left rows that might match them.
 type exceptRows struct {
 	run         *Runtime
 	plan        *plan.SetOperation
-	left, right Rows // or a part of what was put aside
+	left, right Rows // the input stages, or a spilled batch
 	memory      Memory
 	known       table
 	aside       overflow
@@ -57,8 +56,8 @@ func (r *exceptRows) nextPart() (bool, error) {
 	return ok, err
 }
 
-// passes reports whether a left row is given out. Each right row counts for one left one with
-// ALL; without, a row is given out once.
+// passes reports whether a left row belongs in the result. With ALL, each right row matches one left row. Without
+// ALL, each distinct row is returned at most once.
 func (r *exceptRows) passes(ctx context.Context, row []datum.Datum) (bool, error) {
 	hash := r.known.hash(row)
 	at, err := r.known.find(hash, row)
@@ -128,5 +127,5 @@ func (r *exceptRows) Close() {
 	r.aside.close()
 }
 
-// Used implements Measured.
+// Used implements UsageReporter.
 func (r *exceptRows) Used() plan.StageUse { return r.aside.used(&r.memory) }

@@ -10,11 +10,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// rowWork is what it costs to handle a row, beside the expressions over it, in the units of
-// expr.Env.Spend.
+// rowWork is the cost of handling one row, excluding its expressions, in the units of expr.Env.Spend.
 const rowWork = 256
 
-// workOf is what it costs to keep a row.
+// bufferWork returns the cost of buffering a row, in the units of expr.Env.Spend.
 func workOf(row []datum.Datum) int64 { return rowWork + int64(len(row))*datum.SlotBytes }
 
 // valuesRows evaluates rows of expressions.
@@ -45,7 +44,7 @@ func (r *valuesRows) Close() {
 	r.values.release()
 }
 
-// filterRows lets rows pass for which a condition is true.
+// filterRows returns the input rows for which a condition is true.
 type filterRows struct {
 	env    *expr.Env
 	values *memory.Hold
@@ -76,7 +75,7 @@ func (r *filterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *filterRows) Close() { r.input.Close() }
 
-// Alive fails when ctx has ended: for loops that may not wait for anything.
+// CheckCancel returns the cause if ctx is done. It is for loops that may never block.
 func Alive(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -84,7 +83,7 @@ func Alive(ctx context.Context) error {
 	return nil
 }
 
-// projectRows computes new rows.
+// projectRows evaluates a list of expressions for each input row.
 type projectRows struct {
 	run    *Runtime
 	values rowValues
@@ -124,10 +123,10 @@ func (r *projectRows) Close() {
 	r.values.release()
 }
 
-// Cut passes the first columns of each row.
+// TrimColumns returns a stream with only the leading columns of each input row.
 func Cut(input Rows, columns int) Rows { return &cutRows{input, columns} }
 
-// cutRows passes the first columns of each row.
+// trimRows returns only the leading columns of each input row.
 type cutRows struct {
 	input   Rows
 	columns int
@@ -143,16 +142,15 @@ func (r *cutRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *cutRows) Close() { r.input.Close() }
 
-// limitRows skips rows and passes a number of them; it ends its input as soon as
-// it can.
+// limitRows implements OFFSET and LIMIT. It closes its input as early as possible.
 type limitRows struct {
 	input       Rows
-	skip, count int64 // count < 0: all
+	skip, count int64 // a negative count means no limit
 	ended       bool
 
 	env  *expr.Env
-	ties []command.Order // of WITH TIES; nil: none
-	last []datum.Datum   // the last row that count has passed; what it ties with follows
+	ties []command.Order // sort keys for WITH TIES, or nil
+	last []datum.Datum   // last row within the limit, for WITH TIES
 }
 
 func (r *limitRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
@@ -186,8 +184,7 @@ func (r *limitRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-// end closes the input early. The row that was given out last is not used any
-// more then.
+// end closes the input early. The caller must no longer be using the last row returned.
 func (r *limitRows) end() {
 	if !r.ended {
 		r.ended = true

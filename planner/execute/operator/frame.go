@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// offsets evaluates the offsets of both ends.
+// offsets evaluates the frame's start and end offsets.
 func (f *frame) offsets() error {
 	for _, end := range []struct {
 		bound *plan.FrameBound
@@ -34,7 +34,7 @@ func (f *frame) offsets() error {
 	return nil
 }
 
-// negative reports whether an offset is less than zero, or no number.
+// negative reports whether an offset is less than zero or NaN.
 func negative(v datum.Datum) bool {
 	switch v.Kind() {
 	case datum.KindInt:
@@ -49,10 +49,10 @@ func negative(v datum.Datum) bool {
 	return false
 }
 
-// begin starts with the first row of a partition.
+// begin positions the frame at the first row of a window partition.
 func (f *frame) begin(p *partition) { f.part, f.start, f.end = p, 0, 0 }
 
-// move finds the frame of a row. Those of later rows never begin or end earlier.
+// move computes the frame of row at. Neither end of the frame ever moves backward.
 func (f *frame) move(at int) error {
 	var err error
 	if f.start, err = f.bound(at, &f.plan.Start, f.before, f.start, false); err == nil {
@@ -61,8 +61,8 @@ func (f *frame) move(at int) error {
 	return err
 }
 
-// bound is where a frame begins, or with last the row behind its end. from is that of the row
-// before.
+// bound returns the index of the frame's first row or, if last is true, the index after its last row. from is the
+// same bound for the previous row.
 func (f *frame) bound(at int, b *plan.FrameBound, offset datum.Datum, from int, last bool) (int, error) {
 	rows := f.part.rows.count
 	switch b.Kind {
@@ -79,7 +79,7 @@ func (f *frame) bound(at int, b *plan.FrameBound, offset datum.Datum, from int, 
 		place, places = f.part.peers.of(at), f.part.peers.groups
 	}
 	if b.Kind != plan.CurrentRow {
-		n := int(min(offset.Int(), int64(places))) // no more than there are
+		n := int(min(offset.Int(), int64(places))) // clamp the offset to the partition size
 		if b.Kind == plan.OffsetPreceding {
 			n = -n
 		}
@@ -95,8 +95,8 @@ func (f *frame) bound(at int, b *plan.FrameBound, offset datum.Datum, from int, 
 	return f.part.peers.start(place), nil
 }
 
-// search finds an end of a frame by the values that the rows are ordered by. NULLs are as far
-// from all values as can be, and from each other not at all.
+// search finds a bound of a RANGE frame by comparing ORDER BY values. NULLs are infinitely far from all other
+// values and at distance zero from each other.
 func (f *frame) search(at int, b *plan.FrameBound, offset datum.Datum, from int, last bool) (int, error) {
 	o := f.order[0]
 	row, err := f.part.rows.at(at)
@@ -113,7 +113,7 @@ func (f *frame) search(at int, b *plan.FrameBound, offset datum.Datum, from int,
 			return 0, err
 		}
 		v := row[o.Column]
-		var beyond bool // the end of a frame lies at or before the row
+		var beyond bool // the bound is at or before this row
 		switch {
 		case !v.IsNull() && !current.IsNull():
 			triple[0] = v
@@ -138,11 +138,11 @@ func (f *frame) search(at int, b *plan.FrameBound, offset datum.Datum, from int,
 	return from, nil
 }
 
-// span is some rows that follow each other.
+// rowSpan is the half-open range of row indexes [from, to).
 type span struct{ from, to int }
 
-// spans are the rows of the current frame, without those that it excludes: up to three
-// spans, of which some may be empty.
+// spans returns the rows of the current frame after applying its EXCLUDE clause, as three spans. Any of them may be
+// empty.
 func (f *frame) spans(at int) [3]span {
 	whole := span{f.start, max(f.start, f.end)}
 	if f.plan.Exclude == plan.ExcludeNothing {

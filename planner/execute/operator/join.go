@@ -8,33 +8,34 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// joinRows joins by a hash table of the right rows, which are kept: all of them, or for a
-// look-up those that match a batch of left rows. Without keys all rows are in one chain. Where the right
-// rows do not fit into work_mem, both sides go to disk (see spilledLefts).
+// hashJoinRows is a hash join that builds its table from the right side. The table holds all right rows or, in a
+// lookup join, those that match the current batch of left rows. Without join keys, every right row is a candidate.
+// If the right rows do not fit into work_mem, both sides spill to disk (see spilledProbe).
 type joinRows struct {
 	run    *Runtime
 	plan   *plan.Join
 	left   Rows
 	lefts  lefts
-	right  table // the values of RightKeys, then the row
+	right  table // each entry is the RightKeys values, then the row
 	memory Memory
 	aside  overflow
-	// lookedUp is after how many left rows a look-up join has gone over to its whole right side; 0: it has not.
+	// switchedAfter is the number of left rows after which a lookup join switched to reading its whole right side.
+	// It is 0 if the join has not switched.
 	lookedUp int64
 
-	row     []datum.Datum // the current left row; nil: none
-	at      int32         // the next right row that has its keys; -1: none
+	row     []datum.Datum // the current left row, or nil
+	at      int32         // next right row with the same key, or -1
 	matched bool
-	rest    int // full join: the next right row that may have had no match
+	rest    int // full join: next right row to check for having no match
 	key     joinKey
-	extra   []datum.Datum // the entry that did not fit into right
+	extra   []datum.Datum // the entry that did not fit into the hash table
 	room    room
-	out     []datum.Datum // the row of room
+	out     []datum.Datum // output.row
 }
 
-// lefts gives the left rows of a join.
+// probeSource supplies the left rows of a hash join.
 type lefts interface {
-	// next returns the next one. Before it does, the right table has what may match it.
+	// next returns the next left row. It first loads the right rows that may match it into the hash table.
 	next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error)
 }
 
@@ -93,9 +94,9 @@ func (r *joinRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 }
 
-// begin takes a left row, and finds the first right one that has its keys.
+// begin makes row the current left row and finds the first right row with the same key.
 func (r *joinRows) begin(row []datum.Datum) error {
-	if row == nil { // it has no columns
+	if row == nil { // a row without columns
 		row = []datum.Datum{}
 	}
 	r.row, r.at, r.matched = row, -1, false
@@ -109,13 +110,13 @@ func (r *joinRows) begin(row []datum.Datum) error {
 	return err
 }
 
-// joinKey is the key of one row at a time.
+// joinKey holds the evaluated join key of one row.
 type joinKey struct {
 	values []datum.Datum
 	held   rowValues
 }
 
-// eval makes it that of another row. It is not whole where a part is NULL, which equals nothing.
+// eval computes the key of row. whole is false if the key contains a NULL, which matches nothing.
 func (k *joinKey) eval(r *Runtime, keys []expr.Expr, row []datum.Datum) (whole bool, err error) {
 	k.held.release()
 	k.held.run, r.Env.Row = r, row
@@ -128,8 +129,8 @@ func (k *joinKey) release() {
 	k.values = nil
 }
 
-// pair returns the left row with the next right one that matches it, or what the kind of the
-// join makes of it. It is false when there is nothing more of the left row.
+// nextMatch returns the next output row for the current left row, according to the join kind. It returns false when
+// the left row has no more output.
 func (r *joinRows) pair() ([]datum.Datum, bool, error) {
 	kind, width := r.plan.Kind, len(r.row)
 	for r.at >= 0 {
@@ -178,7 +179,7 @@ func (r *joinRows) pair() ([]datum.Datum, bool, error) {
 	return r.out, true, nil
 }
 
-// putRight puts the right row at a place behind the first columns of the output.
+// putRight copies the right row with index at into the output row, after the first width columns.
 func (r *joinRows) putRight(at int32, width int) error {
 	row, err := r.right.row(at)
 	if err == nil {
@@ -187,7 +188,7 @@ func (r *joinRows) putRight(at int32, width int) error {
 	return err
 }
 
-// accepts reports whether a condition is true for a row; nil is.
+// accepts reports whether cond is true for row. A nil cond accepts every row.
 func (r *Runtime) accepts(cond expr.Expr, row []datum.Datum) (bool, error) {
 	if cond == nil {
 		return true, nil
@@ -199,7 +200,7 @@ func (r *Runtime) accepts(cond expr.Expr, row []datum.Datum) (bool, error) {
 	return ok, err
 }
 
-// unmatched returns the right rows that no left one has matched.
+// unmatched returns the next right row that no left row has matched, padded with NULLs.
 func (r *joinRows) unmatched() ([]datum.Datum, bool, error) {
 	width := len(r.out) - r.plan.Right.Width()
 	clear(r.out[:width])
@@ -233,14 +234,15 @@ func (r *joinRows) Close() {
 	r.row, r.lefts = nil, &allLefts{ended: true}
 }
 
-// Used implements Measured.
+// Used implements UsageReporter.
 func (r *joinRows) Used() plan.StageUse {
 	use := r.aside.used(&r.memory)
 	use.Buckets, use.LookedUp = r.right.most, r.lookedUp
 	return use
 }
 
-// allLefts gives the left rows as they come. The right side is read when the first has come.
+// streamingProbe passes the left rows through as they arrive. It builds the hash table after it has read the first
+// one.
 type allLefts struct{ begun, ended bool }
 
 func (l *allLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error) {
@@ -267,7 +269,7 @@ func (l *allLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, 
 	return r.spill(ctx, left, right)
 }
 
-// loadRight reads the right side into the table. Where it does not fit, the rest of it is returned.
+// loadRight reads the right side into the hash table. If the rows do not fit, it returns the unread remainder.
 func (r *joinRows) loadRight(ctx context.Context) (rest Rows, fits bool, err error) {
 	right, err := r.openRight()
 	if err != nil {
@@ -280,7 +282,7 @@ func (r *joinRows) loadRight(ctx context.Context) (rest Rows, fits bool, err err
 	return right, false, nil
 }
 
-// spill goes on with both sides on disk, and returns the first left row.
+// spill switches the join to disk and returns the first left row.
 func (r *joinRows) spill(ctx context.Context, left, right Rows) ([]datum.Datum, bool, error) {
 	s := &spilledLefts{}
 	r.lefts = s
@@ -290,14 +292,14 @@ func (r *joinRows) spill(ctx context.Context, left, right Rows) ([]datum.Datum, 
 	return s.next(ctx, r)
 }
 
-// entryRows makes entries of the table from right rows.
+// buildRows turns right rows into hash table entries by prefixing their keys.
 type entryRows struct {
 	join  *joinRows
 	input Rows
 	entry []datum.Datum
 }
 
-// openRight opens the right side, as entries of the table.
+// openRight opens the right side as a stream of hash table entries.
 func (r *joinRows) openRight() (*entryRows, error) {
 	stage := r.plan.Right
 	if r.lookedUp > 0 {
@@ -321,7 +323,7 @@ func (e *entryRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err != nil {
 			return nil, false, err
 		}
-		if whole || e.join.plan.Kind == plan.FullJoin { // a NULL is never looked for
+		if whole || e.join.plan.Kind == plan.FullJoin { // a key with a NULL never matches
 			e.entry = append(append(e.entry[:0], e.join.key.values...), row...)
 			return e.entry, true, nil
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// filteredLefts begins a join with a plan.KeyFilter: it reads the right side, and then opens the left one.
+// bloomFilterProbe starts a join that has a plan.KeyFilter. It reads the right side and builds the Bloom filter
+// before it opens the left side.
 type filteredLefts struct{}
 
 func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error) {
@@ -43,10 +44,10 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 	return r.lefts.next(ctx, r)
 }
 
-// makeFilter makes the Bloom filter of so many values.
+// buildBloomFilter builds a Bloom filter from count values and publishes it for the scans below the join.
 func (r *Runtime) makeFilter(ctx context.Context, f *plan.KeyFilter, memory *Memory, count int, value func(int) (datum.Datum, error)) error {
 	size := expr.BloomBytes(count)
-	params := int64(len(r.Env.Params)) * datum.SlotBytes // see Filtered
+	params := int64(len(r.Env.Params)) * datum.SlotBytes // for the copy in ParamsWithFilters
 	if err := memory.Need(ctx, 2*int64(size)+params); err != nil {
 		return err
 	}
@@ -78,7 +79,8 @@ func (r *Runtime) openLeft(s *plan.Join) (Rows, error) {
 	return &filteringRows{run: r, plan: s, input: left, memory: r.Memory("The join")}, nil
 }
 
-// filteringRows are the left rows of a join with a RightFilter, which is made before the first of them is given out.
+// readAheadRows is the left side of a join with a RightFilter. It reads ahead to build the Bloom filter before it
+// returns the first row.
 type filteringRows struct {
 	run          *Runtime
 	plan         *plan.Join
@@ -102,7 +104,7 @@ func (r *filteringRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.input.Next(ctx)
 }
 
-// readAhead reads rows as long as they are few, and makes the filter if there are no more.
+// readAhead buffers a limited number of rows. It builds the Bloom filter only if the input ends within that limit.
 func (r *filteringRows) readAhead(ctx context.Context) error {
 	f, room := r.plan.RightFilter, arena{}
 	for fits := true; fits && len(r.ahead.Rows) <= f.Most; {
@@ -134,7 +136,7 @@ func (r *filteringRows) Close() {
 	delete(r.run.filters, r.plan.RightFilter.Param)
 }
 
-// Filtered returns the parameters of a scan with the filters that joins have made for it.
+// ParamsWithFilters returns the parameters for a scan, including the Bloom filters that joins have built for it.
 func (r *Runtime) Filtered(s *plan.Scan) []datum.Datum {
 	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { v := r.filters[p]; return !v.IsNull() }) {
 		return r.Env.Params

@@ -9,21 +9,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// merged finds the candidates of a merge join: both sides come in the order of their keys, and only the right rows
-// are kept that have the key of the left row in hand.
+// mergeJoinMatcher implements joinMatcher for a merge join. Both sides arrive in key order, so it buffers only the
+// right rows with the current left row's key.
 type merged struct {
 	run    *Runtime
 	plan   *plan.Join
 	memory Memory
 
-	right   Rows          // nil: not opened yet
-	head    []datum.Datum // its next row
+	right   Rows          // nil until opened
+	head    []datum.Datum // the next right row
 	headKey joinKey
-	ended   bool // there is none
+	ended   bool // the right side is exhausted
 
-	key, last joinKey // of the left row, and of the last one that has had a whole key
-	peers     store   // the right rows with the key last
-	at        int     // the next of them
+	key, last joinKey // current left key, and last left key without NULLs
+	peers     store   // the right rows whose key equals last
+	at        int     // index of the next row in peers
 }
 
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {

@@ -8,23 +8,24 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// spilledLefts gives the left rows of a join whose right ones do not fit into work_mem. Both sides are
-// shared out by the hashes of their keys, and joined part by part. Where that does not help, since too many
-// right rows have the same key, or there is none, the left rows of a part are read several times, each time
-// for some of its right ones.
+// spilledProbe supplies the left rows of a hash join whose right side does not fit into work_mem. Both sides are
+// split into batches by key hash and joined batch by batch (a Grace hash join). Splitting does not help if too many
+// right rows share a key or the join has no key. In that case the batch's left rows are read in several passes,
+// each against a subset of its right rows.
 type spilledLefts struct {
-	left   *spill.Run // of the part in hand; nil: it has none
+	left   *spill.Run // left rows of the current batch; nil if it has none
 	reader *spill.Reader
 	row    []datum.Datum
-	at     int // how many of them were read in this pass
+	at     int // number of left rows read in this pass
 
-	more    Rows          // right rows for later passes; nil: none
-	first   []datum.Datum // the first of them
-	matched []uint64      // a bit for each left row that has met a match
-	semi    bool          // those are done with
+	more    Rows          // right rows for later passes, or nil
+	first   []datum.Datum // the first right row of the next pass
+	matched []uint64      // one bit for each left row, set once it has matched
+	semi    bool          // skip matched left rows in later passes
 }
 
-// load fills the table with entries. Where one does not fit it is the last that was read.
+// load fills the hash table from a stream of entries. If an entry does not fit, load stores it in r.extra and stops
+// reading.
 func (r *joinRows) load(ctx context.Context, from Rows) (fits bool, err error) {
 	for {
 		entry, ok, err := from.Next(ctx)
@@ -47,8 +48,8 @@ func (r *joinRows) load(ctx context.Context, from Rows) (fits bool, err error) {
 	}
 }
 
-// begin goes on where right rows did not fit: r.right is full, r.extra is the next entry, and right has
-// those behind it. It returns when the first part is there.
+// begin takes over when the hash table is full: r.extra is the entry that did not fit, and right has the remaining
+// entries. It returns once the first batch is loaded.
 func (l *spilledLefts) begin(ctx context.Context, r *joinRows, left, right Rows) (bool, error) {
 	l.semi = r.plan.Kind.LeftOnly()
 	if r.aside.full() || r.oneKey() {
@@ -60,7 +61,7 @@ func (l *spilledLefts) begin(ctx context.Context, r *joinRows, left, right Rows)
 	return l.part(ctx, r)
 }
 
-// oneKey reports whether all right rows have the same key, as far as is known.
+// oneKey reports whether all right rows read so far have the same key hash.
 func (r *joinRows) oneKey() bool {
 	if r.right.keys == 0 {
 		return true
@@ -74,7 +75,7 @@ func (r *joinRows) oneKey() bool {
 	return true
 }
 
-// shareOut puts both sides aside.
+// partitionInputs writes both sides to disk, split into batches by key hash.
 func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Rows) error {
 	defer left.Close()
 	defer right.Close()
@@ -121,10 +122,10 @@ func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Ro
 	}
 }
 
-// passes has the left rows be read several times.
+// beginMultiPass stores the left rows on disk so that they can be read several times.
 func (l *spilledLefts) passes(ctx context.Context, r *joinRows, left, right Rows) error {
 	l.more, l.first = right, Clone(r.extra)
-	if run, ok := left.(*runRows); ok { // they are on disk
+	if run, ok := left.(*runRows); ok { // already on disk
 		l.left = run.run
 		return nil
 	}
@@ -148,7 +149,7 @@ func (l *spilledLefts) passes(ctx context.Context, r *joinRows, left, right Rows
 	}
 }
 
-// part goes on with the next part; false: there is none.
+// nextBatch loads the next batch. It returns false if none is left.
 func (l *spilledLefts) part(ctx context.Context, r *joinRows) (bool, error) {
 	l.end()
 	r.right.clear()
@@ -166,7 +167,8 @@ func (l *spilledLefts) part(ctx context.Context, r *joinRows) (bool, error) {
 	return l.begin(ctx, r, p.rows(leftSide), right)
 }
 
-// again begins the next pass over the left rows, or the next part; false: all are joined.
+// nextPass starts the next pass over the left rows, or else the next batch. It returns false when the join is
+// complete.
 func (l *spilledLefts) again(ctx context.Context, r *joinRows) (bool, error) {
 	if l.more == nil {
 		return l.part(ctx, r)
@@ -189,7 +191,7 @@ func (l *spilledLefts) again(ctx context.Context, r *joinRows) (bool, error) {
 	return true, nil
 }
 
-// next is that of lefts, for one pass.
+// next implements probeSource. It returns false at the end of each pass.
 func (l *spilledLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error) {
 	if l.left == nil {
 		return nil, false, nil
@@ -212,7 +214,7 @@ func (l *spilledLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bo
 	}
 }
 
-// match notes that the row that was given out last has a match.
+// match records that the current left row has a match.
 func (l *spilledLefts) match() {
 	if l.more == nil {
 		return
@@ -227,11 +229,10 @@ func (l *spilledLefts) met() bool {
 	return l.at/64 < len(l.matched) && l.matched[l.at/64]>>(l.at%64)&1 == 1
 }
 
-// undecided reports whether the row that was given out last has had a match, or may have one in a later
-// pass.
+// undecided reports whether the current left row matched in an earlier pass or may still match in a later one.
 func (l *spilledLefts) undecided() bool { return l.more != nil || l.met() }
 
-// end lets go of the part in hand.
+// end releases the current batch.
 func (l *spilledLefts) end() {
 	if l.reader != nil {
 		l.reader.Close()

@@ -7,25 +7,25 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// The left rows of a look-up join are read in batches. The first is small, since a LIMIT may
-// need no more.
+// A lookup join reads its left rows in batches. The first batch is small, because a LIMIT may need no more.
 const (
 	firstBatch = 32
 	mostBatch  = 512
-	// batchBytes ends a batch of large rows.
+	// batchBytes limits the size of a batch of large rows.
 	batchBytes = 2 << 20
-	// fewLookUps cost less than it does to find out whether they pay.
+	// minLookupsToSwitch is the number of lookups below which checking for a cheaper strategy costs more than the
+	// lookups do.
 	fewLookUps = 2 * mostBatch
 )
 
-// batchedLefts gives the left rows of a look-up join. For each batch the right side is run with
-// the keys of its rows.
+// lookupProbe supplies the left rows of a lookup join. For each batch of left rows, it runs the right side with the
+// batch's keys as parameters.
 type batchedLefts struct {
 	rows  [][]datum.Datum
 	at    int
 	size  int
-	given int64 // rows of all batches
-	asked int64 // keys that were looked up one by one
+	given int64 // left rows returned, over all batches
+	asked int64 // keys that were looked up individually
 	ended bool
 }
 
@@ -50,8 +50,8 @@ func (l *batchedLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bo
 	return row, true, nil
 }
 
-// tooMany reports whether the look-ups so far have cost what the whole right side does. A join that goes over to that
-// then takes twice the time of the better way at most, however wrong the estimates were.
+// shouldSwitch reports whether the lookups so far have cost as much as reading the whole right side. A join that
+// switches at that point takes at most twice as long as the better strategy, however wrong the estimates were.
 func (l *batchedLefts) tooMany(ctx context.Context, r *joinRows) bool {
 	whole := r.plan.Whole
 	lookUps, few := l.given, int64(fewLookUps)
@@ -65,7 +65,7 @@ func (l *batchedLefts) tooMany(ctx context.Context, r *joinRows) bool {
 	return known && lookUps*whole.KeyCost >= rows
 }
 
-// fill reads the next batch, and then what may match it.
+// fill reads the next batch of left rows and loads the right rows that may match them.
 func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 	r.right.clear()
 	l.rows, l.at, l.size = l.rows[:0], 0, min(max(firstBatch, 2*l.size), mostBatch)
@@ -105,7 +105,7 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 	return r.lookUp(ctx, func(i int) datum.Datum { return datum.NewArray(r.plan.LeftKeys[i].Type(), elems[i]) })
 }
 
-// lookUpEach looks up each of some keys once. elems has them column by column.
+// lookUpEach looks up each distinct key separately. elems holds the keys column by column.
 func (l *batchedLefts) lookUpEach(ctx context.Context, r *joinRows, elems [][]datum.Datum) error {
 	for n := range elems[0] {
 		seen := false
@@ -123,10 +123,10 @@ func (l *batchedLefts) lookUpEach(ctx context.Context, r *joinRows, elems [][]da
 	return nil
 }
 
-// lookUp runs the right side with a value for each parameter of the join, and keeps its rows.
+// lookUp runs the right side with the join's i-th parameter set to value(i), and adds its rows to the hash table.
 func (r *joinRows) lookUp(ctx context.Context, value func(i int) datum.Datum) error {
 	env := r.run.Env
-	defer r.run.useParams(r.run.useParams(slices.Clone(env.Params))) // partitions may still have what was sent before
+	defer r.run.useParams(r.run.useParams(slices.Clone(env.Params))) // copy: partitions may still be using the old slice
 	for i, p := range r.plan.Arrays {
 		env.Params[p] = value(i)
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// loopRows joins by going through the candidates of each left row.
+// loopJoinRows is a nested loop join. For each left row, it tests the candidates that a joinMatcher supplies.
 type loopRows struct {
 	run        *Runtime
 	kind       plan.JoinKind
 	cond       expr.Expr
 	left       Rows
-	width      int // of its rows
+	width      int // number of columns in a left row
 	candidates candidates
 
 	open    bool // the current left row may have more candidates
@@ -22,17 +22,17 @@ type loopRows struct {
 	room    room
 }
 
-// candidates gives the right rows that may match a left one.
+// joinMatcher supplies the right rows that may match a left row.
 type candidates interface {
-	// begin goes on to the next left row.
+	// begin advances to the next left row.
 	begin(ctx context.Context, left []datum.Datum) error
-	// next returns a right row for it; false when there are no more.
+	// next returns the next candidate for the current left row, or false if there are no more.
 	next(ctx context.Context) ([]datum.Datum, bool, error)
-	// close is called when there are no more left rows. It may be called again.
+	// close is called after the last left row. It may be called more than once.
 	close()
 }
 
-// openLoop joins rows, which are those of the stage left.
+// openLoop returns a nested loop join. rows must be the open stream of the stage left.
 func (r *Runtime) openLoop(rows Rows, kind plan.JoinKind, left, right plan.Stage, cond expr.Expr, c candidates) (*loopRows, error) {
 	out, err := r.room(left.Width() + right.Width())
 	if err != nil {
@@ -63,8 +63,8 @@ func (r *loopRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 }
 
-// pair returns the left row with the next right one that matches it, or what the kind of the
-// join makes of it. It is false when there is nothing more of the left row.
+// nextMatch returns the next output row for the current left row, according to the join kind. It returns false when
+// the left row has no more output.
 func (r *loopRows) pair(ctx context.Context) ([]datum.Datum, bool, error) {
 	out := r.room.row
 	for {

@@ -9,22 +9,22 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Memory bounds what one operator keeps by work_mem, and takes it from the execution's.
+// Memory is one operator's memory account. It enforces work_mem and charges the execution's memory.
 type Memory struct {
 	what  string
 	limit int64
 	used  int64
-	most  int64 // that was used
-	disk  bool  // what does not fit can go there
+	most  int64 // the maximum that used has reached
+	disk  bool  // data that does not fit can spill to disk
 	held  *memory.Hold
 }
 
-// smallMemory is what an operator may always wait for, where other sessions leave little: it does
-// not go to disk with less.
+// minSpillBytes is the usage below which an operator waits for memory instead of spilling when other sessions leave
+// little available.
 const smallMemory = 256 << 10
 
-// Fits takes bytes for what is to be kept, or reports that what is kept has to go to disk first. Where there
-// is none that is an error.
+// TryReserve reserves n bytes, or returns false if the operator must spill first. If spilling is disabled,
+// exceeding work_mem is an error.
 func (m *Memory) Fits(ctx context.Context, n int64) (bool, error) {
 	if !m.disk {
 		return true, m.Take(ctx, n)
@@ -41,7 +41,7 @@ func (m *Memory) Fits(ctx context.Context, n int64) (bool, error) {
 	return true, m.hold(ctx, n)
 }
 
-// Take counts what is kept from now on, or no more where n is negative.
+// ReserveWithinLimit reserves n bytes and fails if that exceeds work_mem. A negative n releases memory.
 func (m *Memory) Take(ctx context.Context, n int64) error {
 	if m.used+n > m.limit {
 		return errMemory(m.what, m.limit)
@@ -49,7 +49,8 @@ func (m *Memory) Take(ctx context.Context, n int64) error {
 	return m.hold(ctx, n)
 }
 
-// Need takes what has to be in memory, also beyond work_mem where there is a disk for all else. A negative n gives back.
+// Reserve reserves n bytes for data that must stay in memory. It may exceed work_mem if spilling is enabled. A
+// negative n releases memory.
 func (m *Memory) Need(ctx context.Context, n int64) error {
 	if !m.disk {
 		return m.Take(ctx, n)
@@ -70,20 +71,21 @@ func (m *Memory) count(n int64) {
 	m.most = max(m.most, m.used)
 }
 
-// Release gives back what the operator keeps: at its end, or where it starts over.
+// Release releases all of the operator's memory, when it closes or starts a new batch.
 func (m *Memory) Release() {
-	_ = m.held.Add(context.Background(), -m.used) // what is given back is not refused
+	_ = m.held.Add(context.Background(), -m.used) // releasing cannot fail
 	m.used = 0
 }
 
-// rowValues counts what expressions have made for the row that an operator has given out, until it makes the next one. Meanwhile
-// other operators go on, or other statements where it is a cursor's.
+// rowMemory accounts for the values that expressions allocated for an operator's current output row. The charge
+// lasts until the operator produces its next row. Other operators run in that time, and so do other statements if
+// the row belongs to a cursor.
 type rowValues struct {
 	run   *Runtime
-	bytes int64 // of the execution's
+	bytes int64 // charged to Runtime.Held
 }
 
-// keep takes over what was made since Runtime.Values was released.
+// keep takes over the charge for the values allocated since Runtime.Values was last released.
 func (v *rowValues) keep() {
 	if made := v.run.Values; made != nil && made.Bytes() > 0 {
 		v.bytes += made.Bytes()
@@ -91,10 +93,11 @@ func (v *rowValues) keep() {
 	}
 }
 
-// fewBytes are not counted: an operator takes as much itself.
+// maxUnchargedBytes is the size up to which a row's values are not charged. The operator itself is about that
+// large.
 const fewBytes = 1 << 10
 
-// hold counts what was made without asking.
+// hold charges values that were allocated without reserving memory first.
 func (v *rowValues) hold(bytes int64) error {
 	if bytes <= fewBytes {
 		return nil
@@ -106,7 +109,7 @@ func (v *rowValues) hold(bytes int64) error {
 	return err
 }
 
-// eval evaluates expressions into the room of the last row, and keeps the values.
+// eval evaluates exprs into room, overwriting the previous row, and charges the values.
 func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
 	row, err := v.run.Env.AppendValues(room[:0], exprs)
 	if err == nil {
@@ -116,16 +119,16 @@ func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, 
 	return row, err
 }
 
-// release gives back what is kept.
+// release releases the charge for the current row.
 func (v *rowValues) release() {
 	if v.bytes > 0 {
-		_ = v.run.Held.Add(context.Background(), -v.bytes) // what is given back is not refused
+		_ = v.run.Held.Add(context.Background(), -v.bytes) // releasing cannot fail
 		v.bytes = 0
 	}
 }
 
-// made is how much expressions have made since Values was released; forget gives back what they have made beyond that, where
-// it is garbage.
+// valueBytes returns the bytes that expressions have allocated since Values was last released. Pass the result to
+// releaseValuesTo once the values allocated after that point have become garbage.
 func (r *Runtime) made() int64 {
 	if r.Values == nil {
 		return 0
@@ -135,12 +138,12 @@ func (r *Runtime) made() int64 {
 
 func (r *Runtime) forget(made int64) {
 	if r.made() > made {
-		_ = r.Values.Set(context.Background(), made) // what is given back is not refused
+		_ = r.Values.Set(context.Background(), made) // releasing cannot fail
 	}
 }
 
-// room is the row that an operator gives out. It is held while the operator is open: a short statement
-// can have a thousand of them, each with a thousand columns.
+// outputRow is an operator's reusable output row. It is charged while the operator is open, because a short
+// statement can have a thousand operators with a thousand columns each.
 type room struct {
 	row    []datum.Datum
 	memory Memory
@@ -158,11 +161,11 @@ func (r *Runtime) room(width int) (room, error) {
 	return out, nil
 }
 
-// Context is that of the execution, for what is not given one.
+// Context returns the execution's context, for code that has no context parameter.
 func (r *Runtime) Context() context.Context { return r.Env.Context() }
 
 func errMemory(what string, limit int64) *pgerror.Error {
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").
 		WithDetail("%s would need more than work_mem (%d kB).", what, limit/1024).
-		WithHint("Raise the setting work_mem (at most to limits.sort-memory of the server's configuration), or have less returned.")
+		WithHint("Increase work_mem (up to limits.sort-memory in the server's configuration), or make the query return less data.")
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// mergeRows merges sorted streams. Equal rows come in the order of their streams.
+// mergeRows merges sorted streams. Equal rows are returned in the order of their streams.
 type mergeRows struct {
 	run     *Runtime
 	order   []command.Order
-	rest    int64       // how many rows are still wanted; negative: all
-	heads   []mergeHead // a heap with the least row on top, once it has begun
+	rest    int64       // rows still to return; negative means all
+	heads   []mergeHead // a min-heap by row, once begun is set
 	begun   bool
 	compare func(a, b datum.Datum) int
 }
 
-// Merge merges sorted streams. Equal rows come in the order of their streams.
+// Merge merges sorted streams. Equal rows are returned in the order of their streams.
 func (r *Runtime) Merge(inputs []Rows, order []command.Order) Rows { return r.merge(inputs, order, -1) }
 
 func (r *Runtime) merge(inputs []Rows, order []command.Order, most int64) *mergeRows {
@@ -47,7 +47,7 @@ func (m *mergeRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := m.begin(ctx); err != nil {
 			return nil, false, err
 		}
-	} else if len(m.heads) > 0 { // the first row was given out by the last call
+	} else if len(m.heads) > 0 { // the previous call returned the top row
 		if err := m.advance(ctx, 0); err != nil {
 			return nil, false, err
 		}
@@ -73,7 +73,7 @@ func (m *mergeRows) begin(ctx context.Context) error {
 	return nil
 }
 
-// advance reads the next row of a stream, which goes where it has ended.
+// advance reads the next row of stream i. If the stream has ended, it is closed and removed.
 func (m *mergeRows) advance(ctx context.Context, i int) error {
 	h := &m.heads[i]
 	row, ok, err := h.rows.Next(ctx)

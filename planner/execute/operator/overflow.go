@@ -8,21 +8,20 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// overflow puts rows aside on disk whose keys do not fit into memory beside those that are there. They are
-// shared out by the hashes of their keys, so that each part is likely to fit when its turn comes. Rows with
-// the same key are in the same part, in the order in which they came. Where a part does not fit either it is
-// shared out again.
+// hashSpiller writes rows to disk when their keys no longer fit into an operator's hash table. It splits them into
+// batches by key hash, so that each batch is likely to fit when it is processed. Rows with the same key go to the
+// same batch and keep their order. A batch that still does not fit is split again.
 type overflow struct {
 	run     *Runtime
-	depth   int    // of the parts that are being written
-	writing []part // by hash; nil: nothing was put aside
-	waiting []part // the next one last
-	batches int    // that were there
-	disk    int64  // bytes that were written
+	depth   int    // recursion depth of the batches being written
+	writing []part // indexed by hash bits; nil if nothing has spilled
+	waiting []part // stack of batches still to process
+	batches int    // number of batches created
+	disk    int64  // bytes written
 }
 
-// part is the rows of some keys: of a join's or a set operation's left side, and of its right one. Who has
-// one input uses the left side.
+// spillBatch holds the spilled rows for a subset of the keys, with one run for each side of a join or set
+// operation. Operators with one input use the left side.
 type part struct {
 	sides [2]*spill.Run
 	depth int
@@ -33,14 +32,14 @@ const (
 	rightSide
 )
 
-// Rows are shared out to that many parts at once, and again that often. What is too large then has keys
-// with the same hash.
+// Each split produces 1<<batchBits batches, and splits nest at most maxSpillDepth deep. A batch that is still too
+// large then consists of keys with the same hash.
 const (
 	partBits  = 5
 	mostDepth = 8
 )
 
-// put writes a row, whose key has a hash, to its part.
+// put writes row to the batch that the hash of its key selects.
 func (o *overflow) put(side int, hash uint64, row []datum.Datum) error {
 	if o.writing == nil {
 		o.writing = make([]part, 1<<partBits)
@@ -52,13 +51,13 @@ func (o *overflow) put(side int, hash uint64, row []datum.Datum) error {
 	return o.run.write(*at, row)
 }
 
-// any reports whether something was put aside of the input in hand.
+// hasSpilled reports whether any row of the current input has spilled.
 func (o *overflow) any() bool { return o.writing != nil }
 
-// full reports whether rows can be put aside no more: they would all come to the same part.
+// atMaxDepth reports whether further splitting is pointless, because all rows would go to the same batch.
 func (o *overflow) full() bool { return o.depth >= mostDepth }
 
-// next takes the part whose turn it is. What is put aside from now on is of that part.
+// next returns the next batch to process. Rows that spill afterwards go to sub-batches of that batch.
 func (o *overflow) next() (p part, ok bool, err error) {
 	for i := len(o.writing) - 1; i >= 0; i-- {
 		p := o.writing[i]
@@ -87,7 +86,7 @@ func (o *overflow) next() (p part, ok bool, err error) {
 	return p, true, nil
 }
 
-// rows reads one side of a part.
+// rows returns a stream of one side of the batch.
 func (p *part) rows(side int) Rows {
 	if p.sides[side] == nil {
 		return None{}
@@ -95,12 +94,12 @@ func (p *part) rows(side int) Rows {
 	return &runRows{run: p.sides[side]}
 }
 
-// used is what an operator has taken that puts rows aside.
+// used returns the memory and disk usage of the operator that owns o and m.
 func (o *overflow) used(m *Memory) plan.StageUse {
 	return plan.StageUse{Batches: o.batches + 1, Memory: m.most, Disk: o.disk}
 }
 
-// close lets go of all that was not taken.
+// close releases all batches that next has not returned.
 func (o *overflow) close() {
 	for _, parts := range [][]part{o.writing, o.waiting} {
 		for _, p := range parts {
@@ -114,7 +113,7 @@ func (o *overflow) close() {
 	o.writing, o.waiting = nil, nil
 }
 
-// nextInput has who groups one input go on with the next part; nil: there is none.
+// nextInput returns the rows of the next batch for an operator with one input, or nil if no batch is left.
 func (o *overflow) nextInput() (Rows, error) {
 	p, ok, err := o.next()
 	if !ok || err != nil {
@@ -123,8 +122,9 @@ func (o *overflow) nextInput() (Rows, error) {
 	return p.rows(leftSide), nil
 }
 
-// keepRow adds a key, or a row that begins with it, to a table, or puts aside what is to come back then. Once
-// something is there the table gets nothing more: it may have the same key.
+// insertOrSpill adds entry, which is a key or a row that starts with its key, to the hash table. If the entry does
+// not fit, it spills row instead. After the first spill nothing more is added to the table, because a spilled row
+// may have the same key.
 func (o *overflow) keepRow(ctx context.Context, t *table, side int, hash uint64, entry, row []datum.Datum) (kept bool, err error) {
 	if o.full() || len(t.entries) == 0 {
 		return true, t.need(ctx, hash, entry)

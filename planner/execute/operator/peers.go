@@ -5,18 +5,19 @@ import (
 	"sort"
 )
 
-// peerGroups says which rows of a partition are peers: those that its order does not tell apart follow
-// each other. It has a bit for each row, which is set where a group begins.
+// peerGroups records which rows of a window partition are peers, meaning consecutive rows that are equal under the
+// window's ORDER BY. It has one bit for each row, set if the row starts a peer group.
 type peerGroups struct {
 	rows   int
 	groups int
 	words  []uint64
-	before []int // how many groups begin before each word
-	// The group that start has found last, since most rows ask for that of the row before.
+	before []int // number of groups that start before each word
+	// found and at cache the last argument and result of start, since most rows are in the same group as the
+	// previous row.
 	found, at int
 }
 
-// add appends a row, which begins a group or is a peer of the one before.
+// add appends a row. begins is true if the row starts a new peer group.
 func (p *peerGroups) add(begins bool) {
 	if p.rows%64 == 0 {
 		p.words, p.before = append(p.words, 0), append(p.before, p.groups)
@@ -28,12 +29,13 @@ func (p *peerGroups) add(begins bool) {
 	p.rows++
 }
 
-// of is the place of a row's group among all.
+// of returns the index of the row's peer group.
 func (p *peerGroups) of(row int) int {
 	return p.before[row/64] + bits.OnesCount64(p.words[row/64]<<(63-row%64)) - 1
 }
 
-// start is the first row of a group; behind the last group it is the number of rows.
+// start returns the index of a peer group's first row. For a group past the last one, it returns the number of
+// rows.
 func (p *peerGroups) start(group int) int {
 	switch {
 	case group >= p.groups:

@@ -7,22 +7,23 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// Rows is a stream of rows that is pulled. It belongs to one goroutine.
+// Rows is a pull-based stream of rows. It is not safe for concurrent use.
 type Rows interface {
-	// Next returns the next row, which is valid until Next or Close is called;
-	// false at the end. After an error or the end it is not called again.
+	// Next returns the next row, or false at the end. The row is valid until the next call of Next or Close. Next
+	// must not be called again after an error or the end.
 	Next(ctx context.Context) ([]datum.Datum, bool, error)
-	// Close ends the stream early, or confirms its end. It may be called again.
+	// Close releases the stream, whether or not it was read to the end. It may be called more than once.
 	Close()
 }
 
-// Selective is a stream that can leave out rows of which a condition is not true. It does not have to.
+// FilterPushdown is implemented by streams that can skip rows for which a condition is not true. Skipping is
+// optional, so the caller must still filter the rows.
 type Selective interface {
-	// Where is called before the first row is asked for.
+	// Where sets the condition. It is called before the first call of Next.
 	Where(cond expr.Expr)
 }
 
-// None is an empty stream.
+// EmptyRows is a stream without rows.
 type None struct{}
 
 // Next implements Rows.
@@ -31,7 +32,7 @@ func (None) Next(context.Context) ([]datum.Datum, bool, error) { return nil, fal
 // Close implements Rows.
 func (None) Close() {}
 
-// Kept is a stream of rows that are held. It lets go of those that it has given out.
+// BufferedRows is a stream over a slice of rows. It drops its reference to each row as it returns the row.
 type Kept struct {
 	Rows [][]datum.Datum
 	at   int
@@ -48,13 +49,13 @@ func (r *Kept) Next(context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-// Given is the number of rows that were given out.
+// Returned reports how many rows Next has returned.
 func (r *Kept) Given() int { return r.at }
 
 // Close implements Rows.
 func (r *Kept) Close() { r.Rows, r.at = nil, 0 }
 
-// RowBytes is about what a row takes in memory.
+// RowBytes returns the approximate size of a row in memory.
 func RowBytes(row []datum.Datum) int64 {
 	n := int64(24)
 	for i := range row {
@@ -63,18 +64,19 @@ func RowBytes(row []datum.Datum) int64 {
 	return n
 }
 
-// Clone copies a row that is to outlive the next call.
+// Clone returns a shallow copy of a row that stays valid after the next call of Next.
 func Clone(row []datum.Datum) []datum.Datum {
 	return append(make([]datum.Datum, 0, len(row)), row...)
 }
 
-// arena makes copies of rows, for many of which it asks for memory at once.
+// rowArena copies rows into shared blocks to save allocations.
 type arena struct {
 	free []datum.Datum
-	size int // of the last piece
+	size int // size of the last block
 }
 
-// clone copies a row that is to outlive the next call. Rows of an arena are let go of together.
+// clone returns a shallow copy of a row that stays valid after the next call of Next. Rows in the same block are
+// freed together.
 func (a *arena) clone(row []datum.Datum) []datum.Datum {
 	if len(row) > len(a.free) {
 		a.size = max(min(max(2*a.size, 16), 1024), len(row))
@@ -86,11 +88,13 @@ func (a *arena) clone(row []datum.Datum) []datum.Datum {
 	return kept
 }
 
-// Encoded are Rows that are decoded from what was sent. After DecodeInPlace their values refer to that, and are not copied.
+// InPlaceDecoder is implemented by streams that decode rows from received buffers. After DecodeInPlace, values
+// point into those buffers instead of being copied.
 type Encoded interface{ DecodeInPlace() }
 
-// PassOn says that all rows of a stream go to the client, are copied, or are all kept: they can be decoded in place. An operator that kept some
-// of them would keep all that was sent with these.
+// AllowInPlaceDecoding enables in-place decoding if rows supports it. Use it only if all rows are sent to the
+// client, all are copied, or all are retained. An operator that retained just some rows would keep their whole
+// buffers alive.
 func PassOn(rows Rows) {
 	if r, ok := rows.(Encoded); ok {
 		r.DecodeInPlace()

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 )
 
-// newRun begins a sequence of rows on disk.
+// newRun starts a new run, which is a sequence of rows in a temporary file.
 func (r *Runtime) newRun() *spill.Run {
 	if r.space == nil {
 		r.space = r.Disk.Space(r.Held)
@@ -18,9 +18,10 @@ func (r *Runtime) newRun() *spill.Run {
 	return r.space.Run()
 }
 
-// fanIn is how many runs are read at once: their buffers are to fit into work_mem, too, and a row of each is in memory.
+// fanIn returns how many runs may be read at once. Their buffers should fit into work_mem, and one row of each run
+// is in memory.
 func (r *Runtime) fanIn() int {
-	const rowsBytes = 4 << 20 // of those that are not counted
+	const rowsBytes = 4 << 20 // limit for those rows, which are not charged
 	n := min(max(r.WorkMem/spill.BufferBytes, 8), 256)
 	if r.widest > 0 {
 		n = min(n, max(rowsBytes/r.widest, 2))
@@ -28,15 +29,15 @@ func (r *Runtime) fanIn() int {
 	return int(n)
 }
 
-// encode returns a row as a tuple, which is valid until the next call. For the largest one the execution holds memory until it ends:
-// for the tuple, and for two rows that are merged.
+// encode encodes a row as a tuple, which is valid until the next call. The execution reserves memory for three
+// copies of the largest row until it ends: one for the tuple and two for rows being merged.
 func (r *Runtime) encode(row []datum.Datum) (_ []byte, err error) {
 	const copies = 3
 	if bytes := datum.TupleBytes(row); bytes > spill.BufferBytes {
 		if err := r.Env.Spend(bytes); err != nil {
 			return nil, err
 		}
-		if size := bytes + int64(datum.Elements(row))*datum.SlotBytes/2; size > r.widest { // the tuple has no slots
+		if size := bytes + int64(datum.Elements(row))*datum.SlotBytes/2; size > r.widest { // decoded elements need slots, which the tuple lacks
 			if err := r.Held.Add(r.Context(), copies*(size-r.widest)); err != nil {
 				return nil, err
 			}
@@ -56,7 +57,8 @@ func (r *Runtime) write(to *spill.Run, row []datum.Datum) error {
 	return to.Append(encoded)
 }
 
-// fewerRuns merges sorted runs until there are no more than most. It returns what is to be released, also with an error.
+// reduceRuns merges sorted runs until at most most of them remain. The caller must release the returned runs, even
+// after an error.
 func (r *Runtime) fewerRuns(ctx context.Context, runs []*spill.Run, order []command.Order, most int) ([]*spill.Run, error) {
 	for len(runs) > most {
 		var fewer []*spill.Run
@@ -77,7 +79,7 @@ func (r *Runtime) fewerRuns(ctx context.Context, runs []*spill.Run, order []comm
 	return runs, nil
 }
 
-// copy writes rows to a run, which is whole then.
+// copy writes all rows of from to a run and finishes the run.
 func (r *Runtime) copy(ctx context.Context, to *spill.Run, from Rows) error {
 	for {
 		row, ok, err := from.Next(ctx)
@@ -93,7 +95,7 @@ func (r *Runtime) copy(ctx context.Context, to *spill.Run, from Rows) error {
 	}
 }
 
-// mergeRuns reads sorted runs as one, of which only so many first rows are needed; -1: all.
+// mergeRuns merges sorted runs into one stream of at most first rows. A first of -1 means no limit.
 func (r *Runtime) mergeRuns(runs []*spill.Run, order []command.Order, first int64) *mergeRows {
 	inputs := make([]Rows, len(runs))
 	for i, run := range runs {
@@ -102,7 +104,7 @@ func (r *Runtime) mergeRuns(runs []*spill.Run, order []command.Order, first int6
 	return r.merge(inputs, order, first)
 }
 
-// runRows reads a run, which is released behind its last row.
+// runRows reads a run and releases it after the last row.
 type runRows struct {
 	run    *spill.Run
 	reader *spill.Reader // nil before the first row
@@ -124,14 +126,14 @@ func (r *runRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row, ok, err
 }
 
-// decodeNext decodes the next row of a run into the room of the last one.
+// decodeNext decodes the next row of a run into *row, reusing its capacity.
 func decodeNext(ctx context.Context, reader *spill.Reader, row *[]datum.Datum) (bool, error) {
 	record, ok, err := reader.Next()
 	if !ok {
 		return false, err
 	}
 	if *row, err = datum.DecodeTupleLong(ctx, record, (*row)[:0]); err != nil {
-		return false, fmt.Errorf("operator: a row from disk: %w", err)
+		return false, fmt.Errorf("operator: could not decode spilled row: %w", err)
 	}
 	return true, nil
 }

@@ -13,46 +13,47 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Runtime is what the operators of one execution share. It belongs to one goroutine.
+// Runtime is the state that all operators of one execution share. It is not safe for concurrent use.
 type Runtime struct {
 	Env *expr.Env
-	// Sources opens the stages that read something outside of the execution.
+	// Sources opens the stages that read data from outside the execution.
 	Sources Sources
-	// Held is what the execution holds, until it ends.
+	// Held accounts for the execution's memory. It is released when the execution ends.
 	Held *memory.Hold
-	// Values is what expressions have made for the row in hand. It is released before the next.
+	// Values accounts for the values that expressions allocate for the current row. It is released before the next
+	// row.
 	Values *memory.Hold
-	// WorkMem bounds the bytes that each operator keeps in memory.
+	// WorkMem limits the bytes that each operator buffers in memory.
 	WorkMem int64
-	// Disk takes what does not fit; nil: that is an error.
+	// Disk receives the data that exceeds WorkMem. If Disk is nil, exceeding WorkMem is an error.
 	Disk *spill.Account
-	// Watch, if not nil, gets each stream that is opened, and returns what is pulled from.
+	// Watch, if not nil, wraps every stream that is opened.
 	Watch func(plan.Stage, Rows) Rows
-	// Plan has the subqueries, and what several stages share.
+	// Plan supplies the subqueries and shared stages.
 	Plan *plan.Plan
 
-	given      rowValues // of the row that Next has given out
+	given      rowValues // memory of the row that Next last returned
 	subqueries []subquery
-	filters    map[*expr.Param]datum.Datum // of the joins that are open
+	filters    map[*expr.Param]datum.Datum // Bloom filters of the open joins
 	shared     []*shared
-	working    map[int][][]datum.Datum // what WorkingTable stages read, by number
-	space      *spill.Space            // of Disk; nil until something does not fit
-	encoded    []byte                  // the last row that went there, or into a hash table
-	widest     int64                   // bytes of the largest of these, if it is larger than a buffer
-	sent       int64                   // bytes that are held for parameters
+	working    map[int][][]datum.Datum // rows of each WorkingTable stage, by number
+	space      *spill.Space            // allocated from Disk; nil until the first spill
+	encoded    []byte                  // buffer that encode reuses
+	widest     int64                   // size of the largest encoded row, if it exceeds a spill buffer
+	sent       int64                   // bytes reserved for encoded parameters
 }
 
-// Sources opens the leaves of a plan that read something.
+// Sources opens the leaves of a plan that read data.
 type Sources interface {
 	// OpenSource opens a *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated or *plan.LockRows.
 	OpenSource(s plan.Stage) (Rows, error)
-	// TableRows is about how many rows a table has now; false where that is not known.
+	// TableRows returns a table's approximate current row count, or false if it is unknown.
 	TableRows(ctx context.Context, t *catalog.Table) (int64, bool)
 }
 
 func internalError(format string, args ...any) error { return fmt.Errorf("operator: "+format, args...) }
 
-// Open makes the stream of a stage. It is to be closed, except after an error.
+// Open returns the row stream of a stage. The caller must close it unless Open fails.
 func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 	rows, err := r.open(s)
 	if err != nil {
@@ -64,7 +65,8 @@ func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 	return rows, nil
 }
 
-// openSource holds what the parameters take where they are sent to partitions: they may be one large value many times.
+// openSource opens a leaf stage. It first reserves memory for encoding the parameters to send to partitions, since
+// one large value may occur in them many times.
 func (r *Runtime) openSource(s plan.Stage) (Rows, error) {
 	if more := datum.TupleBytes(r.Env.Params) - r.sent; more > spill.BufferBytes {
 		if err := r.Held.Add(r.Context(), more); err != nil {
@@ -141,8 +143,8 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	return nil, internalError("cannot execute stage %T", s)
 }
 
-// Next is that of the stream that the execution gives out. What was made for a row counts until the next, which a cursor may ask
-// for much later.
+// Next returns the next row of the execution's top-level stream. The row's values stay charged until the next call,
+// which for a cursor may come much later.
 func (r *Runtime) Next(ctx context.Context, rows Rows) ([]datum.Datum, bool, error) {
 	r.given.run = r
 	r.given.release()
@@ -153,13 +155,13 @@ func (r *Runtime) Next(ctx context.Context, rows Rows) ([]datum.Datum, bool, err
 	return row, ok, err
 }
 
-// Measured is a stream that can tell what it has taken, for EXPLAIN ANALYZE.
+// UsageReporter is implemented by streams that report their memory and disk usage for EXPLAIN ANALYZE.
 type Measured interface {
-	// Used is asked at the end.
+	// Used returns the usage. It is called at the end of the execution.
 	Used() plan.StageUse
 }
 
-// Close ends what several stages share, and gives back the disk. All streams are closed before.
+// Close closes the shared stages and releases the temporary files. All streams must be closed first.
 func (r *Runtime) Close() {
 	for _, s := range r.shared {
 		if s != nil {
@@ -170,7 +172,7 @@ func (r *Runtime) Close() {
 	r.space = nil
 }
 
-// Sort sorts an input, of which only so many first rows are needed; -1: all.
+// Sort returns input in sorted order. Only the first first rows are needed; -1 means all rows.
 func (r *Runtime) Sort(input Rows, order []command.Order, first int64) Rows {
 	if first < 0 {
 		PassOn(input)
@@ -178,12 +180,12 @@ func (r *Runtime) Sort(input Rows, order []command.Order, first int64) Rows {
 	return &sortRows{run: r, input: input, order: order, first: first, memory: r.Memory("The sort")}
 }
 
-// Memory is what one operator keeps. what names it in errors.
+// Memory returns a new memory account for one operator. what names the operator in errors.
 func (r *Runtime) Memory(what string) Memory {
 	return Memory{what: what, limit: r.WorkMem, held: r.Held, disk: r.Disk != nil}
 }
 
-// states is what an operator keeps beside its rows, and cannot put on disk.
+// stateMemory returns a memory account for operator state that cannot spill, such as accumulators.
 func (r *Runtime) states(what string) Memory {
 	m := r.Memory(what)
 	if m.disk {

@@ -40,12 +40,12 @@ func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *seriesRows) Close() { r.args.release() }
 
-// rowsFromRows is the stream of several set-returning functions side by side.
+// rowsFromRows implements ROWS FROM, with one column for each set-returning function.
 type rowsFromRows struct {
 	env   *expr.Env
 	args  rowValues
 	plan  *plan.RowsFrom
-	steps []stepper // nil where one has ended
+	steps []stepper // an element is nil once its function is exhausted
 	row   []datum.Datum
 	count int64
 }
@@ -92,7 +92,7 @@ type stepper = func() (datum.Datum, bool, error)
 
 func ended() (datum.Datum, bool, error) { return datum.Datum{}, false, nil }
 
-// openSeries begins a function's values. held keeps its arguments.
+// openSeries returns an iterator over a set-returning function's values. The arguments are charged to held.
 func openSeries(held *rowValues, s *plan.Series) (stepper, error) {
 	env := held.run.Env
 	args, err := held.eval(s.Args, nil)
@@ -111,7 +111,7 @@ func openSeries(held *rowValues, s *plan.Series) (stepper, error) {
 		return unnest(env, args[0]), nil
 	}
 	if s.Kind != plan.GenerateSeries || len(args) < 2 {
-		return nil, internalError("a series of kind %d with %d arguments", s.Kind, len(args))
+		return nil, internalError("unexpected series of kind %d with %d arguments", s.Kind, len(args))
 	}
 	switch args[0].Kind() {
 	case datum.KindInt:
@@ -145,7 +145,8 @@ func elements(elems []datum.Datum) stepper {
 	}
 }
 
-// unnest gives out copies of elements that are small parts of an array: they may share the memory of all others.
+// unnest iterates over an array. It copies elements that are a small part of the array, because they could
+// otherwise keep the whole array's memory alive.
 func unnest(env *expr.Env, array datum.Datum) stepper {
 	next, half := elements(array.Array().Elems), array.MemoryBytes()/2
 	return func() (datum.Datum, bool, error) {
@@ -205,11 +206,10 @@ func numerics(at, end, step datum.Datum) (stepper, error) {
 	}, nil
 }
 
-// timestamps adds an interval again and again, with the + operator of
-// expressions.
+// timestamps implements generate_series for timestamps. It repeatedly adds the interval with the SQL + operator.
 func timestamps(env *expr.Env, s *plan.Series, args []datum.Datum) (stepper, error) {
 	step := args[2].Interval()
-	// PostgreSQL compares an interval by its span: 30 days to a month.
+	// PostgreSQL compares intervals by their total length, counting a month as 30 days.
 	span := float64(step.Months)*30*86400e6 + float64(step.Days)*86400e6 + float64(step.Micros)
 	if span == 0 {
 		return nil, errStepZero()

@@ -8,16 +8,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// set is the rows of a subquery behind ANY or ALL, which is asked for many outer rows.
+// subquerySet holds the rows of an uncorrelated ANY or ALL subquery, which are tested against many outer rows.
 //
-// Where an ANY asks for equality the rows are found by hash. What is not found that way can still
-// be NULL, for a row, or an operand, that has a NULL.
+// If an ANY tests for equality, the rows are looked up by hash. Without a hash match, the result may still be NULL
+// if a row or the operand contains a NULL.
 type set struct {
-	rows   [][]datum.Datum // all of them, or with keys those that have a NULL
+	rows   [][]datum.Datum // all rows, or if hashing only those with a NULL key
 	memory Memory
 
-	outer, inner []expr.Expr // sides that are compared by =; nil: the test is another one
-	found        table       // the values of inner, then the row
+	outer, inner []expr.Expr // the two sides of the equalities; nil for other tests
+	found        table       // each entry is the values of inner, then the row
 	key          []datum.Datum
 }
 
@@ -62,7 +62,7 @@ func (t *set) add(ctx context.Context, r *Runtime, row []datum.Datum) (err error
 	return t.memory.Need(ctx, RowBytes(row))
 }
 
-// test asks for one outer row, whose values Env.Params has.
+// test evaluates ANY or ALL for one outer row, whose values are in Env.Params.
 func (t *set) test(r *Runtime, s *plan.Subquery) (datum.Datum, error) {
 	v := verdict{all: s.Kind == plan.AllSubquery}
 	if t.inner != nil {
@@ -101,8 +101,8 @@ func (t *set) test(r *Runtime, s *plan.Subquery) (datum.Datum, error) {
 	return v.value(), nil
 }
 
-// equalities are the two sides of a test that is a conjunction of column = parameter: those
-// over the outer row, and those over the subquery's. nil: it is another test.
+// equalities splits a conjunction of column = parameter terms into the expressions over the outer row and those
+// over the subquery's row. It returns nil if test has any other form.
 func equalities(test expr.Expr) (outer, inner []expr.Expr) {
 	terms := []expr.Expr{test}
 	if and, ok := test.(*expr.And); ok {

@@ -7,15 +7,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// shared is a query that several read. It is run as far as the first of them wants, and its
-// rows are kept until the execution ends.
+// materializedCTE is a query that several stages read. It runs only as far as its furthest reader has advanced, and
+// its rows are kept until the execution ends.
 type shared struct {
-	input  Rows // nil when it has ended
+	input  Rows // nil once exhausted
 	rows   store
 	memory Memory
 }
 
-// sharedRows is one who reads them.
+// cteScanRows is one reader of a materializedCTE.
 type sharedRows struct {
 	run *Runtime
 	of  *shared
@@ -39,7 +39,7 @@ func (r *Runtime) openShared(s *plan.Shared) (Rows, error) {
 	return &sharedRows{run: r, of: of}, nil
 }
 
-// Finish reads a shared query to its end.
+// DrainShared runs a shared query to completion.
 func (r *Runtime) Finish(ctx context.Context, number int) error {
 	rows, err := r.openShared(&plan.Shared{Number: number})
 	for ok := true; ok && err == nil; {
@@ -75,7 +75,7 @@ func (r *sharedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row, err == nil, err
 }
 
-// Close implements Rows. What was read stays for others.
+// Close implements Rows. The buffered rows remain available to other readers.
 func (r *sharedRows) Close() {}
 
 func (s *shared) end() {
@@ -85,16 +85,16 @@ func (s *shared) end() {
 	}
 }
 
-// recursiveRows is WITH RECURSIVE.
+// recursiveRows implements WITH RECURSIVE.
 type recursiveRows struct {
 	run                   *Runtime
 	plan                  *plan.Recursive
-	input                 Rows            // the base, then the step in hand; nil at the end
-	last                  [][]datum.Datum // what the step reads
-	fresh                 [][]datum.Datum // what comes meanwhile, for the next step
-	memory                Memory          // of last and fresh
+	input                 Rows            // the base term, then the current iteration; nil at the end
+	last                  [][]datum.Datum // the working table that the current iteration reads
+	fresh                 [][]datum.Datum // output of this iteration: the next working table
+	memory                Memory          // charged for last and fresh
 	freshBytes, lastBytes int64
-	seen                  *table // nil with ALL
+	seen                  *table // nil with UNION ALL
 }
 
 func (r *Runtime) openRecursive(s *plan.Recursive) (Rows, error) {
@@ -150,8 +150,8 @@ func (r *recursiveRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return nil, false, nil
 }
 
-// enter has WorkingTable stages of this number read the rows of this recursion: there may be
-// others of the same query under way.
+// publishWorkTable makes the query's WorkingTable stages read this operator's rows. Other instances of the same
+// recursive query may be open at the same time.
 func (r *recursiveRows) enter() {
 	if r.run.working == nil {
 		r.run.working = make(map[int][][]datum.Datum)
@@ -159,7 +159,7 @@ func (r *recursiveRows) enter() {
 	r.run.working[r.plan.Number] = r.last
 }
 
-// step begins the next step, over the rows that came last.
+// step starts the next iteration, over the rows that the previous one produced.
 func (r *recursiveRows) step(ctx context.Context) error {
 	r.input.Close()
 	r.input = nil
@@ -191,7 +191,7 @@ func (r *recursiveRows) Close() {
 	}
 }
 
-// workingRows reads the rows that came last.
+// workTableRows returns the rows of the previous iteration of a recursive query.
 type workingRows struct {
 	run  *Runtime
 	rows [][]datum.Datum

@@ -11,35 +11,35 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// sortRows sorts its input, or finds the first rows of it. What does not fit into work_mem is sorted
-// in parts, which go to disk and are merged.
+// sortRows sorts its input, or finds its top N rows. If the rows exceed work_mem, it performs an external merge
+// sort.
 type sortRows struct {
 	run    *Runtime
 	input  Rows
 	order  []command.Order
-	first  int64 // how many rows are needed; negative: all
+	first  int64 // number of rows needed; negative means all
 	memory Memory
 
-	compareValues func(a, b datum.Datum) int // of env
+	compareValues func(a, b datum.Datum) int // Env.Compare
 
 	sorted bool
 	kept   []sortRow
 	room   arena
 	at     int
 
-	runs   []*spill.Run // sorted parts of the input, in its order
-	merged *mergeRows   // of runs; nil: all is in kept
+	runs   []*spill.Run // sorted runs, in input order
+	merged *mergeRows   // merges the runs; nil if all rows are in buffer
 	method string
-	disk   int64 // bytes that were written
+	disk   int64 // bytes written
 }
 
-// sortRow is a row with its place in the input, which makes the sort stable.
+// sortRow is a row with its position in the input, which makes the sort stable.
 type sortRow struct {
 	row   []datum.Datum
 	place int64
 }
 
-// sortRowBytes is what a sortRow takes beside its row, twice: sorting takes the room of a second list.
+// sortRowBytes is twice the size of a sortRow, excluding the row itself, because sorting needs a second slice.
 const sortRowBytes = 2 * 32
 
 func (r *sortRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
@@ -106,8 +106,7 @@ func (r *sortRows) sort(ctx context.Context) error {
 	return r.merge(ctx)
 }
 
-// keep takes a row, which is copied if it is kept. Where only the first rows are
-// needed, kept is a heap with the last of them on top.
+// addRow adds a copy of row to the buffer. In a top-N sort, the buffer is a heap with the greatest row on top.
 func (r *sortRows) keep(ctx context.Context, row sortRow) error {
 	if r.first > 0 && int64(len(r.kept)) >= r.first {
 		return r.replace(ctx, row)
@@ -133,7 +132,7 @@ func (r *sortRows) keep(ctx context.Context, row sortRow) error {
 	return nil
 }
 
-// replace puts a row in the place of the last one of the heap, unless it comes behind that.
+// replace replaces the greatest row in the heap with row, unless row sorts after it.
 func (r *sortRows) replace(ctx context.Context, row sortRow) error {
 	last := &r.kept[0]
 	if r.compare(row, *last) > 0 {
@@ -154,7 +153,7 @@ func (r *sortRows) replace(ctx context.Context, row sortRow) error {
 	return nil
 }
 
-// spill writes the rows that are kept as a sorted run.
+// spill writes the buffered rows to disk as a sorted run.
 func (r *sortRows) spill() error {
 	if len(r.kept) == 0 {
 		return nil
@@ -176,7 +175,7 @@ func (r *sortRows) spill() error {
 	return to.Finish()
 }
 
-// merge has the runs be read in order.
+// merge sets up r.merged to read the runs in sorted order.
 func (r *sortRows) merge(ctx context.Context) error {
 	r.kept = nil
 	runs, err := r.run.fewerRuns(ctx, r.runs, r.order, r.run.fanIn())
@@ -200,12 +199,12 @@ func (r *sortRows) Close() {
 	r.memory.Release()
 }
 
-// Used implements Measured.
+// Used implements UsageReporter.
 func (r *sortRows) Used() plan.StageUse {
 	return plan.StageUse{Method: r.method, Memory: r.memory.most, Disk: r.disk}
 }
 
-// sortHeap is the kept rows as a heap, the last one on top.
+// sortHeap views the buffered rows as a max-heap.
 type sortHeap sortRows
 
 func (h *sortHeap) Len() int           { return len(h.kept) }

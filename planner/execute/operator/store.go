@@ -8,45 +8,45 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 )
 
-// store keeps rows in their order, of which each can be read at any time: the first ones in memory, and what
-// does not fit into work_mem on disk.
+// rowStore stores rows in insertion order and allows random access, like PostgreSQL's tuplestore. Rows stay in
+// memory up to work_mem, and later rows go to disk.
 type store struct {
 	run    *Runtime
 	memory *Memory
 	count  int
-	rows   [][]datum.Datum // the first ones
+	rows   [][]datum.Datum // the leading rows, which fit into memory
 	room   arena
 
-	disk   *spill.Run  // those behind; nil: none
-	starts []pageStart // of its pages
+	disk   *spill.Run  // the remaining rows; nil if none spilled
+	starts []pageStart // start of each page on disk
 	reader *spill.Reader
-	pages  [storePages]storePage // some that were read last
-	turn   int                   // the page that goes next
+	pages  [storePages]storePage // cache of recently read pages
+	turn   int                   // round-robin position for replacing pages
 }
 
-// storePage is some rows from disk.
+// storePage is a cached page of rows from disk.
 type storePage struct {
-	number int // one more than its place; 0: none
+	number int // 1-based page number; 0 if the slot is empty
 	rows   [][]datum.Datum
-	bytes  int64 // that are held for them
+	bytes  int64 // memory reserved for rows
 }
 
-// pageStart is the first row of a page, and where that begins on disk.
+// pageStart is the index of a page's first row and its offset on disk.
 type pageStart struct {
 	row int
 	at  int64
 }
 
 const (
-	storePages = 8 // a window function looks at a few places at a time
-	// A page ends behind so many rows or bytes.
+	storePages = 8 // a window function reads only a few positions at a time
+	// A page ends when it reaches either of these limits.
 	pageRows  = 32
 	pageBytes = 64 << 10
 )
 
 func (r *Runtime) store(memory *Memory) store { return store{run: r, memory: memory} }
 
-// add keeps a copy of a row.
+// add appends a copy of row.
 func (s *store) add(ctx context.Context, row []datum.Datum) error {
 	if s.disk == nil {
 		fits, err := s.memory.Fits(ctx, RowBytes(row))
@@ -63,7 +63,7 @@ func (s *store) add(ctx context.Context, row []datum.Datum) error {
 	if n := len(s.starts); n == 0 || s.count-s.starts[n-1].row == pageRows || s.disk.Size()-s.starts[n-1].at >= pageBytes {
 		s.starts = append(s.starts, pageStart{s.count, s.disk.Size()})
 	} else {
-		s.forget(n) // it grows
+		s.forget(n) // the last page grows, so its cached copy is stale
 	}
 	s.count++
 	return s.run.write(s.disk, row)
@@ -77,7 +77,7 @@ func (s *store) forget(number int) {
 	}
 }
 
-// at returns a row, which stays as it is.
+// at returns row i. Later calls do not overwrite the returned row.
 func (s *store) at(i int) ([]datum.Datum, error) {
 	if i < len(s.rows) {
 		return s.rows[i], nil
@@ -89,7 +89,7 @@ func (s *store) at(i int) ([]datum.Datum, error) {
 			return s.pages[p].rows[i], nil
 		}
 	}
-	s.turn = (s.turn + 1) % min(storePages, s.run.fanIn()) // of large rows, fewer
+	s.turn = (s.turn + 1) % min(storePages, s.run.fanIn()) // cache fewer pages if rows are large
 	page := &s.pages[s.turn]
 	if err := s.load(page, number); err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (s *store) load(page *storePage, number int) error {
 	if number < len(s.starts) {
 		end = s.starts[number]
 	}
-	page.number, page.rows = 0, nil // whoever has a row of the last one keeps it
+	page.number, page.rows = 0, nil // callers may still hold rows of the evicted page
 	if err := s.memory.Need(s.run.Context(), end.at-start.at-page.bytes); err != nil {
 		return err
 	}
@@ -134,7 +134,8 @@ func (s *store) clear() {
 	s.memory.Release()
 }
 
-// reuse is clear for a store that is filled again at once, as a rule with few rows.
+// reuse is like clear, but keeps small allocations. It is for a store that is refilled immediately, usually with
+// few rows.
 func (s *store) reuse() {
 	room, rows := s.room, s.rows
 	s.clear()
@@ -144,7 +145,7 @@ func (s *store) reuse() {
 	s.room = room
 }
 
-// storedRows gives out the rows of a store.
+// storedRows is a stream over the rows of a rowStore.
 type storedRows struct {
 	store
 	next int
@@ -152,7 +153,7 @@ type storedRows struct {
 
 // Next implements Rows.
 func (r *storedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	r.run.Env.Interrupt = ctx // the rows of a cursor outlive the statement that has gathered them
+	r.run.Env.Interrupt = ctx // a cursor's rows outlive the statement that stored them
 	if r.next == r.count {
 		return nil, false, nil
 	}
@@ -164,7 +165,7 @@ func (r *storedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 // Close implements Rows.
 func (r *storedRows) Close() { r.clear(); r.next = 0 }
 
-// Gather reads a stream to its end, and keeps its rows.
+// Materialize reads input to its end, closes it, and returns a stream of the stored rows.
 func (r *Runtime) Gather(ctx context.Context, input Rows) (Rows, error) {
 	defer input.Close()
 	memory := r.Memory("The result")

@@ -12,17 +12,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// subquery is what an execution knows of one.
+// subqueryState is the state of one subquery during an execution.
 type subquery struct {
-	answers answers // for one that depends on the outer row
-	last    []byte  // the arguments that value is for, where such a one keeps it
+	answers answers // used only if the subquery is correlated
+	last    []byte  // encoded arguments for value, if the plan has KeepsLast
 	known   bool
-	value   datum.Datum   // of a scalar one, EXISTS or an array
-	set     *set          // of ANY and ALL
-	params  []datum.Datum // those that the set is asked with
+	value   datum.Datum   // result of a scalar, EXISTS or ARRAY subquery
+	set     *set          // rows of an ANY or ALL subquery
+	params  []datum.Datum // parameter buffer for testing the set
 }
 
-// Subquery evaluates a subquery of the plan: it is expr.Env.Subquery.
+// Subquery evaluates one of the plan's subqueries. It is the callback for expr.Env.Subquery.
 func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, error) {
 	if r.subqueries == nil {
 		r.subqueries = make([]subquery, len(r.Plan.Subqueries))
@@ -62,7 +62,7 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		if err := r.evaluate(s, x.Typ, q); err != nil {
 			return datum.Datum{}, err
 		}
-		kept := r.Memory("The subquery") // until the execution ends
+		kept := r.Memory("The subquery") // charged until the execution ends
 		size := q.value.MemoryBytes()
 		if q.set != nil {
 			size += int64(len(r.Env.Params)) * datum.SlotBytes
@@ -81,13 +81,13 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	q.params = append(q.params[:0], r.Env.Params...)
 	r.bind(q.params, s, args)
 	v, err := q.set.test(r, s)
-	clear(q.params) // they may be the last row's for long
+	clear(q.params) // do not keep the last row's values alive
 	clear(q.set.key)
 	return v, err
 }
 
-// ownParams copies the parameters for a part of the plan that gives some other values: partitions may still have what was
-// sent before. A plan with thousands of such parts has thousands of parameters.
+// cloneParams copies the parameters for a subplan that rebinds some of them, because partitions may still be using
+// the old slice. The copy is charged to m: a plan with thousands of such subplans has thousands of parameters.
 func (r *Runtime) ownParams(m *Memory) ([]datum.Datum, error) {
 	if err := m.hold(r.Context(), int64(len(r.Env.Params))*datum.SlotBytes); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (r *Runtime) ownParams(m *Memory) ([]datum.Datum, error) {
 	return slices.Clone(r.Env.Params), nil
 }
 
-// bind has the subquery know the outer row's values.
+// bind stores the outer row's values in params and makes params the current parameters.
 func (r *Runtime) bind(params []datum.Datum, s *plan.Subquery, args []datum.Datum) {
 	for i, p := range s.Params {
 		params[p] = args[i]
@@ -103,10 +103,11 @@ func (r *Runtime) bind(params []datum.Datum, s *plan.Subquery, args []datum.Datu
 	r.Env.Params = params
 }
 
-// openWork is what it costs to begin a subquery, in the units of expr.Env.Spend.
+// openWork is the cost of opening a subquery, in the units of expr.Env.Spend.
 const openWork = 4 << 10
 
-// smallValue is the size up to which the value of a subquery is not counted for the outer row, as those of functions are not.
+// smallValue is the size up to which a subquery's result is not charged to the outer row, just as small function
+// results are not.
 const smallValue = 64 << 10
 
 // evaluate runs a subquery.
@@ -114,7 +115,7 @@ func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error
 	if err := r.Env.Spend(openWork + rowWork*int64(len(r.Env.Params))); err != nil {
 		return err
 	}
-	if r.Values != nil && r.Values.Bytes() > 0 { // the outer row's stay while those of the subquery's rows come and go
+	if r.Values != nil && r.Values.Bytes() > 0 { // keep the outer row's values charged while the subquery runs
 		outer := memory.Hold{Account: r.Values.Account}
 		outer.TakeOver(r.Values)
 		defer r.Values.TakeOver(&outer)
@@ -135,7 +136,7 @@ func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error
 	case plan.ArraySubquery:
 		into.value, err = r.array(ctx, rows, t)
 	default:
-		if s.Outer > 0 { // it is asked once
+		if s.Outer > 0 { // correlated, so the rows are tested only once
 			into.value, err = r.search(ctx, rows, s)
 			return err
 		}
@@ -156,7 +157,7 @@ func scalar(ctx context.Context, rows Rows) (datum.Datum, error) {
 	return v, err
 }
 
-// array gathers the values of the only column.
+// array collects the values of the only column into an array.
 func (r *Runtime) array(ctx context.Context, rows Rows, t datum.Type) (datum.Datum, error) {
 	memory := r.Memory("ARRAY")
 	defer memory.Release()
@@ -179,19 +180,19 @@ func (r *Runtime) array(ctx context.Context, rows Rows, t datum.Type) (datum.Dat
 	}
 }
 
-// verdict gathers the results of a test, as ANY and ALL do.
+// anyAllResult combines per-row test results using the three-valued logic of ANY and ALL.
 type verdict struct {
 	all  bool
 	null bool
 }
 
-// add takes the result for a row; true says that the others do not matter.
+// add records one row's result and reports whether it decides the outcome.
 func (v *verdict) add(isTrue, isNull bool) bool {
 	v.null = v.null || isNull
 	return !isNull && isTrue != v.all
 }
 
-// value is the result where no row has decided it.
+// value returns the result if no row has decided it.
 func (v *verdict) value() datum.Datum {
 	if v.null {
 		return datum.Datum{}
@@ -199,7 +200,7 @@ func (v *verdict) value() datum.Datum {
 	return datum.NewBool(v.all)
 }
 
-// search tests rows as they come, until one decides.
+// testUntilDecided evaluates ANY or ALL over a stream and stops at the first row that decides the result.
 func (r *Runtime) search(ctx context.Context, rows Rows, s *plan.Subquery) (datum.Datum, error) {
 	v := verdict{all: s.Kind == plan.AllSubquery}
 	for {

@@ -7,43 +7,42 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// table is a hash table of rows. Each row is found by its first columns, its key; NULLs are
-// equal there, as they are for DISTINCT. Where the key has no columns all rows are found, in
-// the order in which they came. Rows are kept encoded: they take a fraction of the memory, and the garbage
-// collector does not look into them.
+// hashTable is a hash table of rows, keyed by their leading columns. NULLs compare equal, as they do for DISTINCT.
+// If the key has no columns, every row matches, in insertion order. Rows are stored encoded, which takes a fraction
+// of the memory and keeps the garbage collector from scanning them.
 type table struct {
 	run     *Runtime
 	memory  *Memory
-	keys    int // columns of the key
+	keys    int // number of key columns
 	heads   []int32
-	most    int // length that heads had
+	most    int // the largest length that heads has had
 	entries []entry
 
-	free    []byte // room for more rows
-	piece   int    // size of the last one
+	free    []byte // unused part of the current block
+	piece   int    // size of the current block
 	decoded []datum.Datum
-	at      int32 // the place of decoded, and one
+	at      int32 // 1 + index of the entry in decoded; 0 if none
 }
 
-// entry is a row of a table.
+// hashEntry is one row in a hashTable.
 type entry struct {
 	hash uint64
-	next int32 // place of the next entry with the same head; -1: none
-	// count is for who keeps the table: how often the row came, or whether it was used.
+	next int32 // next entry in the hash chain, or -1
+	// count is for the table's owner, which uses it to count duplicates or matches.
 	count int64
-	row   []byte // as a tuple
+	row   []byte // encoded as a tuple
 }
 
-// entryBytes is about what an entry takes beside its row.
+// entryBytes is the approximate size of a hashEntry, excluding its row.
 const entryBytes = 56
 
-// maxPiece bounds the memory that rows share.
+// maxBlockSize is the maximum size of a block that several rows share.
 const maxPiece = 64 << 10
 
-// hash is that of a key, for find and add.
+// hash returns the hash of a key, to be passed to find and add.
 func (t *table) hash(key []datum.Datum) uint64 { return hashRow(t.run.Env, key) }
 
-// find returns the place of the first row with a key; -1: there is none.
+// find returns the index of the first row with the key, or -1.
 func (t *table) find(h uint64, key []datum.Datum) (int32, error) {
 	switch {
 	case len(t.entries) == 0:
@@ -54,7 +53,7 @@ func (t *table) find(h uint64, key []datum.Datum) (int32, error) {
 	return t.from(t.heads[h&uint64(len(t.heads)-1)], h, key)
 }
 
-// after returns the place of the next row with the key that the one at a place was found by.
+// nextMatch returns the index of the next row with the key after entry at, or -1.
 func (t *table) after(at int32, key []datum.Datum) (int32, error) {
 	if t.keys == 0 {
 		if int(at)+1 == len(t.entries) {
@@ -66,7 +65,8 @@ func (t *table) after(at int32, key []datum.Datum) (int32, error) {
 	return t.from(e.next, e.hash, key)
 }
 
-// row returns the row at a place. It is valid until the table is asked for another one. It fails where the statement ends.
+// row decodes the row with index at. The result is valid until the table decodes another row. row fails if the
+// statement is canceled.
 func (t *table) row(at int32) (_ []datum.Datum, err error) {
 	if t.at != at+1 {
 		t.at = 0
@@ -92,7 +92,7 @@ func (t *table) from(at int32, hash uint64, key []datum.Datum) (int32, error) {
 	return at, nil
 }
 
-// add keeps a copy of a row, unless it does not fit into work_mem and can go to disk.
+// add inserts a copy of row. It returns false if the row exceeds work_mem and should be spilled instead.
 func (t *table) add(ctx context.Context, hash uint64, row []datum.Datum) (fits bool, err error) {
 	encoded, err := t.run.encode(row)
 	if err != nil {
@@ -105,7 +105,7 @@ func (t *table) add(ctx context.Context, hash uint64, row []datum.Datum) (fits b
 	return fits, err
 }
 
-// need is add for a row that has to be in memory.
+// addUnspillable is like add, for a row that must stay in memory even beyond work_mem.
 func (t *table) need(ctx context.Context, hash uint64, row []datum.Datum) error {
 	encoded, err := t.run.encode(row)
 	if err == nil {

@@ -8,31 +8,31 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// windowRows computes window functions. It keeps a partition at a time.
+// windowRows computes window functions. It buffers one window partition at a time.
 type windowRows struct {
 	run    *Runtime
 	plan   *plan.Window
 	input  Rows
 	memory Memory
-	states Memory // of aggregates
+	states Memory // charged for aggregate states
 
-	frames []frame       // of each function
-	values []windowValue // of each function, over the partition in hand
+	frames []frame       // one for each function
+	values []windowValue // one for each function, over the current partition
 	part   partition
-	at     int           // its next row
-	ahead  []datum.Datum // the first row of the next partition; nil: none
-	ended  bool          // the input
+	at     int           // index of the next row in part
+	ahead  []datum.Datum // first row of the next partition, or nil
+	ended  bool          // the input is exhausted
 	begun  bool
-	width  int // of the input
+	width  int // number of input columns
 	held   rowValues
 	room   room
-	out    []datum.Datum // the row of room
+	out    []datum.Datum // output.row
 }
 
-// partition is the rows that a window function sees.
+// windowPartition holds the rows of one PARTITION BY partition.
 type partition struct {
 	rows  store
-	last  []datum.Datum // of rows
+	last  []datum.Datum // the last row added
 	peers peerGroups
 }
 
@@ -105,7 +105,7 @@ func (r *windowRows) begin() error {
 	return nil
 }
 
-// fill reads the next partition, and computes its functions.
+// fill reads the next window partition and sets up its functions.
 func (r *windowRows) fill(ctx context.Context) error {
 	r.clear()
 	for {
@@ -143,7 +143,7 @@ func (r *windowRows) fill(ctx context.Context) error {
 	return nil
 }
 
-// clear drops the partition in hand.
+// clear discards the current window partition.
 func (r *windowRows) clear() {
 	r.part.rows.clear()
 	r.states.Release()
@@ -159,7 +159,7 @@ func (r *windowRows) sameValues(a, b []datum.Datum, columns []int) bool {
 	return true
 }
 
-// add appends a row, which begins a peer group where it is not a peer of the last one.
+// add appends a row. The row starts a new peer group unless it is a peer of the previous row.
 func (p *partition) add(ctx context.Context, r *windowRows, row []datum.Datum) error {
 	p.peers.add(p.last == nil || !r.peers(p.last, row))
 	p.last = append(p.last[:0], row...)
@@ -170,11 +170,10 @@ func (r *windowRows) peers(a, b []datum.Datum) bool {
 	return compareBy(r.run.Env.Compare, a, b, r.plan.Order) == 0
 }
 
-// windowValue is a function's value for the row at a place of the partition. It is asked for
-// all rows in their order.
+// windowValue returns a window function's value for row at of the partition. It is called for every row, in order.
 type windowValue func(at int) (datum.Datum, error)
 
-// function begins to compute a function over the partition.
+// function returns the windowValue of a function for the current partition.
 func (r *windowRows) function(number int) (windowValue, error) {
 	f, fr := &r.plan.Functions[number], &r.frames[number]
 	fr.begin(&r.part)
@@ -195,15 +194,15 @@ func (r *windowRows) Close() {
 	r.room.memory.Release()
 }
 
-// frame finds the rows around the current one that a function is computed over.
+// windowFrame tracks the frame of the current row: the rows that a window function is computed over.
 type frame struct {
 	run   *Runtime
 	plan  *plan.Frame
 	order []command.Order
-	// before and behind are the offsets of its ends, where it has any: numbers of rows or groups,
-	// or for RANGE what is added to values.
+	// startOffset and endOffset are the evaluated offsets of the frame's bounds, if any. They are row counts for
+	// ROWS, peer group counts for GROUPS, and value distances for RANGE.
 	before, behind datum.Datum
 
 	part       *partition
-	start, end int // of the current row: the first one, and the one behind the last
+	start, end int // the current frame is the rows [start, end)
 }

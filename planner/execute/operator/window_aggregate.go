@@ -8,35 +8,37 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// windowAggregate computes an aggregate over the frame of each row. Frames of later rows never
-// begin or end earlier, so that most need not be computed anew:
-//   - Where all begin with the partition, rows are added as they come in.
-//   - Where the aggregate can be merged from partial states, each span of the frame slides.
-//   - Else it is computed from the frame's rows.
+// windowAggregate computes an aggregate over each row's frame. Frame bounds never move backward, so most frames can
+// be computed incrementally:
+//
+//   - If all frames start at the beginning of the partition, rows are added as they enter the frame.
+//   - If the aggregate can merge partial states, each span of the frame uses a slidingAggregate.
+//   - Otherwise the aggregate is recomputed from the frame's rows.
 type windowAggregate struct {
 	run   *Runtime
 	call  *expr.Aggregate
 	frame *frame
 
-	last    [3]span // that value is of
+	last    [3]span // the frame that cachedValue belongs to
 	known   bool
 	valueOf datum.Datum
 
-	parts  [3]slider // of the spans; the first one also where the frame grows
-	memory *Memory   // of all functions of the window
+	parts  [3]slider // one for each span; a growing frame uses the first
+	memory *Memory   // shared by all functions of the window
 	buf    []datum.Datum
 }
 
-// slider is the aggregate of a span in two parts. Of the first one the states from each of its rows to its end are kept, so that
-// rows can leave in front; rows come in behind the second one. When the first one is empty the second takes its place.
+// slidingAggregate maintains the aggregate of a sliding span with the two-stacks algorithm. The front part stores
+// the partial state of each of its suffixes, so rows can leave the span. New rows are added to the back part. When
+// the front part is empty, it is rebuilt from the current span.
 type slider struct {
-	front                 [][]datum.Datum  // partial states: front[i] is of the rows from middle-1-i to middle
-	back                  expr.Accumulator // of the rows from middle to upto
+	front                 [][]datum.Datum  // front[i] is the partial state of rows [middle-1-i, middle)
+	back                  expr.Accumulator // accumulates rows [middle, upto)
 	middle, upto          int
 	frontBytes, backBytes int64
 }
 
-// value is a windowValue.
+// value is the windowValue of the aggregate.
 func (w *windowAggregate) value(at int) (datum.Datum, error) {
 	if err := w.frame.move(at); err != nil {
 		return datum.Datum{}, err
@@ -58,7 +60,7 @@ func (w *windowAggregate) value(at int) (datum.Datum, error) {
 	return w.valueOf, err
 }
 
-// anew adds all rows of a frame.
+// recompute aggregates all rows of a frame from scratch.
 func (w *windowAggregate) anew(spans [3]span) (datum.Datum, error) {
 	acc := w.call.New(w.run.Env)
 	for _, s := range spans {
@@ -82,7 +84,7 @@ func (w *windowAggregate) add(acc expr.Accumulator, from, to int) (err error) {
 	return err
 }
 
-// growing adds the rows that have come in.
+// growing adds the rows that have entered the frame and returns the result.
 func (w *windowAggregate) growing(to int) (datum.Datum, error) {
 	p := &w.parts[0]
 	if err := w.extend(p, to); err != nil {
@@ -91,7 +93,7 @@ func (w *windowAggregate) growing(to int) (datum.Datum, error) {
 	return p.back.Final()
 }
 
-// extend adds rows behind the second part.
+// extend adds the rows before index to to the back part.
 func (w *windowAggregate) extend(p *slider, to int) error {
 	if p.back == nil {
 		p.back = w.call.New(w.run.Env)
@@ -104,7 +106,7 @@ func (w *windowAggregate) extend(p *slider, to int) error {
 	return w.hold(&p.backBytes, int64(p.back.Size()))
 }
 
-// hold counts what is kept beside the partition's rows.
+// hold changes the memory reservation recorded in *held to size bytes.
 func (w *windowAggregate) hold(held *int64, size int64) error {
 	err := w.memory.Need(w.run.Context(), size-*held)
 	if err == nil {
@@ -113,8 +115,8 @@ func (w *windowAggregate) hold(held *int64, size int64) error {
 	return err
 }
 
-// slides reports whether partial states give what all rows in their order would: sums of floats
-// would differ in their last digits.
+// canSlide reports whether merging partial states produces the same result as adding all rows in order.
+// Floating-point sums would differ in their last digits.
 func (w *windowAggregate) slides() bool {
 	return w.call.PartialWidth() > 0 && !(w.call.Fn.Name == "sum" && w.call.Typ.IsFloat())
 }
@@ -131,9 +133,9 @@ func (w *windowAggregate) sliding(spans [3]span) (datum.Datum, error) {
 	return all.Final()
 }
 
-// slide moves a slider on to a span that is not empty, and merges its state into an accumulator.
+// slide advances p to the non-empty span s and merges the span's state into an accumulator.
 func (w *windowAggregate) slide(p *slider, s span, into expr.Accumulator) error {
-	if s.from > 0 { // one that begins with the partition needs no first part
+	if s.from > 0 { // a span that starts at row 0 needs no front part
 		if s.from >= p.middle {
 			if err := w.flip(p, s); err != nil {
 				return err
@@ -150,7 +152,7 @@ func (w *windowAggregate) slide(p *slider, s span, into expr.Accumulator) error 
 	return into.Merge(w.buf)
 }
 
-// flip makes the whole span the first part.
+// flip rebuilds the front part from the whole span and empties the back part.
 func (w *windowAggregate) flip(p *slider, s span) error {
 	clear(p.front)
 	p.front, p.back, p.middle, p.upto = p.front[:0], nil, s.to, s.to
@@ -160,7 +162,7 @@ func (w *windowAggregate) flip(p *slider, s span) error {
 			return err
 		}
 		state := acc.AppendPartial(nil)
-		if n := len(p.front); n > 0 && slices.Equal(state, p.front[n-1]) { // as of most rows for min and max, whose values may be long
+		if n := len(p.front); n > 0 && slices.Equal(state, p.front[n-1]) { // share equal states: common for min and max, whose values may be long
 			state, size = p.front[n-1], size+datum.SlotBytes
 		} else {
 			size += RowBytes(state)

@@ -8,13 +8,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// windowCall computes a function that is defined over a window alone.
+// windowCall computes a window function that is not an aggregate, such as rank or lag.
 type windowCall struct {
 	run   *Runtime
 	call  *expr.WindowCall
 	part  *partition
 	frame *frame
-	tiles int // of ntile, as its first row says
+	tiles int // ntile's argument, evaluated for the first row
 }
 
 func (w *windowCall) function() (windowValue, error) {
@@ -46,10 +46,10 @@ func (w *windowCall) function() (windowValue, error) {
 	case "nth_value":
 		return w.nth, nil
 	}
-	return nil, internalError("window function %s", w.call.Fn.Name)
+	return nil, internalError("unknown window function %s", w.call.Fn.Name)
 }
 
-// arg evaluates an argument over a row of the partition.
+// arg evaluates argument n for row at of the partition.
 func (w *windowCall) arg(n, at int) (datum.Datum, error) {
 	row, err := w.part.rows.at(at)
 	if err != nil {
@@ -59,11 +59,10 @@ func (w *windowCall) arg(n, at int) (datum.Datum, error) {
 	return w.call.Args[n].Eval(w.run.Env)
 }
 
-// rank is one more than the rows before the peers of a row.
+// rank returns one plus the number of rows before the row's peer group.
 func (w *windowCall) rank(at int) int { return w.part.peers.start(w.part.peers.of(at)) + 1 }
 
-// ntile gives the number of each row's tile. The first ones are larger by one row where the
-// rows cannot be shared evenly.
+// ntile returns the row's bucket number. If the rows do not divide evenly, the first buckets have one extra row.
 func (w *windowCall) ntile(at int) (datum.Datum, error) {
 	if w.tiles == 0 {
 		v, err := w.arg(0, at)
@@ -82,7 +81,7 @@ func (w *windowCall) ntile(at int) (datum.Datum, error) {
 	return datum.NewInt(int64(at/(size+1) + 1)), nil
 }
 
-// neighbour is lag and lead: a value of the row that is so many rows before or behind.
+// lagOrLead implements lag (sign -1) and lead (sign 1).
 func (w *windowCall) neighbour(at, sign int) (datum.Datum, error) {
 	offset := int64(1)
 	if len(w.call.Args) > 1 {
@@ -101,7 +100,7 @@ func (w *windowCall) neighbour(at, sign int) (datum.Datum, error) {
 	return datum.Datum{}, nil
 }
 
-// nth is nth_value.
+// nth implements nth_value.
 func (w *windowCall) nth(at int) (datum.Datum, error) {
 	n, err := w.arg(1, at)
 	if err != nil || n.IsNull() {
@@ -113,8 +112,8 @@ func (w *windowCall) nth(at int) (datum.Datum, error) {
 	return w.ofFrame(at, int(n.Int()))
 }
 
-// ofFrame is a value of the n-th row of the frame, or of the last one for -1; NULL where there
-// is none.
+// frameValue evaluates the first argument for the n-th row of the frame, or for its last row if n is -1. It returns
+// NULL if the frame has no such row.
 func (w *windowCall) ofFrame(at, n int) (datum.Datum, error) {
 	if err := w.frame.move(at); err != nil {
 		return datum.Datum{}, err

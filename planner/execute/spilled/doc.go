@@ -1,10 +1,11 @@
-// Package spilled keeps rows that a transaction creates on disk, and gives them back in the order of their ids.
+// Package spilled stores the rows of a bulk load in temporary files and returns them in id order.
 //
 //	rows := spilled.New(space)
 //	defer rows.Release()
-//	err := rows.Add(ctx, some) // again and again, in any order
+//	err := rows.Add(ctx, some) // repeatedly, in any order
 //	err = spilled.Each(ctx, []*spilled.Rows{rows}, func(batch []spilled.Row) error { ... })
 //
-// What is added is sorted, and written as a run; rows that come in order make one run. Runs are merged
-// as they become many, so that to read them takes a few megabytes whatever their size. An id may be there twice.
+// It is an external merge sort. Add sorts each batch and writes it as a run; batches that arrive in order extend
+// the same run. Runs are merged as they accumulate, so reading needs only a few megabytes of memory regardless of
+// the number of rows. Duplicate ids are not removed.
 package spilled

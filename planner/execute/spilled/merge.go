@@ -10,13 +10,14 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 )
 
-// A batch ends with the row that makes it one of so many rows or bytes.
+// A batch ends as soon as it reaches either of these limits.
 const (
 	batchRows  = 4096
 	batchBytes = 1 << 20
 )
 
-// Each calls use with all rows of some sets, ascending by id, batch after batch. use may change the slice, and keep the rows in it.
+// Each merges the rows of all sets and passes them to use in batches, in ascending id order. use may modify the
+// slice and retain the rows in it.
 func Each(ctx context.Context, sets []*Rows, use func([]Row) error) error {
 	var runs []*run
 	for _, s := range sets {
@@ -56,12 +57,12 @@ func merge(ctx context.Context, runs []*run, use func([]Row) error) error {
 // mergeInput is a run that is being read.
 type mergeInput struct {
 	reader *spill.Reader
-	next   Row // without its row, which the reader stands before
+	next   Row // id and location only; the row is the reader's next record
 }
 
-var errDamaged = errors.New("spilled: a temporary file is damaged")
+var errDamaged = errors.New("spilled: temporary file is corrupt")
 
-// advance reads the next id; false at the end.
+// advance reads the next id and location. It returns false at the end of the run.
 func (in *mergeInput) advance() (bool, error) {
 	head, ok, err := in.reader.Next()
 	if !ok {
@@ -76,10 +77,10 @@ func (in *mergeInput) advance() (bool, error) {
 	return true, nil
 }
 
-// mergeHeap has the input with the least id on top.
+// mergeHeap is a min-heap of inputs, ordered by their next id.
 type mergeHeap []*mergeInput
 
-// take appends the next batch.
+// take removes the next batch of rows from the inputs and appends it to batch.
 func (h *mergeHeap) take(batch []Row) ([]Row, error) {
 	var room []byte
 	for bytes := 0; len(*h) > 0 && len(batch) < batchRows && bytes < batchBytes; {

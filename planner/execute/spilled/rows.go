@@ -16,30 +16,31 @@ import (
 // Row is an object that is to be created.
 type Row = footprint.Created
 
-// Rows are rows on disk. They belong to one goroutine, as their space does.
+// Rows is a set of rows in temporary files. Like its spill.Space, it is not safe for concurrent use.
 type Rows struct {
 	space *spill.Space
 	runs  []*run // by descending level
 	span  command.Span
 	count int64
 	mixed bool   // see Ascending
-	head  []byte // the last one that was written
+	head  []byte // buffer for encoding a row's location and id
 }
 
-// run is rows in the order of their ids. Each has two records, so that a merge holds ids only: the location with the id, and the row.
+// sortedRun is a sequence of rows in id order. Each row takes two records, first its location and id and then its
+// data, so that a merge has to hold only ids in memory.
 type run struct {
 	*spill.Run
 	last  object.ID
-	level int // how often its rows were merged
+	level int // number of merges that its rows went through
 }
 
 // fanIn is how many runs of one level are merged into one of the next.
 const fanIn = 32
 
-// New makes rows of which there are none yet.
+// New returns an empty set that stores its rows in space.
 func New(space *spill.Space) *Rows { return &Rows{space: space} }
 
-// Add sorts rows, and writes them. After an error there is only Release.
+// Add sorts rows in place and writes them to disk. After an error, only Release may be called.
 func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
@@ -60,7 +61,8 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	return s.write(s.runs[len(s.runs)-1], rows)
 }
 
-// sortRows sorts by abbreviated keys, as PostgreSQL calls them: eight bytes behind those that all ids have in common.
+// sortRows sorts rows by id. It uses abbreviated keys, as PostgreSQL does: the eight bytes after the prefix that
+// all ids share.
 func sortRows(rows []Row) {
 	if slices.IsSortedFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) }) {
 		return
@@ -87,7 +89,7 @@ func sortRows(rows []Row) {
 		}
 		return cmp.Compare(rows[a.row].ID, rows[b.row].ID)
 	})
-	for i := range keys { // each cycle of the permutation
+	for i := range keys { // apply the permutation, one cycle at a time
 		at, first := i, rows[i]
 		for keys[at].row != i {
 			from := keys[at].row
@@ -97,7 +99,7 @@ func sortRows(rows []Row) {
 	}
 }
 
-// nextRun begins a run, and merges those before it where they are many.
+// nextRun starts a new run. It first merges the preceding runs if fanIn of them have the same level.
 func (s *Rows) nextRun(ctx context.Context) error {
 	for n := len(s.runs); n > 0; n = len(s.runs) {
 		if err := s.runs[n-1].Finish(); err != nil {
@@ -136,10 +138,10 @@ func (s *Rows) write(to *run, rows []Row) error {
 	return nil
 }
 
-// Span is the least range that has all rows; zero where there are none.
+// Span returns the smallest span that contains all rows. It is zero if there are no rows.
 func (s *Rows) Span() command.Span { return s.span }
 
-// Cover is the least range that has two others, of which each may be zero.
+// CoveringSpan returns the smallest span that contains a and b. Either may be zero.
 func Cover(a, b command.Span) command.Span {
 	if a.End == "" || b.End == "" {
 		return command.Span{Start: a.Start + b.Start, End: a.End + b.End}
@@ -147,13 +149,13 @@ func Cover(a, b command.Span) command.Span {
 	return command.Span{Start: min(a.Start, b.Start), End: max(a.End, b.End)}
 }
 
-// Ascending reports whether each Add has brought greater ids than those before, and none twice.
+// Ascending reports whether all ids are distinct and each Add had only ids greater than all earlier ones.
 func (s *Rows) Ascending() bool { return !s.mixed }
 
-// Count is how many rows there are.
+// Count returns the number of rows.
 func (s *Rows) Count() int64 { return s.count }
 
-// Size is how many bytes they have on disk.
+// Size returns the size of the rows on disk, in bytes.
 func (s *Rows) Size() (bytes int64) {
 	for _, r := range s.runs {
 		bytes += r.Size()
@@ -161,10 +163,10 @@ func (s *Rows) Size() (bytes int64) {
 	return bytes
 }
 
-// Memory is about what it takes to keep them, and to read them, beside a batch.
+// Memory returns the approximate memory needed to hold and read the set, excluding the current batch.
 func (s *Rows) Memory() int64 { return int64(len(s.runs)+1) * spill.BufferBytes }
 
-// Release gives the disk back to the space.
+// Release discards the rows and frees their disk space.
 func (s *Rows) Release() {
 	for _, r := range s.runs {
 		r.Release()

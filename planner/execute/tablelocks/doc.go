@@ -1,7 +1,8 @@
-// Package tablelocks has schema changes wait for the transactions that have used their tables.
+// Package tablelocks makes schema changes wait for the transactions that have used the affected tables.
 //
-// A transaction that has used a table goes on with it as it was: who changes the table's schema waits until the
-// transaction has ended, as PostgreSQL's ACCESS EXCLUSIVE does for ACCESS SHARE. Each node keeps in its memory
-// what its own transactions use, so that this costs them no message; who changes a table asks all nodes. What a node
-// that does not answer has forgotten, or cannot tell, fails with 40001 later.
+// A transaction that has used a table keeps seeing the same definition. DDL on the table waits until that
+// transaction ends, just as ACCESS EXCLUSIVE waits for ACCESS SHARE in PostgreSQL. Each node records in memory
+// which tables its own transactions use, so using a table costs no message. The DDL transaction instead sends a
+// Claim to all nodes. If a node does not respond or has lost its records, the affected transactions fail later with
+// SQLSTATE 40001.
 package tablelocks

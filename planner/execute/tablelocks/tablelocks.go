@@ -14,25 +14,27 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// Claim tells a node that a transaction is about to change tables.
+// Claim notifies a node that a transaction wants an exclusive lock on tables in order to change them.
 type Claim struct {
 	By     object.TransactionID `json:"by"`
 	Tables []object.TableID     `json:"tables"`
-	// Shuts has others who do not use them yet wait, until the claim is told again without it, or was not told for claimFor.
+	// Shuts blocks transactions that do not use the tables yet. It lasts until the claim is resent without Shuts or
+	// is not renewed within claimLease.
 	Shuts bool `json:"shuts"`
-	// Held says that it has the tables, and gives others no more turns.
+	// Held means that the transaction holds the exclusive lock and no longer yields to other transactions.
 	Held bool `json:"held,omitempty"`
 }
 
-// claimFor is how long a claim lasts after it was told last; it is told again each claimAgain.
+// A claim expires claimLease after it was last received. Its owner resends it every claimRenewInterval.
 const (
 	claimFor   = 4 * time.Second
 	claimAgain = time.Second
 )
 
-// Locks is what the transactions of this node use, and what those of all nodes claim. The zero value is ready.
+// Locks records the tables that this node's transactions use and the claims received from all nodes. The zero value
+// is ready to use.
 type Locks struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	users  map[object.TransactionID]map[object.TableID]struct{}
 	claims map[object.TransactionID]*heardClaim
 }
@@ -40,13 +42,15 @@ type Locks struct {
 type heardClaim struct {
 	Claim
 	until time.Time
-	over  chan struct{} // closed when another one takes its place, or none
+	over  chan struct{} // closed when the claim is replaced or removed
 }
 
-// Await is called now and then with a transaction that is waited for, and ends the waiting with its error.
+// AwaitFunc is called periodically with the transaction that the caller is waiting for. If it returns an error, the
+// wait ends with that error.
 type Await func(context.Context, object.TransactionID) error
 
-// Use notes that a transaction uses tables. It waits where others claim them, but not for a claim that waits for it.
+// Use records that a transaction uses tables. It waits while another transaction claims any of them, unless that
+// claim is itself waiting for this transaction.
 func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await Await) error {
 	for {
 		claim := u.tryUse(by, tables)
@@ -70,7 +74,7 @@ func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*cata
 	}
 }
 
-// tryUse is use, or returns the claim that is in the way.
+// tryUse records the use of tables and returns nil, or returns the claim that blocks it.
 func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardClaim {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -90,8 +94,8 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardC
 	return nil
 }
 
-// Note is Use that does not wait. It is for a transaction that has locked all rows of the tables: who claims
-// them waits for these locks, so it must never wait for the claim.
+// UseNoWait is like Use but never waits. It is for a transaction that has locked all rows of the tables. A claimant
+// waits for those row locks, so waiting for the claim would deadlock.
 func (u *Locks) Note(by object.TransactionID, tables []*catalog.Table) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -112,14 +116,15 @@ func (u *Locks) note(by object.TransactionID, tables []*catalog.Table) {
 	}
 }
 
-// Leave is called when a transaction has ended.
+// Release forgets the tables that a transaction has used. Call it when the transaction ends.
 func (u *Locks) Leave(by object.TransactionID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.users, by)
 }
 
-// Claim takes a claim in, and returns who else uses its tables.
+// Claim records or renews a claim and returns the other transactions on this node that use its tables. A claim
+// without tables cancels the transaction's previous claim.
 func (u *Locks) Claim(c Claim) (users []object.TransactionID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -145,7 +150,8 @@ func (u *Locks) Claim(c Claim) (users []object.TransactionID) {
 	return users
 }
 
-// List returns the claims of a node's own transactions, and who of this node uses what is claimed.
+// List returns the claims made by transactions of the given node, and the shared locks that this node's
+// transactions hold on claimed tables.
 func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -168,15 +174,18 @@ func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 	return list
 }
 
-// longestPause is that of Exclusive between two tries.
+// maxRetryPause is the longest time that Exclusive waits between two attempts.
 const longestPause = 100 * time.Millisecond
 
-// errTurnOver ends a call of lock.
-var errTurnOver = errors.New("it is the turn of others")
+// errYield interrupts the lock callback of Exclusive so that other transactions can proceed.
+var errTurnOver = errors.New("yielding to other transactions")
 
-// Exclusive waits until no other transaction uses tables, and lock has locked their rows. Who comes later waits until release is
-// called, but for turns in which others go on while one that has come before does not end: that one may be waiting for them.
-// tell tells all nodes of a claim, and returns who uses its tables. Where the context of lock ends, it returns the cause.
+// Exclusive waits until no other transaction uses tables and lock has locked their rows. Transactions that arrive
+// later are blocked until release is called. While Exclusive is still waiting, it periodically lets them pass,
+// because an earlier user of the tables may be waiting for one of them.
+//
+// tell must send a claim to all nodes and return the transactions that use its tables. lock must return the
+// context's cause if its context is done.
 func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await Await, lock func(context.Context) error) (release func(), err error) {
 	claim, patience := Claim{By: by, Tables: tables}, locks.TurnFirst
 	over := func() { tell(context.WithoutCancel(ctx), Claim{By: by}) }
@@ -201,7 +210,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 				over()
 				err, patience, pause = nil, min(2*patience, locks.TurnMost), longestPause
 			}
-		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, and then nearly each second
+		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, then about once a second
 			err = await(ctx, users[n/8%len(users)])
 		}
 		if err == nil {
@@ -223,7 +232,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 	}, nil
 }
 
-// repeat tells a claim again and again, until stop is called.
+// keepRenewing resends a claim periodically until stop is called.
 func repeat(ctx context.Context, claim Claim, tell func(context.Context, Claim) []object.TransactionID) (stop func()) {
 	again, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var telling sync.WaitGroup

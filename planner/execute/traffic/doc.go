@@ -1,2 +1,2 @@
-// Package traffic counts which groups of rows the clients of a node use most.
+// Package traffic counts which placement groups a node's clients access most often.
 package traffic

@@ -11,30 +11,30 @@ import (
 )
 
 const (
-	// maxCounted bounds the groups whose commands are counted at a time.
+	// maxCounted limits the number of placement groups that are counted at a time.
 	maxCounted = 2048
-	// maxCountedKey bounds their keys: longer ones are not counted.
+	// maxCountedKey is the maximum length of a placement group's id. Groups with longer ids are not counted.
 	maxCountedKey = 1 << 10
-	// trafficWindow is the time that commands are counted for.
+	// trafficWindow is the length of one counting window.
 	trafficWindow = 5 * time.Second
 )
 
-// Counter counts the commands of this node by group, those of the busiest groups: where there are more than it
-// can count, each of the others takes one from all (Misra and Gries, 1982). So a group is counted short
-// by at most one in maxCounted of all commands.
+// Counter counts this node's commands for the busiest placement groups, using the heavy hitters algorithm of Misra
+// and Gries (1982). When the map is full, a command for an untracked group decrements all counts. A group's count
+// is therefore too low by at most 1/maxCounted of all commands.
 type Counter struct {
 	clock func() time.Time
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	now, last map[object.ID]int64
-	began     time.Time     // now
-	took      time.Duration // last
+	began     time.Time     // start of the current window
+	took      time.Duration // length of the previous window
 }
 
-// New makes a counter by a clock.
+// New returns a Counter that reads the time from clock.
 func New(clock func() time.Time) *Counter { return &Counter{clock: clock} }
 
-// Note counts a command that names objects of a table, or ranges of it, for each group that it names.
+// Record counts a command once for each placement group that its objects or key ranges belong to.
 func (c *Counter) Note(t *catalog.Table, objects *plan.Objects) {
 	if !t.Grouped() {
 		return
@@ -45,7 +45,7 @@ func (c *Counter) Note(t *catalog.Table, objects *plan.Objects) {
 	c.NoteIDs(t, objects.IDs)
 }
 
-// NoteIDs counts a command that names objects. Neighbours of one group are one.
+// RecordIDs counts a command that accesses ids. Consecutive ids in the same placement group count once.
 func (c *Counter) NoteIDs(t *catalog.Table, ids []object.ID) {
 	if !t.Grouped() {
 		return
@@ -78,7 +78,7 @@ func (c *Counter) count(group object.ID) {
 	c.now[group]++
 }
 
-// turn begins another window when this one is over. The caller holds mu.
+// rotateWindow starts a new window if the current one has ended. The caller must hold mu.
 func (c *Counter) turn(now time.Time) {
 	if took := now.Sub(c.began); c.now == nil || took >= trafficWindow {
 		c.last, c.took = c.now, took
@@ -86,13 +86,13 @@ func (c *Counter) turn(now time.Time) {
 	}
 }
 
-// Group is how many commands a second a group gets.
+// Group is the command rate of one placement group.
 type Group struct {
-	Group             []byte  `json:"group"` // its id (catalog.Table.DirectoryID)
+	Group             []byte  `json:"group"` // the group's id (catalog.Table.DirectoryID)
 	CommandsPerSecond float64 `json:"commands_per_second"`
 }
 
-// Groups tells of the groups that get the most commands, in no order.
+// Groups returns the rates of the busiest placement groups, in no particular order.
 func (c *Counter) Groups() []Group {
 	now := c.clock()
 	c.mu.Lock()
