@@ -14,12 +14,12 @@ func (w *world) numbered(n uint64) object.ID {
 }
 
 // assignAll assigns rows to a partition in one command.
-func (w *world) assignAll(p object.PartitionID, numbers ...uint64) []assigned {
-	c := &assign{}
+func (w *world) assignAll(p object.PartitionID, numbers ...uint64) []assignResult {
+	c := &assignLocations{}
 	for _, n := range numbers {
-		c.items = append(c.items, catalog.Assignment{ID: w.numbered(n), Partition: p})
+		c.items = append(c.items, catalog.LocationAssignment{ID: w.numbered(n), Partition: p})
 	}
-	return w.group.apply(c)[0].([]assigned)
+	return w.group.apply(c)[0].([]assignResult)
 }
 
 // Many assignments in one command are as good as one after another: what stands stays, and

@@ -29,12 +29,12 @@ func TestLargeChangesAreRefused(t *testing.T) {
 	var entries catalog.EntryChange
 	for i := range 6 {
 		spec := tableSpec(fmt.Sprint("parent", i), true)
-		spec.Table.Checks = []catalog.Check{{Text: long}}
+		spec.Table.Checks = []catalog.CheckConstraint{{Text: long}}
 		parent, _, err := o.cache.CreateTable(o.ctx(), spec)
 		if err != nil {
 			t.Fatal(err)
 		}
-		child.Table.ForeignKeys = append(child.Table.ForeignKeys, catalog.ForeignKey{Name: fmt.Sprint(i), Parent: parent.OID, Columns: []int{0}, To: []int{0}})
+		child.Table.ForeignKeys = append(child.Table.ForeignKeys, catalog.ForeignKey{Name: fmt.Sprint(i), Parent: parent.OID, Columns: []int{0}, ParentColumns: []int{0}})
 		e := *o.cache.Catalog().Entry(parent.OID, catalog.TableClass)
 		e.Comments = []catalog.Comment{{Text: long}}
 		entries.Set = append(entries.Set, e)
@@ -60,10 +60,10 @@ func TestManyRolesChangeInLinearWork(t *testing.T) {
 		change.Set = append(change.Set, catalog.Role{Name: fmt.Sprint("r", n-i)})
 	}
 	st := newState()
-	var answer schemaAnswer
+	var answer schemaChangeResult
 	if made := testing.AllocsPerRun(1, func() {
 		st = newState()
-		answer = (&tx{state: &st}).changeRoles(&changeRoles{Change: change})
+		answer = (&applyContext{state: &st}).changeRoles(&changeRoles{Change: change})
 	}); made > 3*n || answer.request.Err != nil {
 		t.Errorf("%v allocations, %v", made, answer.request.Err)
 	}
@@ -92,10 +92,10 @@ func TestRefreshBringsTheDifference(t *testing.T) {
 // Short commands that do much do not share an entry of the log.
 func TestShortCommandsAreEstimated(t *testing.T) {
 	m := NewMachine(nil)
-	m.st.jobs[1] = &job{Table: &catalog.Table{OID: 1}}
+	m.st.jobs[1] = &schemaJob{Table: &catalog.Table{OID: 1}}
 	m.st.sizes[1] = 300 << 10
 	ids := slices.Repeat([]object.ID{object.NewID(1, []byte{1})}, 512)
-	for _, c := range []logCommand{&finish{fates: make([]fate, 512)}, &beginReleases{ids: ids}, &advance{Job: 1}} {
+	for _, c := range []logCommand{&finishBatch{outcomes: make([]moveOutcome, 512)}, &beginReleases{ids: ids}, &advanceJob{Job: 1}} {
 		if cost := m.Estimate(c.append(nil)); cost < 3*time.Millisecond {
 			t.Errorf("%T costs %v", c, cost)
 		}
@@ -123,9 +123,9 @@ func TestManySequencesAreRefused(t *testing.T) {
 		}
 		refs = append(refs, catalog.TableRef{ID: table.ID, Version: table.Version})
 	}
-	wantLimit(t, "restart", o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: refs, RestartIdentity: true}))
-	wantLimit(t, "drop", o.cache.Drop(o.ctx(), catalog.Drop{Tables: refs}))
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: refs[1:]}); err != nil {
+	wantLimit(t, "restart", o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: refs, RestartIdentity: true}))
+	wantLimit(t, "drop", o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: refs}))
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: refs[1:]}); err != nil {
 		t.Error(err)
 	}
 }

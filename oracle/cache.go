@@ -19,11 +19,11 @@ const (
 	defaultSilence      = 5 * time.Second
 	defaultReleaseQueue = 1 << 16
 	subscribeRetry      = 50 * time.Millisecond
-	subscribeRetryMost  = time.Second
+	maxSubscribeBackoff = time.Second
 
-	gatherItems = 1024    // ids in one call to the oracle
-	gatherCalls = 4       // concurrent calls per kind of request
-	gatherLimit = 1 << 18 // ids that may be queued for a call
+	maxItemsPerCall    = 1024    // ids in one call to the oracle
+	maxConcurrentCalls = 4       // concurrent calls per kind of request
+	maxQueuedItems     = 1 << 18 // ids that may be queued for a call
 )
 
 // CacheConfig configures a node's cache. Zero values mean the defaults.
@@ -63,29 +63,29 @@ type Cache struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	locations *locations
-	snapshot  atomic.Pointer[catalog.Snapshot]
-	snapshots sync.Mutex // held while replacing the catalog snapshot
-	newer     broadcast  // signalled when the catalog snapshot is replaced
+	locations      *locationCache
+	snapshot       atomic.Pointer[catalog.Snapshot]
+	snapshotMu     sync.Mutex // held while replacing the catalog snapshot
+	catalogChanged broadcast  // signalled when the catalog snapshot is replaced
 
-	located   gather[object.ID, located]
-	confirmed gather[object.ID, located]
-	assigned  gather[catalog.Assignment, assigned]
-	refreshed gather[struct{}, struct{}]
-	releases  releaseQueue
-	sequences sequences
-	drafts    *drafts
+	locateBatcher  requestBatcher[object.ID, locateResult]
+	confirmBatcher requestBatcher[object.ID, locateResult]
+	assignBatcher  requestBatcher[catalog.LocationAssignment, assignResult]
+	refreshBatcher requestBatcher[struct{}, struct{}]
+	releases       releaseQueue
+	sequences      sequenceCache
+	catalogTxns    *catalogTxnRegistry
 
-	misses    atomic.Int64
-	redirects atomic.Int64
-	updates   atomic.Int64
-	heard     atomic.Int64 // monotonicNow at the last contact with the oracle
+	misses      atomic.Int64
+	redirects   atomic.Int64
+	updates     atomic.Int64
+	lastContact atomic.Int64 // monotonicNow at the last contact with the oracle
 	// installed is the newest version of the catalog that AwaitInstalled has waited for.
 	installed atomic.Uint64
 }
 
 // locateResult is the oracle's reply for one id. The location was read from a state at least as new as clock.
-type located struct {
+type locateResult struct {
 	location object.Location
 	clock    object.LocationVersion
 }
@@ -98,29 +98,33 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c := &Cache{cfg: cfg.withDefaults(), client: client}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.locations = newLocations(c.cfg.Bytes)
-	c.sequences.holder = newHolder()
+	c.sequences.holder = newHolderID()
 	st := newState()
 	c.snapshot.Store(st.snapshot())
-	c.heard.Store(steadyNow())
-	c.located = gather[object.ID, located]{
-		ctx: c.ctx, most: gatherItems, parallel: gatherCalls, limit: gatherLimit,
-		call: func(ctx context.Context, ids []object.ID) ([]located, error) { return c.ask(ctx, ids, false) },
+	c.lastContact.Store(monotonicNow())
+	c.locateBatcher = requestBatcher[object.ID, locateResult]{
+		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems,
+		call: func(ctx context.Context, ids []object.ID) ([]locateResult, error) {
+			return c.fetchLocations(ctx, ids, false)
+		},
 	}
-	c.confirmed = gather[object.ID, located]{
-		ctx: c.ctx, most: gatherItems, parallel: gatherCalls, limit: gatherLimit,
-		call: func(ctx context.Context, ids []object.ID) ([]located, error) { return c.ask(ctx, ids, true) },
+	c.confirmBatcher = requestBatcher[object.ID, locateResult]{
+		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems,
+		call: func(ctx context.Context, ids []object.ID) ([]locateResult, error) {
+			return c.fetchLocations(ctx, ids, true)
+		},
 	}
-	c.assigned = gather[catalog.Assignment, assigned]{
-		ctx: c.ctx, most: gatherItems, parallel: gatherCalls, limit: gatherLimit, call: c.askAssign,
+	c.assignBatcher = requestBatcher[catalog.LocationAssignment, assignResult]{
+		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems, call: c.sendAssignments,
 	}
-	c.refreshed = gather[struct{}, struct{}]{
-		ctx: c.ctx, most: gatherItems, parallel: 1, limit: gatherLimit, call: c.askCatalog,
+	c.refreshBatcher = requestBatcher[struct{}, struct{}]{
+		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: 1, maxQueued: maxQueuedItems, call: c.refreshCatalog,
 	}
-	c.drafts = newDrafts()
+	c.catalogTxns = newCatalogTxnRegistry()
 	c.releases.init(c)
 	c.running.Go(c.subscribe)
 	c.running.Go(c.releases.run)
-	c.running.Go(c.keepDrafts)
+	c.running.Go(c.maintainCatalogTxns)
 	return c, nil
 }
 
@@ -128,77 +132,77 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 func (c *Cache) Close() {
 	c.stop()
 	c.running.Wait()
-	c.located.running.Wait()
-	c.confirmed.running.Wait()
-	c.assigned.running.Wait()
-	c.refreshed.running.Wait()
+	c.locateBatcher.running.Wait()
+	c.confirmBatcher.running.Wait()
+	c.assignBatcher.running.Wait()
+	c.refreshBatcher.running.Wait()
 }
 
 // Lookup returns the cached location of an object. For a static table the cache holds only exceptions, so a miss
 // means that the object is presumably at its home partition. Lookup neither blocks nor allocates.
-func (c *Cache) Lookup(id object.ID) (catalog.Located, bool) {
+func (c *Cache) Lookup(id object.ID) (catalog.LocationInfo, bool) {
 	id = c.directoryID(id)
 	known, ok := c.locations.lookup(id)
 	if !ok {
-		c.miss(id)
+		c.countMiss(id)
 	}
 	return known, ok
 }
 
 // countMiss counts a cache miss. Ids of static tables are not counted, because objects at their home partition need
 // not be cached.
-func (c *Cache) miss(id object.ID) {
-	if t := c.Catalog().Placed(id.Table()); t == nil || !t.Placement.Static {
+func (c *Cache) countMiss(id object.ID) {
+	if t := c.Catalog().PlacementDescriptor(id.Table()); t == nil || !t.Placement.Static {
 		c.misses.Add(1)
 	}
 }
 
 // Locate returns the locations of objects from the cache, and asks the oracle for those that are not cached. A zero
 // location means that the directory has no entry; that result is linearizable.
-func (c *Cache) Locate(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
-	entries, of := c.entriesOf(ids)
+func (c *Cache) Locate(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error) {
+	entries, of := c.directoryIDs(ids)
 	answers, err := c.locate(ctx, entries)
-	return forEach(answers, of, err)
+	return expandResults(answers, of, err)
 }
 
-func (c *Cache) locate(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
-	answers := make([]catalog.Located, len(ids))
+func (c *Cache) locate(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error) {
+	answers := make([]catalog.LocationInfo, len(ids))
 	var missing []object.ID
 	var at []int
 	for i, id := range ids {
 		known, ok := c.locations.lookup(id)
 		if answers[i] = known; !ok {
-			c.miss(id)
+			c.countMiss(id)
 			missing = append(missing, id)
 			at = append(at, i)
 		}
 	}
-	asked, err := c.located.do(ctx, missing)
+	asked, err := c.locateBatcher.do(ctx, missing)
 	if err != nil {
 		return nil, err
 	}
 	for n, a := range asked {
-		answers[at[n]] = catalog.Located{Location: a.location}
+		answers[at[n]] = catalog.LocationInfo{Location: a.location}
 	}
 	return answers, nil
 }
 
 // Confirm bypasses the cache, reads the locations from the oracle and caches them. The results are linearizable.
-func (c *Cache) Confirm(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
-	ids, of := c.entriesOf(ids)
-	asked, err := c.confirmed.do(ctx, ids)
+func (c *Cache) Confirm(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error) {
+	ids, of := c.directoryIDs(ids)
+	asked, err := c.confirmBatcher.do(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]catalog.Located, len(ids))
+	answers := make([]catalog.LocationInfo, len(ids))
 	for i, a := range asked {
-		answers[i] = catalog.Located{Location: a.location}
+		answers[i] = catalog.LocationInfo{Location: a.location}
 	}
-	return forEach(answers, of, nil)
+	return expandResults(answers, of, nil)
 }
 
 // fetchLocations reads locations from the oracle and updates the cache with them.
-func (c *Cache) ask(ctx context.Context, ids []object.ID, confirm bool) ([]located, error) {
+func (c *Cache) fetchLocations(ctx context.Context, ids []object.ID, confirm bool) ([]locateResult, error) {
 	m := locateRequest{confirm: confirm, ids: ids}
 	b, err := c.client.call(ctx, methodLocate, m.append(nil))
 	if err != nil {
@@ -211,13 +215,13 @@ func (c *Cache) ask(ctx context.Context, ids []object.ID, confirm bool) ([]locat
 	if len(a.locations) != len(ids) {
 		return nil, errMalformed
 	}
-	answers := make([]located, len(ids))
+	answers := make([]locateResult, len(ids))
 	for i, l := range a.locations {
-		answers[i] = located{location: l, clock: object.LocationVersion(a.clock)}
+		answers[i] = locateResult{location: l, clock: object.LocationVersion(a.clock)}
 		if l.IsZero() {
 			c.locations.forget(ids[i], object.LocationVersion(a.clock))
 		} else {
-			c.locations.learn(ids[i], l, false, anySource)
+			c.locations.learn(ids[i], l, false, admitAlways)
 		}
 	}
 	return answers, nil
@@ -225,8 +229,8 @@ func (c *Cache) ask(ctx context.Context, ids []object.ID, confirm bool) ([]locat
 
 // Assign assigns locations to ids that have none, and returns the current location of every id. An id that already
 // had a location keeps it. Assign fails with 40001 if a table is being changed or does not exist, or if a partition
-// no longer accepts the table's objects (catalog.Rules). No id is assigned to such a partition.
-func (c *Cache) Assign(ctx context.Context, assignments []catalog.Assignment) ([]object.Location, error) {
+// no longer accepts the table's objects (catalog.PlacementRules). No id is assigned to such a partition.
+func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssignment) ([]object.Location, error) {
 	snap := c.Catalog()
 	for i := range assignments {
 		if p := assignments[i].Partition; p == 0 || snap.Partition(p) == nil {
@@ -234,13 +238,13 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.Assignment) ([
 		}
 	}
 	assignments, of := c.assignmentsOf(assignments)
-	asked, err := c.assigned.do(ctx, assignments)
+	asked, err := c.assignBatcher.do(ctx, assignments)
 	if err != nil {
 		return nil, err
 	}
 	locations := make([]object.Location, len(asked))
 	for i, a := range asked {
-		if a.barred {
+		if a.disallowed {
 			return nil, pgerror.New(pgerror.SerializationFailure, "partition %d no longer accepts objects of the table", assignments[i].Partition)
 		}
 		if a.location.Partition == 0 {
@@ -248,15 +252,15 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.Assignment) ([
 		}
 		locations[i] = a.location
 	}
-	return forEach(locations, of, nil)
+	return expandResults(locations, of, nil)
 }
 
 // Assigned caches the locations of assignments from Cache.Entries that were granted as requested, all with the
 // given version. The assignments of a large statement do not evict other cache entries.
-func (c *Cache) Assigned(assignments []catalog.Assignment, version object.LocationVersion) {
-	who := anySource
+func (c *Cache) Assigned(assignments []catalog.LocationAssignment, version object.LocationVersion) {
+	who := admitAlways
 	if len(assignments) > largeStatement {
-		who = withRoom
+		who = admitWithoutEviction
 	}
 	for i := range assignments {
 		a := &assignments[i]
@@ -267,7 +271,7 @@ func (c *Cache) Assigned(assignments []catalog.Assignment, version object.Locati
 // largeStatement is the number of assignments above which a statement is treated as a bulk load.
 const largeStatement = 32
 
-func (c *Cache) askAssign(ctx context.Context, items []catalog.Assignment) ([]assigned, error) {
+func (c *Cache) sendAssignments(ctx context.Context, items []catalog.LocationAssignment) ([]assignResult, error) {
 	b, err := c.client.call(ctx, methodAssign, appendAssignRequest(nil, items))
 	if err != nil {
 		return nil, err
@@ -281,7 +285,7 @@ func (c *Cache) askAssign(ctx context.Context, items []catalog.Assignment) ([]as
 	}
 	for i, a := range answers {
 		if a.location.Version != 0 {
-			c.locations.learn(items[i].ID, a.location, false, anySource)
+			c.locations.learn(items[i].ID, a.location, false, admitAlways)
 		}
 	}
 	return answers, nil
@@ -293,7 +297,7 @@ func (c *Cache) Learn(redirects []command.Redirect) {
 	c.redirects.Add(int64(len(redirects)))
 	for _, r := range redirects {
 		if r.Location.Version != 0 {
-			c.locations.learn(c.directoryID(r.ID), r.Location, true, anySource)
+			c.locations.learn(c.directoryID(r.ID), r.Location, true, admitAlways)
 		}
 	}
 }
@@ -301,25 +305,25 @@ func (c *Cache) Learn(redirects []command.Redirect) {
 // applyUpdates applies location updates from the oracle's stream. A moved object of a static table is added to the
 // cache, because it is an exception to hash placement. For other tables, only locations that are already cached are
 // updated.
-func (c *Cache) takeUpdates(updates []Update) {
+func (c *Cache) applyUpdates(updates []LocationUpdate) {
 	c.updates.Add(int64(len(updates)))
 	snap := c.Catalog()
 	for _, u := range updates {
-		t := snap.Placed(u.ID.Table())
+		t := snap.PlacementDescriptor(u.ID.Table())
 		switch {
-		case u.Gone:
+		case u.Released:
 			c.locations.forget(u.ID, u.Location.Version)
-		case u.Kept:
+		case u.PinnedAtHome:
 			// A node that deletes the object must know that there is a directory entry to release.
-			c.locations.learn(u.ID, u.Location, false, anySource)
+			c.locations.learn(u.ID, u.Location, false, admitAlways)
 		case t != nil && t.Placement.Static && snap.Home(t, u.ID).Partition == u.Location.Partition:
 			// The object is back at its home. Keeping a versioned location is still correct, and prevents older
 			// redirects from overriding it.
-			c.locations.learn(u.ID, u.Location, false, nobody)
+			c.locations.learn(u.ID, u.Location, false, admitNever)
 		default:
-			who := nobody
+			who := admitNever
 			if t != nil && t.Placement.Static {
-				who = anySource
+				who = admitAlways
 			}
 			c.locations.learn(u.ID, u.Location, false, who)
 		}
@@ -330,7 +334,7 @@ func (c *Cache) takeUpdates(updates []Update) {
 func (c *Cache) CacheStats() catalog.CacheStats {
 	stats := catalog.CacheStats{Misses: c.misses.Load(), Redirects: c.redirects.Load(), Updates: c.updates.Load()}
 	c.locations.stats(&stats)
-	stats.Lag = max(0, time.Duration(steadyNow()-c.heard.Load()))
+	stats.Lag = max(0, time.Duration(monotonicNow()-c.lastContact.Load()))
 	return stats
 }
 
@@ -340,17 +344,17 @@ func (c *Cache) Moves(ctx context.Context) ([]catalog.Move, error) { return c.cl
 // History returns the placement history of an object, oldest first: the current placement and up to 16 earlier
 // ones. The result is empty if the directory has no entry. An entry without a recorded history yields one placement
 // with no timestamp. The read is linearizable.
-func (c *Cache) History(ctx context.Context, id object.ID) ([]catalog.Placed, error) {
+func (c *Cache) History(ctx context.Context, id object.ID) ([]catalog.PlacementEvent, error) {
 	b, err := c.client.call(ctx, methodHistory, []byte(c.directoryID(id)))
 	if err != nil {
 		return nil, err
 	}
-	return decodePast(b)
+	return decodePlacements(b)
 }
 
 // Places returns the current placement for each directory id, which identifies an object or a placement group. The
 // placement is zero if the directory has no such entry. The read is linearizable. Pass at most a few thousand ids.
-func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Placed, error) {
+func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.PlacementEvent, error) {
 	if len(entries) == 0 {
 		return nil, nil
 	}
@@ -358,7 +362,7 @@ func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Plac
 	if err != nil {
 		return nil, err
 	}
-	places, err := decodePast(b)
+	places, err := decodePlacements(b)
 	if err == nil && len(places) != len(entries) {
 		err = errMalformed
 	}
@@ -370,7 +374,7 @@ func (c *Cache) subscribe() {
 	delay := subscribeRetry
 	for c.ctx.Err() == nil {
 		began := time.Now()
-		dial, cancel := context.WithTimeout(c.ctx, attemptFor)
+		dial, cancel := context.WithTimeout(c.ctx, attemptTimeout)
 		conn, err := c.client.subscribe(dial)
 		if err == nil {
 			err = c.receive(c.ctx, conn, c.cfg.Silence)
@@ -382,7 +386,7 @@ func (c *Cache) subscribe() {
 		if !errors.Is(err, errNotLeader) && c.client.Leader() != "" && time.Since(began) > c.cfg.Silence {
 			c.cfg.Logger.Debug("lost connection to oracle update stream", "error", err)
 		}
-		if time.Since(began) > subscribeRetryMost {
+		if time.Since(began) > maxSubscribeBackoff {
 			delay = subscribeRetry
 		}
 		select {
@@ -390,6 +394,6 @@ func (c *Cache) subscribe() {
 		case <-c.ctx.Done():
 			return
 		}
-		delay = min(2*delay, subscribeRetryMost)
+		delay = min(2*delay, maxSubscribeBackoff)
 	}
 }

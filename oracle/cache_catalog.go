@@ -18,27 +18,27 @@ func (c *Cache) Catalog() *catalog.Snapshot { return c.snapshot.Load() }
 
 // Changed returns a channel that is closed when the next catalog snapshot arrives. Callers use it to wait until a
 // table change is published.
-func (c *Cache) Changed() <-chan struct{} { return c.newer.wait() }
+func (c *Cache) Changed() <-chan struct{} { return c.catalogChanged.wait() }
 
 // Refresh blocks until Catalog is at least as new as the oracle's catalog was at the time of the call.
 func (c *Cache) Refresh(ctx context.Context) error {
-	_, err := c.refreshed.do(ctx, make([]struct{}, 1))
+	_, err := c.refreshBatcher.do(ctx, make([]struct{}, 1))
 	return err
 }
 
 // maxCatalogStaleness is how long a node trusts its catalog without contact with the oracle.
-const catalogAge = 5 * time.Second
+const maxCatalogStaleness = 5 * time.Second
 
 var processStart = time.Now()
 
 // monotonicNow returns the time in Unix nanoseconds, derived from the monotonic clock. That clock cannot be set and
 // is faster to read than the wall clock.
-func steadyNow() int64 { return processStart.UnixNano() + int64(time.Since(processStart)) }
+func monotonicNow() int64 { return processStart.UnixNano() + int64(time.Since(processStart)) }
 
 // Current ensures that Catalog is at most a few seconds stale. It returns immediately if the node has had recent
 // contact with the oracle.
 func (c *Cache) Current(ctx context.Context) error {
-	if time.Duration(steadyNow()-c.heard.Load()) < catalogAge {
+	if time.Duration(monotonicNow()-c.lastContact.Load()) < maxCatalogStaleness {
 		return nil
 	}
 	return c.Refresh(ctx)
@@ -56,7 +56,7 @@ func (c *Cache) AwaitInstalled(ctx context.Context) {
 	if c.installed.Load() >= version {
 		return
 	}
-	bounded, cancel := context.WithTimeout(ctx, holdFor)
+	bounded, cancel := context.WithTimeout(ctx, longPollTimeout)
 	defer cancel()
 	_, _ = c.client.call(bounded, methodInstalled, nil)
 	if ctx.Err() == nil {
@@ -64,11 +64,11 @@ func (c *Cache) AwaitInstalled(ctx context.Context) {
 	}
 }
 
-func (c *Cache) askCatalog(ctx context.Context, items []struct{}) ([]struct{}, error) {
-	asked := steadyNow()
+func (c *Cache) refreshCatalog(ctx context.Context, items []struct{}) ([]struct{}, error) {
+	asked := monotonicNow()
 	err := c.fetchCatalog(ctx, false)
 	if err == nil {
-		c.heard.Store(max(asked, c.heard.Load()))
+		c.lastContact.Store(max(asked, c.lastContact.Load()))
 	}
 	return items, err
 }
@@ -88,7 +88,7 @@ func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 		if bytes.Equal(b, askAgain) {
 			continue
 		}
-		if err := c.takeCatalog(b); !errors.Is(err, errGap) { // on a gap, the stream delivered part of the delta first: retry
+		if err := c.applyCatalogDelta(b); !errors.Is(err, errCatalogGap) { // on a gap, the stream delivered part of the delta first: retry
 			return err
 		}
 	}
@@ -97,33 +97,33 @@ func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 // applyCatalogDelta applies an encoded delta to the node's catalog snapshot. It ignores a delta that is not newer.
 // It returns errCatalogGap if the delta is based on a different version; the next subscription then delivers the
 // full catalog.
-func (c *Cache) takeCatalog(b []byte) error {
+func (c *Cache) applyCatalogDelta(b []byte) error {
 	d, err := decodeDelta(b)
 	if err != nil {
 		return err
 	}
-	c.snapshots.Lock()
-	defer c.snapshots.Unlock()
+	c.snapshotMu.Lock()
+	defer c.snapshotMu.Unlock()
 	old := c.snapshot.Load()
 	if d.Version <= old.Version {
 		return nil
 	}
 	if !d.Full && d.Base != old.Version {
-		return errGap
+		return errCatalogGap
 	}
 	next, err := d.apply(old)
 	if err != nil {
 		return err
 	}
 	c.snapshot.Store(next)
-	c.newer.wake()
+	c.catalogChanged.wake()
 	return nil
 }
 
 // CreateTable creates a table and returns its descriptor once all partitions have it. created is false if the table
 // already existed and spec has IfNotExists set.
 func (c *Cache) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
-	reply, err := c.change(ctx, &schemaRequest{Create: &spec})
+	reply, err := c.changeCatalog(ctx, &schemaRequest{Create: &spec})
 	if err != nil {
 		return nil, false, err
 	}
@@ -134,8 +134,8 @@ func (c *Cache) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *cat
 }
 
 // AlterTable replaces a table's descriptor.
-func (c *Cache) AlterTable(ctx context.Context, change catalog.Change) (*catalog.Table, error) {
-	reply, err := c.change(ctx, &schemaRequest{Alter: &change})
+func (c *Cache) AlterTable(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
+	reply, err := c.changeCatalog(ctx, &schemaRequest{Alter: &change})
 	if err != nil {
 		return nil, err
 	}
@@ -146,56 +146,56 @@ func (c *Cache) AlterTable(ctx context.Context, change catalog.Change) (*catalog
 }
 
 // Drop atomically removes tables, schemas and definitions.
-func (c *Cache) Drop(ctx context.Context, drop catalog.Drop) error {
-	_, err := c.change(ctx, &schemaRequest{Drop: &drop})
+func (c *Cache) Drop(ctx context.Context, drop catalog.DropRequest) error {
+	_, err := c.changeCatalog(ctx, &schemaRequest{Drop: &drop})
 	return err
 }
 
 // TruncateTables atomically empties tables.
-func (c *Cache) TruncateTables(ctx context.Context, truncate catalog.Truncate) error {
-	_, err := c.change(ctx, &schemaRequest{Truncate: &truncate})
+func (c *Cache) TruncateTables(ctx context.Context, truncate catalog.TruncateRequest) error {
+	_, err := c.changeCatalog(ctx, &schemaRequest{Truncate: &truncate})
 	return err
 }
 
 // ChangePolicy creates, replaces or drops a placement policy that is implemented by a plugin.
-func (c *Cache) ChangePolicy(ctx context.Context, change catalog.PolicyChange) error {
-	_, err := c.change(ctx, &schemaRequest{Policy: &change})
+func (c *Cache) ChangePolicy(ctx context.Context, change catalog.PlacementPolicyChange) error {
+	_, err := c.changeCatalog(ctx, &schemaRequest{Policy: &change})
 	return err
 }
 
 // ChangeRoles atomically creates, replaces and drops roles.
 func (c *Cache) ChangeRoles(ctx context.Context, change catalog.RoleChange) error {
-	_, err := c.change(ctx, &schemaRequest{Roles: &change})
+	_, err := c.changeCatalog(ctx, &schemaRequest{Roles: &change})
 	return err
 }
 
 // ChangeSchema creates a schema or replaces its descriptor.
 func (c *Cache) ChangeSchema(ctx context.Context, change catalog.SchemaChange) error {
-	_, err := c.change(ctx, &schemaRequest{Schema: &change})
+	_, err := c.changeCatalog(ctx, &schemaRequest{Schema: &change})
 	return err
 }
 
 // ChangeDefinitions atomically creates and replaces definitions, such as sequences and types.
 func (c *Cache) ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error {
-	_, err := c.change(ctx, &schemaRequest{Definitions: &change})
+	_, err := c.changeCatalog(ctx, &schemaRequest{Definitions: &change})
 	return err
 }
 
 // ChangeEntries atomically replaces catalog entries (owners, privileges and comments).
 func (c *Cache) ChangeEntries(ctx context.Context, change catalog.EntryChange) error {
-	_, err := c.change(ctx, &schemaRequest{Entries: &change})
+	_, err := c.changeCatalog(ctx, &schemaRequest{Entries: &change})
 	return err
 }
 
 // ChangePartition replaces the limits of a partition.
 func (c *Cache) ChangePartition(ctx context.Context, change catalog.PartitionChange) error {
-	_, err := c.change(ctx, &schemaRequest{Partition: &change})
+	_, err := c.changeCatalog(ctx, &schemaRequest{Partition: &change})
 	return err
 }
 
 // changeCatalog submits a schema change and refreshes this node's catalog. It also refreshes after a rejected
 // change, which may have left new table versions in the catalog.
-func (c *Cache) change(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
+func (c *Cache) changeCatalog(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
 	reply, err := c.client.schema(ctx, m)
 	if err != nil {
 		if e := pgerror.As(err); e != nil && e.Code != pgerror.CannotConnectNow && e.Code != pgerror.StatementCompletionUnknown {
@@ -224,7 +224,7 @@ func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalo
 		}
 	}
 	results, err := c.client.move(ctx, request)
-	if err != nil && ctx.Err() != nil && !byPolicy(&request.Origin) {
+	if err != nil && ctx.Err() != nil && !requestedByPolicy(&request.Origin) {
 		c.cancelMoves(ctx, &request)
 	}
 	c.learnMoved(ctx, &request, results)
@@ -239,7 +239,7 @@ func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 	if len(groups) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelFor)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelMoveTimeout)
 	defer cancel()
 	if _, err := c.client.call(ctx, methodCancelMoves, appendMoveRequest(nil, &catalog.MoveRequest{To: request.To, IDs: groups})); err != nil {
 		c.cfg.Logger.Warn("could not cancel placement group moves; they will complete", "groups", len(groups), "error", err)
@@ -247,7 +247,7 @@ func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 }
 
 // cancelMoveTimeout limits how long a cancelled MOVE tries to notify the oracle.
-const cancelFor = 2 * time.Second
+const cancelMoveTimeout = 2 * time.Second
 
 // learnMoved updates the cache for objects that this node has just moved, because the client's next statement may
 // run before the update stream delivers the new locations. It asks the oracle only if the stale ids fit into one
@@ -261,15 +261,15 @@ func (c *Cache) learnMoved(ctx context.Context, request *catalog.MoveRequest, re
 		}
 		id := request.IDs[i]
 		known, ok := c.locations.lookup(id)
-		t := snap.Placed(id.Table())
+		t := snap.PlacementDescriptor(id.Table())
 		switch {
 		case ok && known.Partition == request.To:
-			c.locations.learn(id, known.Location, false, nobody)
+			c.locations.learn(id, known.Location, false, admitNever)
 		case ok, t != nil && t.Placement.Static:
 			behind = append(behind, id)
 		}
 	}
-	if len(behind) > 0 && len(behind) <= gatherItems {
-		_, _ = c.confirmed.do(ctx, behind) // a failure only costs the next statement a redirect
+	if len(behind) > 0 && len(behind) <= maxItemsPerCall {
+		_, _ = c.confirmBatcher.do(ctx, behind) // a failure only costs the next statement a redirect
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // releaseBatchDelay is how long released ids accumulate before they are sent.
-const releaseAfter = 5 * time.Millisecond
+const releaseBatchDelay = 5 * time.Millisecond
 
 // releaseQueue sends the ids of deleted objects to the oracle in batches. It drops ids if the queue is full or the
 // call fails; the oracle's sweeper eventually removes their directory entries.
@@ -28,7 +28,7 @@ func (q *releaseQueue) init(c *Cache) {
 // Release reports that objects were deleted, so that the oracle can remove their directory entries. It does not
 // block, and drops ids that do not fit into the queue.
 func (c *Cache) Release(ids []object.ID) {
-	ids, _ = c.entriesOf(ids)
+	ids, _ = c.directoryIDs(ids)
 	q := &c.releases
 	q.mu.Lock()
 	n := min(len(ids), c.cfg.ReleaseQueue-len(q.ids))
@@ -51,7 +51,7 @@ func (q *releaseQueue) run() {
 			return
 		}
 		select {
-		case <-time.After(releaseAfter):
+		case <-time.After(releaseBatchDelay):
 		case <-done:
 			return
 		}
@@ -63,7 +63,7 @@ func (q *releaseQueue) run() {
 // send sends one batch of queued ids and reports whether more may remain.
 func (q *releaseQueue) send() bool {
 	q.mu.Lock()
-	n := min(len(q.ids), gatherItems)
+	n := min(len(q.ids), maxItemsPerCall)
 	part := append([]object.ID(nil), q.ids[:n]...)
 	q.ids = append(q.ids[:0], q.ids[n:]...)
 	q.mu.Unlock()

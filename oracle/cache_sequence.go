@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	firstBlock = 32   // values in the first block that a node reserves
-	mostBlock  = 4096 // maximum number of values that a node prefetches
+	initialBlockSize = 32   // values in the first block that a node reserves
+	maxBlockSize     = 4096 // maximum number of values that a node prefetches
 	// smallSequenceValues is the size up to which a sequence's values are not prefetched.
-	fewValues = 1 << 16
+	smallSequenceValues = 1 << 16
 	// maxSequences limits the number of sequences for which a node caches blocks.
 	maxSequences = 4096
 	// sequenceLease is how long a node serves values from a block before it checks whether the sequence was reset.
@@ -25,36 +25,36 @@ const (
 )
 
 // sequenceCache holds the blocks of sequence values that this node has reserved.
-type sequences struct {
+type sequenceCache struct {
 	holder uint64 // identifies this cache to the oracle
 
 	mu     sync.Mutex
-	blocks map[object.OID]*block // guarded by mu
+	blocks map[object.OID]*sequenceBlock // guarded by mu
 }
 
 // newHolderID returns a random id that distinguishes this cache from all others.
-func newHolder() uint64 { return 1 + rand.Uint64N(manyHolders-1) }
+func newHolderID() uint64 { return 1 + rand.Uint64N(manyHolders-1) }
 
 // sequenceBlock holds the unused reserved values of one sequence. Its lock is held while the next block is fetched,
 // so that concurrent callers share one call.
-type block struct {
+type sequenceBlock struct {
 	lock chan struct{} // holds one token while unlocked
-	catalog.Block
-	of    catalog.Sequence // the sequence definition that produced the values
-	size  int64
-	epoch uint64
-	until time.Time // when the block must be revalidated with the oracle
+	catalog.SequenceBlock
+	definition  catalog.Sequence // the sequence definition that produced the values
+	size        int64
+	epoch       uint64
+	leaseExpiry time.Time // when the block must be revalidated with the oracle
 }
 
-func (s *sequences) block(id object.OID) *block {
+func (s *sequenceCache) block(id object.OID) *sequenceBlock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.blocks[id]
 	if b == nil {
 		if s.blocks == nil || len(s.blocks) >= maxSequences {
-			s.blocks = make(map[object.OID]*block) // the unused values become gaps
+			s.blocks = make(map[object.OID]*sequenceBlock) // the unused values become gaps
 		}
-		b = &block{lock: make(chan struct{}, 1), size: firstBlock}
+		b = &sequenceBlock{lock: make(chan struct{}, 1), size: initialBlockSize}
 		b.lock <- struct{}{}
 		s.blocks[id] = b
 	}
@@ -63,7 +63,7 @@ func (s *sequences) block(id object.OID) *block {
 
 // withBlock calls fn with the node's definition of a sequence and with the sequence's locked block. If fn reports
 // that the definition is stale, withBlock refreshes the catalog and calls fn again.
-func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.Definition, *block) (stale bool, err error)) error {
+func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.Definition, *sequenceBlock) (stale bool, err error)) error {
 	b := c.sequences.block(id)
 	select {
 	case <-b.lock:
@@ -73,8 +73,8 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 	defer func() { b.lock <- struct{}{} }()
 	for range maxPrepares {
 		if d := c.Catalog().Definitions[id]; d != nil && d.Sequence != nil {
-			if !b.of.SameValues(d.Sequence) {
-				b.Block, b.of = catalog.Block{}, *d.Sequence
+			if !b.definition.SameValues(d.Sequence) {
+				b.SequenceBlock, b.definition = catalog.SequenceBlock{}, *d.Sequence
 			}
 			if stale, err := fn(d, b); err != nil || !stale {
 				return err
@@ -92,12 +92,12 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 
 // AllocateSequence reserves up to count values of a sequence exclusively for the caller. Unused values become gaps.
 // The node prefetches blocks of values, which grow with demand. The error is 2200H if the sequence is exhausted.
-func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (values catalog.Block, err error) {
+func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (values catalog.SequenceBlock, err error) {
 	if count <= 0 || count > maxSequenceBlock {
 		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", maxSequenceBlock, count)
 	}
-	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (stale bool, err error) {
-		if stale, err = c.fill(ctx, d, b, int64(count)); err != nil || stale {
+	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (stale bool, err error) {
+		if stale, err = c.fillBlock(ctx, d, b, int64(count)); err != nil || stale {
 			return stale, err
 		}
 		values = b.Cut(int64(count))
@@ -107,58 +107,58 @@ func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) 
 }
 
 // fillBlock ensures that b has a valid lease and holds n values, or as many as the sequence has left.
-func (c *Cache) fill(ctx context.Context, d *catalog.Definition, b *block, n int64) (stale bool, err error) {
-	if b.N >= n && time.Now().Before(b.until) {
+func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenceBlock, n int64) (stale bool, err error) {
+	if b.N >= n && time.Now().Before(b.leaseExpiry) {
 		return false, nil
 	}
 	size := int64(0) // 0 only checks that the block is still valid
 	if b.N < n {
-		if size = n; d.Sequence.Values() > fewValues {
+		if size = n; d.Sequence.ValueCount() > smallSequenceValues {
 			size = max(b.size, n)
 		}
 	}
 	asked := time.Now()
-	answer, err := c.askSequence(ctx, d, size)
+	answer, err := c.fetchSequenceBlock(ctx, d, size)
 	if err != nil || answer.stale || answer.n > 0 && answer.step != d.Sequence.Increment {
 		return true, err
 	}
 	if answer.epoch != b.epoch {
-		b.Block = catalog.Block{}
+		b.SequenceBlock = catalog.SequenceBlock{}
 	}
-	b.epoch, b.until = answer.epoch, asked.Add(sequenceLease)
+	b.epoch, b.leaseExpiry = answer.epoch, asked.Add(sequenceLease)
 	if size == 0 && b.N < n {
-		return c.fill(ctx, d, b, n)
+		return c.fillBlock(ctx, d, b, n)
 	}
-	if more := (catalog.Block{First: answer.first, N: answer.n, Step: d.Sequence.Increment}); !b.Extend(more) {
-		b.Block = more // not contiguous: the rest of the old block becomes a gap
+	if more := (catalog.SequenceBlock{First: answer.first, N: answer.n, Step: d.Sequence.Increment}); !b.Extend(more) {
+		b.SequenceBlock = more // not contiguous: the rest of the old block becomes a gap
 	}
 	if b.N == 0 {
 		return false, d.Exhausted()
 	}
 	if size > 0 {
-		b.size = min(2*b.size, mostBlock)
+		b.size = min(2*b.size, maxBlockSize)
 	}
 	return false, nil
 }
 
 // fetchSequenceBlock reserves count values at the oracle and returns them with the sequence's current position. If
 // count is 0, it only reads the position.
-func (c *Cache) askSequence(ctx context.Context, d *catalog.Definition, count int64) (taken, error) {
+func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, count int64) (sequenceAllocation, error) {
 	req := binary.AppendUvarint(nil, uint64(d.OID))
 	req = binary.AppendUvarint(req, uint64(d.Sequence.State))
 	req = binary.AppendUvarint(req, uint64(count))
 	answer, err := c.client.call(ctx, methodSequence, binary.AppendUvarint(req, c.sequences.holder))
 	if err != nil {
-		return taken{}, err
+		return sequenceAllocation{}, err
 	}
-	return decodeTaken(answer)
+	return decodeSequenceAllocation(answer)
 }
 
 // SequencePosition returns the current position of a sequence. Values reserved by other nodes count as used.
-func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.Position, err error) {
-	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (bool, error) {
-		answer, err := c.askSequence(ctx, d, 0)
-		if p = answer.Position; b.N > 0 && answer.epoch == b.epoch && answer.holder == c.sequences.holder {
+func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.SequencePosition, err error) {
+	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (bool, error) {
+		answer, err := c.fetchSequenceBlock(ctx, d, 0)
+		if p = answer.SequencePosition; b.N > 0 && answer.epoch == b.epoch && answer.holder == c.sequences.holder {
 			p.Last = b.First - b.Step
 		}
 		return answer.stale, err
@@ -168,9 +168,9 @@ func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.
 
 // RestartSequence sets the position of a sequence. After it returns, no node serves a value that was reserved
 // earlier.
-func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.Position) error {
-	return c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (bool, error) {
-		b.Block = catalog.Block{}
+func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.SequencePosition) error {
+	return c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (bool, error) {
+		b.SequenceBlock = catalog.SequenceBlock{}
 		restart := catalog.SequenceRestart{Sequence: id, State: d.Sequence.State, To: to}
 		reply, err := c.client.schema(ctx, &schemaRequest{Sequence: &restart})
 		if e := pgerror.As(err); e != nil && e.Code == pgerror.SerializationFailure {

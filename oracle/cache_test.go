@@ -33,7 +33,7 @@ func TestCacheIsMonotone(t *testing.T) {
 				delete(newest, id)
 			}
 		default:
-			l.learn(id, object.Location{Partition: 1, Version: v}, rng.IntN(2) == 0, anySource)
+			l.learn(id, object.Location{Partition: 1, Version: v}, rng.IntN(2) == 0, admitAlways)
 			newest[id] = max(newest[id], v)
 		}
 		got, ok := l.lookup(id)
@@ -55,7 +55,7 @@ func TestCacheKnowsWhatHasArrived(t *testing.T) {
 	}
 	for i, s := range steps {
 		at.Version = s.version
-		l.learn("x", at, s.arriving, anySource)
+		l.learn("x", at, s.arriving, admitAlways)
 		if got, _ := l.lookup("x"); got.Arriving != s.want {
 			t.Errorf("step %d: arriving %v, want %v", i, got.Arriving, s.want)
 		}
@@ -68,22 +68,22 @@ func TestCacheIsBounded(t *testing.T) {
 	l := newLocations(bytes)
 	hot := object.ID("hot id 1")
 	for i := range 5000 {
-		l.learn(hot, object.Location{Partition: 1, Version: 1}, false, anySource)
+		l.learn(hot, object.Location{Partition: 1, Version: 1}, false, admitAlways)
 		if _, ok := l.lookup(hot); !ok {
 			t.Fatal("an entry that is used all the time is gone")
 		}
-		l.learn(object.ID(fmt.Sprintf("%08d", i)), object.Location{Partition: 1, Version: 1}, false, anySource)
+		l.learn(object.ID(fmt.Sprintf("%08d", i)), object.Location{Partition: 1, Version: 1}, false, admitAlways)
 	}
 	var s catalog.CacheStats
 	l.stats(&s)
 	if s.Bytes > bytes || s.Entries > bytes/entryOverhead || s.Entries < 300 || s.Evictions == 0 {
 		t.Errorf("stats %+v, bound %d", s, bytes)
 	}
-	l.learn(object.ID(make([]byte, 1<<20)), object.Location{Partition: 1, Version: 1}, false, anySource)
+	l.learn(object.ID(make([]byte, 1<<20)), object.Location{Partition: 1, Version: 1}, false, admitAlways)
 
 	// Ids of a load take what room there is, and drive nothing out.
 	for i := range 5000 {
-		l.learn(object.ID(fmt.Sprintf("load%04d", i)), object.Location{Partition: 1, Version: 1}, false, withRoom)
+		l.learn(object.ID(fmt.Sprintf("load%04d", i)), object.Location{Partition: 1, Version: 1}, false, admitWithoutEviction)
 	}
 	evicted := s.Evictions
 	s = catalog.CacheStats{}
@@ -91,8 +91,8 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Errorf("%d entries had to go for a load", s.Evictions-evicted)
 	}
 	empty := newLocations(bytes)
-	empty.learn("load", object.Location{Partition: 1, Version: 1}, false, withRoom)
-	empty.learn("load", object.Location{Partition: 2, Version: 2}, false, withRoom)
+	empty.learn("load", object.Location{Partition: 1, Version: 1}, false, admitWithoutEviction)
+	empty.learn("load", object.Location{Partition: 2, Version: 2}, false, admitWithoutEviction)
 	if got, _ := empty.lookup("load"); got.Partition != 2 {
 		t.Errorf("with room for it an id is at %+v", got)
 	}
@@ -100,7 +100,7 @@ func TestCacheIsBounded(t *testing.T) {
 
 func TestLookupDoesNotAllocate(t *testing.T) {
 	l := newLocations(1 << 20)
-	l.learn("x", object.Location{Partition: 1, Version: 1}, false, anySource)
+	l.learn("x", object.Location{Partition: 1, Version: 1}, false, admitAlways)
 	if n := testing.AllocsPerRun(100, func() { l.lookup("x"); l.lookup("y") }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -112,7 +112,7 @@ func TestGatherAsksAgainForWhoCameLater(t *testing.T) {
 	ctx := t.Context()
 	var calls [][]int
 	entered, release := make(chan struct{}), make(chan struct{})
-	g := gather[int, int]{ctx: ctx, most: 100, parallel: 1, limit: 100}
+	g := requestBatcher[int, int]{ctx: ctx, maxItems: 100, parallel: 1, maxQueued: 100}
 	g.call = func(_ context.Context, items []int) ([]int, error) {
 		calls = append(calls, items)
 		entered <- struct{}{}
@@ -144,7 +144,7 @@ func TestGatherAsksAgainForWhoCameLater(t *testing.T) {
 
 func TestGatherIsBoundedAndLetsGo(t *testing.T) {
 	hold := make(chan struct{})
-	g := gather[int, int]{ctx: t.Context(), most: 2, parallel: 1, limit: 3}
+	g := requestBatcher[int, int]{ctx: t.Context(), maxItems: 2, parallel: 1, maxQueued: 3}
 	called := make(chan struct{}, 3)
 	g.call = func(_ context.Context, items []int) ([]int, error) { called <- struct{}{}; <-hold; return items, nil }
 	ctx, cancel := context.WithCancel(t.Context())
@@ -187,7 +187,7 @@ func TestNoneIsNotCached(t *testing.T) {
 			t.Error("the answer came from the cache")
 		}
 	}
-	assigned, err := o.cache.Assign(o.ctx(), []catalog.Assignment{{ID: ids[0], Partition: 2}})
+	assigned, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: ids[0], Partition: 2}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +195,7 @@ func TestNoneIsNotCached(t *testing.T) {
 	if err != nil || got[0].Location != assigned[0] || !got[0].Cached {
 		t.Errorf("after the assignment: %+v, %v", got, err)
 	}
-	if _, err := o.cache.Assign(o.ctx(), []catalog.Assignment{{ID: ids[0], Partition: 9}}); sqlState(err) != pgerror.InvalidParameterValue {
+	if _, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: ids[0], Partition: 9}}); sqlState(err) != pgerror.InvalidParameterValue {
 		t.Errorf("a partition that does not exist: %v", err)
 	}
 }
@@ -228,8 +228,8 @@ func TestUpdatesReachTheCache(t *testing.T) {
 	if _, err := other.Locate(o.ctx(), ids); err != nil {
 		t.Fatal(err)
 	}
-	before := other.heard.Load()
-	eventually(t, "the other node hears of the leader", func() bool { return other.heard.Load() != before })
+	before := other.lastContact.Load()
+	eventually(t, "the other node hears of the leader", func() bool { return other.lastContact.Load() != before })
 	for _, list := range [][]object.ID{ids, staticIDs} {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 4, IDs: list}); err != nil {
 			t.Fatal(err)
@@ -265,7 +265,7 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 	d := o.createTable("t", false)
 	ids := o.fill(d)
 	o.changeLeader()
-	changed := steadyNow()
+	changed := monotonicNow()
 	if got, ok := o.cache.Lookup(ids[0]); !ok || got.IsZero() {
 		t.Error("the cache has forgotten what it knew")
 	}
@@ -274,8 +274,8 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // the first may be the last word of the old leader
-		eventually(t, "the stream comes from the next leader", func() bool { return o.cache.heard.Load() > changed })
-		changed = o.cache.heard.Load()
+		eventually(t, "the stream comes from the next leader", func() bool { return o.cache.lastContact.Load() > changed })
+		changed = o.cache.lastContact.Load()
 	}
 	if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 4, IDs: ids}); err != nil {
 		t.Fatal(err)
@@ -292,14 +292,14 @@ func TestCatalogIsPushed(t *testing.T) {
 	o := startOracle(t)
 	first := o.createTable("t", true)
 	o.createTable("u", true)
-	eventually(t, "both tables", func() bool { return len(o.cache.Catalog().Names) == 2 })
+	eventually(t, "both tables", func() bool { return len(o.cache.Catalog().TablesByName) == 2 })
 	if o.cache.Catalog().Relation("public", "t") != first {
 		t.Error("a descriptor that did not change is another one in memory")
 	}
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(first)}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(first)}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := slices.Collect(maps.Keys(o.cache.Catalog().Names)); !slices.Equal(got, []catalog.Name{{Schema: catalog.PublicSchema, Name: "u"}}) {
+	if got := slices.Collect(maps.Keys(o.cache.Catalog().TablesByName)); !slices.Equal(got, []catalog.QualifiedName{{Schema: catalog.PublicSchema, Name: "u"}}) {
 		t.Errorf("tables %v", got)
 	}
 }
@@ -316,14 +316,14 @@ func TestCatalogGetsOld(t *testing.T) {
 		t.Errorf("the oracle was asked for a catalog that is new, %v", err)
 	}
 	eventually(t, "a question", func() bool { // the stream may be heard of in between
-		o.cache.heard.Store(0)
+		o.cache.lastContact.Store(0)
 		return o.cache.Current(o.ctx()) == nil && o.transport.count(methodCatalog) > asked
 	})
 	o.group.lose()
 	eventually(t, "an error", func() bool {
 		ctx, cancel := context.WithTimeout(o.ctx(), 20*time.Millisecond)
 		defer cancel()
-		o.cache.heard.Store(0)
+		o.cache.lastContact.Store(0)
 		return o.cache.Current(ctx) != nil
 	})
 }
@@ -383,9 +383,9 @@ func TestAssignmentsAgree(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range workers {
 		wg.Go(func() {
-			var items []catalog.Assignment
+			var items []catalog.LocationAssignment
 			for key := range int64(keys) {
-				items = append(items, catalog.Assignment{ID: idOf(t, d.ID, key), Partition: object.PartitionID(1 + i%4)})
+				items = append(items, catalog.LocationAssignment{ID: idOf(t, d.ID, key), Partition: object.PartitionID(1 + i%4)})
 			}
 			var err error
 			if answers[i], err = o.cache.Assign(o.ctx(), items); err != nil {
@@ -436,7 +436,7 @@ func TestCacheFindsWhatItKnows(t *testing.T) {
 			switch random.IntN(4) {
 			case 0:
 				at := object.Location{Partition: 1, Version: object.LocationVersion(n + 1)}
-				l.learn(id, at, false, anySource)
+				l.learn(id, at, false, admitAlways)
 				told[id] = at
 			case 1:
 				l.forget(id, object.LocationVersion(n+1))

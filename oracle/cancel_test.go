@@ -15,7 +15,7 @@ import (
 func (w *world) groups(n int) (ids []object.ID) {
 	w.t.Helper()
 	spec := tableSpec("chat", false)
-	spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.Group{Name: "rooms", Columns: 1}
+	spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.PlacementGroup{Name: "rooms", Columns: 1}
 	made := CreatedTable(w.group.apply(&createTable{Request: RequestID{77}, Spec: spec})[0])
 	t := w.group.machine.table(made)
 	if t == nil || !t.Grouped() {
@@ -36,8 +36,8 @@ func TestCancelledGroupsStay(t *testing.T) {
 	ids := w.groups(3)
 	begun := w.whole(2, 0, ids...)
 	w.allMove(begun, 0, 1, 2)
-	waits := &moveWait{request: &catalog.MoveRequest{To: 2, IDs: ids}, results: make([]catalog.MoveResult, 3),
-		joined: map[object.LocationVersion][]int{begun[0].move: {0, 1, 2}}}
+	waits := &pendingMoveRequest{request: &catalog.MoveRequest{To: 2, IDs: ids}, results: make([]catalog.MoveResult, 3),
+		byBatch: map[object.LocationVersion][]int{begun[0].move: {0, 1, 2}}}
 	under := func(want ...string) (moves []object.LocationVersion) {
 		t.Helper()
 		w.group.restart()
@@ -56,8 +56,8 @@ func TestCancelledGroupsStay(t *testing.T) {
 		t.Fatalf("%+v", a)
 	}
 	under("1>2:3")
-	w.group.apply(&finish{move: begun[0].move, fates: []fate{copying, follows, copying}})
-	w.group.machine.collect(waits)
+	w.group.apply(&finishBatch{move: begun[0].move, outcomes: []moveOutcome{outcomeCopying, outcomeNextBatch, outcomeCopying}})
+	w.group.machine.collectOutcomes(waits)
 	moves := under("2>1:2 discard", "1>2:1 copy")
 	if a := w.whole(1, 0, ids[0]); a[0].result != catalog.AlreadyThere {
 		t.Errorf("who wants it where it was is told %+v", a)
@@ -66,20 +66,20 @@ func TestCancelledGroupsStay(t *testing.T) {
 		t.Errorf("who wants it where its copy is discarded is told %+v", a)
 	}
 	w.group.apply(&cancelMoves{to: 1, ids: ids}) // there is nothing to cancel
-	w.group.apply(discarded(moves[0], 2))
-	w.group.apply(&finish{move: moves[1], fates: []fate{follows}})
-	w.group.machine.collect(waits)
+	w.group.apply(newDiscardFinish(moves[0], 2))
+	w.group.apply(&finishBatch{move: moves[1], outcomes: []moveOutcome{outcomeNextBatch}})
+	w.group.machine.collectOutcomes(waits)
 	last := under("1>2:1")[0]
 	w.group.apply(&cancelMoves{to: 2, ids: ids}) // too late
-	w.group.apply(&finish{move: last, fates: []fate{switched}})
-	w.group.machine.collect(waits)
+	w.group.apply(&finishBatch{move: last, outcomes: []moveOutcome{outcomeSwitched}})
+	w.group.machine.collectOutcomes(waits)
 	if want := []catalog.MoveResult{catalog.MoveCancelled, catalog.MoveCancelled, catalog.Moved}; !slices.Equal(waits.results, want) {
 		t.Errorf("who has waited hears %v", waits.results)
 	}
 	if a := w.whole(1, 0, ids[2]); !a[0].busy {
 		t.Errorf("who wants it back where its rows are discarded is told %+v", a)
 	}
-	w.group.apply(discarded(under("1>2:1 discard")[0], 1))
+	w.group.apply(newDiscardFinish(under("1>2:1 discard")[0], 1))
 	under()
 	at, err := w.group.machine.Locate(ids)
 	if err != nil || at[0].Partition != 1 || at[1].Partition != 1 || at[2] != (object.Location{Partition: 2, Version: last}) {
@@ -94,17 +94,17 @@ func TestCancelledGroupsStay(t *testing.T) {
 // policy wants it or elsewhere.
 func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 	for user, want := range map[string][]catalog.MoveResult{
-		"":    {catalog.MoveGoesOn, catalog.Moved, catalog.MoveGoesOn, catalog.Locked},
+		"":    {catalog.MoveInProgress, catalog.Moved, catalog.MoveInProgress, catalog.Locked},
 		"ann": {movePending, catalog.Moved, movePending, movePending},
 	} {
 		w := newWorld(t)
 		ids := w.groups(4)
 		move := w.whole(2, 0, ids[:3]...)[0].move
-		waits := &moveWait{request: &catalog.MoveRequest{To: 2, IDs: ids, Origin: catalog.Origin{User: user, Policy: "rooms"}},
-			results: slices.Repeat([]catalog.MoveResult{movePending}, 4), todo: []int{3}, joined: map[object.LocationVersion][]int{move: {0, 1, 2}}}
-		w.group.apply(&finish{move: move, fates: []fate{copying, gone, follows}})
-		w.group.machine.collect(waits)
-		if waits.giveUp(func(int) bool { return true }); !slices.Equal(waits.results, want) {
+		waits := &pendingMoveRequest{request: &catalog.MoveRequest{To: 2, IDs: ids, Origin: catalog.PlacementOrigin{User: user, Policy: "rooms"}},
+			results: slices.Repeat([]catalog.MoveResult{movePending}, 4), todo: []int{3}, byBatch: map[object.LocationVersion][]int{move: {0, 1, 2}}}
+		w.group.apply(&finishBatch{move: move, outcomes: []moveOutcome{outcomeCopying, outcomeDeparted, outcomeNextBatch}})
+		w.group.machine.collectOutcomes(waits)
+		if waits.skipBusy(func(int) bool { return true }); !slices.Equal(waits.results, want) {
 			t.Errorf("user %q hears %v", user, waits.results)
 		}
 	}
@@ -112,7 +112,7 @@ func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 
 // TestPoliciesMoveWhatIsNotBusy holds that an id which is on another way does not keep the others of a policy's request where they are.
 func TestPoliciesMoveWhatIsNotBusy(t *testing.T) {
-	o, _, ids := budgeted(t, catalog.Budget{}, 2)
+	o, _, ids := budgeted(t, catalog.MoveBudget{}, 2)
 	o.partitions.mu.Lock()
 	o.partitions.before = func(p object.PartitionID, _ command.Body) error {
 		if p == 3 {
@@ -121,7 +121,7 @@ func TestPoliciesMoveWhatIsNotBusy(t *testing.T) {
 		return nil
 	}
 	o.partitions.mu.Unlock()
-	o.group.apply(&beginMoves{to: 3, ids: ids[:1], whole: true})
+	o.group.apply(&beginMoves{to: 3, ids: ids[:1], allOrNothing: true})
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !slices.Equal(got, []catalog.MoveResult{catalog.Locked, catalog.Moved}) {
 		t.Errorf("the policy hears %v", got)
 	}
@@ -133,11 +133,11 @@ func TestStepsAreOneMove(t *testing.T) {
 	w := newWorld(t)
 	move := w.whole(2, 0, w.groups(1)...)[0].move
 	for range 5 {
-		w.group.apply(&finish{move: move, fates: []fate{copying}})
+		w.group.apply(&finishBatch{move: move, outcomes: []moveOutcome{outcomeCopying}})
 		move = w.group.machine.work().batches[0].move
 	}
-	w.group.apply(&finish{move: move, fates: []fate{switched}})
-	w.group.apply(discarded(w.group.machine.work().batches[0].move, 1))
+	w.group.apply(&finishBatch{move: move, outcomes: []moveOutcome{outcomeSwitched}})
+	w.group.apply(newDiscardFinish(w.group.machine.work().batches[0].move, 1))
 	if moves := w.group.machine.moves(); len(moves) != 1 || moves[0].Moved != 1 || moves[0].State != catalog.MoveDone {
 		t.Errorf("the moves are %+v", moves)
 	}
@@ -148,19 +148,21 @@ func TestStepsAreOneMove(t *testing.T) {
 func TestCopiesHoldUpNoAssignment(t *testing.T) {
 	w := newWorld(t)
 	id := w.groups(1)[0]
-	step := func(f fate) { w.group.apply(&finish{move: w.group.machine.work().batches[0].move, fates: []fate{f}}) }
+	step := func(f moveOutcome) {
+		w.group.apply(&finishBatch{move: w.group.machine.work().batches[0].move, outcomes: []moveOutcome{f}})
+	}
 	w.whole(2, 0, id)
-	step(copying)
+	step(outcomeCopying)
 	w.group.apply(&raiseFloor{})
 	before := w.assign(id, 3)
 	if before.busy || before.location.Partition != 1 {
 		t.Errorf("while it is copied: %+v", before)
 	}
-	step(follows)
+	step(outcomeNextBatch)
 	if a := w.assign(id, 3); !a.busy {
 		t.Errorf("while it may be switched: %+v", a)
 	}
-	step(switched)
+	step(outcomeSwitched)
 	if a := w.assign(id, 3); a.busy || a.location.Partition != 2 || a.location.Version <= before.location.Version {
 		t.Errorf("while its old rows are discarded: %+v, after %+v", a, before)
 	}
@@ -174,7 +176,7 @@ func TestBatchesOfSharedGroupsAreSmall(t *testing.T) {
 	ids := w.groups(4 * most)
 	for i := 1; i < tables; i++ {
 		spec := tableSpec(fmt.Sprint("chat", i), false)
-		spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.Group{Name: "rooms", Columns: 1}
+		spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.PlacementGroup{Name: "rooms", Columns: 1}
 		w.group.apply(&createTable{Request: RequestID{78, byte(i)}, Spec: spec})
 	}
 	w.whole(2, 0, ids[:2*most]...)

@@ -22,9 +22,9 @@ import (
 const (
 	// attemptTimeout limits one attempt of a call. A node that does not reply in time is presumed dead, and the
 	// client tries another one.
-	attemptFor    = 1500 * time.Millisecond
-	callRetry     = 5 * time.Millisecond
-	callRetryMost = 200 * time.Millisecond
+	attemptTimeout     = 1500 * time.Millisecond
+	initialCallBackoff = 5 * time.Millisecond
+	maxCallBackoff     = 200 * time.Millisecond
 )
 
 // ClientConfig configures a Client.
@@ -36,8 +36,8 @@ type ClientConfig struct {
 	Local *Service
 	// LeaderTimeout is how long a call retries while the oracle has no reachable leader. The call then fails, with
 	// 57P03 if it had no effect. Default: 10 s.
-	Patience time.Duration
-	Logger   *slog.Logger // nil discards log output
+	LeaderTimeout time.Duration
+	Logger        *slog.Logger // nil discards log output
 }
 
 // Client sends requests to the oracle's current leader. Its calls are idempotent, so it retries until the context
@@ -54,8 +54,8 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.Transport == nil || len(cfg.Replicas) == 0 {
 		return nil, errors.New("oracle: client requires a transport and the names of the oracle's replicas")
 	}
-	if cfg.Patience == 0 {
-		cfg.Patience = 10 * time.Second
+	if cfg.LeaderTimeout == 0 {
+		cfg.LeaderTimeout = 10 * time.Second
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -76,7 +76,7 @@ func (c *Client) Leader() object.NodeID {
 }
 
 // setLeader records the oracle's leader. An empty id means that the leader is unknown.
-func (c *Client) follow(leader object.NodeID) {
+func (c *Client) setLeader(leader object.NodeID) {
 	if leader == "" || !slices.Contains(c.cfg.Replicas, leader) {
 		c.leader.Store(nil)
 		return
@@ -93,7 +93,7 @@ func (c *Client) target() object.NodeID {
 }
 
 // errAmbiguousResult marks a call that received no reply but may have taken effect.
-var errMaybe = errors.New("the oracle may have executed the request")
+var errAmbiguousResult = errors.New("the oracle may have executed the request")
 
 // Call invokes a method that another component serves on the node of the oracle's leader. It finds the leader and
 // retries like the client's other methods.
@@ -105,16 +105,16 @@ func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, e
 // context's error, or 57P03 after LeaderTimeout. The 57P03 error also wraps errAmbiguousResult if an attempt may
 // have taken effect.
 func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
-	delay := callRetry
+	delay := initialCallBackoff
 	redirected, maybe := false, false
 	for began := time.Now(); ; {
 		node := c.target()
-		attempt, cancel := context.WithTimeout(ctx, patience(method))
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeoutFor(method))
 		answer, err := c.cfg.Transport.Call(attempt, node, method, req)
 		cancel()
 		if err == nil {
 			if p := c.leader.Load(); p == nil || *p != node {
-				c.follow(node)
+				c.setLeader(node)
 			}
 			return answer, nil
 		}
@@ -124,24 +124,24 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		var notLeader *cluster.NotLeader
 		switch {
 		case errors.As(err, &notLeader):
-			c.follow(notLeader.Leader)
+			c.setLeader(notLeader.Leader)
 			// Follow a redirect immediately, but back off after two in a row to avoid a redirect loop.
 			if redirected = !redirected && notLeader.Leader != "" && notLeader.Leader != node; redirected {
 				continue
 			}
 		case errors.Is(err, cluster.ErrUnreachable):
-			c.forget(node)
+			c.forgetLeader(node)
 		case errors.Is(err, cluster.ErrInterrupted), errors.Is(err, context.DeadlineExceeded):
 			maybe = true
-			c.forget(node)
+			c.forgetLeader(node)
 		case errors.Is(err, cluster.ErrOverloaded):
 		default:
 			return nil, err
 		}
-		if time.Since(began) > c.cfg.Patience {
+		if time.Since(began) > c.cfg.LeaderTimeout {
 			unavailable := error(pgerror.Unavailable("the oracle"))
 			if maybe {
-				unavailable = fmt.Errorf("%w: %w", unavailable, errMaybe)
+				unavailable = fmt.Errorf("%w: %w", unavailable, errAmbiguousResult)
 			}
 			return nil, unavailable
 		}
@@ -150,21 +150,21 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the oracle did not answer: %w (last: %w)", ctx.Err(), err)
 		}
-		delay = min(2*delay, callRetryMost)
+		delay = min(2*delay, maxCallBackoff)
 	}
 }
 
 // attemptTimeoutFor returns the timeout for one attempt of a method. Methods that long-poll get more time.
-func patience(method uint16) time.Duration {
+func attemptTimeoutFor(method uint16) time.Duration {
 	switch method {
 	case methodAssign, methodMove, methodSchema, methodInitialise, methodCatalog:
-		return holdFor + attemptFor
+		return longPollTimeout + attemptTimeout
 	}
-	return attemptFor
+	return attemptTimeout
 }
 
 // forgetLeader clears the known leader if it is node.
-func (c *Client) forget(node object.NodeID) {
+func (c *Client) forgetLeader(node object.NodeID) {
 	if p := c.leader.Load(); p != nil && *p == node {
 		c.leader.CompareAndSwap(p, nil)
 	}
@@ -180,7 +180,7 @@ func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
 	}
 	conn, err := c.cfg.Transport.DialStream(ctx, node, streamUpdates)
 	if err != nil {
-		c.forget(node)
+		c.forgetLeader(node)
 	}
 	return conn, err
 }
@@ -188,7 +188,7 @@ func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
 // Initialise registers the partitions of a new cluster and returns once they know their slots. A cluster that is
 // already initialised keeps its partitions.
 func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition) error {
-	req, err := json.Marshal(initialise{Partitions: partitions})
+	req, err := json.Marshal(initialiseCluster{Partitions: partitions})
 	if err != nil {
 		return err
 	}
@@ -221,7 +221,7 @@ func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, er
 	_, _ = rand.Read(m.Request[:])
 	req, err := json.Marshal(m)
 	if err == nil {
-		err = m.publishable(len(req))
+		err = m.checkSize(len(req))
 	}
 	if err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, er
 // unknownOutcome converts an error that leaves the outcome of an operation unknown into 40003. logged means that
 // the oracle has already started the operation, in which case 57P03 also leaves the outcome unknown.
 func unknownOutcome(err error, logged bool, what string) error {
-	if e := pgerror.As(err); e != nil && (e.Code != pgerror.CannotConnectNow || !logged && !errors.Is(err, errMaybe)) {
+	if e := pgerror.As(err); e != nil && (e.Code != pgerror.CannotConnectNow || !logged && !errors.Is(err, errAmbiguousResult)) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", pgerror.New(pgerror.StatementCompletionUnknown, "could not determine whether the %s took effect", what).
@@ -265,7 +265,7 @@ func (c *Client) move(ctx context.Context, request catalog.MoveRequest) ([]catal
 	}
 	moved := make(map[int]bool) // seen in flight, so AlreadyThere means that this request moved it
 	for logged := false; len(left) > 0; logged = true {
-		ask := request.Part(left)
+		ask := request.Subset(left)
 		answer, err := c.call(ctx, methodMove, appendMoveRequest(nil, &ask))
 		if err != nil {
 			return results, unknownOutcome(err, logged, "move")

@@ -13,8 +13,8 @@ import (
 )
 
 // someone is an origin with a reason.
-func someone(reason string) catalog.Origin {
-	return catalog.Origin{User: "ann", Policy: "geo", Version: "1.0", Reason: reason}
+func someone(reason string) catalog.PlacementOrigin {
+	return catalog.PlacementOrigin{User: "ann", Policy: "geo", Version: "1.0", Reason: reason}
 }
 
 func sampleCommands() []logCommand {
@@ -22,29 +22,29 @@ func sampleCommands() []logCommand {
 	spec.Table.OID, spec.Table.Schema = 16384, catalog.PublicSchema
 	ref := catalog.TableRef{ID: 16384, Version: 7, Name: "t"}
 	return []logCommand{
-		&initialise{Partitions: fourPartitions()},
-		&assign{items: []catalog.Assignment{{ID: "\x00\x00\x40\x00a", Partition: 3}, {ID: "b"}}},
+		&initialiseCluster{Partitions: fourPartitions()},
+		&assignLocations{items: []catalog.LocationAssignment{{ID: "\x00\x00\x40\x00a", Partition: 3}, {ID: "b"}}},
 		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: -5},
-		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: -5, whole: true, each: 77},
+		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: -5, allOrNothing: true, batchSize: 77},
 		&beginReleases{ids: []object.ID{"a"}},
-		&finish{move: 300, fates: []fate{gone, stays, deferred, follows, copying, switched}, reason: "some", at: 1 << 50},
-		&settled{moves: []object.LocationVersion{1, 2}},
-		&allocate{sequence: 16384, state: 16385, count: 32},
+		&finishBatch{move: 300, outcomes: []moveOutcome{outcomeDeparted, outcomeStayed, outcomeDeferred, outcomeNextBatch, outcomeCopying, outcomeSwitched}, reason: "some", at: 1 << 50},
+		&removeCleanedUpMoves{moves: []object.LocationVersion{1, 2}},
+		&allocateSequence{sequence: 16384, state: 16385, count: 32},
 		&createTable{Request: RequestID{1}, Spec: spec},
-		&alterTable{Request: RequestID{2}, Change: catalog.Change{Base: ref, Table: spec.Table, NotNull: []int{1}}},
-		&dropTables{Request: RequestID{3}, Drop: catalog.Drop{Tables: []catalog.TableRef{ref}}},
-		&truncate{Request: RequestID{4}, Truncate: catalog.Truncate{Tables: []catalog.TableRef{ref}, RestartIdentity: true}},
-		&advance{Job: 5, From: phaseVerify, Err: pgerror.New(pgerror.CheckViolation, "no")},
-		&adopt{job: 6, partition: 1, ids: []object.ID{"a"}},
-		&clean{job: 7, limit: 100},
-		&clean{job: 7, limit: 100, from: 300, tables: 64},
+		&alterTable{Request: RequestID{2}, Change: catalog.TableChange{Base: ref, Table: spec.Table, NotNull: []int{1}}},
+		&dropTables{Request: RequestID{3}, Drop: catalog.DropRequest{Tables: []catalog.TableRef{ref}}},
+		&truncateTables{Request: RequestID{4}, Truncate: catalog.TruncateRequest{Tables: []catalog.TableRef{ref}, RestartIdentity: true}},
+		&advanceJob{Job: 5, From: phaseVerify, Err: pgerror.New(pgerror.CheckViolation, "no")},
+		&backfillDirectory{job: 6, partition: 1, ids: []object.ID{"a"}},
+		&purgeDirectory{job: 7, limit: 100},
+		&purgeDirectory{job: 7, limit: 100, from: 300, tables: 64},
 		&raiseFloor{},
-		&changePolicy{Request: RequestID{5}, Change: catalog.PolicyChange{Base: 3, Policy: geoPolicy(), Drop: true}},
+		&changePolicy{Request: RequestID{5}, Change: catalog.PlacementPolicyChange{Base: 3, Policy: geoPolicy(), Drop: true}},
 		&changePartition{Request: RequestID{6}, Change: catalog.PartitionChange{Partition: 2, Limits: catalog.PartitionLimits{Capacity: 5}}},
-		&assign{at: 1 << 50, items: []catalog.Assignment{{ID: "a", Partition: 3, Origin: someone("x")}, {ID: "b", Partition: 1}, {ID: "c", Partition: 2, Origin: someone("x")}}},
-		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: 5, whole: true, each: 77, pin: catalog.Unpin, origin: someone("x"), reasons: []string{"x", "y"}, unpaid: 1},
+		&assignLocations{at: 1 << 50, items: []catalog.LocationAssignment{{ID: "a", Partition: 3, Origin: someone("x")}, {ID: "b", Partition: 1}, {ID: "c", Partition: 2, Origin: someone("x")}}},
+		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: 5, allOrNothing: true, batchSize: 77, pin: catalog.Unpin, origin: someone("x"), reasons: []string{"x", "y"}, overBudget: 1},
 		&cancelMoves{to: 2, ids: []object.ID{"a", "b"}},
-		&unfence{},
+		&unfenceTables{},
 	}
 }
 
@@ -61,8 +61,8 @@ func TestCommandsComeBack(t *testing.T) {
 			}
 		}
 	}
-	if n := len(sampleCommands()); n != int(kindBeginFrom)+3 { // and kindCleanFrom, kindCancelMoves, kindUnfence
-		t.Errorf("%d samples of %d kinds", n, kindBeginFrom+3)
+	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+3 { // and kindPurgeDirectoryRange, kindCancelMoves, kindUnfence
+		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+3)
 	}
 }
 
@@ -87,18 +87,18 @@ func FuzzDecodeCommand(f *testing.F) {
 func FuzzDecodeMessages(f *testing.F) {
 	f.Add((&locateRequest{confirm: true, ids: []object.ID{"a", "b"}}).append(nil))
 	f.Add((&locateAnswer{clock: 9, locations: []object.Location{{Partition: 1, Version: 2}}}).append(nil))
-	f.Add(appendAssigned(nil, []assigned{{location: object.Location{Partition: 1, Version: 2}, busy: true}}))
+	f.Add(appendAssigned(nil, []assignResult{{location: object.Location{Partition: 1, Version: 2}, busy: true}}))
 	f.Add(appendMoveRequest(nil, &catalog.MoveRequest{To: 1, IDs: []object.ID{"a"}}))
 	f.Add(appendMoveRequest(nil, &catalog.MoveRequest{To: 1, IDs: []object.ID{"a", "b"}, Pin: catalog.Pin, Origin: someone("x"), Reasons: []string{"x", "y"}, Bytes: []int64{1, 300}}))
-	f.Add(appendAssignRequest(nil, []catalog.Assignment{{ID: "a", Partition: 3, Origin: someone("x")}, {ID: "b", Partition: 3, Origin: someone("y")}}))
+	f.Add(appendAssignRequest(nil, []catalog.LocationAssignment{{ID: "a", Partition: 3, Origin: someone("x")}, {ID: "b", Partition: 3, Origin: someone("y")}}))
 	f.Add(somePage(newRand(1)).append(nil))
 	f.Add(somePage(newRand(2)).append(nil))
-	f.Add(appendPast(nil, []catalog.Placed{somePlaced(), {To: 3}}))
-	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, pin: catalog.Pin, origin: someone("x"), reasons: []string{"y"}}).append(nil))
-	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, step: copyStep}).append(nil))
-	f.Add(appendUpdates(nil, []Update{{ID: "a", Location: object.Location{Partition: 1, Version: 2}, Kept: true}}))
-	f.Add(appendUpdates(nil, []Update{{ID: "a", Location: object.Location{Partition: 1, Version: 2}, Gone: true}}))
-	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}}).append(nil))
+	f.Add(appendPlacements(nil, []catalog.PlacementEvent{somePlaced(), {To: 3}}))
+	f.Add((&moveBatch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, pin: catalog.Pin, origin: someone("x"), reasons: []string{"y"}}).append(nil))
+	f.Add((&moveBatch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, step: copyStep}).append(nil))
+	f.Add(appendUpdates(nil, []LocationUpdate{{ID: "a", Location: object.Location{Partition: 1, Version: 2}, PinnedAtHome: true}}))
+	f.Add(appendUpdates(nil, []LocationUpdate{{ID: "a", Location: object.Location{Partition: 1, Version: 2}, Released: true}}))
+	f.Add((&moveBatch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}}).append(nil))
 	f.Add((&counters{Clock: 1, NextOID: 2}).append(nil))
 	f.Add(appendCluster(nil, fourPartitions(), make([]object.Location, 3)))
 	f.Add([]byte(`{"version":1,"full":true}`))
@@ -118,12 +118,12 @@ func FuzzDecodeMessages(f *testing.F) {
 		if m, err := decodeAssignRequest(b); err == nil {
 			roundTrip(t, m, appendAssignRequest(nil, m), decodeAssignRequest)
 		}
-		if m, err := decodePage(b); err == nil && m.has() != 0 {
+		if m, err := decodePage(b); err == nil && m.occupancy() != 0 {
 			roundTrip(t, m, m.append(nil), decodePage)
 			checkPlaces(t, m, b)
 		}
-		if m, err := decodePast(b); err == nil {
-			roundTrip(t, m, appendPast(nil, m), decodePast)
+		if m, err := decodePlacements(b); err == nil {
+			roundTrip(t, m, appendPlacements(nil, m), decodePlacements)
 		}
 		if m, err := decodeUpdates(b); err == nil {
 			roundTrip(t, m, appendUpdates(nil, m), decodeUpdates)
@@ -144,8 +144,8 @@ func FuzzDecodeMessages(f *testing.F) {
 }
 
 // somePlaced is an event of a history.
-func somePlaced() catalog.Placed {
-	return catalog.Placed{At: time.UnixMicro(1 << 50).UTC(), From: 1, To: 2, Origin: someone("x"), Pinned: true}
+func somePlaced() catalog.PlacementEvent {
+	return catalog.PlacementEvent{At: time.UnixMicro(1 << 50).UTC(), From: 1, To: 2, PlacementOrigin: someone("x"), Pinned: true}
 }
 
 func roundTrip[M any](t *testing.T, m M, b []byte, decode func([]byte) (M, error)) {
@@ -157,9 +157,9 @@ func roundTrip[M any](t *testing.T, m M, b []byte, decode func([]byte) (M, error
 }
 
 func TestFeedSaysWhatWasMissed(t *testing.T) {
-	f := newFeed()
+	f := newUpdateFeed()
 	for i := range feedLength + 10 {
-		f.publish([]Update{{Location: object.Location{Version: object.LocationVersion(i)}}})
+		f.publish([]LocationUpdate{{Location: object.Location{Version: object.LocationVersion(i)}}})
 	}
 	got, next, missed := f.since(5, 3, nil)
 	if !missed || next != 13 || len(got) != 3 || got[0].Location.Version != 10 {

@@ -63,7 +63,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 				case err = <-ended:
 					eventually(t, "the leader has nothing to do", func() bool {
 						w := o.group.machine.work()
-						return len(w.batches)+len(w.settling)+len(w.jobs) == 0 || isClosed(happened)
+						return len(w.batches)+len(w.cleanups)+len(w.jobs) == 0 || isClosed(happened)
 					})
 					o.calm()
 					if over = !isClosed(happened); !over {
@@ -75,7 +75,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 				}
 				eventually(t, "the new leader ends what was begun", func() bool {
 					w := o.group.machine.work()
-					return len(w.batches)+len(w.settling)+len(w.jobs) == 0
+					return len(w.batches)+len(w.cleanups)+len(w.jobs) == 0
 				})
 				o.calm()
 				check(o)
@@ -125,7 +125,7 @@ func (o *oracleUnderTest) fill(d *catalog.Table) []object.ID {
 		at := o.cache.Catalog().Home(d, id).Partition
 		version := object.LocationVersion(0)
 		if !d.Placement.Static {
-			locations, err := o.cache.Assign(o.ctx(), []catalog.Assignment{{ID: id, Partition: at}})
+			locations, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: id, Partition: at}})
 			if err != nil {
 				o.t.Fatal(err)
 			}
@@ -178,7 +178,7 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 3, IDs: ids}); err != nil {
 			o.t.Fatal(err)
 		}
-		eventually(o.t, "moves are settled", func() bool { return len(o.group.machine.work().settling) == 0 })
+		eventually(o.t, "moves are settled", func() bool { return len(o.group.machine.work().cleanups) == 0 })
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
 		for _, id := range ids { // deleted
@@ -209,12 +209,12 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 }
 
 // alter returns a change of a table that adds a column and verifies another.
-func alter(d *catalog.Table) catalog.Change {
+func alter(d *catalog.Table) catalog.TableChange {
 	next := *d
 	next.Columns = append(slices.Clone(d.Columns), catalog.Column{Name: "w", Type: d.Columns[1].Type})
 	next.Columns[1].NotNull = true
 	next.Name = "renamed"
-	return catalog.Change{Base: refOf(d), Table: &next, NotNull: []int{1}}
+	return catalog.TableChange{Base: refOf(d), Table: &next, NotNull: []int{1}}
 }
 
 func refOf(d *catalog.Table) catalog.TableRef {
@@ -286,7 +286,7 @@ func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
 			o.t.Fatal(values, err)
 		}
 	}, func(o *oracleUnderTest) error {
-		return o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: []catalog.TableRef{refOf(base)}})
+		return o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: []catalog.TableRef{refOf(base)}})
 	}, func(o *oracleUnderTest) {
 		d := o.cache.Catalog().Relation("public", "t")
 		if d == nil || d.ID == base.ID || d.Fenced {
@@ -298,7 +298,7 @@ func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
 				o.t.Errorf("an object of the old table is in %v", got)
 			}
 		}
-		if entries, _, err := o.group.machine.entries("", 100); err != nil || len(entries) > 0 {
+		if entries, _, err := o.group.machine.scanDirectory("", 100); err != nil || len(entries) > 0 {
 			o.t.Errorf("directory entries are left: %v, %v", entries, err)
 		}
 		if values, err := o.cache.AllocateSequence(o.ctx(), d.Columns[len(d.Columns)-1].Sequence, 1); err != nil || values.First <= 5 {
@@ -319,7 +319,7 @@ func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
 	}, func(o *oracleUnderTest) error {
 		next := *base
 		next.Placement = catalog.Placement{Policy: "list"}
-		_, err := o.cache.AlterTable(o.ctx(), catalog.Change{Base: refOf(base), Table: &next})
+		_, err := o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(base), Table: &next})
 		return err
 	}, func(o *oracleUnderTest) {
 		d := o.cache.Catalog().Relation("public", "t")
@@ -349,7 +349,7 @@ func TestLeaderTakesBackFences(t *testing.T) {
 	o.group.lose()
 	o.group.machine.mu.Lock()
 	b := o.group.space.NewBatch()
-	fence := &tx{state: &o.group.machine.st, b: b}
+	fence := &applyContext{state: &o.group.machine.st, b: b}
 	fence.fence(table)
 	fence.Catalog = fence.tick() // as at the end of an entry: no two catalogs have the same version
 	b.Set([]byte{keyCounters}, fence.counters.append(nil))
@@ -366,7 +366,7 @@ func TestLeaderTakesBackFences(t *testing.T) {
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(o.cache.Catalog().Tables[table.ID])}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(o.cache.Catalog().Tables[table.ID])}}); err != nil {
 		t.Error(err)
 	}
 }

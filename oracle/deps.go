@@ -12,22 +12,22 @@ import (
 // Partitions is the oracle's interface to the partitions. Its methods find the partition's leader and retry until
 // ctx ends. Each call executes its command at most once.
 type Partitions interface {
-	// Execute sends a command to a partition. It returns a *command.Departed for a *command.Depart, and a
+	// Execute sends a command to a partition. It returns a *command.DepartResult for a *command.Depart, and a
 	// *command.Result or nil for all other commands.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
-	// Transfer moves placement groups from one partition to another in a single step, if the partitions support it.
+	// MoveInOneEntry moves placement groups from one partition to another in a single step, if the partitions support it.
 	// It returns the result of the Depart, without rows. A nil result means that a single step is not possible, at
 	// least for now. The caller must then send Depart and Arrive, even if the transfer has already happened.
-	Transfer(ctx context.Context, from object.PartitionID, depart *command.Depart) (*command.Departed, error)
+	MoveInOneEntry(ctx context.Context, from object.PartitionID, depart *command.Depart) (*command.DepartResult, error)
 	// Read starts a read, and Next fetches its next chunk.
-	Read(ctx context.Context, p object.PartitionID, read *command.Read) (*command.Chunk, error)
-	Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.Chunk, error)
+	Read(ctx context.Context, p object.PartitionID, read *command.Read) (*command.ReadChunk, error)
+	Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.ReadChunk, error)
 	// CloseCursor ends a read early. It does not wait.
 	CloseCursor(p object.PartitionID, cursor command.Cursor)
 }
 
 // RaftGroup is the oracle's interface to its Raft group.
-type Group interface {
+type RaftGroup interface {
 	// Propose replicates a command and returns its result from Machine.Apply. A *cluster.NotLeader error means that
 	// the command had no effect. cluster.ErrInterrupted means that the outcome is unknown.
 	Propose(ctx context.Context, cmd []byte) (any, error)

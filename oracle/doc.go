@@ -36,11 +36,11 @@
 // order, each replica knows that they have no entry and skips the lookup (emptyRanges).
 //
 // While an object is moving, the directory keeps its old location. Nodes learn the new location only after the
-// object has left the source: from the source's redirect (Located.Arriving) or, after the arrival, from the oracle.
+// object has left the source: from the source's redirect (LocationInfo.Arriving) or, after the arrival, from the oracle.
 //
 // # Placement groups
 //
-// If a table puts its rows into placement groups (catalog.Group), the directory has one entry per group and none
+// If a table puts its rows into placement groups (catalog.PlacementGroup), the directory has one entry per group and none
 // for the rows. A group therefore has one location, one pin and one history. The key of the entry is the group's id
 // (catalog.Table.DirectoryID). Cache maps object ids to group ids, so its callers need not know about groups. The
 // log uses the same assign, move and release commands for groups as for objects.
@@ -96,7 +96,7 @@
 // strings are truncated to 200 bytes. The history is deleted with the entry, which happens when the object is
 // released or when an unpinned object of a static table returns to its home.
 //
-// An object whose id changes (catalog.Assignment.Was) keeps its history and its pin, unless the new id already has
+// An object whose id changes (catalog.LocationAssignment.PreviousID) keeps its history and its pin, unless the new id already has
 // an entry.
 //
 // A pin is part of the directory entry. A request that pins or unpins an object (catalog.PinMode) waits for any
@@ -119,7 +119,7 @@
 // The components are created in this order:
 //
 //	machine := oracle.NewMachine(logger)
-//	group, err := host.Start(replication.GroupConfig{ID: object.OracleGroup, ...}) // configured with machine as the oracle
+//	group, err := host.Start(replication.RaftGroupConfig{ID: object.OracleRaftGroup, ...}) // configured with machine as the oracle
 //	replica, err := group.Machine(object.OracleMachine)
 //	service, err := oracle.NewService(oracle.ServiceConfig{Transport: t, ...}, machine, replica, partitions)
 //	client, err := oracle.NewClient(oracle.ClientConfig{Transport: t, Replicas: nodes, Local: service})

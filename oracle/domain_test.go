@@ -14,13 +14,13 @@ func TestDomainAndColumnsAgree(t *testing.T) {
 	o := startOracle(t)
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: catalog.PublicSchema, Name: "d", Domain: &catalog.Domain{Base: datum.Int4}}
 	id := o.define(d)
-	create := func(name string, checks ...catalog.Check) error {
+	create := func(name string, checks ...catalog.CheckConstraint) error {
 		spec := tableSpec(name, true)
 		spec.Table.Columns[len(spec.Table.Columns)-1].Domain = &catalog.ColumnDomain{OID: id, Checks: checks}
 		_, _, err := o.cache.CreateTable(o.ctx(), spec)
 		return err
 	}
-	notNull := catalog.Check{}
+	notNull := catalog.CheckConstraint{}
 	if err := create("stale", notNull); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("a table with other conditions than the domain has: %v, want 40001", err)
 	}
@@ -28,7 +28,7 @@ func TestDomainAndColumnsAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := *o.cache.Catalog().Definitions[id]
-	next.Domain = &catalog.Domain{Base: datum.Int4, Checks: []catalog.Check{notNull}}
+	next.Domain = &catalog.Domain{Base: datum.Int4, Checks: []catalog.CheckConstraint{notNull}}
 	if err := o.cache.ChangeDefinitions(o.ctx(), catalog.DefinitionChange{Set: []catalog.Definition{next}}); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("a change that a table does not follow: %v, want 40001", err)
 	}

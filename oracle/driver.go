@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	retryFirst     = 20 * time.Millisecond
-	retryMost      = time.Second
-	parallelJobs   = 8
-	parallelSettle = 4
+	initialTaskBackoff = 20 * time.Millisecond
+	maxTaskBackoff     = time.Second
+	parallelJobs       = 8
+	parallelCleanups   = 4
 	// parallelPartitions limits how many partitions forAllPartitions contacts concurrently.
 	parallelPartitions = 16
 )
 
 // watchLeadership runs a driver whenever this replica is the leader.
-func (s *Service) lead() {
+func (s *Service) watchLeadership() {
 	roles, stop := s.group.Roles()
 	defer stop()
 	var resign func()
@@ -60,7 +60,7 @@ func (s *Service) lead() {
 // startDriver starts a driver and returns a function that stops it.
 func (s *Service) startDriver() (resign func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newGate(), ended: make(chan struct{}, 1), busy: make(map[string]bool), kinds: make(map[byte]int)}
+	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newDepartureGate(), ended: make(chan struct{}, 1), activeTasks: make(map[string]bool), activeByKind: make(map[byte]int)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -75,21 +75,21 @@ type driver struct {
 	*Service
 	ctx   context.Context
 	began time.Time
-	gate  *gate
+	gate  *departureGate
 	ended chan struct{} // signalled when a task ends
 	tasks sync.WaitGroup
 
-	mu    sync.Mutex
-	busy  map[string]bool // guarded by mu; names of the running tasks
-	kinds map[byte]int    // guarded by mu; number of running tasks per kind
+	mu           sync.Mutex
+	activeTasks  map[string]bool // guarded by mu; names of the running tasks
+	activeByKind map[byte]int    // guarded by mu; number of running tasks per kind
 
-	told atomic.Uint64 // the version floor that all partitions have received
+	announcedFloor atomic.Uint64 // the version floor that all partitions have received
 }
 
 // run starts tasks for pending work until the driver's context ends.
 func (d *driver) run() {
 	defer d.tasks.Wait()
-	tick := time.NewTicker(retryMost)
+	tick := time.NewTicker(maxTaskBackoff)
 	defer tick.Stop()
 	var sweep <-chan time.Time
 	if d.cfg.Sweep > 0 {
@@ -97,7 +97,7 @@ func (d *driver) run() {
 		defer ticker.Stop()
 		sweep = ticker.C
 	}
-	sweeper := &sweeper{driver: d}
+	sweeper := &directorySweeper{driver: d}
 	d.start('u', "unfence", 1, func() { d.retry("unfence", nil, d.unfence) })
 	for {
 		changed := d.machine.changed.wait()
@@ -119,16 +119,16 @@ func (d *driver) run() {
 func (d *driver) start(kind byte, name string, limit int, task func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.busy[name] || d.kinds[kind] >= limit || d.ctx.Err() != nil {
+	if d.activeTasks[name] || d.activeByKind[kind] >= limit || d.ctx.Err() != nil {
 		return
 	}
-	d.busy[name] = true
-	d.kinds[kind]++
+	d.activeTasks[name] = true
+	d.activeByKind[kind]++
 	d.tasks.Go(func() {
 		defer func() {
 			d.mu.Lock()
-			delete(d.busy, name)
-			d.kinds[kind]--
+			delete(d.activeTasks, name)
+			d.activeByKind[kind]--
 			d.mu.Unlock()
 			select {
 			case d.ended <- struct{}{}:
@@ -151,45 +151,45 @@ func (d *driver) startTasks() {
 			d.start('m', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.move(b) })
 		}
 	}
-	for from, moves := range w.settling {
-		d.start('e', fmt.Sprintf("settle %d", from), parallelSettle, func() { d.settle(from, moves) })
+	for from, moves := range w.cleanups {
+		d.start('e', fmt.Sprintf("settle %d", from), parallelCleanups, func() { d.cleanUpSource(from, moves) })
 	}
 	for _, j := range w.jobs {
-		d.start('j', fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.job(&j) })
+		d.start('j', fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
 	}
-	d.endDrafts()
+	d.resolveOrphanedTxns()
 	switch {
-	case uint64(w.floor) > d.told.Load():
-		d.start('f', "floor", 1, func() { d.tellFloor(w.floor) })
+	case uint64(w.floor) > d.announcedFloor.Load():
+		d.start('f', "floor", 1, func() { d.announceFloor(w.floor) })
 	case w.forgettable >= d.cfg.FloorAfter:
-		d.start('f', "floor", 1, func() { d.retry("floor", nil, d.raise) })
+		d.start('f', "floor", 1, func() { d.retry("floor", nil, d.proposeRaiseFloor) })
 	}
 }
 
 // pendingWork is a snapshot of the work that the log holds for the driver.
-type work struct {
-	batches     []batch // unfinished batches, oldest first
-	settling    map[object.PartitionID][]object.LocationVersion
-	jobs        []job
+type pendingWork struct {
+	batches     []moveBatch // unfinished batches, oldest first
+	cleanups    map[object.PartitionID][]object.LocationVersion
+	jobs        []schemaJob
 	floor       object.LocationVersion
 	forgettable uint64
 }
 
-// maxMovesPerCleanup limits the number of moves in one command.Settle.
-const maxSettle = 256
+// maxMovesPerCleanup limits the number of moves in one command.CleanUpMove.
+const maxMovesPerCleanup = 256
 
-func (m *Machine) work() *work {
+func (m *Machine) work() *pendingWork {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	w := &work{floor: m.st.Floor, forgettable: m.st.Forgettable, settling: make(map[object.PartitionID][]object.LocationVersion)}
+	w := &pendingWork{floor: m.st.Floor, forgettable: m.st.Forgettable, cleanups: make(map[object.PartitionID][]object.LocationVersion)}
 	for _, b := range m.st.batches {
 		if !b.done {
 			w.batches = append(w.batches, *b)
-		} else if list := w.settling[b.from]; len(list) < maxSettle {
-			w.settling[b.from] = append(list, b.move)
+		} else if list := w.cleanups[b.from]; len(list) < maxMovesPerCleanup {
+			w.cleanups[b.from] = append(list, b.move)
 		}
 	}
-	slices.SortFunc(w.batches, func(a, b batch) int { return cmp.Compare(a.move, b.move) })
+	slices.SortFunc(w.batches, func(a, b moveBatch) int { return cmp.Compare(a.move, b.move) })
 	for _, id := range slices.Sorted(maps.Keys(m.st.jobs)) {
 		w.jobs = append(w.jobs, *m.st.jobs[id])
 	}
@@ -200,13 +200,13 @@ func (m *Machine) work() *work {
 func (m *Machine) table(id object.TableID) *catalog.Table {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.st.placed(id)
+	return m.st.placementDescriptor(id)
 }
 
 // retry calls fn with backoff until it succeeds. It returns false if the driver stops first, or if live reports
 // that the task is no longer needed. live may be nil.
 func (d *driver) retry(what string, live func() bool, fn func() error) bool {
-	delay := retryFirst
+	delay := initialTaskBackoff
 	for n := 1; ; n++ {
 		err := fn()
 		if err == nil {
@@ -223,17 +223,17 @@ func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 		case <-d.ctx.Done():
 			return false
 		}
-		delay = min(2*delay, retryMost)
+		delay = min(2*delay, maxTaskBackoff)
 	}
 }
 
 // rejectionError reports that a partition rejected a command without executing it.
-type refused struct {
+type rejectionError struct {
 	partition object.PartitionID
-	refusal   *command.Refusal
+	refusal   *command.Rejection
 }
 
-func (e *refused) Error() string {
+func (e *rejectionError) Error() string {
 	return fmt.Sprintf("partition %d rejected the command (reason %d)", e.partition, e.refusal.Reason)
 }
 
@@ -244,18 +244,18 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 	outcome, err := d.partitions.Execute(d.ctx, p, body)
 	crashpoint.After(body)
 	if d.ctx.Err() == nil {
-		d.absent.note(p, err)
+		d.unavailable.recordResult(p, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	var refusal *command.Refusal
+	var refusal *command.Rejection
 	switch o := outcome.(type) {
-	case *command.Departed:
-		refusal = o.Refusal
+	case *command.DepartResult:
+		refusal = o.Rejection
 	case *command.Result:
 		if o != nil {
-			if refusal = o.Refusal; refusal == nil && o.Err != nil {
+			if refusal = o.Rejection; refusal == nil && o.Err != nil {
 				return nil, o.Err
 			}
 		}
@@ -270,7 +270,7 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 			}
 		}
 	}
-	return nil, &refused{p, refusal}
+	return nil, &rejectionError{p, refusal}
 }
 
 // propose replicates a command through the oracle's log, with crash points for fault tests.
@@ -282,7 +282,7 @@ func (d *driver) propose(ctx context.Context, c logCommand) (any, error) {
 
 // forAllPartitions calls fn concurrently for every partition, retrying each call until it succeeds. It returns
 // false under the same conditions as retry.
-func (d *driver) everywhere(what string, live func() bool, fn func(p object.PartitionID) error) bool {
+func (d *driver) forAllPartitions(what string, live func() bool, fn func(p object.PartitionID) error) bool {
 	var wg sync.WaitGroup
 	var failed atomic.Bool
 	slots := make(chan struct{}, parallelPartitions)
@@ -309,23 +309,23 @@ func (m *Machine) partitionIDs() []object.PartitionID {
 	return ids
 }
 
-func (d *driver) raise() error {
+func (d *driver) proposeRaiseFloor() error {
 	_, err := d.propose(d.ctx, &raiseFloor{})
 	return err
 }
 
 // announceFloor makes all partitions discard their records below the version floor. Each command discards only some
 // records, so it is repeated until none are left.
-func (d *driver) tellFloor(floor object.LocationVersion) {
-	told := d.everywhere("floor", nil, func(p object.PartitionID) error {
+func (d *driver) announceFloor(floor object.LocationVersion) {
+	told := d.forAllPartitions("floor", nil, func(p object.PartitionID) error {
 		for {
-			outcome, err := d.execute(p, 0, &command.RaiseFloor{Floor: floor})
+			outcome, err := d.execute(p, 0, &command.RaiseVersionFloor{Floor: floor})
 			if result, ok := outcome.(*command.Result); err != nil || !ok || result == nil || result.Affected == 0 {
 				return err
 			}
 		}
 	})
 	if told {
-		d.told.Store(uint64(floor))
+		d.announcedFloor.Store(uint64(floor))
 	}
 }

@@ -14,13 +14,13 @@ import (
 
 // move moves a batch from its source to its destination. The departure, the arrival and the finishing log command
 // are idempotent by the batch's version, because a previous leader may already have executed some of them.
-func (d *driver) move(b batch) {
+func (d *driver) move(b moveBatch) {
 	d.setActive(b.move, true)
 	defer d.setActive(b.move, false)
 	name, began := fmt.Sprintf("move %d", b.move), time.Now()
 	if departed := d.transfer(&b); departed != nil {
-		d.restAfter(departed, time.Since(began))
-		d.finish(name, &b, departed, missing(departed))
+		d.throttleAfter(departed, time.Since(began))
+		d.finish(name, &b, departed, missingReason(departed))
 		return
 	}
 	travels := b.step != copyStep // a copy-only step puts no object in transit
@@ -36,19 +36,19 @@ func (d *driver) move(b batch) {
 		told.Go(func() {
 			defer d.gate.leave()
 			if departed != nil {
-				d.arrived(b.from, b.move)
+				d.notifyArrival(b.from, b.move)
 			}
 		})
 	}
 	if departed != nil {
-		d.restAfter(departed, step)
+		d.throttleAfter(departed, step)
 		d.finish(name, &b, departed, reason)
 	}
 }
 
 // departAndArrive moves a batch in two steps. It returns nil if the batch is already finished or the driver has
 // stopped.
-func (d *driver) departAndArrive(name string, b *batch) (departed *command.Departed, reason string) {
+func (d *driver) departAndArrive(name string, b *moveBatch) (departed *command.DepartResult, reason string) {
 	live := d.liveBatch(b.move)
 	if !d.retry(name+", departure", live, func() (err error) {
 		departed, reason, err = d.depart(b)
@@ -61,24 +61,24 @@ func (d *driver) departAndArrive(name string, b *batch) (departed *command.Depar
 
 // throttleAfter pauses after a step that copied part of a placement group. There is no pause if the copy has caught
 // up and the next step can switch over.
-func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
+func (d *driver) throttleAfter(departed *command.DepartResult, step time.Duration) {
 	for i := range departed.Objects {
 		switch o := &departed.Objects[i]; {
 		case o.Copy == command.Copying && o.Locked:
-			d.sleep(lockedRest)
-		case o.Copy.Behind():
-			d.rest(step, o.Copy)
+			d.sleep(lockedRetryDelay)
+		case o.Copy.Incomplete():
+			d.throttle(step, o.Copy)
 		case o.Copy == command.Switched:
-			d.pace.switched()
+			d.copyThrottle.switched()
 		}
 	}
 }
 
 // lockedRetryDelay is the pause after locks have prevented a placement group from switching over.
-const lockedRest = 50 * time.Millisecond
+const lockedRetryDelay = 50 * time.Millisecond
 
-func (d *driver) rest(step time.Duration, state command.CopyState) {
-	d.sleep(d.pace.took(step, state, time.Now()))
+func (d *driver) throttle(step time.Duration, state command.CopyState) {
+	d.sleep(d.copyThrottle.pauseAfter(step, state, time.Now()))
 }
 
 func (d *driver) sleep(pause time.Duration) {
@@ -90,7 +90,7 @@ func (d *driver) sleep(pause time.Duration) {
 
 // discard removes the leftover copies of placement groups. It starts with the partition where the groups are live,
 // so that this partition stops tracking changes for the copy.
-func (d *driver) discard(b batch) {
+func (d *driver) discard(b moveBatch) {
 	d.setActive(b.move, true)
 	defer d.setActive(b.move, false)
 	name, live := fmt.Sprintf("move %d, discard copies", b.move), d.liveBatch(b.move)
@@ -106,29 +106,29 @@ func (d *driver) discard(b batch) {
 				return
 			}
 			if more {
-				d.rest(time.Since(began), command.NotCopied)
+				d.throttle(time.Since(began), command.NotCopied)
 			}
 		}
 	}
 	d.retry(name, live, func() error {
-		_, err := d.propose(d.ctx, discarded(b.move, len(b.ids)))
+		_, err := d.propose(d.ctx, newDiscardFinish(b.move, len(b.ids)))
 		return err
 	})
 }
 
-func discarded(move object.LocationVersion, groups int) *finish {
-	return &finish{move: move, fates: slices.Repeat([]fate{gone}, groups)}
+func newDiscardFinish(move object.LocationVersion, groups int) *finishBatch {
+	return &finishBatch{move: move, outcomes: slices.Repeat([]moveOutcome{outcomeDeparted}, groups)}
 }
 
 // transfer moves placement groups in one step if the source and destination support it, and returns nil otherwise.
-// See Partitions.Transfer.
-func (d *driver) transfer(b *batch) *command.Departed {
-	depart := d.departure(b)
+// See Partitions.MoveInOneEntry.
+func (d *driver) transfer(b *moveBatch) *command.DepartResult {
+	depart := d.departCommand(b)
 	if len(depart.Spans) == 0 || d.machine.table(b.table) == nil || !d.liveBatch(b.move)() {
 		return nil
 	}
 	crashpoint.Before(depart)
-	departed, err := d.partitions.Transfer(d.ctx, b.from, depart)
+	departed, err := d.partitions.MoveInOneEntry(d.ctx, b.from, depart)
 	crashpoint.After(depart)
 	if err != nil || departed == nil || len(departed.Objects) != len(b.ids) {
 		return nil
@@ -137,11 +137,11 @@ func (d *driver) transfer(b *batch) *command.Departed {
 }
 
 // departCommand returns the command that removes a batch from its source.
-func (d *driver) departure(b *batch) *command.Depart {
+func (d *driver) departCommand(b *moveBatch) *command.Depart {
 	depart := &command.Depart{Move: b.move, To: b.to, Objects: b.ids, Spans: d.machine.groupSpans(b)}
 	if len(depart.Spans) > 0 && b.to != 0 {
 		if depart.Rows, depart.CopyOnly = stepRows, b.step == copyStep; depart.CopyOnly {
-			depart.Rows = d.pace.copyRows()
+			depart.Rows = d.copyThrottle.copyRows()
 		}
 	}
 	return depart
@@ -169,25 +169,25 @@ func (s *Service) setActive(move object.LocationVersion, active bool) {
 }
 
 // depart removes the objects of a batch from their source. Nothing departs if the table was dropped.
-func (d *driver) depart(b *batch) (departed *command.Departed, reason string, err error) {
-	nothing := &command.Departed{Objects: make([]command.Departure, len(b.ids))}
+func (d *driver) depart(b *moveBatch) (departed *command.DepartResult, reason string, err error) {
+	nothing := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.ids))}
 	if d.machine.table(b.table) == nil {
 		return nothing, "the table was dropped", nil
 	}
-	outcome, err := d.execute(b.from, b.table, d.departure(b))
+	outcome, err := d.execute(b.from, b.table, d.departCommand(b))
 	if err != nil {
 		return nil, "", err
 	}
-	departed, ok := outcome.(*command.Departed)
+	departed, ok := outcome.(*command.DepartResult)
 	if !ok || len(departed.Objects) != len(b.ids) {
 		return nil, "", errors.New("oracle: unexpected reply to a depart command")
 	}
-	return departed, missing(departed), nil
+	return departed, missingReason(departed), nil
 }
 
 // missingReason returns the reason to record if some objects were not found at the source, and "" otherwise.
-func missing(departed *command.Departed) string {
-	if slices.ContainsFunc(departed.Objects, func(o command.Departure) bool {
+func missingReason(departed *command.DepartResult) string {
+	if slices.ContainsFunc(departed.Objects, func(o command.DepartedObject) bool {
 		return !o.Gone && !o.Deferred && !o.Locked && o.Copy == command.NotCopied
 	}) {
 		return "some objects were not there to be moved"
@@ -196,13 +196,13 @@ func missing(departed *command.Departed) string {
 }
 
 // arrive writes the departed objects to their destination.
-func (d *driver) arrive(b *batch, departed *command.Departed) error {
-	arrive := d.departure(b).Arrival(departed)
+func (d *driver) arrive(b *moveBatch, departed *command.DepartResult) error {
+	arrive := d.departCommand(b).ArriveCommand(departed)
 	exist := make(map[object.TableID]bool)
 	for _, t := range d.machine.tablesOf(b.table) {
 		exist[t.ID], exist[b.table] = true, true
 	}
-	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.Arrival) bool { return !exist[a.ID.Table()] })
+	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.ArrivingObject) bool { return !exist[a.ID.Table()] })
 	if len(arrive.Objects) == 0 {
 		return nil
 	}
@@ -218,7 +218,7 @@ func (d *driver) arrive(b *batch, departed *command.Departed) error {
 }
 
 // finish records the outcome of a batch in the oracle's log.
-func (d *driver) finish(name string, b *batch, departed *command.Departed, reason string) {
+func (d *driver) finish(name string, b *moveBatch, departed *command.DepartResult, reason string) {
 	c := newFinish(b.move, departed, reason, time.Now().UnixMicro())
 	d.retry(name+", end", d.liveBatch(b.move), func() error {
 		_, err := d.propose(d.ctx, c)
@@ -226,20 +226,20 @@ func (d *driver) finish(name string, b *batch, departed *command.Departed, reaso
 	})
 }
 
-func newFinish(move object.LocationVersion, departed *command.Departed, reason string, at int64) *finish {
-	c := &finish{move: move, fates: make([]fate, len(departed.Objects)), reason: reason, at: at}
+func newFinish(move object.LocationVersion, departed *command.DepartResult, reason string, at int64) *finishBatch {
+	c := &finishBatch{move: move, outcomes: make([]moveOutcome, len(departed.Objects)), reason: reason, at: at}
 	for i := range departed.Objects {
 		switch o := &departed.Objects[i]; {
 		case o.Copy == command.Switched:
-			c.fates[i] = switched
+			c.outcomes[i] = outcomeSwitched
 		case o.Gone:
-			c.fates[i] = gone
-		case o.Copy.Behind():
-			c.fates[i] = copying
+			c.outcomes[i] = outcomeDeparted
+		case o.Copy.Incomplete():
+			c.outcomes[i] = outcomeCopying
 		case o.Deferred, o.Copy == command.CaughtUp:
-			c.fates[i] = follows
+			c.outcomes[i] = outcomeNextBatch
 		case o.Locked:
-			c.fates[i] = locked
+			c.outcomes[i] = outcomeLocked
 		}
 	}
 	return c
@@ -247,19 +247,19 @@ func newFinish(move object.LocationVersion, departed *command.Departed, reason s
 
 // release makes a partition relinquish the ids of a batch that have no object. For a static table, it then notifies
 // each id's home partition that the id may be created there again.
-func (d *driver) release(b batch) {
+func (d *driver) release(b moveBatch) {
 	name := fmt.Sprintf("release %d", b.move)
-	var departed *command.Departed
+	var departed *command.DepartResult
 	if !d.retry(name+", departure", d.liveBatch(b.move), func() (err error) {
 		departed, _, err = d.depart(&b)
 		return err
 	}) {
 		return
 	}
-	for home, ids := range d.machine.homes(&b, departed) {
+	for home, ids := range d.machine.departedByHome(&b, departed) {
 		arrive := &command.Arrive{Move: b.move}
 		for _, id := range ids {
-			arrive.Objects = append(arrive.Objects, command.Arrival{ID: id})
+			arrive.Objects = append(arrive.Objects, command.ArrivingObject{ID: id})
 		}
 		if !d.retry(name+", return", d.liveBatch(b.move), func() error {
 			if d.machine.table(b.table) == nil {
@@ -276,7 +276,7 @@ func (d *driver) release(b batch) {
 
 // departedByHome groups the departed ids of a batch by home partition. It omits ids that have no home or whose home
 // is the source.
-func (m *Machine) homes(b *batch, departed *command.Departed) map[object.PartitionID][]object.ID {
+func (m *Machine) departedByHome(b *moveBatch, departed *command.DepartResult) map[object.PartitionID][]object.ID {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	homes := make(map[object.PartitionID][]object.ID)
@@ -290,15 +290,15 @@ func (m *Machine) homes(b *batch, departed *command.Departed) map[object.Partiti
 
 // cleanUpSource lets a source partition clean up after finished moves, and then removes those moves from the
 // oracle's state.
-func (d *driver) settle(from object.PartitionID, moves []object.LocationVersion) {
+func (d *driver) cleanUpSource(from object.PartitionID, moves []object.LocationVersion) {
 	if !d.retry(fmt.Sprintf("clean up moves, partition %d", from), nil, func() error {
-		_, err := d.execute(from, 0, &command.Settle{Moves: moves})
+		_, err := d.execute(from, 0, &command.CleanUpMove{Moves: moves})
 		return err
 	}) {
 		return
 	}
 	d.retry("settled", nil, func() error {
-		_, err := d.propose(d.ctx, &settled{moves: moves})
+		_, err := d.propose(d.ctx, &removeCleanedUpMoves{moves: moves})
 		return err
 	})
 }

@@ -18,45 +18,45 @@ import (
 
 const (
 	// backfillBatchSize is the number of directory entries that one backfill command creates.
-	adoptAtOnce = 1024
+	backfillBatchSize = 1024
 	// purgeBatchSize is the number of directory pages that one purge command deletes.
-	cleanAtOnce = 1024
+	purgeBatchSize = 1024
 	// purgeBatchTables is the number of tables that one purge command examines. A transaction can drop thousands of
 	// tables.
-	cleanTables = 16
+	purgeBatchTables = 16
 	// parallelTables is the number of table commands sent to a partition concurrently.
-	tablesAtOnce = 32
+	parallelTables = 32
 )
 
 // runJobPhase executes the current phase of a job and advances the job to the next phase. A previous leader may
 // already have done any part of the work.
-func (d *driver) job(j *job) {
+func (d *driver) runJobPhase(j *schemaJob) {
 	var failure *pgerror.Error
 	ok := false
 	switch j.Phase {
 	case phaseFence:
 		ok = d.fence(j)
-	case phaseAdopt:
-		ok = d.adoptAll(j)
+	case phaseBackfill:
+		ok = d.backfillTable(j)
 	case phaseVerify:
 		failure, ok = d.verify(j)
 	case phaseInstall:
 		ok = d.install(j)
-	case phaseClean:
-		ok = d.cleanUp(j)
+	case phasePurge:
+		ok = d.purgeDroppedTables(j)
 	}
 	if !ok {
 		return
 	}
 	d.retry(fmt.Sprintf("schema change %d", j.ID), d.liveJob(j), func() error {
-		_, err := d.propose(d.ctx, &advance{Job: j.ID, From: j.Phase, Err: failure})
+		_, err := d.propose(d.ctx, &advanceJob{Job: j.ID, From: j.Phase, Err: failure})
 		return err
 	})
 }
 
 // liveJob returns a function that reports whether a job is still in the same phase. A task may start after its
 // phase has ended.
-func (d *driver) liveJob(j *job) func() bool {
+func (d *driver) liveJob(j *schemaJob) func() bool {
 	return func() bool {
 		d.machine.mu.RLock()
 		defer d.machine.mu.RUnlock()
@@ -67,17 +67,17 @@ func (d *driver) liveJob(j *job) func() bool {
 
 // fence makes all partitions reject statements planned against older descriptors. If the job will backfill the
 // directory, fence also waits until no object of the table is in transit.
-func (d *driver) fence(j *job) bool {
+func (d *driver) fence(j *schemaJob) bool {
 	tables := j.Tables
 	if j.Kind == jobAlter {
 		tables = []*catalog.Table{d.machine.table(j.Base.ID)}
 	}
-	if !d.tell("fence", j, slices.Concat(tables, j.Parents), nil) {
+	if !d.sendDescriptors("fence", j, slices.Concat(tables, j.Parents), nil) {
 		return false
 	}
-	for j.Adopt {
+	for j.Backfill {
 		changed := d.machine.changed.wait()
-		if !d.machine.underWay(j.Base.ID) {
+		if !d.machine.hasMovesInFlight(j.Base.ID) {
 			break
 		}
 		select {
@@ -90,7 +90,7 @@ func (d *driver) fence(j *job) bool {
 }
 
 // hasMovesInFlight reports whether objects of a table are being moved or released.
-func (m *Machine) underWay(table object.TableID) bool {
+func (m *Machine) hasMovesInFlight(table object.TableID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, b := range m.st.batches {
@@ -104,20 +104,20 @@ func (m *Machine) underWay(table object.TableID) bool {
 // sendDescriptors installs the descriptors of tables on all partitions and drops the tables in dropped. It includes
 // the hidden tables that store index entries, because a query that has already returned rows cannot restart if a
 // partition lacks a descriptor.
-func (d *driver) tell(what string, j *job, tables, dropped []*catalog.Table) bool {
-	return d.everywhere(what, d.liveJob(j), func(p object.PartitionID) error {
-		if err := someAtOnce(tables, func(t *catalog.Table) error {
-			if t == nil || d.overtaken(t) {
+func (d *driver) sendDescriptors(what string, j *schemaJob, tables, dropped []*catalog.Table) bool {
+	return d.forAllPartitions(what, d.liveJob(j), func(p object.PartitionID) error {
+		if err := forTablesConcurrently(tables, func(t *catalog.Table) error {
+			if t == nil || d.isSuperseded(t) {
 				return nil
 			}
-			return someAtOnce(append(t.EntryTables(nil), t), func(one *catalog.Table) error {
+			return forTablesConcurrently(append(t.EntryTables(nil), t), func(one *catalog.Table) error {
 				_, err := d.execute(p, t.ID, &command.InstallTable{Table: one})
 				return err
 			})
 		}); err != nil {
 			return err
 		}
-		return someAtOnce(dropped, func(t *catalog.Table) error {
+		return forTablesConcurrently(dropped, func(t *catalog.Table) error {
 			_, err := d.execute(p, 0, &command.DropTable{Table: t.ID})
 			return err
 		})
@@ -126,8 +126,8 @@ func (d *driver) tell(what string, j *job, tables, dropped []*catalog.Table) boo
 
 // forTablesConcurrently calls each for every table, parallelTables at a time, so that the resulting commands can
 // share a log entry.
-func someAtOnce(tables []*catalog.Table, each func(*catalog.Table) error) error {
-	for some := range slices.Chunk(tables, tablesAtOnce) {
+func forTablesConcurrently(tables []*catalog.Table, each func(*catalog.Table) error) error {
+	for some := range slices.Chunk(tables, parallelTables) {
 		errs := make([]error, len(some))
 		var wg sync.WaitGroup
 		for i, t := range some {
@@ -143,33 +143,33 @@ func someAtOnce(tables []*catalog.Table, each func(*catalog.Table) error) error 
 
 // isSuperseded reports whether the table has a newer descriptor or was dropped. Sending t to the partitions would
 // then be unnecessary or wrong.
-func (d *driver) overtaken(t *catalog.Table) bool {
+func (d *driver) isSuperseded(t *catalog.Table) bool {
 	now := d.machine.table(t.ID)
 	return now == nil || now.Version > t.Version
 }
 
 // install sends the result of a job to all partitions.
-func (d *driver) install(j *job) bool {
+func (d *driver) install(j *schemaJob) bool {
 	switch j.Kind {
 	case jobSlots:
 		return d.installSlots(j)
 	case jobDrop, jobTruncate:
-		return d.tell("drop", j, j.New, j.Tables)
+		return d.sendDescriptors("drop", j, j.New, j.Tables)
 	}
 	if j.Kind == jobHold {
-		return d.tell("hold", j, j.New, nil)
+		return d.sendDescriptors("hold", j, j.New, nil)
 	}
-	return d.tell("install", j, append([]*catalog.Table{j.Table}, j.Parents...), j.Tables)
+	return d.sendDescriptors("install", j, append([]*catalog.Table{j.Table}, j.Parents...), j.Tables)
 }
 
-func (d *driver) installSlots(j *job) bool {
+func (d *driver) installSlots(j *schemaJob) bool {
 	slots := d.machine.slots()
-	return d.everywhere("slots", d.liveJob(j), func(p object.PartitionID) error {
+	return d.forAllPartitions("slots", d.liveJob(j), func(p object.PartitionID) error {
 		c := &command.InstallSlots{}
 		for i, l := range slots {
 			c.Version = max(c.Version, l.Version)
 			if l.Partition == p {
-				c.Slots = append(c.Slots, object.Slot(i))
+				c.Slots = append(c.Slots, object.HashSlot(i))
 			}
 		}
 		_, err := d.execute(p, 0, c)
@@ -184,10 +184,10 @@ func (m *Machine) slots() []object.Location {
 }
 
 // purgeDroppedTables deletes the directory entries of the tables that a job has dropped.
-func (d *driver) cleanUp(j *job) bool {
-	for at := 0; at != allClean; {
+func (d *driver) purgeDroppedTables(j *schemaJob) bool {
+	for at := 0; at != purgeDone; {
 		if !d.retry(fmt.Sprintf("clean up after job %d", j.ID), d.liveJob(j), func() error {
-			result, err := d.propose(d.ctx, &clean{job: j.ID, limit: cleanAtOnce, from: at, tables: cleanTables})
+			result, err := d.propose(d.ctx, &purgeDirectory{job: j.ID, limit: purgeBatchSize, from: at, tables: purgeBatchTables})
 			if err == nil {
 				at = result.(int)
 			}
@@ -200,26 +200,26 @@ func (d *driver) cleanUp(j *job) bool {
 }
 
 // wholeTableSpan returns the key span that covers all objects of a table.
-func whole(t object.TableID) []command.Span {
+func wholeTableSpan(t object.TableID) []command.Span {
 	return []command.Span{{Start: object.NewID(t, nil), End: object.NewID(t+1, nil)}}
 }
 
 // scan reads the objects of a fenced table in one partition, filtered and projected by program. It passes each
 // chunk to rows until that function returns false.
-func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Table, program *command.Program, limit int64, rows func(rows [][]byte) (bool, error)) error {
-	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: whole(t.ID), Program: command.EncodeProgram(program), Limit: limit}
+func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Table, program *command.PushdownExpr, limit int64, rows func(rows [][]byte) (bool, error)) error {
+	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: wholeTableSpan(t.ID), PushdownExpr: command.EncodePushdownExpr(program), Limit: limit}
 	chunk, err := d.partitions.Read(ctx, p, read)
 	for {
 		switch {
 		case err != nil:
 			return err
-		case chunk.Refusal != nil && chunk.Refusal.Reason == command.SchemaNew:
+		case chunk.Rejection != nil && chunk.Rejection.Reason == command.SchemaNew:
 			if _, err = d.execute(p, t.ID, &command.InstallTable{Table: t}); err != nil {
 				return err
 			}
-			return &refused{p, chunk.Refusal}
-		case chunk.Refusal != nil:
-			return &refused{p, chunk.Refusal}
+			return &rejectionError{p, chunk.Rejection}
+		case chunk.Rejection != nil:
+			return &rejectionError{p, chunk.Rejection}
 		case chunk.Err != nil:
 			return chunk.Err
 		}
@@ -238,18 +238,18 @@ func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Tabl
 }
 
 // backfillTable creates directory entries for all objects of a table that stops being static.
-func (d *driver) adoptAll(j *job) bool {
+func (d *driver) backfillTable(j *schemaJob) bool {
 	t := d.machine.table(j.Base.ID)
 	if t == nil {
 		return false
 	}
-	program := &command.Program{}
+	program := &command.PushdownExpr{}
 	types := t.KeyTypes()
 	for i, c := range t.PrimaryKey {
 		program.Project = append(program.Project, expr.NewColumn(c, types[i], t.Columns[c].Name))
 	}
-	return d.everywhere("adopt", d.liveJob(j), func(p object.PartitionID) error {
-		c := &adopt{job: j.ID, partition: p}
+	return d.forAllPartitions("adopt", d.liveJob(j), func(p object.PartitionID) error {
+		c := &backfillDirectory{job: j.ID, partition: p}
 		flush := func() error {
 			if len(c.ids) == 0 {
 				return nil
@@ -264,7 +264,7 @@ func (d *driver) adoptAll(j *job) bool {
 				if err != nil {
 					return false, err
 				}
-				if c.ids = append(c.ids, id); len(c.ids) >= adoptAtOnce {
+				if c.ids = append(c.ids, id); len(c.ids) >= backfillBatchSize {
 					if err := flush(); err != nil {
 						return false, err
 					}
@@ -306,7 +306,7 @@ func asPostgres(err error) *pgerror.Error {
 
 // verify scans for rows that violate the new descriptor. A non-nil failure makes the schema change fail. Evaluating
 // a constraint can take arbitrarily long, so the scan is cancelled when the client stops waiting.
-func (d *driver) verify(j *job) (failure *pgerror.Error, ok bool) {
+func (d *driver) verify(j *schemaJob) (failure *pgerror.Error, ok bool) {
 	t := d.machine.table(j.Base.ID)
 	if t == nil {
 		return nil, false
@@ -315,10 +315,10 @@ func (d *driver) verify(j *job) (failure *pgerror.Error, ok bool) {
 	if err != nil {
 		return asPostgres(err), true
 	}
-	ctx, stop := d.senders.wait(d.ctx, j.Request)
+	ctx, stop := d.requestLiveness.watch(d.ctx, j.Request)
 	defer stop()
 	for _, v := range list {
-		program := &command.Program{Filter: v.Filter}
+		program := &command.PushdownExpr{Filter: v.Filter}
 		for _, p := range d.machine.partitionIDs() {
 			if !d.retry("verify", d.liveJob(j), func() error {
 				failure = nil
@@ -332,8 +332,8 @@ func (d *driver) verify(j *job) (failure *pgerror.Error, ok bool) {
 				if e := pgerror.As(err); e != nil && isDataError(e) {
 					failure, err = e, nil
 				}
-				if errors.Is(context.Cause(ctx), errSenderGone) {
-					failure, err = errSenderGone, nil
+				if errors.Is(context.Cause(ctx), errRequesterGone) {
+					failure, err = errRequesterGone, nil
 				}
 				return err
 			}) {
@@ -363,11 +363,11 @@ func (d *driver) unfence() error {
 	err := d.group.Read(d.ctx, func() error {
 		d.machine.mu.RLock()
 		defer d.machine.mu.RUnlock()
-		found = len(d.machine.st.forsaken()) > 0
+		found = len(d.machine.st.orphanedFences()) > 0
 		return nil
 	})
 	if err == nil && found {
-		_, err = d.propose(d.ctx, &unfence{})
+		_, err = d.propose(d.ctx, &unfenceTables{})
 	}
 	return err
 }

@@ -35,7 +35,7 @@ func TestTablesHaveOwners(t *testing.T) {
 	}
 	old := *entry()
 	next := old
-	next.ACL = privilege.List{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}}
+	next.ACL = privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}}
 	if err := o.cache.ChangeEntries(o.ctx(), catalog.EntryChange{Set: []catalog.Entry{next}}); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestTablesHaveOwners(t *testing.T) {
 	if err := o.cache.ChangeEntries(o.ctx(), catalog.EntryChange{Set: []catalog.Entry{stranger}}); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("an owner that does not exist: %v, want 40001", err)
 	}
-	if err := o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
+	if err := o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
 		t.Fatal(err)
 	}
 	o.changeLeader()
@@ -61,7 +61,7 @@ func TestTablesHaveOwners(t *testing.T) {
 		if e := o.group.machine.Snapshot().Entry(now.OID, catalog.TableClass); e.Owner != ann || len(e.ACL) != 1 {
 			t.Errorf("after TRUNCATE its entry is %+v", e)
 		}
-		if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(now)}}); err != nil {
+		if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(now)}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -100,7 +100,7 @@ func TestNothingGranted(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	e := *o.cache.Catalog().Entry(d.OID, catalog.TableClass)
-	e.ACL = privilege.List{}
+	e.ACL = privilege.ACL{}
 	database := *o.cache.Catalog().Entry(catalog.Database, catalog.DatabaseClass)
 	if err := o.cache.ChangeEntries(o.ctx(), catalog.EntryChange{Set: []catalog.Entry{e, database}}); err != nil {
 		t.Fatal(err)
@@ -123,7 +123,7 @@ func TestDefaultsEnd(t *testing.T) {
 	yard := *o.cache.Catalog().Schema("yard")
 	give := func(to object.RoleID) error {
 		maker := *o.cache.Catalog().RoleByID(ann)
-		maker.SetDefaults(catalog.TableClass, catalog.Scope{Schema: yard.ID}, privilege.List{{Grantee: to, Grantor: ann, Rights: privilege.Select}})
+		maker.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: to, Grantor: ann, Rights: privilege.Select}})
 		return o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}})
 	}
 	drop := func() error {
@@ -135,10 +135,10 @@ func TestDefaultsEnd(t *testing.T) {
 	if err := drop(); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("bob was dropped, who is given what ann makes: %v", err)
 	}
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Schemas: []catalog.SchemaRef{{ID: yard.ID, Version: yard.Version}}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Schemas: []catalog.SchemaRef{{ID: yard.ID, Version: yard.Version}}}); err != nil {
 		t.Fatal(err)
 	}
-	if d := o.cache.Catalog().RoleByID(ann).Defaults; len(d) != 0 {
+	if d := o.cache.Catalog().RoleByID(ann).DefaultPrivileges; len(d) != 0 {
 		t.Errorf("%+v outlive their schema", d)
 	}
 	if err := give(bob); sqlState(err) != pgerror.SerializationFailure {
@@ -159,14 +159,14 @@ func TestDefaultsOfBefore(t *testing.T) {
 	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard", Database: east}}); err != nil {
 		t.Fatal(err)
 	}
-	yard, maker := o.cache.Catalog().In(east).Schema("yard"), *o.cache.Catalog().RoleByID(ann)
-	maker.SetDefaults(catalog.TableClass, catalog.Scope{Schema: yard.ID}, privilege.List{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}})
+	yard, maker := o.cache.Catalog().ForDatabase(east).Schema("yard"), *o.cache.Catalog().RoleByID(ann)
+	maker.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}})
 	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}}); err != nil {
 		t.Fatal(err)
 	}
 	o.group.restart()
 	if r := (&catalog.Snapshot{Roles: o.group.machine.st.roles}).RoleByID(ann); r.DefaultsOf(catalog.TableClass, yard.Scope()) == nil {
-		t.Errorf("they are %+v", r.Defaults)
+		t.Errorf("they are %+v", r.DefaultPrivileges)
 	}
 }
 
@@ -176,7 +176,7 @@ func TestSequencesHaveEntries(t *testing.T) {
 	o := startOracle(t)
 	ann := o.createRole("ann")
 	maker := *o.cache.Catalog().RoleByID(ann)
-	maker.SetDefaults(catalog.SequenceClass, catalog.Scope{}, privilege.List{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Usage}})
+	maker.SetDefaults(catalog.SequenceClass, catalog.PrivilegeScope{}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Usage}})
 	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}}); err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func TestSequencesHaveEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	seq := d.Columns[len(d.Columns)-1].Sequence
-	if err := o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
+	if err := o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
 		t.Fatal(err)
 	}
 	o.changeLeader()
@@ -197,7 +197,7 @@ func TestSequencesHaveEntries(t *testing.T) {
 	if e == nil || e.Owner != ann || len(e.ACL) != 1 || now.Columns[len(now.Columns)-1].Sequence != seq {
 		t.Fatalf("the entry of sequence %d is %+v", seq, e)
 	}
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(now)}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(now)}}); err != nil {
 		t.Fatal(err)
 	}
 	if n := len(o.cache.Catalog().Entries) + len(o.cache.Catalog().Definitions); n != 0 {

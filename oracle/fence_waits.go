@@ -20,22 +20,22 @@ type FenceWait struct {
 
 // fenceWaitGraph is the wait-for graph of the fence waits recently reported to this node. The zero value is ready
 // for use.
-type fenceWaits struct {
+type fenceWaitGraph struct {
 	mu    sync.Mutex // guards the fields below
-	waits map[object.TransactionID]fenceWait
+	waits map[object.TransactionID]fenceWaitEdge
 }
 
-type fenceWait struct {
-	holder object.TransactionID
-	heard  time.Time
+type fenceWaitEdge struct {
+	holder     object.TransactionID
+	reportedAt time.Time
 }
 
 // fenceWaitExpiry is how long a reported wait remains in the graph. Waiters repeat their report more often than
 // this.
-const waitHeard = 2 * holdFor
+const fenceWaitExpiry = 2 * longPollTimeout
 
 // report adds wait to the graph, unless it is empty, and returns all current waits.
-func (w *fenceWaits) note(wait FenceWait) []FenceWait {
+func (w *fenceWaitGraph) report(wait FenceWait) []FenceWait {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.add(wait)
@@ -47,19 +47,19 @@ func (w *fenceWaits) note(wait FenceWait) []FenceWait {
 }
 
 // add records a wait and removes expired ones. The caller must hold mu.
-func (w *fenceWaits) add(wait FenceWait) {
+func (w *fenceWaitGraph) add(wait FenceWait) {
 	now := time.Now()
 	if w.waits == nil {
-		w.waits = make(map[object.TransactionID]fenceWait)
+		w.waits = make(map[object.TransactionID]fenceWaitEdge)
 	}
 	switch {
 	case wait.Holder.IsZero(): // the wait has ended, or the caller only reads the graph
 		delete(w.waits, wait.Waiter)
 	case !wait.Waiter.IsZero():
-		w.waits[wait.Waiter] = fenceWait{wait.Holder, now}
+		w.waits[wait.Waiter] = fenceWaitEdge{wait.Holder, now}
 	}
 	for waiter, x := range w.waits {
-		if now.Sub(x.heard) > waitHeard {
+		if now.Sub(x.reportedAt) > fenceWaitExpiry {
 			delete(w.waits, waiter)
 		}
 	}
@@ -68,7 +68,7 @@ func (w *fenceWaits) add(wait FenceWait) {
 // addUnlessDeadlock records that a claim is waiting for another catalog transaction. If the wait would close a
 // cycle, it returns a deadlock error and removes the wait before unlocking. Otherwise the transactions at both ends
 // of the cycle could be aborted.
-func (w *fenceWaits) block(wait FenceWait) *pgerror.Error {
+func (w *fenceWaitGraph) addUnlessDeadlock(wait FenceWait) *pgerror.Error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.add(wait)
@@ -85,13 +85,13 @@ func (w *fenceWaits) block(wait FenceWait) *pgerror.Error {
 }
 
 // handleFenceWait records a wait between transactions and returns all current waits.
-func (s *Service) handleAwait(ctx context.Context, req []byte) ([]byte, error) {
+func (s *Service) handleFenceWait(ctx context.Context, req []byte) ([]byte, error) {
 	var wait FenceWait
 	if err := format.Unmarshal(req, &wait); err != nil {
 		return nil, errMalformed
 	}
 	var all []FenceWait
-	if err := s.group.Read(ctx, func() error { all = s.fences.note(wait); return nil }); err != nil {
+	if err := s.group.Read(ctx, func() error { all = s.fences.report(wait); return nil }); err != nil {
 		return nil, err
 	}
 	return json.Marshal(all)
@@ -99,12 +99,12 @@ func (s *Service) handleAwait(ctx context.Context, req []byte) ([]byte, error) {
 
 // ReportFenceWait reports that waiter is waiting for tables fenced by holder, and returns all such waits in the
 // cluster. A zero holder ends the wait. With a zero waiter, the call only reads the waits.
-func (c *Cache) Await(ctx context.Context, waiter, holder object.TransactionID) ([]FenceWait, error) {
+func (c *Cache) ReportFenceWait(ctx context.Context, waiter, holder object.TransactionID) ([]FenceWait, error) {
 	req, err := json.Marshal(FenceWait{waiter, holder})
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.client.call(ctx, methodAwait, req)
+	answer, err := c.client.call(ctx, methodFenceWait, req)
 	if err != nil {
 		return nil, err
 	}

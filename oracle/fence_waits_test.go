@@ -14,9 +14,9 @@ func TestDraftsInACircle(t *testing.T) {
 	o := startOracle(t)
 	tables := []*catalog.Table{o.createTable("a", true), o.createTable("b", true)}
 	errs := make(chan error, 2)
-	drafts := []*Draft{o.newDraft(1), o.newDraft(2)}
+	drafts := []*CatalogTxn{o.newDraft(1), o.newDraft(2)}
 	for i, d := range drafts {
-		if err := d.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(tables[i])}}); err != nil {
+		if err := d.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(tables[i])}}); err != nil {
 			t.Fatal(err)
 		}
 		if _, _, err := d.CreateTable(o.ctx(), tableSpec([]string{"x", "y"}[i], true)); err != nil {
@@ -40,13 +40,13 @@ func TestDraftsInACircle(t *testing.T) {
 // However often both ends of a circle say that they wait, one of them is told.
 func TestOneEndOfACircleIsTold(t *testing.T) {
 	for range 2000 {
-		var waits fenceWaits
+		var waits fenceWaitGraph
 		var told atomic.Int32
 		var both sync.WaitGroup
 		for i := range uint64(2) {
 			both.Go(func() {
 				for range 20 {
-					if waits.block(FenceWait{transaction(1 + i), transaction(2 - i)}) != nil {
+					if waits.addUnlessDeadlock(FenceWait{transaction(1 + i), transaction(2 - i)}) != nil {
 						told.Add(1)
 						return
 					}
@@ -61,10 +61,10 @@ func TestOneEndOfACircleIsTold(t *testing.T) {
 
 // Who has given way is in nobody's way.
 func TestWhoGivesWayWaitsNoMore(t *testing.T) {
-	var waits fenceWaits
-	waits.note(FenceWait{transaction(1), transaction(2)})
-	waits.note(FenceWait{Waiter: transaction(1)})
-	if err := waits.block(FenceWait{transaction(2), transaction(1)}); err != nil {
+	var waits fenceWaitGraph
+	waits.report(FenceWait{transaction(1), transaction(2)})
+	waits.report(FenceWait{Waiter: transaction(1)})
+	if err := waits.addUnlessDeadlock(FenceWait{transaction(2), transaction(1)}); err != nil {
 		t.Error(err)
 	}
 }

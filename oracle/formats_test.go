@@ -47,24 +47,24 @@ func TestFormatOfCommands(t *testing.T) {
 		"initialise": kindInitialise, "assign": kindAssign, "begin moves": kindBeginMoves,
 		"begin releases": kindBeginReleases, "finish": kindFinish, "settled": kindSettled, "sequence": kindSequence,
 		"create table": kindCreateTable, "alter table": kindAlterTable, "drop tables": kindDropTables,
-		"truncate": kindTruncate, "advance": kindAdvance, "adopt": kindAdopt, "clean": kindClean,
-		"raise floor": kindRaiseFloor, "begin whole": kindBeginWhole, "change policy": kindChangePolicy,
-		"change partition": kindChangePartition, "assign from": kindAssignFrom, "begin from": kindBeginFrom,
+		"truncate": kindTruncate, "advance": kindAdvance, "adopt": kindBackfillDirectory, "clean": kindPurgeDirectory,
+		"raise floor": kindRaiseFloor, "begin whole": kindBeginAllMoves, "change policy": kindChangePolicy,
+		"change partition": kindChangePartition, "assign from": kindAssignWithOrigin, "begin from": kindBeginMovesWithOrigin,
 		"restart sequence": kindRestartSequence, "change roles": kindChangeRoles, "change entries": kindChangeEntries,
-		"change schema": kindChangeSchema, "claim draft": kindClaimDraft, "prepare draft": kindPrepareDraft,
-		"conclude draft": kindConcludeDraft, "clean from": kindCleanFrom, "change definitions": kindChangeDefinitions,
+		"change schema": kindChangeSchema, "claim draft": kindClaimForCatalogTxn, "prepare draft": kindPrepareCatalogTxn,
+		"conclude draft": kindFinalizeCatalogTxn, "clean from": kindPurgeDirectoryRange, "change definitions": kindChangeDefinitions,
 		"cancel moves": kindCancelMoves, "unfence": kindUnfence,
 	})
 	g.Constants("results of moving an object", formattest.Names{
-		"stays": stays, "gone": gone, "deferred": deferred, "follows": follows, "copying": copying, "switched": switched,
-		"cancelled": cancelled, "locked": locked,
+		"stays": outcomeStayed, "gone": outcomeDeparted, "deferred": outcomeDeferred, "follows": outcomeNextBatch, "copying": outcomeCopying, "switched": outcomeSwitched,
+		"cancelled": outcomeCancelled, "locked": outcomeLocked,
 	})
-	jsonCommand[initialise](g, "initialise")
+	jsonCommand[initialiseCluster](g, "initialise")
 	jsonCommand[createTable](g, "create table")
 	jsonCommand[alterTable](g, "alter table")
 	jsonCommand[dropTables](g, "drop tables")
-	jsonCommand[truncate](g, "truncate")
-	jsonCommand[advance](g, "advance")
+	jsonCommand[truncateTables](g, "truncate")
+	jsonCommand[advanceJob](g, "advance")
 	jsonCommand[changePolicy](g, "change policy")
 	jsonCommand[changePartition](g, "change partition")
 	jsonCommand[restartSequence](g, "restart sequence")
@@ -72,25 +72,29 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[changeSchema](g, "change schema")
 	jsonCommand[changeEntries](g, "change entries")
 	jsonCommand[changeDefinitions](g, "change definitions")
-	jsonCommand[claimDraft](g, "claim")
-	jsonCommand[prepareDraft](g, "prepare")
-	jsonCommand[concludeDraft](g, "conclude")
+	jsonCommand[claimForCatalogTxn](g, "claim")
+	jsonCommand[prepareCatalogTxn](g, "prepare")
+	jsonCommand[finalizeCatalogTxn](g, "conclude")
 
-	binaryCommand[assign](g, "assign")
-	binaryCommand(g, "assign without origins", func(c *assign) { *c = assign{items: []catalog.Assignment{{ID: "id", Partition: 1}}} })
+	binaryCommand[assignLocations](g, "assign")
+	binaryCommand(g, "assign without origins", func(c *assignLocations) {
+		*c = assignLocations{items: []catalog.LocationAssignment{{ID: "id", Partition: 1}}}
+	})
 	binaryCommand(g, "begin moves", func(c *beginMoves) { c.reasons[1] = c.origin.User }) // a repeated text is encoded by number
-	binaryCommand(g, "begin moves without an origin", func(c *beginMoves) { *c = beginMoves{to: c.to, ids: c.ids, at: c.at, whole: true, each: c.each} })
+	binaryCommand(g, "begin moves without an origin", func(c *beginMoves) {
+		*c = beginMoves{to: c.to, ids: c.ids, at: c.at, allOrNothing: true, batchSize: c.batchSize}
+	})
 	binaryCommand(g, "begin single moves", func(c *beginMoves) { *c = beginMoves{to: c.to, ids: c.ids, at: c.at} })
 	binaryCommand[cancelMoves](g, "cancel moves")
 	binaryCommand[beginReleases](g, "begin releases")
-	binaryCommand[finish](g, "finish")
-	binaryCommand[settled](g, "settled")
-	binaryCommand[allocate](g, "allocate")
-	binaryCommand[adopt](g, "adopt")
-	binaryCommand[clean](g, "clean")
-	binaryCommand(g, "clean all tables", func(c *clean) { c.from, c.tables = 0, 0 })
+	binaryCommand[finishBatch](g, "finish")
+	binaryCommand[removeCleanedUpMoves](g, "settled")
+	binaryCommand[allocateSequence](g, "allocate")
+	binaryCommand[backfillDirectory](g, "adopt")
+	binaryCommand[purgeDirectory](g, "clean")
+	binaryCommand(g, "clean all tables", func(c *purgeDirectory) { c.from, c.tables = 0, 0 })
 	binaryCommand[raiseFloor](g, "raise floor")
-	binaryCommand[unfence](g, "unfence")
+	binaryCommand[unfenceTables](g, "unfence")
 }
 
 func TestFormatOfMessages(t *testing.T) {
@@ -98,32 +102,32 @@ func TestFormatOfMessages(t *testing.T) {
 	g.Constants("oracle methods", formattest.Names{
 		"locate": methodLocate, "assign": methodAssign, "release": methodRelease, "move": methodMove,
 		"sequence": methodSequence, "schema": methodSchema, "catalog": methodCatalog, "initialise": methodInitialise,
-		"moves": methodMoves, "history": methodHistory, "conclude": methodConclude, "renew": methodRenew,
-		"await": methodAwait, "places": methodPlaces, "cancel moves": methodCancelMoves, "installed": methodInstalled,
+		"moves": methodMoves, "history": methodHistory, "conclude": methodFinalize, "renew": methodRenew,
+		"await": methodFenceWait, "places": methodPlaces, "cancel moves": methodCancelMoves, "installed": methodInstalled,
 	})
 	g.Constants("frames of the update stream", formattest.Names{
 		"hello": frameHello, "updates": frameUpdates, "catalog": frameCatalog, "heartbeat": frameHeartbeat,
 		"not leader": frameNotLeader,
 	})
 	g.Constants("oracle streams", formattest.Names{"updates": streamUpdates})
-	formattest.JSON[delta](g, "catalog delta")
-	emptied, _ := json.Marshal(delta{Policies: []catalog.Policy{}, Roles: []catalog.Role{}, Settings: []catalog.Setting{}, Schemas: []catalog.Schema{}})
+	formattest.JSON[catalogDelta](g, "catalog delta")
+	emptied, _ := json.Marshal(catalogDelta{Policies: []catalog.PlacementPolicy{}, Roles: []catalog.Role{}, Settings: []catalog.Setting{}, Schemas: []catalog.Schema{}})
 	g.Bytes("catalog delta that empties lists", emptied)
-	formattest.Use(g, func(n int) delta { return delta{Version: uint64(n)} })
+	formattest.Use(g, func(n int) catalogDelta { return catalogDelta{Version: uint64(n)} })
 	formattest.JSON[schemaRequest](g, "schema change request")
 	formattest.JSON[schemaReply](g, "schema change reply")
 	formattest.JSON[FenceWait](g, "wait for a fenced table")
 
 	formattest.Binary(g, "locate request", new(formattest.Fill[locateRequest](g)), func(m *locateRequest) []byte { return m.append(nil) }, decodeLocateRequest)
 	formattest.Binary(g, "locate reply", new(formattest.Fill[locateAnswer](g)), func(m *locateAnswer) []byte { return m.append(nil) }, decodeLocateAnswer)
-	formattest.Binary(g, "assign request", formattest.Fill[[]catalog.Assignment](g), formattest.Appender(appendAssignRequest), decodeAssignRequest)
-	formattest.Binary(g, "assign reply", formattest.Fill[[]assigned](g), formattest.Appender(appendAssigned), decodeAssigned)
+	formattest.Binary(g, "assign request", formattest.Fill[[]catalog.LocationAssignment](g), formattest.Appender(appendAssignRequest), decodeAssignRequest)
+	formattest.Binary(g, "assign reply", formattest.Fill[[]assignResult](g), formattest.Appender(appendAssigned), decodeAssigned)
 	formattest.Binary(g, "move request", new(formattest.Fill[catalog.MoveRequest](g)), formattest.Appender(appendMoveRequest), decodeMoveRequest)
 	formattest.Binary(g, "move reply", formattest.Fill[[]catalog.MoveResult](g), formattest.Appender(appendMoveResults),
 		func(b []byte) ([]catalog.MoveResult, error) { return decodeMoveResults(b), nil })
-	formattest.Binary(g, "sequence reply", formattest.Fill[taken](g), func(t taken) []byte { return t.append(nil) }, decodeTaken)
-	formattest.Binary(g, "location updates", formattest.Fill[[]Update](g), formattest.Appender(appendUpdates), decodeUpdates)
-	formattest.Binary(g, "placement history", formattest.Fill[[]catalog.Placed](g), formattest.Appender(appendPast), decodePast)
+	formattest.Binary(g, "sequence reply", formattest.Fill[sequenceAllocation](g), func(t sequenceAllocation) []byte { return t.append(nil) }, decodeSequenceAllocation)
+	formattest.Binary(g, "location updates", formattest.Fill[[]LocationUpdate](g), formattest.Appender(appendUpdates), decodeUpdates)
+	formattest.Binary(g, "placement history", formattest.Fill[[]catalog.PlacementEvent](g), formattest.Appender(appendPlacements), decodePlacements)
 	g.Bytes("catalog reply: ask again", askAgain)
 
 	// These requests have no encoder of their own, so they are taken from a client.
@@ -135,30 +139,30 @@ func TestFormatOfMessages(t *testing.T) {
 		})
 	}
 	record("catalog", methodCatalog, nil)
-	record("sequence", methodSequence, new(taken).append(nil))
-	record("conclude", methodConclude, []byte{7})
+	record("sequence", methodSequence, new(sequenceAllocation).append(nil))
+	record("conclude", methodFinalize, []byte{7})
 	record("renew", methodRenew, []byte{0})
-	record("history", methodHistory, appendPast(nil, nil))
-	record("places", methodPlaces, appendPast(nil, make([]catalog.Placed, 1)))
+	record("history", methodHistory, appendPlacements(nil, nil))
+	record("places", methodPlaces, appendPlacements(nil, make([]catalog.PlacementEvent, 1)))
 	record("initialise", methodInitialise, []byte{1})
 	client, err := NewClient(ClientConfig{Transport: transport, Replicas: []object.NodeID{"a"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx := t.Context()
-	c := &Cache{client: client, ctx: ctx, drafts: new(drafts)}
+	c := &Cache{client: client, ctx: ctx, catalogTxns: new(catalogTxnRegistry)}
 	c.snapshot.Store(&catalog.Snapshot{Version: 300})
 	c.sequences.holder = 4
-	draft := &Draft{id: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}}
+	draft := &CatalogTxn{id: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}}
 	draft.claimed.Store(true)
-	c.renewDrafts([]*Draft{draft})
-	_, sequenceErr := c.askSequence(ctx, &catalog.Definition{OID: 1, Sequence: &catalog.Sequence{State: 2}}, 3)
-	voided, concludeErr := c.conclude(ctx, &concludeDraft{Draft: draft.id})
+	c.renewCatalogTxns([]*CatalogTxn{draft})
+	_, sequenceErr := c.fetchSequenceBlock(ctx, &catalog.Definition{OID: 1, Sequence: &catalog.Sequence{State: 2}}, 3)
+	voided, concludeErr := c.finalize(ctx, &finalizeCatalogTxn{Txn: draft.id})
 	_, historyErr := c.History(ctx, "object")
 	_, placesErr := c.Places(ctx, []object.ID{"object"})
 	err = errors.Join(sequenceErr, concludeErr, historyErr, placesErr, c.fetchCatalog(ctx, true), client.Initialise(ctx, nil))
-	if err != nil || voided != 7 || !draft.lost.Load() {
-		t.Errorf("the replies decode to voided = %d, lost = %t, %v", voided, draft.lost.Load(), err)
+	if err != nil || voided != 7 || !draft.expired.Load() {
+		t.Errorf("the replies decode to voided = %d, lost = %t, %v", voided, draft.expired.Load(), err)
 	}
 
 	subscriber, leader := net.Pipe()
@@ -175,39 +179,39 @@ func TestFormatOfRecords(t *testing.T) {
 	g := openFormats(t, "oracle-records")
 	g.Constants("key prefixes of the oracle", formattest.Names{
 		"counters": keyCounters, "cluster": keyCluster, "table": keyTable, "sequence": keySequence,
-		"directory": keyDirectory, "busy": keyBusy, "batch": keyBatch, "history": keyHistory, "job": keyJob,
-		"request": keyRequest, "policy": keyPolicy, "role": keyRole, "settings": keySettings, "past": keyPast,
-		"entry": keyEntry, "schema": keySchema, "draft": keyDraft, "definition": keyDefinition, "standing": keyStanding,
+		"directory": keyDirectory, "busy": keyBusy, "batch": keyBatch, "history": keyMoveHistory, "job": keyJob,
+		"request": keyRequest, "policy": keyPolicy, "role": keyRole, "settings": keySettings, "past": keyPlacementHistory,
+		"entry": keyEntry, "schema": keySchema, "draft": keyCatalogTxn, "definition": keyDefinition, "standing": keyFenceState,
 	})
 	g.Constants("job kinds", formattest.Names{
 		"slots": jobSlots, "create": jobCreate, "alter": jobAlter, "drop": jobDrop, "truncate": jobTruncate,
 		"hold": jobHold,
 	})
 	g.Constants("job phases", formattest.Names{
-		"fence": phaseFence, "adopt": phaseAdopt, "verify": phaseVerify, "install": phaseInstall, "clean": phaseClean,
+		"fence": phaseFence, "adopt": phaseBackfill, "verify": phaseVerify, "install": phaseInstall, "clean": phasePurge,
 	})
 	g.Constants("steps of moving a placement group", formattest.Names{
 		"move step": moveStep, "discard step": discardStep, "copy step": copyStep,
 	})
-	formattest.JSON[job](g, "schema change job")
-	formattest.JSON[request](g, "schema change outcome")
-	formattest.JSON[tableStanding](g, "table version and fence")
-	formattest.Use(g, func(n int) delta { return delta{Version: uint64(n)} })
-	formattest.JSON[claims](g, "uncommitted catalog changes")
-	g.Bytes("key of a further part of uncommitted catalog changes", draftKey(0x0102, 3))
+	formattest.JSON[schemaJob](g, "schema change job")
+	formattest.JSON[requestRecord](g, "schema change outcome")
+	formattest.JSON[tableFenceState](g, "table version and fence")
+	formattest.Use(g, func(n int) catalogDelta { return catalogDelta{Version: uint64(n)} })
+	formattest.JSON[catalogTxnRecord](g, "uncommitted catalog changes")
+	g.Bytes("key of a further part of uncommitted catalog changes", catalogTxnKey(0x0102, 3))
 
 	formattest.Binary(g, "counters", formattest.Fill[counters](g), func(c counters) []byte { return c.append(nil) }, decodeCounters)
-	encodeBatch := func(b *batch) []byte { return b.append(nil) }
-	formattest.Binary(g, "batch of moves", new(formattest.Fill[batch](g)), encodeBatch, decodeBatch)
-	formattest.Binary(g, "plain batch of moves", &batch{move: 1, table: 2, from: 3, to: 4}, encodeBatch, decodeBatch)
+	encodeBatch := func(b *moveBatch) []byte { return b.append(nil) }
+	formattest.Binary(g, "batch of moves", new(formattest.Fill[moveBatch](g)), encodeBatch, decodeBatch)
+	formattest.Binary(g, "plain batch of moves", &moveBatch{move: 1, table: 2, from: 3, to: 4}, encodeBatch, decodeBatch)
 
-	var p page
-	p.entries[0] = formattest.Fill[residence](g)
+	var p directoryPage
+	p.entries[0] = formattest.Fill[directoryEntry](g)
 	p.entries[1] = p.entries[0] // shares version, time and origin with the entry before it
 	p.entries[1].newest.From, p.entries[1].newest.To = 0, p.entries[1].Partition
 	p.entries[15].Location = object.Location{Partition: 1, Version: 2}
-	formattest.Binary(g, "directory page", &p, func(p *page) []byte { return p.append(nil) }, func(b []byte) (*page, error) {
-		p := new(page)
+	formattest.Binary(g, "directory page", &p, func(p *directoryPage) []byte { return p.append(nil) }, func(b []byte) (*directoryPage, error) {
+		p := new(directoryPage)
 		return p, p.decode(b)
 	})
 }
@@ -233,41 +237,41 @@ func TestFormatOfTheState(t *testing.T) {
 	finishJobs := func(name string) {
 		for len(group.machine.st.jobs) > 0 {
 			j := group.machine.st.jobs[slices.Min(slices.Collect(maps.Keys(group.machine.st.jobs)))]
-			step(fmt.Sprintf("%s, phase %d", name, j.Phase), &advance{Job: j.ID, From: j.Phase})
+			step(fmt.Sprintf("%s, phase %d", name, j.Phase), &advanceJob{Job: j.ID, From: j.Phase})
 		}
 	}
 
-	step("initialise", &initialise{Partitions: fourPartitions()})
+	step("initialise", &initialiseCluster{Partitions: fourPartitions()})
 	finishJobs("initialise")
 	spec := tableSpec("t", false)
 	spec.Table.Columns[0].Serial = true
-	table := step("create table", &createTable{Request: RequestID{1}, Spec: spec}).(schemaAnswer).request.Table
+	table := step("create table", &createTable{Request: RequestID{1}, Spec: spec}).(schemaChangeResult).request.Table
 	finishJobs("create table")
 	sequence := group.machine.st.definitions[group.machine.st.tables[table].Columns[0].Sequence]
-	step("allocate", &allocate{sequence: sequence.OID, state: sequence.Sequence.State, count: 10, holder: 7})
+	step("allocate", &allocateSequence{sequence: sequence.OID, state: sequence.Sequence.State, count: 10, holder: 7})
 
 	ids := []object.ID{idOf(t, table, 17)}
-	origin := catalog.Origin{User: "user", Policy: "policy", Version: "version", Reason: "reason"}
-	step("assign", &assign{items: []catalog.Assignment{{ID: ids[0], Partition: 1, Origin: origin}}, at: 1000})
-	move := step("begin a move", &beginMoves{to: 2, ids: ids, at: 2000, whole: true, pin: catalog.Pin, origin: origin}).([]intent)[0].move
-	step("finish the move", &finish{move: move, fates: []fate{gone}, at: 3000})
-	step("settle the move", &settled{moves: []object.LocationVersion{move}})
+	origin := catalog.PlacementOrigin{User: "user", Policy: "policy", Version: "version", Reason: "reason"}
+	step("assign", &assignLocations{items: []catalog.LocationAssignment{{ID: ids[0], Partition: 1, Origin: origin}}, at: 1000})
+	move := step("begin a move", &beginMoves{to: 2, ids: ids, at: 2000, allOrNothing: true, pin: catalog.Pin, origin: origin}).([]beginMoveResult)[0].move
+	step("finish the move", &finishBatch{move: move, outcomes: []moveOutcome{outcomeDeparted}, at: 3000})
+	step("settle the move", &removeCleanedUpMoves{moves: []object.LocationVersion{move}})
 	step("raise the floor", &raiseFloor{})
 
-	step("create a policy", &changePolicy{Request: RequestID{2}, Change: catalog.PolicyChange{Policy: catalog.Policy{Name: "p", Program: "p"}}})
+	step("create a policy", &changePolicy{Request: RequestID{2}, Change: catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: "p", Plugin: "p"}}})
 	step("create a schema", &changeSchema{Request: RequestID{3}, Change: catalog.SchemaChange{Schema: catalog.Schema{Name: "s"}}})
 	step("create a role and a setting", &changeRoles{Request: RequestID{4}, Change: catalog.RoleChange{
 		Set:      []catalog.Role{{Name: "r"}},
 		Settings: []catalog.SettingChange{{Setting: catalog.Setting{Name: "work_mem", Value: "1MB"}}},
 	}})
 	d := group.machine.st.tables[table]
-	step("claim a table", &claimDraft{Request: RequestID{5}, Claim: claim{
-		Draft: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}, First: true, Tables: []catalog.TableRef{{ID: d.ID, Version: d.Version, Name: d.Name}}, OIDs: 1, Versions: 1,
+	step("claim a table", &claimForCatalogTxn{Request: RequestID{5}, Claim: claimRequest{
+		Txn: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}, First: true, Tables: []catalog.TableRef{{ID: d.ID, Version: d.Version, Name: d.Name}}, OIDs: 1, Versions: 1,
 	}})
 
 	for _, prefix := range []byte{
-		keyCounters, keyCluster, keyTable, keySequence, keyDirectory, keyBusy, keyBatch, keyHistory, keyJob, keyRequest,
-		keyPolicy, keyRole, keySettings, keyPast, keyEntry, keySchema, keyDraft, keyDefinition, keyStanding,
+		keyCounters, keyCluster, keyTable, keySequence, keyDirectory, keyBusy, keyBatch, keyMoveHistory, keyJob, keyRequest,
+		keyPolicy, keyRole, keySettings, keyPlacementHistory, keyEntry, keySchema, keyCatalogTxn, keyDefinition, keyFenceState,
 	} {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %q", prefix)

@@ -16,7 +16,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(c.append(nil))
 	}
 	g := newGroup(f)
-	g.apply(&initialise{Partitions: fourPartitions()})
+	g.apply(&initialiseCluster{Partitions: fourPartitions()})
 	applied := 0
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)
@@ -39,7 +39,7 @@ func FuzzCalls(f *testing.F) {
 	}
 	f.Add(methodLocate, (&locateRequest{confirm: true, ids: []object.ID{"a", "b"}}).append(nil))
 	f.Add(methodMove, appendMoveRequest(nil, &catalog.MoveRequest{To: 1, IDs: []object.ID{"a"}}))
-	f.Add(methodAssign, appendAssignRequest(nil, []catalog.Assignment{{ID: "a", Partition: 3, Origin: someone("x")}}))
+	f.Add(methodAssign, appendAssignRequest(nil, []catalog.LocationAssignment{{ID: "a", Partition: 3, Origin: someone("x")}}))
 	f.Fuzz(func(t *testing.T, method uint16, req []byte) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 		defer cancel()

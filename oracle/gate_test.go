@@ -33,9 +33,9 @@ func (c *timers) advance(d time.Duration) {
 	}
 }
 
-func newTestGate() (*gate, *timers) {
+func newTestGate() (*departureGate, *timers) {
 	c := &timers{now: time.Unix(1000, 0)}
-	return &gate{
+	return &departureGate{
 		now:   func() time.Time { return c.now },
 		after: func(d time.Duration, f func()) { c.due = append(c.due, timer{c.now.Add(d), f}) },
 	}, c
@@ -51,47 +51,47 @@ func TestGateRests(t *testing.T) {
 		}
 	}
 	enters(true)
-	for range transitMost/(10*time.Millisecond) - 1 {
+	for range maxTransitPeriod/(10*time.Millisecond) - 1 {
 		c.advance(10 * time.Millisecond)
 		enters(true)
 		g.leave()
 	}
 	c.advance(10 * time.Millisecond)
 	enters(false)
-	c.advance(transitRest)
+	c.advance(transitPause)
 	enters(false) // one is on its way still
 	g.leave()
-	c.advance(transitRest - 1)
+	c.advance(transitPause - 1)
 	enters(false)
 	c.advance(1)
 	enters(true)
 	g.leave()
 	// Gaps that are too short for a statement do not count.
-	for range transitMost / transitRest * 2 {
-		c.advance(transitRest / 2)
+	for range maxTransitPeriod / transitPause * 2 {
+		c.advance(transitPause / 2)
 		if g.tryEnter() != nil {
 			break
 		}
 		g.leave()
 	}
 	enters(false)
-	c.advance(transitRest)
+	c.advance(transitPause)
 	enters(true)
 	// Long ones do.
 	g.leave()
 	for range 100 {
-		c.advance(transitRest)
+		c.advance(transitPause)
 		enters(true)
 		g.leave()
 	}
 	// One that does not end stops the others for a while only.
-	c.advance(transitRest)
+	c.advance(transitPause)
 	enters(true)
-	c.advance(transitMost)
+	c.advance(maxTransitPeriod)
 	enters(false)
-	c.advance(drainMost)
+	c.advance(drainTimeout)
 	enters(true)
-	c.advance(drainAgain)
+	c.advance(drainRetryDelay)
 	enters(true)
 	g.leave()
 	g.leave()
@@ -107,7 +107,7 @@ func TestSourceHearsOfArrival(t *testing.T) {
 	heard, tried := make(chan object.LocationVersion, 8), make(chan struct{}, 1000)
 	o.partitions.mu.Lock()
 	o.partitions.after = func(_ object.PartitionID, body command.Body) error {
-		if s, ok := body.(*command.Settle); ok && s.Arrived {
+		if s, ok := body.(*command.CleanUpMove); ok && s.Arrived {
 			heard <- s.Moves[0]
 		}
 		return nil
@@ -115,7 +115,7 @@ func TestSourceHearsOfArrival(t *testing.T) {
 	o.partitions.mu.Unlock()
 	o.group.mu.Lock()
 	o.group.before = func(c logCommand) error {
-		if _, ok := c.(*finish); ok {
+		if _, ok := c.(*finishBatch); ok {
 			tried <- struct{}{}
 			return errInjected
 		}

@@ -41,7 +41,7 @@ func newGroup(t testing.TB) *memoryGroup {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = store.Close() })
-	space, err := store.Space(object.OracleGroup)
+	space, err := store.Space(object.OracleRaftGroup)
 	if err != nil {
 		t.Fatal(err)
 	}

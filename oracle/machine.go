@@ -19,10 +19,10 @@ const maxFinished = 256
 
 // maxOldSnapshots is the number of earlier catalog snapshots that are kept, so that a node that has one of them can
 // receive a delta.
-const maxFormer = 4
+const maxOldSnapshots = 4
 
 // Machine is the oracle's state machine. It keeps the catalog in memory and the directory in its storage space. It
-// implements replication.StateMachine, replication.Committer, replication.Estimator and replication.Joint.
+// implements replication.StateMachine, replication.CommitListener, replication.CostEstimator and replication.SingleEntryParticipant.
 type Machine struct {
 	logger *slog.Logger
 
@@ -32,28 +32,28 @@ type Machine struct {
 	// inDoubt is true while a transaction that changes the catalog is prepared but not finalized. The transaction's
 	// rows may already be visible.
 	inDoubt atomic.Bool
-	feed    *feed
+	feed    *updateFeed
 	changed broadcast // signalled when jobs, batches or the version floor change
 
-	mu       sync.RWMutex // guards the fields below; Apply takes the write lock
-	st       state
-	updates  []Update        // produced by Apply, published by Committed
-	finished []*finishedMove // recently finished batches, oldest first
-	next     *catalog.Snapshot
-	former   []*catalog.Snapshot // the most recent earlier catalogs, oldest first
-	doubtful bool                // the value of inDoubt after the next Committed
-	woken    bool
-	entry    *tx      // context of the log entry being applied; nil between entries
-	before   counters // the counters before the current log entry
-	joint    *assign  // assignment that awaits a single-entry commit decision, or nil
+	mu                sync.RWMutex // guards the fields below; Apply takes the write lock
+	st                state
+	updates           []LocationUpdate // produced by Apply, published by Committed
+	finished          []*finishedMove  // recently finished batches, oldest first
+	next              *catalog.Snapshot
+	oldSnapshots      []*catalog.Snapshot // the most recent earlier catalogs, oldest first
+	nextInDoubt       bool                // the value of inDoubt after the next Committed
+	wakePending       bool
+	applying          *applyContext    // context of the log entry being applied; nil between entries
+	countersBefore    counters         // the counters before the current log entry
+	pendingAssignment *assignLocations // assignment that awaits a single-entry commit decision, or nil
 }
 
 // finishedMove holds the per-object outcomes of a finished move batch.
 type finishedMove struct {
-	move  object.LocationVersion
-	ids   []object.ID
-	fates []fate
-	next  object.LocationVersion // the follow-up batch, if any
+	move     object.LocationVersion
+	ids      []object.ID
+	outcomes []moveOutcome
+	next     object.LocationVersion // the follow-up batch, if any
 }
 
 // NewMachine creates a state machine. A nil logger discards log output.
@@ -61,25 +61,25 @@ func NewMachine(logger *slog.Logger) *Machine {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
-	m := &Machine{logger: logger, feed: newFeed(), st: newState()}
+	m := &Machine{logger: logger, feed: newUpdateFeed(), st: newState()}
 	m.snapshot.Store(m.st.snapshot())
 	return m
 }
 
 // Open reads the catalog into memory.
 func (m *Machine) Open(space *storage.Space) error {
-	st, err := load(space)
+	st, err := loadState(space)
 	if err != nil {
 		return err
 	}
 	m.mu.Lock()
 	m.space.Store(space)
 	m.st = st
-	m.updates, m.finished, m.next, m.former = nil, nil, nil, nil
+	m.updates, m.finished, m.next, m.oldSnapshots = nil, nil, nil, nil
 	m.snapshot.Store(st.snapshot())
 	m.clock.Store(st.Clock)
-	m.doubtful = st.inDoubt()
-	m.inDoubt.Store(m.doubtful)
+	m.nextInDoubt = st.inDoubt()
+	m.inDoubt.Store(m.nextInDoubt)
 	m.mu.Unlock()
 	m.feed.wake()
 	m.changed.wake()
@@ -100,18 +100,18 @@ func (m *Machine) Apply(entry replication.Entry, b *storage.Batch) ([]any, error
 	return results, nil
 }
 
-// BeginEntry starts applying a log entry one command at a time; see replication.Joint.
+// BeginEntry starts applying a log entry one command at a time; see replication.SingleEntryParticipant.
 func (m *Machine) BeginEntry(entry replication.Entry, b *storage.Batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.entry, m.before = &tx{state: &m.st, b: b, index: entry.Index}, m.st.counters
+	m.applying, m.countersBefore = &applyContext{state: &m.st, b: b, index: entry.Index}, m.st.counters
 }
 
 // Execute executes the next command of the current log entry.
 func (m *Machine) Execute(encoded []byte) (any, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.entry
+	t := m.applying
 	c, err := decodeCommand(encoded)
 	if err != nil {
 		return nil, t.malformed(err)
@@ -126,56 +126,58 @@ func (m *Machine) Execute(encoded []byte) (any, error) {
 // keepOutcomes saves the outcomes of the batches that the last command finished. The caller must hold mu, so that
 // no reader sees a finished batch without its outcomes.
 func (m *Machine) keepOutcomes() {
-	m.finished = append(m.finished, m.entry.finished...)
-	m.entry.finished = nil
+	m.finished = append(m.finished, m.applying.finished...)
+	m.applying.finished = nil
 	if n := len(m.finished) - maxFinished; n > 0 {
 		m.finished = slices.Delete(m.finished, 0, n)
 	}
 }
 
-func (t *tx) malformed(err error) error { return fmt.Errorf("oracle: entry %d: %w", t.index, err) }
+func (t *applyContext) malformed(err error) error {
+	return fmt.Errorf("oracle: entry %d: %w", t.index, err)
+}
 
 // FinishEntry completes the log entry that BeginEntry started.
 func (m *Machine) FinishEntry() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.entry
-	m.entry = nil
-	if t.catalog {
+	t := m.applying
+	m.applying = nil
+	if t.catalogChanged {
 		t.Catalog = t.tick()
 		m.next = t.snapshot()
 	}
-	if m.st.counters != m.before {
+	if m.st.counters != m.countersBefore {
 		t.b.Set([]byte{keyCounters}, m.st.counters.append(nil))
 	}
 	m.updates = append(m.updates, t.updates...)
-	m.woken = m.woken || t.changed
-	m.doubtful = t.inDoubt()
+	m.wakePending = m.wakePending || t.changed
+	m.nextInDoubt = t.inDoubt()
 }
 
-func (t *tx) execute(c logCommand) any {
+func (t *applyContext) execute(c logCommand) any {
 	t.voided = 0
 	switch c := c.(type) {
-	case *initialise:
+	case *initialiseCluster:
 		return t.initialise(c)
-	case *assign:
+	case *assignLocations:
 		return t.assign(c)
 	case *beginMoves:
 		return t.beginMoves(c)
 	case *cancelMoves:
 		for _, id := range c.ids {
-			if b := t.busyIn(id); b != nil && b.to == c.to {
+			if b := t.activeBatch(id); b != nil && b.to == c.to {
 				t.cancel(id, b)
 			}
 		}
 		return nil
 	case *beginReleases:
 		return t.beginReleases(c)
-	case *finish:
+	case *finishBatch:
 		t.finish(c)
-	case *settled:
-		t.settled(c)
-	case *allocate:
+	case *removeCleanedUpMoves:
+		t.removeCleanedUpMoves(c)
+	case *allocateSequence:
 		return t.allocate(c)
 	case *createTable:
 		return t.createTable(c)
@@ -183,7 +185,7 @@ func (t *tx) execute(c logCommand) any {
 		return t.alterTable(c)
 	case *dropTables:
 		return t.dropTables(c)
-	case *truncate:
+	case *truncateTables:
 		return t.truncate(c)
 	case *changePolicy:
 		return t.changePolicy(c)
@@ -199,22 +201,22 @@ func (t *tx) execute(c logCommand) any {
 		return t.changeSchema(c)
 	case *changeDefinitions:
 		return t.changeDefinitions(c)
-	case *claimDraft:
+	case *claimForCatalogTxn:
 		return t.claimFor(c)
-	case *prepareDraft:
+	case *prepareCatalogTxn:
 		return t.prepare(c)
-	case *concludeDraft:
-		t.conclude(c)
+	case *finalizeCatalogTxn:
+		t.finalize(c)
 		return t.voided
-	case *advance:
+	case *advanceJob:
 		t.advance(c)
-	case *adopt:
-		t.adopt(c)
-	case *clean:
-		return t.clean(c)
+	case *backfillDirectory:
+		t.backfillDirectory(c)
+	case *purgeDirectory:
+		return t.purgeDirectory(c)
 	case *raiseFloor:
 		return t.raiseFloor()
-	case *unfence:
+	case *unfenceTables:
 		t.unfence()
 	}
 	return nil
@@ -223,15 +225,15 @@ func (t *tx) execute(c logCommand) any {
 // Committed makes the changes from Apply visible to readers and subscribers.
 func (m *Machine) Committed(uint64) {
 	m.mu.Lock()
-	updates, next, woken := m.updates, m.next, m.woken
-	m.updates, m.next, m.woken = nil, nil, false
+	updates, next, woken := m.updates, m.next, m.wakePending
+	m.updates, m.next, m.wakePending = nil, nil, false
 	m.clock.Store(m.st.Clock)
 	if next != nil {
-		if m.former = append(m.former, m.snapshot.Swap(next)); len(m.former) > maxFormer {
-			m.former = slices.Delete(m.former, 0, 1)
+		if m.oldSnapshots = append(m.oldSnapshots, m.snapshot.Swap(next)); len(m.oldSnapshots) > maxOldSnapshots {
+			m.oldSnapshots = slices.Delete(m.oldSnapshots, 0, 1)
 		}
 	}
-	m.inDoubt.Store(m.doubtful)
+	m.inDoubt.Store(m.nextInDoubt)
 	m.mu.Unlock()
 	if len(updates) > 0 || next != nil {
 		m.feed.publish(updates)
@@ -245,10 +247,10 @@ func (m *Machine) Committed(uint64) {
 func (m *Machine) Snapshot() *catalog.Snapshot { return m.snapshot.Load() }
 
 // oldSnapshot returns the catalog with the given earlier version, or nil if it is no longer kept.
-func (m *Machine) formerSnapshot(version uint64) *catalog.Snapshot {
+func (m *Machine) oldSnapshot(version uint64) *catalog.Snapshot {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, snap := range m.former {
+	for _, snap := range m.oldSnapshots {
 		if snap.Version == version && version != 0 {
 			return snap
 		}
@@ -261,9 +263,9 @@ func (s *state) snapshot() *catalog.Snapshot {
 	snap := &catalog.Snapshot{
 		Version:    s.Catalog,
 		Partitions: s.partitions, Slots: s.slots, Policies: s.policies, Roles: s.roles,
-		Settings: s.settings, Schemas: s.schemas, Entries: maps.Clone(s.entries), Groups: s.groups,
+		Settings: s.settings, Schemas: s.schemas, Entries: maps.Clone(s.entries), Groups: s.placementGroups,
 		GroupedEntries: catalog.GroupedEntriesOf(s.tables),
-		Definitions:    maps.Clone(s.definitions), Defined: maps.Clone(s.defined),
+		Definitions:    maps.Clone(s.definitions), DefinitionOIDs: maps.Clone(s.definitionsByName),
 	}
 	snap.SetTables(maps.Clone(s.tables))
 	return snap
@@ -289,7 +291,7 @@ func (m *Machine) locate(ids []object.ID) (locations []object.Location, clock ui
 		if !found {
 			continue
 		}
-		if locations[i], err = placeIn(v, at); err != nil {
+		if locations[i], err = locationInPage(v, at); err != nil {
 			return nil, 0, fmt.Errorf("oracle: directory entry: %w", err)
 		}
 	}

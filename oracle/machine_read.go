@@ -29,7 +29,7 @@ func (m *Machine) slotsInstalled() bool {
 }
 
 // installingJobs returns the jobs that are still sending already published descriptors to the partitions.
-func (m *Machine) installing() (jobs []uint64) {
+func (m *Machine) installingJobs() (jobs []uint64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for id, j := range m.st.jobs {
@@ -40,13 +40,13 @@ func (m *Machine) installing() (jobs []uint64) {
 	return jobs
 }
 
-func (m *Machine) requestOf(id RequestID) (r request, known bool) {
+func (m *Machine) requestOf(id RequestID) (r requestRecord, known bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if found := m.st.requests[id]; found != nil {
 		return *found, true
 	}
-	return request{}, false
+	return requestRecord{}, false
 }
 
 // moves returns the recently finished and the in-flight moves, oldest first.
@@ -74,18 +74,18 @@ func (m *Machine) hasPartition(p object.PartitionID) bool {
 
 // history returns the placement history of an object, oldest first, or nil if the directory has no entry. For an
 // entry without a history it returns only the current location.
-func (m *Machine) history(id object.ID) ([]catalog.Placed, error) {
+func (m *Machine) history(id object.ID) ([]catalog.PlacementEvent, error) {
 	space := m.space.Load()
-	newest, past, err := newestPlace(space, id)
+	newest, past, err := currentPlacement(space, id)
 	if err != nil || newest.To == 0 {
 		return nil, err
 	}
-	var places []catalog.Placed
+	var places []catalog.PlacementEvent
 	if past {
-		if v, found, err := space.Get(nil, append([]byte{keyPast}, id...)); err != nil {
+		if v, found, err := space.Get(nil, append([]byte{keyPlacementHistory}, id...)); err != nil {
 			return nil, err
 		} else if found {
-			if places, err = decodePast(v); err != nil {
+			if places, err = decodePlacements(v); err != nil {
 				return nil, fmt.Errorf("oracle: could not decode placement history: %w", err)
 			}
 		}
@@ -95,22 +95,22 @@ func (m *Machine) history(id object.ID) ([]catalog.Placed, error) {
 
 // currentPlacement returns the latest placement record of an object, which is zero if the directory has no entry.
 // past reports whether earlier placements are stored.
-func newestPlace(space *storage.Space, id object.ID) (newest catalog.Placed, past bool, err error) {
+func currentPlacement(space *storage.Space, id object.ID) (newest catalog.PlacementEvent, past bool, err error) {
 	if space == nil {
-		return catalog.Placed{}, false, nil
+		return catalog.PlacementEvent{}, false, nil
 	}
 	key, at := pageOf(nil, id)
 	v, found, err := space.Get(nil, key)
 	if err != nil || !found {
-		return catalog.Placed{}, false, err
+		return catalog.PlacementEvent{}, false, err
 	}
-	var p page
+	var p directoryPage
 	if err := p.decode(v); err != nil {
-		return catalog.Placed{}, false, fmt.Errorf("oracle: directory entry: %w", err)
+		return catalog.PlacementEvent{}, false, fmt.Errorf("oracle: directory entry: %w", err)
 	}
 	r := &p.entries[at]
-	if !r.known { // an entry without a placement record has no earlier ones either
-		return catalog.Placed{To: r.Partition}, false, nil
+	if !r.hasPlacement { // an entry without a placement record has no earlier ones either
+		return catalog.PlacementEvent{To: r.Partition}, false, nil
 	}
-	return r.newest, r.past, nil
+	return r.newest, r.hasHistory, nil
 }

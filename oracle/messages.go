@@ -25,9 +25,9 @@ const (
 	methodInitialise
 	methodMoves
 	methodHistory
-	methodConclude
+	methodFinalize
 	methodRenew
-	methodAwait
+	methodFenceWait
 	methodPlaces
 	methodCancelMoves
 	methodInstalled
@@ -79,15 +79,15 @@ func decodeLocateAnswer(b []byte) (*locateAnswer, error) {
 	return m, d.end()
 }
 
-func appendAssigned(dst []byte, answers []assigned) []byte {
+func appendAssigned(dst []byte, answers []assignResult) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(answers)))
 	for _, a := range answers {
 		var flags byte
 		if a.busy {
 			flags |= assignedBusy
 		}
-		if a.barred {
-			flags |= assignedBarred
+		if a.disallowed {
+			flags |= assignedDisallowed
 		}
 		dst = append(appendLocation(dst, a.location), flags)
 	}
@@ -97,22 +97,22 @@ func appendAssigned(dst []byte, answers []assigned) []byte {
 // Flags in the encoding of an assignResult. They are part of the wire format, so add new ones only at the end.
 const (
 	assignedBusy byte = 1 << iota
-	assignedBarred
+	assignedDisallowed
 )
 
-func decodeAssigned(b []byte) ([]assigned, error) {
+func decodeAssigned(b []byte) ([]assignResult, error) {
 	d := decoder{b: b}
-	answers := make([]assigned, d.count())
+	answers := make([]assignResult, d.count())
 	for i := range answers {
-		answers[i] = assigned{location: d.location()}
+		answers[i] = assignResult{location: d.location()}
 		flags := d.byte()
-		answers[i].busy, answers[i].barred = flags&assignedBusy != 0, flags&assignedBarred != 0
+		answers[i].busy, answers[i].disallowed = flags&assignedBusy != 0, flags&assignedDisallowed != 0
 	}
 	return answers, d.end()
 }
 
 // appendAssignRequest encodes assignments, followed by their origins if any assignment has one.
-func appendAssignRequest(dst []byte, items []catalog.Assignment) []byte {
+func appendAssignRequest(dst []byte, items []catalog.LocationAssignment) []byte {
 	dst = appendAssignments(dst, items)
 	if !slices.ContainsFunc(items, hasOrigin) {
 		return dst
@@ -120,7 +120,7 @@ func appendAssignRequest(dst []byte, items []catalog.Assignment) []byte {
 	return appendOrigins(dst, items)
 }
 
-func decodeAssignRequest(b []byte) ([]catalog.Assignment, error) {
+func decodeAssignRequest(b []byte) ([]catalog.LocationAssignment, error) {
 	d := decoder{b: b}
 	items := d.assignments()
 	if len(d.b) > 0 {
@@ -130,16 +130,16 @@ func decodeAssignRequest(b []byte) ([]catalog.Assignment, error) {
 }
 
 // append encodes the reply to a request for sequence values.
-func (t *taken) append(dst []byte) []byte {
+func (t *sequenceAllocation) append(dst []byte) []byte {
 	dst = binary.AppendVarint(appendBool(dst, t.stale), t.first)
 	dst = binary.AppendVarint(binary.AppendVarint(dst, t.n), t.step)
 	dst = appendBool(binary.AppendVarint(dst, t.Last), t.Called)
 	return binary.AppendUvarint(binary.AppendUvarint(dst, t.epoch), t.holder)
 }
 
-func decodeTaken(b []byte) (taken, error) {
+func decodeSequenceAllocation(b []byte) (sequenceAllocation, error) {
 	d := decoder{b: b}
-	t := taken{stale: d.bool(), first: d.varint(), n: d.varint(), step: d.varint()}
+	t := sequenceAllocation{stale: d.bool(), first: d.varint(), n: d.varint(), step: d.varint()}
 	t.Last, t.Called = d.varint(), d.bool()
 	t.epoch, t.holder = d.uvarint(), d.uvarint()
 	return t, d.end()
@@ -149,10 +149,10 @@ func decodeTaken(b []byte) (taken, error) {
 // their default values.
 func appendMoveRequest(dst []byte, m *catalog.MoveRequest) []byte {
 	dst = appendIDs(binary.AppendUvarint(dst, uint64(m.To)), m.IDs)
-	if m.Pin == catalog.KeepPins && m.Origin == (catalog.Origin{}) && m.Reasons == nil && m.Bytes == nil {
+	if m.Pin == catalog.KeepPins && m.Origin == (catalog.PlacementOrigin{}) && m.Reasons == nil && m.Bytes == nil {
 		return dst
 	}
-	dst = appendWish(dst, m.Pin, &m.Origin, m.Reasons)
+	dst = appendMoveOptions(dst, m.Pin, &m.Origin, m.Reasons)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Bytes)))
 	for _, n := range m.Bytes {
 		dst = binary.AppendUvarint(dst, uint64(max(n, 0)))
@@ -166,7 +166,7 @@ func decodeMoveRequest(b []byte) (*catalog.MoveRequest, error) {
 	if len(d.b) == 0 {
 		return m, d.end()
 	}
-	m.Pin, m.Origin, m.Reasons = d.wish(len(m.IDs))
+	m.Pin, m.Origin, m.Reasons = d.moveOptions(len(m.IDs))
 	count := d.count()
 	if count != 0 && count != len(m.IDs) {
 		return nil, errMalformed
@@ -195,20 +195,20 @@ func decodeMoveResults(b []byte) []catalog.MoveResult {
 
 // schemaRequest requests a schema change. Exactly one of its pointer fields is set.
 type schemaRequest struct {
-	Request     RequestID                 `json:"request"`
-	Create      *catalog.TableSpec        `json:"create,omitempty"`
-	Alter       *catalog.Change           `json:"alter,omitempty"`
-	Drop        *catalog.Drop             `json:"drop,omitempty"`
-	Truncate    *catalog.Truncate         `json:"truncate,omitempty"`
-	Policy      *catalog.PolicyChange     `json:"policy,omitempty"`
-	Partition   *catalog.PartitionChange  `json:"partition,omitempty"`
-	Sequence    *catalog.SequenceRestart  `json:"sequence,omitempty"`
-	Roles       *catalog.RoleChange       `json:"roles,omitempty"`
-	Entries     *catalog.EntryChange      `json:"entries,omitempty"`
-	Schema      *catalog.SchemaChange     `json:"schema,omitempty"`
-	Definitions *catalog.DefinitionChange `json:"definitions,omitempty"`
-	Claim       *claim                    `json:"claim,omitempty"`
-	Prepare     *preparation              `json:"prepare,omitempty"`
+	Request     RequestID                      `json:"request"`
+	Create      *catalog.TableSpec             `json:"create,omitempty"`
+	Alter       *catalog.TableChange           `json:"alter,omitempty"`
+	Drop        *catalog.DropRequest           `json:"drop,omitempty"`
+	Truncate    *catalog.TruncateRequest       `json:"truncate,omitempty"`
+	Policy      *catalog.PlacementPolicyChange `json:"policy,omitempty"`
+	Partition   *catalog.PartitionChange       `json:"partition,omitempty"`
+	Sequence    *catalog.SequenceRestart       `json:"sequence,omitempty"`
+	Roles       *catalog.RoleChange            `json:"roles,omitempty"`
+	Entries     *catalog.EntryChange           `json:"entries,omitempty"`
+	Schema      *catalog.SchemaChange          `json:"schema,omitempty"`
+	Definitions *catalog.DefinitionChange      `json:"definitions,omitempty"`
+	Claim       *claimRequest                  `json:"claim,omitempty"`
+	Prepare     *preparedChanges               `json:"prepare,omitempty"`
 }
 
 // command validates the request and returns its log command.
@@ -226,7 +226,7 @@ func (m *schemaRequest) unchecked() logCommand {
 	case m.Drop != nil:
 		return &dropTables{Request: m.Request, Drop: *m.Drop}
 	case m.Truncate != nil:
-		return &truncate{Request: m.Request, Truncate: *m.Truncate}
+		return &truncateTables{Request: m.Request, Truncate: *m.Truncate}
 	case m.Policy != nil:
 		return &changePolicy{Request: m.Request, Change: *m.Policy}
 	case m.Partition != nil:
@@ -242,9 +242,9 @@ func (m *schemaRequest) unchecked() logCommand {
 	case m.Definitions != nil:
 		return &changeDefinitions{Request: m.Request, Change: *m.Definitions}
 	case m.Claim != nil:
-		return &claimDraft{Request: m.Request, Claim: *m.Claim}
+		return &claimForCatalogTxn{Request: m.Request, Claim: *m.Claim}
 	case m.Prepare != nil:
-		return &prepareDraft{Request: m.Request, Preparation: *m.Prepare}
+		return &prepareCatalogTxn{Request: m.Request, Preparation: *m.Prepare}
 	}
 	return nil
 }
@@ -273,9 +273,9 @@ func checkCommand(c logCommand) error {
 		return checkSchema(&c.Change)
 	case *changeDefinitions:
 		return checkDefinitions(&c.Change)
-	case *claimDraft:
+	case *claimForCatalogTxn:
 		return checkClaim(&c.Claim)
-	case *prepareDraft:
+	case *prepareCatalogTxn:
 		return checkPreparation(&c.Preparation)
 	}
 	return nil
@@ -283,7 +283,7 @@ func checkCommand(c logCommand) error {
 
 // checkSize rejects a request whose encoded size is too large for one log entry. Requests for a single table, role
 // or catalog entry are exempt, because they have their own limits.
-func (m *schemaRequest) publishable(bytes int) error {
+func (m *schemaRequest) checkSize(bytes int) error {
 	switch {
 	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,
 		m.Roles != nil && len(m.Roles.Set)+len(m.Roles.Drop) == 1:
@@ -317,7 +317,7 @@ func checkTable(t *catalog.Table) error {
 		return pgerror.New(pgerror.InternalError, "invalid placement group with %d of %d primary key columns", g.Columns, len(t.PrimaryKey))
 	}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.InGroup && !t.FixesGroup(x) {
+		if x := &t.Indexes[i]; x.InGroup && !t.HasGroupColumns(x) {
 			return pgerror.New(pgerror.InternalError, "key of an index stored in placement groups does not determine the group")
 		}
 	}
@@ -326,18 +326,18 @@ func checkTable(t *catalog.Table) error {
 
 // schemaReply is the reply to a schemaRequest. If Pending is set, the client must send the same request again.
 type schemaReply struct {
-	Pending bool           `json:"pending,omitempty"`
-	Created bool           `json:"created,omitempty"`
-	Table   object.TableID `json:"table"`
-	Numbers *numbers       `json:"numbers,omitempty"`
-	Stale   bool           `json:"stale,omitempty"`
-	Voided  uint64         `json:"voided,omitempty"` // see applyContext.voided
-	Err     *pgerror.Error `json:"err,omitempty"`
+	Pending  bool           `json:"pending,omitempty"`
+	Created  bool           `json:"created,omitempty"`
+	Table    object.TableID `json:"table"`
+	Reserved *idCounters    `json:"numbers,omitempty"`
+	Stale    bool           `json:"stale,omitempty"`
+	Voided   uint64         `json:"voided,omitempty"` // see applyContext.voided
+	Err      *pgerror.Error `json:"err,omitempty"`
 }
 
 // catalogDelta is the difference between two catalog versions, or the full catalog for a node that has no known
 // version.
-type delta struct {
+type catalogDelta struct {
 	Version uint64           `json:"version"`
 	Base    uint64           `json:"base,omitempty"` // the catalog version that the delta applies to
 	Full    bool             `json:"full,omitempty"` // the delta replaces the whole catalog
@@ -345,21 +345,21 @@ type delta struct {
 	Removed []object.TableID `json:"removed,omitempty"`
 	Slots   []byte           `json:"slots,omitempty"` // partitions and slots, encoded by appendCluster
 	// Policies is the complete list of placement policies, or nil if the list is unchanged.
-	Policies []catalog.Policy  `json:"policies,omitzero"`
-	Roles    []catalog.Role    `json:"roles,omitzero"`    // complete list; nil if unchanged
-	Settings []catalog.Setting `json:"settings,omitzero"` // complete list; nil if unchanged
-	Schemas  []catalog.Schema  `json:"schemas,omitzero"`  // complete list; nil if unchanged
+	Policies []catalog.PlacementPolicy `json:"policies,omitzero"`
+	Roles    []catalog.Role            `json:"roles,omitzero"`    // complete list; nil if unchanged
+	Settings []catalog.Setting         `json:"settings,omitzero"` // complete list; nil if unchanged
+	Schemas  []catalog.Schema          `json:"schemas,omitzero"`  // complete list; nil if unchanged
 	// Entries lists the new and changed catalog entries, and RemovedEntries the deleted ones.
-	Entries  []*catalog.Entry `json:"entries,omitempty"`
-	Disowned []object.OID     `json:"disowned,omitempty"`
+	Entries        []*catalog.Entry `json:"entries,omitempty"`
+	RemovedEntries []object.OID     `json:"disowned,omitempty"`
 	// Definitions lists the new and changed definitions, and RemovedDefinitions the deleted ones.
-	Definitions []*catalog.Definition `json:"definitions,omitempty"`
-	Undefined   []object.OID          `json:"undefined,omitempty"`
+	Definitions        []*catalog.Definition `json:"definitions,omitempty"`
+	RemovedDefinitions []object.OID          `json:"undefined,omitempty"`
 }
 
 // diffCatalogs returns the delta that turns old into next. If old is nil, it returns a full delta.
-func difference(old, next *catalog.Snapshot) *delta {
-	d := &delta{Version: next.Version, Full: old == nil}
+func diffCatalogs(old, next *catalog.Snapshot) *catalogDelta {
+	d := &catalogDelta{Version: next.Version, Full: old == nil}
 	if old != nil {
 		d.Base = old.Version
 	}
@@ -379,7 +379,7 @@ func difference(old, next *catalog.Snapshot) *delta {
 		d.Slots = appendCluster(nil, next.Partitions, next.Slots)
 	}
 	if old == nil || !slices.EqualFunc(old.Policies, next.Policies, samePolicy) {
-		d.Policies = append([]catalog.Policy{}, next.Policies...)
+		d.Policies = append([]catalog.PlacementPolicy{}, next.Policies...)
 	}
 	if old == nil || !slices.EqualFunc(old.Roles, next.Roles, sameRole) {
 		d.Roles = append([]catalog.Role{}, next.Roles...)
@@ -395,7 +395,7 @@ func difference(old, next *catalog.Snapshot) *delta {
 	if old != nil {
 		for id := range old.Entries {
 			if next.Entries[id] == nil {
-				d.Disowned = append(d.Disowned, id)
+				d.RemovedEntries = append(d.RemovedEntries, id)
 			}
 		}
 	}
@@ -407,7 +407,7 @@ func difference(old, next *catalog.Snapshot) *delta {
 	if old != nil {
 		for id := range old.Definitions {
 			if next.Definitions[id] == nil {
-				d.Undefined = append(d.Undefined, id)
+				d.RemovedDefinitions = append(d.RemovedDefinitions, id)
 			}
 		}
 	}
@@ -419,16 +419,16 @@ func difference(old, next *catalog.Snapshot) *delta {
 
 // samePolicy reports whether two placement policies are identical. Comparing versions suffices because versions are
 // never reused.
-func samePolicy(a, b catalog.Policy) bool { return a.Name == b.Name && a.Version == b.Version }
+func samePolicy(a, b catalog.PlacementPolicy) bool { return a.Name == b.Name && a.Version == b.Version }
 
 func sameRole(a, b catalog.Role) bool { return a.ID == b.ID && a.Version == b.Version }
 
 // apply returns the catalog that results from applying the delta to old.
-func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
+func (d *catalogDelta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	next := &catalog.Snapshot{
 		Version: d.Version, Partitions: old.Partitions, Slots: old.Slots, Policies: old.Policies, Roles: old.Roles, Schemas: old.Schemas, Settings: old.Settings,
 		Entries:     make(map[object.OID]*catalog.Entry),
-		Definitions: make(map[object.OID]*catalog.Definition), Defined: make(map[catalog.Name]object.OID),
+		Definitions: make(map[object.OID]*catalog.Definition), DefinitionOIDs: make(map[catalog.QualifiedName]object.OID),
 	}
 	tables := make(map[object.TableID]*catalog.Table)
 	if !d.Full {
@@ -436,20 +436,20 @@ func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 		maps.Copy(next.Entries, old.Entries)
 		maps.Copy(next.Definitions, old.Definitions)
 	}
-	for _, id := range d.Disowned {
+	for _, id := range d.RemovedEntries {
 		delete(next.Entries, id)
 	}
 	for _, e := range d.Entries {
 		next.Entries[e.OID] = e
 	}
-	for _, id := range d.Undefined {
+	for _, id := range d.RemovedDefinitions {
 		delete(next.Definitions, id)
 	}
 	for _, x := range d.Definitions {
 		next.Definitions[x.OID] = x
 	}
 	for id, x := range next.Definitions {
-		next.Defined[x.FullName()] = id
+		next.DefinitionOIDs[x.FullName()] = id
 	}
 	for _, id := range d.Removed {
 		delete(tables, id)
@@ -484,8 +484,8 @@ func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 }
 
 // decodeDelta decodes and validates a JSON-encoded catalogDelta.
-func decodeDelta(b []byte) (*delta, error) {
-	d := new(delta)
+func decodeDelta(b []byte) (*catalogDelta, error) {
+	d := new(catalogDelta)
 	if err := format.Unmarshal(b, d); err != nil {
 		return nil, errMalformed
 	}

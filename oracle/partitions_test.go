@@ -48,11 +48,11 @@ type memoryPartition struct {
 	id       object.PartitionID
 	objects  map[object.ID]memoryObject
 	markers  map[object.ID]memoryMarker
-	outgoing map[object.LocationVersion]*command.Departed // nil: settled
+	outgoing map[object.LocationVersion]*command.DepartResult // nil: settled
 	arrivals map[arrival]bool
 	tables   map[object.TableID]*catalog.Table
 	dropped  map[object.TableID]bool
-	slots    map[object.Slot]bool
+	slots    map[object.HashSlot]bool
 	floor    object.LocationVersion
 	most     int
 }
@@ -63,9 +63,9 @@ func newPartitions(n int) *memoryPartitions {
 		p := object.PartitionID(i + 1)
 		m.all[p] = &memoryPartition{
 			id: p, objects: make(map[object.ID]memoryObject), markers: make(map[object.ID]memoryMarker),
-			outgoing: make(map[object.LocationVersion]*command.Departed), arrivals: make(map[arrival]bool),
+			outgoing: make(map[object.LocationVersion]*command.DepartResult), arrivals: make(map[arrival]bool),
 			tables: make(map[object.TableID]*catalog.Table), dropped: make(map[object.TableID]bool),
-			slots: make(map[object.Slot]bool),
+			slots: make(map[object.HashSlot]bool),
 		}
 	}
 	return m
@@ -92,7 +92,7 @@ func (m *memoryPartitions) Execute(ctx context.Context, p object.PartitionID, bo
 	return outcome, nil
 }
 
-func (m *memoryPartitions) Transfer(context.Context, object.PartitionID, *command.Depart) (*command.Departed, error) {
+func (m *memoryPartitions) MoveInOneEntry(context.Context, object.PartitionID, *command.Depart) (*command.DepartResult, error) {
 	return nil, nil
 }
 
@@ -102,7 +102,7 @@ func (p *memoryPartition) execute(body command.Body) any {
 		return p.depart(b)
 	case *command.Arrive:
 		return p.arrive(b)
-	case *command.Settle:
+	case *command.CleanUpMove:
 		for _, move := range b.Moves {
 			if _, known := p.outgoing[move]; known && !b.Arrived {
 				p.outgoing[move] = nil
@@ -110,7 +110,7 @@ func (p *memoryPartition) execute(body command.Body) any {
 		}
 	case *command.InstallTable:
 		if p.dropped[b.Table.ID] {
-			return &command.Result{Refusal: &command.Refusal{Reason: command.SchemaOld}}
+			return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaOld}}
 		}
 		if old := p.tables[b.Table.ID]; old == nil || old.Version < b.Table.Version {
 			p.tables[b.Table.ID] = b.Table
@@ -124,7 +124,7 @@ func (p *memoryPartition) execute(body command.Body) any {
 		for _, s := range b.Slots {
 			p.slots[s] = true
 		}
-	case *command.RaiseFloor:
+	case *command.RaiseVersionFloor:
 		p.raise(b.Floor)
 	case *command.Write: // of a decision
 		return p.create(b)
@@ -137,7 +137,7 @@ func (p *memoryPartition) execute(body command.Body) any {
 func (p *memoryPartition) create(w *command.Write) *command.Result {
 	id := w.Targets[0].ID
 	if t := p.tables[w.Table]; t == nil || !p.home(id) {
-		return &command.Result{Refusal: &command.Refusal{Reason: command.SchemaOld}}
+		return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaOld}}
 	}
 	if _, exists := p.objects[id]; exists {
 		return &command.Result{Err: pgerror.New(pgerror.UniqueViolation, "duplicate key")}
@@ -151,7 +151,7 @@ func (p *memoryPartition) raise(floor object.LocationVersion) {
 		return
 	}
 	p.floor = floor
-	maps.DeleteFunc(p.outgoing, func(m object.LocationVersion, _ *command.Departed) bool { return m < floor })
+	maps.DeleteFunc(p.outgoing, func(m object.LocationVersion, _ *command.DepartResult) bool { return m < floor })
 	maps.DeleteFunc(p.arrivals, func(a arrival, _ bool) bool { return a.move < floor })
 	maps.DeleteFunc(p.markers, func(id object.ID, m memoryMarker) bool { return m.version < floor && !p.home(id) })
 }
@@ -161,17 +161,17 @@ func (p *memoryPartition) home(id object.ID) bool {
 	return t != nil && t.Placement.Static && p.slots[t.Slot(id)]
 }
 
-func (p *memoryPartition) depart(b *command.Depart) *command.Departed {
+func (p *memoryPartition) depart(b *command.Depart) *command.DepartResult {
 	if b.Move < p.floor {
-		return &command.Departed{Refusal: &command.Refusal{Reason: command.Superseded}}
+		return &command.DepartResult{Rejection: &command.Rejection{Reason: command.Superseded}}
 	}
 	if first, known := p.outgoing[b.Move]; known {
 		if first == nil {
-			return &command.Departed{Refusal: &command.Refusal{Reason: command.Superseded}}
+			return &command.DepartResult{Rejection: &command.Rejection{Reason: command.Superseded}}
 		}
 		return first
 	}
-	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
+	answer := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.Objects))}
 	room := p.most
 	for i, id := range b.Objects {
 		o, present := p.objects[id]
@@ -192,7 +192,7 @@ func (p *memoryPartition) depart(b *command.Depart) *command.Departed {
 			room--
 			delete(p.objects, id)
 			p.markers[id] = memoryMarker{version: b.Move, to: b.To}
-			answer.Objects[i] = command.Departure{Gone: true, Row: []byte(o.row)}
+			answer.Objects[i] = command.DepartedObject{Gone: true, Row: []byte(o.row)}
 		}
 	}
 	p.outgoing[b.Move] = answer
@@ -201,11 +201,11 @@ func (p *memoryPartition) depart(b *command.Depart) *command.Departed {
 
 func (p *memoryPartition) arrive(b *command.Arrive) *command.Result {
 	if b.Move < p.floor {
-		return &command.Result{Refusal: &command.Refusal{Reason: command.Superseded}}
+		return &command.Result{Rejection: &command.Rejection{Reason: command.Superseded}}
 	}
 	for _, a := range b.Objects {
 		if p.tables[a.ID.Table()] == nil && !p.dropped[a.ID.Table()] {
-			return &command.Result{Refusal: &command.Refusal{Reason: command.SchemaNew}}
+			return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaNew}}
 		}
 	}
 	for _, a := range b.Objects {
@@ -311,27 +311,27 @@ func (m *memoryPartitions) inTransit(id object.ID) bool {
 
 // Read answers the reads of drivers: by targets without a program, and over whole
 // tables. Rows hold the key and, behind a bar, the text.
-func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	part := m.all[p]
 	if t := part.tables[r.Table]; t == nil || t.Version < r.Schema {
-		return &command.Chunk{Refusal: &command.Refusal{Reason: command.SchemaNew}}, nil
+		return &command.ReadChunk{Rejection: &command.Rejection{Reason: command.SchemaNew}}, nil
 	} else if t.Version > r.Schema {
-		return &command.Chunk{Refusal: &command.Refusal{Reason: command.SchemaOld}}, nil
+		return &command.ReadChunk{Rejection: &command.Rejection{Reason: command.SchemaOld}}, nil
 	}
-	program, err := command.DecodeProgram(r.Program)
+	program, err := command.DecodePushdownExpr(r.PushdownExpr)
 	if err != nil {
 		return nil, err
 	}
-	chunk := &command.Chunk{}
+	chunk := &command.ReadChunk{}
 	for i, t := range r.Targets {
 		ok, _, elsewhere := part.owns(t)
 		if !ok {
-			if chunk.Refusal == nil {
-				chunk.Refusal = &command.Refusal{Reason: command.Elsewhere}
+			if chunk.Rejection == nil {
+				chunk.Rejection = &command.Rejection{Reason: command.WrongPartition}
 			}
-			chunk.Refusal.Objects = append(chunk.Refusal.Objects, command.Redirect{ID: t.ID, Location: elsewhere})
+			chunk.Rejection.Objects = append(chunk.Rejection.Objects, command.Redirect{ID: t.ID, Location: elsewhere})
 		} else if _, holds := part.objects[t.ID]; !holds {
 			chunk.Absent = append(chunk.Absent, i)
 		}
@@ -351,7 +351,7 @@ func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *comm
 				continue
 			}
 			if strings.HasPrefix(row, "divide") && program.Filter != nil {
-				return &command.Chunk{Err: pgerror.New(pgerror.DivisionByZero, "division by zero")}, nil
+				return &command.ReadChunk{Err: pgerror.New(pgerror.DivisionByZero, "division by zero")}, nil
 			}
 			if program.Filter != nil && row != "" {
 				continue // the model's filters look for NULL: an empty row
@@ -366,7 +366,7 @@ func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *comm
 	return chunk, nil
 }
 
-func (m *memoryPartitions) Next(context.Context, object.PartitionID, command.Cursor) (*command.Chunk, error) {
+func (m *memoryPartitions) Next(context.Context, object.PartitionID, command.Cursor) (*command.ReadChunk, error) {
 	return nil, pgerror.New(pgerror.SerializationFailure, "the model has no cursors")
 }
 

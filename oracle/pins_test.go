@@ -21,7 +21,7 @@ func (o *oracleUnderTest) ask(request catalog.MoveRequest) []catalog.MoveResult 
 	return results
 }
 
-func (o *oracleUnderTest) history(id object.ID) []catalog.Placed {
+func (o *oracleUnderTest) history(id object.ID) []catalog.PlacementEvent {
 	o.t.Helper()
 	places, err := o.cache.History(o.ctx(), id)
 	if err != nil {
@@ -36,7 +36,7 @@ func (o *oracleUnderTest) history(id object.ID) []catalog.Placed {
 	return places
 }
 
-func (o *oracleUnderTest) wantHistory(id object.ID, want ...catalog.Placed) {
+func (o *oracleUnderTest) wantHistory(id object.ID, want ...catalog.PlacementEvent) {
 	o.t.Helper()
 	if got := o.history(id); !slices.Equal(got, want) {
 		o.t.Errorf("history of %x:\n got %+v\nwant %+v", id, got, want)
@@ -48,8 +48,8 @@ func all(results []catalog.MoveResult, r catalog.MoveResult) bool {
 }
 
 var (
-	byAnn = catalog.Origin{User: "ann"}
-	byGeo = catalog.Origin{Policy: "geo", Version: "1.0", Reason: "it is asked again"}
+	byAnn = catalog.PlacementOrigin{User: "ann"}
+	byGeo = catalog.PlacementOrigin{Policy: "geo", Version: "1.0", Reason: "it is asked again"}
 )
 
 // What a user has moved by hand stays: no policy moves it, until the pin is taken off.
@@ -106,7 +106,7 @@ func TestPinAtHome(t *testing.T) {
 	if got := o.ask(catalog.MoveRequest{To: home, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn}); !all(got, catalog.AlreadyThere) {
 		t.Fatalf("pinned at home: %v", got)
 	}
-	o.wantHistory(id, catalog.Placed{From: home, To: home, Origin: byAnn, Pinned: true})
+	o.wantHistory(id, catalog.PlacementEvent{From: home, To: home, PlacementOrigin: byAnn, Pinned: true})
 	eventually(t, "the node knows of the entry", func() bool {
 		known, ok := o.cache.Lookup(id)
 		return ok && known.Partition == home && known.Version != 0
@@ -134,15 +134,15 @@ func (o *oracleUnderTest) quiet() {
 	o.t.Helper()
 	eventually(o.t, "the leader has nothing to do", func() bool {
 		w := o.group.machine.work()
-		return len(w.batches)+len(w.settling)+len(w.jobs) == 0
+		return len(w.batches)+len(w.cleanups)+len(w.jobs) == 0
 	})
 }
 
 // noRemains checks that the directory and the histories are empty.
 func (o *oracleUnderTest) noRemains(t *testing.T) {
 	t.Helper()
-	for _, kind := range []byte{keyDirectory, keyPast} {
-		if err := scan(o.group.space, kind, func(key, _ []byte) error {
+	for _, kind := range []byte{keyDirectory, keyPlacementHistory} {
+		if err := scanPrefix(o.group.space, kind, func(key, _ []byte) error {
 			return fmt.Errorf("key %c%x is left", kind, key)
 		}); err != nil {
 			t.Error(err)
@@ -167,7 +167,7 @@ func TestPinEndsWithTheObject(t *testing.T) {
 					o.ask(catalog.MoveRequest{To: to, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 				}
 				o.cache.Release([]object.ID{id})
-				time.Sleep(3 * releaseAfter)
+				time.Sleep(3 * releaseBatchDelay)
 				o.quiet()
 				if got := o.history(id); len(got) < 6 {
 					t.Fatalf("what lives was released: %+v", got)
@@ -177,7 +177,7 @@ func TestPinEndsWithTheObject(t *testing.T) {
 				o.partitions.mu.Unlock()
 				o.cache.Release([]object.ID{id})
 				eventually(t, "it is released", func() bool { return len(o.history(id)) == 0 })
-				if entries, _, err := o.group.machine.entries("", 10); err != nil || slices.ContainsFunc(entries, func(e entry) bool { return e.id == id }) {
+				if entries, _, err := o.group.machine.scanDirectory("", 10); err != nil || slices.ContainsFunc(entries, func(e directoryItem) bool { return e.id == id }) {
 					t.Errorf("entries %v, %v", entries, err)
 				}
 				if static && !o.partitions.owns(o.home(id), command.Target{ID: id}) {
@@ -208,13 +208,13 @@ func TestSweepKeepsPins(t *testing.T) {
 	lives, not := w.ids[0], w.ids[1]
 	w.put(lives, w.home(lives))
 	for _, id := range []object.ID{lives, not} {
-		c := &beginMoves{to: w.home(id).Partition, ids: []object.ID{id}, whole: true, pin: catalog.Pin, origin: byAnn}
-		if got := w.group.apply(c)[0].([]intent)[0]; got.result != catalog.AlreadyThere || !got.made {
+		c := &beginMoves{to: w.home(id).Partition, ids: []object.ID{id}, allOrNothing: true, pin: catalog.Pin, origin: byAnn}
+		if got := w.group.apply(c)[0].([]beginMoveResult)[0]; got.result != catalog.AlreadyThere || !got.entryCreated {
 			t.Fatalf("pinned: %+v", got)
 		}
 		w.pinned[id], w.placed[id] = true, byAnn
 	}
-	s := &sweeper{driver: w.driver}
+	s := &directorySweeper{driver: w.driver}
 	s.sweep()
 	s.sweep()
 	batches := w.group.machine.work().batches
@@ -241,8 +241,8 @@ func TestRacePinAndMoveOfAPolicy(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
 	w.put(id, w.assign(id, 1).location)
-	begin := func(to object.PartitionID, pin catalog.PinMode, origin catalog.Origin) intent {
-		return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}, whole: true, pin: pin, origin: origin, at: 1})[0].([]intent)[0]
+	begin := func(to object.PartitionID, pin catalog.PinMode, origin catalog.PlacementOrigin) beginMoveResult {
+		return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}, allOrNothing: true, pin: pin, origin: origin, at: 1})[0].([]beginMoveResult)[0]
 	}
 	moves := begin(2, catalog.KeepPins, byGeo)
 	if got := begin(2, catalog.Pin, byAnn); !got.busy || got.move != moves.move {
@@ -295,7 +295,7 @@ func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
 			if got := o.partitions.copies(id); !slices.Equal(got, []object.PartitionID{3}) {
 				o.t.Errorf("object %d lives in %v", i, got)
 			}
-			o.wantHistory(id, catalog.Placed{From: from[i], To: 3, Origin: catalog.Origin{User: "ann", Reason: reasons[i]}, Pinned: true})
+			o.wantHistory(id, catalog.PlacementEvent{From: from[i], To: 3, PlacementOrigin: catalog.PlacementOrigin{User: "ann", Reason: reasons[i]}, Pinned: true})
 		}
 		if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !all(got, catalog.Pinned) {
 			o.t.Errorf("a policy moves them: %v", got)
@@ -309,7 +309,7 @@ func TestPinsFollow(t *testing.T) {
 	w.parts.most = 1
 	ids := w.directory(1, 1, 1)
 	reasons := []string{"one", "two", "three"}
-	w.group.apply(&beginMoves{to: 2, ids: ids, whole: true, pin: catalog.Pin, origin: byAnn, reasons: reasons})
+	w.group.apply(&beginMoves{to: 2, ids: ids, allOrNothing: true, pin: catalog.Pin, origin: byAnn, reasons: reasons})
 	rounds := 0
 	for ; len(w.group.machine.work().batches) > 0; rounds++ {
 		w.group.restart()
@@ -325,8 +325,8 @@ func TestPinsFollow(t *testing.T) {
 	}
 	for i, id := range ids {
 		places, err := w.group.machine.history(id)
-		want := catalog.Origin{User: "ann", Reason: reasons[i]}
-		if err != nil || len(places) == 0 || places[len(places)-1].Origin != want || !places[len(places)-1].Pinned {
+		want := catalog.PlacementOrigin{User: "ann", Reason: reasons[i]}
+		if err != nil || len(places) == 0 || places[len(places)-1].PlacementOrigin != want || !places[len(places)-1].Pinned {
 			t.Errorf("object %d: %+v, %v", i, places, err)
 		}
 	}

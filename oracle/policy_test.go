@@ -16,15 +16,15 @@ import (
 )
 
 // geoPolicy describes a policy that is a program.
-func geoPolicy() catalog.Policy {
-	return catalog.Policy{Name: "geo", Program: "geo-policy", SHA256: "ab", Options: map[string]string{"map": "de=1"}}
+func geoPolicy() catalog.PlacementPolicy {
+	return catalog.PlacementPolicy{Name: "geo", Plugin: "geo-policy", SHA256: "ab", Options: map[string]string{"map": "de=1"}}
 }
 
 // placedBy describes a table that a program places.
 func placedBy(name, policy string) catalog.TableSpec {
 	spec := tableSpec(name, false)
-	spec.Table.Placement = catalog.Placement{Policy: policy, Program: true, Options: map[string]string{"geo.map": "x"}}
-	spec.Table.Rules = catalog.Rules{Require: map[string]string{"region": "eu"}, Fallback: "hash", Budget: catalog.Budget{Moves: 7, Cooldown: 60}}
+	spec.Table.Placement = catalog.Placement{Policy: policy, IsPlugin: true, Options: map[string]string{"geo.map": "x"}}
+	spec.Table.Rules = catalog.PlacementRules{Require: map[string]string{"region": "eu"}, Fallback: "hash", Budget: catalog.MoveBudget{Moves: 7, Cooldown: 60}}
 	return spec
 }
 
@@ -38,8 +38,8 @@ func policyNames(snap *catalog.Snapshot) []string {
 
 func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 	o := startOracle(t)
-	change := func(c catalog.PolicyChange) error { return o.cache.ChangePolicy(o.ctx(), c) }
-	if err := change(catalog.PolicyChange{Policy: geoPolicy()}); err != nil {
+	change := func(c catalog.PlacementPolicyChange) error { return o.cache.ChangePolicy(o.ctx(), c) }
+	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
 		t.Fatal(err)
 	}
 	made := o.cache.Catalog().Policies[0]
@@ -47,36 +47,36 @@ func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 	if want.Version, want.OID = made.Version, made.OID; made.Version == 0 || made.OID < firstOID || !reflect.DeepEqual(made, want) {
 		t.Fatalf("the catalog says %+v", made)
 	}
-	if err := change(catalog.PolicyChange{Policy: geoPolicy()}); sqlState(err) != pgerror.DuplicateObject {
+	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); sqlState(err) != pgerror.DuplicateObject {
 		t.Errorf("a second one of the name: %v, want 42710", err)
 	}
 	other := geoPolicy()
 	other.Name = "abc"
-	if err := change(catalog.PolicyChange{Policy: other}); err != nil {
+	if err := change(catalog.PlacementPolicyChange{Policy: other}); err != nil {
 		t.Fatal(err)
 	}
 	if got := policyNames(o.cache.Catalog()); !slices.Equal(got, []string{"abc", "geo"}) {
 		t.Errorf("policies %v, want them by name", got)
 	}
 	next := geoPolicy()
-	next.Program = "geo-policy-v2"
-	if err := change(catalog.PolicyChange{Base: made.Version, Policy: next}); err != nil {
+	next.Plugin = "geo-policy-v2"
+	if err := change(catalog.PlacementPolicyChange{Base: made.Version, Policy: next}); err != nil {
 		t.Fatal(err)
 	}
 	replaced := o.cache.Catalog().Policies[1]
-	if replaced.Program != "geo-policy-v2" || replaced.Version <= made.Version {
+	if replaced.Plugin != "geo-policy-v2" || replaced.Version <= made.Version {
 		t.Errorf("replaced by %+v", replaced)
 	}
 	for _, drop := range []bool{false, true} {
-		if err := change(catalog.PolicyChange{Base: made.Version, Policy: next, Drop: drop}); sqlState(err) != pgerror.SerializationFailure {
+		if err := change(catalog.PlacementPolicyChange{Base: made.Version, Policy: next, Drop: drop}); sqlState(err) != pgerror.SerializationFailure {
 			t.Errorf("a change of an old version (drop %v): %v, want 40001", drop, err)
 		}
 	}
-	if err := change(catalog.PolicyChange{Policy: catalog.Policy{Name: "no"}, Drop: true}); sqlState(err) != pgerror.UndefinedObject {
+	if err := change(catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: "no"}, Drop: true}); sqlState(err) != pgerror.UndefinedObject {
 		t.Errorf("dropping what there is not: %v, want 42704", err)
 	}
 	o.changeLeader()
-	if err := change(catalog.PolicyChange{Base: replaced.Version, Policy: next, Drop: true}); err != nil {
+	if err := change(catalog.PlacementPolicyChange{Base: replaced.Version, Policy: next, Drop: true}); err != nil {
 		t.Fatal(err)
 	}
 	if got := policyNames(o.cache.Catalog()); !slices.Equal(got, []string{"abc"}) {
@@ -91,7 +91,7 @@ func TestPolicyAndItsTables(t *testing.T) {
 	if _, _, err := o.cache.CreateTable(o.ctx(), placedBy("t", "geo")); sqlState(err) != pgerror.UndefinedObject {
 		t.Fatalf("a table of a policy that there is not: %v, want 42704", err)
 	}
-	if err := o.cache.ChangePolicy(o.ctx(), catalog.PolicyChange{Policy: geoPolicy()}); err != nil {
+	if err := o.cache.ChangePolicy(o.ctx(), catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
 		t.Fatal(err)
 	}
 	d, _, err := o.cache.CreateTable(o.ctx(), placedBy("t", "geo"))
@@ -101,23 +101,23 @@ func TestPolicyAndItsTables(t *testing.T) {
 	if want := placedBy("t", "geo").Table; !reflect.DeepEqual(d.Rules, want.Rules) || !reflect.DeepEqual(d.Placement, want.Placement) {
 		t.Errorf("rules %+v, placement %+v", d.Rules, d.Placement)
 	}
-	drop := catalog.PolicyChange{Base: o.cache.Catalog().Policies[0].Version, Policy: geoPolicy(), Drop: true}
+	drop := catalog.PlacementPolicyChange{Base: o.cache.Catalog().Policies[0].Version, Policy: geoPolicy(), Drop: true}
 	if err := o.cache.ChangePolicy(o.ctx(), drop); sqlState(err) != pgerror.DependentObjectsStillExist || !strings.Contains(pgerror.As(err).Detail, "t") {
 		t.Errorf("dropping a policy in use: %v, want 2BP01", err)
 	}
 	next := *d
-	next.Rules = catalog.Rules{Require: map[string]string{"disk": "ssd"}}
-	if d, err = o.cache.AlterTable(o.ctx(), catalog.Change{Base: refOf(d), Table: &next}); err != nil || !reflect.DeepEqual(d.Rules, next.Rules) {
+	next.Rules = catalog.PlacementRules{Require: map[string]string{"disk": "ssd"}}
+	if d, err = o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(d), Table: &next}); err != nil || !reflect.DeepEqual(d.Rules, next.Rules) {
 		t.Fatalf("altered rules: %+v, %v", d, err)
 	}
 	o.everyPartitionHas(d)
 	next = *d
-	next.Placement = catalog.Placement{Policy: "other", Program: true}
-	if _, err := o.cache.AlterTable(o.ctx(), catalog.Change{Base: refOf(d), Table: &next}); sqlState(err) != pgerror.UndefinedObject {
+	next.Placement = catalog.Placement{Policy: "other", IsPlugin: true}
+	if _, err := o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(d), Table: &next}); sqlState(err) != pgerror.UndefinedObject {
 		t.Errorf("altered to a policy that there is not: %v, want 42704", err)
 	}
 	next.Placement = catalog.Placement{Policy: "list"}
-	if _, err := o.cache.AlterTable(o.ctx(), catalog.Change{Base: refOf(d), Table: &next}); err != nil {
+	if _, err := o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(d), Table: &next}); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.cache.ChangePolicy(o.ctx(), drop); err != nil {
@@ -128,24 +128,24 @@ func TestPolicyAndItsTables(t *testing.T) {
 // While a change may be taken back, the policy that the table had waits for it.
 func TestDropOfAPolicyWaitsForChanges(t *testing.T) {
 	w := newWorld(t)
-	w.group.apply(&changePolicy{Request: RequestID{50}, Change: catalog.PolicyChange{Policy: geoPolicy()}})
+	w.group.apply(&changePolicy{Request: RequestID{50}, Change: catalog.PlacementPolicyChange{Policy: geoPolicy()}})
 	w.group.apply(&createTable{Request: RequestID{51}, Spec: placedBy("p", "geo")})
 	snap := w.group.machine.Snapshot()
 	d := snap.Relation("public", "p")
 	next := *d
 	next.Placement = catalog.Placement{Policy: "list"}
-	w.group.apply(&alterTable{Request: RequestID{52}, Change: catalog.Change{Base: refOf(d), Table: &next, NotNull: []int{1}}})
-	drop := &changePolicy{Request: RequestID{53}, Change: catalog.PolicyChange{Base: snap.Policies[0].Version, Policy: geoPolicy(), Drop: true}}
-	if got := w.group.apply(drop)[0].(schemaAnswer); !got.busy {
+	w.group.apply(&alterTable{Request: RequestID{52}, Change: catalog.TableChange{Base: refOf(d), Table: &next, NotNull: []int{1}}})
+	drop := &changePolicy{Request: RequestID{53}, Change: catalog.PlacementPolicyChange{Base: snap.Policies[0].Version, Policy: geoPolicy(), Drop: true}}
+	if got := w.group.apply(drop)[0].(schemaChangeResult); !got.busy {
 		t.Errorf("before the change has ended: %+v, want busy", got)
 	}
 	job := w.alterJob()
-	w.group.apply(&advance{Job: job.ID, From: job.Phase, Err: pgerror.New(pgerror.NotNullViolation, "no")})
-	if got := w.group.apply(drop)[0].(schemaAnswer); got.busy || got.request.Err == nil || got.request.Err.Code != pgerror.DependentObjectsStillExist {
+	w.group.apply(&advanceJob{Job: job.ID, From: job.Phase, Err: pgerror.New(pgerror.NotNullViolation, "no")})
+	if got := w.group.apply(drop)[0].(schemaChangeResult); got.busy || got.request.Err == nil || got.request.Err.Code != pgerror.DependentObjectsStillExist {
 		t.Errorf("after it was taken back: %+v, want 2BP01", got)
 	}
 	w.group.restart()
-	if got := w.group.apply(drop)[0].(schemaAnswer); got.request.Err == nil || got.request.Err.Code != pgerror.DependentObjectsStillExist {
+	if got := w.group.apply(drop)[0].(schemaChangeResult); got.request.Err == nil || got.request.Err.Code != pgerror.DependentObjectsStillExist {
 		t.Errorf("the same request again: %+v, want its first answer", got)
 	}
 }
@@ -156,7 +156,7 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 	o := startOracle(t)
 	ends := make(map[string]int)
 	for round := range 30 {
-		if err := o.cache.ChangePolicy(o.ctx(), catalog.PolicyChange{Policy: geoPolicy()}); err != nil {
+		if err := o.cache.ChangePolicy(o.ctx(), catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
 			t.Fatal(err)
 		}
 		policies := o.cache.Catalog().Policies
@@ -170,16 +170,16 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 		wg.Go(func() { _, _, made = o.cache.CreateTable(ctx, placedBy(fmt.Sprint("t", round), "geo")) })
 		wg.Go(func() {
 			next := *base
-			next.Placement = catalog.Placement{Policy: "geo", Program: true}
-			_, altered = o.cache.AlterTable(ctx, catalog.Change{Base: refOf(base), Table: &next})
+			next.Placement = catalog.Placement{Policy: "geo", IsPlugin: true}
+			_, altered = o.cache.AlterTable(ctx, catalog.TableChange{Base: refOf(base), Table: &next})
 		})
 		wg.Go(func() {
-			dropped = o.cache.ChangePolicy(ctx, catalog.PolicyChange{Base: policies[0].Version, Policy: geoPolicy(), Drop: true})
+			dropped = o.cache.ChangePolicy(ctx, catalog.PlacementPolicyChange{Base: policies[0].Version, Policy: geoPolicy(), Drop: true})
 		})
 		wg.Wait()
 		ends[fmt.Sprint(sqlState(made), sqlState(altered), sqlState(dropped))]++
 		snap := o.cache.Catalog()
-		drop := catalog.Drop{}
+		drop := catalog.DropRequest{}
 		for _, d := range snap.Tables {
 			if usesPolicy(d, "geo") && len(snap.Policies) == 0 {
 				t.Fatalf("table %s has a policy that was dropped: %v, %v, %v", d.Name, made, altered, dropped)
@@ -193,7 +193,7 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range o.cache.Catalog().Policies {
-			if err := o.cache.ChangePolicy(o.ctx(), catalog.PolicyChange{Base: p.Version, Policy: geoPolicy(), Drop: true}); err != nil {
+			if err := o.cache.ChangePolicy(o.ctx(), catalog.PlacementPolicyChange{Base: p.Version, Policy: geoPolicy(), Drop: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -202,14 +202,14 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 }
 
 // alterJob returns the change of a table that is under way.
-func (w *world) alterJob() job {
+func (w *world) alterJob() schemaJob {
 	for _, j := range w.group.machine.work().jobs {
 		if j.Kind == jobAlter {
 			return j
 		}
 	}
 	w.t.Fatal("no table is being changed")
-	return job{}
+	return schemaJob{}
 }
 
 func TestLimitsOfPartitions(t *testing.T) {
@@ -249,18 +249,18 @@ func TestLimitsOfPartitions(t *testing.T) {
 // What a node is told of changes makes the snapshot that the oracle has.
 func TestDeltasOfPoliciesAndLimits(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&initialise{Partitions: fourPartitions()})
+	g.apply(&initialiseCluster{Partitions: fourPartitions()})
 	first := g.machine.Snapshot()
-	g.apply(&changePolicy{Request: RequestID{1}, Change: catalog.PolicyChange{Policy: geoPolicy()}})
+	g.apply(&changePolicy{Request: RequestID{1}, Change: catalog.PlacementPolicyChange{Policy: geoPolicy()}})
 	second := g.machine.Snapshot()
 	g.apply(&changePartition{Request: RequestID{2}, Change: catalog.PartitionChange{Partition: 2, Limits: catalog.PartitionLimits{Closed: true}}})
 	third := g.machine.Snapshot()
-	g.apply(&changePolicy{Request: RequestID{3}, Change: catalog.PolicyChange{Base: second.Policies[0].Version, Policy: geoPolicy(), Drop: true}})
+	g.apply(&changePolicy{Request: RequestID{3}, Change: catalog.PlacementPolicyChange{Base: second.Policies[0].Version, Policy: geoPolicy(), Drop: true}})
 	last := g.machine.Snapshot()
 	all := []*catalog.Snapshot{first, second, third, last}
 	for i, next := range all[1:] {
 		for n, old := range append([]*catalog.Snapshot{nil}, all[:i+1]...) {
-			text, err := json.Marshal(difference(old, next))
+			text, err := json.Marshal(diffCatalogs(old, next))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,7 +13,7 @@ import (
 // newWorld makes a world whose steps the test takes itself; see world.
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, group: newGroup(t), parts: newPartitions(4), exists: make(map[object.ID]bool), counts: make(map[string]int), pinned: make(map[object.ID]bool),
-		placed: make(map[object.ID]catalog.Origin), wants: make(map[object.ID]wish)}
+		placed: make(map[object.ID]catalog.PlacementOrigin), wants: make(map[object.ID]wish)}
 	w.rng = newRand(1)
 	w.prepare()
 	t.Cleanup(func() {
@@ -30,12 +30,12 @@ func newWorld(t *testing.T) *world {
 func (w *world) directoryID() object.ID { return w.ids[4] }
 func (w *world) staticID() object.ID    { return w.ids[0] }
 
-func (w *world) assign(id object.ID, p object.PartitionID) assigned {
-	return w.group.apply(&assign{items: []catalog.Assignment{{ID: id, Partition: p}}})[0].([]assigned)[0]
+func (w *world) assign(id object.ID, p object.PartitionID) assignResult {
+	return w.group.apply(&assignLocations{items: []catalog.LocationAssignment{{ID: id, Partition: p}}})[0].([]assignResult)[0]
 }
 
-func (w *world) move(id object.ID, to object.PartitionID) intent {
-	return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}})[0].([]intent)[0]
+func (w *world) move(id object.ID, to object.PartitionID) beginMoveResult {
+	return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}})[0].([]beginMoveResult)[0]
 }
 
 // task returns what a driver does for a batch.
@@ -100,8 +100,8 @@ func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 				if steps == 4 {
 					w.settle()
 				}
-				for _, n := range []*locations{stale, newLocations(1 << 20)} {
-					w.nodes = []*locations{n}
+				for _, n := range []*locationCache{stale, newLocations(1 << 20)} {
+					w.nodes = []*locationCache{n}
 					w.command("read", id)
 					w.command("create", id)
 				}
@@ -230,13 +230,13 @@ func TestFloorAndCreate(t *testing.T) {
 	w.locate(n, id)
 	w.group.apply(&raiseFloor{}, &raiseFloor{})
 	floor := w.group.machine.floor()
-	if _, err := w.parts.Execute(t.Context(), 2, &command.RaiseFloor{Floor: floor}); err != nil {
+	if _, err := w.parts.Execute(t.Context(), 2, &command.RaiseVersionFloor{Floor: floor}); err != nil {
 		t.Fatal(err)
 	}
 	if ok, _, _ := w.parts.all[2].owns(command.Target{ID: id, Version: at.Version}); ok {
 		t.Fatal("a create from below the floor is not refused")
 	}
-	w.nodes = []*locations{n}
+	w.nodes = []*locationCache{n}
 	w.command("create", id)
 	if w.check(); !w.exists[id] {
 		t.Error("the object could not be created")

@@ -46,31 +46,31 @@ type world struct {
 	group   *memoryGroup
 	parts   *memoryPartitions
 	driver  *driver
-	nodes   []*locations
+	nodes   []*locationCache
 	ids     []object.ID
 	exists  map[object.ID]bool // what is true
 	tasks   []*task            // of drivers, the present one's and those of before
 	history []string
 	stuck   int // commands that found no way
 	counts  map[string]int
-	pinned  map[object.ID]bool           // what is true
-	placed  map[object.ID]catalog.Origin // by whom, last; what is true
-	wants   map[object.ID]wish           // of moves under way
-	closed  object.PartitionID           // the partition that is closed; 0: none
-	changes byte                         // of partitions' limits, for their requests
+	pinned  map[object.ID]bool                    // what is true
+	placed  map[object.ID]catalog.PlacementOrigin // by whom, last; what is true
+	wants   map[object.ID]wish                    // of moves under way
+	closed  object.PartitionID                    // the partition that is closed; 0: none
+	changes byte                                  // of partitions' limits, for their requests
 }
 
 // wish is what a request of moves wants of an object.
 type wish struct {
 	pinned bool
-	origin catalog.Origin
+	origin catalog.PlacementOrigin
 }
 
 // task is a batch as a driver works on it.
 type task struct {
-	b        batch
+	b        moveBatch
 	stage    int
-	departed *command.Departed
+	departed *command.DepartResult
 }
 
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
@@ -79,7 +79,7 @@ func runWorld(t *testing.T, seed uint64, steps int, total map[string]int) {
 	w := &world{
 		t: t, rng: newRand(seed), group: newGroup(t), parts: newPartitions(4),
 		exists: make(map[object.ID]bool), counts: make(map[string]int), pinned: make(map[object.ID]bool),
-		placed: make(map[object.ID]catalog.Origin), wants: make(map[object.ID]wish),
+		placed: make(map[object.ID]catalog.PlacementOrigin), wants: make(map[object.ID]wish),
 	}
 	defer func() {
 		if t.Failed() {
@@ -108,7 +108,7 @@ func runWorld(t *testing.T, seed uint64, steps int, total map[string]int) {
 }
 
 func (w *world) prepare() {
-	w.group.apply(&initialise{Partitions: fourPartitions()})
+	w.group.apply(&initialiseCluster{Partitions: fourPartitions()})
 	for i, static := range []bool{true, false} {
 		spec := tableSpec(fmt.Sprintf("t%d", i), static)
 		w.group.apply(&createTable{Request: RequestID{byte(i + 1)}, Spec: spec})
@@ -122,7 +122,7 @@ func (w *world) prepare() {
 		}
 	}
 	for s, l := range snap.Slots {
-		w.parts.all[l.Partition].slots[object.Slot(s)] = true
+		w.parts.all[l.Partition].slots[object.HashSlot(s)] = true
 	}
 	w.newDriver()
 	for range 2 {
@@ -143,9 +143,9 @@ func (w *world) note(format string, args ...any) {
 	w.history = append(w.history, fmt.Sprintf(format, args...))
 }
 
-func (w *world) id() object.ID     { return w.ids[w.rng.IntN(len(w.ids))] }
-func (w *world) some() []object.ID { return []object.ID{w.id(), w.id()} }
-func (w *world) node() *locations  { return w.nodes[w.rng.IntN(len(w.nodes))] }
+func (w *world) id() object.ID        { return w.ids[w.rng.IntN(len(w.ids))] }
+func (w *world) some() []object.ID    { return []object.ID{w.id(), w.id()} }
+func (w *world) node() *locationCache { return w.nodes[w.rng.IntN(len(w.nodes))] }
 func (w *world) target() object.PartitionID {
 	return object.PartitionID(1 + w.rng.IntN(4))
 }
@@ -184,11 +184,11 @@ func (w *world) step() {
 // The policy moves nothing that is pinned.
 func (w *world) beginMoves() {
 	c := &beginMoves{to: w.target(), ids: w.some(), at: int64(1 + len(w.history))}
-	if c.whole = w.rng.IntN(3) > 0; c.whole {
-		c.ids, c.each = append(c.ids, w.some()...), w.rng.IntN(3)
+	if c.allOrNothing = w.rng.IntN(3) > 0; c.allOrNothing {
+		c.ids, c.batchSize = append(c.ids, w.some()...), w.rng.IntN(3)
 		c.pin, c.origin = catalog.PinMode(w.rng.IntN(3)), byAnn
 		if c.pin == catalog.KeepPins {
-			c.origin, c.unpaid = byGeo, w.rng.IntN(2)
+			c.origin, c.overBudget = byGeo, w.rng.IntN(2)
 		}
 		if w.rng.IntN(2) == 0 {
 			for i := range c.ids {
@@ -196,7 +196,7 @@ func (w *world) beginMoves() {
 			}
 		}
 	}
-	answers := w.group.apply(c)[0].([]intent)
+	answers := w.group.apply(c)[0].([]beginMoveResult)
 	w.note("begin moves %x to %d, pins %d: %+v", c.ids, c.to, c.pin, answers)
 	for i, id := range c.ids {
 		a := answers[i]
@@ -212,7 +212,7 @@ func (w *world) beginMoves() {
 			w.t.Errorf("object %x is pinned, and a policy moves it", id)
 		case a.begun && c.to == w.closed:
 			w.t.Errorf("object %x moves to partition %d, which is closed", id, c.to)
-		case a.begun && i >= len(c.ids)-c.unpaid:
+		case a.begun && i >= len(c.ids)-c.overBudget:
 			w.t.Errorf("object %x moves, and is not paid for", id)
 		case a.result == catalog.Pinned && !w.pinned[id]:
 			w.t.Errorf("object %x is not pinned", id)
@@ -270,10 +270,10 @@ func (w *world) advance(k *task) bool {
 			err = w.driver.arrive(&k.b, k.departed)
 			break
 		}
-		for home, ids := range w.driver.machine.homes(&k.b, k.departed) {
+		for home, ids := range w.driver.machine.departedByHome(&k.b, k.departed) {
 			arrive := &command.Arrive{Move: k.b.move}
 			for _, id := range ids {
-				arrive.Objects = append(arrive.Objects, command.Arrival{ID: id})
+				arrive.Objects = append(arrive.Objects, command.ArrivingObject{ID: id})
 			}
 			if _, e := w.driver.execute(home, k.b.table, arrive); e != nil {
 				err = e
@@ -285,7 +285,7 @@ func (w *world) advance(k *task) bool {
 		for i, id := range k.b.ids {
 			switch gone := live && k.departed.Objects[i].Gone; {
 			case gone && k.b.release:
-				w.pinned[id], w.placed[id] = false, catalog.Origin{}
+				w.pinned[id], w.placed[id] = false, catalog.PlacementOrigin{}
 			case gone:
 				w.pinned[id], w.placed[id] = w.wants[id].pinned, w.wants[id].origin
 			}
@@ -306,26 +306,26 @@ func (w *world) floor() {
 	w.note("floor %d", floor)
 	for p := range object.PartitionID(4) {
 		if w.rng.IntN(4) > 0 {
-			_, _ = w.parts.Execute(context.Background(), p+1, &command.RaiseFloor{Floor: floor})
+			_, _ = w.parts.Execute(context.Background(), p+1, &command.RaiseVersionFloor{Floor: floor})
 		}
 	}
 }
 
 func (w *world) settle() {
-	for from, moves := range w.group.machine.work().settling {
-		_, _ = w.parts.Execute(context.Background(), from, &command.Settle{Moves: moves})
-		w.group.apply(&settled{moves: moves})
+	for from, moves := range w.group.machine.work().cleanups {
+		_, _ = w.parts.Execute(context.Background(), from, &command.CleanUpMove{Moves: moves})
+		w.group.apply(&removeCleanedUpMoves{moves: moves})
 		w.note("settled %v", moves)
 	}
 }
 
 // locate finds an object as an executor does, from a node's cache first.
-func (w *world) locate(n *locations, id object.ID) catalog.Located {
+func (w *world) locate(n *locationCache, id object.ID) catalog.LocationInfo {
 	if known, ok := n.lookup(id); ok {
 		return known
 	}
 	if w.static(id) {
-		return catalog.Located{Location: w.home(id)}
+		return catalog.LocationInfo{Location: w.home(id)}
 	}
 	return w.ask(n, id, false)
 }
@@ -340,24 +340,24 @@ func (w *world) home(id object.ID) object.Location {
 }
 
 // ask asks the oracle, and the node learns the answer.
-func (w *world) ask(n *locations, id object.ID, confirm bool) catalog.Located {
+func (w *world) ask(n *locationCache, id object.ID, confirm bool) catalog.LocationInfo {
 	locations, clock, err := w.group.machine.locate([]object.ID{id})
 	if err == nil && confirm {
-		err = w.driver.restamp(context.Background(), []object.ID{id}, locations)
+		err = w.driver.renewVersions(context.Background(), []object.ID{id}, locations)
 	}
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	l := locations[0]
 	if !l.IsZero() {
-		n.learn(id, l, false, anySource)
-		return catalog.Located{Location: l}
+		n.learn(id, l, false, admitAlways)
+		return catalog.LocationInfo{Location: l}
 	}
 	n.forget(id, object.LocationVersion(clock))
 	if w.static(id) {
 		l = w.home(id)
 	}
-	return catalog.Located{Location: l}
+	return catalog.LocationInfo{Location: l}
 }
 
 // command executes one command of a node, following redirects as an executor does.
@@ -367,13 +367,13 @@ func (w *world) command(kind string, id object.ID) {
 	at := w.locate(n, id)
 	for range 8 {
 		if at.IsZero() && kind == "create" {
-			answer := w.group.apply(&assign{items: []catalog.Assignment{{ID: id, Partition: w.target()}}})[0].([]assigned)[0]
-			if answer.barred {
+			answer := w.group.apply(&assignLocations{items: []catalog.LocationAssignment{{ID: id, Partition: w.target()}}})[0].([]assignResult)[0]
+			if answer.disallowed {
 				w.counts["not assigned"]++
 			} else {
-				n.learn(id, answer.location, false, anySource)
+				n.learn(id, answer.location, false, admitAlways)
 			}
-			at = catalog.Located{Location: answer.location}
+			at = catalog.LocationInfo{Location: answer.location}
 		}
 		if at.IsZero() {
 			w.answer(kind, id, false)
@@ -391,8 +391,8 @@ func (w *world) command(kind string, id object.ID) {
 			at = w.ask(n, id, true)
 			continue
 		case !ok:
-			n.learn(id, elsewhere, true, anySource)
-			at = catalog.Located{Location: elsewhere, Arriving: true}
+			n.learn(id, elsewhere, true, admitAlways)
+			at = catalog.LocationInfo{Location: elsewhere, Arriving: true}
 			continue
 		}
 		_, there := p.objects[id]
@@ -449,18 +449,18 @@ func (w *world) check() {
 func (w *world) checkPlaces(id object.ID) {
 	places, err := w.group.machine.history(id)
 	at, _, err2 := w.group.machine.locate([]object.ID{id})
-	_, past, err3 := w.group.space.Get(nil, append([]byte{keyPast}, id...))
+	_, past, err3 := w.group.space.Get(nil, append([]byte{keyPlacementHistory}, id...))
 	if err != nil || err2 != nil || err3 != nil {
 		w.t.Fatal(err, err2, err3)
 	}
 	n := len(places)
-	if (n > 0) != (at[0].Partition != 0) || past != (n > 1) || n > maxPast+1 {
+	if (n > 0) != (at[0].Partition != 0) || past != (n > 1) || n > maxPastPlacements+1 {
 		w.t.Errorf("object %x at %v has %d places, older ones %v", id, at[0], n, past)
 	}
 	if pinned := n > 0 && places[n-1].Pinned; pinned != w.pinned[id] {
 		w.t.Errorf("object %x is pinned: %v, its places: %+v", id, w.pinned[id], places)
 	}
-	if n > 0 && places[n-1].Origin != w.placed[id] {
+	if n > 0 && places[n-1].PlacementOrigin != w.placed[id] {
 		w.t.Errorf("object %x was placed by %+v, its places: %+v", id, w.placed[id], places)
 	}
 	for i, p := range places {
@@ -481,7 +481,7 @@ func (w *world) drain() {
 		}
 	}
 	w.settle()
-	if left := w.group.machine.work(); len(left.batches) > 0 || len(left.settling) > 0 {
+	if left := w.group.machine.work(); len(left.batches) > 0 || len(left.cleanups) > 0 {
 		w.t.Errorf("batches are left: %+v", left)
 	}
 	for _, id := range w.ids {

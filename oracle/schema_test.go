@@ -29,7 +29,7 @@ func TestNamesAreUnique(t *testing.T) {
 	other := o.createTable("u", true)
 	next := *other
 	next.Name = "t"
-	if _, err := o.cache.AlterTable(o.ctx(), catalog.Change{Base: refOf(other), Table: &next}); sqlState(err) != pgerror.DuplicateTable {
+	if _, err := o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(other), Table: &next}); sqlState(err) != pgerror.DuplicateTable {
 		t.Errorf("a rename to a name that is taken: %v, want 42P07", err)
 	}
 }
@@ -45,14 +45,14 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 	if _, err := o.cache.AlterTable(o.ctx(), alter(d)); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("a change of an old version: %v, want 40001", err)
 	}
-	drop := catalog.Drop{Tables: []catalog.TableRef{refOf(changed), refOf(d)}}
+	drop := catalog.DropRequest{Tables: []catalog.TableRef{refOf(changed), refOf(d)}}
 	if err := o.cache.Drop(o.ctx(), drop); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("dropping an old version: %v, want 40001", err)
 	}
 	if o.cache.Catalog().Tables[d.ID] == nil {
 		t.Error("of two tables to be dropped one was, though not all could be")
 	}
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(changed)}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(changed)}}); err != nil {
 		t.Fatal(err)
 	}
 	if again := o.createTable("t", true); again.ID <= d.ID {
@@ -66,17 +66,17 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 // A request that is sent again, also to another leader, is made once.
 func TestRequestsAreMadeOnce(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&initialise{Partitions: fourPartitions()})
+	g.apply(&initialiseCluster{Partitions: fourPartitions()})
 	c := &createTable{Request: RequestID{1}, Spec: tableSpec("t", true)}
-	first := g.apply(c)[0].(schemaAnswer)
+	first := g.apply(c)[0].(schemaChangeResult)
 	g.restart()
-	again := g.apply(c)[0].(schemaAnswer)
+	again := g.apply(c)[0].(schemaChangeResult)
 	if first.request.Err != nil || again.request.Err != nil || again.request.Table != first.request.Table || len(g.machine.Snapshot().Tables) != 1 {
 		t.Errorf("first %+v, again %+v", first, again)
 	}
 	for i := range 2 * maxRequests {
 		id := RequestID{2, byte(i), byte(i >> 8)}
-		g.apply(&dropTables{Request: id, Drop: catalog.Drop{Tables: []catalog.TableRef{{ID: 1, Name: "x"}}}})
+		g.apply(&dropTables{Request: id, Drop: catalog.DropRequest{Tables: []catalog.TableRef{{ID: 1, Name: "x"}}}})
 	}
 	if n := len(g.machine.st.requests); n > maxRequests+1 {
 		t.Errorf("%d requests are remembered, the bound is %d", n, maxRequests)
@@ -134,7 +134,7 @@ func TestFencedTables(t *testing.T) {
 	}
 	// Its names are taken for as long, and whoever wants one has to wait.
 	for _, name := range []string{"t1", "renamed"} {
-		if got := w.group.apply(&createTable{Request: RequestID{7}, Spec: tableSpec(name, true)})[0].(schemaAnswer); !got.busy {
+		if got := w.group.apply(&createTable{Request: RequestID{7}, Spec: tableSpec(name, true)})[0].(schemaChangeResult); !got.busy {
 			t.Errorf("create table %s: %+v, want busy", name, got)
 		}
 	}
@@ -160,7 +160,7 @@ func TestSweep(t *testing.T) {
 	full, empty := w.ids[4], w.ids[5]
 	w.put(full, w.assign(full, 1).location)
 	w.assign(empty, 2)
-	s := &sweeper{driver: w.driver}
+	s := &directorySweeper{driver: w.driver}
 	s.sweep()
 	young := w.ids[6]
 	w.assign(young, 3)
@@ -176,7 +176,7 @@ func TestSweep(t *testing.T) {
 	}
 	// Below the floor the partition does not own it any more; it is swept all the same.
 	w.group.apply(&raiseFloor{})
-	if _, err := w.parts.Execute(t.Context(), 3, &command.RaiseFloor{Floor: w.group.machine.floor()}); err != nil {
+	if _, err := w.parts.Execute(t.Context(), 3, &command.RaiseVersionFloor{Floor: w.group.machine.floor()}); err != nil {
 		t.Fatal(err)
 	}
 	s.sweep()
@@ -224,7 +224,7 @@ func TestFloorIsRaised(t *testing.T) {
 }
 
 // follower is the group of a node that does not lead.
-type follower struct{ Group }
+type follower struct{ RaftGroup }
 
 // Read says so.
 func (follower) Read(context.Context, func() error) error { return &cluster.NotLeader{} }
@@ -276,7 +276,7 @@ func TestDropOvertakesCreate(t *testing.T) {
 	}()
 	<-version
 	d := o.group.machine.Snapshot().Relation("public", "t")
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
 		t.Fatal(err)
 	}
 	o.calm()
@@ -294,17 +294,17 @@ func TestDeferredObjectsAreMovedLater(t *testing.T) {
 		w.put(id, w.assign(id, 1).location)
 		ids = append(ids, id)
 	}
-	wait := &moveWait{
+	wait := &pendingMoveRequest{
 		request: &catalog.MoveRequest{To: 2, IDs: ids}, results: make([]catalog.MoveResult, 2),
-		todo: []int{0, 1}, joined: make(map[object.LocationVersion][]int),
+		todo: []int{0, 1}, byBatch: make(map[object.LocationVersion][]int),
 	}
-	if err := w.driver.intend(t.Context(), wait); err != nil || len(wait.joined) != 1 {
-		t.Fatal(wait.joined, err)
+	if err := w.driver.proposeMoves(t.Context(), wait); err != nil || len(wait.byBatch) != 1 {
+		t.Fatal(wait.byBatch, err)
 	}
 	b := w.group.machine.work().batches[0]
-	w.group.apply(&finish{move: b.move, fates: []fate{gone, deferred}})
-	w.group.machine.collect(wait)
-	if !slices.Equal(wait.todo, []int{1}) || wait.results[0] != catalog.Moved || len(wait.joined) != 0 {
+	w.group.apply(&finishBatch{move: b.move, outcomes: []moveOutcome{outcomeDeparted, outcomeDeferred}})
+	w.group.machine.collectOutcomes(wait)
+	if !slices.Equal(wait.todo, []int{1}) || wait.results[0] != catalog.Moved || len(wait.byBatch) != 0 {
 		t.Errorf("%+v", wait)
 	}
 	if moves := w.group.machine.moves(); moves[0].Objects != 1 || moves[0].Moved != 1 || moves[0].Missing != 0 {
@@ -318,22 +318,22 @@ func TestOutcomeComesWithItsMove(t *testing.T) {
 	w := newWorld(t)
 	id := w.ids[4]
 	w.put(id, w.assign(id, 1).location)
-	wait := &moveWait{
+	wait := &pendingMoveRequest{
 		request: &catalog.MoveRequest{To: 2, IDs: []object.ID{id}}, results: make([]catalog.MoveResult, 1),
-		todo: []int{0}, joined: make(map[object.LocationVersion][]int),
+		todo: []int{0}, byBatch: make(map[object.LocationVersion][]int),
 	}
-	if err := w.driver.intend(t.Context(), wait); err != nil || len(wait.joined) != 1 {
-		t.Fatal(wait.joined, err)
+	if err := w.driver.proposeMoves(t.Context(), wait); err != nil || len(wait.byBatch) != 1 {
+		t.Fatal(wait.byBatch, err)
 	}
 	machine, b := w.group.machine, w.group.space.NewBatch()
 	defer b.Close()
 	machine.BeginEntry(replication.Entry{Index: 1 << 20, Term: 1}, b)
-	finished := &finish{move: machine.work().batches[0].move, fates: []fate{gone}}
+	finished := &finishBatch{move: machine.work().batches[0].move, outcomes: []moveOutcome{outcomeDeparted}}
 	if _, err := machine.Execute(finished.append(nil)); err != nil {
 		t.Fatal(err)
 	}
-	machine.collect(wait)
-	if wait.results[0] != catalog.Moved || len(wait.todo) != 0 || len(wait.joined) != 0 {
+	machine.collectOutcomes(wait)
+	if wait.results[0] != catalog.Moved || len(wait.todo) != 0 || len(wait.byBatch) != 0 {
 		t.Errorf("in the midst of the entry: %+v", wait)
 	}
 }
@@ -341,8 +341,8 @@ func TestOutcomeComesWithItsMove(t *testing.T) {
 // No entry of the log looks at all of the tables that were dropped together, and all are cleaned.
 func TestManyTablesAreCleanedInSteps(t *testing.T) {
 	o := startOracle(t)
-	var drop catalog.Drop
-	for i := range cleanTables + 2 {
+	var drop catalog.DropRequest
+	for i := range purgeBatchTables + 2 {
 		d := o.createTable(fmt.Sprintf("t%d", i), false)
 		o.fill(d)
 		drop.Tables = append(drop.Tables, refOf(d))
@@ -350,7 +350,7 @@ func TestManyTablesAreCleanedInSteps(t *testing.T) {
 	var from []int
 	o.group.mu.Lock()
 	o.group.after = func(c logCommand) error {
-		if c, ok := c.(*clean); ok {
+		if c, ok := c.(*purgeDirectory); ok {
 			from = append(from, c.from)
 		}
 		return nil
@@ -363,7 +363,7 @@ func TestManyTablesAreCleanedInSteps(t *testing.T) {
 	o.noRemains(t)
 	o.group.mu.Lock()
 	defer o.group.mu.Unlock()
-	if !slices.Equal(from, []int{0, cleanTables}) {
+	if !slices.Equal(from, []int{0, purgeBatchTables}) {
 		t.Errorf("entries began with the tables %v", from)
 	}
 }
@@ -372,7 +372,7 @@ func TestManyTablesAreCleanedInSteps(t *testing.T) {
 func (g *memoryGroup) advanceAll() {
 	for len(g.machine.st.jobs) > 0 {
 		for id, j := range g.machine.st.jobs {
-			g.apply(&advance{Job: id, From: j.Phase})
+			g.apply(&advanceJob{Job: id, From: j.Phase})
 		}
 	}
 }
@@ -380,7 +380,7 @@ func (g *memoryGroup) advanceAll() {
 // One entry of the log may fence thousands of tables: it does not write their descriptors again.
 func TestFencesAreStoredApart(t *testing.T) {
 	g := newGroup(t)
-	g.apply(&initialise{Partitions: fourPartitions()})
+	g.apply(&initialiseCluster{Partitions: fourPartitions()})
 	g.apply(&createTable{Request: RequestID{1}, Spec: tableSpec("t", true)})
 	g.advanceAll()
 	table := func() *catalog.Table {
@@ -399,7 +399,7 @@ func TestFencesAreStoredApart(t *testing.T) {
 		return string(b)
 	}
 	before := stored()
-	g.apply(&truncate{Request: RequestID{2}, Truncate: catalog.Truncate{Tables: []catalog.TableRef{refOf(public)}}})
+	g.apply(&truncateTables{Request: RequestID{2}, Truncate: catalog.TruncateRequest{Tables: []catalog.TableRef{refOf(public)}}})
 	fenced := g.machine.st.tables[public.ID]
 	if now := table(); !now.Fenced || now.Version != fenced.Version || now.Version <= public.Version {
 		t.Errorf("after a restart the table has version %d, fenced %v; it had %d", now.Version, now.Fenced, fenced.Version)
@@ -412,7 +412,7 @@ func TestFencesAreStoredApart(t *testing.T) {
 		t.Errorf("after TRUNCATE there are %d tables, one fenced %v", len(g.machine.st.tables), now.Fenced)
 	}
 	left := 0
-	if err := scan(g.space, keyStanding, func(_, _ []byte) error { left++; return nil }); err != nil || left > 0 {
+	if err := scanPrefix(g.space, keyFenceState, func(_, _ []byte) error { left++; return nil }); err != nil || left > 0 {
 		t.Errorf("%d are left of tables that are gone: %v", left, err)
 	}
 }

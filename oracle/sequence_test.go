@@ -56,7 +56,7 @@ func TestRestartedSequence(t *testing.T) {
 				}
 			})
 		}
-		err := o.cache.RestartSequence(o.ctx(), seq, catalog.Position{Last: next})
+		err := o.cache.RestartSequence(o.ctx(), seq, catalog.SequencePosition{Last: next})
 		set.Store(true)
 		wg.Wait()
 		if err != nil {
@@ -80,7 +80,7 @@ func (o *oracleUnderTest) define(d catalog.Definition) object.OID {
 	if err := o.cache.ChangeDefinitions(o.ctx(), catalog.DefinitionChange{Set: []catalog.Definition{d}}); err != nil {
 		o.t.Fatal(err)
 	}
-	return o.cache.Catalog().Defined[d.FullName()]
+	return o.cache.Catalog().DefinitionOIDs[d.FullName()]
 }
 
 // A sequence that ends has given each value once, whichever nodes asked; one that cycles begins again. What
@@ -95,7 +95,7 @@ func TestSequenceEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if p, err := other.SequencePosition(o.ctx(), seq); err != nil || p != (catalog.Position{Last: 1}) {
+	if p, err := other.SequencePosition(o.ctx(), seq); err != nil || p != (catalog.SequencePosition{Last: 1}) {
 		t.Errorf("a new sequence stands at %v, %v", p, err)
 	}
 	for i, c := range []*Cache{o.cache, other, o.cache} {
@@ -108,7 +108,7 @@ func TestSequenceEnds(t *testing.T) {
 		if _, err := c.AllocateSequence(o.ctx(), seq, 1); sqlState(err) != "2200H" {
 			t.Errorf("behind the last value: %v", err)
 		}
-		if p, err := c.SequencePosition(o.ctx(), seq); err != nil || p != (catalog.Position{Last: 7, Called: true}) {
+		if p, err := c.SequencePosition(o.ctx(), seq); err != nil || p != (catalog.SequencePosition{Last: 7, Called: true}) {
 			t.Errorf("the sequence stands at %v, %v", p, err)
 		}
 	}
@@ -116,7 +116,7 @@ func TestSequenceEnds(t *testing.T) {
 	round := *next.Sequence
 	next.Sequence, round.Cycle = &round, true
 	o.define(next)
-	if v, err := other.AllocateSequence(o.ctx(), seq, 5); err != nil || v != (catalog.Block{First: 1, N: 3, Step: 3}) {
+	if v, err := other.AllocateSequence(o.ctx(), seq, 5); err != nil || v != (catalog.SequenceBlock{First: 1, N: 3, Step: 3}) {
 		t.Errorf("a sequence that cycles goes on with %v, %v", v, err)
 	}
 }
@@ -131,9 +131,9 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 	next, narrow := *old, *old.Sequence
 	next.Sequence, narrow.Increment = &narrow, 1
 	o.define(next)
-	b := &block{size: firstBlock}
-	if stale, err := o.cache.fill(o.ctx(), old, b, 1); err != nil || !stale {
-		t.Errorf("the node has %+v, %v; the oracle counts by 1", b.Block, err)
+	b := &sequenceBlock{size: initialBlockSize}
+	if stale, err := o.cache.fillBlock(o.ctx(), old, b, 1); err != nil || !stale {
+		t.Errorf("the node has %+v, %v; the oracle counts by 1", b.SequenceBlock, err)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 			return o.cache.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
 		},
 		"truncate": func(o *oracleUnderTest, table *catalog.Table) error {
-			return o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: []catalog.TableRef{{ID: table.ID, Version: table.Version}}, RestartIdentity: true})
+			return o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: []catalog.TableRef{{ID: table.ID, Version: table.Version}}, RestartIdentity: true})
 		},
 		"lost answer": func(o *oracleUnderTest, table *catalog.Table) error {
 			d := o.newDraft(1)
@@ -172,7 +172,7 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 				_, err = d.Prepare(o.ctx(), false)
 			}
 			if err == nil {
-				_, err = o.cache.conclude(o.ctx(), &concludeDraft{Draft: d.id, Commit: true})
+				_, err = o.cache.finalize(o.ctx(), &finalizeCatalogTxn{Txn: d.id, Commit: true})
 				d.Commit(o.ctx())
 			}
 			return err
@@ -223,7 +223,7 @@ func TestDroppedSequenceEndsEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := other.Catalog()
-	if err := o.cache.Drop(o.ctx(), catalog.Drop{Definitions: []catalog.DefinitionRef{{OID: id, Version: old.Definitions[id].Version}}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Definitions: []catalog.DefinitionRef{{OID: id, Version: old.Definitions[id].Version}}}); err != nil {
 		t.Fatal(err)
 	}
 	other.snapshot.Store(old)

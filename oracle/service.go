@@ -18,7 +18,7 @@ import (
 
 // longPollTimeout is how long a handler waits for an operation to finish. It then replies that the operation is
 // pending, and the client asks again.
-const holdFor = time.Second
+const longPollTimeout = time.Second
 
 // ServiceConfig configures the oracle's service on a node that holds a replica.
 type ServiceConfig struct {
@@ -71,18 +71,18 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 // Service serves the oracle's requests on a node that holds a replica. While that replica is the leader, it also
 // executes the moves and schema changes recorded in the log.
 type Service struct {
-	cfg        ServiceConfig
-	logger     *slog.Logger
-	machine    *Machine
-	group      Group
-	partitions Partitions
-	sizes      rowSizes
-	budgets    budgets
-	pace       pace
-	absent     absent
-	senders    senders[RequestID]
-	drafts     senders[object.TransactionID] // heartbeats of catalog transactions
-	fences     fenceWaits
+	cfg             ServiceConfig
+	logger          *slog.Logger
+	machine         *Machine
+	group           RaftGroup
+	partitions      Partitions
+	sizes           rowSizes
+	budgets         moveBudgets
+	copyThrottle    copyThrottle
+	unavailable     unavailablePartitions
+	requestLiveness livenessTracker[RequestID]
+	txnLiveness     livenessTracker[object.TransactionID] // heartbeats of catalog transactions
+	fences          fenceWaitGraph
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -94,7 +94,7 @@ type Service struct {
 }
 
 // NewService registers the oracle's methods and starts to watch for leadership.
-func NewService(cfg ServiceConfig, machine *Machine, group Group, partitions Partitions) (*Service, error) {
+func NewService(cfg ServiceConfig, machine *Machine, group RaftGroup, partitions Partitions) (*Service, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func NewService(cfg ServiceConfig, machine *Machine, group Group, partitions Par
 		methodLocate: s.handleLocate, methodAssign: s.handleAssign, methodRelease: s.handleRelease,
 		methodMove: s.handleMove, methodSequence: s.handleSequence, methodSchema: s.handleSchema,
 		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
-		methodHistory: s.handleHistory, methodConclude: s.handleConclude, methodRenew: s.handleRenew, methodAwait: s.handleAwait, methodPlaces: s.handlePlaces,
+		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
 		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled,
 	} {
 		cfg.Transport.Handle(method, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
@@ -116,7 +116,7 @@ func NewService(cfg ServiceConfig, machine *Machine, group Group, partitions Par
 		})
 	}
 	cfg.Transport.HandleStream(streamUpdates, s.serveUpdates)
-	s.running.Go(s.lead)
+	s.running.Go(s.watchLeadership)
 	return s, nil
 }
 
@@ -131,7 +131,7 @@ func (s *Service) Close() {
 }
 
 // trackStream registers a stream that Close must wait for. It returns false if the service is closed.
-func (s *Service) enter() bool {
+func (s *Service) trackStream() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
@@ -160,7 +160,7 @@ func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) 
 		return nil, err
 	}
 	if m.confirm {
-		if err := s.restamp(ctx, m.ids, a.locations); err != nil {
+		if err := s.renewVersions(ctx, m.ids, a.locations); err != nil {
 			return nil, err
 		}
 	}
@@ -169,13 +169,13 @@ func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) 
 
 // renewVersions assigns new versions to locations below the version floor, because partitions reject creates that
 // carry the old versions.
-func (s *Service) restamp(ctx context.Context, ids []object.ID, locations []object.Location) error {
+func (s *Service) renewVersions(ctx context.Context, ids []object.ID, locations []object.Location) error {
 	floor := s.machine.floor()
-	var c assign
+	var c assignLocations
 	var at []int
 	for i, l := range locations {
 		if l.Partition != 0 && l.Version < floor {
-			c.items = append(c.items, catalog.Assignment{ID: ids[i]})
+			c.items = append(c.items, catalog.LocationAssignment{ID: ids[i]})
 			at = append(at, i)
 		}
 	}
@@ -186,7 +186,7 @@ func (s *Service) restamp(ctx context.Context, ids []object.ID, locations []obje
 	if err != nil {
 		return err
 	}
-	for i, a := range result.([]assigned) {
+	for i, a := range result.([]assignResult) {
 		locations[at[i]] = a.location
 	}
 	return nil
@@ -199,16 +199,16 @@ func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]assigned, len(items))
+	answers := make([]assignResult, len(items))
 	left := make([]int, len(items))
 	for i := range left {
 		left[i] = i
 	}
-	deadline := time.NewTimer(holdFor)
+	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
 		changed := s.machine.changed.wait()
-		c := assign{at: time.Now().UnixMicro()}
+		c := assignLocations{at: time.Now().UnixMicro()}
 		for _, i := range left {
 			c.items = append(c.items, items[i])
 		}
@@ -217,7 +217,7 @@ func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) 
 			return nil, err
 		}
 		busy := left[:0]
-		for n, a := range result.([]assigned) {
+		for n, a := range result.([]assignResult) {
 			answers[left[n]] = a
 			if a.busy {
 				busy = append(busy, left[n])
@@ -264,14 +264,14 @@ func (s *Service) handleRelease(ctx context.Context, req []byte) ([]byte, error)
 
 func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error) {
 	d := decoder{b: req}
-	c := &allocate{sequence: object.OID(d.uint32()), state: object.OID(d.uint32()), count: d.uvarint(), holder: d.uvarint()}
+	c := &allocateSequence{sequence: object.OID(d.uint32()), state: object.OID(d.uint32()), count: d.uvarint(), holder: d.uvarint()}
 	if err := d.end(); err != nil {
 		return nil, err
 	}
 	if c.count == 0 { // the node only checks that its block is still valid
-		var now taken
+		var now sequenceAllocation
 		err := s.group.Read(ctx, func() error {
-			now = s.machine.standing(c.sequence, c.state)
+			now = s.machine.sequenceStatus(c.sequence, c.state)
 			return nil
 		})
 		return now.append(nil), err
@@ -280,7 +280,7 @@ func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	block := result.(taken)
+	block := result.(sequenceAllocation)
 	return block.append(nil), nil
 }
 
@@ -295,7 +295,7 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 	if err := d.end(); err != nil {
 		return nil, err
 	}
-	deadline := time.NewTimer(holdFor)
+	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
 		changed, decided := s.machine.changed.wait(), doubtful
@@ -309,7 +309,7 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 		case err != nil || decided && snap.Version == has:
 			return nil, err
 		case decided:
-			return json.Marshal(difference(s.machine.formerSnapshot(has), snap))
+			return json.Marshal(diffCatalogs(s.machine.oldSnapshot(has), snap))
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil || done {
 			return askAgain, err
@@ -320,25 +320,25 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 // handleInstalled waits up to longPollTimeout until all partitions have the descriptors that were published at the
 // time of the call.
 func (s *Service) handleInstalled(ctx context.Context, _ []byte) ([]byte, error) {
-	deadline := time.NewTimer(holdFor)
+	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	changed := s.machine.changed.wait()
 	var jobs []uint64
 	err := s.group.Read(ctx, func() error {
-		jobs = s.machine.installing()
+		jobs = s.machine.installingJobs()
 		return nil
 	})
 	for done := false; err == nil && !done && len(jobs) > 0; {
 		done, err = s.await(ctx, changed, deadline.C)
 		changed = s.machine.changed.wait()
-		now := s.machine.installing()
+		now := s.machine.installingJobs()
 		jobs = slices.DeleteFunc(jobs, func(id uint64) bool { return !slices.Contains(now, id) })
 	}
 	return nil, err
 }
 
 func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, error) {
-	c := new(initialise)
+	c := new(initialiseCluster)
 	if err := format.Unmarshal(req, c); err != nil {
 		return nil, errMalformed
 	}
@@ -349,7 +349,7 @@ func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, err
 	if refusal := result.(*pgerror.Error); refusal != nil {
 		return nil, refusal
 	}
-	deadline := time.NewTimer(holdFor)
+	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
 		changed := s.machine.changed.wait()
@@ -386,7 +386,7 @@ func (s *Service) handleMoves(ctx context.Context, _ []byte) ([]byte, error) {
 
 // handleHistory returns the placement history of an object.
 func (s *Service) handleHistory(ctx context.Context, req []byte) ([]byte, error) {
-	var places []catalog.Placed
+	var places []catalog.PlacementEvent
 	err := s.group.Read(ctx, func() (err error) {
 		places, err = s.machine.history(object.ID(req))
 		return err
@@ -394,7 +394,7 @@ func (s *Service) handleHistory(ctx context.Context, req []byte) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	return appendPast(nil, places), nil
+	return appendPlacements(nil, places), nil
 }
 
 // handlePlaces returns the current placement record of each requested id.
@@ -404,18 +404,18 @@ func (s *Service) handlePlaces(ctx context.Context, req []byte) ([]byte, error) 
 	if err := d.end(); err != nil {
 		return nil, err
 	}
-	places := make([]catalog.Placed, len(ids))
+	places := make([]catalog.PlacementEvent, len(ids))
 	err := s.group.Read(ctx, func() (err error) {
 		space := s.machine.space.Load()
 		for i := 0; i < len(ids) && err == nil; i++ {
-			places[i], _, err = newestPlace(space, ids[i])
+			places[i], _, err = currentPlacement(space, ids[i])
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return appendPast(nil, places), nil
+	return appendPlacements(nil, places), nil
 }
 
 // handleSchema proposes a schema change and waits up to longPollTimeout for it to complete.
@@ -428,38 +428,38 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	deadline := time.NewTimer(holdFor)
+	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
-	s.senders.note(m.Request)
+	s.requestLiveness.recordContact(m.Request)
 	if m.Claim != nil {
-		s.drafts.note(m.Claim.Draft)
+		s.txnLiveness.recordContact(m.Claim.Txn)
 	}
 	for {
 		changed := s.machine.changed.wait()
 		r, known := s.machine.requestOf(m.Request)
 		if !known {
-			if err := s.machine.refuse(m); err != nil {
+			if err := s.machine.checkCatalogLimits(m); err != nil {
 				return json.Marshal(schemaReply{Err: err})
 			}
 			result, err := s.propose(ctx, c)
 			if err != nil {
 				return nil, err
 			}
-			answer := result.(schemaAnswer)
+			answer := result.(schemaChangeResult)
 			r, known = answer.request, !answer.busy
 			if !answer.holder.IsZero() {
-				if circle := s.fences.block(FenceWait{m.Claim.Draft, answer.holder}); circle != nil {
+				if circle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.holder}); circle != nil {
 					return json.Marshal(schemaReply{Err: circle})
 				}
 			}
 		}
 		if known && r.Done {
-			return json.Marshal(schemaReply{Created: r.Created, Table: r.Table, Numbers: r.Numbers, Stale: r.Stale, Voided: r.Voided, Err: r.Err})
+			return json.Marshal(schemaReply{Created: r.Created, Table: r.Table, Reserved: r.Reserved, Stale: r.Stale, Voided: r.Voided, Err: r.Err})
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
 			return nil, err
 		} else if done {
-			if err := s.absent.delays("schema change", known, s.machine.partitionIDs()); err != nil {
+			if err := s.unavailable.blockedError("schema change", known, s.machine.partitionIDs()); err != nil {
 				return nil, err
 			}
 			return json.Marshal(schemaReply{Pending: true})

@@ -17,11 +17,11 @@ import (
 const movePending catalog.MoveResult = 255
 
 // pendingMoveRequest tracks the progress of a move request while its handler waits.
-type moveWait struct {
+type pendingMoveRequest struct {
 	request *catalog.MoveRequest
 	results []catalog.MoveResult
 	todo    []int                            // indexes of the ids that are not in a batch yet
-	joined  map[object.LocationVersion][]int // indexes of the ids in each in-flight batch
+	byBatch map[object.LocationVersion][]int // indexes of the ids in each in-flight batch
 }
 
 // handleMove records the requested moves in one log entry and waits up to longPollTimeout for them to finish. The
@@ -46,32 +46,32 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	w := &moveWait{
+	w := &pendingMoveRequest{
 		request: request, results: make([]catalog.MoveResult, len(request.IDs)),
-		joined: make(map[object.LocationVersion][]int),
+		byBatch: make(map[object.LocationVersion][]int),
 	}
 	for i := range request.IDs {
 		w.results[i] = movePending
 		w.todo = append(w.todo, i)
 	}
-	deadline := time.NewTimer(holdFor)
+	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
 		changed := s.machine.changed.wait()
-		if err := s.intend(ctx, w); err != nil {
+		if err := s.proposeMoves(ctx, w); err != nil {
 			return nil, err
 		}
-		s.machine.collect(w)
-		if len(w.joined) == 0 && len(w.todo) == 0 {
+		s.machine.collectOutcomes(w)
+		if len(w.byBatch) == 0 && len(w.todo) == 0 {
 			return appendMoveResults(nil, w.results), nil
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
 			return nil, err
 		} else if done {
-			if err := s.absent.delays("move", len(w.joined) > 0, s.machine.partitionsOf(w)); err != nil {
+			if err := s.unavailable.blockedError("move", len(w.byBatch) > 0, s.machine.partitionsOfMoves(w)); err != nil {
 				return nil, err
 			}
-			w.giveUp(func(int) bool { return true })
+			w.skipBusy(func(int) bool { return true })
 			return appendMoveResults(nil, w.results), nil
 		}
 	}
@@ -80,8 +80,8 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 // skipBusy reports busy ids as Locked if a placement policy made the request, so that the policy retries them
 // later. A large placement group can be busy for minutes and would delay the policy's other moves. busy is called
 // with each index into todo. The result is true if any id was skipped.
-func (w *moveWait) giveUp(busy func(n int) bool) bool {
-	if !byPolicy(&w.request.Origin) {
+func (w *pendingMoveRequest) skipBusy(busy func(n int) bool) bool {
+	if !requestedByPolicy(&w.request.Origin) {
 		return false
 	}
 	todo := w.todo
@@ -102,47 +102,47 @@ const maxRequestBatches = 64
 
 // proposeMoves logs the moves of all ids in w.todo, or of none if any id is busy. A placement policy's request
 // instead proceeds without the ids that are already in another batch.
-func (s *Service) intend(ctx context.Context, w *moveWait) error {
+func (s *Service) proposeMoves(ctx context.Context, w *pendingMoveRequest) error {
 	if len(w.todo) == 0 {
 		return nil
 	}
 	todo := w.todo
-	wanted := w.request.Part(todo)
+	wanted := w.request.Subset(todo)
 	c := &beginMoves{
-		to: w.request.To, ids: wanted.IDs, at: time.Now().UnixMicro(), whole: true, each: s.cfg.MoveBatch,
+		to: w.request.To, ids: wanted.IDs, at: time.Now().UnixMicro(), allOrNothing: true, batchSize: s.cfg.MoveBatch,
 		pin: wanted.Pin, origin: wanted.Origin, reasons: wanted.Reasons,
 	}
 	for n, id := range c.ids {
 		if n == 0 || id.Table() != c.ids[n-1].Table() {
-			c.each = min(c.each, s.sizes.batch(id.Table(), s.cfg.MoveBatch, s.cfg.MoveBytes))
+			c.batchSize = min(c.batchSize, s.sizes.batch(id.Table(), s.cfg.MoveBatch, s.cfg.MoveBytes))
 		}
 	}
-	c.each = max(c.each, (len(c.ids)+maxRequestBatches-1)/maxRequestBatches)
-	paid, err := s.pay(&wanted)
+	c.batchSize = max(c.batchSize, (len(c.ids)+maxRequestBatches-1)/maxRequestBatches)
+	paid, err := s.chargeBudgets(&wanted)
 	if err != nil {
 		return err
 	}
-	c.unpaid = len(c.ids) - len(paid)
+	c.overBudget = len(c.ids) - len(paid)
 	result, err := s.propose(ctx, c)
 	if err != nil {
 		return err
 	}
-	answers := result.([]intent)
-	s.budgets.giveBack(paid, answers)
-	if slices.ContainsFunc(answers, func(a intent) bool { return a.busy }) {
-		if w.giveUp(func(n int) bool { return answers[n].move != 0 }) {
-			return s.intend(ctx, w)
+	answers := result.([]beginMoveResult)
+	s.budgets.refund(paid, answers)
+	if slices.ContainsFunc(answers, func(a beginMoveResult) bool { return a.busy }) {
+		if w.skipBusy(func(n int) bool { return answers[n].move != 0 }) {
+			return s.proposeMoves(ctx, w)
 		}
 		return nil
 	}
 	w.todo = nil
-	s.verify(ctx, c.ids, answers)
+	s.verifyPinnedIDs(ctx, c.ids, answers)
 	for n, answer := range answers {
 		i := todo[n]
 		if answer.result != catalog.MoveUnknown {
 			w.results[i] = answer.result
 		} else {
-			w.joined[answer.move] = append(w.joined[answer.move], i)
+			w.byBatch[answer.move] = append(w.byBatch[answer.move], i)
 		}
 	}
 	return nil
@@ -159,10 +159,10 @@ func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, er
 
 // verifyPinnedIDs starts a release for the ids whose directory entry was just created by a pin. The release removes
 // the entries of ids that have no object. If it fails, the sweeper eventually removes them.
-func (s *Service) verify(ctx context.Context, ids []object.ID, answers []intent) {
+func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers []beginMoveResult) {
 	var c beginReleases
 	for n := range answers {
-		if answers[n].made {
+		if answers[n].entryCreated {
 			c.ids = append(c.ids, ids[n])
 		}
 	}
@@ -177,9 +177,9 @@ func (s *Service) verify(ctx context.Context, ids []object.ID, answers []intent)
 // chargeBudgets charges the moves of a request to their tables' budgets, in order, and stops at the first exhausted
 // budget. It returns one charge per accepted id. Moves are free if no placement policy initiated them or if the
 // object is already at the destination.
-func (s *Service) pay(m *catalog.MoveRequest) ([]payment, error) {
-	paid := make([]payment, len(m.IDs))
-	if !byPolicy(&m.Origin) {
+func (s *Service) chargeBudgets(m *catalog.MoveRequest) ([]budgetCharge, error) {
+	paid := make([]budgetCharge, len(m.IDs))
+	if !requestedByPolicy(&m.Origin) {
 		return paid, nil
 	}
 	at, _, err := s.machine.locate(m.IDs)
@@ -205,52 +205,52 @@ func (s *Service) pay(m *catalog.MoveRequest) ([]payment, error) {
 
 // collectOutcomes copies the outcomes of finished batches into w and tracks their follow-up batches. If the outcome
 // of a batch is no longer kept, its ids return to w.todo.
-func (m *Machine) collect(w *moveWait) {
+func (m *Machine) collectOutcomes(w *pendingMoveRequest) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	// The loop terminates because each follow-up batch is newer than its predecessor.
-	for moves := slices.Collect(maps.Keys(w.joined)); len(moves) > 0; moves = moves[1:] {
+	for moves := slices.Collect(maps.Keys(w.byBatch)); len(moves) > 0; moves = moves[1:] {
 		move := moves[0]
-		indexes := w.joined[move]
+		indexes := w.byBatch[move]
 		if b := m.st.batches[move]; len(indexes) == 0 || b != nil && !b.done {
 			continue
 		}
-		delete(w.joined, move)
+		delete(w.byBatch, move)
 		f := m.outcome(move)
 		if f == nil {
 			w.todo = append(w.todo, indexes...)
 			continue
 		}
-		w.take(f, indexes)
+		w.recordOutcomes(f, indexes)
 		moves = append(moves, f.next)
 	}
 	slices.Sort(w.todo) // restore request order
 }
 
 // recordOutcomes records the outcomes of a finished batch for the ids at the given indexes.
-func (w *moveWait) take(f *finishedMove, indexes []int) {
-	fates := make(map[object.ID]fate, len(f.ids))
+func (w *pendingMoveRequest) recordOutcomes(f *finishedMove, indexes []int) {
+	fates := make(map[object.ID]moveOutcome, len(f.ids))
 	for i, id := range f.ids {
-		fates[id] = f.fates[i]
+		fates[id] = f.outcomes[i]
 	}
-	goesOn := byPolicy(&w.request.Origin) && slices.Contains(f.fates, copying) // a policy does not wait for a copy, or for ids queued behind it
+	goesOn := requestedByPolicy(&w.request.Origin) && slices.Contains(f.outcomes, outcomeCopying) // a policy does not wait for a copy, or for ids queued behind it
 	for _, i := range indexes {
 		fate := fates[w.request.IDs[i]]
-		if goesOn && (fate == copying || fate == follows) {
-			w.results[i] = catalog.MoveGoesOn
+		if goesOn && (fate == outcomeCopying || fate == outcomeNextBatch) {
+			w.results[i] = catalog.MoveInProgress
 			continue
 		}
 		switch fate {
-		case gone, switched:
+		case outcomeDeparted, outcomeSwitched:
 			w.results[i] = catalog.Moved
-		case cancelled:
+		case outcomeCancelled:
 			w.results[i] = catalog.MoveCancelled
-		case locked:
+		case outcomeLocked:
 			w.results[i] = catalog.Locked
-		case deferred:
+		case outcomeDeferred:
 			w.todo = append(w.todo, i)
-		case follows, copying:
-			w.joined[f.next] = append(w.joined[f.next], i)
+		case outcomeNextBatch, outcomeCopying:
+			w.byBatch[f.next] = append(w.byBatch[f.next], i)
 		default:
 			w.results[i] = catalog.NotFound
 		}
@@ -279,17 +279,17 @@ type rowSize struct {
 }
 
 // initialBatchSize is the number of objects per batch while a table's row size is unknown.
-const firstBatch = 16
+const initialBatchSize = 16
 
 // maxTrackedTables limits the number of tables for which row sizes and move budgets are kept.
-const maxSizes = 1024
+const maxTrackedTables = 1024
 
 func (r *rowSizes) batch(table object.TableID, most, bytes int) int {
 	r.mu.Lock()
 	size, ok := r.tables[table]
 	r.mu.Unlock()
 	if !ok {
-		return max(1, min(firstBatch, most))
+		return max(1, min(initialBatchSize, most))
 	}
 	n := min(float64(bytes)/size.average, 8*float64(bytes)/size.largest)
 	return max(1, min(most, int(n)))
@@ -314,7 +314,7 @@ func (r *rowSizes) observe(table object.TableID, rows [][]byte) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.tables == nil || len(r.tables) >= maxSizes {
+	if r.tables == nil || len(r.tables) >= maxTrackedTables {
 		r.tables = make(map[object.TableID]rowSize)
 	}
 	average := float64(total) / float64(len(rows))

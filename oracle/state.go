@@ -14,42 +14,42 @@ import (
 // Each key in the oracle's storage space starts with one of these prefix bytes. They are stored on disk, so
 // existing values must not change.
 const (
-	keyCounters   = 'k' // the counters struct
-	keyCluster    = 'c' // partitions and slots
-	keyTable      = 't' // table id -> descriptor
-	keySequence   = 'n' // sequence state OID -> sequenceState
-	keyDirectory  = 'd' // first object id of a page -> directory page
-	keyBusy       = 'v' // object id -> version of the batch that contains it
-	keyBatch      = 'm' // move version -> batch
-	keyHistory    = 'h' // move version -> summary of the finished move
-	keyJob        = 'j' // job id -> schema change job
-	keyRequest    = 'r' // request number -> request and its outcome
-	keyPolicy     = 'y' // name -> plugin placement policy
-	keyRole       = 'u' // id -> role
-	keySettings   = 'g' // all settings of roles and databases
-	keyPast       = 'p' // object id -> earlier placements
-	keyEntry      = 'e' // oid -> catalog entry
-	keySchema     = 's' // oid -> schema
-	keyDraft      = 'x' // number -> claims of a catalog transaction
-	keyDefinition = 'f' // oid -> definition
-	keyStanding   = 'w' // table id -> version and fence, overriding the stored descriptor
+	keyCounters         = 'k' // the counters struct
+	keyCluster          = 'c' // partitions and slots
+	keyTable            = 't' // table id -> descriptor
+	keySequence         = 'n' // sequence state OID -> sequenceState
+	keyDirectory        = 'd' // first object id of a page -> directory page
+	keyBusy             = 'v' // object id -> version of the batch that contains it
+	keyBatch            = 'm' // move version -> batch
+	keyMoveHistory      = 'h' // move version -> summary of the finished move
+	keyJob              = 'j' // job id -> schema change job
+	keyRequest          = 'r' // request number -> request and its outcome
+	keyPolicy           = 'y' // name -> plugin placement policy
+	keyRole             = 'u' // id -> role
+	keySettings         = 'g' // all settings of roles and databases
+	keyPlacementHistory = 'p' // object id -> earlier placements
+	keyEntry            = 'e' // oid -> catalog entry
+	keySchema           = 's' // oid -> schema
+	keyCatalogTxn       = 'x' // number -> claims of a catalog transaction
+	keyDefinition       = 'f' // oid -> definition
+	keyFenceState       = 'w' // table id -> version and fence, overriding the stored descriptor
 )
 
 // Limits on the oracle's state, other than the directory.
 const (
-	maxPartitions     = object.Slots
-	maxTables         = 10000
-	maxPolicies       = 1000
-	maxRoles          = 10000
-	maxBatches        = 256  // in-flight move and release batches; no more are started at this limit
-	maxSettling       = 1024 // finished batches awaiting source cleanup; no more are started at this limit
-	maxBatchObjects   = 4096
-	maxJobs           = 64
-	maxHistory        = 1000 // finished moves that ssmr.moves shows
-	maxRequests       = 1000 // remembered outcomes of schema change requests
-	maxSequenceBlock  = 1 << 20
-	maxRequestObjects = 1 << 14 // ids in one log command
-	maxMoveObjects    = 1 << 12 // ids in one move request, which starts atomically
+	maxPartitions      = object.NumHashSlots
+	maxTables          = 10000
+	maxPolicies        = 1000
+	maxRoles           = 10000
+	maxBatches         = 256  // in-flight move and release batches; no more are started at this limit
+	maxPendingCleanups = 1024 // finished batches awaiting source cleanup; no more are started at this limit
+	maxBatchObjects    = 4096
+	maxJobs            = 64
+	maxHistory         = 1000 // finished moves that ssmr.moves shows
+	maxRequests        = 1000 // remembered outcomes of schema change requests
+	maxSequenceBlock   = 1 << 20
+	maxRequestObjects  = 1 << 14 // ids in one log command
+	maxMoveObjects     = 1 << 12 // ids in one move request, which starts atomically
 )
 
 // counters holds the scalar fields of the oracle's state, which are stored under one key.
@@ -89,7 +89,7 @@ func decodeCounters(b []byte) (counters, error) {
 }
 
 // moveBatch is an in-flight move or release of ids that leave one partition together.
-type batch struct {
+type moveBatch struct {
 	move    object.LocationVersion
 	release bool
 	done    bool // the objects have arrived; the source still has to clean up
@@ -99,23 +99,23 @@ type batch struct {
 	ids     []object.ID        // nil once the batch is done
 	started int64              // Unix microseconds, for display
 	pin     catalog.PinMode
-	origin  catalog.Origin
+	origin  catalog.PlacementOrigin
 	reasons []string // one per id; nil if origin's reason applies or the batch is done
-	step    groupStep
+	step    groupMoveStep
 }
 
 // groupMoveStep is the action that a batch performs on placement groups that are too large to move in one step. The
 // values are stored on disk, so add new ones only at the end.
-type groupStep byte
+type groupMoveStep byte
 
 const (
-	moveStep    groupStep = iota // moves objects, and starts or switches over a copy
-	discardStep                  // discards the copy at the source; the groups are live at the destination
-	copyStep                     // only copies rows
+	moveStep    groupMoveStep = iota // moves objects, and starts or switches over a copy
+	discardStep                      // discards the copy at the source; the groups are live at the destination
+	copyStep                         // only copies rows
 )
 
 // state returns the user-visible state of an unfinished batch with this step.
-func (s groupStep) state() catalog.MoveState {
+func (s groupMoveStep) state() catalog.MoveState {
 	switch s {
 	case copyStep:
 		return catalog.MoveCopying
@@ -126,7 +126,7 @@ func (s groupStep) state() catalog.MoveState {
 }
 
 // originOf returns the requester and the reason for moving the batch's ith id.
-func (b *batch) originOf(i int) catalog.Origin {
+func (b *moveBatch) originOf(i int) catalog.PlacementOrigin {
 	o := b.origin
 	if b.reasons != nil {
 		o.Reason = b.reasons[i]
@@ -138,55 +138,55 @@ func (b *batch) originOf(i int) catalog.Origin {
 // it, under Machine.mu.
 type state struct {
 	counters
-	partitions  []catalog.Partition // copy-on-write
-	slots       []object.Location   // copy-on-write
-	policies    []catalog.Policy    // sorted by name; copy-on-write
-	roles       []catalog.Role      // sorted by name; copy-on-write
-	settings    []catalog.Setting   // role and database settings; copy-on-write
-	schemas     []catalog.Schema    // sorted by name; copy-on-write
-	entries     map[object.OID]*catalog.Entry
-	tables      map[object.TableID]*catalog.Table
-	numbers     map[object.OID]object.TableID
-	groups      map[object.TableID]*catalog.Table // derived from tables; copy-on-write
-	regrouped   bool                              // placementGroups must be rebuilt; see invalidateGroups
-	names       map[catalog.Name]object.TableID   // names of all tables, and the new names of pending renames
-	definitions map[object.OID]*catalog.Definition
-	defined     map[catalog.Name]object.OID
+	partitions        []catalog.Partition       // copy-on-write
+	slots             []object.Location         // copy-on-write
+	policies          []catalog.PlacementPolicy // sorted by name; copy-on-write
+	roles             []catalog.Role            // sorted by name; copy-on-write
+	settings          []catalog.Setting         // role and database settings; copy-on-write
+	schemas           []catalog.Schema          // sorted by name; copy-on-write
+	entries           map[object.OID]*catalog.Entry
+	tables            map[object.TableID]*catalog.Table
+	tableIDsByOID     map[object.OID]object.TableID
+	placementGroups   map[object.TableID]*catalog.Table        // derived from tables; copy-on-write
+	groupsStale       bool                                     // placementGroups must be rebuilt; see invalidateGroups
+	names             map[catalog.QualifiedName]object.TableID // names of all tables, and the new names of pending renames
+	definitions       map[object.OID]*catalog.Definition
+	definitionsByName map[catalog.QualifiedName]object.OID
 	// sizes holds the stored size in bytes of each table descriptor and definition.
 	sizes        map[object.OID]int
-	sequences    map[object.OID]sequence
-	batches      map[object.LocationVersion]*batch
+	sequences    map[object.OID]sequenceState
+	batches      map[object.LocationVersion]*moveBatch
 	unfinished   int            // number of batches that are not done
 	history      []catalog.Move // oldest first
-	jobs         map[uint64]*job
-	requests     map[RequestID]*request
-	order        []*request // the values of requests, oldest first
-	drafts       map[object.TransactionID]*claims
-	reservations map[catalog.Name]object.TransactionID // names reserved by catalog transactions
-	private      []privateOIDs                         // OID ranges of all catalog transactions, ascending
-	prepared     *claims                               // the catalog transaction that is committing, or nil
-	vacant       map[object.TableID]*vacancies
+	jobs         map[uint64]*schemaJob
+	requests     map[RequestID]*requestRecord
+	requestOrder []*requestRecord // the values of requests, oldest first
+	catalogTxns  map[object.TransactionID]*catalogTxnRecord
+	reservations map[catalog.QualifiedName]object.TransactionID // names reserved by catalog transactions
+	claimedOIDs  []claimedOIDRange                              // OID ranges of all catalog transactions, ascending
+	prepared     *catalogTxnRecord                              // the catalog transaction that is committing, or nil
+	emptyRanges  map[object.TableID]*emptyRanges
 }
 
 func newState() state {
 	return state{
-		counters:     counters{NextOID: firstOID, NextRequest: 1},
-		roles:        catalog.PredefinedRoles(),
-		schemas:      catalog.SystemSchemas(),
-		entries:      make(map[object.OID]*catalog.Entry),
-		tables:       make(map[object.TableID]*catalog.Table),
-		numbers:      make(map[object.OID]object.TableID),
-		names:        make(map[catalog.Name]object.TableID),
-		definitions:  make(map[object.OID]*catalog.Definition),
-		defined:      make(map[catalog.Name]object.OID),
-		sizes:        make(map[object.OID]int),
-		sequences:    make(map[object.OID]sequence),
-		batches:      make(map[object.LocationVersion]*batch),
-		jobs:         make(map[uint64]*job),
-		requests:     make(map[RequestID]*request),
-		drafts:       make(map[object.TransactionID]*claims),
-		reservations: make(map[catalog.Name]object.TransactionID),
-		vacant:       make(map[object.TableID]*vacancies),
+		counters:          counters{NextOID: firstOID, NextRequest: 1},
+		roles:             catalog.PredefinedRoles(),
+		schemas:           catalog.SystemSchemas(),
+		entries:           make(map[object.OID]*catalog.Entry),
+		tables:            make(map[object.TableID]*catalog.Table),
+		tableIDsByOID:     make(map[object.OID]object.TableID),
+		names:             make(map[catalog.QualifiedName]object.TableID),
+		definitions:       make(map[object.OID]*catalog.Definition),
+		definitionsByName: make(map[catalog.QualifiedName]object.OID),
+		sizes:             make(map[object.OID]int),
+		sequences:         make(map[object.OID]sequenceState),
+		batches:           make(map[object.LocationVersion]*moveBatch),
+		jobs:              make(map[uint64]*schemaJob),
+		requests:          make(map[RequestID]*requestRecord),
+		catalogTxns:       make(map[object.TransactionID]*catalogTxnRecord),
+		reservations:      make(map[catalog.QualifiedName]object.TransactionID),
+		emptyRanges:       make(map[object.TableID]*emptyRanges),
 	}
 }
 
@@ -194,46 +194,46 @@ const firstOID = catalog.FirstOID
 
 // applyContext is the context for applying one log entry: the state, and the storage batch that receives its
 // changes.
-type tx struct {
+type applyContext struct {
 	*state
-	b        *storage.Batch // nil if the state is not persisted (see CatalogTxn)
-	index    uint64
-	err      error  // first storage error; the replica must stop
-	buf      []byte // scratch buffer for keys
-	value    []byte
-	page     *page  // the open directory page; nil until one is opened
-	opened   []byte // storage key of page; empty if no page is open
-	dirty    bool   // page has changes that are not yet written to b
-	updates  []Update
-	finished []*finishedMove
-	changed  bool // the driver and waiting requests must be woken
-	catalog  bool // a new catalog version must be published
+	b              *storage.Batch // nil if the state is not persisted (see CatalogTxn)
+	index          uint64
+	err            error  // first storage error; the replica must stop
+	buf            []byte // scratch buffer for keys
+	value          []byte
+	page           *directoryPage // the open directory page; nil until one is opened
+	openPageKey    []byte         // storage key of page; empty if no page is open
+	dirty          bool           // page has changes that are not yet written to b
+	updates        []LocationUpdate
+	finished       []*finishedMove
+	changed        bool // the driver and waiting requests must be woken
+	catalogChanged bool // a new catalog version must be published
 	// voided identifies the caches whose sequence blocks the current command has invalidated by setting, restarting
 	// or dropping a sequence. See sequenceState.holder.
 	voided uint64
 
 	// The indexes below are built on first use, because one command may need thousands of lookups.
-	owned     map[object.OID][]object.OID // index for sequencesOf; nil until built
-	roleAt    map[object.RoleID]int       // index into roles by role id
-	firstRole *catalog.Role               // &roles[0] when roleAt was built; detects a replaced slice
+	sequencesByTable map[object.OID][]object.OID // index for sequencesOf; nil until built
+	roleAt           map[object.RoleID]int       // index into roles by role id
+	firstRole        *catalog.Role               // &roles[0] when roleAt was built; detects a replaced slice
 }
 
 // tick advances the logical clock and returns the new version.
-func (t *tx) tick() uint64 {
-	t.Clock = t.upcoming()
+func (t *applyContext) tick() uint64 {
+	t.Clock = t.peekTick()
 	return t.Clock
 }
 
 // peekTick returns the version that the next tick will return.
-func (t *tx) upcoming() uint64 { return max(t.Clock+1, t.index) }
+func (t *applyContext) peekTick() uint64 { return max(t.Clock+1, t.index) }
 
-func (t *tx) fail(err error) {
+func (t *applyContext) fail(err error) {
 	if t.err == nil {
 		t.err = err
 	}
 }
 
-func (t *tx) key(kind byte, id object.ID) []byte {
+func (t *applyContext) key(kind byte, id object.ID) []byte {
 	t.buf = append(append(t.buf[:0], kind), id...)
 	return t.buf
 }
@@ -242,9 +242,9 @@ func numberKey(kind byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, n)
 }
 
-func (t *tx) get(key []byte) ([]byte, bool) { return t.got(t.b.Get(nil, key)) }
+func (t *applyContext) get(key []byte) ([]byte, bool) { return t.checkRead(t.b.Get(nil, key)) }
 
-func (t *tx) got(v []byte, found bool, err error) ([]byte, bool) {
+func (t *applyContext) checkRead(v []byte, found bool, err error) ([]byte, bool) {
 	if err != nil {
 		t.fail(err)
 		return nil, false
@@ -253,20 +253,20 @@ func (t *tx) got(v []byte, found bool, err error) ([]byte, bool) {
 }
 
 // set writes a key to the storage batch. It does nothing if the state is not persisted.
-func (t *tx) set(key, value []byte) {
+func (t *applyContext) set(key, value []byte) {
 	if t.b != nil {
 		t.b.Set(key, value)
 	}
 }
 
-func (t *tx) delete(key []byte) {
+func (t *applyContext) delete(key []byte) {
 	if t.b != nil {
 		t.b.Delete(key)
 	}
 }
 
 // setJSON stores v as JSON and returns the encoded size, or 0 if the state is not persisted.
-func (t *tx) setJSON(key []byte, v any) int {
+func (t *applyContext) setJSON(key []byte, v any) int {
 	if t.b == nil {
 		return 0
 	}
@@ -281,16 +281,16 @@ func (t *tx) setJSON(key []byte, v any) int {
 
 // openPage returns the directory page that contains id, and the id's index in it. The page stays open until another
 // one is opened. Changes to it are written to the storage batch by the end of the command.
-func (t *tx) open(id object.ID) (p *page, at int) {
+func (t *applyContext) openPage(id object.ID) (p *directoryPage, at int) {
 	t.buf, at = pageOf(t.buf[:0], id)
 	if t.page == nil {
-		t.page = new(page)
-	} else if bytes.Equal(t.buf, t.opened) {
+		t.page = new(directoryPage)
+	} else if bytes.Equal(t.buf, t.openPageKey) {
 		return t.page, at
 	}
 	t.savePage()
-	t.opened = append(t.opened[:0], t.buf...)
-	v, _ := t.got(t.b.Probe(nil, t.opened)) // most lookups are for new ids, which have no page
+	t.openPageKey = append(t.openPageKey[:0], t.buf...)
+	v, _ := t.checkRead(t.b.Probe(nil, t.openPageKey)) // most lookups are for new ids, which have no page
 	if err := t.page.decode(v); err != nil {
 		t.fail(err)
 	}
@@ -298,70 +298,70 @@ func (t *tx) open(id object.ID) (p *page, at int) {
 }
 
 // savePage writes the open directory page to the storage batch if it has changed.
-func (t *tx) savePage() {
+func (t *applyContext) savePage() {
 	switch {
 	case !t.dirty:
-	case t.page.has() == 0:
-		t.b.Delete(t.opened)
+	case t.page.occupancy() == 0:
+		t.b.Delete(t.openPageKey)
 	default:
 		t.value = t.page.append(t.value[:0])
-		t.b.Set(t.opened, t.value)
+		t.b.Set(t.openPageKey, t.value)
 	}
 	t.dirty = false
 }
 
 // directoryEntry returns the directory entry of an id, or a zero entry if there is none.
-func (t *tx) residence(id object.ID) residence {
-	p, at := t.open(id)
+func (t *applyContext) directoryEntry(id object.ID) directoryEntry {
+	p, at := t.openPage(id)
 	return p.entries[at]
 }
 
 // locationOf returns the location of an id from the directory, or a zero location if it has no entry.
-func (t *tx) entry(id object.ID) object.Location {
-	p, at := t.open(id)
+func (t *applyContext) locationOf(id object.ID) object.Location {
+	p, at := t.openPage(id)
 	return p.entries[at].Location
 }
 
-func (t *tx) setResidence(id object.ID, r *residence) {
-	p, at := t.open(id)
+func (t *applyContext) setDirectoryEntry(id object.ID, r *directoryEntry) {
+	p, at := t.openPage(id)
 	p.entries[at], t.dirty = *r, true
-	if v := t.vacant[id.Table()]; v != nil {
+	if v := t.emptyRanges[id.Table()]; v != nil {
 		v.occupy(id, id)
 	}
 }
 
 // deleteDirectoryEntry removes the directory entry of an id and its placement history.
-func (t *tx) deleteEntry(id object.ID, r *residence) {
-	p, at := t.open(id)
-	p.entries[at], t.dirty = residence{}, true
-	if r.past {
-		t.b.Delete(t.key(keyPast, id))
+func (t *applyContext) deleteDirectoryEntry(id object.ID, r *directoryEntry) {
+	p, at := t.openPage(id)
+	p.entries[at], t.dirty = directoryEntry{}, true
+	if r.hasHistory {
+		t.b.Delete(t.key(keyPlacementHistory, id))
 	}
 }
 
 // recordPlacement makes p the current placement in r and appends the previous one to the id's history.
-func (t *tx) place(id object.ID, r *residence, p *catalog.Placed) {
-	if r.known {
-		past := append(t.past(id, r), r.newest)
-		if n := len(past) - maxPast; n > 0 {
+func (t *applyContext) recordPlacement(id object.ID, r *directoryEntry, p *catalog.PlacementEvent) {
+	if r.hasPlacement {
+		past := append(t.pastPlacements(id, r), r.newest)
+		if n := len(past) - maxPastPlacements; n > 0 {
 			past = past[n:]
 		}
-		t.b.Set(t.key(keyPast, id), appendPast(nil, past))
-		r.past = true
+		t.b.Set(t.key(keyPlacementHistory, id), appendPlacements(nil, past))
+		r.hasHistory = true
 	}
-	r.newest, r.known = *p, true
+	r.newest, r.hasPlacement = *p, true
 }
 
 // pastPlacements returns the placements of an id before the current one, oldest first.
-func (t *tx) past(id object.ID, r *residence) []catalog.Placed {
-	if !r.past {
+func (t *applyContext) pastPlacements(id object.ID, r *directoryEntry) []catalog.PlacementEvent {
+	if !r.hasHistory {
 		return nil
 	}
-	v, found := t.get(t.key(keyPast, id))
+	v, found := t.get(t.key(keyPlacementHistory, id))
 	if !found {
 		return nil
 	}
-	past, err := decodePast(v)
+	past, err := decodePlacements(v)
 	if err != nil {
 		t.fail(err)
 	}
@@ -369,13 +369,13 @@ func (t *tx) past(id object.ID, r *residence) []catalog.Placed {
 }
 
 // activeBatch returns the in-flight batch that contains id, or nil.
-func (t *tx) busyIn(id object.ID) *batch {
-	b, _ := t.busy(id)
+func (t *applyContext) activeBatch(id object.ID) *moveBatch {
+	b, _ := t.activeBatchStatus(id)
 	return b
 }
 
 // activeBatchStatus is like activeBatch, but also reports whether the id's move was cancelled.
-func (t *tx) busy(id object.ID) (b *batch, cancelled bool) {
+func (t *applyContext) activeBatchStatus(id object.ID) (b *moveBatch, cancelled bool) {
 	if t.unfinished == 0 {
 		return nil, false
 	}
@@ -395,65 +395,67 @@ func (t *tx) busy(id object.ID) (b *batch, cancelled bool) {
 
 // cancel marks the move of a placement group as cancelled. The group stays at its source if it is still there when
 // the current step ends.
-func (t *tx) cancel(id object.ID, b *batch) {
+func (t *applyContext) cancel(id object.ID, b *moveBatch) {
 	if !b.release && b.step != discardStep && t.tables[id.Table()] == nil {
 		t.b.Set(t.key(keyBusy, id), appendBool(binary.AppendUvarint(nil, uint64(b.move)), true))
 	}
 }
 
-func (t *tx) setBusy(id object.ID, move object.LocationVersion) {
+func (t *applyContext) setBusy(id object.ID, move object.LocationVersion) {
 	t.b.Set(t.key(keyBusy, id), binary.AppendUvarint(nil, uint64(move)))
 }
 
-func (t *tx) deleteBusy(id object.ID) { t.b.Delete(t.key(keyBusy, id)) }
+func (t *applyContext) deleteBusy(id object.ID) { t.b.Delete(t.key(keyBusy, id)) }
 
-func (t *tx) saveBatch(b *batch) { t.b.Set(numberKey(keyBatch, uint64(b.move)), b.append(nil)) }
+func (t *applyContext) saveBatch(b *moveBatch) {
+	t.b.Set(numberKey(keyBatch, uint64(b.move)), b.append(nil))
+}
 
-func (b *batch) append(dst []byte) []byte {
+func (b *moveBatch) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.move))
 	dst = appendBool(appendBool(dst, b.release), b.done)
 	dst = binary.AppendUvarint(dst, uint64(b.table))
 	dst = binary.AppendUvarint(dst, uint64(b.from))
 	dst = binary.AppendUvarint(dst, uint64(b.to))
 	dst = binary.AppendVarint(appendIDs(dst, b.ids), b.started)
-	if b.pin == catalog.KeepPins && b.origin == (catalog.Origin{}) && b.reasons == nil && b.step == moveStep {
+	if b.pin == catalog.KeepPins && b.origin == (catalog.PlacementOrigin{}) && b.reasons == nil && b.step == moveStep {
 		return dst
 	}
-	dst = appendWish(dst, b.pin, &b.origin, b.reasons)
+	dst = appendMoveOptions(dst, b.pin, &b.origin, b.reasons)
 	if b.step != moveStep {
 		dst = append(dst, byte(b.step))
 	}
 	return dst
 }
 
-func decodeBatch(v []byte) (*batch, error) {
+func decodeBatch(v []byte) (*moveBatch, error) {
 	d := decoder{b: v}
-	b := &batch{move: object.LocationVersion(d.uvarint()), release: d.bool(), done: d.bool()}
+	b := &moveBatch{move: object.LocationVersion(d.uvarint()), release: d.bool(), done: d.bool()}
 	b.table = object.TableID(d.uint32())
 	b.from, b.to = object.PartitionID(d.uint32()), object.PartitionID(d.uint32())
 	b.ids, b.started = d.ids(), d.varint()
 	if len(d.b) > 0 {
-		b.pin, b.origin, b.reasons = d.wish(len(b.ids))
+		b.pin, b.origin, b.reasons = d.moveOptions(len(b.ids))
 	}
 	if len(d.b) > 0 {
-		b.step = groupStep(d.byte())
+		b.step = groupMoveStep(d.byte())
 	}
 	return b, d.end()
 }
 
 // placementDescriptor returns the descriptor that governs placement for a table id or placement group id, or nil if
 // the id is unknown.
-func (s *state) placed(id object.TableID) *catalog.Table {
+func (s *state) placementDescriptor(id object.TableID) *catalog.Table {
 	if t := s.tables[id]; t != nil {
 		return t
 	}
 	s.deriveGroups()
-	return s.groups[id]
+	return s.placementGroups[id]
 }
 
 // home returns the partition that static placement computes for an object, or 0 if the table is not static.
 func (s *state) home(id object.ID) object.PartitionID {
-	t := s.placed(id.Table())
+	t := s.placementDescriptor(id.Table())
 	if t == nil || !t.Placement.Static || len(s.slots) == 0 {
 		return 0
 	}

@@ -11,7 +11,7 @@ import (
 // registerConstraints assigns OIDs to the new indexes and foreign keys of a table, and table ids to global indexes
 // that need new storage. It also fences the referenced tables, so that no statement changes their rows without
 // knowing about the foreign key. The job publishes them together with d.
-func (t *tx) relate(j *job, d *catalog.Table) {
+func (t *applyContext) registerConstraints(j *schemaJob, d *catalog.Table) {
 	d.Indexes, d.ForeignKeys = slices.Clone(d.Indexes), slices.Clone(d.ForeignKeys) // copy, because the command may be applied again
 	for i := range d.Indexes {
 		x := &d.Indexes[i]
@@ -47,15 +47,15 @@ func withOID(list []object.OID, id object.OID) []object.OID {
 	return list
 }
 
-func (t *tx) tableByOID(id object.OID) *catalog.Table { return t.tables[t.numbers[id]] }
+func (t *applyContext) tableByOID(id object.OID) *catalog.Table { return t.tables[t.tableIDsByOID[id]] }
 
 // checkConstraints rejects new indexes whose names are taken, and new foreign keys whose referenced table or unique
 // key no longer exists. It reports busy if a referenced table is being changed.
-func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
-	others := t.indexNames(d)
+func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, busy bool) {
+	others := t.takenIndexNames(d)
 	for i := range d.Indexes {
 		if x := &d.Indexes[i]; x.OID == 0 {
-			if _, taken := t.names[catalog.Name{Schema: d.Schema, Name: x.Name}]; taken || others[x.Name] {
+			if _, taken := t.names[catalog.QualifiedName{Schema: d.Schema, Name: x.Name}]; taken || others[x.Name] {
 				return pgerror.New(pgerror.DuplicateTable, "relation \"%s\" already exists", x.Name), false
 			}
 		}
@@ -70,7 +70,7 @@ func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
 			return nil, true
 		}
 		if parent != nil {
-			if _, unique := parent.UniqueKey(k.To); unique {
+			if _, unique := parent.UniqueKey(k.ParentColumns); unique {
 				continue
 			}
 		}
@@ -81,7 +81,7 @@ func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
 
 // takenIndexNames reports, for the name of each new index of a table, whether another table in the schema has an
 // index with that name.
-func (t *tx) indexNames(table *catalog.Table) map[string]bool {
+func (t *applyContext) takenIndexNames(table *catalog.Table) map[string]bool {
 	taken := make(map[string]bool)
 	for i := range table.Indexes {
 		if x := &table.Indexes[i]; x.OID == 0 {
@@ -105,7 +105,7 @@ func (t *tx) indexNames(table *catalog.Table) map[string]bool {
 }
 
 // publishParents unfences and publishes the tables referenced by the new foreign keys of a job's table.
-func (t *tx) publishParents(j *job) {
+func (t *applyContext) publishParents(j *schemaJob) {
 	for i, d := range j.Parents {
 		public := *d
 		public.Version, public.Fenced = object.SchemaVersion(t.tick()), false
@@ -115,7 +115,7 @@ func (t *tx) publishParents(j *job) {
 }
 
 // emptyIndexes assigns new, empty index entry tables to the global indexes of a truncated table.
-func (t *tx) emptyIndexes(d *catalog.Table) {
+func (t *applyContext) emptyIndexes(d *catalog.Table) {
 	d.Indexes = slices.Clone(d.Indexes)
 	for i := range d.Indexes {
 		if x := &d.Indexes[i]; x.Entries != 0 {

@@ -43,8 +43,8 @@ func (s *state) loadDefinition(_, v []byte) error {
 	if err := format.Unmarshal(v, d); err != nil {
 		return err
 	}
-	s.definitions[d.OID], s.defined[d.FullName()] = d, d.OID
-	s.described(d.OID, len(v))
+	s.definitions[d.OID], s.definitionsByName[d.FullName()] = d, d.OID
+	s.setDescriptorSize(d.OID, len(v))
 	return nil
 }
 
@@ -52,25 +52,25 @@ func errDefinitionChanged() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "an object that the statement changes or depends on was changed by another statement")
 }
 
-func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
-	return t.schemaChange(c.Request, func(r *request) (busy bool) {
-		if r.Err = t.mayOwn(c.Change.Owner); r.Err != nil {
+func (t *applyContext) changeDefinitions(c *changeDefinitions) schemaChangeResult {
+	return t.schemaChange(c.Request, func(r *requestRecord) (busy bool) {
+		if r.Err = t.checkOwnerExists(c.Change.Owner); r.Err != nil {
 			return false
 		}
 		for i := range c.Change.Set {
 			d := &c.Change.Set[i]
-			if r.Err, busy = t.refuseDefinition(d); r.Err != nil || busy {
+			if r.Err, busy = t.validateDefinition(d); r.Err != nil || busy {
 				return busy
 			}
 		}
-		if t.domainsLag(c.Change.Set) {
+		if t.hasStaleDomainChecks(c.Change.Set) {
 			r.Err = errDefinitionChanged()
 			return false
 		}
 		for _, d := range c.Change.Set {
 			if d.OID == 0 {
-				d.OID = d.Class.Number(t.newOID())
-				t.own(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), c.Change.Owner)
+				d.OID = d.Class.OIDFor(t.newOID())
+				t.createEntry(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), c.Change.Owner)
 			}
 			t.setDefinition(&d)
 		}
@@ -80,7 +80,7 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 
 // validateDefinition rejects a definition if its name is taken, if it is based on an outdated version, or if an
 // object that it depends on is gone.
-func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
+func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
 	old := t.definitions[d.OID]
 	switch {
 	case d.OID != 0 && (old == nil || old.Version != d.Version || old.Name != d.Name && t.hasSettings(old)):
@@ -98,7 +98,7 @@ func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy b
 		}
 	}
 	if old == nil && d.Domain != nil {
-		if below := catalog.TypeNumber(d.Domain.Below()); below != 0 && t.definitions[below] == nil {
+		if below := catalog.UserTypeOID(d.Domain.UnderlyingType()); below != 0 && t.definitions[below] == nil {
 			return errDefinitionChanged(), false
 		}
 	}
@@ -106,69 +106,69 @@ func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy b
 		return nil, false
 	}
 	if d.Schema != 0 {
-		if err = t.schemaStands(d.Schema); err != nil {
+		if err = t.checkSchemaExists(d.Schema); err != nil {
 			return err, false
 		}
 	}
 	return t.nameTaken(d.FullName())
 }
 
-func (t *tx) setDefinition(d *catalog.Definition) {
+func (t *applyContext) setDefinition(d *catalog.Definition) {
 	old := t.definitions[d.OID]
-	if old != nil && t.defined[old.FullName()] == d.OID {
-		delete(t.defined, old.FullName())
+	if old != nil && t.definitionsByName[old.FullName()] == d.OID {
+		delete(t.definitionsByName, old.FullName())
 	}
 	if d.Sequence != nil {
 		if old == nil || old.Sequence.Owner.Table != d.Sequence.Owner.Table {
-			t.owned = nil
+			t.sequencesByTable = nil
 		}
-		t.setState(d)
+		t.ensureSequenceState(d)
 	}
 	d.Version = t.tick()
-	t.definitions[d.OID], t.defined[d.FullName()] = d, d.OID
-	t.described(d.OID, t.setJSON(definitionKey(d.OID), d))
-	t.catalog = true
+	t.definitions[d.OID], t.definitionsByName[d.FullName()] = d, d.OID
+	t.setDescriptorSize(d.OID, t.setJSON(definitionKey(d.OID), d))
+	t.catalogChanged = true
 }
 
 // ensureSequenceState assigns a state OID to a sequence that has none, and removes the sequence's previous state if
 // it was replaced.
-func (t *tx) setState(d *catalog.Definition) {
+func (t *applyContext) ensureSequenceState(d *catalog.Definition) {
 	if d.Sequence.State == 0 {
 		s := *d.Sequence
 		s.State = t.newOID()
 		d.Sequence = &s
 	}
 	if old := t.definitions[d.OID]; old != nil && old.Sequence.State != d.Sequence.State {
-		t.voided = withHolder(t.voided, t.sequences[old.Sequence.State].holder)
+		t.voided = mergeHolders(t.voided, t.sequences[old.Sequence.State].holder)
 		t.removeSequence(old.Sequence.State)
 	}
 }
 
-func (t *tx) removeDefinition(id object.OID) {
+func (t *applyContext) removeDefinition(id object.OID) {
 	d := t.definitions[id]
 	if d == nil {
 		return
 	}
 	delete(t.definitions, id)
-	delete(t.defined, d.FullName())
+	delete(t.definitionsByName, d.FullName())
 	t.delete(definitionKey(id))
-	t.described(id, 0)
+	t.setDescriptorSize(id, 0)
 	if d.Sequence != nil {
 		if d.Sequence.Owner.Table == 0 { // its name may be reused; for an owned sequence, writers notice the table change instead
-			t.voided = withHolder(t.voided, t.sequences[d.Sequence.State].holder)
+			t.voided = mergeHolders(t.voided, t.sequences[d.Sequence.State].holder)
 		}
 		t.removeSequence(d.Sequence.State)
 	}
 	if d.Class == catalog.DatabaseClass {
 		t.removeDefaults(map[object.OID]bool{id: true})
 	}
-	t.catalog = true
+	t.catalogChanged = true
 	t.removeEntry(id)
 }
 
 // droppedOIDs returns the OIDs of the tables and definitions that a drop removes, including sequences owned by the
 // dropped tables.
-func (t *tx) goneWith(c *catalog.Drop) map[object.OID]bool {
+func (t *applyContext) droppedOIDs(c *catalog.DropRequest) map[object.OID]bool {
 	gone := make(map[object.OID]bool)
 	for _, ref := range c.Definitions {
 		gone[ref.OID] = true
@@ -188,25 +188,25 @@ func (t *tx) goneWith(c *catalog.Drop) map[object.OID]bool {
 
 // checkDropDependencies rejects a drop if one of its definitions has changed, or if a remaining object depends on a
 // dropped one.
-func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
+func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Error {
 	for _, ref := range c.Definitions {
 		if d := t.definitions[ref.OID]; d == nil || d.Version != ref.Version || t.hasSettings(d) {
 			return errDefinitionChanged()
 		}
 	}
-	gone := t.goneWith(c)
+	gone := t.droppedOIDs(c)
 	for _, table := range t.tables {
 		if !gone[table.OID] && slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
-			return !c.Dropped && (c.Serial && gone[c.Sequence] || gone[catalog.TypeNumber(c.Type)])
+			return !c.Dropped && (c.Serial && gone[c.Sequence] || gone[catalog.UserTypeOID(c.Type)])
 		}) {
 			return errDefinitionChanged()
 		}
-		if !gone[table.OID] && !c.Early && slices.ContainsFunc(table.Needs(), func(id object.OID) bool { return gone[id] }) {
+		if !gone[table.OID] && !c.DependentsRemovedLater && slices.ContainsFunc(table.Dependencies(), func(id object.OID) bool { return gone[id] }) {
 			return errDefinitionChanged()
 		}
 	}
 	for id, d := range t.definitions {
-		if d.Domain != nil && !gone[id] && gone[catalog.TypeNumber(d.Domain.Below())] {
+		if d.Domain != nil && !gone[id] && gone[catalog.UserTypeOID(d.Domain.UnderlyingType())] {
 			return errDefinitionChanged()
 		}
 	}
@@ -215,7 +215,7 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 
 // hasStaleDomainChecks reports whether applying set would leave a column whose check constraints differ from those
 // of its domain. A statement that alters a domain updates only the tables that it can see.
-func (t *tx) domainsLag(set []catalog.Definition) bool {
+func (t *applyContext) hasStaleDomainChecks(set []catalog.Definition) bool {
 	changed := make(map[object.OID]*catalog.Definition)
 	for i := range set {
 		if d := &set[i]; d.OID != 0 && d.Domain != nil {
@@ -234,7 +234,7 @@ func (t *tx) domainsLag(set []catalog.Definition) bool {
 			}
 			chain := catalog.ChainOf(c.Domain.OID, next)
 			return slices.ContainsFunc(chain, func(d *catalog.Definition) bool { return changed[d.OID] != nil }) &&
-				!catalog.SameConditions(c.Domain.Checks, chain.Checks())
+				!catalog.SameChecks(c.Domain.Checks, chain.Checks())
 		}) {
 			return true
 		}
@@ -244,10 +244,10 @@ func (t *tx) domainsLag(set []catalog.Definition) bool {
 
 // checkColumnTypes rejects a table if a column uses a type or sequence that was dropped, or if a column that newly
 // uses a domain has outdated check constraints. base is the previous descriptor, or nil for a new table.
-func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
+func (t *applyContext) checkColumnTypes(table, base *catalog.Table) *pgerror.Error {
 	for i := range table.Columns {
 		c := &table.Columns[i]
-		if id := catalog.TypeNumber(c.Type); id != 0 && !c.Dropped && t.definitions[id] == nil {
+		if id := catalog.UserTypeOID(c.Type); id != 0 && !c.Dropped && t.definitions[id] == nil {
 			return errDefinitionChanged()
 		}
 		was := &catalog.Column{}
@@ -260,7 +260,7 @@ func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 		if c.Domain == nil || c.Dropped || domainOf(was) == domainOf(c) {
 			continue
 		}
-		if chain := catalog.ChainOf(c.Domain.OID, t.definitions); chain == nil || !catalog.SameConditions(chain.Checks(), c.Domain.Checks) {
+		if chain := catalog.ChainOf(c.Domain.OID, t.definitions); chain == nil || !catalog.SameChecks(chain.Checks(), c.Domain.Checks) {
 			return errDefinitionChanged()
 		}
 	}

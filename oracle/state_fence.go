@@ -10,7 +10,7 @@ import (
 
 // orphanedFences returns the tables that are fenced although no job or catalog transaction would unfence them.
 // Older versions of ssmr could leave such tables behind.
-func (s *state) forsaken() (tables []*catalog.Table) {
+func (s *state) orphanedFences() (tables []*catalog.Table) {
 	owned := make(map[object.TableID]bool)
 	for _, j := range s.jobs {
 		if j.Phase >= phaseInstall {
@@ -27,7 +27,7 @@ func (s *state) forsaken() (tables []*catalog.Table) {
 		}
 	}
 	for id, d := range s.tables {
-		if d.Fenced && !owned[id] && s.drafts[d.Holder] == nil {
+		if d.Fenced && !owned[id] && s.catalogTxns[d.Holder] == nil {
 			tables = append(tables, d)
 		}
 	}
@@ -35,17 +35,17 @@ func (s *state) forsaken() (tables []*catalog.Table) {
 }
 
 // unfence unfences the tables returned by orphanedFences. It is idempotent.
-func (t *tx) unfence() {
-	tables := t.forsaken()
+func (t *applyContext) unfence() {
+	tables := t.orphanedFences()
 	slices.SortFunc(tables, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) // sort so that all replicas assign the same versions
 	for i, d := range tables {
-		tables[i] = t.stand(d, false, object.TransactionID{})
+		tables[i] = t.setFenceState(d, false, object.TransactionID{})
 	}
 	t.announce(tables, nil)
 }
 
 // announce creates a job that sends changed and dropped tables to the partitions.
-func (t *tx) announce(changed, gone []*catalog.Table) {
+func (t *applyContext) announce(changed, gone []*catalog.Table) {
 	if len(changed)+len(gone) == 0 {
 		return
 	}

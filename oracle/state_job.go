@@ -22,29 +22,29 @@ const (
 )
 
 // jobPhase is the current phase of a job. The values are stored on disk, so add new ones only at the end.
-type phase uint8
+type jobPhase uint8
 
 const (
-	phaseFence   phase = iota + 1 // making partitions reject older descriptors
-	phaseAdopt                    // creating directory entries for a formerly static table
-	phaseVerify                   // checking existing rows against new constraints
-	phaseInstall                  // sending the result to the partitions
-	phaseClean                    // deleting the directory entries of dropped tables
+	phaseFence    jobPhase = iota + 1 // making partitions reject older descriptors
+	phaseBackfill                     // creating directory entries for a formerly static table
+	phaseVerify                       // checking existing rows against new constraints
+	phaseInstall                      // sending the result to the partitions
+	phasePurge                        // deleting the directory entries of dropped tables
 )
 
 // schemaJob is a schema change that needs more than one log entry. The oracle's leader advances it from phase to
 // phase, and each phase is idempotent.
-type job struct {
+type schemaJob struct {
 	ID      uint64    `json:"id"`
 	Kind    jobKind   `json:"kind"`
-	Phase   phase     `json:"phase"`
+	Phase   jobPhase  `json:"phase"`
 	Request RequestID `json:"request"`
 	// Table is the descriptor that the job publishes for a created or altered table.
 	Table *catalog.Table `json:"table,omitempty"`
 	// Base is the descriptor of an altered table before the change.
-	Base   *catalog.Table  `json:"base,omitempty"`
-	Change *catalog.Change `json:"change,omitempty"` // the checks to verify; has no table descriptors
-	Adopt  bool            `json:"adopt,omitempty"`
+	Base     *catalog.Table       `json:"base,omitempty"`
+	Change   *catalog.TableChange `json:"change,omitempty"` // the checks to verify; has no table descriptors
+	Backfill bool                 `json:"adopt,omitempty"`
 	// Parents are the tables referenced by the new foreign keys of Table.
 	Parents []*catalog.Table `json:"parents,omitempty"`
 	// Tables lists the dropped or truncated tables. For an altered table, it lists the entry tables of dropped
@@ -56,8 +56,8 @@ type job struct {
 	Err     *pgerror.Error   `json:"err,omitempty"`     // why the job was rolled back
 }
 
-func (t *tx) newJob(kind jobKind, p phase, r RequestID) *job {
-	j := &job{ID: t.tick(), Kind: kind, Phase: p, Request: r}
+func (t *applyContext) newJob(kind jobKind, p jobPhase, r RequestID) *schemaJob {
+	j := &schemaJob{ID: t.tick(), Kind: kind, Phase: p, Request: r}
 	t.jobs[j.ID] = j
 	t.changed = true
 	return j
@@ -65,14 +65,14 @@ func (t *tx) newJob(kind jobKind, p phase, r RequestID) *job {
 
 // saveJob stores a job, with only references for the descriptors in Tables and New. The catalog has those
 // descriptors, unless they were dropped or superseded and are therefore no longer needed.
-func (t *tx) saveJob(j *job) {
+func (t *applyContext) saveJob(j *schemaJob) {
 	stored := *j
-	stored.Tables, stored.New = references(j.Tables), references(j.New)
+	stored.Tables, stored.New = tableReferences(j.Tables), tableReferences(j.New)
 	t.setJSON(numberKey(keyJob, j.ID), &stored)
 }
 
 // advance moves a job to its next phase. It does nothing if the job has already left the phase c.From.
-func (t *tx) advance(c *advance) {
+func (t *applyContext) advance(c *advanceJob) {
 	j := t.jobs[c.Job]
 	if j == nil || j.Phase != c.From {
 		return
@@ -80,10 +80,10 @@ func (t *tx) advance(c *advance) {
 	t.changed = true
 	switch {
 	case j.Phase == phaseInstall && (j.Kind == jobDrop || j.Kind == jobTruncate):
-		t.answer(j)
-		j.Phase = phaseClean
+		t.completeRequest(j)
+		j.Phase = phasePurge
 	case j.Phase >= phaseInstall:
-		t.answer(j)
+		t.completeRequest(j)
 		delete(t.jobs, j.ID)
 		t.delete(numberKey(keyJob, j.ID))
 		return
@@ -92,24 +92,24 @@ func (t *tx) advance(c *advance) {
 	case j.Kind == jobCreate:
 		t.publish(j, j.Table)
 	default:
-		t.takeAway(j)
+		t.dropOrTruncate(j)
 	}
 	t.saveJob(j)
 }
 
 // advanceAlter advances an ALTER TABLE job that is not published yet, or rolls it back if failure is set.
-func (t *tx) advanceAlter(j *job, failure *pgerror.Error) {
+func (t *applyContext) advanceAlter(j *schemaJob, failure *pgerror.Error) {
 	switch {
 	case failure != nil:
 		j.Err = failure
-		t.takeBack(j)
-	case j.Phase == phaseFence && j.Adopt:
-		j.Phase = phaseAdopt
-	case j.Phase != phaseVerify && j.Change.Verifies():
+		t.rollBackAlter(j)
+	case j.Phase == phaseFence && j.Backfill:
+		j.Phase = phaseBackfill
+	case j.Phase != phaseVerify && j.Change.NeedsValidation():
 		j.Phase = phaseVerify
 	default:
 		next := *j.Table
-		t.ownSequences(j.Base, &next, t.ownerOf(next.OID))
+		t.syncOwnedSequences(j.Base, &next, t.ownerOf(next.OID))
 		j.Tables = j.Base.EntryTables(&next)
 		t.publish(j, &next)
 		if j.Base.FullName() != j.Table.FullName() {
@@ -119,7 +119,7 @@ func (t *tx) advanceAlter(j *job, failure *pgerror.Error) {
 }
 
 // publish unfences d, makes it the table's current descriptor and moves the job to phaseInstall.
-func (t *tx) publish(j *job, d *catalog.Table) {
+func (t *applyContext) publish(j *schemaJob, d *catalog.Table) {
 	public := *d
 	public.Version, public.Fenced = object.SchemaVersion(t.tick()), false
 	t.setTable(&public)
@@ -129,12 +129,12 @@ func (t *tx) publish(j *job, d *catalog.Table) {
 
 // rollBackAlter publishes the table's old descriptor again. A table whose directory entries were backfilled remains
 // non-static.
-func (t *tx) takeBack(j *job) {
+func (t *applyContext) rollBackAlter(j *schemaJob) {
 	if j.Table.FullName() != j.Base.FullName() {
 		delete(t.names, j.Table.FullName())
 	}
 	base := *j.Base
-	if j.Adopt {
+	if j.Backfill {
 		base.Placement.Static = false
 		base.Placement.Columns = nil
 	}
@@ -143,7 +143,7 @@ func (t *tx) takeBack(j *job) {
 }
 
 // dropOrTruncate removes a job's fenced tables from the catalog. For TRUNCATE, it replaces them with empty tables.
-func (t *tx) takeAway(j *job) {
+func (t *applyContext) dropOrTruncate(j *schemaJob) {
 	for _, ref := range slices.Clone(j.Tables) {
 		old := t.tables[ref.ID]
 		if old == nil {
@@ -153,7 +153,7 @@ func (t *tx) takeAway(j *job) {
 		if j.Kind == jobDrop {
 			t.removeTable(old)
 			t.removeEntry(old.OID)
-			t.ownSequences(old, &catalog.Table{}, 0)
+			t.syncOwnedSequences(old, &catalog.Table{}, 0)
 			continue
 		}
 		d := *old
@@ -167,7 +167,7 @@ func (t *tx) takeAway(j *job) {
 		j.New = append(j.New, &d)
 	}
 	if j.Kind == jobDrop {
-		j.Tables = append(j.Tables, t.groupsGone(j.Tables)...)
+		j.Tables = append(j.Tables, t.orphanedGroups(j.Tables)...)
 	}
 	if r := t.requests[j.Request]; r != nil && t.voided != 0 {
 		r.Voided = t.voided
@@ -178,7 +178,7 @@ func (t *tx) takeAway(j *job) {
 }
 
 // completeRequest marks the request that started a job as done.
-func (t *tx) answer(j *job) {
+func (t *applyContext) completeRequest(j *schemaJob) {
 	if r := t.requests[j.Request]; r != nil && !r.Done {
 		r.Done, r.Err = true, j.Err
 		t.saveRequest(r)

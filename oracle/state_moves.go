@@ -10,34 +10,34 @@ import (
 )
 
 // batchSource is the source partition and table that all ids of a batch share.
-type source struct {
+type batchSource struct {
 	partition object.PartitionID
 	table     object.TableID
 }
 
 // beginMoves records the intent to move ids. Ids with the same table and source form one batch, or several if they
 // exceed the batch size.
-func (t *tx) beginMoves(c *beginMoves) []intent {
-	answers := make([]intent, len(c.ids))
+func (t *applyContext) beginMoves(c *beginMoves) []beginMoveResult {
+	answers := make([]beginMoveResult, len(c.ids))
 	each := maxBatchObjects
-	if c.whole {
-		if !t.beginnable(c, answers) {
+	if c.allOrNothing {
+		if !t.canBeginAll(c, answers) {
 			return answers
 		}
-		if c.each > 0 {
-			each = min(each, c.each)
+		if c.batchSize > 0 {
+			each = min(each, c.batchSize)
 		}
 	}
-	batches := make(map[source]*batch)
-	var order []*batch
+	batches := make(map[batchSource]*moveBatch)
+	var order []*moveBatch
 	most := t.batchBounds()
 	for i, id := range c.ids {
-		from, answer := t.whereFrom(c, i)
+		from, answer := t.moveSource(c, i)
 		if from != 0 {
-			key := source{from, id.Table()}
+			key := batchSource{from, id.Table()}
 			b := batches[key]
 			switch {
-			case c.whole && (b == nil || len(b.ids) >= min(each, most(key.table))):
+			case c.allOrNothing && (b == nil || len(b.ids) >= min(each, most(key.table))):
 				b = t.makeBatch(key, c.to)
 			case b == nil:
 				b = t.newBatch(key, c.to)
@@ -47,10 +47,10 @@ func (t *tx) beginMoves(c *beginMoves) []intent {
 				batches[key] = b
 				order = append(order, b)
 			}
-			answer = t.join(b, id, reasonAt(c.reasons, i)...)
+			answer = t.addToBatch(b, id, reasonAt(c.reasons, i)...)
 		}
 		if answer.result == catalog.AlreadyThere && c.pin != catalog.KeepPins {
-			answer.made = t.pinInPlace(c, i)
+			answer.entryCreated = t.pinInPlace(c, i)
 		}
 		answers[i] = answer
 	}
@@ -63,7 +63,7 @@ func (t *tx) beginMoves(c *beginMoves) []intent {
 // batchBounds returns a function that computes the maximum number of ids per batch for a table id or placement
 // group id. The limit is lower for placement groups, because the partition scans every table that shares them for
 // each group, all within one log entry.
-func (t *tx) batchBounds() func(object.TableID) int {
+func (t *applyContext) batchBounds() func(object.TableID) int {
 	var members map[object.TableID]int // tables per placement group id; built on first use
 	return func(id object.TableID) int {
 		if t.tables[id] != nil {
@@ -90,112 +90,112 @@ func reasonAt(reasons []string, n int) []string {
 // canBeginAll reports whether all moves of a request can start: no id is busy and there is capacity for a batch. If
 // not, it fills in answers. A request may exceed the batch limit as long as one batch fits. Its own size is
 // bounded, and this saves it from waiting until many batch slots are free at the same time.
-func (t *tx) beginnable(c *beginMoves, answers []intent) bool {
-	room := t.room()
+func (t *applyContext) canBeginAll(c *beginMoves, answers []beginMoveResult) bool {
+	room := t.hasBatchCapacity()
 	waits := false
 	for i := range c.ids {
-		from, answer := t.whereFrom(c, i)
-		if b := t.busyIn(c.ids[i]); answer.busy && b != nil && b.from == c.to {
+		from, answer := t.moveSource(c, i)
+		if b := t.activeBatch(c.ids[i]); answer.busy && b != nil && b.from == c.to {
 			t.cancel(c.ids[i], b) // moving back to the source cancels the in-flight move
 		}
 		waits = waits || answer.busy || from != 0 && !room
-		answers[i] = intent{move: answer.move, busy: true}
+		answers[i] = beginMoveResult{move: answer.move, busy: true}
 	}
 	return !waits
 }
 
 // moveSource returns the partition that the nth id must leave. If no new move is needed or possible, it returns 0
 // and the result for that id.
-func (t *tx) whereFrom(c *beginMoves, n int) (object.PartitionID, intent) {
+func (t *applyContext) moveSource(c *beginMoves, n int) (object.PartitionID, beginMoveResult) {
 	id := c.ids[n]
-	table := t.placed(id.Table())
+	table := t.placementDescriptor(id.Table())
 	switch {
 	case table == nil || t.inGroup(id):
-		return 0, intent{result: catalog.NotFound}
+		return 0, beginMoveResult{result: catalog.NotFound}
 	case table.Fenced:
-		return 0, intent{busy: true}
+		return 0, beginMoveResult{busy: true}
 	}
-	if b := t.busyIn(id); b != nil {
+	if b := t.activeBatch(id); b != nil {
 		switch {
 		case b.step == discardStep && b.to == c.to:
-			return 0, intent{result: catalog.AlreadyThere}
+			return 0, beginMoveResult{result: catalog.AlreadyThere}
 		case !b.release && b.to == c.to && (c.pin == catalog.KeepPins || c.pin == b.pin):
-			return 0, intent{move: b.move} // join the in-flight move; a different pin mode must wait for it
+			return 0, beginMoveResult{move: b.move} // join the in-flight move; a different pin mode must wait for it
 		}
-		return 0, intent{move: b.move, busy: true}
+		return 0, beginMoveResult{move: b.move, busy: true}
 	}
-	r := t.residence(id)
+	r := t.directoryEntry(id)
 	from := r.Partition
 	if from == 0 {
 		from = t.home(id)
 	}
 	switch {
 	case from == 0:
-		return 0, intent{result: catalog.NotFound}
+		return 0, beginMoveResult{result: catalog.NotFound}
 	case from == c.to:
-		return 0, intent{result: catalog.AlreadyThere}
+		return 0, beginMoveResult{result: catalog.AlreadyThere}
 	case c.pin == catalog.KeepPins && r.pinned():
-		return 0, intent{result: catalog.Pinned}
+		return 0, beginMoveResult{result: catalog.Pinned}
 	case !t.allowed(table, c.to):
-		return 0, intent{result: catalog.Barred}
-	case n >= len(c.ids)-c.unpaid, c.rests(table, &r):
-		return 0, intent{result: catalog.Deferred}
+		return 0, beginMoveResult{result: catalog.Barred}
+	case n >= len(c.ids)-c.overBudget, c.inCooldown(table, &r):
+		return 0, beginMoveResult{result: catalog.Deferred}
 	}
-	return from, intent{}
+	return from, beginMoveResult{}
 }
 
 // requestedByPolicy reports whether a placement policy, rather than a user, initiated a move.
-func byPolicy(o *catalog.Origin) bool { return o.User == "" && o.Policy != "" }
+func requestedByPolicy(o *catalog.PlacementOrigin) bool { return o.User == "" && o.Policy != "" }
 
 // inCooldown reports whether an object was moved too recently for a placement policy to move it again.
-func (c *beginMoves) rests(table *catalog.Table, r *residence) bool {
+func (c *beginMoves) inCooldown(table *catalog.Table, r *directoryEntry) bool {
 	cooldown := table.Rules.Budget.Cooldown
-	return cooldown > 0 && byPolicy(&c.origin) && r.known && r.newest.From != 0 &&
+	return cooldown > 0 && requestedByPolicy(&c.origin) && r.hasPlacement && r.newest.From != 0 &&
 		c.at-toMicro(r.newest.At) < cooldown.Microseconds()
 }
 
 // pinInPlace pins or unpins the nth id at its current location. It reports whether it created a directory entry, in
 // which case it is unknown whether the object exists.
-func (t *tx) pinInPlace(c *beginMoves, n int) (made bool) {
+func (t *applyContext) pinInPlace(c *beginMoves, n int) (made bool) {
 	id := c.ids[n]
-	r := t.residence(id)
+	r := t.directoryEntry(id)
 	pin := c.pin == catalog.Pin
 	if r.pinned() == pin {
 		return false
 	}
 	home := t.home(id)
 	if !pin && r.Partition == home { // an object at its home needs no directory entry
-		t.deleteEntry(id, &r)
-		t.updates = append(t.updates, Update{ID: id, Location: object.Location{Partition: home, Version: object.LocationVersion(t.tick())}})
+		t.deleteDirectoryEntry(id, &r)
+		t.updates = append(t.updates, LocationUpdate{ID: id, Location: object.Location{Partition: home, Version: object.LocationVersion(t.tick())}})
 		return false
 	}
 	if made = r.IsZero(); made {
 		r.Location = object.Location{Partition: home, Version: object.LocationVersion(t.tick())}
-		t.updates = append(t.updates, Update{ID: id, Location: r.Location, Kept: true})
+		t.updates = append(t.updates, LocationUpdate{ID: id, Location: r.Location, PinnedAtHome: true})
 	}
 	origin := c.origin
 	for _, reason := range reasonAt(c.reasons, n) {
 		origin.Reason = reason
 	}
-	t.place(id, &r, &catalog.Placed{At: fromMicro(c.at), From: r.Partition, To: r.Partition, Origin: origin, Pinned: pin})
-	t.setResidence(id, &r)
+	t.recordPlacement(id, &r, &catalog.PlacementEvent{At: fromMicro(c.at), From: r.Partition, To: r.Partition, PlacementOrigin: origin, Pinned: pin})
+	t.setDirectoryEntry(id, &r)
 	return made
 }
 
 // newBatch creates a batch, or returns nil if the batch limit is reached.
-func (t *tx) newBatch(from source, to object.PartitionID) *batch {
-	if !t.room() {
+func (t *applyContext) newBatch(from batchSource, to object.PartitionID) *moveBatch {
+	if !t.hasBatchCapacity() {
 		return nil
 	}
 	return t.makeBatch(from, to)
 }
 
-func (t *tx) room() bool {
-	return t.unfinished < maxBatches && len(t.batches)-t.unfinished < maxSettling
+func (t *applyContext) hasBatchCapacity() bool {
+	return t.unfinished < maxBatches && len(t.batches)-t.unfinished < maxPendingCleanups
 }
 
-func (t *tx) makeBatch(from source, to object.PartitionID) *batch {
-	b := &batch{
+func (t *applyContext) makeBatch(from batchSource, to object.PartitionID) *moveBatch {
+	b := &moveBatch{
 		move: object.LocationVersion(t.tick()), release: to == 0,
 		table: from.table, from: from.partition, to: to,
 	}
@@ -206,32 +206,32 @@ func (t *tx) makeBatch(from source, to object.PartitionID) *batch {
 }
 
 // addToBatch adds an id to b. The result is busy if b is nil or full.
-func (t *tx) join(b *batch, id object.ID, reason ...string) intent {
+func (t *applyContext) addToBatch(b *moveBatch, id object.ID, reason ...string) beginMoveResult {
 	if b == nil || len(b.ids) >= maxBatchObjects {
-		return intent{busy: true}
+		return beginMoveResult{busy: true}
 	}
 	b.ids = append(b.ids, id)
 	b.reasons = append(b.reasons, reason...)
 	t.setBusy(id, b.move)
-	return intent{move: b.move, begun: true}
+	return beginMoveResult{move: b.move, begun: true}
 }
 
 // beginReleases records the intent to remove directory entries and returns the number of ids accepted. It skips ids
 // that have no entry, are busy, or exceed the batch limits.
-func (t *tx) beginReleases(c *beginReleases) int {
-	batches := make(map[source]*batch)
-	var order []*batch
+func (t *applyContext) beginReleases(c *beginReleases) int {
+	batches := make(map[batchSource]*moveBatch)
+	var order []*moveBatch
 	n, most := 0, t.batchBounds()
 	for _, id := range c.ids {
-		table := t.placed(id.Table())
-		if table == nil || table.Fenced || t.busyIn(id) != nil {
+		table := t.placementDescriptor(id.Table())
+		if table == nil || table.Fenced || t.activeBatch(id) != nil {
 			continue
 		}
-		from := t.entry(id).Partition
+		from := t.locationOf(id).Partition
 		if from == 0 {
 			continue
 		}
-		key := source{from, id.Table()}
+		key := batchSource{from, id.Table()}
 		b := batches[key]
 		if b == nil {
 			if b = t.newBatch(key, 0); b == nil {
@@ -240,7 +240,7 @@ func (t *tx) beginReleases(c *beginReleases) int {
 			batches[key] = b
 			order = append(order, b)
 		}
-		if len(b.ids) < most(key.table) && !t.join(b, id).busy {
+		if len(b.ids) < most(key.table) && !t.addToBatch(b, id).busy {
 			n++
 		}
 	}
@@ -252,41 +252,41 @@ func (t *tx) beginReleases(c *beginReleases) int {
 
 // finish ends a batch whose departed objects have arrived. In the same log entry it creates follow-up batches for
 // objects that did not fit and for copies that must be discarded, so that the remaining work stays recorded.
-func (t *tx) finish(c *finish) {
+func (t *applyContext) finish(c *finishBatch) {
 	b := t.batches[c.move]
-	if b == nil || b.done || len(c.fates) != len(b.ids) {
+	if b == nil || b.done || len(c.outcomes) != len(b.ids) {
 		return
 	}
 	moved, missing, stopped := 0, 0, 0
-	exists := t.placed(b.table) != nil
-	var next, left, undone *batch
+	exists := t.placementDescriptor(b.table) != nil
+	var next, left, undone *moveBatch
 	for i, id := range b.ids {
-		_, cancel := t.busy(id)
+		_, cancel := t.activeBatchStatus(id)
 		t.deleteBusy(id)
-		if c.fates[i] == follows || c.fates[i] == copying {
+		if c.outcomes[i] == outcomeNextBatch || c.outcomes[i] == outcomeCopying {
 			if b.release || !exists {
-				c.fates[i] = stays
+				c.outcomes[i] = outcomeStayed
 			} else if cancel {
-				c.fates[i] = cancelled
+				c.outcomes[i] = outcomeCancelled
 			}
 		}
-		switch c.fates[i] {
-		case cancelled:
+		switch c.outcomes[i] {
+		case outcomeCancelled:
 			stopped++
-			undone = t.follow(undone, b, id, b.to, b.from, discardStep)
-		case follows, copying:
-			next = t.follow(next, b, id, b.from, b.to, moveStep, reasonAt(b.reasons, i)...)
-			if c.fates[i] == copying {
+			undone = t.addToFollowUp(undone, b, id, b.to, b.from, discardStep)
+		case outcomeNextBatch, outcomeCopying:
+			next = t.addToFollowUp(next, b, id, b.from, b.to, moveStep, reasonAt(b.reasons, i)...)
+			if c.outcomes[i] == outcomeCopying {
 				next.step = copyStep
 			}
-		case stays:
+		case outcomeStayed:
 			missing++
-		case gone, switched:
+		case outcomeDeparted, outcomeSwitched:
 			if moved++; exists && b.step != discardStep {
 				t.relocate(b, i, c.at)
 			}
-			if exists && c.fates[i] == switched {
-				left = t.follow(left, b, id, b.from, b.to, discardStep)
+			if exists && c.outcomes[i] == outcomeSwitched {
+				left = t.addToFollowUp(left, b, id, b.from, b.to, discardStep)
 			}
 		}
 	}
@@ -298,18 +298,18 @@ func (t *tx) finish(c *finish) {
 		t.b.Delete(numberKey(keyBatch, uint64(b.move)))
 		return
 	}
-	f := &finishedMove{move: b.move, ids: b.ids, fates: c.fates}
+	f := &finishedMove{move: b.move, ids: b.ids, outcomes: c.outcomes}
 	if next != nil {
 		f.next = next.move
 	}
-	for _, n := range []*batch{next, left, undone} {
+	for _, n := range []*moveBatch{next, left, undone} {
 		if n != nil {
 			t.saveBatch(n)
 		}
 	}
 	t.finished = append(t.finished, f)
 	if moved+missing+stopped > 0 { // intermediate copy steps are left out of the move history
-		t.remember(b, c, moved, missing, stopped)
+		t.addToMoveHistory(b, c, moved, missing, stopped)
 	}
 	b.done, b.ids, b.reasons = true, nil, nil
 	t.saveBatch(b)
@@ -317,39 +317,39 @@ func (t *tx) finish(c *finish) {
 
 // addToFollowUp adds an id to next, a follow-up batch of before, and returns next. It creates the batch if next is
 // nil.
-func (t *tx) follow(next, before *batch, id object.ID, from, to object.PartitionID, s groupStep, reason ...string) *batch {
+func (t *applyContext) addToFollowUp(next, before *moveBatch, id object.ID, from, to object.PartitionID, s groupMoveStep, reason ...string) *moveBatch {
 	if next == nil {
-		next = t.makeBatch(source{from, before.table}, to)
+		next = t.makeBatch(batchSource{from, before.table}, to)
 		next.started, next.pin, next.origin, next.step = before.started, before.pin, before.origin, s
 	}
-	t.join(next, id, reason...)
+	t.addToBatch(next, id, reason...)
 	return next
 }
 
 // relocate updates the directory entry of the nth id of a batch after the object has left its source. A release
 // deletes the entry, including its pin and history.
-func (t *tx) relocate(b *batch, n int, at int64) {
+func (t *applyContext) relocate(b *moveBatch, n int, at int64) {
 	id := b.ids[n]
-	r := t.residence(id)
-	u := Update{ID: id, Location: object.Location{Partition: b.to, Version: b.move}}
+	r := t.directoryEntry(id)
+	u := LocationUpdate{ID: id, Location: object.Location{Partition: b.to, Version: b.move}}
 	home := t.home(id)
 	switch pinned := b.pin == catalog.Pin; {
 	case b.to == 0:
-		u.Gone = true
-		t.deleteEntry(id, &r)
+		u.Released = true
+		t.deleteDirectoryEntry(id, &r)
 	case b.to == home && !pinned: // an object at its home needs no directory entry
-		t.deleteEntry(id, &r)
+		t.deleteDirectoryEntry(id, &r)
 	default:
-		u.Kept = b.to == home
+		u.PinnedAtHome = b.to == home
 		r.Location = u.Location
-		t.place(id, &r, &catalog.Placed{At: fromMicro(at), From: b.from, To: b.to, Origin: b.originOf(n), Pinned: pinned})
-		t.setResidence(id, &r)
+		t.recordPlacement(id, &r, &catalog.PlacementEvent{At: fromMicro(at), From: b.from, To: b.to, PlacementOrigin: b.originOf(n), Pinned: pinned})
+		t.setDirectoryEntry(id, &r)
 	}
 	t.updates = append(t.updates, u)
 }
 
 // addToMoveHistory records a finished move and removes the oldest records beyond maxHistory.
-func (t *tx) remember(b *batch, c *finish, moved, missing, cancelled int) {
+func (t *applyContext) addToMoveHistory(b *moveBatch, c *finishBatch, moved, missing, cancelled int) {
 	m := catalog.Move{
 		Version: b.move, Table: b.table, From: b.from, To: b.to, State: catalog.MoveDone,
 		Objects: moved + missing + cancelled, Moved: moved, Missing: missing, Reason: c.reason,
@@ -363,15 +363,15 @@ func (t *tx) remember(b *batch, c *finish, moved, missing, cancelled int) {
 	}
 	t.history = append(t.history, m)
 	slices.SortStableFunc(t.history, func(a, b catalog.Move) int { return cmp.Compare(a.Version, b.Version) })
-	t.setJSON(numberKey(keyHistory, uint64(m.Version)), m)
+	t.setJSON(numberKey(keyMoveHistory, uint64(m.Version)), m)
 	for len(t.history) > maxHistory {
-		t.b.Delete(numberKey(keyHistory, uint64(t.history[0].Version)))
+		t.b.Delete(numberKey(keyMoveHistory, uint64(t.history[0].Version)))
 		t.history = t.history[1:]
 	}
 }
 
 // removeCleanedUpMoves deletes finished batches whose source has cleaned up.
-func (t *tx) settled(c *settled) {
+func (t *applyContext) removeCleanedUpMoves(c *removeCleanedUpMoves) {
 	for _, move := range c.moves {
 		if b := t.batches[move]; b != nil && b.done {
 			delete(t.batches, move)

@@ -43,8 +43,8 @@ func errSchemaChanged() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "a schema was changed by another statement")
 }
 
-func (t *tx) changeSchema(c *changeSchema) schemaAnswer {
-	return t.schemaChange(c.Request, func(r *request) (busy bool) {
+func (t *applyContext) changeSchema(c *changeSchema) schemaChangeResult {
+	return t.schemaChange(c.Request, func(r *requestRecord) (busy bool) {
 		next := c.Change.Schema
 		old := t.schemaByID(next.ID)
 		taken := slices.ContainsFunc(t.schemas, func(s catalog.Schema) bool { return s.FullName() == next.FullName() && s.ID != next.ID })
@@ -52,30 +52,30 @@ func (t *tx) changeSchema(c *changeSchema) schemaAnswer {
 			return true
 		}
 		switch {
-		case taken, next.ID != 0 && (old == nil || old.Version != next.Version || t.leaving(next.ID)):
+		case taken, next.ID != 0 && (old == nil || old.Version != next.Version || t.isSchemaBeingDropped(next.ID)):
 			r.Err = errSchemaChanged()
 		case next.Database != 0 && t.definitions[next.Database] == nil:
 			r.Err = pgerror.New(pgerror.InvalidCatalogName, "the database of this session was dropped")
 		case next.ID == 0 && len(t.schemas) >= maxSchemas:
 			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d schemas", len(t.schemas))
 		case next.ID == 0:
-			r.Err = t.mayOwn(c.Change.Owner)
+			r.Err = t.checkOwnerExists(c.Change.Owner)
 		}
 		if r.Err != nil {
 			return false
 		}
 		if next.ID == 0 {
 			next.ID = t.newOID()
-			t.own(next.ID, catalog.SchemaClass, catalog.Scope{Database: next.Database}, c.Change.Owner)
+			t.createEntry(next.ID, catalog.SchemaClass, catalog.PrivilegeScope{Database: next.Database}, c.Change.Owner)
 		}
 		next.Version = t.tick()
-		t.schemas, t.catalog = catalog.WithSchema(t.schemas, next), true
+		t.schemas, t.catalogChanged = catalog.WithSchema(t.schemas, next), true
 		t.setJSON(schemaKey(next.ID), &next)
 		return false
 	})
 }
 
-func (t *tx) leaving(id object.OID) bool {
+func (t *applyContext) isSchemaBeingDropped(id object.OID) bool {
 	for _, j := range t.jobs {
 		if j.Phase == phaseFence && slices.Contains(j.Schemas, id) {
 			return true
@@ -85,7 +85,7 @@ func (t *tx) leaving(id object.OID) bool {
 }
 
 // liveSchemas returns the schemas that are not being dropped, by OID.
-func (t *tx) standingSchemas() map[object.OID]*catalog.Schema {
+func (t *applyContext) liveSchemas() map[object.OID]*catalog.Schema {
 	standing := schemasByID(t.schemas)
 	for _, j := range t.jobs {
 		if j.Phase == phaseFence {
@@ -106,8 +106,8 @@ func schemasByID(schemas []catalog.Schema) map[object.OID]*catalog.Schema {
 }
 
 // checkSchemaExists returns an error if the schema was dropped or is being dropped.
-func (t *tx) schemaStands(id object.OID) *pgerror.Error {
-	if t.schemaByID(id) == nil || t.leaving(id) {
+func (t *applyContext) checkSchemaExists(id object.OID) *pgerror.Error {
+	if t.schemaByID(id) == nil || t.isSchemaBeingDropped(id) {
 		return errSchemaChanged()
 	}
 	return nil
@@ -115,14 +115,14 @@ func (t *tx) schemaStands(id object.OID) *pgerror.Error {
 
 // schemasToDrop returns the schemas that a drop removes. They must contain only objects that the same drop removes.
 // It reports busy if they contain a fenced table, which may be moving into or out of the schema.
-func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error, busy bool) {
+func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.OID, err *pgerror.Error, busy bool) {
 	if t.orphansSchema(d) {
 		return nil, errSchemaChanged(), false
 	}
 	if len(d.Schemas) == 0 {
 		return nil, nil, false
 	}
-	standing, dropped, tables := t.standingSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
+	standing, dropped, tables := t.liveSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
 	for _, ref := range d.Schemas {
 		if s := standing[ref.ID]; s == nil || s.Version != ref.Version {
 			return nil, errSchemaChanged(), false
@@ -140,8 +140,8 @@ func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error,
 			err = errSchemaChanged()
 		}
 	}
-	gone := t.goneWith(d)
-	for name, id := range t.defined {
+	gone := t.droppedOIDs(d)
+	for name, id := range t.definitionsByName {
 		if dropped[name.Schema] && !gone[id] {
 			err = errSchemaChanged()
 		}
@@ -153,12 +153,12 @@ func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error,
 }
 
 // orphansSchema reports whether a drop removes a database but leaves one of its schemas.
-func (t *tx) orphansSchema(d *catalog.Drop) bool {
+func (t *applyContext) orphansSchema(d *catalog.DropRequest) bool {
 	for _, ref := range d.Definitions {
 		if x := t.definitions[ref.OID]; x == nil || x.Class != catalog.DatabaseClass {
 			continue
 		}
-		left := t.standingSchemas()
+		left := t.liveSchemas()
 		for _, goes := range d.Schemas {
 			delete(left, goes.ID)
 		}
@@ -171,7 +171,7 @@ func (t *tx) orphansSchema(d *catalog.Drop) bool {
 	return false
 }
 
-func (t *tx) removeSchemas(ids []object.OID) {
+func (t *applyContext) removeSchemas(ids []object.OID) {
 	if len(ids) == 0 {
 		return
 	}
@@ -180,7 +180,7 @@ func (t *tx) removeSchemas(ids []object.OID) {
 		gone[id] = true
 	}
 	t.removeDefaults(gone)
-	t.schemas, t.catalog = slices.DeleteFunc(slices.Clone(t.schemas), func(s catalog.Schema) bool { return gone[s.ID] }), true
+	t.schemas, t.catalogChanged = slices.DeleteFunc(slices.Clone(t.schemas), func(s catalog.Schema) bool { return gone[s.ID] }), true
 	for _, id := range ids {
 		t.removeEntry(id)
 		t.forgetSchema(id)
@@ -188,7 +188,7 @@ func (t *tx) removeSchemas(ids []object.OID) {
 }
 
 // forgetSchema deletes a schema from storage. For a predefined schema it stores a tombstone instead.
-func (t *tx) forgetSchema(id object.OID) {
+func (t *applyContext) forgetSchema(id object.OID) {
 	if id >= firstOID {
 		t.delete(schemaKey(id))
 		return

@@ -27,7 +27,7 @@ func checkRoles(c *catalog.RoleChange) error {
 			return pgerror.New(pgerror.ProgramLimitExceeded, "the comment on a role can have at most %d bytes, not %d", maxComments, len(r.Comment))
 		}
 		grants := 0
-		for _, d := range r.Defaults {
+		for _, d := range r.DefaultPrivileges {
 			grants += 1 + len(d.ACL)
 		}
 		if grants > maxGrants {
@@ -55,8 +55,8 @@ func (s *state) loadRole(_, v []byte) error {
 
 func (s *state) loadSettings(_, v []byte) error { return format.Unmarshal(v, &s.settings) }
 
-func (t *tx) changeRoles(c *changeRoles) schemaAnswer {
-	return t.schemaChange(c.Request, func(r *request) (busy bool) {
+func (t *applyContext) changeRoles(c *changeRoles) schemaChangeResult {
+	return t.schemaChange(c.Request, func(r *requestRecord) (busy bool) {
 		var install func()
 		if install, r.Err = t.prepareRoles(&c.Change); r.Err == nil {
 			install()
@@ -66,16 +66,16 @@ func (t *tx) changeRoles(c *changeRoles) schemaAnswer {
 }
 
 // prepareRoles validates a change of roles and returns a function that applies it, or an error.
-func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerror.Error) {
+func (t *applyContext) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerror.Error) {
 	first := t.NextOID
 	next, changed, failure := c.Apply(t.roles, func() object.RoleID { return object.RoleID(t.newOID()) }, t.tick)
 	if failure == nil {
-		failure = t.rolesNeeded(c.Drop)
+		failure = t.checkRolesUnused(c.Drop)
 	}
 	if failure == nil {
-		failure = t.defaultsStand(c.Set)
+		failure = t.checkDefaultPrivileges(c.Set)
 	}
-	if failure == nil && slices.ContainsFunc(c.Settings, t.lostDatabase) {
+	if failure == nil && slices.ContainsFunc(c.Settings, t.databaseRenamedOrDropped) {
 		failure = errDefinitionChanged()
 	}
 	settings := t.settings
@@ -99,7 +99,7 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 		if !slices.Equal(settings, t.settings) {
 			t.setJSON([]byte{keySettings}, settings)
 		}
-		t.roles, t.settings, t.catalog = next, settings, true
+		t.roles, t.settings, t.catalogChanged = next, settings, true
 	}, nil
 }
 
@@ -108,20 +108,20 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 
 // databaseRenamedOrDropped reports whether the database that a setting is meant for no longer has the name in the
 // setting.
-func (t *tx) lostDatabase(c catalog.SettingChange) bool {
-	return c.Of != 0 && (t.definitions[c.Of] == nil || t.definitions[c.Of].Name != c.Database)
+func (t *applyContext) databaseRenamedOrDropped(c catalog.SettingChange) bool {
+	return c.DatabaseOID != 0 && (t.definitions[c.DatabaseOID] == nil || t.definitions[c.DatabaseOID].Name != c.Database)
 }
 
 // hasSettings reports whether a definition is a database with settings.
-func (t *tx) hasSettings(d *catalog.Definition) bool {
+func (t *applyContext) hasSettings(d *catalog.Definition) bool {
 	return d.Class == catalog.DatabaseClass && slices.ContainsFunc(t.settings, func(s catalog.Setting) bool { return s.Database == d.Name })
 }
 
 // checkDefaultPrivileges rejects default privileges that refer to a dropped database, schema or role.
-func (t *tx) defaultsStand(roles []catalog.Role) *pgerror.Error {
+func (t *applyContext) checkDefaultPrivileges(roles []catalog.Role) *pgerror.Error {
 	for i := range roles {
-		for _, d := range roles[i].Defaults {
-			if d.Database != 0 && t.definitions[d.Database] == nil || d.Schema != 0 && t.schemaStands(d.Schema) != nil || !t.rolesIn(d.ACL) {
+		for _, d := range roles[i].DefaultPrivileges {
+			if d.Database != 0 && t.definitions[d.Database] == nil || d.Schema != 0 && t.checkSchemaExists(d.Schema) != nil || !t.aclRolesExist(d.ACL) {
 				return pgerror.New(pgerror.SerializationFailure, "an object named in the default privileges of role \"%s\" was dropped by another statement", roles[i].Name)
 			}
 		}
@@ -130,27 +130,27 @@ func (t *tx) defaultsStand(roles []catalog.Role) *pgerror.Error {
 }
 
 // removeDefaults removes the default privileges that refer to the dropped schemas and databases in gone.
-func (t *tx) removeDefaults(gone map[object.OID]bool) {
-	inGone := func(d catalog.Defaults) bool { return gone[d.Schema] || gone[d.Database] }
+func (t *applyContext) removeDefaults(gone map[object.OID]bool) {
+	inGone := func(d catalog.DefaultPrivileges) bool { return gone[d.Schema] || gone[d.Database] }
 	var roles []catalog.Role
 	for i, r := range t.roles {
-		if slices.ContainsFunc(r.Defaults, inGone) {
+		if slices.ContainsFunc(r.DefaultPrivileges, inGone) {
 			if roles == nil {
 				roles = slices.Clone(t.roles)
 			}
-			r.Defaults, r.Version = slices.DeleteFunc(slices.Clone(r.Defaults), inGone), t.tick()
+			r.DefaultPrivileges, r.Version = slices.DeleteFunc(slices.Clone(r.DefaultPrivileges), inGone), t.tick()
 			roles[i] = r
 			t.setJSON(numberKey(keyRole, uint64(r.ID)), &r)
 		}
 	}
 	if roles != nil {
-		t.roles, t.catalog = roles, true
+		t.roles, t.catalogChanged = roles, true
 	}
 }
 
 // checkRolesUnused rejects dropping roles that own an object or appear in an access control list, a default
 // privilege or a row security policy. Such a dependency was added after the drop was planned.
-func (t *tx) rolesNeeded(drop []catalog.Role) *pgerror.Error {
+func (t *applyContext) checkRolesUnused(drop []catalog.Role) *pgerror.Error {
 	if len(drop) == 0 {
 		return nil
 	}
@@ -165,13 +165,13 @@ func (t *tx) rolesNeeded(drop []catalog.Role) *pgerror.Error {
 
 func (s *state) mentionedRoles() map[object.RoleID]bool {
 	mentioned := make(map[object.RoleID]bool)
-	add := func(l privilege.List) {
+	add := func(l privilege.ACL) {
 		for i := range l {
 			mentioned[l[i].Grantee], mentioned[l[i].Grantor] = true, true
 		}
 	}
 	for i := range s.roles {
-		for _, d := range s.roles[i].Defaults {
+		for _, d := range s.roles[i].DefaultPrivileges {
 			mentioned[s.roles[i].ID] = true
 			add(d.ACL)
 		}

@@ -12,8 +12,8 @@ import (
 
 // sequenceState tracks how far a sequence has been allocated. It is keyed by catalog.Sequence.State, and is not
 // stored until the sequence is first used.
-type sequence struct {
-	catalog.Position
+type sequenceState struct {
+	catalog.SequencePosition
 	// epoch counts how often the sequence was reset. Blocks from an earlier epoch are invalid.
 	epoch uint64
 	// holder identifies the cache that has reserved blocks, or is manyHolders if several have.
@@ -24,7 +24,7 @@ type sequence struct {
 const manyHolders = 1<<64 - 1
 
 // mergeHolders combines two holder values, each of which may be 0 for no holder.
-func withHolder(a, b uint64) uint64 {
+func mergeHolders(a, b uint64) uint64 {
 	if a != 0 && b != 0 && a != b {
 		return manyHolders
 	}
@@ -32,17 +32,17 @@ func withHolder(a, b uint64) uint64 {
 }
 
 // sequenceAllocation is the result of allocateSequence: a block of values and the sequence's new state.
-type taken struct {
+type sequenceAllocation struct {
 	stale bool // the sequence was dropped, or its state was replaced
 	first int64
 	n     int64 // number of values; 0 if exhausted or none were requested
 	step  int64 // increment between the values
-	sequence
+	sequenceState
 }
 
 func sequenceStateKey(state object.OID) []byte { return numberKey(keySequence, uint64(state)) }
 
-func (t *tx) setSequence(state object.OID, s sequence) {
+func (t *applyContext) setSequence(state object.OID, s sequenceState) {
 	t.sequences[state] = s
 	v := binary.AppendVarint(nil, s.Last)
 	v = appendBool(v, s.Called)
@@ -55,12 +55,12 @@ func (s *state) loadSequence(key, v []byte) error {
 		return errMalformed
 	}
 	d := decoder{b: v}
-	x := sequence{Position: catalog.Position{Last: d.varint(), Called: d.bool()}, epoch: d.uvarint(), holder: d.uvarint()}
+	x := sequenceState{SequencePosition: catalog.SequencePosition{Last: d.varint(), Called: d.bool()}, epoch: d.uvarint(), holder: d.uvarint()}
 	s.sequences[object.OID(binary.BigEndian.Uint64(key))] = x
 	return d.end()
 }
 
-func (t *tx) removeSequence(state object.OID) {
+func (t *applyContext) removeSequence(state object.OID) {
 	if _, ok := t.sequences[state]; ok {
 		delete(t.sequences, state)
 		t.delete(sequenceStateKey(state))
@@ -69,58 +69,58 @@ func (t *tx) removeSequence(state object.OID) {
 
 // sequence returns the definition and the state of a sequence. The definition is nil if the sequence does not exist
 // or has a different state OID.
-func (s *state) sequence(id, state object.OID) (d *catalog.Definition, now sequence) {
+func (s *state) sequence(id, state object.OID) (d *catalog.Definition, now sequenceState) {
 	if d = s.definitions[id]; d == nil || d.Sequence == nil || d.Sequence.State != state {
 		return nil, now
 	}
 	now, given := s.sequences[state]
 	if !given {
-		now.Position = d.Sequence.Begin()
+		now.SequencePosition = d.Sequence.StartPosition()
 	}
 	return d, now
 }
 
 // allocate reserves a block of sequence values.
-func (t *tx) allocate(c *allocate) taken {
+func (t *applyContext) allocate(c *allocateSequence) sequenceAllocation {
 	d, s := t.sequence(c.sequence, c.state)
 	if d == nil || c.count == 0 || c.count > maxSequenceBlock {
-		return taken{stale: true}
+		return sequenceAllocation{stale: true}
 	}
-	answer := taken{step: d.Sequence.Increment}
-	if answer.first, answer.n, s.Position = d.Sequence.Take(s.Position, int64(c.count)); answer.n > 0 {
-		s.holder = withHolder(s.holder, c.holder)
+	answer := sequenceAllocation{step: d.Sequence.Increment}
+	if answer.first, answer.n, s.SequencePosition = d.Sequence.Take(s.SequencePosition, int64(c.count)); answer.n > 0 {
+		s.holder = mergeHolders(s.holder, c.holder)
 		t.setSequence(c.state, s)
 	}
-	answer.sequence = s
+	answer.sequenceState = s
 	return answer
 }
 
 // restartSequence sets the position of a sequence and invalidates the blocks that nodes have reserved.
-func (t *tx) restartSequence(c *restartSequence) schemaAnswer {
-	return t.schemaChange(c.Request, func(r *request) bool {
+func (t *applyContext) restartSequence(c *restartSequence) schemaChangeResult {
+	return t.schemaChange(c.Request, func(r *requestRecord) bool {
 		d, s := t.sequence(c.Restart.Sequence, c.Restart.State)
 		if d == nil {
 			r.Err = errDefinitionChanged()
 			return false
 		}
 		t.voided = s.holder
-		s.Position, s.epoch = c.Restart.To, s.epoch+1
+		s.SequencePosition, s.epoch = c.Restart.To, s.epoch+1
 		t.setSequence(c.Restart.State, s)
 		return false
 	})
 }
 
 // sequencesOf returns the sequences owned by the columns of a table, sorted by OID.
-func (t *tx) sequencesOf(table object.OID) (list []*catalog.Definition) {
-	if t.owned == nil {
-		t.owned = make(map[object.OID][]object.OID)
+func (t *applyContext) sequencesOf(table object.OID) (list []*catalog.Definition) {
+	if t.sequencesByTable == nil {
+		t.sequencesByTable = make(map[object.OID][]object.OID)
 		for id, d := range t.definitions {
 			if d.Sequence != nil && d.Sequence.Owner.Table != 0 {
-				t.owned[d.Sequence.Owner.Table] = append(t.owned[d.Sequence.Owner.Table], id)
+				t.sequencesByTable[d.Sequence.Owner.Table] = append(t.sequencesByTable[d.Sequence.Owner.Table], id)
 			}
 		}
 	}
-	for _, id := range t.owned[table] {
+	for _, id := range t.sequencesByTable[table] {
 		if d := t.definitions[id]; d != nil {
 			list = append(list, d)
 		}
@@ -131,9 +131,9 @@ func (t *tx) sequencesOf(table object.OID) (list []*catalog.Definition) {
 
 // syncOwnedSequences creates the sequences for a table's new serial columns, owned by owner. It also drops the
 // sequences of dropped columns and moves the others to the table's schema.
-func (t *tx) ownSequences(old, next *catalog.Table, owner object.RoleID) {
+func (t *applyContext) syncOwnedSequences(old, next *catalog.Table, owner object.RoleID) {
 	if old != nil {
-		t.followTable(old, next)
+		t.updateExistingSequences(old, next)
 	}
 	next.Columns = slices.Clone(next.Columns)
 	for i := range next.Columns {
@@ -145,7 +145,7 @@ func (t *tx) ownSequences(old, next *catalog.Table, owner object.RoleID) {
 	}
 }
 
-func (t *tx) followTable(old, next *catalog.Table) {
+func (t *applyContext) updateExistingSequences(old, next *catalog.Table) {
 	for _, d := range t.sequencesOf(old.OID) {
 		i := d.Sequence.Owner.Column - 1
 		switch {
@@ -160,7 +160,7 @@ func (t *tx) followTable(old, next *catalog.Table) {
 }
 
 // makeSequence creates the sequence of a column. If the name is taken, it appends a number.
-func (t *tx) makeSequence(table *catalog.Table, column int, owner object.RoleID) object.OID {
+func (t *applyContext) makeSequence(table *catalog.Table, column int, owner object.RoleID) object.OID {
 	c := &table.Columns[column]
 	d := catalog.Definition{Name: table.Name + "_" + c.Name + "_seq", Sequence: catalog.NewSequence(c.Type)}
 	if c.NewSequence != nil {
@@ -173,18 +173,18 @@ func (t *tx) makeSequence(table *catalog.Table, column int, owner object.RoleID)
 	s := *d.Sequence
 	s.Owner, s.Identity = catalog.ColumnRef{Table: table.OID, Column: column + 1}, c.Identity
 	d.Sequence = &s
-	t.own(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), owner)
+	t.createEntry(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), owner)
 	t.setDefinition(&d)
 	return d.OID
 }
 
 // relationNamed reports whether a name is used by a table or a definition, or is reserved.
-func (t *tx) relationNamed(n catalog.Name) bool {
-	return t.names[n] != 0 || t.defined[n] != 0 || t.reserved(n, object.TransactionID{})
+func (t *applyContext) relationNamed(n catalog.QualifiedName) bool {
+	return t.names[n] != 0 || t.definitionsByName[n] != 0 || t.reserved(n, object.TransactionID{})
 }
 
 // restartSequences resets the sequences of a table to their start values.
-func (t *tx) restartSequences(table *catalog.Table) {
+func (t *applyContext) restartSequences(table *catalog.Table) {
 	for _, d := range t.sequencesOf(table.OID) {
 		next, s := *d, *d.Sequence
 		s.State, s.First = 0, s.Start
@@ -194,11 +194,11 @@ func (t *tx) restartSequences(table *catalog.Table) {
 }
 
 // sequenceStatus returns the current state of a sequence without allocating values.
-func (m *Machine) standing(id, state object.OID) taken {
+func (m *Machine) sequenceStatus(id, state object.OID) sequenceAllocation {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	d, s := m.st.sequence(id, state)
-	return taken{stale: d == nil, sequence: s}
+	return sequenceAllocation{stale: d == nil, sequenceState: s}
 }
 
 func checkSequenceDefinition(s *catalog.Sequence) error {

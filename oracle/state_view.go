@@ -11,7 +11,7 @@ import (
 
 // checkViewDependencies rejects a view that reads a table or column that was dropped after the view was planned. It
 // reports busy if a table that the view reads is being changed.
-func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
+func (t *applyContext) checkViewDependencies(d *catalog.Table) (err *pgerror.Error, busy bool) {
 	if d.View == nil || len(d.View.Names) == 0 {
 		return nil, false
 	}
@@ -29,10 +29,10 @@ func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 
 // checkDependencies runs checkViewDependencies, and the same checks for the new dependencies of column defaults and
 // row security policies. base is the previous descriptor, or nil for a new table.
-func (t *tx) needsStand(d, base *catalog.Table) (err *pgerror.Error, busy bool) {
+func (t *applyContext) checkDependencies(d, base *catalog.Table) (err *pgerror.Error, busy bool) {
 	base = cmp.Or(base, &catalog.Table{})
-	had := base.Needs()
-	for _, id := range d.Needs() {
+	had := base.Dependencies()
+	for _, id := range d.Dependencies() {
 		if slices.Contains(had, id) {
 			continue
 		}
@@ -53,17 +53,17 @@ func (t *tx) needsStand(d, base *catalog.Table) (err *pgerror.Error, busy bool) 
 		for _, n := range d.Security.Policies[i].Names() {
 			table := t.tableByOID(n.Table)
 			if table != nil && table.OID != d.OID && slices.ContainsFunc(n.Used, func(c int) bool {
-				return (c >= len(table.Columns) || table.Columns[c].Dropped) && base.Security.Reader(n.Table, c) == nil
+				return (c >= len(table.Columns) || table.Columns[c].Dropped) && base.Security.DependentPolicy(n.Table, c) == nil
 			}) {
 				return errDefinitionChanged(), false
 			}
 		}
 	}
-	return t.viewStands(d)
+	return t.checkViewDependencies(d)
 }
 
 // checkNoDependentViews rejects dropping tables that a remaining view reads.
-func (t *tx) viewless(drop []catalog.TableRef) *pgerror.Error {
+func (t *applyContext) checkNoDependentViews(drop []catalog.TableRef) *pgerror.Error {
 	if len(drop) == 0 {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (t *tx) viewless(drop []catalog.TableRef) *pgerror.Error {
 	}
 	for _, ref := range drop {
 		if d := t.tables[ref.ID]; d != nil && read[d.OID] {
-			return errNewReader(d)
+			return errConcurrentDependent(d)
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func tableSet(refs []catalog.TableRef) map[object.TableID]bool {
 
 // checkColumnDependents rejects dropping or changing the type of columns that a view or another table's row
 // security policy reads. It also rejects changing a primary key that a view depends on.
-func (t *tx) columnsUnread(base, next *catalog.Table) *pgerror.Error {
+func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror.Error {
 	var changed []int
 	for i := range base.Columns {
 		was, c := &base.Columns[i], &next.Columns[i]
@@ -107,15 +107,15 @@ func (t *tx) columnsUnread(base, next *catalog.Table) *pgerror.Error {
 	}
 	for _, v := range t.tables {
 		reads := func(c int) bool {
-			return v.View.Reads(base.OID, c) || v.OID != base.OID && v.Security.Reader(base.OID, c) != nil
+			return v.View.Reads(base.OID, c) || v.OID != base.OID && v.Security.DependentPolicy(base.OID, c) != nil
 		}
 		if slices.ContainsFunc(changed, reads) || rekeyed && v.View.NeedsKey(base.OID) {
-			return errNewReader(base)
+			return errConcurrentDependent(base)
 		}
 	}
 	return nil
 }
 
-func errNewReader(d *catalog.Table) *pgerror.Error {
+func errConcurrentDependent(d *catalog.Table) *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "a view or policy that reads table \"%s\" was created by another statement", d.Name)
 }

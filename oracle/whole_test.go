@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-func (w *world) whole(to object.PartitionID, each int, ids ...object.ID) []intent {
-	return w.group.apply(&beginMoves{to: to, ids: ids, whole: true, each: each})[0].([]intent)
+func (w *world) whole(to object.PartitionID, each int, ids ...object.ID) []beginMoveResult {
+	return w.group.apply(&beginMoves{to: to, ids: ids, allOrNothing: true, batchSize: each})[0].([]beginMoveResult)
 }
 
 // begun are the batches under way, as from, to and number of ids.
@@ -33,7 +33,7 @@ func (w *world) directory(at ...object.PartitionID) (ids []object.ID) {
 	return ids
 }
 
-func (w *world) allMove(answers []intent, ids ...int) {
+func (w *world) allMove(answers []beginMoveResult, ids ...int) {
 	w.t.Helper()
 	for _, i := range ids {
 		if answers[i].busy || answers[i].move == 0 {
@@ -153,7 +153,7 @@ func TestLeaderLostAtEveryStepOfManyMoves(t *testing.T) {
 		for key := range int64(objects) {
 			id := idOf(o.t, d.ID, key)
 			p := object.PartitionID(1 + key%2)
-			at, err := o.cache.Assign(o.ctx(), []catalog.Assignment{{ID: id, Partition: p}})
+			at, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: id, Partition: p}})
 			if err != nil {
 				o.t.Fatal(err)
 			}

@@ -17,30 +17,30 @@ import (
 // through it one at a time, in log order. It therefore knows which commands are in flight, and can tell an
 // evaluation on the leader about concurrent writes (see readSet). If no evaluation is running, the overhead is two
 // short list operations per command.
-type admission struct {
-	mu    sync.Mutex // guards the fields below; held while a command is enqueued in the Raft group
-	first uint64     // sequence number of inFlight[head]
-	head  int
-	open  []admitted // commands from the oldest unfinished one onward
-	reads []*readSet
-	aged  uint64 // number of latches taken so far; gives each latch its age
-	small uint64 // number of admitted commands for which isSmall is true
+type logAdmission struct {
+	mu            sync.Mutex // guards the fields below; held while a command is enqueued in the Raft group
+	first         uint64     // sequence number of inFlight[head]
+	head          int
+	inFlight      []admittedCommand // commands from the oldest unfinished one onward
+	readSets      []*readSet
+	latchCount    uint64 // number of latches taken so far; gives each latch its age
+	smallCommands uint64 // number of admitted commands for which isSmall is true
 
-	pace pace
+	pacer stepPacer
 }
 
 // admittedCommand is a command that has been proposed to the log.
-type admitted struct {
+type admittedCommand struct {
 	partition object.PartitionID
 	body      command.Body // owned by the waiting sender; nil after detach, then use writes
-	writes    writes
-	reliant   object.TransactionID // transaction whose row locks the command depends on; zero if none
+	writes    writeSet
+	lockOwner object.TransactionID // transaction whose row locks the command depends on; zero if none
 	ended     bool
 }
 
 // admittedEntry is a handle to the commands of one Raft proposal.
-type entry struct {
-	a        *admission
+type admittedEntry struct {
+	a        *logAdmission
 	number   uint64 // sequence number of the first command
 	commands int
 	proposal replication.Proposal
@@ -49,45 +49,45 @@ type entry struct {
 
 // propose enqueues a command after all previously admitted ones. It waits while a latch blocks the command. After
 // an error, the command is not in the log and never will be. cost is the value of state.Machine.Cost.
-func (a *admission) enter(ctx context.Context, g group, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (entry, error) {
+func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (admittedEntry, error) {
 	var began time.Time
 	if isStep(body, cost) {
 		if err := a.awaitStep(ctx, body); err != nil {
-			return entry{}, err
+			return admittedEntry{}, err
 		}
 		began = time.Now()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.reads) > 0 {
-		if err := a.pass(ctx, noAge, []jointCommand{{partition: p, body: body}}); err != nil {
-			return entry{}, err
+	if len(a.readSets) > 0 {
+		if err := a.awaitLatches(ctx, noAge, []partitionCommand{{partition: p, body: body}}); err != nil {
+			return admittedEntry{}, err
 		}
 	}
 	proposal, err := g.Enqueue(encoded, cost)
 	if err != nil {
-		return entry{}, err
+		return admittedEntry{}, err
 	}
-	return entry{a, a.note(p, body), 1, proposal, began}, nil
+	return admittedEntry{a, a.track(p, body), 1, proposal, began}, nil
 }
 
 // proposeSingleEntry is like propose, for commands that execute atomically in one log entry. addressed holds the
 // same commands, optionally preceded by a command for the oracle.
-func (a *admission) enterJointly(ctx context.Context, g group, commands []jointCommand, addressed []replication.Addressed, cost time.Duration) (entry, error) {
+func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle, commands []partitionCommand, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.pass(ctx, noAge, commands); err != nil {
-		return entry{}, err
+	if err := a.awaitLatches(ctx, noAge, commands); err != nil {
+		return admittedEntry{}, err
 	}
-	return a.put(g, commands, addressed, cost)
+	return a.enqueueSingleEntry(g, commands, addressed, cost)
 }
 
 // proposeEvaluated is like proposeSingleEntry, for one or more commands that were evaluated on the leader. If any
 // of the read sets has changed since the evaluation, it proposes nothing and returns false.
-func (a *admission) enterEvaluated(ctx context.Context, g group, commands []jointCommand, cost time.Duration, reads []*readSet) (e entry, ok bool, err error) {
-	addressed := make([]replication.Addressed, len(commands))
+func (a *logAdmission) proposeEvaluated(ctx context.Context, g raftGroupHandle, commands []partitionCommand, cost time.Duration, reads []*readSet) (e admittedEntry, ok bool, err error) {
+	addressed := make([]replication.AddressedCommand, len(commands))
 	for i, c := range commands {
-		addressed[i] = replication.Addressed{To: c.partition.Machine(), Command: c.encoded}
+		addressed[i] = replication.AddressedCommand{To: c.partition.Machine(), Command: c.encoded}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,27 +97,27 @@ func (a *admission) enterEvaluated(ctx context.Context, g group, commands []join
 			age = min(age, s.age)
 		}
 	}
-	if err := a.pass(ctx, age, commands); err != nil {
-		return entry{}, false, err
+	if err := a.awaitLatches(ctx, age, commands); err != nil {
+		return admittedEntry{}, false, err
 	}
 	for _, s := range reads {
-		if s.whole || len(s.changed) > 0 {
-			return entry{}, false, nil
+		if s.allChanged || len(s.changed) > 0 {
+			return admittedEntry{}, false, nil
 		}
 	}
-	e, err = a.put(g, commands, addressed, cost)
+	e, err = a.enqueueSingleEntry(g, commands, addressed, cost)
 	return e, err == nil, err
 }
 
 // enqueueSingleEntry enqueues commands that execute atomically in one log entry. The caller holds a.mu.
-func (a *admission) put(g group, commands []jointCommand, addressed []replication.Addressed, cost time.Duration) (entry, error) {
-	proposal, err := g.EnqueueJointly(addressed, cost)
+func (a *logAdmission) enqueueSingleEntry(g raftGroupHandle, commands []partitionCommand, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
+	proposal, err := g.EnqueueSingleEntry(addressed, cost)
 	if err != nil {
-		return entry{}, err
+		return admittedEntry{}, err
 	}
-	e := entry{a: a, commands: len(commands), proposal: proposal}
+	e := admittedEntry{a: a, commands: len(commands), proposal: proposal}
 	for i, c := range commands {
-		if n := a.note(c.partition, c.body); i == 0 {
+		if n := a.track(c.partition, c.body); i == 0 {
 			e.number = n
 		}
 	}
@@ -125,124 +125,124 @@ func (a *admission) put(g group, commands []jointCommand, addressed []replicatio
 }
 
 // track records a command as in flight and returns its sequence number. The caller holds a.mu.
-func (a *admission) note(p object.PartitionID, body command.Body) uint64 {
-	if len(a.open) == cap(a.open) && a.head > len(a.open)/2 {
-		n := copy(a.open, a.open[a.head:])
-		clear(a.open[n:])
-		a.open, a.head = a.open[:n], 0
+func (a *logAdmission) track(p object.PartitionID, body command.Body) uint64 {
+	if len(a.inFlight) == cap(a.inFlight) && a.head > len(a.inFlight)/2 {
+		n := copy(a.inFlight, a.inFlight[a.head:])
+		clear(a.inFlight[n:])
+		a.inFlight, a.head = a.inFlight[:n], 0
 	}
-	n := a.first + uint64(len(a.open)-a.head)
-	c := admitted{partition: p, body: body}
+	n := a.first + uint64(len(a.inFlight)-a.head)
+	c := admittedCommand{partition: p, body: body}
 	if b, ok := body.(*command.Prepare); ok && b.Grant != (command.LockGrant{}) {
-		c.reliant = b.Owner
+		c.lockOwner = b.Owner
 	}
-	a.open = append(a.open, c)
+	a.inFlight = append(a.inFlight, c)
 	if isSmall(body) {
-		a.small++
+		a.smallCommands++
 	}
-	if len(a.reads) > 0 {
-		w := writesOf(body)
-		for _, s := range a.reads {
-			s.note(n, p, &w)
+	if len(a.readSets) > 0 {
+		w := writeSetOf(body)
+		for _, s := range a.readSets {
+			s.recordWrite(n, p, &w)
 		}
 	}
 	return n
 }
 
 // trackQueued records as in flight a command that is already in a state machine's lock queue.
-func (a *admission) inherit(partition object.PartitionID, p *state.Pending) {
+func (a *logAdmission) trackQueued(partition object.PartitionID, p *state.PendingCommand) {
 	a.mu.Lock()
-	e := entry{a: a, number: a.note(partition, p.Body()), commands: 1}
+	e := admittedEntry{a: a, number: a.track(partition, p.Body()), commands: 1}
 	a.mu.Unlock()
-	e.endAfter(p)
+	e.finishAfter(p)
 }
 
 // hasLockDependent reports whether an in-flight command depends on the row locks of owner.
-func (a *admission) relies(owner object.TransactionID) bool {
+func (a *logAdmission) hasLockDependent(owner object.TransactionID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.ContainsFunc(a.open[a.head:], func(c admitted) bool { return c.reliant == owner })
+	return slices.ContainsFunc(a.inFlight[a.head:], func(c admittedCommand) bool { return c.lockOwner == owner })
 }
 
 // finish removes commands from the in-flight list, once they have an outcome or can no longer get one.
-func (a *admission) end(number uint64, commands int) {
+func (a *logAdmission) finish(number uint64, commands int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for n := number; n < number+uint64(commands); n++ {
-		a.open[a.head+int(n-a.first)] = admitted{ended: true}
-		for _, s := range a.reads {
-			s.end(n)
+		a.inFlight[a.head+int(n-a.first)] = admittedCommand{ended: true}
+		for _, s := range a.readSets {
+			s.commandFinished(n)
 		}
 	}
-	for a.head < len(a.open) && a.open[a.head].ended {
+	for a.head < len(a.inFlight) && a.inFlight[a.head].ended {
 		a.head++
 		a.first++
 	}
-	if a.head == len(a.open) {
-		a.open, a.head = a.open[:0], 0
+	if a.head == len(a.inFlight) {
+		a.inFlight, a.head = a.inFlight[:0], 0
 	}
 }
 
 // result waits for the outcome of the proposal. If a single command has to wait in the state machine's lock queue,
-// the outcome is a *state.Pending, and the caller must call finishAfter.
-func (e entry) result(ctx context.Context) (any, error) {
+// the outcome is a *state.PendingCommand, and the caller must call finishAfter.
+func (e admittedEntry) result(ctx context.Context) (any, error) {
 	outcome, err := e.proposal.Result(ctx)
 	if !e.began.IsZero() {
-		e.a.pace.took(time.Since(e.began))
+		e.a.pacer.recordDuration(time.Since(e.began))
 	}
-	switch _, waits := outcome.(*state.Pending); {
+	switch _, waits := outcome.(*state.PendingCommand); {
 	case waits:
 	case errors.Is(err, replication.ErrUndecided):
-		e.leave()
+		e.detach()
 		go func() { // exits at the latest when the replica stops
 			outcome, _ := e.proposal.Result(context.Background())
-			if pending, waits := outcome.(*state.Pending); waits {
+			if pending, waits := outcome.(*state.PendingCommand); waits {
 				<-pending.Done()
 			}
-			e.end()
+			e.finish()
 		}()
 	default:
-		e.end()
+		e.finish()
 	}
 	return outcome, err
 }
 
 // finishAfter is called when the sender stops waiting for a command in the lock queue. The command may still
 // execute later, so it stays in flight until p is done.
-func (e entry) endAfter(p *state.Pending) {
+func (e admittedEntry) finishAfter(p *state.PendingCommand) {
 	select {
 	case <-p.Done():
-		e.end()
+		e.finish()
 	default:
-		e.leave()
+		e.detach()
 		go func() {
 			<-p.Done()
-			e.end()
+			e.finish()
 		}()
 	}
 }
 
-func (e entry) end() { e.a.end(e.number, e.commands) }
+func (e admittedEntry) finish() { e.a.finish(e.number, e.commands) }
 
 // detach drops the references to the command bodies and keeps only their write sets. The bodies must not be used
 // after their sender has stopped waiting.
-func (e entry) leave() {
+func (e admittedEntry) detach() {
 	e.a.mu.Lock()
 	defer e.a.mu.Unlock()
 	for i := range e.commands {
-		c := &e.a.open[e.a.head+int(e.number-e.a.first)+i]
-		c.writes, c.body = writesOf(c.body), nil
+		c := &e.a.inFlight[e.a.head+int(e.number-e.a.first)+i]
+		c.writes, c.body = writeSetOf(c.body), nil
 	}
 }
 
 // writeSet lists the objects and key spans that a command may change.
-type writes struct {
+type writeSet struct {
 	objects []object.ID
 	spans   []command.Span
 	all     bool
 }
 
-func writesOf(body command.Body) (w writes) {
+func writeSetOf(body command.Body) (w writeSet) {
 	switch b := body.(type) {
 	case *command.Write:
 		w.add(b)
@@ -256,7 +256,7 @@ func writesOf(body command.Body) (w writes) {
 			w.add(part)
 		}
 		if !b.More {
-			w.spans = append(w.spans, b.Loaded...)
+			w.spans = append(w.spans, b.BulkLoadSpans...)
 		}
 	case *command.Depart:
 		if !b.CopyOnly {
@@ -277,7 +277,7 @@ func writesOf(body command.Body) (w writes) {
 	return w
 }
 
-func (w *writes) add(b *command.Write) {
+func (w *writeSet) add(b *command.Write) {
 	for i := range b.Targets {
 		w.objects = append(w.objects, b.Targets[i].ID)
 	}

@@ -40,7 +40,7 @@ func TestTransactAgainAfterALoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	net.left.Store(brokenCalls)
+	net.left.Store(maxUnexpectedErrors)
 	mustTransact(t, c, transactionOf(addTo(1000, 1), addTo(2000, 1)))
 	if left := net.left.Load(); left >= 0 {
 		t.Fatalf("%d calls were to be lost still", left)
@@ -49,7 +49,7 @@ func TestTransactAgainAfterALoss(t *testing.T) {
 		t.Errorf("%d and %d", a, b)
 	}
 	// Whose context has ended is told.
-	net.left.Store(brokenCalls)
+	net.left.Store(maxUnexpectedErrors)
 	cause := pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout")
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
@@ -74,19 +74,19 @@ func TestBrokenStorageIsALoss(t *testing.T) {
 		}
 		return ""
 	}
-	err := s.broken(ctx, 1, storage.ErrCorrupt, errPinLost)
+	err := s.wrapStorageError(ctx, 1, storage.ErrCorrupt, errPinLost)
 	if code(err) != pgerror.SerializationFailure || !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("error is %v", err)
 	}
 	own := pgerror.New(pgerror.DivisionByZero, "division by zero")
-	if err := s.broken(ctx, 1, own, errPinLost); err != own {
+	if err := s.wrapStorageError(ctx, 1, own, errPinLost); err != own {
 		t.Errorf("error is %v", err)
 	}
-	if err := s.broken(ctx, 1, nil, errPinLost); err != nil {
+	if err := s.wrapStorageError(ctx, 1, nil, errPinLost); err != nil {
 		t.Errorf("error is %v", err)
 	}
 	cancel()
-	if err := s.broken(ctx, 1, context.Canceled, errPinLost); err != context.Canceled {
+	if err := s.wrapStorageError(ctx, 1, context.Canceled, errPinLost); err != context.Canceled {
 		t.Errorf("error is %v", err)
 	}
 }

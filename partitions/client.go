@@ -24,25 +24,25 @@ type Client struct {
 	service *Service // nil if the node holds no replicas
 	node    object.NodeID
 
-	counters  counters
-	sequence  atomic.Uint64 // sequence number of the most recent transaction
-	undecided sync.Map      // sequence numbers of the undecided transactions that this node coordinates
-	sessions  sessions
-	crowds    crowds
-	rounds    rounds
+	counters        counters
+	sequence        atomic.Uint64 // sequence number of the most recent transaction
+	undecided       sync.Map      // sequence numbers of the undecided transactions that this node coordinates
+	lockOwners      lockOwnerRegistry
+	contention      contentionTracker
+	snapshotBatcher snapshotBatcher
 
-	mu         sync.RWMutex // guards the fields below
-	lanes      map[object.PartitionID]*lane
-	watches    map[object.NodeID]*watch
-	concluders map[object.PartitionID]*concluder
-	closed     bool
+	mu             sync.RWMutex // guards the fields below
+	clientSessions map[object.PartitionID]*clientSession
+	peerMonitors   map[object.NodeID]*peerMonitor
+	finalizers     map[object.PartitionID]*txnFinalizer
+	closed         bool
 
 	closing        <-chan struct{} // closingContext.Done()
 	closingContext context.Context
 	stop           context.CancelFunc
 	background     sync.WaitGroup
-	closers        chan struct{} // semaphore that limits concurrent callAsync RPCs
-	loading        chan struct{} // semaphore of size one, held while a bulk load batch is staged
+	asyncCallSlots chan struct{} // semaphore that limits concurrent callAsync RPCs
+	bulkLoadSlot   chan struct{} // semaphore of size one, held while a bulk load batch is staged
 
 	randMu sync.Mutex // guards cfg.Rand
 }
@@ -50,16 +50,16 @@ type Client struct {
 // maxAsyncCalls limits the concurrent fire-and-forget RPCs, such as those of CloseCursor. Further calls are
 // dropped, and the remote cursor expires after its idle timeout.
 const (
-	closesAtOnce = 64
-	closeTimeout = 2 * time.Second
+	maxAsyncCalls = 64
+	closeTimeout  = 2 * time.Second
 )
 
 func (c ClientConfig) withDefaults() ClientConfig {
-	if c.Patience == 0 {
-		c.Patience = 10 * time.Second
+	if c.LeaderTimeout == 0 {
+		c.LeaderTimeout = 10 * time.Second
 	}
-	if c.Grace == 0 {
-		c.Grace = 2 * time.Second
+	if c.GracePeriod == 0 {
+		c.GracePeriod = 2 * time.Second
 	}
 	if c.Outstanding == 0 {
 		c.Outstanding = 1 << 16
@@ -91,14 +91,14 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	}
 	c := &Client{
 		cfg: cfg.withDefaults(), network: network, service: service, node: network.Node(),
-		lanes: make(map[object.PartitionID]*lane), watches: make(map[object.NodeID]*watch),
-		concluders: make(map[object.PartitionID]*concluder), closers: make(chan struct{}, closesAtOnce), crowds: crowds{seed: maphash.MakeSeed()},
-		loading:  make(chan struct{}, 1),
-		sessions: sessions{locked: make(map[uint64]map[object.PartitionID]struct{})},
+		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
+		finalizers: make(map[object.PartitionID]*txnFinalizer), asyncCallSlots: make(chan struct{}, maxAsyncCalls), contention: contentionTracker{seed: maphash.MakeSeed()},
+		bulkLoadSlot: make(chan struct{}, 1),
+		lockOwners:   lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
 	}
 	c.closingContext, c.stop = context.WithCancel(context.Background())
 	c.closing = c.closingContext.Done()
-	network.Handle(methodKnows, c.handleKnows)
+	network.Handle(methodCoordinatorStatus, c.handleCoordinatorStatus)
 	if service != nil {
 		c.startBackground(c.recoverLoop)
 		c.startBackground(c.indexLoop)
@@ -117,18 +117,18 @@ func (c *Client) startBackground(f func()) bool {
 	return true
 }
 
-func (c *Client) lane(p object.PartitionID) *lane {
+func (c *Client) session(p object.PartitionID) *clientSession {
 	c.mu.RLock()
-	l := c.lanes[p]
+	l := c.clientSessions[p]
 	c.mu.RUnlock()
 	if l != nil {
 		return l
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l = c.lanes[p]; l == nil {
-		l = newLane(c.cfg.Outstanding)
-		c.lanes[p] = l
+	if l = c.clientSessions[p]; l == nil {
+		l = newClientSession(c.cfg.Outstanding)
+		c.clientSessions[p] = l
 	}
 	return l
 }
@@ -140,51 +140,51 @@ func (c *Client) jitter(most time.Duration) time.Duration {
 }
 
 // commandCall is one in-flight command, as seen by its sender.
-type call struct {
-	p       object.PartitionID
-	id      object.CommandID
-	body    command.Body
-	request []byte // encoded methodExecute request
-	head    int    // offset of the encoded command in request
+type commandCall struct {
+	p             object.PartitionID
+	id            object.CommandID
+	body          command.Body
+	request       []byte // encoded methodExecute request
+	commandOffset int    // offset of the encoded command in request
 }
 
 // send executes one command on partition p, at most once.
 func (c *Client) send(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {
-	return c.sendWaiting(ctx, p, 0, body)
+	return c.sendWithLockTimeout(ctx, p, 0, body)
 }
 
 // sendWithLockTimeout is like send, but cancels the command if it is still waiting for locks after patience. If
 // patience is 0, the command waits until ctx ends.
-func (c *Client) sendWaiting(ctx context.Context, p object.PartitionID, patience time.Duration, body command.Body) (any, error) {
-	l := c.lane(p)
+func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, patience time.Duration, body command.Body) (any, error) {
+	l := c.session(p)
 	sequence, acknowledged, err := l.begin(ctx)
 	if err != nil {
-		return nil, &Unanswered{Partition: p, Cause: err}
+		return nil, &NoResponseError{Partition: p, Cause: err}
 	}
 	defer l.end(sequence)
 
-	k := call{p: p, body: body, id: object.CommandID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: sequence}}
+	k := commandCall{p: p, body: body, id: object.CommandID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: sequence}}
 	k.request = binary.AppendUvarint(append(make([]byte, 0, 256), 0), uint64(p))
-	k.head = len(k.request)
+	k.commandOffset = len(k.request)
 	k.request = command.AppendBody(command.AppendHeader(k.request, k.id, acknowledged), body)
-	if err := checkBody(body, k.request[k.head:]); err != nil {
+	if err := checkBody(body, k.request[k.commandOffset:]); err != nil {
 		return nil, err
 	}
 	if patience > 0 {
 		waiting, answered := context.WithCancel(ctx)
 		defer answered()
-		defer time.AfterFunc(patience, func() { c.withdraw(waiting, p, k.id) }).Stop()
+		defer time.AfterFunc(patience, func() { c.cancelIfQueued(waiting, p, k.id) }).Stop()
 	}
-	r := route{c: c, p: p, l: l}
-	outcome, err := c.try(ctx, &r, &k)
-	if err != nil && r.unknown && ctx.Err() != nil {
-		return c.insist(ctx, &r, &k, err)
+	r := leaderRouter{c: c, p: p, l: l}
+	outcome, err := c.sendToLeader(ctx, &r, &k)
+	if err != nil && r.outcomeUnknown && ctx.Err() != nil {
+		return c.resolveAmbiguous(ctx, &r, &k, err)
 	}
 	return outcome, err
 }
 
-func (c *Client) try(ctx context.Context, r *route, k *call) (any, error) {
-	return reach(ctx, r, func(node object.NodeID) (any, error) { return c.ask(ctx, node, k, r.unknown) })
+func (c *Client) sendToLeader(ctx context.Context, r *leaderRouter, k *commandCall) (any, error) {
+	return callLeader(ctx, r, func(node object.NodeID) (any, error) { return c.sendToNode(ctx, node, k, r.outcomeUnknown) })
 }
 
 // checkBody rejects a command that the replicas could not decode, because it must never reach a log.
@@ -198,7 +198,7 @@ func checkBody(body command.Body, encoded []byte) error {
 		if validPart(&b.Part) {
 			return nil
 		}
-	case *command.Conclude, *command.Resolve, *command.Withdraw:
+	case *command.Finalize, *command.Resolve, *command.CancelCommand:
 		return nil
 	}
 	_, err := command.DecodeCommand(encoded)
@@ -209,7 +209,7 @@ func validWrite(w *command.Write) bool {
 	return w.Kind >= command.Create && w.Kind <= command.Delete && w.Conflict <= command.ConflictUpdates
 }
 
-func validPart(part *command.Part) bool {
+func validPart(part *command.TransactionPart) bool {
 	for i := range part.Effects {
 		if part.Effects[i].Kind > command.EffectDelete {
 			return false
@@ -224,13 +224,13 @@ func validPart(part *command.Part) bool {
 }
 
 // sendToNode sends the command to one node. conclusive means that an earlier attempt may already be in the log.
-func (c *Client) ask(ctx context.Context, node object.NodeID, k *call, conclusive bool) (any, error) {
+func (c *Client) sendToNode(ctx context.Context, node object.NodeID, k *commandCall, conclusive bool) (any, error) {
 	if node == c.node && c.service != nil {
-		return c.service.execute(ctx, node, k.p, k.request[k.head:], k.body, conclusive)
+		return c.service.execute(ctx, node, k.p, k.request[k.commandOffset:], k.body, conclusive)
 	}
 	request := k.request
 	if conclusive {
-		request = append([]byte{conclusiveFlag}, request[1:]...)
+		request = append([]byte{resentFlag}, request[1:]...)
 	}
 	answer, err := c.call(ctx, node, methodExecute, request)
 	if err != nil {
@@ -239,27 +239,27 @@ func (c *Client) ask(ctx context.Context, node object.NodeID, k *call, conclusiv
 	return command.DecodeOutcome(answer)
 }
 
-// Execute executes a command other than a Write, at most once. The outcome is a *command.Departed for a
+// Execute executes a command other than a Write, at most once. The outcome is a *command.DepartResult for a
 // command.Depart and a *command.Result for other commands. Because these commands are idempotent, rejections with
 // command.Busy or command.Expired are retried. A table descriptor that could not be installed is returned as an
 // error.
 func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {
-	r := route{c: c, p: p, l: c.lane(p)}
+	r := leaderRouter{c: c, p: p, l: c.session(p)}
 	for began := c.cfg.Clock.Now(); ; {
 		outcome, err := c.send(ctx, p, body)
 		if err != nil {
 			return nil, err
 		}
-		switch refusal := refusalOf(outcome); {
+		switch refusal := rejectionOf(outcome); {
 		case refusal == nil:
 		case refusal.Reason == command.Busy || refusal.Reason == command.Expired:
 			r.tried++
 			err := r.wait(ctx)
-			if _, has := ctx.Deadline(); !has && c.cfg.Clock.Now().Sub(began) > retriesMost {
+			if _, has := ctx.Deadline(); !has && c.cfg.Clock.Now().Sub(began) > retryTimeout {
 				err = errBusy
 			}
 			if err != nil {
-				return nil, r.over(ctx, err)
+				return nil, r.noResponse(ctx, err)
 			}
 			continue
 		}
@@ -273,14 +273,14 @@ func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command
 // errBusy ends the retries of a call whose context has no deadline.
 var errBusy = errors.New("the partition was busy for too long")
 
-func refusalOf(outcome any) *command.Refusal {
+func rejectionOf(outcome any) *command.Rejection {
 	switch o := outcome.(type) {
 	case *command.Result:
-		return o.Refusal
-	case *command.Departed:
-		return o.Refusal
+		return o.Rejection
+	case *command.DepartResult:
+		return o.Rejection
 	case *command.Vote:
-		return o.Refusal
+		return o.Rejection
 	}
 	return nil
 }
@@ -288,8 +288,8 @@ func refusalOf(outcome any) *command.Refusal {
 // Status returns the status reported by the partition's leader.
 func (c *Client) Status(ctx context.Context, p object.PartitionID) (Status, error) {
 	request := binary.AppendUvarint(nil, uint64(p))
-	r := route{c: c, p: p, l: c.lane(p), harmless: true}
-	return reach(ctx, &r, func(node object.NodeID) (status Status, err error) {
+	r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
+	return callLeader(ctx, &r, func(node object.NodeID) (status Status, err error) {
 		answer, err := c.call(ctx, node, methodStatus, request)
 		if err == nil {
 			err = format.Unmarshal(answer, &status)
@@ -305,7 +305,7 @@ func (c *Client) Leader(p object.PartitionID) object.NodeID {
 			return leader
 		}
 	}
-	return c.lane(p).hint()
+	return c.session(p).cachedLeader()
 }
 
 // Close stops the client's background work, then makes a last attempt to send pending commit and abort decisions to
@@ -320,13 +320,13 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 	c.background.Wait()
 	if first {
-		c.farewell()
+		c.flushFinalizers()
 	}
 	return nil
 }
 
 // errPartialWrite adds to cause the number of objects that a Write over spans changed before it failed.
-func errPartly(cause *pgerror.Error, changed int64) *pgerror.Error {
+func errPartialWrite(cause *pgerror.Error, changed int64) *pgerror.Error {
 	if changed == 0 {
 		return cause
 	}

@@ -12,45 +12,45 @@ import (
 
 // Read starts a read and returns its first chunk. If the chunk's Cursor is not zero, the caller must either call
 // Next until the end or call CloseCursor.
-func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
-	l := c.lane(p)
+func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
+	l := c.session(p)
 	if q.View.Lock != nil {
 		return c.readLocked(ctx, p, q, l)
 	}
 	if c.service != nil {
 		// Fast path: read from the local replica, without encoding or another goroutine.
-		leads := l.hint() == c.node
+		leads := l.cachedLeader() == c.node
 		chunk, err := c.service.read(ctx, c.node, p, q, !leads)
 		if err == nil {
 			return chunk, nil
 		}
 		if leads && q.MaxStaleness == 0 && ctx.Err() == nil {
-			l.learn("")
+			l.setLeader("")
 		}
 	}
-	return c.readAnywhere(ctx, p, q, l)
+	return c.readWithRouting(ctx, p, q, l)
 }
 
 // readLocked implements Read for a read that takes row locks and may wait for them.
-func (c *Client) readLocked(ctx context.Context, p object.PartitionID, q *command.Read, l *lane) (*command.Chunk, error) {
+func (c *Client) readLocked(ctx context.Context, p object.PartitionID, q *command.Read, l *clientSession) (*command.ReadChunk, error) {
 	owner := q.View.Lock.Owner
-	if err := c.noteLock(owner, p); err != nil {
+	if err := c.trackLocks(owner, p); err != nil {
 		return nil, err
 	}
 	ctx, stop := c.watchDeadlock(ctx, owner, false)
 	defer stop()
-	chunk, err := c.readAnywhere(ctx, p, q, l)
+	chunk, err := c.readWithRouting(ctx, p, q, l)
 	if d := deadlockOf(ctx, err); d != nil {
-		return &command.Chunk{Err: d}, nil
+		return &command.ReadChunk{Err: d}, nil
 	}
 	return chunk, err
 }
 
 // readWithRouting tries one node after another until one serves the read.
-func (c *Client) readAnywhere(ctx context.Context, p object.PartitionID, q *command.Read, l *lane) (*command.Chunk, error) {
-	r := route{c: c, p: p, l: l, harmless: true}
+func (c *Client) readWithRouting(ctx context.Context, p object.PartitionID, q *command.Read, l *clientSession) (*command.ReadChunk, error) {
+	r := leaderRouter{c: c, p: p, l: l, noSideEffects: true}
 	var request []byte
-	return reach(ctx, &r, func(node object.NodeID) (chunk *command.Chunk, err error) {
+	return callLeader(ctx, &r, func(node object.NodeID) (chunk *command.ReadChunk, err error) {
 		defer func() {
 			if errors.Is(err, replication.ErrStale) { // the replica is too stale: fall back to reading the latest state
 				strong := *q
@@ -58,7 +58,7 @@ func (c *Client) readAnywhere(ctx context.Context, p object.PartitionID, q *comm
 				q = &strong
 			}
 		}()
-		if r.here(node) {
+		if r.isLocal(node) {
 			return c.service.read(ctx, node, p, q, false)
 		}
 		if request == nil {
@@ -73,8 +73,8 @@ func (c *Client) readAnywhere(ctx context.Context, p object.PartitionID, q *comm
 }
 
 // markNoEffect marks a NoResponseError in err as having had no effect, and returns err.
-func harmless(err error) error {
-	var u *Unanswered
+func markNoEffect(err error) error {
+	var u *NoResponseError
 	if errors.As(err, &u) {
 		u.Unknown = false
 	}
@@ -82,20 +82,20 @@ func harmless(err error) error {
 }
 
 // Next returns the next chunk of a read. If the cursor was lost, the error has SQLSTATE 40001.
-func (c *Client) Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.Chunk, error) {
+func (c *Client) Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.ReadChunk, error) {
 	if cursor.Node == c.node && c.service != nil {
 		return c.service.next(ctx, p, cursor)
 	}
 	answer, err := c.call(ctx, cursor.Node, methodNext, cursorRequest(p, cursor))
 	if err != nil {
-		return nil, lost(ctx, err)
+		return nil, asCursorLost(ctx, err)
 	}
 	return command.DecodeChunk(answer)
 }
 
 // asCursorLost reports a failed RPC to a cursor's node as the loss of the cursor. The RPC cannot be retried,
 // because it may have consumed a chunk.
-func lost(ctx context.Context, err error) error {
+func asCursorLost(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
@@ -115,22 +115,22 @@ func (c *Client) CloseCursor(p object.PartitionID, cursor command.Cursor) {
 		c.service.cursors.end(cursor)
 		return
 	}
-	c.callLater(cursor.Node, methodClose, cursorRequest(p, cursor))
+	c.callAsync(cursor.Node, methodClose, cursorRequest(p, cursor))
 }
 
 // callAsync sends an RPC without waiting for the response. It drops the RPC if maxAsyncCalls are already in flight.
-func (c *Client) callLater(node object.NodeID, method uint16, request []byte) {
+func (c *Client) callAsync(node object.NodeID, method uint16, request []byte) {
 	select {
-	case c.closers <- struct{}{}:
+	case c.asyncCallSlots <- struct{}{}:
 	default:
 		return // the remote resource will expire on its own
 	}
 	if !c.startBackground(func() {
-		defer func() { <-c.closers }()
+		defer func() { <-c.asyncCallSlots }()
 		ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
 		defer cancel()
 		_, _ = c.call(ctx, node, method, request)
 	}) {
-		<-c.closers
+		<-c.asyncCallSlots
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // maxReturningBytes limits the size of the RETURNING rows that Write buffers.
-const maxReturned = 64 << 20
+const maxReturningBytes = 64 << 20
 
 // Write executes w at most once. If w covers key spans, Write executes all its batches and merges their results.
 // See the package comment for errors.
@@ -21,14 +21,14 @@ func (c *Client) Write(ctx context.Context, p object.PartitionID, w *command.Wri
 			whole = part
 			return nil
 		}
-		whole.Err, whole.Refusal, whole.Rest = part.Err, part.Refusal, part.Rest
+		whole.Err, whole.Rejection, whole.Rest = part.Err, part.Rejection, part.Rest
 		whole.Affected += part.Affected
 		whole.Rows = append(whole.Rows, part.Rows...)
 		for _, row := range part.Rows {
 			returned += len(row)
 		}
-		if returned > maxReturned && part.Rest != nil {
-			whole.Err = errPartly(pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING produces more than %d bytes", maxReturned), whole.Affected)
+		if returned > maxReturningBytes && part.Rest != nil {
+			whole.Err = errPartialWrite(pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING produces more than %d bytes", maxReturningBytes), whole.Affected)
 			return errStop
 		}
 		return nil
@@ -45,8 +45,8 @@ var errStop = pgerror.New(pgerror.ProgramLimitExceeded, "stop")
 // buffered. If each returns an error, WriteEach stops and returns it. Batches that were already executed are not
 // rolled back.
 func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command.Write, each func(*command.Result) error) error {
-	parts := []command.Share{{Partition: p, Part: command.Part{Writes: []*command.Write{w}}}}
-	if len(w.Targets) > 1 && !fit(parts) {
+	parts := []command.ParticipantPart{{Partition: p, Part: command.TransactionPart{Writes: []*command.Write{w}}}}
+	if len(w.Targets) > 1 && !fitsOneEntry(parts) {
 		return c.writeLarge(ctx, parts, each)
 	}
 	var changed int64
@@ -54,26 +54,26 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 	for {
 		outcome, err := c.send(ctx, p, w)
 		if err != nil {
-			return partlyUnanswered(err, changed)
+			return noResponseAfterPartialWrite(err, changed)
 		}
 		result, ok := outcome.(*command.Result)
 		if !ok {
 			return pgerror.New(pgerror.InternalError, "partition %d answered a write with %T", p, outcome)
 		}
-		if result.Refusal != nil && result.Refusal.Reason == command.Outdated {
+		if result.Rejection != nil && result.Rejection.Reason == command.EvaluationStale {
 			if ctx.Err() != nil {
-				return partlyUnanswered(c.notExecuted(ctx, p), changed)
+				return noResponseAfterPartialWrite(c.notExecuted(ctx, p), changed)
 			}
 			continue
 		}
-		if len(w.Targets) > 1 && withdrawn(result) {
+		if len(w.Targets) > 1 && wasCanceled(result) {
 			return c.writeLarge(ctx, parts, each)
 		}
 		if result.Err != nil {
-			result.Err = errPartly(result.Err, changed)
+			result.Err = errPartialWrite(result.Err, changed)
 		}
-		if result.Refusal != nil && changed > 0 {
-			result = partlyRefused(result.Refusal, changed)
+		if result.Rejection != nil && changed > 0 {
+			result = rejectedAfterPartialWrite(result.Rejection, changed)
 		}
 		changed += result.Affected
 		if err := each(result); err != nil || len(result.Rest) == 0 {
@@ -87,36 +87,36 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 }
 
 // writeLarge uses a transaction to execute a Write of specific objects that does not fit in one log entry.
-func (c *Client) writeLarge(ctx context.Context, parts []command.Share, each func(*command.Result) error) error {
+func (c *Client) writeLarge(ctx context.Context, parts []command.ParticipantPart, each func(*command.Result) error) error {
 	votes, err := c.Transact(ctx, &command.Transaction{Parts: parts})
 	switch {
 	case err != nil:
 		return err
 	case !votes[0].Yes():
-		return each(&command.Result{Refusal: votes[0].Refusal, Err: votes[0].Err})
+		return each(&command.Result{Rejection: votes[0].Rejection, Err: votes[0].Err})
 	}
 	return each(votes[0].Results[0])
 }
 
 // rejectedAfterPartialWrite turns the rejection of a later batch into an error. Earlier batches took effect, so the
 // statement must not be retried.
-func partlyRefused(refusal *command.Refusal, changed int64) *command.Result {
-	return &command.Result{Err: errPartly(pgerror.New(pgerror.StatementCompletionUnknown,
+func rejectedAfterPartialWrite(refusal *command.Rejection, changed int64) *command.Result {
+	return &command.Result{Err: errPartialWrite(pgerror.New(pgerror.StatementCompletionUnknown,
 		"statement was only partially executed: the partition rejected the rest (%s)", refusal.Reason), changed)}
 }
 
 // noResponseAfterPartialWrite adjusts the error of a batch that got no response. If earlier batches changed
 // objects, the error must not claim that the statement had no effect.
-func partlyUnanswered(err error, changed int64) error {
+func noResponseAfterPartialWrite(err error, changed int64) error {
 	if changed == 0 {
 		return err
 	}
-	if u, ok := err.(*Unanswered); ok {
+	if u, ok := err.(*NoResponseError); ok {
 		u.Unknown = true
 		return u
 	}
 	if e := pgerror.As(err); e != nil {
-		return errPartly(e, changed)
+		return errPartialWrite(e, changed)
 	}
 	return err
 }

@@ -39,18 +39,18 @@ func newCluster(t testing.TB, n int, config func(*Config)) []*node {
 }
 
 // layout says which group a partition is in.
-type layout func(object.PartitionID) object.GroupID
+type layout func(object.PartitionID) object.RaftGroupID
 
 // apart puts each partition into a group of its own, but for 2 and 3, which share one;
 // together puts all into one.
-func apart(p object.PartitionID) object.GroupID {
+func apart(p object.PartitionID) object.RaftGroupID {
 	if p == 3 {
 		return 2
 	}
-	return object.GroupID(p)
+	return object.RaftGroupID(p)
 }
 
-func together(object.PartitionID) object.GroupID { return 1 }
+func together(object.PartitionID) object.RaftGroupID { return 1 }
 
 // eachLayout runs a test with partitions that are apart, and with such that are together.
 func eachLayout(t *testing.T, test func(*testing.T, layout)) {
@@ -100,10 +100,10 @@ func newClusterIn(t testing.TB, n, partitions int, groups layout, config func(*C
 // open starts a replica of a partition.
 func (n *node) open(p object.PartitionID, peers []object.NodeID, groups layout) error {
 	id := groups(p)
-	g := n.host.Group(id)
+	g := n.host.RaftGroup(id)
 	if g == nil {
 		var err error
-		if g, err = n.host.Start(replication.GroupConfig{ID: id, Peers: peers, Machine: n.machine}); err != nil {
+		if g, err = n.host.Start(replication.RaftGroupConfig{ID: id, Peers: peers, Machine: n.machine}); err != nil {
 			return err
 		}
 	}
@@ -111,7 +111,7 @@ func (n *node) open(p object.PartitionID, peers []object.NodeID, groups layout) 
 }
 
 // machine makes the state machines of a group, of which a directory may be one.
-func (n *node) machine(id object.MachineID) (replication.StateMachine, error) {
+func (n *node) machine(id object.StateMachineID) (replication.StateMachine, error) {
 	if id == object.OracleMachine {
 		return new(directory), nil
 	}
@@ -147,8 +147,8 @@ func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.
 		t.Fatal(err)
 	}
 	client, err := NewClient(ClientConfig{
-		Incarnation: 1, Patience: time.Minute, Replicas: func(object.PartitionID) []object.NodeID { return ids },
-		Group: func(p object.PartitionID) (object.GroupID, bool) { return groups(p), true },
+		Incarnation: 1, LeaderTimeout: time.Minute, Replicas: func(object.PartitionID) []object.NodeID { return ids },
+		RaftGroup: func(p object.PartitionID) (object.RaftGroupID, bool) { return groups(p), true },
 	}, transport, service)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func incrementOf(id int) *command.Write {
 	return &command.Write{
 		Kind: command.Update, Table: testTable, Schema: schemaVersion,
 		Targets: []command.Target{{ID: idOf(id), Version: 10}},
-		Program: command.EncodeProgram(&command.Program{
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
 			Set: []command.Assignment{{Column: 1, Value: sum}}, Project: []expr.Expr{columnN},
 		}),
 	}
@@ -219,15 +219,15 @@ func incrementOf(id int) *command.Write {
 func pointRead(id int) *command.Read {
 	return &command.Read{
 		Table: testTable, Schema: schemaVersion, Targets: []command.Target{{ID: idOf(id), Version: 10}},
-		Program: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnN}}), Limit: -1,
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnN}}), Limit: -1,
 	}
 }
 
 func scanRead() *command.Read {
 	return &command.Read{
 		Table: testTable, Schema: schemaVersion,
-		Spans:   []command.Span{{Start: object.NewID(testTable, nil), End: object.NewID(testTable+1, nil)}},
-		Program: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnID}, KeyOrder: true}), Limit: -1,
+		Spans:        []command.Span{{Start: object.NewID(testTable, nil), End: object.NewID(testTable+1, nil)}},
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnID}, KeyOrder: true}), Limit: -1,
 		ChunkBytes: 64,
 	}
 }
@@ -251,8 +251,8 @@ func mustWrite(t testing.TB, c *Client, w *command.Write) *command.Result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Err != nil || r.Refusal != nil {
-		t.Fatalf("write: %+v %+v", r.Err, r.Refusal)
+	if r.Err != nil || r.Rejection != nil {
+		t.Fatalf("write: %+v %+v", r.Err, r.Rejection)
 	}
 	return r
 }
@@ -288,7 +288,7 @@ func scanAll(t testing.TB, c *Client, q *command.Read) (ids []int64, chunks int)
 	ctx := testContext(t)
 	chunk, err := c.Read(ctx, testPartition, q)
 	for {
-		if err != nil || chunk.Err != nil || chunk.Refusal != nil {
+		if err != nil || chunk.Err != nil || chunk.Rejection != nil {
 			t.Fatalf("scan: %v %+v", err, chunk)
 		}
 		chunks++

@@ -17,19 +17,19 @@ func readMany(t *testing.T, c *Client) (x *command.Transaction, greatest int64) 
 	for p := 1; p <= 2; p++ {
 		q := pointRead(0)
 		q.Targets, q.View.Track = nil, true
-		for i := range manyCompared + 1 {
+		for i := range minLeaderValidated + 1 {
 			q.Targets = append(q.Targets, command.Target{ID: idOf(1000*p + i), Version: 10})
 		}
 		chunk := must(c.Read(testContext(t), object.PartitionID(p), q))
-		for chunk.Refusal != nil {
+		for chunk.Rejection != nil {
 			chunk = must(c.Read(testContext(t), object.PartitionID(p), q))
 		}
-		part := command.Part{Tables: []command.TableVersion{{Table: testTable, Schema: schemaVersion}}}
+		part := command.TransactionPart{Tables: []command.TableVersion{{Table: testTable, Schema: schemaVersion}}}
 		for i, target := range q.Targets {
 			part.Effects = append(part.Effects, command.Effect{Target: target, Revision: chunk.Revisions[i]})
 			greatest = max(greatest, number(t, chunk.Rows[i:i+1]))
 		}
-		x.Parts = append(x.Parts, command.Share{Partition: object.PartitionID(p), Part: part})
+		x.Parts = append(x.Parts, command.ParticipantPart{Partition: object.PartitionID(p), Part: part})
 	}
 	return x, greatest
 }
@@ -43,7 +43,7 @@ func rowOf(id int, n int64) []byte {
 func TestManyReadsAreSerializable(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
-		fill(t, nodes[0].client, 2, manyCompared+1)
+		fill(t, nodes[0].client, 2, minLeaderValidated+1)
 		var taken sync.Map
 		var clients sync.WaitGroup
 		for i := range 6 {
@@ -69,7 +69,7 @@ func TestManyReadsAreSerializable(t *testing.T) {
 func TestOneOfManyIsCreatedOnce(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
-		fill(t, nodes[0].client, 2, manyCompared+1)
+		fill(t, nodes[0].client, 2, minLeaderValidated+1)
 		for id := 5000; id < 5040; id++ {
 			var winners, winner atomic.Int64
 			var clients sync.WaitGroup
@@ -109,18 +109,18 @@ func TestOneOfManyIsCreatedOnce(t *testing.T) {
 func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)
-	fill(t, c, 2, manyCompared+1)
+	fill(t, c, 2, minLeaderValidated+1)
 	x, _ := readMany(t, c)
 	part := x.Parts[0].Part
 	part.Effects = append(part.Effects, command.Effect{Target: command.Target{ID: idOf(5000), Version: 10, Row: rowOf(5000, 7)}, Kind: command.EffectPut})
 
 	holder := object.TransactionID{Node: "gone", Incarnation: 1, Sequence: 1}
-	must(c.Execute(ctx, 1, &command.Prepare{Transaction: holder, Participants: []object.PartitionID{1, 2}, Part: command.Part{Writes: []*command.Write{createOf(10, 6000)}}}))
+	must(c.Execute(ctx, 1, &command.Prepare{Transaction: holder, Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{createOf(10, 6000)}}}))
 	old, waiter := leaderOf(t, nodes), createOf(10, 5000, 6000)
 	sent := command.AppendCommand(nil, &command.Command{ID: object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, Body: waiter})
-	e := must(must(old.service.replica(1)).enter(ctx, sent, waiter))
-	e.endAfter(must(e.result(ctx)).(*state.Pending))
-	if err := old.host.Group(apart(1)).TransferLeadership(ctx, ""); err != nil {
+	e := must(must(old.service.replica(1)).propose(ctx, sent, waiter))
+	e.finishAfter(must(e.result(ctx)).(*state.PendingCommand))
+	if err := old.host.RaftGroup(apart(1)).TransferLeadership(ctx, ""); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "another leader", func() bool { return leaderOf(t, nodes) != old })
@@ -129,7 +129,7 @@ func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
 	v := must(newEvaluation(ctx, r, &command.Prepare{Participants: []object.PartitionID{1}, Part: part}, 1))
 	defer v.close()
 	before := must(v.run(ctx, true))
-	must(c.Execute(ctx, 1, &command.Conclude{Abort: []object.TransactionID{holder}}))
+	must(c.Execute(ctx, 1, &command.Finalize{Abort: []object.TransactionID{holder}}))
 	if got := valueOf(t, c, 1, 5000); got != 0 {
 		t.Fatalf("the command that has waited has made %d", got)
 	}

@@ -20,19 +20,19 @@ const (
 	methodStatus  uint16 = 0x0105
 	methodPing    uint16 = 0x0106
 
-	methodEvaluate     uint16 = 0x0107
-	methodValidate     uint16 = 0x0108
-	methodPin          uint16 = 0x0109
-	methodRelease      uint16 = 0x010a
-	methodUnpin        uint16 = 0x010b
-	methodArrived      uint16 = 0x010c
-	methodKnows        uint16 = 0x010d
-	methodTransactions uint16 = 0x010e
-	_                  uint16 = 0x010f // formerly counters, which package server now reports
-	methodJoint        uint16 = 0x0110
-	methodLock         uint16 = 0x0111
-	methodUnlock       uint16 = 0x0112
-	methodGroupSizes   uint16 = 0x0113
+	methodEvaluate            uint16 = 0x0107
+	methodValidate            uint16 = 0x0108
+	methodPin                 uint16 = 0x0109
+	methodRelease             uint16 = 0x010a
+	methodUnpin               uint16 = 0x010b
+	methodArrived             uint16 = 0x010c
+	methodCoordinatorStatus   uint16 = 0x010d
+	methodTransactions        uint16 = 0x010e
+	_                         uint16 = 0x010f // formerly counters, which package server now reports
+	methodSingleEntry         uint16 = 0x0110
+	methodLock                uint16 = 0x0111
+	methodUnlock              uint16 = 0x0112
+	methodPlacementGroupSizes uint16 = 0x0113
 )
 
 // Network is the subset of cluster.Transport that this package uses.
@@ -47,14 +47,14 @@ type Config struct {
 	// State limits the work of a single command or read.
 	State state.Limits
 	// MaxParked limits the commands and reads per partition that wait for moving objects to arrive. Further ones
-	// are rejected with command.Awaited. Default: 4096.
-	ParkedCommands int
-	// ParkedTime is how long a command or read waits for moving objects before it is rejected with command.Awaited.
+	// are rejected with command.NotArrived. Default: 4096.
+	MaxParked int
+	// ParkedTime is how long a command or read waits for moving objects before it is rejected with command.NotArrived.
 	// Default: 1 s.
 	ParkedTime time.Duration
 	// MaxCursors limits the open cursors on the node. Beyond the limit, a read that needs a cursor fails with
 	// 53400. An idle cursor uses a few kilobytes. Default: 131072.
-	Cursors int
+	MaxCursors int
 	// Memory is the budget for the buffers of open reads and for writes that are evaluated on the leader. nil means
 	// unlimited.
 	Memory *memory.Budget
@@ -62,7 +62,7 @@ type Config struct {
 	CursorIdle time.Duration
 	// MaxPins limits the partition states that are pinned on the node for snapshots. Beyond the limit, a snapshot
 	// fails with 53400. Default: 4096.
-	Pins int
+	MaxPins int
 	// PinIdle is how long an unused pinned state is kept. Default: 1 minute.
 	PinIdle time.Duration
 	// HoldTime is the longest time that a leader withholds new writes while the other partitions of a snapshot are
@@ -77,10 +77,10 @@ type Config struct {
 	CheckAssign func(command []byte) error
 	// DisableLeaderLocality keeps Raft groups with their current leader. By default, a leader transfers leadership
 	// to the node that sends most commands.
-	StayLeader bool
-	Logger     *slog.Logger // nil discards the log
-	Events     Events
-	Clock      Clock // nil selects the system clock
+	DisableLeaderLocality bool
+	Logger                *slog.Logger // nil discards the log
+	Events                Events
+	Clock                 Clock // nil selects the system clock
 }
 
 // Clock provides the current time.
@@ -93,7 +93,7 @@ type Events struct {
 	// Read is called on the node that served the first chunk of a read.
 	Read func(p object.PartitionID, took time.Duration)
 	// Rejected is called with the reason when a command or read is rejected.
-	Refused func(p object.PartitionID, reason string)
+	Rejected func(p object.PartitionID, reason string)
 	// Parked is called when a command or read starts to wait for moving objects.
 	Parked func(p object.PartitionID)
 	// CursorExpired is called when a cursor was closed because it was idle.
@@ -113,20 +113,20 @@ type ClientConfig struct {
 	Replicas func(object.PartitionID) []object.NodeID
 	// RaftGroup returns the Raft group of a partition, or false if that is unknown. Transactions within one Raft
 	// group use a single-entry commit. If RaftGroup is nil, they never do. It must be cheap.
-	Group func(object.PartitionID) (object.GroupID, bool)
+	RaftGroup func(object.PartitionID) (object.RaftGroupID, bool)
 	// Partitions lists all partitions, for deadlock detection. If it is nil, only the partitions that this node has
 	// contacted are checked.
 	Partitions func() []object.PartitionID
 	// MultipleRaftGroups reports whether the partitions are spread over several Raft groups. If they are not,
 	// distributed deadlock detection is skipped. If it is nil, the client assumes that they may be. It must be
 	// cheap.
-	Apart func() bool
+	MultipleRaftGroups func() bool
 	// LeaderTimeout is how long a partition may be without a responsive leader before calls to it fail. Calls that
 	// had no effect fail with 57P03. It should be longer than an election takes. Default: 10 s.
-	Patience time.Duration
+	LeaderTimeout time.Duration
 	// GracePeriod limits how long a call continues after its context has ended, to find out whether its command
 	// took effect. Default: 2 s.
-	Grace time.Duration
+	GracePeriod time.Duration
 	// Outstanding limits this node's in-flight commands per partition. Further commands wait. Default: 65536.
 	Outstanding int
 	Logger      *slog.Logger // nil discards the log
@@ -140,28 +140,30 @@ type systemClock struct{}
 func (systemClock) Now() time.Time { return time.Now() }
 
 // openMemoryHold opens an account in the node's memory budget. Close it with closeMemoryHold.
-func (c *Config) hold() memory.Hold { return memory.Hold{Account: c.Memory.Open()} }
+func (c *Config) openMemoryHold() memory.Reservation {
+	return memory.Reservation{Account: c.Memory.Open()}
+}
 
-func release(h *memory.Hold) {
+func closeMemoryHold(h *memory.Reservation) {
 	h.Release()
 	h.Account.Close()
 }
 
 func (c Config) withDefaults() Config {
-	if c.ParkedCommands == 0 {
-		c.ParkedCommands = 4096
+	if c.MaxParked == 0 {
+		c.MaxParked = 4096
 	}
 	if c.ParkedTime == 0 {
 		c.ParkedTime = time.Second
 	}
-	if c.Cursors == 0 {
-		c.Cursors = 1 << 17
+	if c.MaxCursors == 0 {
+		c.MaxCursors = 1 << 17
 	}
 	if c.CursorIdle == 0 {
 		c.CursorIdle = 5 * time.Minute
 	}
-	if c.Pins == 0 {
-		c.Pins = 4096
+	if c.MaxPins == 0 {
+		c.MaxPins = 4096
 	}
 	if c.PinIdle == 0 {
 		c.PinIdle = time.Minute
@@ -169,8 +171,8 @@ func (c Config) withDefaults() Config {
 	if c.HoldTime == 0 {
 		c.HoldTime = 50 * time.Millisecond
 	}
-	if c.State.Programs == nil {
-		c.State.Programs = state.NewPrograms(c.State.Memory)
+	if c.State.ExprCache == nil {
+		c.State.ExprCache = state.NewExprCache(c.State.Memory)
 	}
 	if c.RecoverAfter == 0 {
 		c.RecoverAfter = 3 * time.Second

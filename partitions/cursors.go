@@ -13,39 +13,39 @@ import (
 )
 
 // cursorRegistry holds the open read cursors of a node.
-type cursors struct {
+type cursorRegistry struct {
 	node   object.NodeID
 	limit  int
 	budget *memory.Budget
 
 	mu     sync.Mutex // guards the fields below
-	open   map[uint64]*cursor
+	open   map[uint64]*readCursor
 	last   uint64 // most recently assigned ID
 	closed bool
 }
 
 // readCursor is a read that has more chunks to return.
-type cursor struct {
-	partition object.PartitionID
-	used      time.Time // time of last use; guarded by cursorRegistry.mu
-	ending    bool      // close when the current call returns; guarded by cursorRegistry.mu
-	busy      bool      // a call is using query; guarded by cursorRegistry.mu
-	query     *reads.Query
-	held      memory.Hold // memory used by query in excess of unaccountedCursorBytes
+type readCursor struct {
+	partition    object.PartitionID
+	used         time.Time // time of last use; guarded by cursorRegistry.mu
+	closePending bool      // close when the current call returns; guarded by cursorRegistry.mu
+	busy         bool      // a call is using query; guarded by cursorRegistry.mu
+	query        *reads.Query
+	held         memory.Reservation // memory used by query in excess of unaccountedCursorBytes
 }
 
 // unaccountedCursorBytes is how much memory an idle cursor may use without charging the budget. Most cursors use
 // less. So many of them fit that a client reaches the limits of its own session first.
-const freeBytes = 16 << 10
+const unaccountedCursorBytes = 16 << 10
 
 // reserveMemory charges the budget for the memory that the query retains between chunks.
-func (c *cursor) hold(ctx context.Context) error {
-	return c.held.Set(ctx, max(0, c.query.Held()-freeBytes))
+func (c *readCursor) reserveMemory(ctx context.Context) error {
+	return c.held.Set(ctx, max(0, c.query.MemoryBytes()-unaccountedCursorBytes))
 }
 
-func (c *cursor) close() {
+func (c *readCursor) close() {
 	c.query.Close()
-	release(&c.held)
+	closeMemoryHold(&c.held)
 }
 
 // errCursorLost returns the error for a read that cannot be continued. The read changed nothing, so the statement
@@ -57,14 +57,14 @@ func errCursorLost() *pgerror.Error {
 
 // add registers a query and returns its cursor. If a limit is reached, it closes the query and returns an error.
 // IDs are based on the clock, so a cursor from before a restart never refers to a new read.
-func (c *cursors) add(ctx context.Context, p object.PartitionID, q *reads.Query, now time.Time) (_ command.Cursor, err error) {
-	added := &cursor{partition: p, used: now, query: q, held: memory.Hold{Account: c.budget.Open()}}
+func (c *cursorRegistry) add(ctx context.Context, p object.PartitionID, q *reads.Query, now time.Time) (_ command.Cursor, err error) {
+	added := &readCursor{partition: p, used: now, query: q, held: memory.Reservation{Account: c.budget.Open()}}
 	defer func() {
 		if err != nil {
 			added.close()
 		}
 	}()
-	if err := added.hold(ctx); err != nil {
+	if err := added.reserveMemory(ctx); err != nil {
 		return command.Cursor{}, err
 	}
 	c.mu.Lock()
@@ -82,10 +82,10 @@ func (c *cursors) add(ctx context.Context, p object.PartitionID, q *reads.Query,
 }
 
 // next returns the next chunk of a cursor. It closes the cursor after the last chunk.
-func (c *cursors) next(ctx context.Context, p object.PartitionID, id command.Cursor, clock Clock) (*command.Chunk, error) {
+func (c *cursorRegistry) next(ctx context.Context, p object.PartitionID, id command.Cursor, clock Clock) (*command.ReadChunk, error) {
 	c.mu.Lock()
 	cur := c.open[id.ID]
-	if cur == nil || id.Node != c.node || cur.partition != p || cur.busy || cur.ending {
+	if cur == nil || id.Node != c.node || cur.partition != p || cur.busy || cur.closePending {
 		c.mu.Unlock()
 		return nil, errCursorLost()
 	}
@@ -94,14 +94,14 @@ func (c *cursors) next(ctx context.Context, p object.PartitionID, id command.Cur
 
 	chunk, err := cur.query.Next(ctx)
 	if err == nil && !cur.query.Done() {
-		err = cur.hold(ctx)
+		err = cur.reserveMemory(ctx)
 	}
 	over := err != nil || cur.query.Done()
 	now := clock.Now()
 
 	c.mu.Lock()
 	cur.busy, cur.used = false, now
-	over = over || cur.ending
+	over = over || cur.closePending
 	if over {
 		delete(c.open, id.ID)
 	}
@@ -115,7 +115,7 @@ func (c *cursors) next(ctx context.Context, p object.PartitionID, id command.Cur
 }
 
 // end closes a cursor. If a call is using the cursor, that call closes it on return.
-func (c *cursors) end(id command.Cursor) {
+func (c *cursorRegistry) end(id command.Cursor) {
 	c.mu.Lock()
 	cur := c.open[id.ID]
 	if cur == nil || id.Node != c.node {
@@ -123,7 +123,7 @@ func (c *cursors) end(id command.Cursor) {
 		return
 	}
 	if cur.busy {
-		cur.ending = true
+		cur.closePending = true
 		c.mu.Unlock()
 		return
 	}
@@ -133,26 +133,26 @@ func (c *cursors) end(id command.Cursor) {
 }
 
 // endIdle closes the cursors that were last used before since, and returns their partitions.
-func (c *cursors) endIdle(since time.Time) []object.PartitionID {
-	return c.endWhere(func(cur *cursor) bool { return cur.used.Before(since) })
+func (c *cursorRegistry) endIdle(since time.Time) []object.PartitionID {
+	return c.endWhere(func(cur *readCursor) bool { return cur.used.Before(since) })
 }
 
 // endAll closes all cursors and rejects new ones.
-func (c *cursors) endAll() {
+func (c *cursorRegistry) endAll() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.endWhere(func(*cursor) bool { return true })
+	c.endWhere(func(*readCursor) bool { return true })
 }
 
-func (c *cursors) endWhere(which func(*cursor) bool) []object.PartitionID {
-	var ended []*cursor
+func (c *cursorRegistry) endWhere(which func(*readCursor) bool) []object.PartitionID {
+	var ended []*readCursor
 	c.mu.Lock()
 	for id, cur := range c.open {
 		switch {
 		case !which(cur):
 		case cur.busy:
-			cur.ending = c.closed
+			cur.closePending = c.closed
 		default:
 			delete(c.open, id)
 			ended = append(ended, cur)
@@ -167,7 +167,7 @@ func (c *cursors) endWhere(which func(*cursor) bool) []object.PartitionID {
 	return partitions
 }
 
-func (c *cursors) count() int {
+func (c *cursorRegistry) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.open)

@@ -6,7 +6,7 @@
 // the node uses a Client to reach partitions, whichever node leads them.
 //
 //	service, err := partitions.NewService(partitions.Config{}, transport)
-//	group, err := host.Start(replication.GroupConfig{ID: 1, Peers: peers, Machine: service.StateMachine})
+//	group, err := host.Start(replication.RaftGroupConfig{ID: 1, Peers: peers, Machine: service.StateMachine})
 //	err = service.Open(1, group) // this node's replica of partition 1
 //	client, err := partitions.NewClient(partitions.ClientConfig{
 //		Incarnation: starts, Replicas: replicas,
@@ -21,7 +21,7 @@
 // # Writes
 //
 // Each call executes its command at most once, however often the command is resent. The partition's response is
-// returned as data: a rejection (command.Refusal), an Err if the statement failed, or the result. After a rejection
+// returned as data: a rejection (command.Rejection), an Err if the statement failed, or the result. After a rejection
 // or an Err, nothing has changed. A Go error means that there was no response. Its SQLSTATE describes the outcome:
 //
 //   - 40001: the command was not executed and never will be.
@@ -41,7 +41,7 @@
 // # Transactions
 //
 // Client.Transact executes one part in each of several partitions, atomically and in one round of replication. If
-// the partitions share a Raft group, it uses a single-entry commit (see replication.Joint). That takes no locks,
+// the partitions share a Raft group, it uses a single-entry commit (see replication.SingleEntryParticipant). That takes no locks,
 // needs no second phase and never conflicts with another single-entry commit.
 //
 // A transaction uses two-phase commit if it spans Raft groups, is too large for one log entry, or has hit a lock
@@ -68,7 +68,7 @@
 //
 // # Evaluation on the leader
 //
-// A partition's leader evaluates commands of unbounded cost (see state.Machine.Bounded) before it proposes them.
+// A partition's leader evaluates commands of unbounded cost (see state.Machine.HasBoundedCost) before it proposes them.
 // These are Writes over key ranges, expressions that package expr does not list as cheap, and the key ranges that a
 // transaction has to validate. The leader evaluates them against the latest state, under the caller's context, and
 // proposes only the resulting changes.
@@ -84,7 +84,7 @@
 // A session's transaction takes and releases row locks like this:
 //
 //	owner := client.NewTransaction()
-//	answer, err := client.Lock(ctx, 1, &command.LockRequest{Owner: owner, ...}) // or View.Lock of a Read or Evaluate
+//	answer, err := client.Lock(ctx, 1, &command.LockRequest{Owner: owner, ...}) // or StateView.Lock of a Read or Evaluate
 //	votes, err := client.Transact(ctx, &command.Transaction{Owner: owner, ...})
 //	client.Unlock(owner)
 //
@@ -92,8 +92,8 @@
 //
 // The leader of a Raft group keeps the row locks of all its partitions in memory (package internal/locks). They
 // need no replication, and are lost when the leader changes. Correctness does not depend on them: it comes from the
-// validation at COMMIT. A transaction that does depend on its locks (FOR UPDATE) names them in Share.Grant. Its
-// commit is then rejected with command.Unlocked if the locks were lost, even if that happens while the commit is
+// validation at COMMIT. A transaction that does depend on its locks (FOR UPDATE) names them in ParticipantPart.Grant. Its
+// commit is then rejected with command.LocksLost if the locks were lost, even if that happens while the commit is
 // being proposed.
 //
 // Every command checks the lock table before it is proposed (replica.acquireCommandLocks) and waits for conflicting
@@ -153,11 +153,11 @@
 // MaxStaleness, any replica may.
 //
 // Large results come in chunks. The node that holds the snapshot keeps a cursor, which expires if it stays idle. A
-// read with Program.OrderBy and a Limit returns a superset of the first rows. Only KeyOrder guarantees an order, so
+// read with PushdownExpr.OrderBy and a Limit returns a superset of the first rows. Only KeyOrder guarantees an order, so
 // the caller must sort the rows that it merges. An aggregating read may return the same GROUP BY key several times,
 // and the caller must merge those rows. Objects can be joined with objects of other tables in the same placement
-// group (Program.Joins). If a placement group is moving, the read is rejected with command.Apart.
+// group (PushdownExpr.Joins). If a placement group is moving, the read is rejected with command.GroupsMoving.
 //
 // A Read, Evaluate or Validate that encounters the changes of an undecided transaction waits for up to
-// Config.ParkedTime. After that it is rejected with command.Awaited.
+// Config.ParkedTime. After that it is rejected with command.NotArrived.
 package partitions

@@ -28,9 +28,9 @@ func followerOf(t *testing.T, nodes []*node) *node {
 }
 
 // serves waits until a node answers a read from its own replica.
-func serves(t *testing.T, n *node, q *command.Read) *command.Chunk {
+func serves(t *testing.T, n *node, q *command.Read) *command.ReadChunk {
 	t.Helper()
-	var chunk *command.Chunk
+	var chunk *command.ReadChunk
 	eventually(t, "an answer of the node's own replica", func() (ok bool) {
 		var err error
 		chunk, err = n.service.read(testContext(t), n.id, testPartition, q, true)
@@ -71,7 +71,7 @@ func TestFollowersParkAndRefuse(t *testing.T) {
 	elsewhere := pointRead(7)
 	elsewhere.Targets[0].Version = 0
 	chunk := serves(t, f, elsewhere)
-	if chunk.Refusal == nil || chunk.Refusal.Reason != command.Elsewhere {
+	if chunk.Rejection == nil || chunk.Rejection.Reason != command.WrongPartition {
 		t.Errorf("an object that is elsewhere: %+v", chunk)
 	}
 	early := pointRead(2)
@@ -91,7 +91,7 @@ func TestFollowersParkAndRefuse(t *testing.T) {
 	})
 	row := createOf(10, 2).Targets[0].Row
 	if _, err := nodes[0].client.Execute(testContext(t), testPartition,
-		&command.Arrive{Move: 20, Objects: []command.Arrival{{ID: idOf(2), Row: row}}}); err != nil {
+		&command.Arrive{Move: 20, Objects: []command.ArrivingObject{{ID: idOf(2), Row: row}}}); err != nil {
 		t.Fatal(err)
 	}
 	wg.Wait()
@@ -99,23 +99,23 @@ func TestFollowersParkAndRefuse(t *testing.T) {
 
 // lateEvaluation is an evaluation before whose look something happens.
 type lateEvaluation struct {
-	asking[command.Evaluation]
+	pinnedComputation[command.EvaluateResult]
 	before func()
 }
 
-func (l lateEvaluation) Run(ctx context.Context) (*command.Evaluation, error) {
+func (l lateEvaluation) Run(ctx context.Context) (*command.EvaluateResult, error) {
 	l.before()
-	return l.asking.Run(ctx)
+	return l.pinnedComputation.Run(ctx)
 }
 
 // lateGroup is a group on whose followers something happens right after a pin.
 type lateGroup struct {
-	group
+	raftGroupHandle
 	after func()
 }
 
-func (l lateGroup) ReadFollowing(ctx context.Context, pin func() error) error {
-	err := l.group.ReadFollowing(ctx, pin)
+func (l lateGroup) ReadOnFollower(ctx context.Context, pin func() error) error {
+	err := l.raftGroupHandle.ReadOnFollower(ctx, pin)
 	if err == nil {
 		l.after()
 	}
@@ -140,9 +140,9 @@ func TestFollowersShowNothingLater(t *testing.T) {
 		}
 		var err error
 		eventually(t, "the state to be pinned", func() bool {
-			_, err = outside(testContext(t), r, following, true, func() asking[command.Evaluation] {
-				return lateEvaluation{r.machine.Evaluate(&command.Evaluate{Write: incrementOf(1)}, nil), write}
-			}, func(out *command.Evaluation) *command.Refusal { return out.Refusal })
+			_, err = computeOnLatestState(testContext(t), r, following, true, func() pinnedComputation[command.EvaluateResult] {
+				return lateEvaluation{r.machine.Evaluate(&command.EvaluateRequest{Write: incrementOf(1)}, nil), write}
+			}, func(out *command.EvaluateResult) *command.Rejection { return out.Rejection })
 			return looked
 		})
 		if following != errors.Is(err, replication.ErrBehind) || !following && err != nil {

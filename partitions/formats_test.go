@@ -41,16 +41,16 @@ func TestFormats(t *testing.T) {
 	g.Constants("partition methods", formattest.Names{
 		"execute": methodExecute, "read": methodRead, "next": methodNext, "close": methodClose, "status": methodStatus,
 		"ping": methodPing, "evaluate": methodEvaluate, "validate": methodValidate, "pin": methodPin,
-		"release": methodRelease, "unpin": methodUnpin, "arrived": methodArrived, "knows": methodKnows,
-		"transactions": methodTransactions, "joint": methodJoint, "lock": methodLock, "unlock": methodUnlock,
-		"group sizes": methodGroupSizes,
+		"release": methodRelease, "unpin": methodUnpin, "arrived": methodArrived, "knows": methodCoordinatorStatus,
+		"transactions": methodTransactions, "joint": methodSingleEntry, "lock": methodLock, "unlock": methodUnlock,
+		"group sizes": methodPlacementGroupSizes,
 	})
 	g.Constants("what a coordinator knows of a transaction", formattest.Names{
-		"nothing": knowsNothing, "undecided": knowsUndecided, "session": knowsSession,
+		"nothing": coordinatorUnaware, "undecided": coordinatorDeciding, "session": coordinatorSessionOpen,
 	})
-	g.Constants("flags of an execute request", formattest.Names{"conclusive": conclusiveFlag, "assign": assignFlag})
+	g.Constants("flags of an execute request", formattest.Names{"conclusive": resentFlag, "assign": assignFlag})
 	formattest.JSON[Status](g, "partition status")
-	formattest.JSON[inspection](g, "transactions and locks of a partition")
+	formattest.JSON[inspectResponse](g, "transactions and locks of a partition")
 
 	network := scriptedNetwork{reply: make(chan []byte, 1), calls: make(chan string, 1)}
 	c, err := NewClient(ClientConfig{Incarnation: 2, Replicas: func(object.PartitionID) []object.NodeID { return []object.NodeID{"b"} }}, network, nil)
@@ -68,15 +68,15 @@ func TestFormats(t *testing.T) {
 		g.Lines("partition call: "+name, <-network.calls, strings.TrimSpace("reply "+formattest.Escape(reply)))
 	}
 	ctx, p := testContext(t), object.PartitionID(300)
-	pin, cursor := command.Pin{Node: "b", ID: 5}, command.Cursor{Node: "b", ID: 6}
+	pin, cursor := command.SnapshotPin{Node: "b", ID: 5}, command.Cursor{Node: "b", ID: 6}
 	owner := c.NewTransaction()
-	result, chunk := &command.Result{Affected: 1}, &command.Chunk{Scanned: 1}
+	result, chunk := &command.Result{Affected: 1}, &command.ReadChunk{Scanned: 1}
 	outcome := command.AppendOutcome(nil, result)
 
-	check("execute", outcome, result, func() (any, error) { return c.Execute(ctx, p, &command.RaiseFloor{Floor: 7}) })
-	check("execute in one log entry", appendPiece(appendPiece(nil, outcome), outcome), []any{result, result}, func() (any, error) {
-		j := joint{c: c, assign: []byte("assign"), calls: []call{{p: p, request: []byte("command")}}}
-		return j.ask(ctx, "b", true)
+	check("execute", outcome, result, func() (any, error) { return c.Execute(ctx, p, &command.RaiseVersionFloor{Floor: 7}) })
+	check("execute in one log entry", appendLengthPrefixed(appendLengthPrefixed(nil, outcome), outcome), []any{result, result}, func() (any, error) {
+		j := singleEntryCall{c: c, assign: []byte("assign"), calls: []commandCall{{p: p, request: []byte("command")}}}
+		return j.sendToNode(ctx, "b", true)
 	})
 	check("read", command.AppendChunk(nil, chunk), chunk, func() (any, error) {
 		return c.Read(ctx, p, &command.Read{Table: 1, Spans: []command.Span{command.TableSpan(1)}})
@@ -84,28 +84,28 @@ func TestFormats(t *testing.T) {
 	check("next", command.AppendChunk(nil, chunk), chunk, func() (any, error) { return c.Next(ctx, p, cursor) })
 	check("close", nil, nil, func() (any, error) { c.CloseCursor(p, cursor); return nil, nil })
 	check("status", []byte("{}"), Status{}, func() (any, error) { return c.Status(ctx, p) })
-	validation := &command.Validation{Changes: command.Changes{Index: 1}}
-	check("validate", command.AppendValidation(nil, validation), validation, func() (any, error) { return c.Validate(ctx, p, &command.Validate{}) })
-	evaluation := &command.Evaluation{Changes: command.Changes{Index: 1}}
-	check("evaluate", command.AppendEvaluation(nil, evaluation), evaluation, func() (any, error) {
-		return c.evaluate(ctx, p, &command.Evaluate{Write: &command.Write{Kind: command.Delete}})
+	validation := &command.ValidateResult{Changes: command.ChangeList{Index: 1}}
+	check("validate", command.AppendValidateResult(nil, validation), validation, func() (any, error) { return c.Validate(ctx, p, &command.ValidateRequest{}) })
+	evaluation := &command.EvaluateResult{Changes: command.ChangeList{Index: 1}}
+	check("evaluate", command.AppendEvaluateResult(nil, evaluation), evaluation, func() (any, error) {
+		return c.evaluate(ctx, p, &command.EvaluateRequest{Write: &command.Write{Kind: command.Delete}})
 	})
-	check("pin", []byte("\x01\x01b\x05\x00\x01c"), []pinAnswer{{leads: true, pin: pin}, {leader: "c"}}, func() (any, error) {
+	check("pin", []byte("\x01\x01b\x05\x00\x01c"), []pinResponse{{leads: true, pin: pin}, {leader: "c"}}, func() (any, error) {
 		return c.pinAt(ctx, "b", []object.PartitionID{p, 2}, true)
 	})
-	pinned := &command.Pinned{Pin: pin, Index: 9}
-	check("release", append(appendBytes([]byte{1}, command.AppendPinned(nil, pinned)), 0), []*command.Pinned{pinned, nil}, func() (any, error) {
-		return c.releaseAt(ctx, "b", []object.PartitionID{p, 2}, []command.Pin{pin, pin})
+	pinned := &command.PinnedSnapshot{Pin: pin, Index: 9}
+	check("release", append(appendBytes([]byte{1}, command.AppendPinnedSnapshot(nil, pinned)), 0), []*command.PinnedSnapshot{pinned, nil}, func() (any, error) {
+		return c.releaseAt(ctx, "b", []object.PartitionID{p, 2}, []command.SnapshotPin{pin, pin})
 	})
-	check("unpin", nil, nil, func() (any, error) { c.unpin("b", []command.Pin{pin}); return nil, nil })
-	check("arrived", []byte{1, 0}, []bool{true, false}, func() (any, error) { return c.arrivedIn(ctx, p, pin, []object.LocationVersion{7, 8}) })
-	check("knows", []byte{1}, []byte{1}, func() (any, error) { return c.askNode("b", []object.TransactionID{owner}) })
-	check("transactions", []byte("{}"), []inspection{{}}, func() (any, error) { return c.inspect(ctx, []object.PartitionID{p}, true), nil })
+	check("unpin", nil, nil, func() (any, error) { c.unpin("b", []command.SnapshotPin{pin}); return nil, nil })
+	check("arrived", []byte{1, 0}, []bool{true, false}, func() (any, error) { return c.movesArrived(ctx, p, pin, []object.LocationVersion{7, 8}) })
+	check("knows", []byte{1}, []byte{1}, func() (any, error) { return c.queryCoordinator("b", []object.TransactionID{owner}) })
+	check("transactions", []byte("{}"), []inspectResponse{{}}, func() (any, error) { return c.inspect(ctx, []object.PartitionID{p}, true), nil })
 	check("group sizes", []byte("\x02\x01\x03\x04\x00"), []*Size{{Objects: 3, Bytes: 4}, nil}, func() (any, error) {
-		return c.GroupSizes(ctx, p, []object.ID{"one", "two"})
+		return c.PlacementGroupSizes(ctx, p, []object.ID{"one", "two"})
 	})
-	granted := &command.LockAnswer{Grant: command.LockGrant{Term: 1, Number: 2}}
-	check("lock", command.AppendLockAnswer(nil, granted), granted, func() (any, error) {
+	granted := &command.LockResponse{Grant: command.LockGrant{Term: 1, Number: 2}}
+	check("lock", command.AppendLockResponse(nil, granted), granted, func() (any, error) {
 		return c.Lock(ctx, p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, IDs: []object.ID{"id"}})
 	})
 	check("unlock", nil, nil, func() (any, error) { c.UnlockObjects(p, owner, []object.ID{"id"}); return nil, nil })

@@ -18,18 +18,18 @@ func FuzzCalls(f *testing.F) {
 	for i, body := range []command.Body{createOf(10, 1, 2, 3), incrementOf(1), &command.InstallTable{Table: table()}} {
 		c := command.AppendCommand(nil, &command.Command{ID: object.CommandID{Node: "b", Incarnation: 1, Sequence: uint64(i)}, Body: body})
 		f.Add(methodExecute, append(append([]byte{0}, p...), c...))
-		f.Add(methodJoint, appendPiece(append([]byte{0}, p...), c))
+		f.Add(methodSingleEntry, appendLengthPrefixed(append([]byte{0}, p...), c))
 	}
 	f.Add(methodRead, command.AppendRead(nil, p, pointRead(1)))
 	f.Add(methodRead, command.AppendRead(nil, p, scanRead()))
-	f.Add(methodEvaluate, command.AppendEvaluate(nil, p, &command.Evaluate{Write: incrementOf(1)}))
-	f.Add(methodValidate, command.AppendValidate(nil, p, &command.Validate{Part: command.Part{Writes: []*command.Write{incrementOf(1)}}}))
+	f.Add(methodEvaluate, command.AppendEvaluateRequest(nil, p, &command.EvaluateRequest{Write: incrementOf(1)}))
+	f.Add(methodValidate, command.AppendValidateRequest(nil, p, &command.ValidateRequest{Part: command.TransactionPart{Writes: []*command.Write{incrementOf(1)}}}))
 	f.Add(methodLock, command.AppendLockRequest(p, &command.LockRequest{Owner: tx, IDs: []object.ID{idOf(1)}}))
 	f.Add(methodUnlock, appendTransaction(p, tx))
 	f.Add(methodPin, []byte{0, 2, 1, 2})
-	f.Add(methodRelease, appendPin([]byte{1, 1}, command.Pin{Node: "a", ID: 1}))
-	f.Add(methodArrived, binary.AppendUvarint(appendPin(p, command.Pin{Node: "a", ID: 1}), 0))
-	f.Add(methodKnows, appendTransaction([]byte{1}, tx))
+	f.Add(methodRelease, appendPin([]byte{1, 1}, command.SnapshotPin{Node: "a", ID: 1}))
+	f.Add(methodArrived, binary.AppendUvarint(appendPin(p, command.SnapshotPin{Node: "a", ID: 1}), 0))
+	f.Add(methodCoordinatorStatus, appendTransaction([]byte{1}, tx))
 	for method := methodExecute; method <= methodUnlock; method++ {
 		f.Add(method, p)
 	}

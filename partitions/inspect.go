@@ -12,7 +12,7 @@ import (
 )
 
 // maxListedLocks limits the number of locks that a partition lists.
-const inspectedLocks = 4096
+const maxListedLocks = 4096
 
 // Transaction describes a transaction as seen by one partition.
 type Transaction struct {
@@ -43,7 +43,7 @@ type Lock struct {
 
 // inspectResponse is a leader's report on its transactions and locks. Locks are sent as wireLock because object IDs
 // are arbitrary bytes, which JSON strings would not preserve.
-type inspection struct {
+type inspectResponse struct {
 	Transactions []Transaction `json:"transactions"`
 	Locks        []wireLock    `json:"locks"`
 }
@@ -55,9 +55,9 @@ type wireLock struct {
 	Object []byte `json:"id,omitempty"`
 }
 
-func (r *replica) inspect(now time.Time, locks bool) inspection {
-	var out inspection
-	for _, t := range append(r.machine.Transactions(), r.sessions()...) {
+func (r *replica) inspect(now time.Time, locks bool) inspectResponse {
+	var out inspectResponse
+	for _, t := range append(r.machine.Transactions(), r.lockingTransactions()...) {
 		out.Transactions = append(out.Transactions, Transaction{
 			ID: t.ID, Partition: r.id, State: t.State, Owner: t.Owner, Participants: t.Participants,
 			Waiting: t.Waiting, WaitsFor: t.WaitsFor, Age: r.age(t.ID, now),
@@ -66,13 +66,13 @@ func (r *replica) inspect(now time.Time, locks bool) inspection {
 	if !locks {
 		return out
 	}
-	for _, l := range r.machine.Locks(inspectedLocks) {
+	for _, l := range r.machine.Locks(maxListedLocks) {
 		out.Locks = append(out.Locks, wireLock{
 			Lock:  Lock{Partition: r.id, Mode: l.Mode.String(), Transaction: l.Transaction, Waiting: l.Waiting},
 			Start: []byte(l.Span.Start), End: []byte(l.Span.End), Object: []byte(l.Object),
 		})
 	}
-	for _, l := range r.locks.List(inspectedLocks) {
+	for _, l := range r.locks.List(maxListedLocks) {
 		if l.Partition == r.id {
 			out.Locks = append(out.Locks, wireLock{
 				Lock:  Lock{Partition: r.id, Mode: l.Mode.String(), Transaction: l.Owner, Waiting: l.Waiting},
@@ -83,19 +83,19 @@ func (r *replica) inspect(now time.Time, locks bool) inspection {
 	return out
 }
 
-func (s *Service) inspect(p object.PartitionID, locks bool) (inspection, error) {
+func (s *Service) inspect(p object.PartitionID, locks bool) (inspectResponse, error) {
 	r, err := s.replica(p)
 	if err != nil {
-		return inspection{}, err
+		return inspectResponse{}, err
 	}
 	if !r.group.IsLeader() {
-		return inspection{}, r.notLeader()
+		return inspectResponse{}, r.notLeader()
 	}
 	return r.inspect(s.cfg.Clock.Now(), locks), nil
 }
 
 func (s *Service) handleTransactions(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := parser{b: req}
+	in := wireDecoder{b: req}
 	p, locks := in.partition(), in.flag()
 	if err := in.err(); err != nil {
 		return nil, err
@@ -132,15 +132,15 @@ func (c *Client) Locks(ctx context.Context, parts []object.PartitionID) []Lock {
 }
 
 // inspect queries the partitions' leaders concurrently.
-func (c *Client) inspect(ctx context.Context, parts []object.PartitionID, locks bool) []inspection {
-	out := make([]inspection, len(parts))
+func (c *Client) inspect(ctx context.Context, parts []object.PartitionID, locks bool) []inspectResponse {
+	out := make([]inspectResponse, len(parts))
 	var asking sync.WaitGroup
 	for i, p := range parts {
 		asking.Go(func() {
-			r := route{c: c, p: p, l: c.lane(p), harmless: true}
+			r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
 			request := appendFlag(partitionRequest(p), locks)
-			out[i], _ = reach(ctx, &r, func(node object.NodeID) (found inspection, err error) {
-				if r.here(node) {
+			out[i], _ = callLeader(ctx, &r, func(node object.NodeID) (found inspectResponse, err error) {
+				if r.isLocal(node) {
 					return c.service.inspect(p, locks)
 				}
 				b, err := c.call(ctx, node, methodTransactions, request)

@@ -53,7 +53,7 @@ func (p *play) elect(leader int) {
 func (p *play) pass(loads [3]int) {
 	for from, n := range loads {
 		for range n {
-			p.nodes[p.leader].o.note(object.NodeID(rune('a' + from)))
+			p.nodes[p.leader].o.record(object.NodeID(rune('a' + from)))
 		}
 	}
 	for _, b := range p.nodes {
@@ -97,7 +97,7 @@ func TestLocalityDoesNotFlap(t *testing.T) {
 			steady := [3]int{10, 10, 10}
 			busy := rng.IntN(3)
 			steady[busy] = 100
-			for range int(cooldownMost/time.Second) + 10 {
+			for range int(maxCooldown/time.Second) + 10 {
 				p.pass(steady)
 			}
 			if p.leader != busy {
@@ -117,14 +117,14 @@ func TestLocalityDoesNotFlap(t *testing.T) {
 // checkSpaced checks that the k-th gap in a row has the length of the k-th pause.
 func checkSpaced(t *testing.T, who string, moves []time.Time) {
 	t.Helper()
-	pause := cooldownFirst
+	pause := minCooldown
 	for i := 1; i < len(moves); i++ {
 		gap := moves[i].Sub(moves[i-1])
 		if gap < pause {
 			t.Errorf("%s: attempt %d is %s after the one before it, want %s", who, i, gap, pause)
 		}
-		if pause = min(2*pause, cooldownMost); gap >= cooldownMemory {
-			pause = cooldownFirst
+		if pause = min(2*pause, maxCooldown); gap >= cooldownResetAfter {
+			pause = minCooldown
 		}
 	}
 }

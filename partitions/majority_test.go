@@ -17,7 +17,7 @@ func TestMajorityLost(t *testing.T) {
 	mustWrite(t, left.client, createOf(10, 1))
 	nodes[1].close()
 	nodes[2].close()
-	left.client.cfg.Patience = time.Second
+	left.client.cfg.LeaderTimeout = time.Second
 
 	ctx := testContext(t)
 	eventually(t, "the leader's lease is over", func() bool {
@@ -29,9 +29,9 @@ func TestMajorityLost(t *testing.T) {
 		"write":    func() error { _, err := left.client.Write(ctx, testPartition, incrementOf(1)); return err },
 		"snapshot": func() error { _, err := left.client.Snapshot(ctx, []object.PartitionID{1, 2}); return err },
 		"transaction": func() error {
-			_, err := left.client.Transact(ctx, &command.Transaction{Parts: []command.Share{
-				{Partition: 1, Part: command.Part{Writes: []*command.Write{incrementOf(1)}}},
-				{Partition: 2, Part: command.Part{Writes: []*command.Write{incrementOf(2)}}},
+			_, err := left.client.Transact(ctx, &command.Transaction{Parts: []command.ParticipantPart{
+				{Partition: 1, Part: command.TransactionPart{Writes: []*command.Write{incrementOf(1)}}},
+				{Partition: 2, Part: command.TransactionPart{Writes: []*command.Write{incrementOf(2)}}},
 			}})
 			return err
 		},

@@ -14,7 +14,7 @@ import (
 
 // queueGroup notes what is put into its queue.
 type queueGroup struct {
-	group
+	raftGroupHandle
 	queued [][]byte
 }
 
@@ -31,9 +31,9 @@ func updateOf(ids ...int) *command.Write {
 	return w
 }
 
-func enter(t *testing.T, a *admission, g group, p object.PartitionID, body command.Body) entry {
+func enter(t *testing.T, a *logAdmission, g raftGroupHandle, p object.PartitionID, body command.Body) admittedEntry {
 	t.Helper()
-	e, err := a.enter(testContext(t), g, p, nil, body, 0)
+	e, err := a.propose(testContext(t), g, p, nil, body, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,15 +43,15 @@ func enter(t *testing.T, a *admission, g group, p object.PartitionID, body comma
 // A read set is told what changes it, of its partition, from the commands on that have no
 // outcome yet when it begins; and waits for these only.
 func TestReadSetIsToldWhatChanges(t *testing.T) {
-	a, g := new(admission), new(queueGroup)
+	a, g := new(logAdmission), new(queueGroup)
 	span := command.Span{Start: idOf(10), End: idOf(20)}
-	enter(t, a, g, 1, updateOf(11)).end()
+	enter(t, a, g, 1, updateOf(11)).finish()
 	early := enter(t, a, g, 1, updateOf(1, 12, 15))
-	s := a.read(1, []object.ID{idOf(5)}, []command.Span{span})
+	s := a.newReadSet(1, []object.ID{idOf(5)}, []command.Span{span})
 	defer s.close()
 	for _, other := range []command.Body{
-		updateOf(1, 20), &command.Conclude{},
-		&command.Prepare{Part: command.Part{Effects: []command.Effect{{Target: command.Target{ID: idOf(13)}}}}},
+		updateOf(1, 20), &command.Finalize{},
+		&command.Prepare{Part: command.TransactionPart{Effects: []command.Effect{{Target: command.Target{ID: idOf(13)}}}}},
 	} {
 		enter(t, a, g, 1, other)
 	}
@@ -63,15 +63,15 @@ func TestReadSetIsToldWhatChanges(t *testing.T) {
 	if _, _, err := s.takeChanges(ctx); !errors.Is(err, context.Canceled) {
 		t.Fatalf("changes were taken before the outcome of what changes it: %v", err)
 	}
-	early.end()
-	later.end()
-	s = a.read(1, []object.ID{idOf(5)}, []command.Span{span})
+	early.finish()
+	later.finish()
+	s = a.newReadSet(1, []object.ID{idOf(5)}, []command.Span{span})
 	defer s.close()
 	if changed, whole, err := s.takeChanges(testContext(t)); err != nil || whole || len(changed) > 0 {
 		t.Fatalf("%q %v %v of commands that have an outcome", changed, whole, err)
 	}
 	e := enter(t, a, g, 1, updateOf(14, 12, 12, 30))
-	go e.end()
+	go e.finish()
 	changed, whole, err := s.takeChanges(testContext(t))
 	if err != nil || whole || !slices.Equal(changed, []object.ID{idOf(12), idOf(14)}) {
 		t.Fatalf("%q %v %v", changed, whole, err)
@@ -80,7 +80,7 @@ func TestReadSetIsToldWhatChanges(t *testing.T) {
 		&command.Write{Kind: command.Delete, Spans: []command.Span{{Start: idOf(19), End: idOf(30)}}},
 		&command.DropTable{Table: testTable}, &command.InstallTable{Table: table()}, &command.InstallSlots{},
 	} {
-		enter(t, a, g, 1, wide).end()
+		enter(t, a, g, 1, wide).finish()
 		if _, whole, err := s.takeChanges(testContext(t)); err != nil || !whole {
 			t.Fatalf("%T: whole is %v, %v", wide, whole, err)
 		}
@@ -90,26 +90,26 @@ func TestReadSetIsToldWhatChanges(t *testing.T) {
 // What would change a latched read set is let in when it is closed, and then at once; a
 // transaction that holds locks is not kept out, and one that may hold some elsewhere not for long.
 func TestLatch(t *testing.T) {
-	a, g := new(admission), new(queueGroup)
-	s := a.read(1, []object.ID{idOf(5)}, nil)
+	a, g := new(logAdmission), new(queueGroup)
+	s := a.newReadSet(1, []object.ID{idOf(5)}, nil)
 	s.latch()
 	enter(t, a, g, 1, updateOf(6))
 	enter(t, a, g, 2, updateOf(5))
-	enter(t, a, g, 1, &command.Prepare{Continues: true, Part: command.Part{Writes: []*command.Write{updateOf(5)}}})
+	enter(t, a, g, 1, &command.Prepare{Continues: true, Part: command.TransactionPart{Writes: []*command.Write{updateOf(5)}}})
 	enter(t, a, g, 1, &command.Prepare{
-		Participants: []object.PartitionID{1, 2}, Part: command.Part{Writes: []*command.Write{updateOf(5)}},
+		Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{updateOf(5)}},
 	})
 	ctx, cancel := context.WithCancel(testContext(t))
 	cancel()
-	if _, err := a.enter(ctx, g, 1, nil, updateOf(5), 0); !errors.Is(err, context.Canceled) {
+	if _, err := a.propose(ctx, g, 1, nil, updateOf(5), 0); !errors.Is(err, context.Canceled) {
 		t.Fatalf("it was let in: %v", err)
 	}
-	if _, err := a.enterJointly(ctx, g, []jointCommand{{partition: 2, body: updateOf(1)}, {partition: 1, body: updateOf(5)}}, nil, 0); !errors.Is(err, context.Canceled) {
+	if _, err := a.proposeSingleEntry(ctx, g, []partitionCommand{{partition: 2, body: updateOf(1)}, {partition: 1, body: updateOf(5)}}, nil, 0); !errors.Is(err, context.Canceled) {
 		t.Fatalf("it was let in jointly: %v", err)
 	}
 	in := make(chan error)
 	go func() {
-		_, err := a.enter(testContext(t), g, 1, []byte("late"), updateOf(5), 0)
+		_, err := a.propose(testContext(t), g, 1, []byte("late"), updateOf(5), 0)
 		in <- err
 	}()
 	s.close()
@@ -123,52 +123,52 @@ func TestLatch(t *testing.T) {
 
 // Writers of a group whose copy lags are let in behind its switch, also those with a latch of their own; steps that only copy change nothing.
 func TestWritersAreHeldUntilTheSwitch(t *testing.T) {
-	a, g := new(admission), new(queueGroup)
+	a, g := new(logAdmission), new(queueGroup)
 	spans := []command.Span{{Start: idOf(10), End: idOf(20)}}
-	defer a.holdWriters(1, spans).close()
-	later := a.read(1, nil, spans)
+	defer a.blockWriters(1, spans).close()
+	later := a.newReadSet(1, nil, spans)
 	later.latch()
 	over, cancel := context.WithCancel(testContext(t))
 	cancel()
 	enter(t, a, g, 1, updateOf(5))
 	enter(t, a, g, 1, &command.Depart{To: 2, Spans: spans, CopyOnly: true})
 	enter(t, a, g, 1, &command.Depart{To: 2, Spans: []command.Span{{Start: idOf(30), End: idOf(40)}}})
-	if _, _, err := a.enterEvaluated(over, g, []jointCommand{{partition: 1, body: updateOf(15)}}, 0, []*readSet{later}); !errors.Is(err, context.Canceled) {
+	if _, _, err := a.proposeEvaluated(over, g, []partitionCommand{{partition: 1, body: updateOf(15)}}, 0, []*readSet{later}); !errors.Is(err, context.Canceled) {
 		t.Fatalf("a writer was let in: %v", err)
 	}
-	if _, err := a.enter(over, g, 1, nil, &command.Depart{To: 2, Spans: spans}, 0); err != nil {
+	if _, err := a.propose(over, g, 1, nil, &command.Depart{To: 2, Spans: spans}, 0); err != nil {
 		t.Fatalf("the switch was kept out: %v", err)
 	}
 	later.close()
-	if _, err := a.enter(over, g, 1, nil, updateOf(15), 0); err != nil {
+	if _, err := a.propose(over, g, 1, nil, updateOf(15), 0); err != nil {
 		t.Fatalf("a writer was kept out behind the switch: %v", err)
 	}
 }
 
 // The numbers of commands stay right while the list of those without an outcome is moved.
 func TestAdmissionKeepsOpenCommands(t *testing.T) {
-	a, g := new(admission), new(queueGroup)
+	a, g := new(logAdmission), new(queueGroup)
 	slow := enter(t, a, g, 1, updateOf(1))
-	var open []entry
+	var open []admittedEntry
 	for i := range 1000 {
 		open = append(open, enter(t, a, g, 1, updateOf(i%5+2)))
 		if i > 20 {
-			open[i-20].end()
+			open[i-20].finish()
 		}
 		if i == 500 {
-			slow.end()
+			slow.finish()
 		}
 	}
-	s := a.read(1, nil, []command.Span{command.TableSpan(testTable)})
+	s := a.newReadSet(1, nil, []command.Span{command.TableSpan(testTable)})
 	defer s.close()
-	if len(s.open) != 21 { // the first, and the last 20
-		t.Fatalf("%d commands have no outcome", len(s.open))
+	if len(s.inFlight) != 21 { // the first, and the last 20
+		t.Fatalf("%d commands have no outcome", len(s.inFlight))
 	}
-	open[0].end()
+	open[0].finish()
 	for _, e := range open[980:] {
-		e.end()
+		e.finish()
 	}
-	if len(s.open) != 0 || len(a.open) != 0 {
-		t.Fatalf("%d and %d commands have no outcome", len(s.open), len(a.open))
+	if len(s.inFlight) != 0 || len(a.inFlight) != 0 {
+		t.Fatalf("%d and %d commands have no outcome", len(s.inFlight), len(a.inFlight))
 	}
 }

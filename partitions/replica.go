@@ -19,14 +19,14 @@ import (
 )
 
 // raftGroupHandle is the subset of replication.Machine that a replica uses.
-type group interface {
-	ID() object.GroupID
+type raftGroupHandle interface {
+	ID() object.RaftGroupID
 	Enqueue(command []byte, cost time.Duration) (replication.Proposal, error)
-	EnqueueJointly(commands []replication.Addressed, cost time.Duration) (replication.Proposal, error)
+	EnqueueSingleEntry(commands []replication.AddressedCommand, cost time.Duration) (replication.Proposal, error)
 	Read(ctx context.Context, fn func() error) error
-	ReadFollowing(ctx context.Context, fn func() error) error
+	ReadOnFollower(ctx context.Context, fn func() error) error
 	ReadStale(maxStaleness time.Duration, fn func() error) error
-	Hold(ctx context.Context, limit time.Duration, fn func() error) (*replication.Hold, error)
+	Hold(ctx context.Context, limit time.Duration, fn func() error) (*replication.VisibilityHold, error)
 	Roles() (roles <-chan replication.Role, stop func())
 	IsLeader() bool
 	Role() replication.Role
@@ -39,38 +39,38 @@ type replica struct {
 	id      object.PartitionID
 	cfg     *Config
 	machine *state.Machine
-	arrived signal
-	backlog backlog
+	arrived broadcastSignal
+	backlog lockQueueBacklog
 	// The fields below refer to the replica's Raft group. They are set once, before the replica serves requests.
-	group     group
-	admission *admission
-	origins   *origins // counts requests by originating node
-	locks     *groupLocks
-	beside    func(object.PartitionID) bool // reports whether another partition is in this Raft group
+	group           raftGroupHandle
+	admission       *logAdmission
+	origins         *originCounters // counts requests by originating node
+	locks           *raftGroupLocks
+	inSameRaftGroup func(object.PartitionID) bool // reports whether another partition is in this Raft group
 
-	waited *atomic.Int64 // node-wide count of requests that waited for locks
+	lockWaits *atomic.Int64 // node-wide count of requests that waited for locks
 
-	inheritMu sync.Mutex
-	inherited uint64 // last term in which inheritQueue ran; guarded by inheritMu
+	inheritMu     sync.Mutex
+	inheritedTerm uint64 // last term in which inheritQueue ran; guarded by inheritMu
 
-	sightingsMu sync.Mutex
-	sightings   map[object.TransactionID]*sighting // guarded by observationsMu; see recovery.go
+	observationsMu sync.Mutex
+	observations   map[object.TransactionID]*txnObservation // guarded by observationsMu; see recovery.go
 
-	holds    atomic.Bool // writers are or were recently blocked for a move; see move_backpressure.go
-	parked   atomic.Int64
-	answered atomic.Uint64
-	refused  atomic.Uint64
-	rate     rate
+	blockedWriters atomic.Bool // writers are or were recently blocked for a move; see move_backpressure.go
+	parked         atomic.Int64
+	answered       atomic.Uint64
+	rejected       atomic.Uint64
+	rate           rateMeter
 }
 
 // broadcastSignal wakes all of its waiters each time it fires. The zero value is ready to use.
-type signal struct {
+type broadcastSignal struct {
 	mu sync.Mutex
 	ch chan struct{} // guarded by mu; closed by fire
 }
 
 // wait returns a channel that is closed by the next call to fire.
-func (s *signal) wait() <-chan struct{} {
+func (s *broadcastSignal) wait() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ch == nil {
@@ -79,7 +79,7 @@ func (s *signal) wait() <-chan struct{} {
 	return s.ch
 }
 
-func (s *signal) fire() {
+func (s *broadcastSignal) fire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ch != nil {
@@ -89,8 +89,8 @@ func (s *signal) fire() {
 }
 
 // propose proposes a command to the log. See logAdmission.propose.
-func (r *replica) enter(ctx context.Context, encoded []byte, body command.Body) (entry, error) {
-	return r.admission.enter(ctx, r.group, r.id, encoded, body, r.machine.Cost(body))
+func (r *replica) propose(ctx context.Context, encoded []byte, body command.Body) (admittedEntry, error) {
+	return r.admission.propose(ctx, r.group, r.id, encoded, body, r.machine.Cost(body))
 }
 
 // execute executes a command through the log. encoded is the complete encoded command, and body is its decoded
@@ -100,72 +100,72 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if !r.group.IsLeader() {
 		return nil, r.notLeader()
 	}
-	r.origins.note(from)
+	r.origins.record(from)
 	started := r.cfg.Clock.Now()
-	if ready, err := r.ready(ctx, body); err != nil {
+	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {
 		return nil, err
 	} else if !ready && !conclusive {
-		r.note(command.Awaited)
-		return refused(body, &command.Refusal{Reason: command.Awaited}), nil
+		r.recordRejection(command.NotArrived)
+		return rejectedOutcome(body, &command.Rejection{Reason: command.NotArrived}), nil
 	}
-	pass, err := r.pass(ctx, conclusive, body)
-	var why barred
+	pass, err := r.acquireCommandLocks(ctx, conclusive, body)
+	var why rejectionError
 	switch {
 	case errors.As(err, &why) && !conclusive:
-		r.note(command.Reason(why))
-		return refused(body, &command.Refusal{Reason: command.Reason(why)}), nil
+		r.recordRejection(command.RejectionReason(why))
+		return rejectedOutcome(body, &command.Rejection{Reason: command.RejectionReason(why)}), nil
 	case err != nil && why == 0:
 		return nil, err
 	}
 	committed := false
-	defer func() { r.passed(pass, committed) }()
-	if b, ok := body.(*command.Depart); ok && r.leavesGroup(b) && len(pass.IDs)+len(pass.Spans) < len(b.Objects)+len(b.Spans) {
-		body = leavingLocked(*b, pass)
+	defer func() { r.releaseCommandLocks(pass, committed) }()
+	if b, ok := body.(*command.Depart); ok && r.leavesRaftGroup(b) && len(pass.IDs)+len(pass.Spans) < len(b.Objects)+len(b.Spans) {
+		body = excludeLockedObjects(*b, pass)
 		encoded = command.WithBody(encoded, body)
 	}
-	if with := r.relying(body); with != nil {
+	if with := r.withDependentLocks(body); with != nil {
 		encoded, body = command.WithBody(encoded, with), with
 	}
-	if why != 0 || r.evaluates(body, 1) {
-		sent := []jointCommand{{r.id, encoded, body}}
+	if why != 0 || r.needsEvaluation(body, 1) {
+		sent := []partitionCommand{{r.id, encoded, body}}
 		if !conclusive {
 			outcome, err := executeEvaluated(ctx, []*replica{r}, sent)
 			if err == nil {
 				committed = commits(body, outcome)
-				r.executed(outcome, started)
+				r.recordExecuted(outcome, started)
 			}
 			return outcome, err
 		}
-		encoded, body = void(sent)[0].encoded, void(sent)[0].body
+		encoded, body = toOutcomeProbes(sent)[0].encoded, toOutcomeProbes(sent)[0].body
 	}
-	if less := r.machine.Lighten(body); less != nil {
+	if less := r.machine.LimitCost(body); less != nil {
 		encoded, body = command.WithBody(encoded, less), less
 	}
 	cost := r.machine.Cost(body)
-	if table := backlogOf(body, cost); table != 0 && !conclusive {
+	if table := backlogTable(body, cost); table != 0 && !conclusive {
 		if err := r.backlog.add(ctx, table, cost); err != nil {
 			return nil, err
 		}
 		defer r.backlog.remove(table, cost)
 	}
-	e, err := r.admission.enter(ctx, r.group, r.id, encoded, body, cost)
+	e, err := r.admission.propose(ctx, r.group, r.id, encoded, body, cost)
 	if errors.Is(err, replication.ErrTooLarge) {
-		return failed(body, pgerror.New(pgerror.ProgramLimitExceeded,
+		return errorOutcome(body, pgerror.New(pgerror.ProgramLimitExceeded,
 			"command of %d bytes does not fit in a log entry", len(encoded))), nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	outcome, err := e.result(ctx)
-	if pending, ok := outcome.(*state.Pending); ok && err == nil {
-		defer e.endAfter(pending)
-		outcome, err = r.queued(ctx, pending)
+	if pending, ok := outcome.(*state.PendingCommand); ok && err == nil {
+		defer e.finishAfter(pending)
+		outcome, err = r.awaitQueued(ctx, pending)
 	}
 	if err != nil {
 		return nil, err
 	}
 	committed = commits(body, outcome)
-	r.executed(outcome, started)
+	r.recordExecuted(outcome, started)
 	return outcome, nil
 }
 
@@ -181,7 +181,7 @@ func commits(body command.Body, outcome any) bool {
 
 // awaitMovingObjects waits for a limited time until the objects that a command refers to have finished moving to
 // this partition. It reports whether they all have.
-func (r *replica) ready(ctx context.Context, body command.Body) (bool, error) {
+func (r *replica) awaitMovingObjects(ctx context.Context, body command.Body) (bool, error) {
 	if !mayAwait(body) {
 		return true, nil
 	}
@@ -189,10 +189,10 @@ func (r *replica) ready(ctx context.Context, body command.Body) (bool, error) {
 }
 
 // recordExecuted updates the statistics for a command that has an outcome.
-func (r *replica) executed(outcome any, started time.Time) {
+func (r *replica) recordExecuted(outcome any, started time.Time) {
 	r.answered.Add(1)
-	if refusal := refusalOf(outcome); refusal != nil {
-		r.note(refusal.Reason)
+	if refusal := rejectionOf(outcome); refusal != nil {
+		r.recordRejection(refusal.Reason)
 	}
 	if r.cfg.Events.Executed != nil {
 		r.cfg.Events.Executed(r.id, r.cfg.Clock.Now().Sub(started))
@@ -201,8 +201,8 @@ func (r *replica) executed(outcome any, started time.Time) {
 
 // awaitQueued waits for the outcome of a command in the lock queue. After an error, the command may still be
 // queued, or its outcome must be fetched from another replica.
-func (r *replica) queued(ctx context.Context, pending *state.Pending) (any, error) {
-	r.waited.Add(1)
+func (r *replica) awaitQueued(ctx context.Context, pending *state.PendingCommand) (any, error) {
+	r.lockWaits.Add(1)
 	if r.cfg.Events.Queued != nil {
 		r.cfg.Events.Queued(r.id)
 	}
@@ -226,17 +226,17 @@ func (r *replica) queued(ctx context.Context, pending *state.Pending) (any, erro
 }
 
 // rejectedOutcome wraps a rejection in the outcome type that matches the command.
-func refused(body command.Body, refusal *command.Refusal) any {
+func rejectedOutcome(body command.Body, refusal *command.Rejection) any {
 	switch body.(type) {
 	case *command.Depart:
-		return &command.Departed{Refusal: refusal}
+		return &command.DepartResult{Rejection: refusal}
 	case *command.Prepare:
-		return &command.Vote{Refusal: refusal}
+		return &command.Vote{Rejection: refusal}
 	}
-	return &command.Result{Refusal: refusal}
+	return &command.Result{Rejection: refusal}
 }
 
-func failed(body command.Body, failure *pgerror.Error) any {
+func errorOutcome(body command.Body, failure *pgerror.Error) any {
 	if _, ok := body.(*command.Prepare); ok {
 		return &command.Vote{Err: failure}
 	}
@@ -245,10 +245,10 @@ func failed(body command.Body, failure *pgerror.Error) any {
 
 func (r *replica) notLeader() error { return &cluster.NotLeader{Leader: r.group.Leader()} }
 
-func (r *replica) note(reason command.Reason) {
-	r.refused.Add(1)
-	if r.cfg.Events.Refused != nil {
-		r.cfg.Events.Refused(r.id, reason.String())
+func (r *replica) recordRejection(reason command.RejectionReason) {
+	r.rejected.Add(1)
+	if r.cfg.Events.Rejected != nil {
+		r.cfg.Events.Rejected(r.id, reason.String())
 	}
 }
 
@@ -281,14 +281,14 @@ func anyVersion(targets []command.Target) bool {
 	return false
 }
 
-// awaiting reports whether a command would be rejected with command.Awaited.
+// awaiting reports whether a command would be rejected with command.NotArrived.
 func (r *replica) awaiting(body command.Body) (bool, error) {
 	switch b := body.(type) {
 	case *command.Write:
-		return r.machine.Awaiting(b)
+		return r.machine.AwaitsArrival(b)
 	case *command.Prepare:
 		for _, w := range b.Part.Writes {
-			if waits, err := r.machine.Awaiting(w); waits || err != nil {
+			if waits, err := r.machine.AwaitsArrival(w); waits || err != nil {
 				return waits, err
 			}
 		}
@@ -305,7 +305,7 @@ func (r *replica) awaitingEffects(effects []command.Effect) (bool, error) {
 			continue
 		}
 		w.Table, w.Targets = e.ID.Table(), append(w.Targets[:0], e.Target)
-		if waits, err := r.machine.Awaiting(&w); waits || err != nil {
+		if waits, err := r.machine.AwaitsArrival(&w); waits || err != nil {
 			return waits, err
 		}
 	}
@@ -323,7 +323,7 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 			return !waits, err
 		}
 		if timeout == nil {
-			if r.parked.Add(1) > int64(r.cfg.ParkedCommands) {
+			if r.parked.Add(1) > int64(r.cfg.MaxParked) {
 				r.parked.Add(-1)
 				return false, nil
 			}
@@ -346,13 +346,13 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 }
 
 // readLocked takes row locks on the read's targets for a session's transaction, and then reads them.
-func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Chunk, *reads.Query, error) {
+func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.ReadChunk, *reads.Query, error) {
 	locked, err := r.lockTargets(ctx, q.View.Lock, q.Targets)
 	if err != nil {
 		return nil, nil, err
 	}
 	if locked.Err != nil {
-		return &command.Chunk{Err: locked.Err}, nil, nil
+		return &command.ReadChunk{Err: locked.Err}, nil, nil
 	}
 	chunk, query, err := r.read(ctx, q, false)
 	if err == nil {
@@ -364,20 +364,20 @@ func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Chu
 // read starts a read. If following is set, this replica need not be the leader, and replication.ErrBehind means
 // that the caller must ask the leader. If more chunks follow, the returned query is not nil, and the caller must
 // keep or close it.
-func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*command.Chunk, *reads.Query, error) {
+func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*command.ReadChunk, *reads.Query, error) {
 	var started time.Time
 	if r.cfg.Events.Read != nil {
 		started = r.cfg.Clock.Now()
 	}
 	chunk, query, err := r.begin(ctx, q, following)
-	if err == nil && chunk.Refusal != nil && chunk.Refusal.Reason == command.Awaited {
+	if err == nil && chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived {
 		_, err = r.park(ctx, func() (bool, error) {
 			if query != nil {
 				query.Close()
 			}
 			var err error
 			chunk, query, err = r.begin(ctx, q, following)
-			return err == nil && chunk.Refusal != nil && chunk.Refusal.Reason == command.Awaited, err
+			return err == nil && chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived, err
 		})
 	}
 	if err != nil {
@@ -387,8 +387,8 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 		return nil, nil, err
 	}
 	r.answered.Add(1)
-	if chunk.Refusal != nil {
-		r.note(chunk.Refusal.Reason)
+	if chunk.Rejection != nil {
+		r.recordRejection(chunk.Rejection.Reason)
 	}
 	if r.cfg.Events.Read != nil {
 		r.cfg.Events.Read(r.id, r.cfg.Clock.Now().Sub(started))
@@ -397,21 +397,21 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 }
 
 // begin pins a state and computes the first chunk. The state is the latest one unless q allows stale reads.
-func (r *replica) begin(ctx context.Context, q *command.Read, following bool) (*command.Chunk, *reads.Query, error) {
+func (r *replica) begin(ctx context.Context, q *command.Read, following bool) (*command.ReadChunk, *reads.Query, error) {
 	query := r.machine.Begin(q)
 	var err error
 	if q.MaxStaleness > 0 {
 		err = r.group.ReadStale(time.Duration(q.MaxStaleness)*time.Millisecond, query.Pin)
 	} else {
-		err = r.under(ctx, following, query.Pin)
+		err = r.linearizableRead(ctx, following, query.Pin)
 	}
 	if err != nil {
 		query.Close()
 		return nil, nil, err
 	}
 	chunk, err := query.Next(ctx)
-	if err == nil && q.MaxStaleness == 0 && query.Later() {
-		err = r.confirmLater(ctx, following)
+	if err == nil && q.MaxStaleness == 0 && query.MayBeNewerThanPin() {
+		err = r.confirmLeadership(ctx, following)
 	}
 	if err != nil || query.Done() {
 		query.Free()
@@ -425,7 +425,7 @@ func (r *replica) status(node object.NodeID) Status {
 	s := Status{
 		Partition: r.id, Node: node, Leader: gs.Role.Leader, Leading: gs.Role.Leading,
 		Applied: gs.AppliedIndex, CommandsPerSecond: r.rate.perSecond(),
-		Unbuilt: r.machine.Unbuilt(), Outgoing: r.machine.Outgoing(), Parked: int(r.parked.Load()), Refused: r.refused.Load(),
+		UnbuiltIndexes: r.machine.PendingIndexBuilds(), Outgoing: r.machine.Outgoing(), Parked: int(r.parked.Load()), Rejected: r.rejected.Load(),
 		Tables: make(map[object.TableID]Size),
 	}
 	for _, peer := range gs.Replicas {
@@ -446,21 +446,21 @@ func (r *replica) status(node object.NodeID) Status {
 }
 
 // rateMeter computes the growth rate of a counter from its most recent samples.
-type rate struct {
+type rateMeter struct {
 	mu      sync.Mutex
 	samples [6]uint64 // ring buffer with one sample per second; guarded by mu
 	times   [6]time.Time
 	next    int
 }
 
-func (r *rate) sample(now time.Time, count uint64) {
+func (r *rateMeter) sample(now time.Time, count uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.samples[r.next%len(r.samples)], r.times[r.next%len(r.samples)] = count, now
 	r.next++
 }
 
-func (r *rate) perSecond() float64 {
+func (r *rateMeter) perSecond() float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next < 2 {

@@ -18,8 +18,8 @@ import (
 // deadlockCheckDelay is how long a lock request waits before the first deadlock check. The delay doubles after each
 // check, up to maxDeadlockCheckDelay.
 const (
-	deadlockAfter     = 50 * time.Millisecond
-	deadlockAfterMost = time.Second
+	deadlockCheckDelay    = 50 * time.Millisecond
+	maxDeadlockCheckDelay = time.Second
 )
 
 // rowLocks returns the lock table of the partition's Raft group, or an error if this node is not the leader. The
@@ -29,27 +29,27 @@ func (r *replica) rowLocks() (*locks.Table, error) {
 	if !role.Leading {
 		return nil, r.notLeader()
 	}
-	r.locks.Begin(role.Term, r.locks.relied)
+	r.locks.Begin(role.Term, r.locks.preparedLocks)
 	return &r.locks.Table, nil
 }
 
 // awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), or if this node loses
 // leadership. After an error, q holds no locks.
-func (r *replica) await(ctx context.Context, table *locks.Table, q *locks.Request) error {
+func (r *replica) awaitLock(ctx context.Context, table *locks.Table, q *locks.Request) error {
 	if table.Acquire(q) {
 		return nil
 	}
-	r.waited.Add(1)
+	r.lockWaits.Add(1)
 	if r.cfg.Events.Queued != nil {
 		r.cfg.Events.Queued(r.id)
 	}
 	roles, stop := r.group.Roles()
 	defer stop()
-	pause := deadlockAfter
+	pause := deadlockCheckDelay
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
-	var turn locks.Turn
-	aside := turn.Aside()
+	var turn locks.YieldSchedule
+	aside := turn.ShouldYield()
 	for {
 		select {
 		case <-q.Ready():
@@ -58,14 +58,14 @@ func (r *replica) await(ctx context.Context, table *locks.Table, q *locks.Reques
 			}
 			return r.notLeader()
 		case <-timer.C:
-			if circle := table.Deadlock(q); circle != nil {
+			if circle := table.DetectDeadlock(q); circle != nil {
 				return errDeadlock(circle)
 			}
-			if now := turn.Aside(); now != aside && len(q.Spans) > 0 && !q.Owner.IsZero() {
+			if now := turn.ShouldYield(); now != aside && len(q.Spans) > 0 && !q.Owner.IsZero() {
 				aside = now
-				table.StandAside(q, aside)
+				table.SetYielding(q, aside)
 			}
-			pause = min(2*pause, deadlockAfterMost)
+			pause = min(2*pause, maxDeadlockCheckDelay)
 			timer.Reset(pause)
 		case <-ctx.Done():
 			if !table.Cancel(q) && table.Granted(q) {
@@ -83,34 +83,34 @@ func (r *replica) await(ctx context.Context, table *locks.Table, q *locks.Reques
 func errDeadlock(circle []locks.Wait) *pgerror.Error {
 	lines := make([]string, len(circle))
 	for i, w := range circle {
-		lines[i] = fmt.Sprintf("Transaction %s waits for a row lock; blocked by transaction %s.", w.Waiter, w.For)
+		lines[i] = fmt.Sprintf("Transaction %s waits for a row lock; blocked by transaction %s.", w.Waiter, w.Holder)
 	}
 	return pgerror.New(pgerror.DeadlockDetected, "deadlock detected").WithDetail("%s", strings.Join(lines, "\n"))
 }
 
 // lock takes row locks for a session's transaction.
-func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.LockAnswer, error) {
+func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.LockResponse, error) {
 	table, err := r.rowLocks()
 	if err != nil {
 		return nil, err
 	}
 	q := &locks.Request{Owner: l.Owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id}
-	answer := new(command.LockAnswer)
+	answer := new(command.LockResponse)
 	if l.Wait == command.LockWaits {
-		err = r.await(ctx, table, q)
+		err = r.awaitLock(ctx, table, q)
 		if e := pgerror.As(err); e != nil {
-			return &command.LockAnswer{Err: e}, nil
+			return &command.LockResponse{Err: e}, nil
 		}
 		if err != nil {
 			return nil, err
 		}
-	} else if err = r.await(ctx, table, &locks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
+	} else if err = r.awaitLock(ctx, table, &locks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
 		return nil, err // the empty request only waits out a leadership transfer, which would lose the lock
 	} else if answer.Skipped = table.Try(q, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
-		return &command.LockAnswer{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
+		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
 	if len(l.IDs)+len(l.Spans) > 0 {
-		answer.Grant = q.Given()
+		answer.Grant = q.IssuedGrant()
 		return answer, nil
 	}
 	// The request only queries the current grant. Confirm leadership, so that no other node can have granted locks
@@ -121,7 +121,7 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 }
 
 // lockTargets locks the targets of a read or write as part of the same RPC.
-func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targets []command.Target) (*command.LockAnswer, error) {
+func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targets []command.Target) (*command.LockResponse, error) {
 	ids := make([]object.ID, len(targets))
 	for i := range targets {
 		ids[i] = targets[i].ID
@@ -131,7 +131,7 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 
 // currentGrant returns the transaction's current lock grant, for use after a read. If the transaction has lost all
 // its locks, the result differs from granted.
-func (r *replica) standing(owner object.TransactionID, granted command.LockGrant) (command.LockGrant, error) {
+func (r *replica) currentGrant(owner object.TransactionID, granted command.LockGrant) (command.LockGrant, error) {
 	table, err := r.rowLocks()
 	if err != nil {
 		return command.LockGrant{}, err
@@ -144,49 +144,51 @@ func (r *replica) standing(owner object.TransactionID, granted command.LockGrant
 }
 
 // lockRequestPool recycles the lock requests of commands.
-var spareRequests = sync.Pool{New: func() any { return new(locks.Request) }}
+var lockRequestPool = sync.Pool{New: func() any { return new(locks.Request) }}
 
 // rejectionError is an error that carries the reason why commands must not be proposed.
-type barred command.Reason
+type rejectionError command.RejectionReason
 
-func (b barred) Error() string { return "commands rejected: " + command.Reason(b).String() }
+func (b rejectionError) Error() string {
+	return "commands rejected: " + command.RejectionReason(b).String()
+}
 
 // acquireCommandLocks locks the objects that the commands write, before they are proposed. It waits for
 // transactions that hold conflicting row locks. Later lock requests wait for the commands until releaseCommandLocks
 // is called. After an error the commands must not be proposed. The error is a rejectionError in these cases:
 //
-//   - command.Unlocked: the transaction has lost locks that it depends on.
+//   - command.LocksLost: the transaction has lost locks that it depends on.
 //   - command.RowLocked: a transaction that spans Raft groups hit a row lock, which it must not wait for.
-//   - command.Withdrawn: the commands do not fit in one log entry.
+//   - command.Cancelled: the commands do not fit in one log entry.
 //
 // A command does not wait if an earlier attempt may be in the log (conclusive). A schema change does not wait
 // either, because it already waited for its table lock. If that lock was lost, the schema change revokes the row
 // locks on the table, because they no longer protect the rows that their holders read.
-func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command.Body) (*locks.Request, error) {
+func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, commands ...command.Body) (*locks.Request, error) {
 	table, err := r.rowLocks()
 	if err != nil {
 		return nil, err
 	}
-	q := spareRequests.Get().(*locks.Request)
+	q := lockRequestPool.Get().(*locks.Request)
 	*q = locks.Request{IDs: q.IDs[:0], Spans: q.Spans[:0], Partition: r.id, Mode: command.ForNoKeyUpdate}
 	apart, stands := false, true
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.Depart:
-			if r.leavesGroup(b) {
+			if r.leavesRaftGroup(b) {
 				q.IDs, q.Spans, q.Mode = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...), command.ForUpdate
-				return q, r.passDepart(ctx, table, q, conclusive)
+				return q, r.acquireMoveLocks(ctx, table, q, conclusive)
 			}
 		case *command.InstallTable:
 			if r.machine.Fences(b) {
-				q.Spans, q.Mode, q.Spared = append(q.Spans, command.TableSpan(b.Table.ID)), command.ForUpdate, b.Table.Holder
+				q.Spans, q.Mode, q.Exempt = append(q.Spans, command.TableSpan(b.Table.ID)), command.ForUpdate, b.Table.Holder
 				table.Seize(q)
 			}
 			return q, nil
 		case *command.Write:
-			passWrite(q, b)
+			addWriteLocks(q, b)
 		case *command.Prepare:
-			passPart(q, b)
+			addPrepareLocks(q, b)
 			apart = apart || len(b.Participants) > len(commands)
 			if b.Grant != (command.LockGrant{}) {
 				stands = stands && (q.Grant == command.LockGrant{} || q.Grant == b.Grant)
@@ -194,20 +196,20 @@ func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command
 			}
 		}
 	}
-	if !apart && r.machine.Costly(commands...) {
+	if !apart && r.machine.ExceedsEntryBudget(commands...) {
 		q.Grant = command.LockGrant{}
-		return q, barred(command.Withdrawn)
+		return q, rejectionError(command.Cancelled)
 	}
 	if q.Grant != (command.LockGrant{}) && !(stands && table.BeginCommit(q)) {
 		q.Grant = command.LockGrant{}
-		return q, barred(command.Unlocked)
+		return q, rejectionError(command.LocksLost)
 	}
 	switch {
 	case len(q.IDs)+len(q.Spans) == 0:
 	case !conclusive && !apart:
-		err = r.await(ctx, table, q)
+		err = r.awaitLock(ctx, table, q)
 	case !table.Acquire(q) && table.Cancel(q) && !conclusive:
-		err = barred(command.RowLocked)
+		err = rejectionError(command.RowLocked)
 	}
 	if err != nil && q.Grant != (command.LockGrant{}) {
 		table.EndCommit(q)
@@ -218,22 +220,22 @@ func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command
 // moveLockTimeout is how long a move waits for transactions that have locked its objects. Most transactions end
 // within milliseconds, but one that is waiting for its client may never end. Other requests for these objects queue
 // behind the move for the same time.
-const moveWait = 250 * time.Millisecond
+const moveLockTimeout = 250 * time.Millisecond
 
 // leavesRaftGroup reports whether b moves objects to another Raft group, whose leader would not know about their
 // locks.
-func (r *replica) leavesGroup(b *command.Depart) bool {
-	return b.To != 0 && !b.CopyOnly && !r.beside(b.To)
+func (r *replica) leavesRaftGroup(b *command.Depart) bool {
+	return b.To != 0 && !b.CopyOnly && !r.inSameRaftGroup(b.To)
 }
 
 // acquireMoveLocks waits up to moveLockTimeout for the locks of a move to another Raft group. Objects that are
 // still locked after that are removed from q.
-func (r *replica) passDepart(ctx context.Context, table *locks.Table, q *locks.Request, conclusive bool) error {
+func (r *replica) acquireMoveLocks(ctx context.Context, table *locks.Table, q *locks.Request, conclusive bool) error {
 	if !conclusive {
 		table.SkipSlow(q)
-		waiting, cancel := context.WithTimeout(ctx, moveWait)
+		waiting, cancel := context.WithTimeout(ctx, moveLockTimeout)
 		defer cancel()
-		if err := r.await(waiting, table, q); err == nil || ctx.Err() != nil || waiting.Err() == nil {
+		if err := r.awaitLock(waiting, table, q); err == nil || ctx.Err() != nil || waiting.Err() == nil {
 			return err
 		}
 	}
@@ -244,7 +246,7 @@ func (r *replica) passDepart(ctx context.Context, table *locks.Table, q *locks.R
 // excludeLockedObjects returns a copy of b that leaves behind the objects whose locks were not granted. A placement
 // group moves only if all its spans were granted. The command must still go through the log, because an earlier
 // attempt may already have moved those objects.
-func leavingLocked(b command.Depart, granted *locks.Request) *command.Depart {
+func excludeLockedObjects(b command.Depart, granted *locks.Request) *command.Depart {
 	free := make(map[object.ID]bool)
 	for _, id := range granted.IDs {
 		free[id] = true
@@ -262,19 +264,19 @@ func leavingLocked(b command.Depart, granted *locks.Request) *command.Depart {
 	return &b
 }
 
-func passWrite(q *locks.Request, w *command.Write) {
+func addWriteLocks(q *locks.Request, w *command.Write) {
 	for i := range w.Targets {
 		q.IDs = append(q.IDs, w.Targets[i].ID)
 	}
 	q.Spans = append(q.Spans, w.Spans...)
-	q.Mode = q.Mode.And(w.Kind.WriteLock())
+	q.Mode = q.Mode.Stronger(w.Kind.WriteLock())
 }
 
-func passPart(q *locks.Request, b *command.Prepare) {
+func addPrepareLocks(q *locks.Request, b *command.Prepare) {
 	q.Owner = b.Owner
-	if len(b.Loaded) > 0 {
+	if len(b.BulkLoadSpans) > 0 {
 		if len(b.Part.Effects) == 0 { // only the first and last command; the state machine's locks cover the rest
-			q.Spans = append(q.Spans, b.Loaded...)
+			q.Spans = append(q.Spans, b.BulkLoadSpans...)
 		}
 		return
 	}
@@ -284,13 +286,13 @@ func passPart(q *locks.Request, b *command.Prepare) {
 		}
 	}
 	for _, w := range b.Part.Writes {
-		passWrite(q, w)
+		addWriteLocks(q, w)
 	}
 }
 
 // releaseCommandLocks is called once the commands have been applied or never will be. If committed is true, it also
 // releases all row locks of their transaction.
-func (r *replica) passed(q *locks.Request, committed bool) {
+func (r *replica) releaseCommandLocks(q *locks.Request, committed bool) {
 	if !q.Owner.IsZero() {
 		switch {
 		case committed:
@@ -303,18 +305,18 @@ func (r *replica) passed(q *locks.Request, committed bool) {
 	r.locks.Done(q)
 	clear(q.IDs)
 	clear(q.Spans)
-	spareRequests.Put(q)
+	lockRequestPool.Put(q)
 }
 
 // lockingTransactions lists the transactions that hold or wait for row locks in this partition.
-func (r *replica) sessions() []state.TransactionInfo {
+func (r *replica) lockingTransactions() []state.TransactionInfo {
 	table, err := r.rowLocks()
 	if err != nil {
 		return nil
 	}
 	waits := make(map[object.TransactionID][]object.TransactionID)
 	for _, w := range table.Waits() {
-		waits[w.Waiter] = append(waits[w.Waiter], w.For)
+		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
 	}
 	var list []state.TransactionInfo
 	for _, o := range table.Owners(r.id) {

@@ -24,17 +24,17 @@ import (
 type Service struct {
 	cfg      Config
 	node     object.NodeID
-	cursors  cursors
-	pins     pins
-	locality *locality
+	cursors  cursorRegistry
+	pins     pinRegistry
+	locality *leaderBalancer
 	queued   atomic.Int64 // commands that had to wait for locks
 
-	mu       sync.RWMutex                    // guards the fields below
-	made     map[object.PartitionID]*replica // all replicas that StateMachine has created
-	replicas map[object.PartitionID]*replica // replicas that are open and serve requests
-	groups   map[object.GroupID]*admission
-	rowLocks map[object.GroupID]*groupLocks
-	closed   bool
+	mu         sync.RWMutex                    // guards the fields below
+	created    map[object.PartitionID]*replica // all replicas that StateMachine has created
+	replicas   map[object.PartitionID]*replica // replicas that are open and serve requests
+	admissions map[object.RaftGroupID]*logAdmission
+	rowLocks   map[object.RaftGroupID]*raftGroupLocks
+	closed     bool
 
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -49,14 +49,14 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	cfg = cfg.withDefaults()
 	s := &Service{
 		cfg: cfg, node: network.Node(),
-		cursors: cursors{node: network.Node(), limit: cfg.Cursors, budget: cfg.Memory, open: make(map[uint64]*cursor)},
-		pins:    pins{node: network.Node(), limit: cfg.Pins, open: make(map[uint64]*pin)},
-		made:    make(map[object.PartitionID]*replica), replicas: make(map[object.PartitionID]*replica),
-		groups: make(map[object.GroupID]*admission), rowLocks: make(map[object.GroupID]*groupLocks), stop: make(chan struct{}),
+		cursors: cursorRegistry{node: network.Node(), limit: cfg.MaxCursors, budget: cfg.Memory, open: make(map[uint64]*readCursor)},
+		pins:    pinRegistry{node: network.Node(), limit: cfg.MaxPins, open: make(map[uint64]*pinEntry)},
+		created: make(map[object.PartitionID]*replica), replicas: make(map[object.PartitionID]*replica),
+		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks), stop: make(chan struct{}),
 	}
-	s.locality = newLocality(s.node, cfg.Logger)
+	s.locality = newLeaderBalancer(s.node, cfg.Logger)
 	network.Handle(methodExecute, s.handleExecute)
-	network.Handle(methodJoint, s.handleJoint)
+	network.Handle(methodSingleEntry, s.handleSingleEntry)
 	network.Handle(methodRead, s.handleRead)
 	network.Handle(methodNext, s.handleNext)
 	network.Handle(methodClose, s.handleClose)
@@ -70,14 +70,14 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	network.Handle(methodTransactions, s.handleTransactions)
 	network.Handle(methodLock, s.handleLock)
 	network.Handle(methodUnlock, s.handleUnlock)
-	network.Handle(methodGroupSizes, s.handleGroupSizes)
+	network.Handle(methodPlacementGroupSizes, s.handlePlacementGroupSizes)
 	network.Handle(methodPing, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
-	s.running.Go(s.tend)
+	s.running.Go(s.maintenanceLoop)
 	return s, nil
 }
 
-// StateMachine creates the state machine of a partition for its Raft group. See replication.GroupConfig.
-func (s *Service) StateMachine(id object.MachineID) (replication.StateMachine, error) {
+// StateMachine creates the state machine of a partition for its Raft group. See replication.RaftGroupConfig.
+func (s *Service) StateMachine(id object.StateMachineID) (replication.StateMachine, error) {
 	if id == object.OracleMachine {
 		return nil, errors.New("partitions: partition 0 does not exist")
 	}
@@ -87,15 +87,15 @@ func (s *Service) StateMachine(id object.MachineID) (replication.StateMachine, e
 	if s.closed {
 		return nil, cluster.ErrClosed
 	}
-	s.made[r.id] = r
+	s.created[r.id] = r
 	return r.machine, nil
 }
 
 func (s *Service) newReplica(p object.PartitionID) *replica {
-	r := &replica{id: p, cfg: &s.cfg, waited: &s.queued, sightings: make(map[object.TransactionID]*sighting)}
+	r := &replica{id: p, cfg: &s.cfg, lockWaits: &s.queued, observations: make(map[object.TransactionID]*txnObservation)}
 	r.machine = state.New(p, s.cfg.State, state.Events{
 		Arrived: r.arrived.fire,
-		Lagging: func(spans []command.Span) { go s.lagging(p, spans) },
+		Lagging: func(spans []command.Span) { go s.onCopyLagging(p, spans) },
 		Panicked: func(cause any, stack []byte) {
 			s.cfg.Logger.Error("statement evaluation panicked", "partition", p, "panic", cause, "stack", string(stack))
 		},
@@ -105,16 +105,16 @@ func (s *Service) newReplica(p object.PartitionID) *replica {
 
 // Open starts serving this node's replica of partition p, which belongs to Raft group g. The Raft group must be
 // configured to create its state machines with StateMachine.
-func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
+func (s *Service) Open(p object.PartitionID, g *replication.RaftGroup) error {
 	m, err := g.Machine(p.Machine())
 	if err != nil {
 		return fmt.Errorf("partition %d: %w", p, err)
 	}
 	s.mu.Lock()
-	r, a := s.made[p], s.groups[g.ID()]
+	r, a := s.created[p], s.admissions[g.ID()]
 	if a == nil {
-		a = new(admission)
-		s.groups[g.ID()] = a
+		a = new(logAdmission)
+		s.admissions[g.ID()] = a
 	}
 	s.mu.Unlock()
 	if r == nil {
@@ -123,11 +123,11 @@ func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 	r.group, r.admission, r.locks = m, a, s.locksOf(g.ID())
 	r.origins = s.locality.add(g.ID(), g, &r.locks.Table)
 	r.locks.add(r)
-	r.beside = func(p object.PartitionID) bool {
+	r.inSameRaftGroup = func(p object.PartitionID) bool {
 		other, err := s.replica(p)
 		return err == nil && other.group.ID() == r.group.ID()
 	}
-	g.HearQuestions(r.origins.note)
+	g.OnReadIndexRequest(r.origins.record)
 	if err := s.serve(r); err != nil {
 		return err
 	}
@@ -136,12 +136,12 @@ func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 }
 
 // locksOf returns the lock table of a Raft group, creating it if necessary.
-func (s *Service) locksOf(g object.GroupID) *groupLocks {
+func (s *Service) locksOf(g object.RaftGroupID) *raftGroupLocks {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.rowLocks[g]
 	if t == nil {
-		t = &groupLocks{Table: locks.Table{Base: uint64(g) << 40}}
+		t = &raftGroupLocks{Table: locks.Table{Base: uint64(g) << 40}}
 		s.rowLocks[g] = t
 	}
 	return t
@@ -212,7 +212,7 @@ func (s *Service) Close() error {
 		close(s.stop)
 	}
 	s.mu.Unlock()
-	s.StayLeader()
+	s.StopLeaderTransfers()
 	s.running.Wait()
 	s.cursors.endAll()
 	s.pins.endAll()
@@ -226,13 +226,13 @@ func (s *Service) Close() error {
 
 // StopLeaderTransfers permanently stops traffic-based leadership transfers, and waits for a running transfer to
 // end. It is idempotent.
-func (s *Service) StayLeader() { s.locality.close() }
+func (s *Service) StopLeaderTransfers() { s.locality.close() }
 
 // DrainLocks waits until no transaction holds row locks in the Raft groups that this node leads, for at most
 // lockDrainTimeout. Call it before giving up leadership, which would lose the locks. From this call on,
 // transactions that hold no locks yet are not granted any.
 func (s *Service) DrainLocks(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, drainMost)
+	ctx, cancel := context.WithTimeout(ctx, lockDrainTimeout)
 	defer cancel()
 	s.mu.RLock()
 	led := make(map[*locks.Table]bool)
@@ -253,7 +253,7 @@ func (s *Service) DrainLocks(ctx context.Context) {
 
 // maintenanceLoop runs once a second. It closes idle cursors and pins, samples request rates, and checks whether to
 // transfer leadership.
-func (s *Service) tend() {
+func (s *Service) maintenanceLoop() {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
@@ -269,7 +269,7 @@ func (s *Service) tend() {
 			}
 		}
 		s.pins.endIdle(now.Add(-s.cfg.PinIdle))
-		if !s.cfg.StayLeader {
+		if !s.cfg.DisableLeaderLocality {
 			s.locality.tick(now)
 		}
 		s.mu.RLock()
@@ -290,17 +290,17 @@ func (s *Service) execute(ctx context.Context, from object.NodeID, p object.Part
 }
 
 // read starts a read on the local replica of p. See replica.read for the meaning of following.
-func (s *Service) read(ctx context.Context, from object.NodeID, p object.PartitionID, q *command.Read, following bool) (*command.Chunk, error) {
+func (s *Service) read(ctx context.Context, from object.NodeID, p object.PartitionID, q *command.Read, following bool) (*command.ReadChunk, error) {
 	r, err := s.replica(p)
 	if err != nil {
 		return nil, err
 	}
 	if !following && q.MaxStaleness == 0 {
-		r.origins.note(from)
+		r.origins.record(from)
 	}
 	read := r.read
 	if q.View.Lock != nil {
-		read = func(ctx context.Context, q *command.Read, _ bool) (*command.Chunk, *reads.Query, error) {
+		read = func(ctx context.Context, q *command.Read, _ bool) (*command.ReadChunk, *reads.Query, error) {
 			return r.readLocked(ctx, q)
 		}
 	}
@@ -308,11 +308,11 @@ func (s *Service) read(ctx context.Context, from object.NodeID, p object.Partiti
 	if err != nil || query == nil {
 		return chunk, err
 	}
-	return s.keep(ctx, p, chunk, query)
+	return s.attachCursor(ctx, p, chunk, query)
 }
 
 // attachCursor registers a cursor for the rest of query and stores its ID in chunk.
-func (s *Service) keep(ctx context.Context, p object.PartitionID, chunk *command.Chunk, query *reads.Query) (_ *command.Chunk, err error) {
+func (s *Service) attachCursor(ctx context.Context, p object.PartitionID, chunk *command.ReadChunk, query *reads.Query) (_ *command.ReadChunk, err error) {
 	if chunk.Cursor, err = s.cursors.add(ctx, p, query, s.cfg.Clock.Now()); err != nil {
 		return nil, err
 	}
@@ -320,9 +320,9 @@ func (s *Service) keep(ctx context.Context, p object.PartitionID, chunk *command
 }
 
 // next returns the next chunk from a cursor on this node.
-func (s *Service) next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.Chunk, error) {
+func (s *Service) next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.ReadChunk, error) {
 	chunk, err := s.cursors.next(ctx, p, c, s.cfg.Clock)
-	return chunk, s.broken(ctx, p, err, errCursorLost)
+	return chunk, s.wrapStorageError(ctx, p, err, errCursorLost)
 }
 
 // errMalformed is returned for a request that cannot be decoded. The request had no effect.
@@ -330,7 +330,7 @@ var errMalformed = errors.New("malformed call to a partition")
 
 // resentFlag is set in the first byte of a methodExecute request if an earlier attempt may already be in the log
 // (see replica.execute). It is part of the wire format.
-const conclusiveFlag byte = 1
+const resentFlag byte = 1
 
 // decodePartition decodes the partition ID at the start of a request and returns the remaining bytes.
 func decodePartition(b []byte) (object.PartitionID, []byte, error) {
@@ -342,7 +342,7 @@ func decodePartition(b []byte) (object.PartitionID, []byte, error) {
 }
 
 func (s *Service) handleExecute(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
-	if len(req) == 0 || req[0] > conclusiveFlag {
+	if len(req) == 0 || req[0] > resentFlag {
 		return nil, errMalformed
 	}
 	p, encoded, err := decodePartition(req[1:])
@@ -354,7 +354,7 @@ func (s *Service) handleExecute(ctx context.Context, from object.NodeID, req []b
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := s.execute(ctx, from, p, encoded, c.Body, req[0]&conclusiveFlag != 0)
+	outcome, err := s.execute(ctx, from, p, encoded, c.Body, req[0]&resentFlag != 0)
 	if err != nil {
 		return nil, err
 	}
@@ -370,12 +370,12 @@ func (s *Service) handleRead(ctx context.Context, from object.NodeID, req []byte
 	if err != nil {
 		return nil, err
 	}
-	q.Received = int64(len(req))
+	q.ReceivedBytes = int64(len(req))
 	for i := range q.Context.Params {
-		q.Received += q.Context.Params[i].MemoryBytes()
+		q.ReceivedBytes += q.Context.Params[i].MemoryBytes()
 	}
-	var chunk *command.Chunk
-	if q.View.Pin != (command.Pin{}) {
+	var chunk *command.ReadChunk
+	if q.View.Pin != (command.SnapshotPin{}) {
 		chunk, err = s.readPinned(ctx, p, q)
 	} else {
 		chunk, err = s.read(ctx, from, p, q, false)

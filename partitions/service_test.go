@@ -99,7 +99,7 @@ func TestCursors(t *testing.T) {
 }
 
 func TestCursorsAreBoundedAndExpire(t *testing.T) {
-	nodes := newCluster(t, 1, func(c *Config) { c.Cursors, c.CursorIdle = 2, 10*time.Millisecond })
+	nodes := newCluster(t, 1, func(c *Config) { c.MaxCursors, c.CursorIdle = 2, 10*time.Millisecond })
 	c := nodes[0].client
 	mustWrite(t, c, createOf(10, rangeOf(200)...))
 	for range 2 {
@@ -125,7 +125,7 @@ func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 		wg.Go(func() {
 			for range each {
 				r, err := nodes[i%3].client.Write(testContext(t), testPartition, incrementOf(1))
-				if err != nil || r.Err != nil || r.Refusal != nil {
+				if err != nil || r.Err != nil || r.Rejection != nil {
 					t.Errorf("write: %v %+v", err, r)
 					return
 				}
@@ -207,13 +207,13 @@ func TestParking(t *testing.T) {
 	early := incrementOf(1)
 	early.Targets[0].Version, early.Targets[0].Arriving = 20, true
 	r, err := n.client.Write(testContext(t), testPartition, early)
-	if err != nil || r.Refusal == nil || r.Refusal.Reason != command.Awaited {
+	if err != nil || r.Rejection == nil || r.Rejection.Reason != command.NotArrived {
 		t.Fatalf("nothing comes: %v %+v", err, r)
 	}
 	read := pointRead(1)
 	read.Targets[0].Version, read.Targets[0].Arriving = 20, true
 	chunk, err := n.client.Read(testContext(t), testPartition, read)
-	if err != nil || chunk.Refusal == nil || chunk.Refusal.Reason != command.Awaited {
+	if err != nil || chunk.Rejection == nil || chunk.Rejection.Reason != command.NotArrived {
 		t.Fatalf("nothing comes: %v %+v", err, chunk)
 	}
 
@@ -236,16 +236,16 @@ func TestParking(t *testing.T) {
 	eventually(t, "both to be parked", func() bool { return rep.parked.Load() == 2 })
 	row := createOf(10, 1).Targets[0].Row
 	outcome, err := n.client.Execute(testContext(t), testPartition,
-		&command.Arrive{Move: 20, Objects: []command.Arrival{{ID: idOf(1), Row: row}}})
+		&command.Arrive{Move: 20, Objects: []command.ArrivingObject{{ID: idOf(1), Row: row}}})
 	if err != nil || outcome.(*command.Result).Affected != 1 {
 		t.Fatalf("arrive: %v %+v", err, outcome)
 	}
 	wg.Wait()
 	// At the bound of the parked there is no waiting.
-	n.service.cfg.ParkedCommands = -1
+	n.service.cfg.MaxParked = -1
 	early.Targets[0].ID = idOf(2)
 	r, err = n.client.Write(testContext(t), testPartition, early)
-	if err != nil || r.Refusal == nil {
+	if err != nil || r.Rejection == nil {
 		t.Fatalf("at the bound: %v %+v", err, r)
 	}
 }
@@ -270,7 +270,7 @@ func TestLongDelete(t *testing.T) {
 	failing := incrementOf(1)
 	failing.Targets, failing.Spans = nil, scanRead().Spans
 	distance := must(expr.NewOperator("-", columnID, expr.NewConst(datum.NewInt(n-1), datum.Int4)))
-	failing.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+	failing.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 		Value: must(expr.NewOperator("/", expr.NewConst(datum.NewInt(9), datum.Int4), distance))}}})
 	failed, err := c.Write(testContext(t), testPartition, failing)
 	if err != nil || failed.Err == nil || failed.Err.Code != "22012" || !strings.Contains(failed.Err.Detail, "objects of the partition were changed before") {

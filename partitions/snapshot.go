@@ -14,21 +14,21 @@ import (
 )
 
 // snapshotTimeout is how long taking a snapshot is retried.
-const snapshotMost = 10 * time.Second
+const snapshotTimeout = 10 * time.Second
 
 // Snapshot is a consistent view of several partitions at one instant. It is safe for concurrent use.
 type Snapshot struct {
-	c            *Client
-	*sharedParts // has no parts if local is set
-	here         *pinnedHere
-	once         sync.Once
-	keeping      keeping
+	c               *Client
+	*sharedSnapshot // has no parts if local is set
+	local           *localSnapshot
+	once            sync.Once
+	keepAlive       snapshotKeepAlive
 }
 
 // snapshotPartition is one partition of a snapshot. It holds the pinned state, plus the prepared transactions and
 // outgoing moves whose objects are visible there.
-type pinnedPart struct {
-	pinned   *command.Pinned
+type snapshotPartition struct {
+	pinned   *command.PinnedSnapshot
 	include  []object.TransactionID
 	outgoing []object.LocationVersion
 	states   map[object.TransactionID]command.TransactionState // state of each transaction in pinned
@@ -40,21 +40,21 @@ type pinnedPart struct {
 // snapshot is being taken share the next one.
 func (c *Client) Snapshot(ctx context.Context, parts []object.PartitionID) (*Snapshot, error) {
 	if len(parts) == 0 {
-		return &Snapshot{c: c, sharedParts: &sharedParts{}}, nil
+		return &Snapshot{c: c, sharedSnapshot: &sharedSnapshot{}}, nil
 	}
 	c.counters.snapshots.Add(1)
 	wanted := slices.Compact(slices.Sorted(slices.Values(parts)))
-	if here := c.pinHere(ctx, wanted); here != nil {
-		return &Snapshot{c: c, sharedParts: &sharedParts{}, here: here}, nil
+	if here := c.tryLocalSnapshot(ctx, wanted); here != nil {
+		return &Snapshot{c: c, sharedSnapshot: &sharedSnapshot{}, local: here}, nil
 	}
-	return c.rounds.share(ctx, c, wanted, func() (*sharedParts, error) { return c.pinUntil(ctx, wanted) })
+	return c.snapshotBatcher.share(ctx, c, wanted, func() (*sharedSnapshot, error) { return c.pinWithRetry(ctx, wanted) })
 }
 
 // pinWithRetry retries until all partitions are pinned at the same instant.
-func (c *Client) pinUntil(ctx context.Context, wanted []object.PartitionID) (*sharedParts, error) {
+func (c *Client) pinWithRetry(ctx context.Context, wanted []object.PartitionID) (*sharedSnapshot, error) {
 	since := c.cfg.Clock.Now()
-	r := retries{c: c}
-	routes := make(map[object.PartitionID]*route)
+	r := retryState{c: c}
+	routes := make(map[object.PartitionID]*leaderRouter)
 	for {
 		s, more, err := c.pinAll(ctx, wanted, routes)
 		if err != nil {
@@ -64,10 +64,10 @@ func (c *Client) pinUntil(ctx context.Context, wanted []object.PartitionID) (*sh
 			return s, nil
 		}
 		c.counters.snapshotsAgain.Add(1)
-		if now := c.cfg.Clock.Now(); now.Sub(since) > max(snapshotMost, c.cfg.Patience) {
+		if now := c.cfg.Clock.Now(); now.Sub(since) > max(snapshotTimeout, c.cfg.LeaderTimeout) {
 			for _, r := range routes {
-				if !r.since.IsZero() && now.Sub(r.since) > snapshotMost/2 {
-					return nil, r.over(ctx, errPatience)
+				if !r.since.IsZero() && now.Sub(r.since) > snapshotTimeout/2 {
+					return nil, r.noResponse(ctx, errLeaderTimeout)
 				}
 			}
 			return nil, pgerror.New(pgerror.SerializationFailure, "could not obtain a consistent snapshot of all partitions").
@@ -85,14 +85,14 @@ func (c *Client) pinUntil(ctx context.Context, wanted []object.PartitionID) (*sh
 
 // pinAll makes one attempt to pin the partitions. If it returns neither a snapshot nor an error, the caller must
 // retry and include the partitions in more.
-func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes map[object.PartitionID]*route) (s *sharedParts, more []object.PartitionID, err error) {
-	round := c.newPinning(wanted, routes)
+func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) (s *sharedSnapshot, more []object.PartitionID, err error) {
+	round := c.newPinRound(wanted, routes)
 	failed := round.pin(ctx)
 	pinned, valid := round.release(ctx, len(failed) == 0)
-	s = &sharedParts{parts: make(map[object.PartitionID]*pinnedPart, len(wanted))}
+	s = &sharedSnapshot{parts: make(map[object.PartitionID]*snapshotPartition, len(wanted))}
 	for _, p := range pinned {
 		if p != nil {
-			s.parts[p.partition] = newPinnedPart(p.Pinned)
+			s.parts[p.partition] = newSnapshotPartition(p.PinnedSnapshot)
 		}
 	}
 	keep := false
@@ -103,7 +103,7 @@ func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes
 		}
 	}()
 	for p, cause := range failed {
-		if err := routes[p].failed(ctx, round.node[p], cause); err != nil {
+		if err := routes[p].handleError(ctx, round.node[p], cause); err != nil {
 			return s, nil, err
 		}
 	}
@@ -115,10 +115,10 @@ func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes
 	if len(failed) > 0 || !valid {
 		return s, nil, nil
 	}
-	if more = s.include(); len(more) > 0 {
+	if more = s.resolvePrepared(); len(more) > 0 {
 		return s, more, nil
 	}
-	if more, err = s.transit(ctx, c); err != nil || len(more) > 0 {
+	if more, err = s.resolveMoves(ctx, c); err != nil || len(more) > 0 {
 		if err != nil && ctx.Err() == nil {
 			err = nil // the pin was lost, so retry
 		}
@@ -128,8 +128,8 @@ func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes
 	return s, nil, nil
 }
 
-func newPinnedPart(p *command.Pinned) *pinnedPart {
-	part := &pinnedPart{pinned: p, states: make(map[object.TransactionID]command.TransactionState, len(p.Transactions))}
+func newSnapshotPartition(p *command.PinnedSnapshot) *snapshotPartition {
+	part := &snapshotPartition{pinned: p, states: make(map[object.TransactionID]command.TransactionState, len(p.Transactions))}
 	for i := range p.Transactions {
 		part.states[p.Transactions[i].ID] = p.Transactions[i].State
 	}
@@ -139,7 +139,7 @@ func newPinnedPart(p *command.Pinned) *pinnedPart {
 // resolvePrepared decides which prepared transactions are visible in the snapshot. A transaction is visible if all
 // its participants have prepared or committed it in their pinned states. It returns the participants that must also
 // be pinned to decide this.
-func (s *sharedParts) include() (more []object.PartitionID) {
+func (s *sharedSnapshot) resolvePrepared() (more []object.PartitionID) {
 	for _, part := range s.parts {
 		for i := range part.pinned.Transactions {
 			t := &part.pinned.Transactions[i]
@@ -168,7 +168,7 @@ func (s *sharedParts) include() (more []object.PartitionID) {
 // resolveMoves decides in which partition the objects of each unfinished move are visible. They are visible in the
 // destination if its pinned state has them, and otherwise in the source. It returns the destinations that must also
 // be pinned to decide this.
-func (s *sharedParts) transit(ctx context.Context, c *Client) (more []object.PartitionID, err error) {
+func (s *sharedSnapshot) resolveMoves(ctx context.Context, c *Client) (more []object.PartitionID, err error) {
 	type question struct{ from, to object.PartitionID }
 	moves := make(map[question][]object.LocationVersion)
 	for p, part := range s.parts {
@@ -184,7 +184,7 @@ func (s *sharedParts) transit(ctx context.Context, c *Client) (more []object.Par
 		return more, nil
 	}
 	for q, list := range moves {
-		arrived, err := c.arrivedIn(ctx, q.to, s.parts[q.to].pinned.Pin, list)
+		arrived, err := c.movesArrived(ctx, q.to, s.parts[q.to].pinned.Pin, list)
 		if err != nil {
 			return nil, err
 		}
@@ -203,14 +203,14 @@ func (s *sharedParts) transit(ctx context.Context, c *Client) (more []object.Par
 
 // Includes reports whether the snapshot covers partition p.
 func (s *Snapshot) Includes(p object.PartitionID) bool {
-	return s.parts[p] != nil || s.here.of(p) != nil
+	return s.parts[p] != nil || s.local.stateOf(p) != nil
 }
 
-func (s *Snapshot) view(p object.PartitionID, v *command.View) error {
-	if s.keeping.tooOld() {
+func (s *Snapshot) view(p object.PartitionID, v *command.StateView) error {
+	if s.keepAlive.tooOld() {
 		return errSnapshotTooOld()
 	}
-	if s.here.of(p) != nil {
+	if s.local.stateOf(p) != nil {
 		return nil
 	}
 	part := s.parts[p]
@@ -222,13 +222,13 @@ func (s *Snapshot) view(p object.PartitionID, v *command.View) error {
 }
 
 // Read is like Client.Read, but reads from the snapshot. If the pinned state was lost, the error is 40001.
-func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	q := *r
 	q.MaxStaleness = 0
 	if err := s.view(p, &q.View); err != nil {
 		return nil, err
 	}
-	if here := s.here.of(p); here != nil {
+	if here := s.local.stateOf(p); here != nil {
 		return s.c.service.readState(ctx, p, here, &q)
 	}
 	if q.View.Pin.Node == s.c.node && s.c.service != nil {
@@ -236,13 +236,13 @@ func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Re
 	}
 	answer, err := s.c.call(ctx, q.View.Pin.Node, methodRead, command.AppendRead(ctx, partitionRequest(p), &q))
 	if err != nil {
-		return nil, pinLost(ctx, err)
+		return nil, asPinLost(ctx, err)
 	}
 	return command.DecodeChunk(answer)
 }
 
 // Evaluate is like Client.Evaluate, but uses the snapshot.
-func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	q := *e
 	if !validWrite(q.Write) {
 		return nil, errMalformed
@@ -250,22 +250,22 @@ func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *comman
 	if err := s.view(p, &q.View); err != nil {
 		return nil, err
 	}
-	if here := s.here.of(p); here != nil {
+	if here := s.local.stateOf(p); here != nil {
 		return s.c.service.evaluateState(ctx, p, here, &q)
 	}
 	if q.View.Pin.Node == s.c.node && s.c.service != nil {
 		return s.c.service.evaluatePinned(ctx, p, &q)
 	}
-	answer, err := s.c.call(ctx, q.View.Pin.Node, methodEvaluate, command.AppendEvaluate(ctx, partitionRequest(p), &q))
+	answer, err := s.c.call(ctx, q.View.Pin.Node, methodEvaluate, command.AppendEvaluateRequest(ctx, partitionRequest(p), &q))
 	if err != nil {
-		return nil, pinLost(ctx, err)
+		return nil, asPinLost(ctx, err)
 	}
-	return command.DecodeEvaluation(answer)
+	return command.DecodeEvaluateResult(answer)
 }
 
 // asPinLost reports a failed RPC to the node that holds a pinned state as the loss of that state. Errors returned
 // by the partition itself are left unchanged.
-func pinLost(ctx context.Context, err error) error {
+func asPinLost(ctx context.Context, err error) error {
 	if ctx.Err() != nil || pgerror.As(err) != nil {
 		return err
 	}
@@ -279,9 +279,9 @@ func pinLost(ctx context.Context, err error) error {
 // Close releases the snapshot without blocking. Open cursors remain valid.
 func (s *Snapshot) Close() {
 	s.once.Do(func() {
-		s.keeping.end()
-		if s.here != nil {
-			s.here.close()
+		s.keepAlive.end()
+		if s.local != nil {
+			s.local.close()
 		} else if s.users.Add(-1) == 0 {
 			s.unpin(s.c)
 		}
@@ -289,8 +289,8 @@ func (s *Snapshot) Close() {
 }
 
 // unpin releases the pinned states on all nodes.
-func (s *sharedParts) unpin(c *Client) {
-	nodes := make(map[object.NodeID][]command.Pin)
+func (s *sharedSnapshot) unpin(c *Client) {
+	nodes := make(map[object.NodeID][]command.SnapshotPin)
 	for _, part := range s.parts {
 		pin := part.pinned.Pin
 		nodes[pin.Node] = append(nodes[pin.Node], pin)

@@ -28,9 +28,9 @@ func valuesIn(t testing.TB, s *Snapshot, p object.PartitionID) map[int64]int64 {
 	t.Helper()
 	q := scanRead()
 	q.ChunkBytes = 0
-	q.Program = command.EncodeProgram(&command.Program{Project: []expr.Expr{columnID, columnN}})
+	q.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnID, columnN}})
 	chunk, err := s.Read(testContext(t), p, q)
-	if err != nil || chunk.Refusal != nil || chunk.Err != nil {
+	if err != nil || chunk.Rejection != nil || chunk.Err != nil {
 		t.Fatalf("%v %+v", err, chunk)
 	}
 	values := make(map[int64]int64)
@@ -58,7 +58,7 @@ func TestSnapshotsAreOfOneInstant(t *testing.T) {
 			if a, b, c := valuesIn(t, s, 1), valuesIn(t, s, 2), valuesIn(t, s, 3); a[1000] != int64(i) || b[2000] != int64(i+1) || b[2001] != int64(i) || c[3000] != int64(i) {
 				t.Fatalf("node %s: %v %v %v", n.id, a, b, c)
 			}
-			if e, err := s.Evaluate(testContext(t), 2, &command.Evaluate{Write: addTo(2001, 10)}); err != nil || e.Result == nil || number(t, e.Result.Rows) != int64(i+10) {
+			if e, err := s.Evaluate(testContext(t), 2, &command.EvaluateRequest{Write: addTo(2001, 10)}); err != nil || e.Result == nil || number(t, e.Result.Rows) != int64(i+10) {
 				t.Fatalf("%v %+v", err, e)
 			}
 			s.Close()
@@ -88,7 +88,7 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 	prepare := func(id object.TransactionID, participants []object.PartitionID, object int, at ...object.PartitionID) {
 		for _, p := range at {
 			outcome, err := c.Execute(testContext(t), p, &command.Prepare{
-				Transaction: id, Participants: participants, Part: command.Part{Writes: []*command.Write{addTo(1000*int(p)+object, 1)}},
+				Transaction: id, Participants: participants, Part: command.TransactionPart{Writes: []*command.Write{addTo(1000*int(p)+object, 1)}},
 			})
 			if vote, ok := outcome.(*command.Vote); err != nil || !ok || !vote.Yes() {
 				t.Fatalf("%v %+v", err, outcome)
@@ -102,7 +102,7 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 	prepare(half, two, 0, 1)
 	prepare(whole, two, 1, two...)
 	prepare(told, two, 2, two...)
-	if _, err := c.Execute(testContext(t), 2, &command.Conclude{Commit: []object.TransactionID{told}}); err != nil {
+	if _, err := c.Execute(testContext(t), 2, &command.Finalize{Commit: []object.TransactionID{told}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, parts := range [][]object.PartitionID{{1, 2}, {1, 2, 3}, {1}, {1, 3}} {
@@ -130,7 +130,7 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 	if a, b := valuesIn(t, after, 1)[1000], valuesIn(t, after, 2)[2000]; a != 1 || b != 1 {
 		t.Errorf("%d and %d after it was", a, b)
 	}
-	conclude := &command.Conclude{Commit: []object.TransactionID{half, whole, told}}
+	conclude := &command.Finalize{Commit: []object.TransactionID{half, whole, told}}
 	for _, p := range two {
 		if _, err := c.Execute(testContext(t), p, conclude); err != nil {
 			t.Fatal(err)
@@ -171,20 +171,20 @@ func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
 	}
 	count("before", 1, 2, 3)
 	outcome, err := c.Execute(testContext(t), 1, &command.Depart{Move: 20, To: 2, Objects: []object.ID{idOf(moved)}})
-	departed, ok := outcome.(*command.Departed)
+	departed, ok := outcome.(*command.DepartResult)
 	if err != nil || !ok || !departed.Objects[0].Gone {
 		t.Fatalf("%v %+v", err, outcome)
 	}
 	old := mustSnapshot(t, c, 1, 2)
 	count("departed", 1, 2)
 	count("departed", 1, 3)
-	arrival := command.Arrival{ID: idOf(moved), Row: departed.Objects[0].Row, Revision: departed.Objects[0].Revision}
-	if _, err := c.Execute(testContext(t), 2, &command.Arrive{Move: 20, Objects: []command.Arrival{arrival}}); err != nil {
+	arrival := command.ArrivingObject{ID: idOf(moved), Row: departed.Objects[0].Row, Revision: departed.Objects[0].Revision}
+	if _, err := c.Execute(testContext(t), 2, &command.Arrive{Move: 20, Objects: []command.ArrivingObject{arrival}}); err != nil {
 		t.Fatal(err)
 	}
 	count("arrived", 1, 2)
 	count("arrived", 1, 2, 3)
-	if _, err := c.Execute(testContext(t), 1, &command.Settle{Moves: []object.LocationVersion{20}}); err != nil {
+	if _, err := c.Execute(testContext(t), 1, &command.CleanUpMove{Moves: []object.LocationVersion{20}}); err != nil {
 		t.Fatal(err)
 	}
 	count("settled", 1, 2)
@@ -237,7 +237,7 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 }
 
 func TestPinsAreBoundedAndExpire(t *testing.T) {
-	n := newClusterOf(t, 1, 2, func(c *Config) { c.Pins, c.PinIdle = 3, 10*time.Millisecond })[0]
+	n := newClusterOf(t, 1, 2, func(c *Config) { c.MaxPins, c.PinIdle = 3, 10*time.Millisecond })[0]
 	fill(t, n.client, 2, 1)
 	s := mustSnapshot(t, n.client, 1, 2)
 	_, err := n.client.Snapshot(testContext(t), []object.PartitionID{1, 2})

@@ -26,12 +26,12 @@ type Status struct {
 	// seconds.
 	CommandsPerSecond float64 `json:"commandsPerSecond"`
 	// UnbuiltIndexes lists the local indexes that this partition has not finished building.
-	Unbuilt  []command.BuildIndex `json:"unbuilt,omitempty"`
-	Markers  int64                `json:"markers"`  // IDs that have a record but no object
-	Outgoing int64                `json:"outgoing"` // outgoing moves whose source is not cleaned up yet
-	Parked   int                  `json:"parked"`
-	Cursors  int                  `json:"cursors"` // open cursors on the whole node
-	Pins     int                  `json:"pins"`    // pinned states on the whole node
-	Refused  uint64               `json:"refused"` // commands and reads rejected since the node started
-	Failed   string               `json:"failed,omitempty"`
+	UnbuiltIndexes []command.BuildIndex `json:"unbuilt,omitempty"`
+	Markers        int64                `json:"markers"`  // IDs that have a record but no object
+	Outgoing       int64                `json:"outgoing"` // outgoing moves whose source is not cleaned up yet
+	Parked         int                  `json:"parked"`
+	Cursors        int                  `json:"cursors"` // open cursors on the whole node
+	Pins           int                  `json:"pins"`    // pinned states on the whole node
+	Rejected       uint64               `json:"refused"` // commands and reads rejected since the node started
+	Failed         string               `json:"failed,omitempty"`
 }

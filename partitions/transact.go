@@ -18,18 +18,18 @@ const (
 	// noWaitAttempts is how many attempts prepare all participants concurrently without waiting for locks. Later
 	// attempts prepare them one at a time and wait. With 64 clients on 10 objects, a value of 2 gives half the
 	// throughput of 1.
-	hastyAttempts = 1
+	noWaitAttempts = 1
 	// maxYields is how many times a statement that takes locks in several Raft groups yields in a deadlock,
 	// regardless of age. After that the other transactions must yield, because a steady stream of new ones would
 	// otherwise starve the statement.
 	maxYields = 4
 	// busyRetryTimeout is how long a transaction is retried after it is rejected with command.Busy.
-	hastyTime = time.Second
+	busyRetryTimeout = time.Second
 	// retryTimeout limits the retries of an operation that has no deadline of its own.
-	retriesMost = time.Minute
+	retryTimeout = time.Minute
 	// Bounds of the backoff between attempts.
-	retryFirst = time.Millisecond
-	retryMost  = 50 * time.Millisecond
+	minRetryBackoff = time.Millisecond
+	maxRetryBackoff = 50 * time.Millisecond
 )
 
 // Transact executes the parts of t atomically, and waits for the locks of other transactions. It returns one vote
@@ -54,43 +54,43 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 	if err != nil {
 		return nil, err
 	}
-	r := retries{c: c, hasty: hastyAttempts}
+	r := retryState{c: c, noWaitLimit: noWaitAttempts}
 	began := c.cfg.Clock.Now()
-	together := t.Load == nil && c.together(participants) && fit(t.Parts)
+	together := t.BulkLoad == nil && c.sameRaftGroup(participants) && fitsOneEntry(t.Parts)
 	if together {
-		r.hasty = jointAttempts
-	} else if len(participants) > 1 && c.crowds.expects(t, c.cfg.Clock.Now()) {
-		r.n = r.hasty
+		r.noWaitLimit = singleEntryAttempts
+	} else if len(participants) > 1 && c.contention.expectsConflict(t, c.cfg.Clock.Now()) {
+		r.n = r.noWaitLimit
 	}
 	if !t.Owner.IsZero() {
 		for _, p := range participants { // the commit may take locks that the session does not hold yet
-			if err := c.noteLock(t.Owner, p); err != nil {
+			if err := c.trackLocks(t.Owner, p); err != nil {
 				return nil, err
 			}
 		}
 	}
-	held := heldLocks{c: c, owner: t.Owner}
+	held := commitLocks{c: c, owner: t.Owner}
 	defer held.end()
 	for {
-		x := c.newTransaction(ctx, participants, t.Parts)
+		x := c.newCoordinator(ctx, participants, t.Parts)
 		x.owner = held.owner
-		wait := len(participants) == 1 || r.n >= r.hasty
+		wait := len(participants) == 1 || r.n >= r.noWaitLimit
 		var votes []*command.Vote
 		switch {
-		case t.Load != nil:
-			votes, err = x.load(ctx, t.Load)
+		case t.BulkLoad != nil:
+			votes, err = x.runBulkLoad(ctx, t.BulkLoad)
 		case together && !wait:
-			if _, votes, err = x.jointly(ctx, nil); slices.ContainsFunc(votes, withdrawnVote) {
-				together, r.hasty = false, hastyAttempts
+			if _, votes, err = x.commitSingleEntry(ctx, nil); slices.ContainsFunc(votes, canceledVote) {
+				together, r.noWaitLimit = false, noWaitAttempts
 			}
 		default:
 			votes, err = x.run(ctx, wait)
 		}
 		if err != nil {
-			if undecided(err) && slices.ContainsFunc(t.Parts, reliesOnLocks) {
-				c.sessions.take(t.Owner) // keep Unlock from releasing them; the leaders do so after the decision
+			if mayStillCommit(err) && slices.ContainsFunc(t.Parts, isLockDependent) {
+				c.lockOwners.take(t.Owner) // keep Unlock from releasing them; the leaders do so after the decision
 			}
-			if !c.withoutEffect(ctx, err) || c.cfg.Clock.Now().Sub(began) > retriesMost || !r.pause(ctx) {
+			if !c.isRetryable(ctx, err) || c.cfg.Clock.Now().Sub(began) > retryTimeout || !r.pause(ctx) {
 				return nil, err
 			}
 			c.counters.retries.Add(1)
@@ -98,64 +98,64 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 		}
 		switch {
 		case t.Owner.IsZero() || slices.ContainsFunc(votes, notYes):
-		case x.atOnce:
-			c.unlocked(t.Owner, participants)
+		case x.committedInOneEntry:
+			c.untrackLocks(t.Owner, participants)
 		default:
-			c.unlock(t.Owner, c.sessions.take(t.Owner))
+			c.unlock(t.Owner, c.lockOwners.take(t.Owner))
 		}
 		if slices.ContainsFunc(votes, rowLockedVote) {
-			if err := held.take(ctx, t); err != nil {
+			if err := held.acquire(ctx, t); err != nil {
 				return nil, err
 			}
 			c.counters.retries.Add(1)
 			continue
 		}
-		again, wait := r.judge(votes)
+		again, wait := r.shouldRetry(votes)
 		if !again {
 			return votes, nil
 		}
 		c.counters.retries.Add(1)
 		if wait && !r.pause(ctx) || ctx.Err() != nil {
-			return nil, c.notExecuted(ctx, lockedAt(t, votes))
+			return nil, c.notExecuted(ctx, rejectingPartition(t, votes))
 		}
 	}
 }
 
 func notYes(v *command.Vote) bool { return !v.Yes() }
 
-func reliesOnLocks(s command.Share) bool { return s.Grant != (command.LockGrant{}) }
+func isLockDependent(s command.ParticipantPart) bool { return s.Grant != (command.LockGrant{}) }
 
 // mayStillCommit reports whether an attempt that failed with err may nevertheless commit.
-func undecided(err error) bool {
-	var u *Unanswered
+func mayStillCommit(err error) bool {
+	var u *NoResponseError
 	return errors.As(err, &u) && u.Unknown
 }
 
 func rowLockedVote(v *command.Vote) bool {
-	return v.Refusal != nil && v.Refusal.Reason == command.RowLocked
+	return v.Rejection != nil && v.Rejection.Reason == command.RowLocked
 }
 
 // commitLocks holds row locks on everything that a transaction writes, taken before it prepares in several Raft
 // groups. A prepared transaction must never wait for a session's row lock, because that session might be waiting
 // for it.
-type heldLocks struct {
-	c     *Client
-	owner object.TransactionID // transaction that owns the locks; zero if there is none yet
-	own   bool                 // owner was created here, not by a session
+type commitLocks struct {
+	c       *Client
+	owner   object.TransactionID // transaction that owns the locks; zero if there is none yet
+	ownsTxn bool                 // owner was created here, not by a session
 }
 
 // acquire takes the locks in ascending partition order. After a deadlock it releases them and retries, unless the
 // owner is a session's transaction, which may hold other locks.
-func (h *heldLocks) take(ctx context.Context, t *command.Transaction) error {
+func (h *commitLocks) acquire(ctx context.Context, t *command.Transaction) error {
 	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {
-			h.owner, h.own = h.c.newOwner(tries >= maxYields), true
+			h.owner, h.ownsTxn = h.c.newOwner(tries >= maxYields), true
 		}
-		failure, err := h.takeAll(ctx, t, h.own && tries < maxYields)
+		failure, err := h.acquireAll(ctx, t, h.ownsTxn && tries < maxYields)
 		if err != nil || failure == nil {
 			return err
 		}
-		if !h.own {
+		if !h.ownsTxn {
 			return failure
 		}
 		h.end()
@@ -163,14 +163,14 @@ func (h *heldLocks) take(ctx context.Context, t *command.Transaction) error {
 	}
 }
 
-func (h *heldLocks) takeAll(ctx context.Context, t *command.Transaction, yields bool) (*pgerror.Error, error) {
+func (h *commitLocks) acquireAll(ctx context.Context, t *command.Transaction, yields bool) (*pgerror.Error, error) {
 	order := slices.Clone(t.Parts)
-	slices.SortFunc(order, func(a, b command.Share) int { return int(a.Partition) - int(b.Partition) })
+	slices.SortFunc(order, func(a, b command.ParticipantPart) int { return int(a.Partition) - int(b.Partition) })
 	for i := range order {
 		var needed locks.Request
-		passPart(&needed, &command.Prepare{Part: order[i].Part})
-		if t.Load != nil {
-			needed.Spans = append(needed.Spans, t.Load.Spans...)
+		addPrepareLocks(&needed, &command.Prepare{Part: order[i].Part})
+		if t.BulkLoad != nil {
+			needed.Spans = append(needed.Spans, t.BulkLoad.Spans...)
 		}
 		if len(needed.IDs)+len(needed.Spans) == 0 {
 			continue
@@ -191,21 +191,21 @@ func (h *heldLocks) takeAll(ctx context.Context, t *command.Transaction, yields 
 	return nil, nil
 }
 
-func (h *heldLocks) end() {
-	if h.own {
+func (h *commitLocks) end() {
+	if h.ownsTxn {
 		h.c.Unlock(h.owner)
 	}
 }
 
-func withdrawnVote(v *command.Vote) bool {
-	return v.Refusal != nil && v.Refusal.Reason == command.Withdrawn
+func canceledVote(v *command.Vote) bool {
+	return v.Rejection != nil && v.Rejection.Reason == command.Cancelled
 }
 
 // isRetryable reports whether an attempt that got no response had no effect and should be retried. That is the case
 // if a participant became unreachable, because it may have a new leader by now.
-func (c *Client) withoutEffect(ctx context.Context, err error) bool {
-	var u *Unanswered
-	return errors.As(err, &u) && !u.Unknown && !errors.Is(err, errPatience) && ctx.Err() == nil && c.closingContext.Err() == nil
+func (c *Client) isRetryable(ctx context.Context, err error) bool {
+	var u *NoResponseError
+	return errors.As(err, &u) && !u.Unknown && !errors.Is(err, errLeaderTimeout) && ctx.Err() == nil && c.closingContext.Err() == nil
 }
 
 // participantsOf returns the partitions of a transaction in ascending order.
@@ -224,36 +224,36 @@ func participantsOf(t *command.Transaction) ([]object.PartitionID, error) {
 }
 
 // retryState decides whether and when a transaction is retried.
-type retries struct {
-	c     *Client
-	hasty int // number of initial attempts that do not wait for locks
-	n     int // number of attempts so far
-	since time.Time
-	delay time.Duration
+type retryState struct {
+	c           *Client
+	noWaitLimit int // number of initial attempts that do not wait for locks
+	n           int // number of attempts so far
+	since       time.Time
+	delay       time.Duration
 }
 
 // shouldRetry examines the votes of an attempt. again reports whether to retry, and wait whether to back off first.
-func (r *retries) judge(votes []*command.Vote) (again, wait bool) {
+func (r *retryState) shouldRetry(votes []*command.Vote) (again, wait bool) {
 	locked, busy, committed := false, false, true
 	for _, v := range votes {
 		committed = committed && v.Yes()
-		if v.Conflict != nil && v.Refusal == nil {
+		if v.Conflict != nil && v.Rejection == nil {
 			r.c.counters.conflicts.Add(1)
 			return false, false
 		}
 		if v.Err != nil {
 			return false, false
 		}
-		if v.Refusal == nil {
+		if v.Rejection == nil {
 			continue
 		}
-		switch v.Refusal.Reason {
+		switch v.Rejection.Reason {
 		case command.Locked:
 			locked = true
 			if v.Conflict != nil {
-				r.c.crowds.note(v.Conflict.ID, r.c.cfg.Clock.Now())
+				r.c.contention.recordConflict(v.Conflict.ID, r.c.cfg.Clock.Now())
 			}
-		case command.Aborted, command.Withdrawn, command.Outdated:
+		case command.Aborted, command.Cancelled, command.EvaluationStale:
 		case command.Busy:
 			busy = true
 		default:
@@ -270,16 +270,16 @@ func (r *retries) judge(votes []*command.Vote) (again, wait bool) {
 	if r.since.IsZero() {
 		r.since = r.c.cfg.Clock.Now()
 	}
-	if busy && r.c.cfg.Clock.Now().Sub(r.since) > hastyTime {
+	if busy && r.c.cfg.Clock.Now().Sub(r.since) > busyRetryTimeout {
 		return false, false
 	}
 	// Do not back off before the first attempt that waits in the lock queues. The sooner it joins them, the better.
-	return true, busy || r.n != r.hasty
+	return true, busy || r.n != r.noWaitLimit
 }
 
 // pause backs off. It returns false if ctx ends or the client is closed.
-func (r *retries) pause(ctx context.Context) bool {
-	r.delay = min(max(2*r.delay, retryFirst), retryMost)
+func (r *retryState) pause(ctx context.Context) bool {
+	r.delay = min(max(2*r.delay, minRetryBackoff), maxRetryBackoff)
 	timer := time.NewTimer(r.delay/2 + r.c.jitter(r.delay/2))
 	defer timer.Stop()
 	select {
@@ -292,7 +292,7 @@ func (r *retries) pause(ctx context.Context) bool {
 }
 
 // rejectingPartition returns the first partition that did not vote yes.
-func lockedAt(t *command.Transaction, votes []*command.Vote) object.PartitionID {
+func rejectingPartition(t *command.Transaction, votes []*command.Vote) object.PartitionID {
 	for i, v := range votes {
 		if !v.Yes() {
 			return t.Parts[i].Partition
@@ -303,9 +303,9 @@ func lockedAt(t *command.Transaction, votes []*command.Vote) object.PartitionID 
 
 // run makes one commit attempt and returns the votes in the order of the parts. An error means that a participant
 // did not respond.
-func (x *transaction) run(ctx context.Context, wait bool) ([]*command.Vote, error) {
-	if len(x.shares) == 1 {
-		if vote, err := x.alone(ctx, wait); vote != nil || err != nil {
+func (x *txnCoordinator) run(ctx context.Context, wait bool) ([]*command.Vote, error) {
+	if len(x.states) == 1 {
+		if vote, err := x.commitSinglePartition(ctx, wait); vote != nil || err != nil {
 			return []*command.Vote{vote}, err
 		}
 	}
@@ -319,12 +319,12 @@ func (x *transaction) run(ctx context.Context, wait bool) ([]*command.Vote, erro
 
 // commitSinglePartition commits a transaction with one participant in one log entry. It returns a nil vote if the
 // part is too large for that. Any work that was already executed then stays staged.
-func (x *transaction) alone(ctx context.Context, wait bool) (*command.Vote, error) {
-	s := &x.shares[0]
-	if !fit([]command.Share{{Part: *s.part}}) {
+func (x *txnCoordinator) commitSinglePartition(ctx context.Context, wait bool) (*command.Vote, error) {
+	s := &x.states[0]
+	if !fitsOneEntry([]command.ParticipantPart{{Part: *s.part}}) {
 		return nil, nil
 	}
-	s.chunks = []chunk{{part: *s.part}}
+	s.chunks = []prepareChunk{{part: *s.part}}
 	outcome, err := x.c.send(ctx, s.partition, &command.Prepare{
 		Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant, Part: s.chunks[0].part,
 	})
@@ -336,18 +336,18 @@ func (x *transaction) alone(ctx context.Context, wait bool) (*command.Vote, erro
 		return nil, err
 	}
 	switch {
-	case withdrawnVote(vote): // too large for one log entry
-		if s.chunks = split(s.part); len(s.chunks) == 1 { // add an empty final chunk, which casts the vote
-			s.chunks = append(s.chunks, chunk{part: command.Part{Tables: s.part.Tables}})
+	case canceledVote(vote): // too large for one log entry
+		if s.chunks = splitIntoChunks(s.part); len(s.chunks) == 1 { // add an empty final chunk, which casts the vote
+			s.chunks = append(s.chunks, prepareChunk{part: command.TransactionPart{Tables: s.part.Tables}})
 		}
 		return nil, nil
-	case vote.Yes() && s.take(vote):
+	case vote.Yes() && s.recordYes(vote):
 		return nil, nil // s now holds the remaining work
 	}
-	if vote.Refusal != nil && vote.Refusal.Reason == command.Expired {
-		return nil, &Unanswered{Partition: s.partition, Unknown: true, Cause: errForgotten}
+	if vote.Rejection != nil && vote.Rejection.Reason == command.Expired {
+		return nil, &NoResponseError{Partition: s.partition, Unknown: true, Cause: errOutcomeExpired}
 	}
-	x.atOnce = vote.Yes()
+	x.committedInOneEntry = vote.Yes()
 	return vote, nil
 }
 
@@ -356,8 +356,8 @@ func asVote(p object.PartitionID, outcome any) (*command.Vote, error) {
 	case *command.Vote:
 		return o, nil
 	case *command.Result: // the replica failed before it looked at the part
-		if o.Refusal != nil || o.Err != nil {
-			return &command.Vote{Refusal: o.Refusal, Err: o.Err}, nil
+		if o.Rejection != nil || o.Err != nil {
+			return &command.Vote{Rejection: o.Rejection, Err: o.Err}, nil
 		}
 	}
 	return nil, pgerror.New(pgerror.InternalError, "partition %d answered a transaction with %T", p, outcome)

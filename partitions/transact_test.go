@@ -20,7 +20,7 @@ import (
 // addTo is an update of one object by an amount, which returns the new value.
 func addTo(id int, amount int64) *command.Write {
 	w := incrementOf(id)
-	w.Program = command.EncodeProgram(&command.Program{
+	w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{
 		Set: []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(amount), datum.Int4)))}},
 		// An account is not overdrawn by more than a lot: the test's writes never fail.
 		Project: []expr.Expr{columnN},
@@ -33,7 +33,7 @@ func transactionOf(writes ...*command.Write) *command.Transaction {
 	x := &command.Transaction{}
 	for i, w := range writes {
 		if w != nil {
-			x.Parts = append(x.Parts, command.Share{Partition: object.PartitionID(i + 1), Part: command.Part{Writes: []*command.Write{w}}})
+			x.Parts = append(x.Parts, command.ParticipantPart{Partition: object.PartitionID(i + 1), Part: command.TransactionPart{Writes: []*command.Write{w}}})
 		}
 	}
 	return x
@@ -47,7 +47,7 @@ func mustTransact(t testing.TB, c *Client, x *command.Transaction) []*command.Vo
 	}
 	for i, v := range votes {
 		if !v.Yes() {
-			t.Fatalf("vote %d: %+v %+v %+v", i, v.Refusal, v.Err, v.Conflict)
+			t.Fatalf("vote %d: %+v %+v %+v", i, v.Rejection, v.Err, v.Conflict)
 		}
 	}
 	return votes
@@ -60,7 +60,7 @@ func valueOf(t testing.TB, c *Client, p object.PartitionID, id int) int64 {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if chunk.Refusal != nil && chunk.Refusal.Reason == command.Awaited {
+		if chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived {
 			continue
 		}
 		return number(t, chunk.Rows)
@@ -76,7 +76,7 @@ func fill(t testing.TB, c *Client, partitions, n int) {
 		for i := range ids {
 			ids[i] += 1000 * p
 		}
-		if r, err := c.Write(testContext(t), object.PartitionID(p), createOf(10, ids...)); err != nil || r.Err != nil || r.Refusal != nil {
+		if r, err := c.Write(testContext(t), object.PartitionID(p), createOf(10, ids...)); err != nil || r.Err != nil || r.Rejection != nil {
 			t.Fatalf("%v %+v", err, r)
 		}
 	}
@@ -100,7 +100,7 @@ func testTransactAllOrNothing(t *testing.T, groups layout) {
 	}
 	// One that fails, and one that is refused, leave nothing anywhere.
 	zero := addTo(2000, 1)
-	zero.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+	zero.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 		Value: must(expr.NewOperator("/", columnN, expr.NewConst(datum.NewInt(0), datum.Int4)))}}})
 	votes, err := nodes[1].client.Transact(testContext(t), transactionOf(addTo(1000, 1), zero, addTo(3000, 1)))
 	if err != nil || votes[1].Err == nil || votes[1].Err.Code != "22012" {
@@ -109,7 +109,7 @@ func testTransactAllOrNothing(t *testing.T, groups layout) {
 	elsewhere := addTo(2999, 1)
 	elsewhere.Targets[0].Version = 0
 	votes, err = nodes[2].client.Transact(testContext(t), transactionOf(addTo(1000, 1), elsewhere))
-	if err != nil || votes[1].Refusal == nil || votes[1].Refusal.Reason != command.Elsewhere {
+	if err != nil || votes[1].Rejection == nil || votes[1].Rejection.Reason != command.WrongPartition {
 		t.Fatalf("%v %+v", err, votes)
 	}
 	if a, b := valueOf(t, nodes[0].client, 1, 1000), valueOf(t, nodes[0].client, 3, 3000); a != -3 || b != 6 {
@@ -269,12 +269,12 @@ func readSum(ctx context.Context, s *Snapshot, list []object.PartitionID) (sum i
 	for _, p := range list {
 		q := scanRead()
 		q.ChunkBytes = 0
-		q.Program = command.EncodeProgram(&command.Program{Project: []expr.Expr{columnN}})
+		q.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnN}})
 		chunk, err := s.Read(ctx, p, q)
 		if err != nil {
 			return 0, err
 		}
-		if chunk.Refusal != nil || chunk.Err != nil || !chunk.Cursor.IsZero() {
+		if chunk.Rejection != nil || chunk.Err != nil || !chunk.Cursor.IsZero() {
 			return 0, fmt.Errorf("partition %d: %+v", p, chunk)
 		}
 		for _, row := range chunk.Rows {
@@ -328,7 +328,7 @@ func testLargeParts(t *testing.T, groups layout) {
 	// One that fails at the end of a large part leaves nothing of it, nor of another.
 	failing := all()
 	distance := must(expr.NewOperator("-", columnID, expr.NewConst(datum.NewInt(int64(200_000+n-1)), datum.Int4)))
-	failing.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+	failing.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 		Value: must(expr.NewOperator("/", expr.NewConst(datum.NewInt(9), datum.Int4), distance))}}})
 	for _, x := range []*command.Transaction{transactionOf(all(), failing), transactionOf(nil, failing)} {
 		votes, err := c.Transact(testContext(t), x)
@@ -348,7 +348,7 @@ func TestLargeWrites(t *testing.T) {
 	c, n := nodes[1].client, 2*oneEntryTargets
 	ids := rangeOf(2*n - 1)
 	first, err := c.Write(testContext(t), 1, createOf(10, ids[n-1:]...))
-	if err != nil || first.Err != nil || first.Refusal != nil || first.Affected != int64(n) {
+	if err != nil || first.Err != nil || first.Rejection != nil || first.Affected != int64(n) {
 		t.Fatalf("%v %+v", err, first)
 	}
 	second, err := c.Write(testContext(t), 1, createOf(10, ids[:n]...)) // the last one exists
@@ -518,7 +518,7 @@ func TestSlowIsNotWaiting(t *testing.T) {
 	nodes := newClusterOf(t, 1, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
 	c, err := NewClient(ClientConfig{
-		Incarnation: 2, Grace: time.Millisecond, Replicas: func(object.PartitionID) []object.NodeID { return []object.NodeID{"a"} },
+		Incarnation: 2, GracePeriod: time.Millisecond, Replicas: func(object.PartitionID) []object.NodeID { return []object.NodeID{"a"} },
 	}, lateAnswers{nodes[0].transport, 150 * time.Millisecond}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -527,7 +527,7 @@ func TestSlowIsNotWaiting(t *testing.T) {
 	body := &command.Prepare{
 		Transaction: c.NewTransaction(), Participants: []object.PartitionID{1}, Wait: true, Part: transactionOf(addTo(1000, 1)).Parts[0].Part,
 	}
-	outcome, err := c.sendWaiting(testContext(t), 1, 20*time.Millisecond, body)
+	outcome, err := c.sendWithLockTimeout(testContext(t), 1, 20*time.Millisecond, body)
 	if vote, ok := outcome.(*command.Vote); err != nil || !ok || !vote.Yes() {
 		t.Fatalf("%v %+v", err, outcome)
 	}
@@ -539,10 +539,10 @@ func TestSlowIsNotWaiting(t *testing.T) {
 // Nor is a part that is evaluated beside the log, and staged in several steps.
 func TestStagingIsNotWaiting(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
-	mustWrite(t, c, createOf(10, rangeOf(3*stagedChanges)...))
+	mustWrite(t, c, createOf(10, rangeOf(3*maxStagedChanges)...))
 	all := addTo(0, 1)
 	all.Targets, all.Spans = nil, scanRead().Spans
-	outcome, err := c.sendWaiting(testContext(t), 1, time.Microsecond, &command.Prepare{
+	outcome, err := c.sendWithLockTimeout(testContext(t), 1, time.Microsecond, &command.Prepare{
 		Transaction: c.NewTransaction(), Participants: []object.PartitionID{1, 2}, Wait: true, Part: transactionOf(all).Parts[0].Part,
 	})
 	if vote, ok := outcome.(*command.Vote); err != nil || !ok || !vote.Yes() {
@@ -557,8 +557,8 @@ func TestEndedStatementsAreAnsweredAtOnce(t *testing.T) {
 	cancel()
 	parts := transactionOf(createOf(10, 1), createOf(10, 2)).Parts
 	parts[1].Partition = 99 // nobody gives anything up there
-	x := c.newTransaction(ctx, []object.PartitionID{1, 99}, parts)
-	x.shares[1].sent = 1
+	x := c.newCoordinator(ctx, []object.PartitionID{1, 99}, parts)
+	x.states[1].sent = 1
 	if votes, err := x.run(ctx, false); err == nil {
 		t.Errorf("the votes are %v", votes)
 	}

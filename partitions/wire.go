@@ -9,19 +9,19 @@ import (
 
 // wireDecoder decodes this package's RPC messages. After the first error its methods return zero values. Call err
 // at the end to check for errors.
-type parser struct {
+type wireDecoder struct {
 	b   []byte
 	bad bool
 }
 
-func (p *parser) err() error {
+func (p *wireDecoder) err() error {
 	if p.bad || len(p.b) > 0 {
 		return errMalformed
 	}
 	return nil
 }
 
-func (p *parser) uint() uint64 {
+func (p *wireDecoder) uint() uint64 {
 	v, n := binary.Uvarint(p.b)
 	if n <= 0 {
 		p.b, p.bad = nil, true
@@ -32,7 +32,7 @@ func (p *parser) uint() uint64 {
 }
 
 // count reads the number of elements that follow, each of at least one byte.
-func (p *parser) count() int {
+func (p *wireDecoder) count() int {
 	n := p.uint()
 	if n > uint64(len(p.b)) {
 		p.b, p.bad = nil, true
@@ -41,16 +41,16 @@ func (p *parser) count() int {
 	return int(n)
 }
 
-func (p *parser) bytes() []byte {
+func (p *wireDecoder) bytes() []byte {
 	n := p.count()
 	v := p.b[:n:n]
 	p.b = p.b[n:]
 	return v
 }
 
-func (p *parser) flag() bool { return p.uint() != 0 }
+func (p *wireDecoder) flag() bool { return p.uint() != 0 }
 
-func (p *parser) partition() object.PartitionID {
+func (p *wireDecoder) partition() object.PartitionID {
 	v := p.uint()
 	if v == 0 || v > 1<<32-1 {
 		p.b, p.bad = nil, true
@@ -58,11 +58,11 @@ func (p *parser) partition() object.PartitionID {
 	return object.PartitionID(v)
 }
 
-func (p *parser) pin() command.Pin {
-	return command.Pin{Node: object.NodeID(p.bytes()), ID: p.uint()}
+func (p *wireDecoder) pin() command.SnapshotPin {
+	return command.SnapshotPin{Node: object.NodeID(p.bytes()), ID: p.uint()}
 }
 
-func (p *parser) transaction() object.TransactionID {
+func (p *wireDecoder) transaction() object.TransactionID {
 	return object.TransactionID{Node: object.NodeID(p.bytes()), Incarnation: p.uint(), Sequence: p.uint()}
 }
 
@@ -77,7 +77,7 @@ func appendBytes[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-func appendPin(dst []byte, p command.Pin) []byte {
+func appendPin(dst []byte, p command.SnapshotPin) []byte {
 	return binary.AppendUvarint(appendBytes(dst, p.Node), p.ID)
 }
 

@@ -13,19 +13,19 @@ import (
 
 const (
 	// NodeNumberLimit is the exclusive upper limit of Config.NodeNumber.
-	MaxNumber = 1 << 7
+	NodeNumberLimit = 1 << 7
 	// pidsPerNode is the size of each node's range of backend process IDs.
-	pidsOfNode = 1 << 31 / MaxNumber
+	pidsPerNode = 1 << 31 / NodeNumberLimit
 )
 
 // NodeOfPID returns the NodeNumber of the node that owns a backend process ID.
-func NodeOf(pid uint32) uint32 { return pid / pidsOfNode }
+func NodeOfPID(pid uint32) uint32 { return pid / pidsPerNode }
 
 // Config configures a Server. Zero values select the defaults.
 type Config struct {
 	// NodeNumber identifies this node within the cluster and must be less than NodeNumberLimit. It is part of every
 	// backend process ID, which makes the IDs unique across nodes.
-	Number uint32
+	NodeNumber uint32
 	// MaxConnections limits the number of concurrent sessions. Further clients get SQLSTATE 53300. Default: 1000.
 	MaxConnections int
 	// ReservedConnections is the number of extra connections beyond MaxConnections that are reserved for
@@ -39,10 +39,10 @@ type Config struct {
 	Memory *memory.Budget
 	// TimeSlices schedules clients that pipeline many messages without waiting for responses. nil disables this
 	// scheduling.
-	Turns *turns.Turns
+	TimeSlices *turns.Scheduler
 	// Access supplies the authentication rules and password secrets. If it is nil, every client is admitted without
 	// authentication.
-	Access Access
+	Access AccessControl
 	// TLS returns the TLS configuration for a new connection. If it is nil, TLS is not offered.
 	TLS    func() *tls.Config
 	Logger *slog.Logger // nil discards log output
@@ -55,7 +55,7 @@ type Config struct {
 type Events struct {
 	Connected    func()
 	Disconnected func()
-	Refused      func() // a client was rejected because no connection slot was free
+	Rejected     func() // a client was rejected because no connection slot was free
 	Cancelled    func() // a cancel request interrupted a running statement
 }
 

@@ -24,48 +24,48 @@ import (
 // conn is a client connection. One goroutine serves it. Other goroutines may call only cancelRunning,
 // needsDisconnectCheck, cancelIfDisconnected, terminate, wake and wakeIdle.
 type conn struct {
-	srv         *Server
-	net         net.Conn
-	socket      net.Conn          // the raw connection underneath TLS
-	certificate *x509.Certificate // the server certificate presented to the client; nil without TLS
-	log         *slog.Logger
-	r           *reader
-	w           writer
-	session     session.Session
-	pid         uint32
-	reserved    bool // uses a connection slot that is reserved for superusers
-	secret      uint32
-	memory      *memory.Account           // charged for all work on behalf of this client
-	tell        func(notify.Notification) // sends a NotificationResponse; created on first use
+	srv              *Server
+	net              net.Conn
+	socket           net.Conn          // the raw connection underneath TLS
+	certificate      *x509.Certificate // the server certificate presented to the client; nil without TLS
+	log              *slog.Logger
+	r                *messageReader
+	w                messageWriter
+	session          session.Session
+	pid              uint32
+	reserved         bool // uses a connection slot that is reserved for superusers
+	secret           uint32
+	memory           *memory.Account           // charged for all work on behalf of this client
+	sendNotification func(notify.Notification) // sends a NotificationResponse; created on first use
 
 	// skipping is true after an error in the extended query protocol. Messages are then discarded until Sync.
 	skipping bool
 	// idle is true from sending ReadyForQuery until the wait for the next message starts.
-	idle  bool
-	rows  rows  // result sink of the running statement
-	input input // accounts for decoding the current Bind's parameters
+	idle       bool
+	rows       rowSink   // result sink of the running statement
+	paramMeter bindMeter // accounts for decoding the current Bind's parameters
 	// fatalErr is the error that will close the connection at the next read, or nil if the connection is usable.
-	broken error
+	fatalErr error
 
 	// reported holds the parameter values last sent to the client. changed holds the updates to send before the
 	// next ReadyForQuery.
 	reported map[string]string
-	changed  []parameter
+	changed  []reportedParameter
 
-	ctx     context.Context // context of the running statement
-	mu      sync.Mutex      // guards the fields below
-	cancel  context.CancelCauseFunc
-	running bool
-	lost    bool // the client has disconnected; its buffered statements are not started
-	interrupts
+	ctx        context.Context // context of the running statement
+	mu         sync.Mutex      // guards the fields below
+	cancel     context.CancelCauseFunc
+	running    bool
+	clientLost bool // the client has disconnected; its buffered statements are not started
+	interruptState
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, net: nc, socket: nc, reported: make(map[string]string), log: s.cfg.Logger.With("client", nc.RemoteAddr().String())}
 	c.memory = s.cfg.Memory.Open()
-	c.w.w, c.w.memory.Account, c.input.memory.Account = nc, c.memory, c.memory
-	c.r = newReader(flushingReader{c}, s.cfg.MaxMessageBytes, c.memory)
-	c.r.turns = s.cfg.Turns
+	c.w.w, c.w.memory.Account, c.paramMeter.memory.Account = nc, c.memory, c.memory
+	c.r = newMessageReader(flushingReader{c}, s.cfg.MaxMessageBytes, c.memory)
+	c.r.timeSlices = s.cfg.TimeSlices
 	c.ctx, c.cancel = context.WithCancelCause(s.base)
 	return c
 }
@@ -79,35 +79,35 @@ func (f flushingReader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := f.c.net.Read(p)
-	waited := socket.Waited(f.c.socket)
+	waited := socket.WaitedForInput(f.c.socket)
 	if waited {
-		f.c.r.turn = turns.Turn{}
+		f.c.r.slice = turns.TimeSlice{}
 	} else {
-		f.c.r.takeTurn()
+		f.c.r.checkTimeSlice()
 	}
 	if waited || n < len(p) {
-		f.c.r.free = freeMessages
+		f.c.r.uncheckedLeft = uncheckedMessages
 	}
 	return n, err
 }
 
 // beginCancellable marks the connection as running, so that cancel requests take effect, and returns the context to
 // run in.
-func (c *conn) begin() context.Context {
+func (c *conn) beginCancellable() context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ctx.Err() != nil && c.srv.base.Err() == nil && !c.lost && c.terminated == nil {
+	if c.ctx.Err() != nil && c.srv.base.Err() == nil && !c.clientLost && c.terminated == nil {
 		c.ctx, c.cancel = context.WithCancelCause(c.srv.base)
 	}
 	c.running = true
 	select {
-	case c.srv.begun <- struct{}{}:
+	case c.srv.statementStarted <- struct{}{}:
 	default:
 	}
 	return c.ctx
 }
 
-func (c *conn) end() {
+func (c *conn) endCancellable() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running = false
@@ -124,18 +124,18 @@ func (c *conn) cancelRunning(cause error) bool {
 }
 
 // needsDisconnectCheck reports whether a statement is running and its client is not known to have disconnected.
-func (c *conn) isWatched() bool {
+func (c *conn) needsDisconnectCheck() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.running && !c.lost
+	return c.running && !c.clientLost
 }
 
 // cancelIfDisconnected cancels the running statement if the client has closed the connection.
-func (c *conn) endIfLost() {
+func (c *conn) cancelIfDisconnected() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running && !c.lost && socket.HungUp(c.socket) {
-		c.lost = true
+	if c.running && !c.clientLost && socket.HungUp(c.socket) {
+		c.clientLost = true
 		c.cancel(errClientLost)
 	}
 }
@@ -147,18 +147,18 @@ func (c *conn) wake() { _ = c.net.SetReadDeadline(time.Now()) }
 func (c *conn) Notice(n session.Notice) { c.w.sendNotice(n) }
 
 // reportedParameter is a run-time parameter whose value is sent to the client in ParameterStatus.
-type parameter struct{ name, value string }
+type reportedParameter struct{ name, value string }
 
 // ParameterStatus records a parameter's new value. It is sent before the next ReadyForQuery, unless the client
 // already has that value.
 func (c *conn) ParameterStatus(name, value string) {
-	c.changed = slices.DeleteFunc(c.changed, func(p parameter) bool { return p.name == name })
-	c.changed = append(c.changed, parameter{name, value})
+	c.changed = slices.DeleteFunc(c.changed, func(p reportedParameter) bool { return p.name == name })
+	c.changed = append(c.changed, reportedParameter{name, value})
 }
 
 // sendReadyForQuery queues changed parameters and pending notifications, followed by ReadyForQuery.
-func (c *conn) ready() {
-	if c.broken != nil {
+func (c *conn) sendReadyForQuery() {
+	if c.fatalErr != nil {
 		return
 	}
 	for _, p := range c.changed {
@@ -168,15 +168,15 @@ func (c *conn) ready() {
 		}
 	}
 	c.changed = c.changed[:0]
-	c.notify()
+	c.sendNotifications()
 	c.w.ready(c.session.Status())
 	c.idle = true
 }
 
 // nextMessage waits for the client's next message. If the client is idle, the session's idle timeout applies.
-func (c *conn) next() (pgproto3.FrontendMessage, error) {
-	if c.broken != nil {
-		return nil, c.broken
+func (c *conn) nextMessage() (pgproto3.FrontendMessage, error) {
+	if c.fatalErr != nil {
+		return nil, c.fatalErr
 	}
 	var limit time.Duration
 	var over *pgerror.Error
@@ -186,8 +186,8 @@ func (c *conn) next() (pgproto3.FrontendMessage, error) {
 		c.idle = false
 	}
 	if c.r.r.Buffered() == 0 {
-		c.r.drop()
-		if err := c.await(idle, limit, over); err != nil {
+		c.r.releaseLargeBuffer()
+		if err := c.awaitInput(idle, limit, over); err != nil {
 			return nil, err
 		}
 	}
@@ -196,7 +196,7 @@ func (c *conn) next() (pgproto3.FrontendMessage, error) {
 
 // setReadTimeout sets the read deadline to limit from now; 0 clears it. If the server is shutting down, the
 // deadline expires immediately.
-func (c *conn) expect(limit time.Duration) {
+func (c *conn) setReadTimeout(limit time.Duration) {
 	var until time.Time
 	if limit > 0 {
 		until = time.Now().Add(limit)
@@ -209,35 +209,35 @@ func (c *conn) expect(limit time.Duration) {
 
 // recoverPanic must be deferred. It logs a panic and reports it to the client, so that only this connection ends
 // rather than the whole process.
-func (c *conn) caught() {
+func (c *conn) recoverPanic() {
 	if p := recover(); p != nil {
 		c.log.Error("panic while serving client", "panic", p, "stack", string(debug.Stack()))
-		c.fatal(pgerror.Logged())
+		c.fatal(pgerror.OpaqueInternal())
 	}
 }
 
 // run serves messages until the connection ends.
 func (c *conn) run() {
 	defer func() { _ = c.w.flush() }()
-	defer c.caught()
+	defer c.recoverPanic()
 	for {
-		msg, err := c.next()
+		msg, err := c.nextMessage()
 		if err != nil {
-			var skipped *errSkipped
+			var skipped *skippedMessageError
 			if !errors.As(err, &skipped) {
-				c.ended(err)
+				c.reportFatalReadError(err)
 				return
 			}
-			c.skipped(skipped)
+			c.handleSkipped(skipped)
 			continue
 		}
 		if _, ok := msg.(*pgproto3.Terminate); ok {
 			return
 		}
-		ctx := c.begin()
+		ctx := c.beginCancellable()
 		c.handle(ctx, msg)
-		c.end()
-		if c.w.flushFull() != nil {
+		c.endCancellable()
+		if c.w.flushIfFull() != nil {
 			return
 		}
 	}
@@ -257,7 +257,7 @@ func (c *conn) handle(ctx context.Context, msg pgproto3.FrontendMessage) {
 	case *pgproto3.Query:
 		c.query(ctx, m.String)
 	case *pgproto3.FunctionCall:
-		c.report(pgerror.NotSupported("the function call message"))
+		c.reportError(pgerror.NotSupported("the function call message"))
 		c.sync(ctx, true)
 	case *pgproto3.Parse:
 		err = c.parse(ctx, m)
@@ -276,21 +276,21 @@ func (c *conn) handle(ctx context.Context, msg pgproto3.FrontendMessage) {
 		// them, and so must we.
 	}
 	if err != nil {
-		c.report(err)
+		c.reportError(err)
 		c.skipping = true
 	}
 }
 
 // handleSkipped reports the error for a message that the reader had to skip, as if executing the message had
 // failed.
-func (c *conn) skipped(err *errSkipped) {
+func (c *conn) handleSkipped(err *skippedMessageError) {
 	if c.skipping {
 		return
 	}
-	c.report(err)
+	c.reportError(err)
 	if err.kind == 'Q' || err.kind == 'F' {
-		c.sync(c.begin(), true)
-		c.end()
+		c.sync(c.beginCancellable(), true)
+		c.endCancellable()
 		return
 	}
 	c.skipping = true
@@ -298,7 +298,7 @@ func (c *conn) skipped(err *errSkipped) {
 
 // reportFatalReadError sends the client a FATAL error if the read failed because of a protocol error, a timeout or
 // a shutdown.
-func (c *conn) ended(err error) {
+func (c *conn) reportFatalReadError(err error) {
 	if e := pgerror.As(err); e != nil {
 		c.fatal(e)
 		return

@@ -43,7 +43,7 @@ func (c *conn) CopyOut(columns int, binary bool) error {
 
 // WriteCopy implements session.Copier. It queues a CopyData message and flushes if the buffer is full.
 func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte) error {
-	if least > keptOutputBytes {
+	if least > maxRetainedOutputBytes {
 		if least > maxOutputMessage {
 			return errRowTooLarge(least)
 		}
@@ -52,7 +52,7 @@ func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte
 		}
 	}
 	start := len(c.w.buf)
-	if c.w.raw('d', f); ctx.Err() != nil {
+	if c.w.sendRaw('d', f); ctx.Err() != nil {
 		c.w.buf = c.w.buf[:start]
 		return context.Cause(ctx)
 	}
@@ -60,12 +60,12 @@ func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte
 		c.w.buf = c.w.buf[:start]
 		return errRowTooLarge(int64(size))
 	}
-	return c.w.flushFull()
+	return c.w.flushIfFull()
 }
 
 // CopyDone implements session.Copier. It queues a CopyDone message.
 func (c *conn) CopyDone() error {
-	c.w.empty('c')
+	c.w.sendEmpty('c')
 	return c.w.err
 }
 
@@ -73,7 +73,7 @@ func (c *conn) CopyDone() error {
 // CopyDone.
 func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 	for {
-		msg, err := c.copyMessage(ctx)
+		msg, err := c.nextCopyMessage(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 			return nil, pgerror.New(pgerror.QueryCanceled, "COPY from stdin failed: %s", m.Message)
 		case *pgproto3.Flush, *pgproto3.Sync: // some clients send these right after Execute
 		default:
-			c.broken = errOutOfSync
+			c.fatalErr = errOutOfSync
 			return nil, pgerror.New(pgerror.ProtocolViolation, "unexpected message type 0x%02X during COPY from stdin", c.r.head[0])
 		}
 	}
@@ -94,50 +94,50 @@ func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 
 // partialMessageTimeout is how long a client may take to finish sending a message after its COPY has been
 // cancelled.
-const restOfMessage = 10 * time.Second
+const partialMessageTimeout = 10 * time.Second
 
 // nextCopyMessage waits for a message during COPY, until ctx is done or the session's idle timeout expires. A
 // partly received message is read to its end even after cancellation, because the connection cannot resume in the
 // middle of a message.
-func (c *conn) copyMessage(ctx context.Context) (pgproto3.FrontendMessage, error) {
+func (c *conn) nextCopyMessage(ctx context.Context) (pgproto3.FrontendMessage, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	if c.r.whole() {
-		return c.copied(c.r.next(ctx))
+	if c.r.hasFullMessage() {
+		return c.checkCopyRead(c.r.next(ctx))
 	}
 	limit, over := c.session.IdleLimit()
-	c.expect(limit)
-	stop := whenOver(ctx, c.wake)
+	c.setReadTimeout(limit)
+	stop := afterDone(ctx, c.wake)
 	_, err := c.r.r.Peek(messageHeadBytes)
 	stop()
 	begun := err == nil || c.r.r.Buffered() > 0
 	var msg pgproto3.FrontendMessage
 	if begun {
-		c.expect(limit)
-		stop = whenOver(ctx, func() { c.expect(restOfMessage) })
-		msg, err = c.copied(c.r.next(ctx))
+		c.setReadTimeout(limit)
+		stop = afterDone(ctx, func() { c.setReadTimeout(partialMessageTimeout) })
+		msg, err = c.checkCopyRead(c.r.next(ctx))
 		stop()
 	}
-	c.expect(0)
+	c.setReadTimeout(0)
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return msg, err
 	}
 	switch {
 	case ctx.Err() != nil:
 		if err = context.Cause(ctx); begun {
-			c.broken = errOutOfSync
+			c.fatalErr = errOutOfSync
 		}
 	case c.srv.isDraining():
-		err, c.broken = errShutdown, errShutdown
+		err, c.fatalErr = errShutdown, errShutdown
 	default:
-		err, c.broken = over, over
+		err, c.fatalErr = over, over
 	}
 	return nil, err
 }
 
 // afterDone is like context.AfterFunc, except that stop waits for f to return if f has already started.
-func whenOver(ctx context.Context, f func()) (stop func()) {
+func afterDone(ctx context.Context, f func()) (stop func()) {
 	called := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() { f(); close(called) })
 	return func() {
@@ -149,10 +149,10 @@ func whenOver(ctx context.Context, f func()) (stop func()) {
 
 // checkCopyRead passes on the result of a read. It marks the connection as unusable after any error other than a
 // skipped message.
-func (c *conn) copied(msg pgproto3.FrontendMessage, err error) (pgproto3.FrontendMessage, error) {
-	var skipped *errSkipped
+func (c *conn) checkCopyRead(msg pgproto3.FrontendMessage, err error) (pgproto3.FrontendMessage, error) {
+	var skipped *skippedMessageError
 	if err != nil && !errors.As(err, &skipped) {
-		if c.broken = err; pgerror.As(err) == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		if c.fatalErr = err; pgerror.As(err) == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			err = errClientLost
 		}
 	}

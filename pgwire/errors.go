@@ -34,11 +34,11 @@ func (c *conn) clientError(err error) *pgerror.Error {
 		return errShutdown
 	}
 	c.log.Error("statement failed with an internal error", "error", err)
-	return pgerror.Logged()
+	return pgerror.OpaqueInternal()
 }
 
 // sendError queues an ErrorResponse.
-func (w *writer) sendError(severity string, e *pgerror.Error) {
+func (w *messageWriter) sendError(severity string, e *pgerror.Error) {
 	w.send(&pgproto3.ErrorResponse{
 		Severity: severity, SeverityUnlocalized: severity,
 		Code: e.Code, Message: e.Message, Detail: e.Detail, Hint: e.Hint,
@@ -49,7 +49,7 @@ func (w *writer) sendError(severity string, e *pgerror.Error) {
 }
 
 // sendNotice queues a NoticeResponse.
-func (w *writer) sendNotice(n session.Notice) {
+func (w *messageWriter) sendNotice(n session.Notice) {
 	code := n.Code
 	if code == "" {
 		code = pgerror.SuccessfulCompletion

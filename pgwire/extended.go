@@ -16,7 +16,7 @@ func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
 	if err := c.session.Parse(ctx, m.Name, m.Query, m.ParameterOIDs); err != nil {
 		return err
 	}
-	c.w.empty('1')
+	c.w.sendEmpty('1')
 	return nil
 }
 
@@ -25,8 +25,8 @@ func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
 	if err != nil {
 		return err
 	}
-	defer c.input.memory.Release()
-	params, err := c.parameters(ctx, m, stmt.Params)
+	defer c.paramMeter.memory.Release()
+	params, err := c.decodeParameters(ctx, m, stmt.Params)
 	if err != nil {
 		return err
 	}
@@ -38,16 +38,16 @@ func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
 			return err
 		}
 	}
-	c.input.memory.Release() // the portal accounts for the values that it keeps
+	c.paramMeter.memory.Release() // the portal accounts for the values that it keeps
 	if err := c.session.Bind(ctx, m.DestinationPortal, m.PreparedStatement, params, m.ResultFormatCodes); err != nil {
 		return err
 	}
-	c.w.empty('2')
+	c.w.sendEmpty('2')
 	return nil
 }
 
 // decodeParameters decodes the parameter values of a Bind message.
-func (c *conn) parameters(ctx context.Context, m *pgproto3.Bind, types []datum.Type) ([]datum.Datum, error) {
+func (c *conn) decodeParameters(ctx context.Context, m *pgproto3.Bind, types []datum.Type) ([]datum.Datum, error) {
 	if n := len(m.ParameterFormatCodes); n > 1 && n != len(m.Parameters) {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "bind message has %d parameter formats but %d parameters", n, len(m.Parameters))
 	}
@@ -59,7 +59,7 @@ func (c *conn) parameters(ctx context.Context, m *pgproto3.Bind, types []datum.T
 		return nil, nil
 	}
 	params := make([]datum.Datum, len(types))
-	format := c.input.as(ctx, c.session.Format())
+	format := c.paramMeter.meteredFormat(ctx, c.session.Format())
 	for i, b := range m.Parameters {
 		code := formatOf(m.ParameterFormatCodes, i)
 		if err := checkFormat(code); err != nil {
@@ -75,7 +75,7 @@ func (c *conn) parameters(ctx context.Context, m *pgproto3.Bind, types []datum.T
 			params[i], err = datum.ParseBinary(b, types[i], format)
 		}
 		if err == nil {
-			err = datum.Spent(&c.input, len(b))
+			err = datum.ChargeBytes(&c.paramMeter, len(b))
 		}
 		if err != nil {
 			return nil, err
@@ -104,7 +104,7 @@ func (c *conn) describe(m *pgproto3.Describe) error {
 		}
 		c.w.send(&pgproto3.ParameterDescription{ParameterOIDs: oids})
 		if stmt.Columns == nil {
-			c.w.empty('n')
+			c.w.sendEmpty('n')
 		} else {
 			c.w.rowDescription(stmt.Columns, nil)
 		}
@@ -114,7 +114,7 @@ func (c *conn) describe(m *pgproto3.Describe) error {
 			return err
 		}
 		if portal.Columns == nil {
-			c.w.empty('n')
+			c.w.sendEmpty('n')
 		} else {
 			c.w.rowDescription(portal.Columns, portal.Formats)
 		}
@@ -129,8 +129,8 @@ func (c *conn) execute(ctx context.Context, m *pgproto3.Execute) error {
 	if err != nil {
 		return err
 	}
-	c.rows = rows{c: c, cols: portal.Columns, formats: portal.Formats, format: c.session.Format()}
-	done, err := c.session.Execute(ctx, m.Portal, maxRows(m.MaxRows), c.last(), &c.rows)
+	c.rows = rowSink{c: c, cols: portal.Columns, formats: portal.Formats, format: c.session.Format()}
+	done, err := c.session.Execute(ctx, m.Portal, maxRows(m.MaxRows), c.isLastBeforeSync(), &c.rows)
 	if err != nil {
 		return err
 	}
@@ -141,19 +141,19 @@ func (c *conn) execute(ctx context.Context, m *pgproto3.Execute) error {
 // isLastBeforeSync reports whether a Sync is known to follow the current Execute with no other execution in
 // between. A client that wants a response must send Sync or Flush, so if no input is buffered, it waits briefly for
 // more.
-func (c *conn) last() bool {
+func (c *conn) isLastBeforeSync() bool {
 	if c.session.Status() != session.Idle {
 		return false // an explicit transaction does not end at Sync
 	}
 	if c.r.r.Buffered() == 0 {
-		c.expect(syncPatience)
+		c.setReadTimeout(syncWaitTimeout)
 		_, _ = c.r.r.Peek(1)
-		c.expect(0)
+		c.setReadTimeout(0)
 	}
 	return c.r.syncFollows()
 }
 
-const syncPatience = time.Millisecond
+const syncWaitTimeout = time.Millisecond
 
 // maxRows converts the row limit of an Execute message. pgproto3 decodes the field as unsigned, but it is signed,
 // and a negative limit means all rows, like 0.
@@ -173,7 +173,7 @@ func (c *conn) closeNamed(m *pgproto3.Close) error {
 	default:
 		return pgerror.New(pgerror.ProtocolViolation, "invalid CLOSE message subtype %d", m.ObjectType)
 	}
-	c.w.empty('3')
+	c.w.sendEmpty('3')
 	return nil
 }
 
@@ -181,9 +181,9 @@ func (c *conn) closeNamed(m *pgproto3.Close) error {
 func (c *conn) sync(ctx context.Context, failed bool) {
 	c.skipping = false
 	if err := c.session.Sync(ctx, failed); err != nil {
-		c.report(err)
+		c.reportError(err)
 	}
-	c.ready()
+	c.sendReadyForQuery()
 }
 
 // parseText parses a parameter in text format. A large value is copied on a separate goroutine, so that the
@@ -192,7 +192,7 @@ func parseText(ctx context.Context, b []byte, t datum.Type, f *datum.Format) (da
 	if len(b) < turns.LargeBytes {
 		return datum.ParseText(string(b), t, f)
 	}
-	s, err := turns.Aside(ctx, func() (string, error) { return string(b), nil })
+	s, err := turns.RunDetached(ctx, func() (string, error) { return string(b), nil })
 	if err != nil {
 		return datum.Null, context.Cause(ctx)
 	}

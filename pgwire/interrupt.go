@@ -13,9 +13,9 @@ import (
 )
 
 // interruptState holds the requests that other goroutines make of a connection. It is guarded by conn.mu.
-type interrupts struct {
+type interruptState struct {
 	terminated  *pgerror.Error // the reason for terminating the connection; nil if not terminated
-	waits       bool           // the connection is blocked waiting for client input
+	waiting     bool           // the connection is blocked waiting for client input
 	interrupted bool           // a termination or notification is pending
 }
 
@@ -35,7 +35,7 @@ func (c *conn) terminate(reason *pgerror.Error) {
 // interrupt flags a pending request and wakes the connection if it is waiting for input. c.mu must be held.
 func (c *conn) interrupt() {
 	c.interrupted = true
-	if c.waits {
+	if c.waiting {
 		c.wake()
 	}
 }
@@ -49,9 +49,9 @@ func (c *conn) terminationReason() *pgerror.Error {
 
 // reportError sends an error to the client. If the connection is being terminated, the client gets the termination
 // reason instead.
-func (c *conn) report(err error) {
+func (c *conn) reportError(err error) {
 	if reason := c.terminationReason(); reason != nil {
-		c.broken = reason
+		c.fatalErr = reason
 		return
 	}
 	c.w.sendError("ERROR", c.clientError(err))
@@ -66,38 +66,38 @@ func (c *conn) wakeIdle() {
 }
 
 // sendNotifications queues pending LISTEN/NOTIFY notifications, unless the session is in a transaction.
-func (c *conn) notify() {
+func (c *conn) sendNotifications() {
 	l, ok := c.session.(session.Listener)
 	if !ok || c.session.Status() != session.Idle {
 		return
 	}
-	if c.tell == nil {
-		c.tell = func(n notify.Notification) {
+	if c.sendNotification == nil {
+		c.sendNotification = func(n notify.Notification) {
 			c.w.send(&pgproto3.NotificationResponse{PID: n.PID, Channel: n.Channel, Payload: n.Payload})
-			_ = c.w.flushFull()
+			_ = c.w.flushIfFull()
 		}
 	}
-	l.Notifications(c.tell)
+	l.Notifications(c.sendNotification)
 }
 
 // awaitInput blocks until the client sends data. It returns the error over if that takes longer than limit; 0 means
 // no limit. If idle is true, it delivers notifications while it waits.
-func (c *conn) await(idle bool, limit time.Duration, over *pgerror.Error) error {
+func (c *conn) awaitInput(idle bool, limit time.Duration, over *pgerror.Error) error {
 	for {
 		if limit > 0 { // must precede beginWait, or it could overwrite a wake-up
-			c.expect(limit)
+			c.setReadTimeout(limit)
 		}
-		reason, wanted := c.listen()
+		reason, wanted := c.beginWait()
 		if reason != nil {
 			return reason
 		}
 		if wanted && idle {
-			c.notify()
+			c.sendNotifications()
 		}
 		_, err := c.r.r.Peek(1)
-		woken := c.stopListening()
+		woken := c.endWait()
 		if limit > 0 || woken {
-			c.expect(0)
+			c.setReadTimeout(0)
 		}
 		switch {
 		case err == nil:
@@ -112,19 +112,19 @@ func (c *conn) await(idle bool, limit time.Duration, over *pgerror.Error) error 
 
 // beginWait marks the connection as waiting for input. It returns the termination reason, if any, and whether an
 // interrupt was pending.
-func (c *conn) listen() (reason *pgerror.Error, wanted bool) {
+func (c *conn) beginWait() (reason *pgerror.Error, wanted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wanted = c.interrupted
-	c.interrupted, c.waits = false, true
+	c.interrupted, c.waiting = false, true
 	return c.terminated, wanted
 }
 
 // endWait clears the waiting mark and reports whether an interrupt has arrived since beginWait.
-func (c *conn) stopListening() (woken bool) {
+func (c *conn) endWait() (woken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.waits = false
+	c.waiting = false
 	return c.interrupted
 }
 

@@ -18,18 +18,18 @@ import (
 )
 
 // AccessControl supplies the rules and secrets for authenticating clients.
-type Access interface {
+type AccessControl interface {
 	// Rule returns the access rule that applies to a client. If it returns nil, the client is rejected.
 	Rule(c *auth.Client) *auth.Rule
 	// Secret returns a user's SCRAM secret (see auth.NewSecret), or "" if the user has no password or it has
 	// expired. An error is sent to the client.
 	Secret(ctx context.Context, user string) (string, error)
 	// ClusterSecret returns a secret value that all nodes of the cluster share (see auth.NewExchange).
-	Cluster() []byte
+	ClusterSecret() []byte
 }
 
 // maxAuthMessageBytes limits the size of a message from a client that is not yet authenticated.
-const maxProofBytes = 10000
+const maxAuthMessageBytes = 10000
 
 // login authenticates the client by the method that its access rule requires.
 func (c *conn) login(ctx context.Context, start *session.Startup) error {
@@ -42,18 +42,18 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	who.Encrypted = secured != nil
 	rule := c.srv.cfg.Access.Rule(&who)
 	if rule == nil || rule.Method == auth.Reject {
-		return c.turnAway(&who, rule)
+		return c.accessRuleError(&who, rule)
 	}
-	if rule.Verified {
+	if rule.RequireCert {
 		if err := checkCertificate(secured, rule, start.User); err != nil {
 			return err
 		}
 	}
-	start.Proved = rule.Named || rule.Method != auth.Trust
+	start.Authenticated = rule.RequireCertName || rule.Method != auth.Trust
 	if rule.Method != auth.Password {
 		return nil
 	}
-	return c.askPassword(ctx, start.User, secured)
+	return c.authenticateSCRAM(ctx, start.User, secured)
 }
 
 func hostOf(a net.Addr) string {
@@ -65,7 +65,7 @@ func hostOf(a net.Addr) string {
 }
 
 // accessRuleError returns the error for a client that matches a reject rule or, if rule is nil, no rule at all.
-func (c *conn) turnAway(who *auth.Client, rule *auth.Rule) error {
+func (c *conn) accessRuleError(who *auth.Client, rule *auth.Rule) error {
 	encryption := "no encryption"
 	if who.Encrypted {
 		encryption = "SSL encryption"
@@ -84,14 +84,14 @@ func checkCertificate(secured *tls.Conn, rule *auth.Rule, user string) error {
 	if secured == nil || len(secured.ConnectionState().VerifiedChains) == 0 {
 		return pgerror.New(pgerror.InvalidAuthorization, "connection requires a valid client certificate")
 	}
-	if name := secured.ConnectionState().PeerCertificates[0].Subject.CommonName; rule.Named && name != user {
+	if name := secured.ConnectionState().PeerCertificates[0].Subject.CommonName; rule.RequireCertName && name != user {
 		return pgerror.New(pgerror.InvalidAuthorization, "certificate authentication failed for user \"%s\"", user)
 	}
 	return nil
 }
 
 // authenticateSCRAM verifies the user's password with a SCRAM exchange.
-func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) error {
+func (c *conn) authenticateSCRAM(ctx context.Context, user string, secured *tls.Conn) error {
 	secret, err := c.srv.cfg.Access.Secret(ctx, user)
 	if err != nil {
 		return err
@@ -100,24 +100,24 @@ func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) 
 	mechanisms := []string{auth.Mechanism}
 	if secured != nil {
 		own = c.certificate
-		mechanisms = []string{auth.MechanismBound, auth.Mechanism}
+		mechanisms = []string{auth.MechanismPlus, auth.Mechanism}
 	}
-	exchange, err := auth.NewExchange(user, secret, c.srv.cfg.Access.Cluster(), own)
+	exchange, err := auth.NewExchange(user, secret, c.srv.cfg.Access.ClusterSecret(), own)
 	if err != nil {
 		return err
 	}
 	c.w.send(&pgproto3.AuthenticationSASL{AuthMechanisms: mechanisms})
-	body, err := c.proof()
+	body, err := c.readSASLResponse()
 	if err != nil {
 		return err
 	}
 	mechanism, rest, found := bytes.Cut(body, []byte{0})
-	if !found || len(rest) < 4 || string(mechanism) != auth.Mechanism && (own == nil || string(mechanism) != auth.MechanismBound) {
+	if !found || len(rest) < 4 || string(mechanism) != auth.Mechanism && (own == nil || string(mechanism) != auth.MechanismPlus) {
 		return pgerror.New(pgerror.ProtocolViolation, "client selected an invalid SASL authentication mechanism")
 	}
 	if int32(binary.BigEndian.Uint32(rest)) == -1 { // no initial response: the client sends it separately
 		c.w.send(&pgproto3.AuthenticationSASLContinue{})
-		if rest, err = c.proof(); err != nil {
+		if rest, err = c.readSASLResponse(); err != nil {
 			return err
 		}
 	} else {
@@ -129,7 +129,7 @@ func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) 
 		return failed
 	}
 	c.w.send(&pgproto3.AuthenticationSASLContinue{Data: []byte(answer)})
-	if rest, err = c.proof(); err != nil {
+	if rest, err = c.readSASLResponse(); err != nil {
 		return err
 	}
 	if answer, err = exchange.Step(string(rest)); err != nil || !exchange.Valid() {
@@ -140,15 +140,15 @@ func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) 
 }
 
 // readSASLResponse flushes queued output and reads the client's next message, which must be a SASL response.
-func (c *conn) proof() ([]byte, error) {
+func (c *conn) readSASLResponse() ([]byte, error) {
 	var head [5]byte
 	if _, err := io.ReadFull(c.r.r, head[:]); err == io.EOF {
-		return nil, errFinished // clients usually disconnect here to prompt for the password
+		return nil, errCloseSilently // clients usually disconnect here to prompt for the password
 	} else if err != nil {
 		return nil, err
 	}
 	n := int64(binary.BigEndian.Uint32(head[1:])) - 4
-	if head[0] != 'p' || n < 0 || n > maxProofBytes {
+	if head[0] != 'p' || n < 0 || n > maxAuthMessageBytes {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "expected SASL response, got message type %d of %d bytes", head[0], n)
 	}
 	body := make([]byte, n)

@@ -14,7 +14,7 @@ import (
 // TestMemoryOfMessagesAndRows: what fits is served and given back as soon as the client
 // idles, what does not costs an error, and the place in the stream is kept.
 func TestMemoryOfMessagesAndRows(t *testing.T) {
-	budget := memory.New(memory.Config{Bytes: 64 << 20, Patience: time.Millisecond})
+	budget := memory.New(memory.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	_, _, addr := start(t, Config{Memory: budget})
 	p := dial(t, addr)
 	p.login()

@@ -406,7 +406,7 @@ func TestShutdownCutsOffAfterGrace(t *testing.T) {
 // A statement that does not heed its end does not hold up that of the server.
 func TestShutdownWithoutThoseWhoHang(t *testing.T) {
 	srv, backend, addr := start(t, Config{})
-	srv.heeding = time.Millisecond
+	srv.cancelTimeout = time.Millisecond
 	backend.waiting = make(chan struct{})
 	deaf := dial(t, addr)
 	deaf.login()
@@ -414,7 +414,7 @@ func TestShutdownWithoutThoseWhoHang(t *testing.T) {
 	<-backend.waiting
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := srv.Shutdown(ctx); !errors.Is(err, ErrHangs) {
+	if err := srv.Shutdown(ctx); !errors.Is(err, ErrStatementStuck) {
 		t.Errorf("shutdown returned %v", err)
 	}
 	backend.waiting <- struct{}{}
@@ -431,7 +431,7 @@ func packet(code uint32, body string) []byte {
 func TestLongNamesAreCut(t *testing.T) {
 	x62 := strings.Repeat("x", 62)
 	for name, want := range map[string]string{"": "", "me": "me", x62 + "y": x62 + "y", x62 + "yz": x62 + "y", x62 + "é": x62, x62 + "éz": x62} {
-		if got := clip(name); got != want {
+		if got := truncateName(name); got != want {
 			t.Errorf("%q: %q", name, got)
 		}
 	}

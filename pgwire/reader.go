@@ -19,36 +19,36 @@ const (
 	readBufferBytes  = 8 << 10
 	messageHeadBytes = 5 // type byte and length
 	// maxRetainedBodyBytes is the size of the largest body buffer that is reused for the next message.
-	keptBodyBytes = 64 << 10
+	maxRetainedBodyBytes = 64 << 10
 )
 
 // skippedMessageError means that a message was consumed but cannot be processed, because its body is malformed or
 // there was no memory for it. The connection can continue with the next message.
-type errSkipped struct {
+type skippedMessageError struct {
 	kind  byte
 	cause error
 }
 
-func (e *errSkipped) Error() string { return e.cause.Error() }
-func (e *errSkipped) Unwrap() error { return e.cause }
+func (e *skippedMessageError) Error() string { return e.cause.Error() }
+func (e *skippedMessageError) Unwrap() error { return e.cause }
 
 // messageReader reads and decodes client messages. A returned message is valid only until the next read. Large
 // buffers are released before waiting for input, so that an idle connection holds little memory.
-type reader struct {
+type messageReader struct {
 	r    *bufio.Reader
 	max  int
 	head [messageHeadBytes]byte // type and length of the last message
 	body []byte
-	decoded
-	memory memory.Hold // reserved for a message larger than maxRetainedBodyBytes
-	turns  *turns.Turns
-	turn   turns.Turn // time slice for messages that are processed back to back
-	served time.Time  // when checkTimeSlice last returned
-	free   int        // messages left to read before the next checkTimeSlice
+	decodedMessages
+	memory        memory.Reservation // reserved for a message larger than maxRetainedBodyBytes
+	timeSlices    *turns.Scheduler
+	slice         turns.TimeSlice // time slice for messages that are processed back to back
+	lastServed    time.Time       // when checkTimeSlice last returned
+	uncheckedLeft int             // messages left to read before the next checkTimeSlice
 }
 
 // decodedMessages holds one reusable struct for each message type.
-type decoded struct {
+type decodedMessages struct {
 	bind     pgproto3.Bind
 	parse    pgproto3.Parse
 	describe pgproto3.Describe
@@ -64,14 +64,14 @@ type decoded struct {
 	copyFail pgproto3.CopyFail
 }
 
-func newReader(r io.Reader, limit int, account *memory.Account) *reader {
-	return &reader{r: bufio.NewReaderSize(r, readBufferBytes), max: limit, memory: memory.Hold{Account: account}}
+func newMessageReader(r io.Reader, limit int, account *memory.Account) *messageReader {
+	return &messageReader{r: bufio.NewReaderSize(r, readBufferBytes), max: limit, memory: memory.Reservation{Account: account}}
 }
 
 // releaseLargeBuffer frees the body buffer and its memory reservation if the last message was large.
-func (r *reader) drop() {
-	if cap(r.body) > keptBodyBytes {
-		r.body, r.decoded = nil, decoded{}
+func (r *messageReader) releaseLargeBuffer() {
+	if cap(r.body) > maxRetainedBodyBytes {
+		r.body, r.decodedMessages = nil, decodedMessages{}
 		r.memory.Release()
 	}
 }
@@ -79,27 +79,27 @@ func (r *reader) drop() {
 // uncheckedMessages is the number of messages that are read without checking the time slice, once the server has
 // caught up with the client. It covers one statement, from Parse to Sync. Reading the clock for each message would
 // cost 5% of a point read.
-const freeMessages = 5
+const uncheckedMessages = 5
 
 // checkTimeSlice is called before processing a message that was available without waiting, and yields if the time
 // slice is used up. If the previous message took longer than a slice, it must have waited for I/O or yielded by
 // itself, so a new slice starts.
-func (r *reader) takeTurn() {
-	if time.Since(r.served) >= turns.Length {
-		r.turn = turns.Turn{}
+func (r *messageReader) checkTimeSlice() {
+	if time.Since(r.lastServed) >= turns.SliceDuration {
+		r.slice = turns.TimeSlice{}
 	}
-	_ = r.turns.Next(&r.turn) // ignore memory errors: each message is checked against the budget
-	r.served = time.Now()
+	_ = r.timeSlices.Next(&r.slice) // ignore memory errors: each message is checked against the budget
+	r.lastServed = time.Now()
 }
 
 // next reads one message. After a *skippedMessageError, the caller should report the error and continue. After a
 // *pgerror.Error, it should report the error and close the connection. Any other error is an I/O error.
-func (r *reader) next(ctx context.Context) (pgproto3.FrontendMessage, error) {
-	r.drop()
-	if r.free > 0 {
-		r.free--
+func (r *messageReader) next(ctx context.Context) (pgproto3.FrontendMessage, error) {
+	r.releaseLargeBuffer()
+	if r.uncheckedLeft > 0 {
+		r.uncheckedLeft--
 	} else if r.r.Buffered() > 0 {
-		r.takeTurn()
+		r.checkTimeSlice()
 	}
 	if _, err := io.ReadFull(r.r, r.head[:]); err != nil {
 		return nil, err
@@ -118,25 +118,25 @@ func (r *reader) next(ctx context.Context) (pgproto3.FrontendMessage, error) {
 	}
 	body, err := r.read(ctx, int(n))
 	if e := pgerror.As(err); e != nil {
-		return nil, &errSkipped{kind, e}
+		return nil, &skippedMessageError{kind, e}
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := decode(msg, body); err != nil {
-		return nil, &errSkipped{kind, pgerror.New(pgerror.ProtocolViolation, "malformed message of type %q", kind)}
+		return nil, &skippedMessageError{kind, pgerror.New(pgerror.ProtocolViolation, "malformed message of type %q", kind)}
 	}
 	return msg, nil
 }
 
 // hasFullMessage reports whether the next message is completely buffered.
-func (r *reader) whole() bool {
+func (r *messageReader) hasFullMessage() bool {
 	b, _ := r.r.Peek(r.r.Buffered())
 	return len(b) >= messageHeadBytes && int64(binary.BigEndian.Uint32(b[1:]))+1 <= int64(len(b))
 }
 
 // syncFollows reports whether the buffered input continues with a Sync, possibly after Close and Flush messages.
-func (r *reader) syncFollows() bool {
+func (r *messageReader) syncFollows() bool {
 	b, _ := r.r.Peek(r.r.Buffered())
 	for len(b) >= 5 {
 		switch b[0] {
@@ -156,7 +156,7 @@ func (r *reader) syncFollows() bool {
 }
 
 // message returns the reusable struct for a message type byte, or nil if the type is unknown.
-func (r *reader) message(kind byte) pgproto3.FrontendMessage {
+func (r *messageReader) message(kind byte) pgproto3.FrontendMessage {
 	switch kind {
 	case 'B':
 		return &r.bind
@@ -190,8 +190,8 @@ func (r *reader) message(kind byte) pgproto3.FrontendMessage {
 
 // read returns the next n bytes. If there is not enough memory for them, it discards them and returns SQLSTATE
 // 53200.
-func (r *reader) read(ctx context.Context, n int) ([]byte, error) {
-	if n > keptBodyBytes {
+func (r *messageReader) read(ctx context.Context, n int) ([]byte, error) {
+	if n > maxRetainedBodyBytes {
 		return r.readLarge(ctx, n)
 	}
 	if cap(r.body) < n {
@@ -204,7 +204,7 @@ func (r *reader) read(ctx context.Context, n int) ([]byte, error) {
 
 // readLarge reads a large body and grows the buffer as data arrives, so that a false length cannot force a large
 // allocation. It reserves twice the buffer size, to cover growing the buffer and the strings that decode creates.
-func (r *reader) readLarge(ctx context.Context, n int) ([]byte, error) {
+func (r *messageReader) readLarge(ctx context.Context, n int) ([]byte, error) {
 	r.body = nil
 	for size, got := min(n, 1<<20), 0; ; size = min(n, 2*size) {
 		if err := r.memory.Set(ctx, 2*int64(size)); err != nil {

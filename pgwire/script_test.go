@@ -47,7 +47,7 @@ type scriptedSession struct {
 	syncs      int
 	commit     error // what Sync answers
 	limit      time.Duration
-	status     session.Status
+	status     session.TransactionStatus
 }
 
 type scriptedPortal struct {
@@ -61,11 +61,11 @@ func (s *scriptedSession) Parameters() map[string]string {
 	return map[string]string{"server_version": "15.0", "client_encoding": "UTF8"}
 }
 
-func (s *scriptedSession) Split(_ context.Context, query string) ([]session.Text, error) {
-	var out []session.Text
+func (s *scriptedSession) Split(_ context.Context, query string) ([]session.StatementText, error) {
+	var out []session.StatementText
 	for part := range strings.SplitSeq(query, ";") {
 		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, session.Text{SQL: part})
+			out = append(out, session.StatementText{SQL: part})
 		}
 	}
 	return out, nil
@@ -81,7 +81,7 @@ func columnsOf(text string) []session.Column {
 	return nil
 }
 
-func (s *scriptedSession) Query(ctx context.Context, text session.Text, _, _ int, sink session.Sink) (session.Completion, error) {
+func (s *scriptedSession) Query(ctx context.Context, text session.StatementText, _, _ int, sink session.RowSink) (session.Completion, error) {
 	if cols := columnsOf(text.SQL); cols != nil {
 		if err := sink.Columns(cols); err != nil {
 			return session.Completion{}, err
@@ -90,7 +90,7 @@ func (s *scriptedSession) Query(ctx context.Context, text session.Text, _, _ int
 	return s.run(ctx, &scriptedPortal{text: text.SQL}, 0, sink)
 }
 
-func (s *scriptedSession) run(ctx context.Context, p *scriptedPortal, maxRows int64, sink session.Sink) (session.Completion, error) {
+func (s *scriptedSession) run(ctx context.Context, p *scriptedPortal, maxRows int64, sink session.RowSink) (session.Completion, error) {
 	word, arg, _ := strings.Cut(p.text, " ")
 	switch word {
 	case "rows":
@@ -185,7 +185,7 @@ func (s *scriptedSession) Portal(name string) (*session.Portal, error) {
 	return &session.Portal{Columns: columnsOf(p.text), Formats: p.formats}, nil
 }
 
-func (s *scriptedSession) Execute(ctx context.Context, portal string, maxRows int64, last bool, sink session.Sink) (session.Completion, error) {
+func (s *scriptedSession) Execute(ctx context.Context, portal string, maxRows int64, last bool, sink session.RowSink) (session.Completion, error) {
 	if s.portals[portal].text == "last" {
 		return session.Completion{Tag: fmt.Sprintf("LAST %v", last)}, nil
 	}
@@ -207,9 +207,9 @@ func (s *scriptedSession) Sync(_ context.Context, failed bool) error {
 	s.commit = nil
 	return err
 }
-func (s *scriptedSession) Status() session.Status { return s.status }
-func (s *scriptedSession) Format() *datum.Format  { return &datum.Format{} }
-func (s *scriptedSession) Close()                 { s.backend.closed.Add(1) }
+func (s *scriptedSession) Status() session.TransactionStatus { return s.status }
+func (s *scriptedSession) Format() *datum.Format             { return &datum.Format{} }
+func (s *scriptedSession) Close()                            { s.backend.closed.Add(1) }
 
 // start runs a server with the scripted backend on loopback.
 func start(t testing.TB, cfg Config) (*Server, *scripted, string) {

@@ -18,7 +18,7 @@ import (
 
 // ErrStatementStuck is returned by Shutdown if a statement keeps running after it was cancelled. The only remedy is
 // to exit the process.
-var ErrHangs = errors.New("pgwire: statement did not stop after being cancelled")
+var ErrStatementStuck = errors.New("pgwire: statement did not stop after being cancelled")
 
 // ErrServerClosed is returned by Serve after Shutdown.
 var ErrServerClosed = errors.New("pgwire: server closed")
@@ -28,19 +28,19 @@ type Server struct {
 	cfg     Config
 	backend session.Backend
 
-	base    context.Context // parent of all statement contexts; cancelled by a forced shutdown
-	cutOff  context.CancelCauseFunc
-	serving sync.WaitGroup
-	gate    *certs.Gate
-	poller  socket.Poller
-	begun   chan struct{} // wakes watchDisconnects when a statement starts
+	base             context.Context // parent of all statement contexts; cancelled by a forced shutdown
+	cancelBase       context.CancelCauseFunc
+	serving          sync.WaitGroup
+	tlsLimiter       *certs.HandshakeLimiter
+	poller           socket.Poller
+	statementStarted chan struct{} // wakes watchDisconnects when a statement starts
 	// cancelTimeout is how long Shutdown waits for statements to stop after cancelling them.
-	heeding time.Duration
+	cancelTimeout time.Duration
 
 	mu        sync.Mutex // guards the fields below
 	listeners map[net.Listener]struct{}
 	conns     map[uint32]*conn // by process id
-	strangers []*stranger      // connections not yet authenticated, oldest first
+	pending   []*pendingConn   // connections not yet authenticated, oldest first
 	lastPID   uint32           // last assigned process ID, modulo pidsPerNode
 	draining  bool
 	watching  bool
@@ -54,10 +54,10 @@ func New(cfg Config, backend session.Backend) (*Server, error) {
 	}
 	base, cutOff := context.WithCancelCause(context.Background())
 	return &Server{
-		cfg: cfg, backend: backend, base: base, cutOff: cutOff, gate: certs.NewGate(), heeding: 15 * time.Second,
-		listeners: make(map[net.Listener]struct{}),
-		conns:     make(map[uint32]*conn),
-		begun:     make(chan struct{}, 1),
+		cfg: cfg, backend: backend, base: base, cancelBase: cutOff, tlsLimiter: certs.NewHandshakeLimiter(), cancelTimeout: 15 * time.Second,
+		listeners:        make(map[net.Listener]struct{}),
+		conns:            make(map[uint32]*conn),
+		statementStarted: make(chan struct{}, 1),
 	}, nil
 }
 
@@ -73,7 +73,7 @@ func (s *Server) Serve(l net.Listener) error {
 	s.listeners[l] = struct{}{}
 	if !s.watching {
 		s.watching = true
-		go s.watch()
+		go s.watchDisconnects()
 	}
 	s.mu.Unlock()
 	for {
@@ -104,21 +104,21 @@ func (s *Server) Serve(l net.Listener) error {
 // disconnectPollInterval is the minimum interval at which the server checks whether clients with running statements
 // are still connected. With hundreds of clients, the interval is pollDelayPerClient per connection plus
 // pollDelayPerStatement per running statement. That keeps polling below 1% of a CPU.
-const lookForClients, perClient, perRunning = 5 * time.Millisecond, 10 * time.Microsecond, 100 * time.Microsecond
+const disconnectPollInterval, pollDelayPerClient, pollDelayPerStatement = 5 * time.Millisecond, 10 * time.Microsecond, 100 * time.Microsecond
 
 // watchDisconnects cancels the statements of clients that have disconnected, until the server has shut down. A
 // statement that does no network I/O would not notice otherwise.
-func (s *Server) watch() {
+func (s *Server) watchDisconnects() {
 	var conns []*conn
 	var sockets []net.Conn
 	for running := 0; ; {
 		if running == 0 {
 			select {
-			case <-s.begun:
+			case <-s.statementStarted:
 			case <-time.After(time.Second): // wake periodically to notice a shutdown
 			}
 		}
-		time.Sleep(max(lookForClients, time.Duration(len(conns))*perClient+time.Duration(running)*perRunning))
+		time.Sleep(max(disconnectPollInterval, time.Duration(len(conns))*pollDelayPerClient+time.Duration(running)*pollDelayPerStatement))
 		s.mu.Lock()
 		conns = slices.AppendSeq(conns[:0], maps.Values(s.conns))
 		ended := s.draining && len(conns) == 0
@@ -128,13 +128,13 @@ func (s *Server) watch() {
 		}
 		sockets = sockets[:0]
 		for _, c := range conns {
-			if c.isWatched() {
+			if c.needsDisconnectCheck() {
 				sockets = append(sockets, c.socket)
 			}
 		}
 		if running = len(sockets); socket.MayHaveHungUp(sockets) {
 			for _, c := range conns {
-				c.endIfLost()
+				c.cancelIfDisconnected()
 			}
 		}
 		clear(sockets)
@@ -160,8 +160,8 @@ func (s *Server) register(c *conn) bool {
 	}
 	c.reserved = len(s.conns) >= s.cfg.MaxConnections
 	for {
-		s.lastPID = (s.lastPID + 1) % pidsOfNode
-		c.pid = s.cfg.Number*pidsOfNode + s.lastPID
+		s.lastPID = (s.lastPID + 1) % pidsPerNode
+		c.pid = s.cfg.NodeNumber*pidsPerNode + s.lastPID
 		if _, taken := s.conns[c.pid]; !taken && s.lastPID > 0 {
 			break
 		}
@@ -181,7 +181,7 @@ func (s *Server) unregister(c *conn) {
 func (s *Server) cancel(pid, secret uint32) {
 	c := s.connection(pid)
 	if c != nil && c.secret == secret && c.cancelRunning(errCancelRequest) {
-		event(s.cfg.Events.Cancelled)
+		fireEvent(s.cfg.Events.Cancelled)
 	}
 }
 
@@ -216,7 +216,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 	}
-	s.cutOff(errShutdown)
+	s.cancelBase(errShutdown)
 	s.mu.Lock()
 	for _, c := range s.conns {
 		c.cancelRunning(errShutdown)
@@ -227,12 +227,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	select {
 	case <-done:
 		return ctx.Err()
-	case <-time.After(s.heeding):
-		return ErrHangs
+	case <-time.After(s.cancelTimeout):
+		return ErrStatementStuck
 	}
 }
 
-func event(f func()) {
+func fireEvent(f func()) {
 	if f != nil {
 		f()
 	}

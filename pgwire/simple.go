@@ -10,12 +10,12 @@ import (
 func (c *conn) query(ctx context.Context, text string) {
 	err := c.runSimple(ctx, text)
 	if err != nil {
-		c.report(err)
+		c.reportError(err)
 	}
 	if syncErr := c.session.Sync(ctx, err != nil); syncErr != nil && err == nil {
-		c.report(syncErr)
+		c.reportError(syncErr)
 	}
-	c.ready()
+	c.sendReadyForQuery()
 }
 
 func (c *conn) runSimple(ctx context.Context, query string) error {
@@ -28,13 +28,13 @@ func (c *conn) runSimple(ctx context.Context, query string) error {
 		return nil
 	}
 	for i, text := range texts {
-		c.rows = rows{c: c, describe: true}
+		c.rows = rowSink{c: c, describe: true}
 		done, err := c.session.Query(ctx, text, i, len(texts), &c.rows)
 		if err != nil {
 			return err
 		}
 		c.complete(done)
-		if err := c.w.flushFull(); err != nil {
+		if err := c.w.flushIfFull(); err != nil {
 			return err
 		}
 	}
@@ -45,9 +45,9 @@ func (c *conn) runSimple(ctx context.Context, query string) error {
 func (c *conn) complete(done session.Completion) {
 	switch {
 	case done.Suspended:
-		c.w.empty('s')
+		c.w.sendEmpty('s')
 	case done.Tag == "":
-		c.w.empty('I')
+		c.w.sendEmpty('I')
 	default:
 		c.w.commandComplete(done.Tag)
 	}

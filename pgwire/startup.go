@@ -28,62 +28,62 @@ const (
 	codeGSS    = 80877104
 
 	// tlsHandshakeByte is the first byte that a direct TLS client sends.
-	firstOfTLS = 0x16
+	tlsHandshakeByte = 0x16
 )
 
 // errCloseSilently means that the connection should be closed during startup without sending or logging an error,
 // for example after a cancel request.
-var errFinished = errors.New("connection has finished")
+var errCloseSilently = errors.New("connection has finished")
 
 // serve handles a connection from startup and authentication until it closes.
-func (s *Server) serve(one *stranger) {
+func (s *Server) serve(one *pendingConn) {
 	nc := one.Conn
 	defer nc.Close()
-	c := newConn(s, s.poller.Quick(nc))
+	c := newConn(s, s.poller.Wrap(nc))
 	defer c.memory.Close()
-	defer c.caught()
+	defer c.recoverPanic()
 	_ = nc.SetDeadline(time.Now().Add(s.cfg.StartupTimeout))
 	start, err := c.startup(one.ctx)
 	if err == nil {
 		err = c.login(one.ctx, &start)
 	}
-	s.known(one)
+	s.removePending(one)
 	if err != nil {
-		c.refuse(&start, err)
+		c.reject(&start, err)
 		return
 	}
 	if !s.register(c) {
-		event(s.cfg.Events.Refused)
+		fireEvent(s.cfg.Events.Rejected)
 		e := pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already")
 		if s.isDraining() {
 			e = pgerror.New(pgerror.CannotConnectNow, "the database system is shutting down")
 		}
-		c.refuse(&start, e)
+		c.reject(&start, e)
 		return
 	}
-	event(s.cfg.Events.Connected)
-	defer event(s.cfg.Events.Disconnected)
+	fireEvent(s.cfg.Events.Connected)
+	defer fireEvent(s.cfg.Events.Disconnected)
 	defer s.unregister(c)
-	if err := c.open(start); err != nil {
-		c.refuse(&start, err)
+	if err := c.openSession(start); err != nil {
+		c.reject(&start, err)
 		return
 	}
 	defer c.session.Close()
 	if s.cfg.Audit != nil {
-		s.cfg.Audit.Info("login", c.about(&start)...)
+		s.cfg.Audit.Info("login", c.auditAttrs(&start)...)
 	}
 	_ = nc.SetWriteDeadline(time.Time{})
-	c.expect(0)
+	c.setReadTimeout(0)
 	c.run()
 }
 
 // rejectWriteTimeout limits the time for sending the error to a rejected client. It replaces the startup deadline,
 // which may already have passed.
-const lastWords = time.Second
+const rejectWriteTimeout = time.Second
 
 // reject sends and logs the error that ends a connection before its session is open.
-func (c *conn) refuse(start *session.Startup, err error) {
-	if errors.Is(err, errFinished) {
+func (c *conn) reject(start *session.Startup, err error) {
+	if errors.Is(err, errCloseSilently) {
 		return
 	}
 	var late net.Error
@@ -91,11 +91,11 @@ func (c *conn) refuse(start *session.Startup, err error) {
 		err = pgerror.New(pgerror.QueryCanceled, "canceling authentication due to timeout")
 	}
 	if e := pgerror.As(err); e != nil {
-		_ = c.net.SetWriteDeadline(time.Now().Add(lastWords))
+		_ = c.net.SetWriteDeadline(time.Now().Add(rejectWriteTimeout))
 		c.w.sendError("FATAL", e)
 		_ = c.w.flush()
 		if log := c.srv.cfg.Audit; log != nil && start.User != "" {
-			log.Warn("login refused", append(c.about(start), "sqlstate", e.Code, "reason", e.Message)...)
+			log.Warn("login refused", append(c.auditAttrs(start), "sqlstate", e.Code, "reason", e.Message)...)
 		} else if e.Code == pgerror.InvalidPassword || e.Code == pgerror.InvalidAuthorization || e.Code == pgerror.QueryCanceled {
 			c.log.Info("login refused", "user", start.User, "database", start.Database, "reason", e.Message)
 		}
@@ -104,9 +104,9 @@ func (c *conn) refuse(start *session.Startup, err error) {
 }
 
 // auditAttrs returns the audit log attributes that identify the connection.
-func (c *conn) about(start *session.Startup) []any {
+func (c *conn) auditAttrs(start *session.Startup) []any {
 	_, encrypted := c.net.(*tls.Conn)
-	return []any{"user", start.User, "database", start.Database, "client", c.net.RemoteAddr().String(), "encrypted", encrypted, "proved", start.Proved}
+	return []any{"user", start.User, "database", start.Database, "client", c.net.RemoteAddr().String(), "encrypted", encrypted, "proved", start.Authenticated}
 }
 
 // startup handles encryption and cancel requests until it receives a StartupMessage. It does not read past that
@@ -114,8 +114,8 @@ func (c *conn) about(start *session.Startup) []any {
 func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 	for range 4 { // TLS and GSS requests may both come first
 		code, body, err := readStartupPacket(c.net)
-		if errors.Is(err, errBeginsWithTLS) {
-			if err = c.secure(ctx, []byte{firstOfTLS}); err == nil {
+		if errors.Is(err, errDirectTLS) {
+			if err = c.startTLS(ctx, []byte{tlsHandshakeByte}); err == nil {
 				continue
 			}
 		}
@@ -134,7 +134,7 @@ func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 				return session.Startup{}, err
 			}
 			if offered {
-				if err := c.secure(ctx, nil); err != nil {
+				if err := c.startTLS(ctx, nil); err != nil {
 					return session.Startup{}, err
 				}
 			}
@@ -142,9 +142,9 @@ func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 			if len(body) >= 8 {
 				c.srv.cancel(binary.BigEndian.Uint32(body), binary.BigEndian.Uint32(body[4:]))
 			}
-			return session.Startup{}, errFinished
+			return session.Startup{}, errCloseSilently
 		default:
-			return c.greet(code, body)
+			return c.handleStartupMessage(code, body)
 		}
 	}
 	return session.Startup{}, pgerror.New(pgerror.ProtocolViolation, "too many requests for encryption")
@@ -155,10 +155,10 @@ func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 func readStartupPacket(r io.Reader) (code uint32, body []byte, err error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:1]); err != nil {
-		return 0, nil, errFinished // closed without data, probably a port probe
+		return 0, nil, errCloseSilently // closed without data, probably a port probe
 	}
-	if head[0] == firstOfTLS {
-		return 0, nil, errBeginsWithTLS
+	if head[0] == tlsHandshakeByte {
+		return 0, nil, errDirectTLS
 	}
 	if _, err := io.ReadFull(r, head[1:]); err != nil {
 		return 0, nil, err
@@ -176,7 +176,7 @@ func readStartupPacket(r io.Reader) (code uint32, body []byte, err error) {
 
 // handleStartupMessage parses a StartupMessage. It queues NegotiateProtocolVersion if the client requested a newer
 // minor version or unknown protocol options.
-func (c *conn) greet(code uint32, body []byte) (session.Startup, error) {
+func (c *conn) handleStartupMessage(code uint32, body []byte) (session.Startup, error) {
 	var start session.Startup
 	major, minor := code>>16, code&0xffff
 	if major != 3 {
@@ -190,7 +190,7 @@ func (c *conn) greet(code uint32, body []byte) (session.Startup, error) {
 	if minor > 0 || len(unknown) > 0 {
 		c.negotiate(unknown)
 	}
-	start.User, start.Database = clip(params["user"]), clip(params["database"])
+	start.User, start.Database = truncateName(params["user"]), truncateName(params["database"])
 	delete(params, "user")
 	delete(params, "database")
 	if start.User == "" {
@@ -211,13 +211,13 @@ func (c *conn) greet(code uint32, body []byte) (session.Startup, error) {
 
 // maxNameBytes is PostgreSQL's maximum identifier length. Longer user and database names are truncated, as they are
 // in SQL.
-const maxName = 63
+const maxNameBytes = 63
 
-func clip(name string) string {
-	if len(name) <= maxName {
+func truncateName(name string) string {
+	if len(name) <= maxNameBytes {
 		return name
 	}
-	end := maxName
+	end := maxNameBytes
 	for end > 0 && !utf8.RuneStart(name[end]) {
 		end--
 	}
@@ -226,7 +226,7 @@ func clip(name string) string {
 
 // negotiate queues NegotiateProtocolVersion, which pgproto3 does not implement.
 func (c *conn) negotiate(unknown []string) {
-	c.w.raw('v', func(b []byte) []byte {
+	c.w.sendRaw('v', func(b []byte) []byte {
 		b = binary.BigEndian.AppendUint32(b, 0) // newest supported minor version
 		b = binary.BigEndian.AppendUint32(b, uint32(len(unknown)))
 		for _, name := range unknown {
@@ -326,7 +326,7 @@ func splitWords(s string) []string {
 }
 
 // openSession opens the session and sends the messages that complete the startup, ending with ReadyForQuery.
-func (c *conn) open(start session.Startup) error {
+func (c *conn) openSession(start session.Startup) error {
 	start.Remote, start.Local = c.net.RemoteAddr().String(), c.net.LocalAddr().String()
 	if secured, ok := c.net.(*tls.Conn); ok {
 		state := secured.ConnectionState()
@@ -354,7 +354,7 @@ func (c *conn) open(start session.Startup) error {
 		c.reported[name] = params[name]
 	}
 	c.w.send(&pgproto3.BackendKeyData{ProcessID: c.pid, SecretKey: c.secret})
-	c.ready()
+	c.sendReadyForQuery()
 	_ = c.net.SetWriteDeadline(time.Now().Add(c.srv.cfg.StartupTimeout)) // restart the deadline: opening the session may have used it up
 	return c.w.flush()
 }

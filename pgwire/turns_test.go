@@ -14,7 +14,7 @@ import (
 // TestTurns: who waits for answers never waits for a turn. What a client sends so fast that there is always more to
 // read is one computation, which takes turns.
 func TestTurns(t *testing.T) {
-	s, err := New(Config{Turns: turns.New(func() error { return nil })}, nil)
+	s, err := New(Config{TimeSlices: turns.New(func() error { return nil })}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestTurns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer served.Close()
-	c := newConn(s, socket.Quick(served))
+	c := newConn(s, socket.Wrap(served))
 	flush := []byte{'H', 0, 0, 0, 4}
 	serve := func(messages int) (inTurn bool) {
 		t.Helper()
@@ -42,7 +42,7 @@ func TestTurns(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return c.r.turn != turns.Turn{}
+		return c.r.slice != turns.TimeSlice{}
 	}
 	send := func(messages int) {
 		if _, err := client.Write(bytes.Repeat(flush, messages)); err != nil {
@@ -75,8 +75,8 @@ func TestTurns(t *testing.T) {
 // TestTurnsOfStatements: a statement that waits for a disk has computed nothing meanwhile, so the message behind it waits for
 // no turn.
 func TestTurnsOfStatements(t *testing.T) {
-	r := newReader(bytes.NewReader(bytes.Repeat([]byte{'H', 0, 0, 0, 4}, 3)), 1<<10, nil)
-	r.turns = new(turns.Turns) // nobody ever gets a second one
+	r := newMessageReader(bytes.NewReader(bytes.Repeat([]byte{'H', 0, 0, 0, 4}, 3)), 1<<10, nil)
+	r.timeSlices = new(turns.Scheduler) // nobody ever gets a second one
 	done := make(chan error)
 	go func() {
 		for range 3 {
@@ -84,7 +84,7 @@ func TestTurnsOfStatements(t *testing.T) {
 				done <- err
 				return
 			}
-			time.Sleep(2 * turns.Length)
+			time.Sleep(2 * turns.SliceDuration)
 		}
 		done <- nil
 	}()

@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	flushAtBytes     = 32 << 10
-	keptOutputBytes  = 64 << 10
-	maxOutputMessage = 1<<30 - 1
+	flushAtBytes           = 32 << 10
+	maxRetainedOutputBytes = 64 << 10
+	maxOutputMessage       = 1<<30 - 1
 )
 
 // messageWriter buffers outgoing messages. After a failed write it discards all further output and keeps returning
 // the error.
-type writer struct {
+type messageWriter struct {
 	w      io.Writer
 	buf    []byte
 	err    error
-	memory memory.Hold // reserved for a row larger than maxRetainedOutputBytes
+	memory memory.Reservation // reserved for a row larger than maxRetainedOutputBytes
 }
 
 // send queues a message.
-func (w *writer) send(msg pgproto3.BackendMessage) {
+func (w *messageWriter) send(msg pgproto3.BackendMessage) {
 	if w.err != nil {
 		return
 	}
@@ -43,7 +43,7 @@ func (w *writer) send(msg pgproto3.BackendMessage) {
 }
 
 // sendRaw queues a message of the given type whose body is appended by f.
-func (w *writer) raw(kind byte, f func(dst []byte) []byte) {
+func (w *messageWriter) sendRaw(kind byte, f func(dst []byte) []byte) {
 	start := len(w.buf)
 	w.buf = append(w.buf, kind, 0, 0, 0, 0)
 	w.buf = f(w.buf)
@@ -51,17 +51,19 @@ func (w *writer) raw(kind byte, f func(dst []byte) []byte) {
 }
 
 // sendEmpty queues a message without a body.
-func (w *writer) empty(kind byte) { w.buf = append(w.buf, kind, 0, 0, 0, 4) }
+func (w *messageWriter) sendEmpty(kind byte) { w.buf = append(w.buf, kind, 0, 0, 0, 4) }
 
-func (w *writer) ready(status session.Status) { w.buf = append(w.buf, 'Z', 0, 0, 0, 5, byte(status)) }
+func (w *messageWriter) ready(status session.TransactionStatus) {
+	w.buf = append(w.buf, 'Z', 0, 0, 0, 5, byte(status))
+}
 
 // flush writes the buffered messages to the client.
-func (w *writer) flush() error {
+func (w *messageWriter) flush() error {
 	if w.err == nil && len(w.buf) > 0 {
 		_, w.err = w.w.Write(w.buf)
 	}
 	w.buf = w.buf[:0]
-	if cap(w.buf) > keptOutputBytes {
+	if cap(w.buf) > maxRetainedOutputBytes {
 		w.buf = nil
 		w.memory.Release()
 	}
@@ -69,7 +71,7 @@ func (w *writer) flush() error {
 }
 
 // flushIfFull flushes if at least flushAtBytes are buffered.
-func (w *writer) flushFull() error {
+func (w *messageWriter) flushIfFull() error {
 	if len(w.buf) < flushAtBytes {
 		return w.err
 	}
@@ -77,7 +79,7 @@ func (w *writer) flushFull() error {
 }
 
 // commandComplete queues a CommandComplete message.
-func (w *writer) commandComplete(tag string) {
+func (w *messageWriter) commandComplete(tag string) {
 	start := len(w.buf)
 	w.buf = append(w.buf, 'C', 0, 0, 0, 0)
 	w.buf = append(append(w.buf, tag...), 0)
@@ -85,8 +87,8 @@ func (w *writer) commandComplete(tag string) {
 }
 
 // rowDescription queues a RowDescription message. formats is interpreted by formatOf.
-func (w *writer) rowDescription(cols []session.Column, formats []int16) {
-	w.raw('T', func(b []byte) []byte {
+func (w *messageWriter) rowDescription(cols []session.Column, formats []int16) {
+	w.sendRaw('T', func(b []byte) []byte {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(cols)))
 		for i, c := range cols {
 			b = append(append(b, c.Name...), 0)
@@ -103,12 +105,12 @@ func (w *writer) rowDescription(cols []session.Column, formats []int16) {
 
 // dataRow queues a DataRow message. It fails with SQLSTATE 54000 if the row exceeds the maximum message size, and
 // with 53200 if memory runs out. Nothing is queued on error.
-func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []session.Column, formats []int16, f *datum.Format) error {
-	var meter datum.Meter
+func (w *messageWriter) dataRow(ctx context.Context, values []datum.Datum, cols []session.Column, formats []int16, f *datum.Format) error {
+	var meter datum.WorkMeter
 	if f != nil {
 		meter = f.Meter
 	}
-	if err := w.makeRoom(ctx, values, meter); err != nil {
+	if err := w.reserveRow(ctx, values, meter); err != nil {
 		return err
 	}
 	start := len(w.buf)
@@ -122,11 +124,11 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 		at := len(b)
 		b = append(b, 0, 0, 0, 0)
 		if formatOf(formats, i) == 0 {
-			b = datum.AppendTextLong(b, v, cols[i].Type, f, meter)
+			b = datum.AppendTextMetered(b, v, cols[i].Type, f, meter)
 		} else {
-			b = datum.AppendBinaryLong(b, *v, cols[i].Type, meter)
+			b = datum.AppendBinaryMetered(b, *v, cols[i].Type, meter)
 		}
-		if err := datum.Spent(meter, len(b)-at); err != nil {
+		if err := datum.ChargeBytes(meter, len(b)-at); err != nil {
 			return err
 		}
 		if len(b)-start > maxOutputMessage {
@@ -142,12 +144,12 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 
 // reserveRow reserves memory and grows the buffer before a large row is encoded. The wait for memory is limited by
 // the statement's deadline.
-func (w *writer) makeRoom(ctx context.Context, values []datum.Datum, meter datum.Meter) error {
+func (w *messageWriter) reserveRow(ctx context.Context, values []datum.Datum, meter datum.WorkMeter) error {
 	size := int64(7 + 4*len(values))
 	for i := range values {
-		size += values[i].LeastBytes()
+		size += values[i].MinOutputBytes()
 	}
-	if size <= keptOutputBytes {
+	if size <= maxRetainedOutputBytes {
 		return nil
 	}
 	if size > maxOutputMessage {

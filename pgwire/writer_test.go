@@ -17,7 +17,7 @@ func TestEndedRowIsNotSent(t *testing.T) {
 	cancel()
 	c := &conn{}
 	row := []datum.Datum{datum.NewByteString(strings.Repeat("x", 1<<20))}
-	err := c.w.dataRow(t.Context(), row, []session.Column{{Type: datum.Bytea}}, nil, &datum.Format{Meter: &input{ctx: ended}})
+	err := c.w.dataRow(t.Context(), row, []session.Column{{Type: datum.Bytea}}, nil, &datum.Format{Meter: &bindMeter{ctx: ended}})
 	if !errors.Is(err, context.Canceled) || len(c.w.buf) > 0 {
 		t.Errorf("a result: %d bytes are queued; error: %v", len(c.w.buf), err)
 	}
@@ -35,13 +35,13 @@ func (m statementMeter) Context() context.Context { return m.ctx }
 // TestRowWaitsNoLongerThanItsStatement holds where others have the memory that a row needs.
 func TestRowWaitsNoLongerThanItsStatement(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 16 << 20})
-	other := memory.Hold{Account: budget.Open()}
+	other := memory.Reservation{Account: budget.Open()}
 	if err := other.Add(t.Context(), 6<<20); err != nil {
 		t.Fatal(err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	w := writer{memory: memory.Hold{Account: budget.Open()}}
+	w := messageWriter{memory: memory.Reservation{Account: budget.Open()}}
 	row := []datum.Datum{datum.NewText(strings.Repeat("x", 5<<20))}
 	err := w.dataRow(t.Context(), row, []session.Column{{Type: datum.Text}}, nil, &datum.Format{Meter: statementMeter{ended}})
 	if !errors.Is(err, context.Canceled) {

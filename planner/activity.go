@@ -18,7 +18,7 @@ import (
 )
 
 // ClusterSessions provides access to the sessions of all nodes.
-type Peers interface {
+type ClusterSessions interface {
 	// Activity returns the current activity of every session. Nodes that do not respond are omitted.
 	Activity(ctx context.Context) ([]pgcatalog.Activity, error)
 	// Signal cancels the current statement of a session, or terminates the session if end is true. It reports
@@ -27,19 +27,19 @@ type Peers interface {
 }
 
 // activityRegistry tracks the activity of this node's sessions, by process ID.
-type activities struct {
+type activityRegistry struct {
 	mu       sync.Mutex // guards the fields below
-	sessions map[uint32]*activity
+	sessions map[uint32]*sessionActivity
 }
 
 // sessionActivity is the state of a session that other sessions can see in pg_stat_activity.
-type activity struct {
-	mu    sync.Mutex // guards info
-	about pgcatalog.Activity
+type sessionActivity struct {
+	mu   sync.Mutex // guards info
+	info pgcatalog.Activity
 }
 
 // openPIDs returns the process IDs of the open sessions.
-func (a *activities) open() map[uint32]bool {
+func (a *activityRegistry) openPIDs() map[uint32]bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	open := make(map[uint32]bool, len(a.sessions))
@@ -50,25 +50,25 @@ func (a *activities) open() map[uint32]bool {
 }
 
 // register adds a new, idle session to the registry.
-func (a *activities) enter(s *Session) {
+func (a *activityRegistry) register(s *Session) {
 	began := datum.Micros(s.backend.deps.Clock.Now())
-	s.activity = &activity{about: pgcatalog.Activity{
-		PID: int32(s.start.PID), User: s.start.User, Database: s.start.Database, DatabaseOID: s.database,
-		Client: s.start.Remote, TLS: s.start.TLS, Cipher: s.start.Cipher, Began: began, State: "idle", Changed: began,
+	s.activity = &sessionActivity{info: pgcatalog.Activity{
+		PID: int32(s.startup.PID), User: s.startup.User, Database: s.startup.Database, DatabaseOID: s.database,
+		Client: s.startup.Remote, TLS: s.startup.TLS, Cipher: s.startup.Cipher, Began: began, State: "idle", Changed: began,
 	}}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.sessions == nil {
-		a.sessions = make(map[uint32]*activity)
+		a.sessions = make(map[uint32]*sessionActivity)
 	}
-	a.sessions[s.start.PID] = s.activity
+	a.sessions[s.startup.PID] = s.activity
 }
 
-func (a *activities) close(s *Session) {
+func (a *activityRegistry) unregister(s *Session) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.sessions[s.start.PID] == s.activity {
-		delete(a.sessions, s.start.PID)
+	if a.sessions[s.startup.PID] == s.activity {
+		delete(a.sessions, s.startup.PID)
 	}
 }
 
@@ -79,7 +79,7 @@ func (b *Backend) Activity() []pgcatalog.Activity {
 	list := make([]pgcatalog.Activity, 0, len(b.activities.sessions))
 	for _, a := range b.activities.sessions {
 		a.mu.Lock()
-		about := a.about
+		about := a.info
 		a.mu.Unlock()
 		if about.Query = strings.ToValidUTF8(about.Query, ""); strings.Contains(strings.ToLower(about.Query), "password") {
 			about.Query = dialect.Redact(about.Query, "password")
@@ -90,49 +90,49 @@ func (b *Backend) Activity() []pgcatalog.Activity {
 }
 
 // maxReportedQueryBytes is the length at which queries are truncated in pg_stat_activity.
-const shownQuery = 1024
+const maxReportedQueryBytes = 1024
 
 // reportActive records in pg_stat_activity that the session has started to execute a query.
-func (s *Session) executes(query string) {
-	if len(query) > shownQuery {
-		query = strings.Clone(query[:shownQuery])
+func (s *Session) reportActive(query string) {
+	if len(query) > maxReportedQueryBytes {
+		query = strings.Clone(query[:maxReportedQueryBytes])
 	}
 	a, now := s.activity, s.functions.StatementTime
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.about.Query, a.about.QueryBegan = query, now
-	if a.about.State != "active" {
-		a.about.State, a.about.Changed = "active", now
+	a.info.Query, a.info.QueryBegan = query, now
+	if a.info.State != "active" {
+		a.info.State, a.info.Changed = "active", now
 	}
-	a.about.InTransaction = s.functions.TransactionTime
+	a.info.InTransaction = s.functions.TransactionTime
 }
 
 // reportTransaction publishes the session's transaction ID, so that the transaction's locks can be attributed to
 // the session.
-func (s *Session) enters(transaction object.TransactionID) {
+func (s *Session) reportTransaction(transaction object.TransactionID) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
-	s.activity.about.Transaction = transaction
+	s.activity.info.Transaction = transaction
 }
 
 // reportBuildProgress publishes the index or constraint that the session is building. b is nil if no build is
 // running.
-func (s *Session) builds(b *pgcatalog.Building) {
+func (s *Session) reportBuildProgress(b *pgcatalog.BuildProgress) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
-	s.activity.about.Building = b
+	s.activity.info.Building = b
 }
 
 // reportCopyProgress publishes the progress of the session's COPY. The zero value means that the COPY has ended.
-func (s *Session) copies(c pgcatalog.Copying) {
+func (s *Session) reportCopyProgress(c pgcatalog.CopyProgress) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
-	s.activity.about.Copying = c
+	s.activity.info.Copying = c
 }
 
 // reportIdle records in pg_stat_activity that the session is waiting for its client.
-func (s *Session) rests() {
-	s.contention = contention{}
+func (s *Session) reportIdle() {
+	s.contention = cachedContention{}
 	state := "idle"
 	switch s.Status() {
 	case session.Active:
@@ -143,18 +143,18 @@ func (s *Session) rests() {
 	a := s.activity
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.about.State, a.about.Changed = state, datum.Micros(s.backend.deps.Clock.Now())
+	a.info.State, a.info.Changed = state, datum.Micros(s.backend.deps.Clock.Now())
 	if state == "idle" {
-		a.about.InTransaction = 0
+		a.info.InTransaction = 0
 	}
 }
 
 // reportApplicationName publishes the session's application_name in pg_stat_activity.
-func (s *Session) nameApplication() {
+func (s *Session) reportApplicationName() {
 	if s.activity != nil {
 		s.activity.mu.Lock()
 		defer s.activity.mu.Unlock()
-		s.activity.about.Application, _ = s.value("application_name")
+		s.activity.info.Application, _ = s.settingValue("application_name")
 	}
 }
 
@@ -170,7 +170,7 @@ func (b *Backend) allActivity(ctx context.Context) ([]pgcatalog.Activity, error)
 }
 
 // listLocks returns the advisory locks for pg_locks.
-func (s *Session) listLocks() ([]advisory.Entry, error) {
+func (s *Session) listLocks() ([]advisory.LockInfo, error) {
 	if s.backend.deps.Locks == nil {
 		return nil, nil
 	}
@@ -178,15 +178,15 @@ func (s *Session) listLocks() ([]advisory.Entry, error) {
 }
 
 // cachedContention caches the cluster's table and row locks for the duration of one statement.
-type contention struct {
-	at int64 // start time of the statement
-	pgcatalog.Contention
+type cachedContention struct {
+	statementTime int64 // start time of the statement
+	pgcatalog.LockState
 }
 
 // listContention returns the table and row locks for pg_locks. It queries the cluster only once per statement.
-func (s *Session) listContention() (pgcatalog.Contention, error) {
-	if s.contention.PIDs != nil && s.contention.at == s.functions.StatementTime {
-		return s.contention.Contention, nil
+func (s *Session) listContention() (pgcatalog.LockState, error) {
+	if s.contention.PIDs != nil && s.contention.statementTime == s.functions.StatementTime {
+		return s.contention.LockState, nil
 	}
 	c, err := s.backend.deps.Executor.Contention(s.ctx)
 	if err != nil {
@@ -202,7 +202,7 @@ func (s *Session) listContention() (pgcatalog.Contention, error) {
 			c.PIDs[a.Transaction] = a.PID
 		}
 	}
-	s.contention = contention{s.functions.StatementTime, c}
+	s.contention = cachedContention{s.functions.StatementTime, c}
 	return c, nil
 }
 
@@ -211,7 +211,7 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 	if s.backend.deps.Peers == nil {
 		return false, pgerror.NotSupported("signals to sessions here")
 	}
-	if err := s.once(); err != nil {
+	if err := s.guardSideEffect(); err != nil {
 		return false, err
 	}
 	if s.effects != nil && s.effects.signalled[sentSignal{pid, end}] {
@@ -225,7 +225,7 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 		if list[i].PID != pid {
 			continue
 		}
-		if err := s.maySignal(&list[i], end); err != nil {
+		if err := s.checkSignalPrivilege(&list[i], end); err != nil {
 			return false, err
 		}
 		there, err := s.backend.deps.Peers.Signal(s.ctx, uint32(pid), end)
@@ -237,7 +237,7 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 			return there, err
 		}
 	}
-	s.tell("WARNING", *pgerror.New(pgerror.Warning, "PID %d is not a PostgreSQL backend process", pid))
+	s.sendNotice("WARNING", *pgerror.New(pgerror.Warning, "PID %d is not a PostgreSQL backend process", pid))
 	return false, nil
 }
 
@@ -256,14 +256,14 @@ func (s *Session) awaitEnd(pid int32, wait time.Duration) (gone bool, err error)
 			return false, err
 		}
 	}
-	s.tell("WARNING", *pgerror.New(pgerror.Warning, "backend with PID %d did not terminate within %d milliseconds", pid, wait.Milliseconds()))
+	s.sendNotice("WARNING", *pgerror.New(pgerror.Warning, "backend with PID %d did not terminate within %d milliseconds", pid, wait.Milliseconds()))
 	return false, nil
 }
 
 // checkSignalPrivilege fails if the current role may not signal the target session. Only superusers may signal a
 // superuser's session. Other sessions require membership in their role or in pg_signal_backend.
-func (s *Session) maySignal(to *pgcatalog.Activity, end bool) error {
-	actor, role := s.actor(), s.known().Role(to.User)
+func (s *Session) checkSignalPrivilege(to *pgcatalog.Activity, end bool) error {
+	actor, role := s.actor(), s.currentCatalog().Role(to.User)
 	if actor.Superuser {
 		return nil
 	}
@@ -275,7 +275,7 @@ func (s *Session) maySignal(to *pgcatalog.Activity, end bool) error {
 	switch {
 	case role == nil || role.Superuser:
 		return pgerror.New(pgerror.InsufficientPrivilege, "must be a superuser to %s superuser %s", does, what)
-	case !actor.Has(role.ID) && !actor.Has(catalog.SignalBackend):
+	case !actor.HasPrivilegesOf(role.ID) && !actor.HasPrivilegesOf(catalog.SignalBackend):
 		return pgerror.New(pgerror.InsufficientPrivilege, "must be a member of the role %s or member of pg_signal_backend", done)
 	}
 	return nil

@@ -21,7 +21,7 @@ type advisoryLocks struct {
 	transaction map[advisory.Lock]int
 }
 
-func (l *advisoryLocks) any() bool { return len(l.session)+len(l.transaction) > 0 }
+func (l *advisoryLocks) holdsAny() bool { return len(l.session)+len(l.transaction) > 0 }
 
 func (l *advisoryLocks) has(lock advisory.Lock) bool {
 	_, transaction := l.transaction[lock]
@@ -39,7 +39,7 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	}
 	ofTransaction := strings.Contains(function, "_xact_")
 	if !ofTransaction {
-		if err := s.once(); err != nil {
+		if err := s.guardSideEffect(); err != nil {
 			return datum.Datum{}, err
 		}
 	}
@@ -57,15 +57,15 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	}
 	level, has := s.advisory.transaction[lock]
 	switch {
-	case s.tx.replaying && !s.tx.nested:
+	case s.tx.replaying && !s.tx.stepInSavepoint:
 		level = 0
 	case s.tx.replaying && !has:
-		return datum.Datum{}, errToldOtherwise
+		return datum.Datum{}, errReplayDiverged
 	case !has:
 		level = len(s.tx.savepoints)
 	}
 	try := strings.HasPrefix(function, "pg_try_")
-	granted, err := s.takeAdvisory(lock, try)
+	granted, err := s.acquireAdvisory(lock, try)
 	switch {
 	case err != nil:
 		return datum.Datum{}, err
@@ -96,30 +96,30 @@ func keyOfLock(args []datum.Datum) advisory.Key {
 
 // quotaRole returns the role whose quota of shared resources the session is charged to. It returns 0 if no quota
 // applies, as for superusers.
-func (s *Session) shareOf() object.RoleID {
-	if role := s.known().RoleByID(s.login); role != nil && !role.Superuser {
+func (s *Session) quotaRole() object.RoleID {
+	if role := s.currentCatalog().RoleByID(s.login); role != nil && !role.Superuser {
 		return role.ID
 	}
 	return 0
 }
 
 // acquireAdvisory acquires a lock unless the session already holds it. If try is true, it does not wait.
-func (s *Session) takeAdvisory(lock advisory.Lock, try bool) (granted bool, err error) {
+func (s *Session) acquireAdvisory(lock advisory.Lock, try bool) (granted bool, err error) {
 	l := &s.advisory
 	if l.has(lock) {
 		return true, nil
 	}
 	if l.holder == nil {
 		*l = advisoryLocks{
-			holder: s.backend.deps.Locks.Open(s.start.PID, s.shareOf()), session: make(map[advisory.Lock]int), transaction: make(map[advisory.Lock]int),
+			holder: s.backend.deps.Locks.Open(s.startup.PID, s.quotaRole()), session: make(map[advisory.Lock]int), transaction: make(map[advisory.Lock]int),
 		}
 	}
-	s.nameTransaction()
+	s.linkAdvisoryToTransaction()
 	ctx := s.ctx
 	if try {
 		return l.holder.Try(ctx, lock)
 	}
-	if most := s.now.settings.LockTimeout; most > 0 {
+	if most := s.derived.settings.LockTimeout; most > 0 {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeoutCause(ctx, most, execute.ErrLockTimeout)
 		defer stop()
@@ -130,9 +130,9 @@ func (s *Session) takeAdvisory(lock advisory.Lock, try bool) (granted bool, err 
 
 // linkAdvisoryToTransaction associates the session's advisory locks with its current transaction, so that waiters
 // know which transaction blocks them.
-func (s *Session) nameTransaction() {
-	if s.advisory.holder != nil && s.tx.work != nil {
-		s.advisory.holder.InTransaction(s.tx.work.ID())
+func (s *Session) linkAdvisoryToTransaction() {
+	if s.advisory.holder != nil && s.tx.txn != nil {
+		s.advisory.holder.SetTransaction(s.tx.txn.ID())
 	}
 }
 
@@ -194,7 +194,7 @@ func (s *Session) unlockTransaction(savepoints int) {
 }
 
 // promoteAdvisoryLocks transfers the locks that were acquired inside a released savepoint to the enclosing level.
-func (s *Session) keepAdvisory(savepoints int) {
+func (s *Session) promoteAdvisoryLocks(savepoints int) {
 	for lock, level := range s.advisory.transaction {
 		s.advisory.transaction[lock] = min(level, savepoints)
 	}

@@ -17,11 +17,11 @@ import (
 // sampleTables samples the tables named by ANALYZE or VACUUM, or all tables of the database if none are named. This
 // node uses the resulting statistics to plan joins.
 func (s *Session) sampleTables(ctx context.Context, v *ast.Vacuum) error {
-	tables, err := s.toAnalyze(v)
+	tables, err := s.tablesToAnalyze(v)
 	if err != nil || !v.Sample {
 		return err
 	}
-	if err := s.backend.learnSizes(ctx); err != nil {
+	if err := s.backend.refreshSizes(ctx); err != nil {
 		return err
 	}
 	for _, t := range tables {
@@ -34,14 +34,14 @@ func (s *Session) sampleTables(ctx context.Context, v *ast.Vacuum) error {
 
 // tablesToAnalyze returns the tables that an ANALYZE or VACUUM applies to. It warns the client about named tables
 // that it skips.
-func (s *Session) toAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) {
+func (s *Session) tablesToAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) {
 	snap := s.catalog()
 	if v.Tables == nil {
 		own := make(map[object.OID]bool, len(snap.Schemas)) // excludes schemas of other databases and sessions
 		for _, schema := range snap.Schemas {
-			own[schema.ID] = !catalog.OthersTemporary(schema.Name, s.temporary.schema)
+			own[schema.ID] = !catalog.IsOtherTempSchema(schema.Name, s.temporary.schema)
 		}
-		for _, t := range snap.Names {
+		for _, t := range snap.TablesByName {
 			if own[t.Schema] && analyzable(t) && s.mayAnalyze(snap, t) {
 				tables = append(tables, t)
 			}
@@ -55,8 +55,8 @@ func (s *Session) toAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) 
 			text = expr.QuoteIdent(name.Schema) + "." + text
 		}
 		var t *catalog.Table
-		if err := s.relation(text, func(n catalog.Name) bool {
-			t = snap.Names[n]
+		if err := s.resolveRelation(text, func(n catalog.QualifiedName) bool {
+			t = snap.TablesByName[n]
 			return t != nil || systemTable(snap, n) || snap.Definition(n) != nil
 		}); err != nil {
 			return nil, err
@@ -92,15 +92,15 @@ func (s *Session) analyzeTable(ctx context.Context, t *catalog.Table) error {
 	for range 3 {
 		rows, err := s.backend.deps.Executor.Analyze(ctx, t)
 		if err == nil {
-			s.backend.sizes.counted(t.ID, rows)
+			s.backend.sizes.setRowCount(t.ID, rows)
 		}
 		if !errors.Is(err, execute.ErrReplan) {
 			return err
 		}
-		if err := s.replan(ctx); err != nil {
+		if err := s.refreshCatalog(ctx); err != nil {
 			return err
 		}
-		if t = s.known().Tables[t.ID]; t == nil { // dropped concurrently
+		if t = s.currentCatalog().Tables[t.ID]; t == nil { // dropped concurrently
 			return nil
 		}
 	}

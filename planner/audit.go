@@ -12,7 +12,7 @@ import (
 )
 
 // maxAuditedBytes is the length at which statements are truncated in the audit log.
-const auditedBytes = 2000
+const maxAuditedBytes = 2000
 
 // audit logs the outcome of a MOVE or of a statement that changes the schema, roles or privileges. It redacts
 // passwords and the options of placement policies, which may contain secrets. p is nil if planning failed.
@@ -34,9 +34,9 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 		message = "role change"
 	case *ast.Grant, *ast.AlterDefaults:
 		message = "privilege change"
-	case *ast.CreatePolicy, *ast.AlterPolicy, *ast.DropPolicy:
+	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy:
 		secret = ""
-	case *ast.CreateRowPolicy, *ast.AlterRowPolicy, *ast.DropRowPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPartition,
+	case *ast.CreateRowSecurityPolicy, *ast.AlterRowSecurityPolicy, *ast.DropRowSecurityPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPartition,
 		*ast.Comment, *ast.CreateExtension, *ast.DropExtension, *ast.CreateEnum, *ast.CreateDomain, *ast.AlterType, *ast.AlterDomain, *ast.DropType, *ast.CreateSequence, *ast.AlterSequence, *ast.DropSequence,
 		*ast.Truncate, *ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.ReassignOwned, *ast.DropOwned:
 	default:
@@ -45,23 +45,23 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 		}
 	}
 	text := dialect.Redact(st.text, secret)
-	about := []any{"user", s.start.User, "role", s.now.acting.name, "database", s.start.Database, "client", s.start.Remote}
+	about := []any{"user", s.startup.User, "role", s.derived.acting.name, "database", s.startup.Database, "client", s.startup.Remote}
 	if p != nil {
 		about = append(about, "command", p.Tag)
 	}
-	about = append(about, "statement", text[:min(len(text), auditedBytes)])
-	noteOutcome(log, message, err, about)
+	about = append(about, "statement", text[:min(len(text), maxAuditedBytes)])
+	logOutcome(log, message, err, about)
 }
 
 // auditIdentity logs an attempt to change the session's role or session authorization.
 func (s *Session) auditIdentity(parameter, value string, err error) {
 	if log := s.backend.cfg.Audit; log != nil {
-		noteOutcome(log, "change of "+parameter, err, []any{"user", s.start.User, "role", s.now.acting.name, "to", value,
-			"database", s.start.Database, "client", s.start.Remote})
+		logOutcome(log, "change of "+parameter, err, []any{"user", s.startup.User, "role", s.derived.acting.name, "to", value,
+			"database", s.startup.Database, "client", s.startup.Remote})
 	}
 }
 
-func noteOutcome(log *slog.Logger, message string, err error, about []any) {
+func logOutcome(log *slog.Logger, message string, err error, about []any) {
 	if err == nil {
 		log.Info(message, about...)
 		return

@@ -53,7 +53,7 @@ type Config struct {
 	Audit *slog.Logger
 	// Turns schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
 	// slice.
-	Turns *turns.Turns
+	Turns *turns.Scheduler
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -90,15 +90,15 @@ type Dependencies struct {
 	Executor *execute.Executor
 	Catalog  execute.Catalog
 	// Policies validates the placement options of CREATE TABLE and ALTER TABLE.
-	Policies bind.Policies
+	Policies bind.PlacementPolicies
 	Clock    execute.Clock // nil means the system clock
 	// Locks provides advisory locks. If it is nil, the advisory lock functions are rejected.
-	Locks *advisory.Locks
+	Locks *advisory.Manager
 	// Channels provides LISTEN and NOTIFY. If it is nil, those statements are rejected.
-	Channels *notify.Channels
+	Channels *notify.Broker
 	// Peers provides access to the sessions of all nodes. If it is nil, only this node's sessions are visible, and
 	// no session can be signaled.
-	Peers Peers
+	Peers ClusterSessions
 }
 
 // Backend opens sessions. It implements session.Backend.
@@ -106,14 +106,14 @@ type Backend struct {
 	cfg    Config
 	deps   Dependencies
 	plans  *planCache
-	logins logins
+	logins loginCounts
 
-	activities activities
+	activities activityRegistry
 	usage      usage.Table
-	snapshots  snapshots
-	indexes    pgcatalog.Indexes
-	databases  databaseViews
-	sizes      knownSizes
+	snapshots  exportedSnapshots
+	indexes    pgcatalog.SnapshotIndexCache
+	databases  databaseCatalogCache
+	sizes      tableSizeCache
 	started    time.Time
 }
 
@@ -141,7 +141,7 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 		if s == nil {
 			return nil, settings.ErrUnknown(name)
 		}
-		if _, err := s.Read(value); err != nil {
+		if _, err := s.Normalize(value); err != nil {
 			return nil, err
 		}
 	}
@@ -151,15 +151,15 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 // newSession creates a session that is not logged in yet.
 func (b *Backend) newSession(start session.Startup) (*Session, error) {
 	s := &Session{
-		backend: b, start: start, temporary: temporary{schema: b.temporarySchema(start.PID)}, disk: b.cfg.Disk.Account(),
+		backend: b, startup: start, temporary: tempTableState{schema: b.temporarySchema(start.PID)}, disk: b.cfg.Disk.Account(),
 		statements: make(map[string]*statement), portals: make(map[string]*portal),
-		kept: memory.Hold{Account: start.Memory}, setTo: memory.Hold{Account: start.Memory},
-		planning: memory.Hold{Account: start.Memory}, growth: memory.Hold{Account: start.Memory}, computed: memory.Hold{Account: start.Memory},
+		preparedMemory: memory.Reservation{Account: start.Memory}, settingsMemory: memory.Reservation{Account: start.Memory},
+		planningMemory: memory.Reservation{Account: start.Memory}, planGrowthMemory: memory.Reservation{Account: start.Memory}, valueMemory: memory.Reservation{Account: start.Memory},
 		values: make(map[string]string), locals: make(map[string]string), resets: make(map[string]string),
 	}
 	for name, value := range b.cfg.Settings {
 		known, key := settings.Find(name)
-		kept, err := known.Read(value)
+		kept, err := known.Normalize(value)
 		if err != nil {
 			return nil, err
 		}
@@ -180,11 +180,11 @@ func (b *Backend) openInternal(database object.OID) (*Session, error) {
 		return nil, err
 	}
 	if d := b.deps.Catalog.Catalog().Definitions[database]; d != nil {
-		s.start.Database = d.Name
+		s.startup.Database = d.Name
 	}
-	s.database, s.alone = database, true
-	b.activities.enter(s)
-	s.refresh()
+	s.database, s.singleStatement = database, true
+	b.activities.register(s)
+	s.refreshSettings()
 	return s, nil
 }
 
@@ -197,47 +197,47 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	if err := s.logIn(ctx); err != nil {
 		return nil, err
 	}
-	b.activities.enter(s)
-	s.refresh()
+	b.activities.register(s)
+	s.refreshSettings()
 	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.login, start.Database) {
-		if name == catalog.ShareSetting {
+		if name == catalog.QuotaSetting {
 			s.resets[name] = value // only for display
 			continue
 		}
 		// Ignore a stored setting that is no longer valid. An error here would prevent the login that is needed to
 		// fix it.
-		_ = s.startOption(name, value)
+		_ = s.applyStartupOption(name, value)
 	}
 	for name, value := range start.Options {
-		if err := s.startOption(name, value); err != nil {
+		if err := s.applyStartupOption(name, value); err != nil {
 			s.logOut()
-			b.activities.close(s)
+			b.activities.unregister(s)
 			return nil, err
 		}
 	}
-	s.refresh()
+	s.refreshSettings()
 	return s, nil
 }
 
 // applyStartupOption sets the initial value of a parameter, which is also the value that RESET restores.
-func (s *Session) startOption(name, value string) error {
+func (s *Session) applyStartupOption(name, value string) error {
 	known, key := settings.Find(name)
 	if known == nil {
-		if !settings.Custom(name) {
+		if !settings.IsCustom(name) {
 			return settings.ErrUnknown(name)
 		}
 		s.resets[key] = value
 		return nil
 	}
-	if err := known.Changeable(); err != nil {
+	if err := known.CheckChangeable(); err != nil {
 		return err
 	}
-	if known.Mode {
+	if known.TransactionMode {
 		return nil // no transaction has started yet
 	}
-	kept, err := s.readSetting(known, value)
+	kept, err := s.parseSetting(known, value)
 	if err == nil && known.Identity {
-		err = s.mayBecome(key, value)
+		err = s.checkIdentityChange(key, value)
 	}
 	if err == nil {
 		s.resets[key] = kept

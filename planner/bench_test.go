@@ -16,11 +16,11 @@ import (
 // measured is the session's and the executor's own.
 type canned struct {
 	execute.Partitions
-	chunk  command.Chunk
+	chunk  command.ReadChunk
 	result command.Result
 }
 
-func (c *canned) Read(context.Context, object.PartitionID, *command.Read) (*command.Chunk, error) {
+func (c *canned) Read(context.Context, object.PartitionID, *command.Read) (*command.ReadChunk, error) {
 	return &c.chunk, nil
 }
 
@@ -42,7 +42,7 @@ func prepared(b testing.TB, sql string) (session.Session, []datum.Datum) {
 	}
 	deps := w.Dependencies()
 	deps.Partitions = &canned{
-		chunk:  command.Chunk{Rows: [][]byte{datum.AppendTuple(nil, []datum.Datum{datum.NewInt(7)})}},
+		chunk:  command.ReadChunk{Rows: [][]byte{datum.AppendTuple(nil, []datum.Datum{datum.NewInt(7)})}},
 		result: command.Result{Affected: 1},
 	}
 	x, err := execute.New(execute.Config{}, deps)

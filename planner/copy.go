@@ -22,29 +22,29 @@ import (
 // copyInput buffers the data that the client sends for COPY FROM. The data is retained until the statement ends,
 // because the statement may have to be restarted.
 type copyInput struct {
-	client session.Copier
-	tell   func(pgcatalog.Copying) // publishes the progress of the COPY
-	copy   *plan.Copy
-	held   memory.Hold
-	blocks [][]byte     // the beginning of the data, held in memory
-	space  *spill.Space // nil if spilling to disk is not configured
-	rest   *spill.Run   // the data after blocks, on disk; nil if there is none
-	asked  bool         // true once the client has been asked to send data
-	ended  bool
-	reader *copydata.Reader // reader of the current attempt
-	format datum.Format     // format that reader uses
-	row    memory.Hold      // memory for the values of the current row
+	client         session.Copier
+	reportProgress func(pgcatalog.CopyProgress) // publishes the progress of the COPY
+	copy           *plan.Copy
+	held           memory.Reservation
+	blocks         [][]byte        // the beginning of the data, held in memory
+	space          *spill.TempFile // nil if spilling to disk is not configured
+	spilled        *spill.Run      // the data after blocks, on disk; nil if there is none
+	requested      bool            // true once the client has been asked to send data
+	ended          bool
+	reader         *copydata.Reader   // reader of the current attempt
+	format         datum.Format       // format that reader uses
+	row            memory.Reservation // memory for the values of the current row
 }
 
 // COPY data is buffered in memory in blocks of copyBlockBytes. Data beyond maxCopyBlocks blocks spills to disk.
 const (
-	copyBlock  = 64 << 10
-	copyBlocks = 16
+	copyBlockBytes = 64 << 10
+	maxCopyBlocks  = 16
 )
 
 // copier returns the client's COPY interface, or an error if the client does not support COPY.
 func (s *Session) copier() (session.Copier, error) {
-	c, ok := s.start.Client.(session.Copier)
+	c, ok := s.startup.Client.(session.Copier)
 	if !ok {
 		return nil, pgerror.NotSupported("COPY by this client")
 	}
@@ -52,17 +52,17 @@ func (s *Session) copier() (session.Copier, error) {
 }
 
 // attachCopyInput returns a copy of settings that reads the input rows of a COPY FROM from the client.
-func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.Settings, error) {
+func (r *statementRun) attachCopyInput(c *plan.Copy, settings *execute.Settings) (*execute.Settings, error) {
 	if r.input == nil {
 		client, err := r.s.copier()
 		if err != nil {
 			return nil, err
 		}
-		r.input = &copyInput{client: client, tell: r.s.copies, held: memory.Hold{Account: r.s.start.Memory}, row: memory.Hold{Account: r.s.start.Memory}}
-		r.input.space = r.s.disk.Space(&r.input.held)
+		r.input = &copyInput{client: client, reportProgress: r.s.reportCopyProgress, held: memory.Reservation{Account: r.s.startup.Memory}, row: memory.Reservation{Account: r.s.startup.Memory}}
+		r.input.space = r.s.disk.NewTempFile(&r.input.held)
 	}
-	if r.input.asked && !slices.Equal(r.input.copy.Columns, c.Columns) {
-		r.s.fix() // a replay would fail in the same way
+	if r.input.requested && !slices.Equal(r.input.copy.Columns, c.Columns) {
+		r.s.disableReplay() // a replay would fail in the same way
 		return nil, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being sent").
 			WithDetail("The statement changed nothing.").WithHint("Try again.")
 	}
@@ -74,25 +74,25 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 
 // open returns an iterator over the rows that starts at the first row.
 func (in *copyInput) open(f *datum.Format) operator.Rows {
-	rows := &copyRows{in: in, blocks: in.blocks, done: pgcatalog.Copying{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
-	if in.rest != nil {
-		rows.rest = in.rest.Reader()
+	rows := &copyRows{in: in, blocks: in.blocks, progress: pgcatalog.CopyProgress{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
+	if in.spilled != nil {
+		rows.spilled = in.spilled.Reader()
 	}
 	in.format = *f
 	in.format.Meter = rows
 	in.format.Reserve = func(bytes int64) error { return in.row.Add(rows.ctx, bytes) }
-	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.counted, Reserve: in.held.Add}
+	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.nextChunkWithProgress, Reserve: in.held.Add}
 	return rows
 }
 
 // copyRows iterates over the rows of a COPY FROM. It reads the buffered data first and then receives more from the
 // client.
 type copyRows struct {
-	ctx    context.Context // context of the current call of Next
-	in     *copyInput
-	blocks [][]byte      // in-memory blocks that have not been read yet
-	rest   *spill.Reader // nil if no spilled data remains to be read
-	done   pgcatalog.Copying
+	ctx      context.Context // context of the current call of Next
+	in       *copyInput
+	blocks   [][]byte      // in-memory blocks that have not been read yet
+	spilled  *spill.Reader // nil if no spilled data remains to be read
+	progress pgcatalog.CopyProgress
 }
 
 // Next returns the next row.
@@ -101,46 +101,46 @@ func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	r.ctx = ctx
 	row, ok, err := r.in.reader.Next(ctx)
 	if ok {
-		r.done.Rows++
+		r.progress.Rows++
 	} else {
-		r.in.tell(r.done)
+		r.in.reportProgress(r.progress)
 	}
 	return row, ok, err
 }
 
-// Spend implements datum.Meter.
+// Spend implements datum.WorkMeter.
 func (r *copyRows) Spend(int64) error { return context.Cause(r.ctx) }
 
 // Close closes the iterator but retains the buffered data for a restart.
 func (r *copyRows) Close() {
 	r.in.row.Release()
-	if r.rest != nil {
-		r.rest.Close()
+	if r.spilled != nil {
+		r.spilled.Close()
 	}
 }
 
 // nextChunkWithProgress publishes the progress so far and then calls nextChunk.
-func (r *copyRows) counted(ctx context.Context) ([]byte, error) {
-	r.in.tell(r.done)
-	b, err := r.more(ctx)
-	r.done.Bytes += int64(len(b))
+func (r *copyRows) nextChunkWithProgress(ctx context.Context) ([]byte, error) {
+	r.in.reportProgress(r.progress)
+	b, err := r.nextChunk(ctx)
+	r.progress.Bytes += int64(len(b))
 	return b, err
 }
 
 // nextChunk returns the next chunk of data. It returns the data that earlier attempts buffered before it reads from
 // the client.
-func (r *copyRows) more(ctx context.Context) ([]byte, error) {
+func (r *copyRows) nextChunk(ctx context.Context) ([]byte, error) {
 	if len(r.blocks) > 0 {
 		b := r.blocks[0]
 		r.blocks = r.blocks[1:]
 		return b, nil
 	}
-	if r.rest != nil {
-		if b, ok, err := r.rest.Next(); ok || err != nil {
+	if r.spilled != nil {
+		if b, ok, err := r.spilled.Next(); ok || err != nil {
 			return b, err
 		}
-		r.rest.Close()
-		r.rest = nil
+		r.spilled.Close()
+		r.spilled = nil
 	}
 	return r.in.receive(ctx)
 }
@@ -150,8 +150,8 @@ func (in *copyInput) receive(ctx context.Context) ([]byte, error) {
 	if in.ended {
 		return nil, io.EOF
 	}
-	if !in.asked {
-		in.asked = true
+	if !in.requested {
+		in.requested = true
 		if err := in.client.CopyIn(len(in.copy.Columns), in.copy.Options.Binary); err != nil {
 			return nil, err
 		}
@@ -161,20 +161,20 @@ func (in *copyInput) receive(ctx context.Context) ([]byte, error) {
 		in.ended = errors.Is(err, io.EOF)
 		return nil, err
 	}
-	return b, in.keep(ctx, b)
+	return b, in.buffer(ctx, b)
 }
 
-func (in *copyInput) keep(ctx context.Context, b []byte) error {
-	if in.rest != nil {
-		return in.rest.Append(b)
+func (in *copyInput) buffer(ctx context.Context, b []byte) error {
+	if in.spilled != nil {
+		return in.spilled.Append(b)
 	}
 	last := len(in.blocks) - 1
 	if last < 0 || len(in.blocks[last])+len(b) > cap(in.blocks[last]) {
-		if in.space != nil && (len(in.blocks) == copyBlocks || len(b) > copyBlock*copyBlocks) {
-			in.rest = in.space.Run()
-			return in.rest.Append(b)
+		if in.space != nil && (len(in.blocks) == maxCopyBlocks || len(b) > copyBlockBytes*maxCopyBlocks) {
+			in.spilled = in.space.Run()
+			return in.spilled.Append(b)
 		}
-		size := max(copyBlock, len(b))
+		size := max(copyBlockBytes, len(b))
 		if err := in.held.Add(ctx, int64(size)); err != nil {
 			return err
 		}
@@ -186,10 +186,10 @@ func (in *copyInput) keep(ctx context.Context, b []byte) error {
 }
 
 // addErrorContext adds the line and column of the COPY data to an error.
-func (in *copyInput) locate(env *expr.Env, err error) error {
+func (in *copyInput) addErrorContext(env *expr.Env, err error) error {
 	e := pgerror.As(err)
 	if in == nil || in.reader == nil || e == nil || e.Where != "" ||
-		errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) || conflicts(err) {
+		errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) || isConflict(err) {
 		return err
 	}
 	located := *e
@@ -197,21 +197,21 @@ func (in *copyInput) locate(env *expr.Env, err error) error {
 	case e.Code == pgerror.ForeignKeyViolation: // detected only at the end of the statement
 		return err
 	case e.Code == pgerror.UniqueViolation:
-		located.Where = in.reader.Line(in.copy.Table)
+		located.Where = in.reader.LineContext(in.copy.Table)
 		return &located
 	case e.DataType != "":
-		in.chooseDomain(env)
+		in.findDomainViolation(env)
 	}
-	located.Where = in.reader.Where(in.copy.Table)
+	located.Where = in.reader.ErrorContext(in.copy.Table)
 	return &located
 }
 
 // findDomainViolation finds the column whose domain rejected the current row, and selects it for the error context.
 // The column is not known otherwise, because domain constraints are checked together with the table's constraints.
-func (in *copyInput) chooseDomain(env *expr.Env) {
+func (in *copyInput) findDomainViolation(env *expr.Env) {
 	for i, v := range in.reader.Row() {
 		if in.copy.Targets[i].CheckDomain(env, v) != nil {
-			in.reader.Choose(i)
+			in.reader.SetErrorColumn(i)
 			return
 		}
 	}
@@ -220,23 +220,23 @@ func (in *copyInput) chooseDomain(env *expr.Env) {
 // release frees the buffered data. in may be nil.
 func (in *copyInput) release() {
 	if in != nil {
-		in.blocks, in.rest, in.reader = nil, nil, nil
-		in.tell(pgcatalog.Copying{})
+		in.blocks, in.spilled, in.reader = nil, nil, nil
+		in.reportProgress(pgcatalog.CopyProgress{})
 		in.space.Close()
 		in.held.Release()
 	}
 }
 
 // copyOut sends all rows to the client as the data of COPY TO.
-func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
+func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) {
 	client, err := r.s.copier()
 	if err != nil {
 		return session.Completion{}, err
 	}
 	c := r.plan.Copy
-	writing, fail := context.WithCancelCause(r.writing(ctx))
+	writing, fail := context.WithCancelCause(r.outputContext(ctx))
 	defer fail(nil)
-	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format, Meter: &valueMeter{ctx: writing}, Fail: fail}
+	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.derived.format, Meter: &cancellationMeter{ctx: writing}, Fail: fail}
 	if err := client.CopyOut(len(c.Columns), c.Options.Binary); err != nil {
 		return session.Completion{}, err
 	}
@@ -254,18 +254,18 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		return b
 	}
 	var row []datum.Datum
-	done := pgcatalog.Copying{Command: "COPY TO", Table: uint32(c.OID)}
-	defer r.s.copies(pgcatalog.Copying{})
+	done := pgcatalog.CopyProgress{Command: "COPY TO", Table: uint32(c.OID)}
+	defer r.s.reportCopyProgress(pgcatalog.CopyProgress{})
 	appendRow := func(b []byte) []byte {
 		before := len(b)
 		b = w.AppendRow(begin(b), row)
 		done.Bytes += int64(len(b) - before)
 		return b
 	}
-	for n, told := int64(0), int64(-copyBlock); ; n++ {
-		if done.Bytes-told >= copyBlock {
+	for n, told := int64(0), int64(-copyBlockBytes); ; n++ {
+		if done.Bytes-told >= copyBlockBytes {
 			done.Rows, told = n, done.Bytes
-			r.s.copies(done)
+			r.s.reportCopyProgress(done)
 		}
 		var ok bool
 		if row, ok, err = r.next(ctx); err != nil {
@@ -281,7 +281,7 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		}
 		least := int64(0)
 		for i := range row {
-			if least += row[i].LeastBytes(); row[i].IsNull() {
+			if least += row[i].MinOutputBytes(); row[i].IsNull() {
 				least += int64(len(c.Options.Null))
 			}
 		}

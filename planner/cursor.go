@@ -22,38 +22,38 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 		return pgerror.New(pgerror.InvalidCursorDefinition, "cannot specify both SCROLL and NO SCROLL")
 	case len(d.Query.Locking) > 0 && (d.Hold || d.Scroll):
 		return errCursorLocks(d)
-	case s.tx.block == untilSync && !d.Hold:
+	case s.tx.block == implicitBlock && !d.Hold:
 		return errOnlyInTransaction("DECLARE CURSOR")
 	case s.portals[d.Name] != nil:
 		return errPortalExists(d.Name)
 	}
-	st := &statement{text: d.Text, sql: true, cursor: true}
+	st := &statement{text: d.Text, fromSQL: true, cursor: true}
 	if err := s.analyzeTree(ctx, st, d.Query); err != nil {
 		return err
 	}
-	if len(st.about.Params) > 0 {
-		return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.about.Params))
+	if len(st.description.Params) > 0 {
+		return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))
 	}
-	if err := s.use(ctx, st, source); err != nil {
+	if err := s.retainStatement(ctx, st, source); err != nil {
 		return err
 	}
 	p, err := s.newPortal(d.Name)
 	if err != nil {
-		s.unuse(st)
+		s.releaseStatement(st)
 		return err
 	}
 	p.begun, p.hold = true, d.Hold
 	if d.Scroll {
-		p.scroll = &scroll{p: p}
+		p.scroll = &scrollBuffer{p: p}
 	}
-	p.about.Columns, p.about.Formats = st.about.Columns, nil
+	p.description.Columns, p.description.Formats = st.description.Columns, nil
 	if p.binary = d.Binary; p.binary {
-		p.about.Columns = slices.Clone(p.about.Columns)
-		for i := range p.about.Columns {
-			p.about.Columns[i].Binary = true
+		p.description.Columns = slices.Clone(p.description.Columns)
+		for i := range p.description.Columns {
+			p.description.Columns[i].Binary = true
 		}
 	}
-	p.run = running{s: s, st: st, columns: st.about.Columns}
+	p.run = statementRun{s: s, st: st, columns: st.description.Columns}
 	err = p.run.start(ctx)
 	if err == nil {
 		err = p.run.peek(ctx) // computing the first row fixes the cursor's snapshot
@@ -85,14 +85,14 @@ func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
 	case *plan.Drop:
 		tables = root.Spec.Tables
 	case *plan.AlterTable:
-		if needsUnused(tree) {
+		if conflictsWithCursor(tree) {
 			tables = []catalog.TableRef{root.Spec.Base}
 		}
 	}
 	for _, ref := range tables {
 		reads := func(t *catalog.Table) bool { return t.ID == ref.ID && !t.IsView() }
 		for _, c := range s.portals {
-			if r := &c.run; r.plan != nil && r.st.cursor && !c.ofSession && slices.ContainsFunc(r.plan.Tables, reads) {
+			if r := &c.run; r.plan != nil && r.st.cursor && !c.detached && slices.ContainsFunc(r.plan.Tables, reads) {
 				return pgerror.New(pgerror.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1), ref.Name)
 			}
 		}
@@ -102,7 +102,7 @@ func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
 
 // conflictsWithCursor reports whether a statement that changes a table's descriptor must be rejected while a cursor
 // reads the table. Renames and changes to policies are allowed.
-func needsUnused(tree ast.Statement) bool {
+func conflictsWithCursor(tree ast.Statement) bool {
 	if alter, ok := tree.(*ast.AlterTable); ok {
 		switch alter.Actions[0].(type) {
 		case *ast.RenameTable, *ast.RenameColumn, *ast.RenameConstraint, *ast.SetSchema:
@@ -133,13 +133,13 @@ func errNoCursor(name string) error {
 }
 
 // fetch executes FETCH or the cursor form of MOVE.
-func (r *running) fetch(ctx context.Context, f *ast.Fetch) error {
+func (r *statementRun) fetch(ctx context.Context, f *ast.Fetch) error {
 	s := r.s
 	p := s.portals[f.Cursor]
 	if p == nil {
 		return errNoCursor(f.Cursor)
 	}
-	if p == s.active || p.about.Columns == nil || p.done && p.tag == "" && p.scroll == nil {
+	if p == s.active || p.description.Columns == nil || p.done && p.tag == "" && p.scroll == nil {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", f.Cursor)
 	}
 	if !p.begun {
@@ -148,26 +148,26 @@ func (r *running) fetch(ctx context.Context, f *ast.Fetch) error {
 		}
 	}
 	if p.scroll != nil {
-		return r.scroll(ctx, p, f)
+		return r.fetchScrollable(ctx, p, f)
 	}
 	if f.Move && f.Count == 0 && !f.All && f.Direction != ast.Absolute { // MOVE 0 reports whether the cursor is on a row
 		n := 0
 		if p.onRow() {
 			n = 1
 		}
-		r.result, r.columns = &kept{tag: "MOVE " + strconv.Itoa(n)}, nil
+		r.result, r.columns = &staticResult{tag: "MOVE " + strconv.Itoa(n)}, nil
 		return nil
 	}
-	skip, want, err := p.forward(f)
+	skip, want, err := p.forwardRange(f)
 	if err != nil {
 		return err
 	}
-	rows := &fetched{s: s, name: f.Cursor, serial: p.serial, left: want}
+	rows := &fetchResult{s: s, name: f.Cursor, serial: p.serial, remaining: want}
 	if err := rows.skip(ctx, skip); err != nil {
 		return err
 	}
 	if !f.Move {
-		r.result, r.columns = rows, p.about.Columns
+		r.result, r.columns = rows, p.description.Columns
 		return nil
 	}
 	moved := int64(0)
@@ -181,31 +181,31 @@ func (r *running) fetch(ctx context.Context, f *ast.Fetch) error {
 		}
 		moved++
 	}
-	r.result, r.columns = &kept{tag: "MOVE " + strconv.FormatInt(moved, 10)}, nil
+	r.result, r.columns = &staticResult{tag: "MOVE " + strconv.FormatInt(moved, 10)}, nil
 	return nil
 }
 
 // fetchScrollable executes FETCH or MOVE for a SCROLL cursor.
-func (r *running) scroll(ctx context.Context, p *portal, f *ast.Fetch) error {
+func (r *statementRun) fetchScrollable(ctx context.Context, p *portal, f *ast.Fetch) error {
 	rows, err := p.scroll.fetch(ctx, f)
 	if err != nil {
 		return err
 	}
 	count := strconv.Itoa(len(rows))
 	if f.Move {
-		r.result, r.columns = &kept{tag: "MOVE " + count}, nil
+		r.result, r.columns = &staticResult{tag: "MOVE " + count}, nil
 	} else {
-		r.result, r.columns = &kept{tag: "FETCH " + count, rows: rows, width: len(p.about.Columns)}, p.about.Columns
+		r.result, r.columns = &staticResult{tag: "FETCH " + count, rows: rows, width: len(p.description.Columns)}, p.description.Columns
 	}
 	return nil
 }
 
 // onRow reports whether the portal is positioned on a row, rather than before the first row or after the last.
-func (p *portal) onRow() bool { return p.run.count > 0 && !p.done }
+func (p *portal) onRow() bool { return p.run.rowCount > 0 && !p.done }
 
 // forwardRange converts a FETCH on a forward-only cursor to the number of rows to skip and the number to return. It
 // fails with 55000 if the FETCH would move backward or return the current row again.
-func (p *portal) forward(f *ast.Fetch) (skip, want int64, err error) {
+func (p *portal) forwardRange(f *ast.Fetch) (skip, want int64, err error) {
 	back := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cursor can only scan forward").
 		WithHint("Declare it with SCROLL option to enable backward scan.")
 	switch f.Direction {
@@ -222,7 +222,7 @@ func (p *portal) forward(f *ast.Fetch) (skip, want int64, err error) {
 		}
 		return 0, f.Count, nil
 	case ast.Absolute:
-		switch at := p.run.count; {
+		switch at := p.run.rowCount; {
 		case f.Count == 0 && at == 0 && !p.done:
 			return 0, 0, nil
 		case f.Count <= at || p.done:
@@ -242,16 +242,16 @@ func (p *portal) forward(f *ast.Fetch) (skip, want int64, err error) {
 }
 
 // fetchResult is the result of a FETCH. It pulls its rows from the cursor's portal.
-type fetched struct {
-	s      *Session
-	name   string
-	serial uint64
-	left   int64
+type fetchResult struct {
+	s         *Session
+	name      string
+	serial    uint64
+	remaining int64
 }
 
 // Next returns the portal's next row.
-func (f *fetched) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if f.left <= 0 {
+func (f *fetchResult) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if f.remaining <= 0 {
 		return nil, false, nil
 	}
 	p := f.s.portals[f.name]
@@ -270,14 +270,14 @@ func (f *fetched) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		p.run.close()
 		return nil, false, err
 	}
-	f.left--
-	return row[:len(p.about.Columns)], true, nil
+	f.remaining--
+	return row[:len(p.description.Columns)], true, nil
 }
 
 // skip discards the next n rows.
-func (f *fetched) skip(ctx context.Context, n int64) error {
-	left := f.left
-	f.left = n
+func (f *fetchResult) skip(ctx context.Context, n int64) error {
+	left := f.remaining
+	f.remaining = n
 	for {
 		_, ok, err := f.Next(ctx)
 		if err != nil {
@@ -287,12 +287,12 @@ func (f *fetched) skip(ctx context.Context, n int64) error {
 			break
 		}
 	}
-	f.left = left
+	f.remaining = left
 	return nil
 }
 
 // Tag returns the command tag with the row count.
-func (f *fetched) Tag(rows int64) string { return "FETCH " + strconv.FormatInt(rows, 10) }
+func (f *fetchResult) Tag(rows int64) string { return "FETCH " + strconv.FormatInt(rows, 10) }
 
 // Close does nothing. The portal stays open at its current position.
-func (f *fetched) Close() {}
+func (f *fetchResult) Close() {}

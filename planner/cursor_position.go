@@ -18,9 +18,9 @@ func (s *Session) cursorKey(name, table string, oid uint32, column int) (datum.D
 		return datum.Null, pgerror.New(pgerror.InvalidCursorState, "cursor \"%s\" "+format, append([]any{name}, args...)...)
 	}
 	switch {
-	case p.about.Columns == nil:
+	case p.description.Columns == nil:
 		return refuse("is not a SELECT query")
-	case p.ofSession:
+	case p.detached:
 		return refuse("is held from a previous transaction")
 	}
 	at, count := positionIn(p.run.plan, object.OID(oid))
@@ -32,10 +32,10 @@ func (s *Session) cursorKey(name, table string, oid uint32, column int) (datum.D
 	case count == 0:
 		return refuse("is not a simply updatable scan of table \"%s\"", table)
 	}
-	row := p.run.at
+	row := p.run.currentRow
 	if c := p.scroll; c != nil {
 		if row = nil; c.onRow() {
-			row = c.rows[c.at-1]
+			row = c.rows[c.position-1]
 		}
 	}
 	if row == nil {
@@ -46,7 +46,7 @@ func (s *Session) cursorKey(name, table string, oid uint32, column int) (datum.D
 
 // positionIn looks up a table among those that WHERE CURRENT OF can update through a cursor's plan. count is the
 // number of times that the table occurs.
-func positionIn(p *plan.Plan, table object.OID) (at plan.Position, count int) {
+func positionIn(p *plan.Plan, table object.OID) (at plan.CursorPosition, count int) {
 	if p == nil {
 		return at, 0
 	}

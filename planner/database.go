@@ -18,30 +18,30 @@ import (
 
 // databaseCatalogCache caches the latest catalog snapshot filtered to each database. All sessions of a node share
 // it.
-type databaseViews struct {
+type databaseCatalogCache struct {
 	mu    sync.Mutex
-	views map[object.OID]databaseView // guarded by mu
+	views map[object.OID]databaseCatalog // guarded by mu
 }
 
-type databaseView struct{ whole, in *catalog.Snapshot }
+type databaseCatalog struct{ whole, filtered *catalog.Snapshot }
 
-func (v *databaseViews) view(whole *catalog.Snapshot, database object.OID) *catalog.Snapshot {
+func (v *databaseCatalogCache) view(whole *catalog.Snapshot, database object.OID) *catalog.Snapshot {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if have := v.views[database]; have.whole == whole {
-		return have.in
+		return have.filtered
 	}
 	if v.views == nil {
-		v.views = make(map[object.OID]databaseView)
+		v.views = make(map[object.OID]databaseCatalog)
 	}
-	in := whole.In(database)
-	v.views[database] = databaseView{whole, in}
+	in := whole.ForDatabase(database)
+	v.views[database] = databaseCatalog{whole, in}
 	return in
 }
 
 // databaseLookupTimeout limits how long a login waits for the oracle if the node does not know the requested
 // database.
-const findTimeout = time.Second
+const databaseLookupTimeout = time.Second
 
 // firstDatabase returns the name of the cluster's first database, as sessions in other databases see it.
 func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog.MaintenanceDatabase) }
@@ -50,10 +50,10 @@ func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog
 // refers to the first database. The maintenance and template databases, which tools rely on, are created on first
 // use.
 func (s *Session) findDatabase(ctx context.Context) error {
-	known, name := s.backend.deps.Catalog, s.start.Database
+	known, name := s.backend.deps.Catalog, s.startup.Database
 	first := s.backend.cfg.Database
 	if known.Catalog().DatabaseNamed(name) == nil && name != first {
-		ctx, cancel := context.WithTimeout(ctx, findTimeout) // the database may have just been created
+		ctx, cancel := context.WithTimeout(ctx, databaseLookupTimeout) // the database may have just been created
 		defer cancel()
 		_ = known.Refresh(ctx)
 	}
@@ -74,7 +74,7 @@ func (s *Session) findDatabase(ctx context.Context) error {
 // makeDatabase creates the database that the client requested, owned by the bootstrap role. It also succeeds if
 // another client creates the database concurrently.
 func (s *Session) makeDatabase(ctx context.Context) error {
-	b, name := s.backend, s.start.Database
+	b, name := s.backend, s.startup.Database
 	maker, err := b.openInternal(0)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (s *Session) makeDatabase(ctx context.Context) error {
 
 // checkDatabaseUnused fails if the statement drops or renames a database that other sessions are connected to. With
 // FORCE, it terminates those sessions instead.
-func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
+func (s *Session) checkDatabaseUnused(p *plan.Plan, tree ast.Statement) error {
 	name, force := "", false
 	switch t := tree.(type) {
 	case *ast.DropDatabase:
@@ -104,8 +104,8 @@ func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 	if name == "" {
 		return nil
 	}
-	of, refused := s.known().DatabaseNamed(name), func(n catalog.Need) bool { return s.actor().Refuse(&n) != nil }
-	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.Needs, refused) { // do not terminate sessions for a statement that will be rejected
+	of, refused := s.currentCatalog().DatabaseNamed(name), func(n catalog.RequiredPrivilege) bool { return s.actor().CheckPrivilege(&n) != nil }
+	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.RequiredPrivileges, refused) { // do not terminate sessions for a statement that will be rejected
 		return nil
 	}
 	others, err := s.sessionsIn(of.OID)
@@ -116,7 +116,7 @@ func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 		return err
 	}
 	const look = 20 * time.Millisecond
-	for left := leaveTimeout; left > 0 && len(others) > 0 && err == nil; left -= look {
+	for left := sessionExitTimeout; left > 0 && len(others) > 0 && err == nil; left -= look {
 		if err = s.sleep(look.Seconds()); err == nil {
 			others, err = s.sessionsIn(of.OID)
 		}
@@ -130,7 +130,7 @@ func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 
 // sessionExitTimeout is how long DROP DATABASE and ALTER DATABASE ... RENAME wait for other sessions to exit. Their
 // clients may have just disconnected.
-const leaveTimeout = 2 * time.Second
+const sessionExitTimeout = 2 * time.Second
 
 // sessionsIn returns the sessions on all nodes that are connected to a database.
 func (s *Session) sessionsIn(database object.OID) ([]pgcatalog.Activity, error) {

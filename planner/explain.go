@@ -9,7 +9,7 @@ import (
 )
 
 // explainedExecute returns the EXECUTE inside an EXPLAIN EXECUTE, or nil for any other statement.
-func explainsPrepared(tree ast.Statement) *ast.Execute {
+func explainedExecute(tree ast.Statement) *ast.Execute {
 	e, ok := tree.(*ast.Explain)
 	if !ok {
 		return nil
@@ -19,8 +19,8 @@ func explainsPrepared(tree ast.Statement) *ast.Execute {
 }
 
 // explainPrepared executes EXPLAIN for the prepared statement that x names, with x's arguments as parameter values.
-func (r *running) explainPrepared(ctx context.Context, x *ast.Execute) error {
-	st, params, err := r.prepared(ctx, x)
+func (r *statementRun) explainPrepared(ctx context.Context, x *ast.Execute) error {
+	st, params, err := r.resolvePrepared(ctx, x)
 	if err != nil {
 		return err
 	}
@@ -31,11 +31,11 @@ func (r *running) explainPrepared(ctx context.Context, x *ast.Execute) error {
 	if _, nested := explain.Statement.(*ast.Explain); nested || explain.Statement == nil {
 		return pgerror.NotSupported("EXPLAIN of this statement").At(x.Position())
 	}
-	in := running{s: r.s, st: &statement{text: r.st.text, tree: &explain, deferred: true, declared: st.about.Params}, params: params}
+	in := statementRun{s: r.s, st: &statement{text: r.st.text, tree: &explain, deferred: true, declared: st.description.Params}, params: params}
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	r.s.fix() // as with EXECUTE, the name may later refer to another statement
-	r.result, r.columns, r.plan = &nested{in}, in.columns, in.plan
+	r.s.disableReplay() // as with EXECUTE, the name may later refer to another statement
+	r.result, r.columns, r.plan = &nestedResult{in}, in.columns, in.plan
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 func smallSession(t *testing.T) (run func(sql string) error, account *budget.Account) {
 	t.Helper()
 	ctx, r := context.Background(), &recorder{}
-	account = budget.New(budget.Config{Bytes: 16 << 20, Patience: time.Millisecond}).Open()
+	account = budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	s, err := newBackend(t, memory.New(1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)

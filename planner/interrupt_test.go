@@ -156,7 +156,7 @@ func TestWritingOfRowsCanBeEnded(t *testing.T) {
 	c := sessionWithTable(t)
 	for _, step := range [][2]string{{"INSERT INTO t VALUES (1) RETURNING id", ""}, {"SELECT id FROM t", "57014"}} {
 		ctx, cancel := context.WithCancel(t.Context())
-		_, err := c.s.Query(ctx, session.Text{SQL: step[0]}, 0, 1, &cancelling{s: c.s, cancel: cancel})
+		_, err := c.s.Query(ctx, session.StatementText{SQL: step[0]}, 0, 1, &cancelling{s: c.s, cancel: cancel})
 		if c.end(t.Context(), err); (err == nil) != (step[1] == "") || err != nil && sqlState(err) != step[1] {
 			t.Errorf("%s: %v", step[0], err)
 		}
@@ -227,7 +227,7 @@ func TestCancelAtEachLook(t *testing.T) {
 }
 
 // refusing is a client for whose rows there is no memory.
-type refusing struct{ session.Sink }
+type refusing struct{ session.RowSink }
 
 func (refusing) Row([]datum.Datum) error { return pgerror.New(pgerror.OutOfMemory, "out of memory") }
 

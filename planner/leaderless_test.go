@@ -14,9 +14,9 @@ import (
 )
 
 // leaderless are partitions that have lost their majority: a call for locks fails when it has waited for a leader.
-type leaderless struct{ *memory.World }
+type leaderless struct{ *memory.FakeCluster }
 
-func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.LockRequest) (*command.LockAnswer, error) {
+func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.LockRequest) (*command.LockResponse, error) {
 	select {
 	case <-time.After(10 * time.Second):
 		return nil, pgerror.New(pgerror.CannotConnectNow, "no leader")

@@ -20,7 +20,7 @@ import (
 // jobs is a database with six jobs, of which the even ones are in the queue that is open.
 type jobs struct {
 	*testing.T
-	world   *memory.World
+	world   *memory.FakeCluster
 	backend *Backend
 	begin   string
 }
@@ -351,7 +351,7 @@ func TestJoinIsStartedOverInOrder(t *testing.T) {
 			j.want(x, strings.Replace(openJobs, "j.id", "j.id + n", 1)+"ORDER BY j.id FOR UPDATE OF j", "<2><3><4><6>")
 		})
 		<-met
-		for !slices.ContainsFunc(j.world.Held(), func(h locks.Held) bool { return h.Waiting }) && !j.Failed() {
+		for !slices.ContainsFunc(j.world.Held(), func(h locks.LockInfo) bool { return h.Waiting }) && !j.Failed() {
 			time.Sleep(time.Millisecond)
 		}
 		if got := j.locked("job"); got != "<1>" {

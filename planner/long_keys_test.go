@@ -70,7 +70,7 @@ type checkingSnapshot struct {
 	objects *atomic.Int64
 }
 
-func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	if e.View.Checks != nil {
 		s.objects.Add(int64(len(e.View.Checks.Effects)))
 	}

@@ -18,7 +18,7 @@ import (
 // TestParametersTakeMemory sets parameters until there is no memory for more.
 func TestParametersTakeMemory(t *testing.T) {
 	b := newBackend(t, memory.New(1), Config{})
-	account := budget.New(budget.Config{Bytes: 16 << 20, Patience: time.Millisecond}).Open()
+	account := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
 	s, err := b.Open(context.Background(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
@@ -57,7 +57,7 @@ func TestParametersTakeMemory(t *testing.T) {
 func TestMemoryIsGivenBack(t *testing.T) {
 	w := memory.New(3)
 	b := newBackend(t, w, Config{})
-	all := budget.New(budget.Config{Bytes: 64 << 20, Patience: time.Millisecond})
+	all := budget.New(budget.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	account := all.Open()
 	r := &recorder{}
 	s, err := b.Open(context.Background(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
@@ -217,7 +217,7 @@ func (l leaving) Row([]datum.Datum) error        { return l.err }
 
 // TestValuesThatWait: small values count while they wait for others, and only so long.
 func TestValuesThatWait(t *testing.T) {
-	account, r := budget.New(budget.Config{Bytes: 16 << 20, Patience: time.Millisecond}).Open(), &recorder{}
+	account, r := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
 	s, err := newBackend(t, memory.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func (s *Session) channelStatement(ctx context.Context, st *ast.Channel) (string
 	if err := checkNotification(event); err != nil && st.Verb == "NOTIFY" {
 		return "", err
 	}
-	return st.Verb, s.perform(func(t *execute.Transaction) error { return t.Events().Add(ctx, event) })
+	return st.Verb, s.performAndRecord(func(t *execute.Transaction) error { return t.Events().Add(ctx, event) })
 }
 
 func checkNotification(e notify.Event) error {
@@ -55,24 +55,24 @@ func (s *Session) notify(channel, payload string) error {
 	if err := checkNotification(event); err != nil {
 		return err
 	}
-	s.effects.notify(s.join().Events().Len(), len(s.tx.steps))
+	s.effects.notify(s.ensureTxn().Events().Len(), len(s.tx.steps))
 	add := func(t *execute.Transaction) error { return t.Events().Add(s.ctx, event) }
 	if s.tx.inStep {
-		return add(s.join())
+		return add(s.ensureTxn())
 	}
-	return s.perform(add)
+	return s.performAndRecord(add)
 }
 
 // applyChannelEvents applies the LISTEN, UNLISTEN and NOTIFY events of a committed transaction.
-func (s *Session) announce(events []notify.Event) {
+func (s *Session) applyChannelEvents(events []notify.Event) {
 	var list []notify.Notification
 	for _, e := range events {
 		if e.Kind == notify.Notifies {
-			list = append(list, notify.Notification{PID: s.start.PID, Channel: e.Channel, Payload: e.Payload, Database: s.database})
+			list = append(list, notify.Notification{PID: s.startup.PID, Channel: e.Channel, Payload: e.Payload, Database: s.database})
 			continue
 		}
 		if s.listener == nil && e.Kind == notify.Listens {
-			s.listener = s.backend.deps.Channels.Open(s.start.PID, s.database, s.start.Memory.Beside(), s.start.Wake)
+			s.listener = s.backend.deps.Channels.Open(s.startup.PID, s.database, s.startup.Memory.OpenSibling(), s.startup.Wake)
 		}
 		switch {
 		case s.listener == nil:

@@ -20,7 +20,7 @@ import (
 // (they have the same fingerprint) share a plan.
 //
 // The first statement with a fingerprint is planned normally, which reveals the literals that parameters can
-// replace (bind.Literals). The second is additionally planned with those parameters, and that plan is cached. For
+// replace (bind.VisitParameterizableLiterals). The second is additionally planned with those parameters, and that plan is cached. For
 // later statements, only the literals are parsed.
 //
 // Invariant: sharing a plan never changes the meaning of a statement. Statements with the same fingerprint are
@@ -28,34 +28,34 @@ import (
 // literal is not valid for that type, the statement is planned separately so that it reports the usual error.
 
 // fingerprintedStatement is a statement split into its fingerprint and its literals.
-type shaped struct {
-	shape      dialect.Shape
-	parameters []parameter // nil until the fingerprint has been analyzed
+type fingerprintedStatement struct {
+	fingerprint dialect.Fingerprint
+	parameters  []literalParam // nil until the fingerprint has been analyzed
 }
 
 // literalParam identifies a literal that becomes a parameter in the shared plan of a fingerprint. The parameters of
 // a fingerprint are in text order.
-type parameter struct {
-	literal int  // index into the fingerprint's literals
-	minus   bool // the preceding minus sign is part of the literal
+type literalParam struct {
+	literal  int  // index into the fingerprint's literals
+	negative bool // the preceding minus sign is part of the literal
 }
 
 // paramSize is the number of bytes that a parameter counts toward the plan cache's limits.
 const paramSize = 128
 
 // position returns the position of the parameter's literal in the statement, including its sign.
-func (f *shaped) position(p parameter) int {
-	l := &f.shape.Literals[p.literal]
-	if p.minus {
+func (f *fingerprintedStatement) position(p literalParam) int {
+	l := &f.fingerprint.Literals[p.literal]
+	if p.negative {
 		return l.Minus
 	}
 	return l.Position
 }
 
 // text returns the text of the parameter's literal, in the same form as ast.Literal.
-func (f *shaped) text(p parameter) string {
-	text := f.shape.Literals[p.literal].Text
-	if p.minus {
+func (f *fingerprintedStatement) text(p literalParam) string {
+	text := f.fingerprint.Literals[p.literal].Text
+	if p.negative {
 		return "-" + text
 	}
 	return text
@@ -63,8 +63,8 @@ func (f *shaped) text(p parameter) string {
 
 // declaredType returns the type of the parameter. It returns datum.Unknown for a string, whose type is inferred
 // from context.
-func (f *shaped) declared(p parameter) datum.Type {
-	switch l := &f.shape.Literals[p.literal]; l.Kind {
+func (f *fingerprintedStatement) declaredType(p literalParam) datum.Type {
+	switch l := &f.fingerprint.Literals[p.literal]; l.Kind {
 	case ast.Integer:
 		if l.Int8 {
 			return datum.Int8
@@ -77,24 +77,24 @@ func (f *shaped) declared(p parameter) datum.Type {
 }
 
 // findParameters uses the statement's syntax tree to determine which literals can become parameters.
-func (f *shaped) learn(tree ast.Statement) {
-	literals := f.shape.Literals
-	at := make(map[int]parameter, len(literals)) // keyed by position in the text
+func (f *fingerprintedStatement) findParameters(tree ast.Statement) {
+	literals := f.fingerprint.Literals
+	at := make(map[int]literalParam, len(literals)) // keyed by position in the text
 	for i := range literals {
 		l := &literals[i]
-		at[l.Position] = parameter{literal: i}
+		at[l.Position] = literalParam{literal: i}
 		// 2147483648 is an int8, but -2147483648 is an int4.
 		if l.Minus > 0 && l.Kind != ast.String && !l.Int8 {
-			at[l.Minus] = parameter{literal: i, minus: true}
+			at[l.Minus] = literalParam{literal: i, negative: true}
 		}
 	}
-	found := make([]*parameter, len(literals))
-	bind.Literals(tree, func(_ *ast.Expr, l *ast.Literal) {
+	found := make([]*literalParam, len(literals))
+	bind.VisitParameterizableLiterals(tree, func(_ *ast.Expr, l *ast.Literal) {
 		if p, ok := at[l.Position()]; ok && f.text(p) == l.Text {
 			found[p.literal] = &p
 		}
 	})
-	f.parameters = []parameter{}
+	f.parameters = []literalParam{}
 	for _, p := range found {
 		if p != nil {
 			f.parameters = append(f.parameters, *p)
@@ -104,12 +104,12 @@ func (f *shaped) learn(tree ast.Statement) {
 
 // key returns the cache key of the shared plan. Its text is the fingerprint, with the literals that are not
 // parameters filled back in.
-func (f *shaped) key(settings planSettings) planKey {
-	if len(f.parameters) == len(f.shape.Literals) {
-		return planKey{text: f.shape.Text, settings: settings}
+func (f *fingerprintedStatement) key(settings planSettings) planKey {
+	if len(f.parameters) == len(f.fingerprint.Literals) {
+		return planKey{text: f.fingerprint.Text, settings: settings}
 	}
 	next := 0
-	text := f.shape.With(func(literal int) bool {
+	text := f.fingerprint.WithLiterals(func(literal int) bool {
 		if next < len(f.parameters) && f.parameters[next].literal == literal {
 			next++
 			return false
@@ -121,11 +121,11 @@ func (f *shaped) key(settings planSettings) planKey {
 
 // values parses the literals as the types that the shared plan expects. It reports false if a literal is not valid
 // for its type.
-func (f *shaped) values(places []datum.Type, format *datum.Format) ([]datum.Datum, bool) {
+func (f *fingerprintedStatement) values(places []datum.Type, format *datum.Format) ([]datum.Datum, bool) {
 	out := make([]datum.Datum, len(f.parameters))
 	for i, p := range f.parameters {
 		var err error
-		if f.shape.Literals[p.literal].Kind == ast.Integer {
+		if f.fingerprint.Literals[p.literal].Kind == ast.Integer {
 			var n int64
 			n, err = strconv.ParseInt(f.text(p), 10, 64)
 			out[i] = datum.NewInt(n)
@@ -140,7 +140,7 @@ func (f *shaped) values(places []datum.Type, format *datum.Format) ([]datum.Datu
 }
 
 // parseTemplate parses the statement and replaces its literals with parameters in the syntax tree.
-func (f *shaped) template(ctx context.Context, text string) (*statement, error) {
+func (f *fingerprintedStatement) parseTemplate(ctx context.Context, text string) (*statement, error) {
 	tree, err := dialect.Parse(ctx, text)
 	if err != nil {
 		return nil, err
@@ -149,9 +149,9 @@ func (f *shaped) template(ctx context.Context, text string) (*statement, error) 
 	at := make(map[int]int, len(f.parameters)) // parameter numbers by position in the text
 	for i, p := range f.parameters {
 		at[f.position(p)] = i + 1
-		st.declared = append(st.declared, f.declared(p))
+		st.declared = append(st.declared, f.declaredType(p))
 	}
-	bind.Literals(tree, func(slot *ast.Expr, l *ast.Literal) {
+	bind.VisitParameterizableLiterals(tree, func(slot *ast.Expr, l *ast.Literal) {
 		if n := at[l.Position()]; n > 0 {
 			*slot = &ast.Param{Pos: l.Pos, Number: n}
 		}
@@ -161,7 +161,9 @@ func (f *shaped) template(ctx context.Context, text string) (*statement, error) 
 
 // sharesPlan reports whether the statement's fingerprint has parameters. If so, caching a plan for its exact text
 // is not worthwhile.
-func (st *statement) sharesPlan() bool { return st.shaped != nil && len(st.shaped.parameters) > 0 }
+func (st *statement) sharesPlan() bool {
+	return st.fingerprinted != nil && len(st.fingerprinted.parameters) > 0
+}
 
 // sharedPlan returns the cached plan for the statement's fingerprint, or nil if there is none.
 func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
@@ -172,96 +174,96 @@ func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 	if len(st.text) > plans.maxText {
 		return nil
 	}
-	if st.shaped == nil {
-		shape, ok := dialect.TakeShape(st.text, plans.maxText/paramSize)
+	if st.fingerprinted == nil {
+		shape, ok := dialect.TakeFingerprint(st.text, plans.maxText/paramSize)
 		if !ok {
 			return nil
 		}
-		st.shaped = &shaped{shape: shape}
+		st.fingerprinted = &fingerprintedStatement{fingerprint: shape}
 	}
-	f := st.shaped
-	if f.parameters = plans.parameters(f.shape.Text); len(f.parameters) == 0 {
+	f := st.fingerprinted
+	if f.parameters = plans.parameters(f.fingerprint.Text); len(f.parameters) == 0 {
 		return nil
 	}
-	return s.lookUp(f.key(st.settings), snap)
+	return s.lookUpPlan(f.key(st.settings), snap)
 }
 
 // useSharedPlan assigns the shared plan to a statement. It reports false if there is no shared plan or if the
 // literals are not valid values for its parameters.
-func (s *Session) planOfShape(st *statement, snap *catalog.Snapshot) bool {
+func (s *Session) useSharedPlan(st *statement, snap *catalog.Snapshot) bool {
 	p := s.sharedPlan(st, snap)
 	if p == nil {
 		return false
 	}
-	values, ok := st.shaped.values(p.Places, s.inputFormat())
+	values, ok := st.fingerprinted.values(p.ParamContextTypes, s.inputFormat())
 	if ok {
 		st.plan, st.snap, st.literals = p, snap, values
-		st.about = session.Statement{Params: []datum.Type{}, Columns: p.Columns}
+		st.description = session.Statement{Params: []datum.Type{}, Columns: p.Columns}
 	}
 	return ok
 }
 
 // learnFingerprint determines and caches which literals can become parameters, unless that is already known for the
 // fingerprint.
-func (s *Session) learnShape(st *statement, tree ast.Statement) {
-	if f := st.shaped; f != nil && f.parameters == nil {
-		f.learn(tree)
-		s.backend.plans.know(f)
+func (s *Session) learnFingerprint(st *statement, tree ast.Statement) {
+	if f := st.fingerprinted; f != nil && f.parameters == nil {
+		f.findParameters(tree)
+		s.backend.plans.putParameters(f)
 	}
 }
 
 // cacheSharedPlan is called after a statement has been planned. When it sees a fingerprint for the second time, it
 // builds and caches the shared plan.
-func (s *Session) planShape(ctx context.Context, st *statement) {
-	f := st.shaped
+func (s *Session) cacheSharedPlan(ctx context.Context, st *statement) {
+	f := st.fingerprinted
 	if f == nil || st.deferred || !st.plan.Cacheable {
 		return
 	}
-	if len(f.parameters) == 0 || s.filtersMany(ctx, st.plan) {
+	if len(f.parameters) == 0 || s.filtersLargeTable(ctx, st.plan) {
 		return
 	}
 	plans, key := s.backend.plans, f.key(st.settings)
-	if plans.first(key) {
+	if plans.markFirstSeen(key) {
 		return
 	}
-	if p := s.template(ctx, st); p == nil || !plans.put(key, p) {
-		plans.know(&shaped{shape: f.shape, parameters: []parameter{}})
+	if p := s.planTemplate(ctx, st); p == nil || !plans.put(key, p) {
+		plans.putParameters(&fingerprintedStatement{fingerprint: f.fingerprint, parameters: []literalParam{}})
 	}
 }
 
 // largeTableRows is the row count above which filtering a table takes longer than planning a statement.
-const manyRows = 10_000
+const largeTableRows = 10_000
 
 // filtersLargeTable reports whether a query filters a full scan of a large table. It is better to plan that query
 // with its literals, because the optimizer can then fold constants and find common subexpressions.
-func (s *Session) filtersMany(ctx context.Context, p *plan.Plan) bool {
+func (s *Session) filtersLargeTable(ctx context.Context, p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
 	return ok && slices.ContainsFunc(p.Scans(q.Stage), func(scan *plan.Scan) bool {
 		if a := scan.Access; !a.All || a.Lookup != nil || a.Entries != nil || scan.Program.Filter == nil || scan.Limit != nil {
 			return false
 		}
 		rows, _ := s.backend.tableRows(ctx, scan.Table)
-		return rows >= manyRows
+		return rows >= largeTableRows
 	})
 }
 
 // planTemplate builds the shared plan for st's fingerprint. It returns nil if that is not possible.
-func (s *Session) template(ctx context.Context, st *statement) *plan.Plan {
-	t, err := st.shaped.template(ctx, st.text)
+func (s *Session) planTemplate(ctx context.Context, st *statement) *plan.Plan {
+	t, err := st.fingerprinted.parseTemplate(ctx, st.text)
 	if err != nil {
 		return nil
 	}
 	t.peek = func(p *expr.Param) (datum.Datum, bool) {
-		if p.Index >= len(st.shaped.parameters) {
+		if p.Index >= len(st.fingerprinted.parameters) {
 			return datum.Null, false
 		}
-		v, err := expr.ReadLiteral(st.shaped.text(st.shaped.parameters[p.Index]), p.Typ, s.inputFormat())
+		v, err := expr.ReadLiteral(st.fingerprinted.text(st.fingerprinted.parameters[p.Index]), p.Typ, s.inputFormat())
 		return v, err == nil
 	}
 	p, err := s.bindTo(ctx, t, st.snap)
-	if err != nil || fenced(p) || len(p.Params) != len(t.declared) {
+	if err != nil || usesFencedTable(p) || len(p.Params) != len(t.declared) {
 		return nil
 	}
-	p.Normal = st.normalized(ctx)
+	p.Normalized = st.normalized(ctx)
 	return p
 }

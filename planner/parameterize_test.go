@@ -18,7 +18,7 @@ import (
 func TestSharedPlansMeanTheSame(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			worlds := []*memory.World{memory.New(4), memory.New(4)}
+			worlds := []*memory.FakeCluster{memory.New(4), memory.New(4)}
 			shared := newBackend(t, worlds[0], Config{})
 			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // no text is that short
 			one, other := connect(t, shared, nil), connect(t, alone, nil)
@@ -33,7 +33,7 @@ func TestSharedPlansMeanTheSame(t *testing.T) {
 				if g.rand.IntN(20) == 0 { // a plan may turn out to be old when it is executed
 					lagging = !lagging
 					for _, w := range worlds {
-						w.Lag(lagging)
+						w.SetCatalogLag(lagging)
 					}
 				}
 				if one.s.Status() == 'E' && g.rand.IntN(3) == 0 {
@@ -104,7 +104,7 @@ func (g *queries) one(of ...string) string { return of[g.rand.IntN(len(of))] }
 
 // another is a query of the same shape with other literals.
 func (g *queries) another(text string) string {
-	shape, ok := dialect.TakeShape(text, 100)
+	shape, ok := dialect.TakeFingerprint(text, 100)
 	if !ok {
 		return text
 	}
@@ -265,7 +265,7 @@ func TestSharedPlanThatIsOld(t *testing.T) {
 	if n := plansOfShapes(b.plans); n != 1 {
 		t.Fatalf("%d plans are shared", n)
 	}
-	w.Lag(true)
+	w.SetCatalogLag(true)
 	run("ALTER TABLE o ADD COLUMN more integer DEFAULT 7")
 	run("UPDATE o SET at = now(), n = 40 WHERE id = 4")
 	if out := run("SELECT * FROM o WHERE id = 4"); !strings.Contains(out, "\n4 | 2026-11-24 12:00:00+00 | 40 | 7\n") {
@@ -286,7 +286,7 @@ func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
 			}
 		}
 	}
-	load := fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n numeric); INSERT INTO t SELECT g, g FROM generate_series(1, %d) g", manyRows)
+	load := fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n numeric); INSERT INTO t SELECT g, g FROM generate_series(1, %d) g", largeTableRows)
 	if err := c.query(context.Background(), load); err != nil {
 		t.Fatal(err)
 	}

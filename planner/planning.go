@@ -17,25 +17,25 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-func (s *Session) key(st *statement) planKey {
+func (s *Session) planKeyOf(st *statement) planKey {
 	return planKey{text: st.text, params: paramsKey(st.declared), settings: st.settings, cursor: st.cursor}
 }
 
 // cachedPlan returns the node's cached plan for a statement, or nil if there is none that is valid for the catalog
 // snapshot.
-func (s *Session) cached(st *statement, snap *catalog.Snapshot) *plan.Plan {
-	return s.lookUp(s.key(st), snap)
+func (s *Session) cachedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
+	return s.lookUpPlan(s.planKeyOf(st), snap)
 }
 
 // lookUpPlan looks up a plan in the cache. If the plan's tables use row-level security, the plan must have been
 // built for a role with the same row security policies as the current role.
-func (s *Session) lookUp(key planKey, snap *catalog.Snapshot) *plan.Plan {
+func (s *Session) lookUpPlan(key planKey, snap *catalog.Snapshot) *plan.Plan {
 	p := s.backend.plans.get(key, snap)
-	if p == nil || s.suits(p) {
+	if p == nil || s.canReusePlan(p) {
 		return p
 	}
-	key.security = s.actor().SecurityKey(p.Secured)
-	if p = s.backend.plans.get(key, snap); p == nil || !s.suits(p) {
+	key.security = s.actor().SecurityKey(p.RowSecurityTables)
+	if p = s.backend.plans.get(key, snap); p == nil || !s.canReusePlan(p) {
 		return nil
 	}
 	return p
@@ -43,12 +43,12 @@ func (s *Session) lookUp(key planKey, snap *catalog.Snapshot) *plan.Plan {
 
 // canReusePlan reports whether planning for this session would produce the same plan. That requires that the same
 // row security policies apply and that no newer statistics are available for join planning.
-func (s *Session) suits(p *plan.Plan) bool {
-	if p.Sampled != 0 && p.Sampled != s.backend.deps.Executor.Statistics().Version() {
+func (s *Session) canReusePlan(p *plan.Plan) bool {
+	if p.StatsVersion != 0 && p.StatsVersion != s.backend.deps.Executor.Statistics().Version() {
 		return false
 	}
-	return len(p.Secured) == 0 || p.Security == s.actor().SecurityKey(p.Secured) &&
-		!(s.now.noRowSecurity && strings.Contains(p.Security, catalog.KeySecured))
+	return len(p.RowSecurityTables) == 0 || p.SecurityKey == s.actor().SecurityKey(p.RowSecurityTables) &&
+		!(s.derived.noRowSecurity && strings.Contains(p.SecurityKey, catalog.KeySecured))
 }
 
 // bind plans a statement against the node's catalog. If it gets an error that a stale catalog could explain, it
@@ -61,31 +61,31 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 		}
 		st.tree = tree
 	}
-	if _, locks := st.tree.(*ast.LockTable); locks && s.tx.block == untilSync {
+	if _, locks := st.tree.(*ast.LockTable); locks && s.tx.block == implicitBlock {
 		return nil, errOnlyInTransaction("LOCK TABLE")
 	}
 	if err := s.prepareTemporary(ctx, st.tree); err != nil {
 		return nil, err
 	}
-	if changesWhole(st.tree) {
-		if err := s.replan(ctx); err != nil {
+	if needsLatestCatalog(st.tree) {
+		if err := s.refreshCatalog(ctx); err != nil {
 			return nil, err
 		}
 	}
 	for refreshed := false; ; refreshed = true {
 		snap := s.catalog()
-		st.settings = s.now.plan
+		st.settings = s.derived.plan
 		p, err := s.bindTo(ctx, st, snap)
 		if err == nil {
-			if err = s.unfence(ctx, p, snap); err != nil {
+			if err = s.waitForSchemaChange(ctx, p, snap); err != nil {
 				return nil, err
 			}
-			if p != nil && fenced(p) { // the schema change has finished, so bind again
+			if p != nil && usesFencedTable(p) { // the schema change has finished, so bind again
 				continue
 			}
 			if st.text != "" && !st.deferred && !st.sharesPlan() {
-				p.Normal = st.normalized(ctx)
-				s.backend.plans.put(s.key(st), p)
+				p.Normalized = st.normalized(ctx)
+				s.backend.plans.put(s.planKeyOf(st), p)
 			}
 			st.snap = snap
 			return p, nil
@@ -93,10 +93,10 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 		if refreshed || !dependsOnCatalog(err) {
 			return nil, err
 		}
-		if err := s.replan(ctx); err != nil {
+		if err := s.refreshCatalog(ctx); err != nil {
 			return nil, err
 		}
-		if s.known() == snap {
+		if s.currentCatalog() == snap {
 			return nil, err
 		}
 	}
@@ -104,9 +104,9 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 
 // needsLatestCatalog reports whether a statement overwrites an entire catalog object in order to change part of it.
 // The statement must be bound against the latest catalog, or it could lose a recent change from another node.
-func changesWhole(tree ast.Statement) bool {
+func needsLatestCatalog(tree ast.Statement) bool {
 	switch tree.(type) {
-	case *ast.CreatePolicy, *ast.AlterPolicy, *ast.DropPolicy, *ast.AlterPartition,
+	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy, *ast.AlterPartition,
 		*ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole, *ast.Grant, *ast.AlterDefaults,
 		*ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
 		return true
@@ -116,21 +116,21 @@ func changesWhole(tree ast.Statement) bool {
 
 func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snapshot) (*plan.Plan, error) {
 	for _, t := range st.declared {
-		if t.OfUser() && !t.IsCIText() && snap.Type(t) == nil {
+		if t.IsUserDefined() && !t.IsCIText() && snap.Type(t) == nil {
 			return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", t.OID)
 		}
 	}
-	s.growth.Release()
+	s.planGrowthMemory.Release()
 	return define.Statement(ctx, st.tree, bind.Config{
-		Catalog: snap, Policies: s.backend.deps.Policies, Params: st.declared,
-		Format: s.now.format, Database: s.start.Database, User: s.now.acting.name, SessionUser: s.now.owner.name, Role: s.role(),
-		Parse: dialect.Parse, Session: &s.functions, FirstDatabase: s.backend.firstDatabase(),
-		Rows:       func(t *catalog.Table) (int64, bool) { return s.backend.tableRows(ctx, t) },
-		Statistics: func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
-		Sampled:    s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.now.plan.disabled,
-		NoRowSecurity: s.now.noRowSecurity, Setting: s.readSet, Reserve: s.reserve, Turns: s.backend.cfg.Turns, Path: s.now.path.schemas, Target: s.now.path.target,
-		Grow:   func(bytes int64) error { return s.growth.Add(ctx, bytes) },
-		Cursor: st.cursor, Temporary: s.temporary.schema, Notice: s.now.settings.Notice,
+		Catalog: snap, PlacementPolicies: s.backend.deps.Policies, Params: st.declared,
+		Format: s.derived.format, Database: s.startup.Database, User: s.derived.acting.name, SessionUser: s.derived.owner.name, Role: s.role(),
+		Parse: dialect.Parse, Session: &s.functions, InitialDatabase: s.backend.firstDatabase(),
+		Rows:              func(t *catalog.Table) (int64, bool) { return s.backend.tableRows(ctx, t) },
+		Statistics:        func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
+		StatisticsVersion: s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.derived.plan.disabled,
+		NoRowSecurity: s.derived.noRowSecurity, ParseSetting: s.parseStoredSetting, Reserve: s.reserve, TimeSlices: s.backend.cfg.Turns, SearchPath: s.derived.path.schemas, CreationSchema: s.derived.path.target,
+		ReservePlanMemory: func(bytes int64) error { return s.planGrowthMemory.Add(ctx, bytes) },
+		Cursor:            st.cursor, TempSchema: s.temporary.schema, Notice: s.derived.settings.Notice,
 	})
 }
 
@@ -149,7 +149,7 @@ func dependsOnCatalog(err error) bool {
 }
 
 // usesFencedTable reports whether a schema change is in progress on any table of the plan.
-func fenced(p *plan.Plan) bool {
+func usesFencedTable(p *plan.Plan) bool {
 	for _, t := range p.Tables {
 		if t.Fenced {
 			return true
@@ -160,7 +160,7 @@ func fenced(p *plan.Plan) bool {
 
 // exclusiveHolder returns the transaction that holds a table of the plan exclusively, or the zero ID if there is
 // none.
-func holder(p *plan.Plan) (id object.TransactionID) {
+func exclusiveHolder(p *plan.Plan) (id object.TransactionID) {
 	for _, t := range p.Tables {
 		if id = t.Holder; !id.IsZero() {
 			break
@@ -171,25 +171,25 @@ func holder(p *plan.Plan) (id object.TransactionID) {
 
 // waitForSchemaChange waits while a table of the plan is fenced by a schema change, because no statement may start
 // with a fenced descriptor. lock_timeout applies to the wait.
-func (s *Session) unfence(ctx context.Context, p *plan.Plan, snap *catalog.Snapshot) error {
-	if !fenced(p) {
+func (s *Session) waitForSchemaChange(ctx context.Context, p *plan.Plan, snap *catalog.Snapshot) error {
+	if !usesFencedTable(p) {
 		return nil
 	}
-	if most := s.now.settings.LockTimeout; most > 0 {
+	if most := s.derived.settings.LockTimeout; most > 0 {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeoutCause(ctx, most, execute.ErrLockTimeout)
 		defer stop()
 	}
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, 100*time.Millisecond) {
-		if err := s.replan(ctx); err != nil {
+		if err := s.refreshCatalog(ctx); err != nil {
 			return err
 		}
 		if n%8 == 0 { // check for deadlock after 0.1 s, then about once per second
-			if err := s.tx.work.Await(ctx, holder(p)); err != nil {
+			if err := s.tx.txn.Await(ctx, exclusiveHolder(p)); err != nil {
 				return err
 			}
 		}
-		if now := s.known(); now != snap && !valid(p, now) {
+		if now := s.currentCatalog(); now != snap && !planIsValid(p, now) {
 			return nil
 		}
 		select {
@@ -201,7 +201,7 @@ func (s *Session) unfence(ctx context.Context, p *plan.Plan, snap *catalog.Snaps
 }
 
 // refreshCatalog updates the node's catalog from the oracle, so that a statement can be replanned.
-func (s *Session) replan(ctx context.Context) error {
+func (s *Session) refreshCatalog(ctx context.Context) error {
 	err := s.backend.deps.Catalog.Refresh(ctx)
 	switch {
 	case err == nil:
@@ -219,29 +219,29 @@ func (s *Session) replan(ctx context.Context) error {
 // planFor returns a currently valid plan for a prepared statement, and replans the statement if necessary.
 func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error) {
 	snap := s.catalog()
-	if st.plan != nil && st.plan.Cacheable && st.settings == s.now.plan && s.suits(st.plan) {
+	if st.plan != nil && st.plan.Cacheable && st.settings == s.derived.plan && s.canReusePlan(st.plan) {
 		if st.snap == snap {
 			return st.plan, nil
 		}
-		if valid(st.plan, snap) {
+		if planIsValid(st.plan, snap) {
 			st.snap = snap
 			return st.plan, nil
 		}
 	}
-	st.settings, st.literals = s.now.plan, nil
-	p := s.cached(st, snap)
+	st.settings, st.literals = s.derived.plan, nil
+	p := s.cachedPlan(st, snap)
 	if p == nil {
 		var err error
 		if p, err = s.bind(ctx, st); err != nil {
-			return nil, shift(err, st.offset)
+			return nil, shiftErrorPosition(err, st.offset)
 		}
 	} else {
 		st.snap = snap
 	}
-	if !st.deferred && !st.simple && !sameResult(st.about.Columns, p.Columns) {
+	if !st.deferred && !st.simple && !sameResult(st.description.Columns, p.Columns) {
 		return nil, errResultChanged()
 	}
-	if err := s.reweigh(ctx, st, p); err != nil {
+	if err := s.adjustPlanMemory(ctx, st, p); err != nil {
 		return nil, err
 	}
 	st.plan = p

@@ -13,25 +13,25 @@ import (
 
 // portal is a statement with bound parameter values. Once started, it also holds the statement's execution state.
 type portal struct {
-	name  string
-	about session.Portal
-	run   running
-	begun bool
-	done  bool
-	tag   string        // command tag, set when the portal is done
-	took  time.Duration // total time spent in Execute
+	name        string
+	description session.Portal
+	run         statementRun
+	begun       bool
+	done        bool
+	tag         string        // command tag, set when the portal is done
+	elapsed     time.Duration // total time spent in Execute
 
-	since  int64  // creation time, for pg_cursors
-	serial uint64 // distinguishes the portal from earlier ones with the same name
-	level  int    // number of savepoints when the portal was created
-	binary bool   // true for a BINARY cursor
-	over   bool   // its own statement ended the portal's transaction or savepoint
+	createdAt         int64  // creation time, for pg_cursors
+	serial            uint64 // distinguishes the portal from earlier ones with the same name
+	savepointDepth    int    // number of savepoints when the portal was created
+	binary            bool   // true for a BINARY cursor
+	closeAfterExecute bool   // its own statement ended the portal's transaction or savepoint
 
-	scroll    *scroll // nil unless the cursor is scrollable
-	hold      bool    // true for a cursor WITH HOLD
-	ofSession bool    // the cursor has outlived its transaction and belongs to the session
+	scroll   *scrollBuffer // nil unless the cursor is scrollable
+	hold     bool          // true for a cursor WITH HOLD
+	detached bool          // the cursor has outlived its transaction and belongs to the session
 
-	held memory.Hold // memory for the name, parameter values and buffered rows
+	held memory.Reservation // memory for the name, parameter values and buffered rows
 }
 
 // Bind creates a portal from a prepared statement and parameter values.
@@ -39,7 +39,7 @@ func (s *Session) Bind(ctx context.Context, name, statement string, params []dat
 	err := s.bindPortal(ctx, name, statement, params, formats)
 	if err != nil {
 		err = s.clientError(ctx, err)
-		s.fail()
+		s.abortOnError()
 	}
 	return err
 }
@@ -49,14 +49,14 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 	if st == nil {
 		return errNoStatement(statement)
 	}
-	if s.tx.failed && (!exits(st.tree) || len(params) > 0) {
+	if s.tx.failed && (!allowedWhenAborted(st.tree) || len(params) > 0) {
 		return errAborted
 	}
-	if len(params) != len(st.about.Params) {
+	if len(params) != len(st.description.Params) {
 		return pgerror.New(pgerror.ProtocolViolation, "bind message supplies %d parameters, but prepared statement \"%s\" requires %d",
-			len(params), statement, len(st.about.Params))
+			len(params), statement, len(st.description.Params))
 	}
-	if st.plan != nil && st.snap != s.known() {
+	if st.plan != nil && st.snap != s.currentCatalog() {
 		if _, err := s.planFor(ctx, st); err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 	if err != nil {
 		return err
 	}
-	p.about = session.Portal{Columns: st.about.Columns, Formats: append(p.about.Formats[:0], formats...)}
+	p.description = session.Portal{Columns: st.description.Columns, Formats: append(p.description.Formats[:0], formats...)}
 	size := int64(len(name) + 2*len(formats))
 	for i := range params {
 		size += params[i].MemoryBytes()
@@ -80,24 +80,24 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 		s.dropPortal(p)
 		return err
 	}
-	p.run = running{s: s, st: st, params: params, columns: st.about.Columns}
-	st.uses++
+	p.run = statementRun{s: s, st: st, params: params, columns: st.description.Columns}
+	st.refCount++
 	if st.plan == nil {
 		return nil
 	}
-	if lock := lockOf(st.plan); lock != nil && s.tx.readOnly && !s.writesOwn(st.plan) {
+	if lock := lockOf(st.plan); lock != nil && s.tx.readOnly && !s.writesOnlyTempTables(st.plan) {
 		return errReadOnly(st.plan, lock)
 	}
-	if constant(st.plan) {
-		return p.compute(ctx)
+	if isConstantQuery(st.plan) {
+		return p.evaluateConstants(ctx)
 	}
 	return nil
 }
 
 // evaluateConstants computes the first row of a constant query. PostgreSQL evaluates constants during planning,
 // which happens at Bind, so errors in them must be reported by Bind.
-func (p *portal) compute(ctx context.Context) error {
-	ctx, end := p.run.s.begin(ctx)
+func (p *portal) evaluateConstants(ctx context.Context) error {
+	ctx, end := p.run.s.beginCall(ctx)
 	defer end()
 	if err := p.start(ctx); err != nil {
 		return err
@@ -107,11 +107,11 @@ func (p *portal) compute(ctx context.Context) error {
 
 // start starts executing the portal's statement.
 func (p *portal) start(ctx context.Context) error {
-	p.begun, p.run.since = true, p.run.s.began
+	p.begun, p.run.startedAt = true, p.run.s.began
 	if err := p.run.start(ctx); err != nil {
 		return err
 	}
-	if !sameResult(p.about.Columns, p.run.columns) {
+	if !sameResult(p.description.Columns, p.run.columns) {
 		return errResultChanged()
 	}
 	return nil
@@ -122,12 +122,12 @@ func (s *Session) newPortal(name string) (*portal, error) {
 	if len(s.portals) >= s.backend.cfg.Portals {
 		return nil, pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d portals", s.backend.cfg.Portals)
 	}
-	p := s.room
-	if s.room = nil; p == nil {
+	p := s.sparePortal
+	if s.sparePortal = nil; p == nil {
 		p = &portal{}
 	}
-	s.bound++
-	*p = portal{name: name, serial: s.bound, since: s.functions.StatementTime, level: len(s.tx.savepoints), about: session.Portal{Formats: p.about.Formats}, held: memory.Hold{Account: s.start.Memory}}
+	s.portalsCreated++
+	*p = portal{name: name, serial: s.portalsCreated, createdAt: s.functions.StatementTime, savepointDepth: len(s.tx.savepoints), description: session.Portal{Formats: p.description.Formats}, held: memory.Reservation{Account: s.startup.Memory}}
 	s.portals[name] = p
 	return p, nil
 }
@@ -142,10 +142,10 @@ func (s *Session) Portal(name string) (*session.Portal, error) {
 	if p == nil {
 		return nil, s.clientError(context.Background(), errNoPortal(name))
 	}
-	if s.tx.failed && p.about.Columns != nil {
+	if s.tx.failed && p.description.Columns != nil {
 		return nil, errAborted
 	}
-	return &p.about, nil
+	return &p.description, nil
 }
 
 // ClosePortal closes the named portal, if it exists.
@@ -159,17 +159,17 @@ func (s *Session) dropPortal(p *portal) {
 	delete(s.portals, p.name)
 	p.run.close()
 	if p.run.st != nil {
-		s.unuse(p.run.st)
+		s.releaseStatement(p.run.st)
 	}
-	p.name, p.about.Columns, p.run, p.scroll = "", nil, running{}, nil
+	p.name, p.description.Columns, p.run, p.scroll = "", nil, statementRun{}, nil
 	p.held.Release()
-	s.room = p
+	s.sparePortal = p
 }
 
 // closePortals closes all portals except the active portal and held cursors from earlier transactions.
 func (s *Session) closePortals() {
 	for _, p := range s.portals {
-		if p != s.active && !p.ofSession {
+		if p != s.active && !p.detached {
 			s.dropPortal(p)
 		}
 	}
@@ -188,9 +188,9 @@ func (s *Session) closeAllPortals() {
 // be closed.
 func (s *Session) stopPortals(level int) {
 	for _, p := range s.portals {
-		if p.level >= level && p != s.active && !p.ofSession {
+		if p.savepointDepth >= level && p != s.active && !p.detached {
 			p.run.close()
-			p.done, p.tag, p.scroll, p.run.at = true, "", nil, nil
+			p.done, p.tag, p.scroll, p.run.currentRow = true, "", nil, nil
 		}
 	}
 }
@@ -200,24 +200,24 @@ func errNoPortal(name string) error {
 }
 
 // Execute runs a portal or resumes a suspended one.
-func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last bool, sink session.Sink) (session.Completion, error) {
-	ctx, end := s.begin(ctx)
+func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last bool, sink session.RowSink) (session.Completion, error) {
+	ctx, end := s.beginCall(ctx)
 	defer end()
 	p := s.portals[name]
 	if p == nil {
 		err := s.clientError(ctx, errNoPortal(name))
-		s.fail()
+		s.abortOnError()
 		return session.Completion{}, err
 	}
-	s.executes(p.run.st.text)
-	s.alone, s.active = last, p
+	s.reportActive(p.run.st.text)
+	s.singleStatement, s.active = last, p
 	done, err := p.execute(ctx, maxRows, sink)
 	s.active = nil
 	if err == nil {
 		if !done.Suspended {
 			s.executed++
 		}
-		if p.over {
+		if p.closeAfterExecute {
 			s.dropPortal(p)
 		}
 		return done, nil
@@ -225,37 +225,37 @@ func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last 
 	p.done = true
 	p.run.close()
 	err = s.clientError(ctx, err)
-	s.fail()
+	s.abortOnError()
 	return session.Completion{}, err
 }
 
-func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) (session.Completion, error) {
+func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSink) (session.Completion, error) {
 	switch {
 	case p.run.st.text == "" && p.run.st.tree == nil:
 		return session.Completion{}, nil
-	case p.run.s.tx.failed && (p.done || !exits(p.run.st.tree)):
+	case p.run.s.tx.failed && (p.done || !allowedWhenAborted(p.run.st.tree)):
 		return session.Completion{}, errAborted
 	case p.done:
-		return p.repeat()
+		return p.executeCompleted()
 	case !p.begun:
 		if err := p.start(ctx); err != nil {
-			p.run.s.record(&p.run, "", err)
+			p.run.s.recordStatement(&p.run, "", err)
 			return session.Completion{}, err
 		}
 	}
-	before := p.run.count
+	before := p.run.rowCount
 	done, err := p.run.drain(ctx, maxRows, sink)
-	p.took += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.began)
+	p.elapsed += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.began)
 	switch {
 	case err != nil:
-		p.run.s.record(&p.run, "", err)
+		p.run.s.recordStatement(&p.run, "", err)
 	case done.Suspended:
-		p.run.s.fix() // a partly fetched portal cannot be replayed
+		p.run.s.disableReplay() // a partly fetched portal cannot be replayed
 	default:
-		p.run.s.record(&p.run, done.Tag, nil)
-		p.run.s.count(ctx, &p.run, done.Tag, p.took)
+		p.run.s.recordStatement(&p.run, done.Tag, nil)
+		p.run.s.recordUsage(ctx, &p.run, done.Tag, p.elapsed)
 		if before > 0 {
-			done.Tag = p.tagOf(p.run.count-before, done.Tag)
+			done.Tag = p.tagOf(p.run.rowCount-before, done.Tag)
 		}
 		p.done, p.tag = true, done.Tag
 		p.run.close()
@@ -265,8 +265,8 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) 
 
 // executeCompleted handles Execute on a portal that has already run to completion. If the statement returns rows,
 // the result is empty. Otherwise it is an error.
-func (p *portal) repeat() (session.Completion, error) {
-	if p.about.Columns == nil || p.tag == "" {
+func (p *portal) executeCompleted() (session.Completion, error) {
+	if p.description.Columns == nil || p.tag == "" {
 		return session.Completion{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", p.name)
 	}
 	return session.Completion{Tag: p.tagOf(0, p.tag)}, nil
@@ -280,7 +280,7 @@ func (p *portal) tagOf(rows int64, tag string) string {
 	}
 	switch root := p.run.plan.Root.(type) {
 	case *plan.Query:
-		if root.History() {
+		if root.IsPlacementHistory() {
 			return tag
 		}
 		return p.run.plan.CountTag(rows)

@@ -17,8 +17,8 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 	if s.statements[p.Name] != nil {
 		return errStatementExists(p.Name)
 	}
-	st := &statement{name: p.Name, text: p.Text, sql: true}
-	types := bind.New(ctx, bind.Config{Catalog: s.catalog(), Path: s.now.path.schemas})
+	st := &statement{name: p.Name, text: p.Text, fromSQL: true}
+	types := bind.New(ctx, bind.Config{Catalog: s.catalog(), SearchPath: s.derived.path.schemas})
 	for _, n := range p.Types {
 		t, domain, err := types.TypeOrDomain(n)
 		if err = cmp.Or(err, types.Interrupted()); err != nil {
@@ -40,11 +40,11 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 		return pgerror.NotSupported("PREPARE of this statement").At(p.Position())
 	}
 	st.tree = nil // replanning parses the statement's own text
-	return s.keep(ctx, st, source)
+	return s.storeStatement(ctx, st, source)
 }
 
 // resolvePrepared returns the prepared statement that an EXECUTE names, and the values of its parameters.
-func (r *running) prepared(ctx context.Context, x *ast.Execute) (*statement, []datum.Datum, error) {
+func (r *statementRun) resolvePrepared(ctx context.Context, x *ast.Execute) (*statement, []datum.Datum, error) {
 	st := r.s.statements[x.Name]
 	if st == nil {
 		return nil, nil, errNoStatement(x.Name)
@@ -53,18 +53,18 @@ func (r *running) prepared(ctx context.Context, x *ast.Execute) (*statement, []d
 		// The statement could execute itself recursively forever.
 		return nil, nil, pgerror.NotSupported("EXECUTE of a statement that is an EXECUTE itself").At(x.Position())
 	}
-	if len(x.Args) != len(st.about.Params) {
+	if len(x.Args) != len(st.description.Params) {
 		return nil, nil, pgerror.New(pgerror.SyntaxError, "wrong number of parameters for prepared statement \"%s\"", x.Name).
-			WithDetail("Expected %d parameters but got %d.", len(st.about.Params), len(x.Args))
+			WithDetail("Expected %d parameters but got %d.", len(st.description.Params), len(x.Args))
 	}
-	params, err := r.s.arguments(ctx, x.Args, st.about.Params)
-	return st, params, shift(err, r.st.offset)
+	params, err := r.s.evaluateArguments(ctx, x.Args, st.description.Params)
+	return st, params, shiftErrorPosition(err, r.st.offset)
 }
 
 // preparedQuery is like resolvePrepared, but requires the statement to be a SELECT and returns a freshly parsed
 // syntax tree.
-func (r *running) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.Select, []datum.Type, []datum.Datum, error) {
-	st, params, err := r.prepared(ctx, x)
+func (r *statementRun) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.Select, []datum.Type, []datum.Datum, error) {
+	st, params, err := r.resolvePrepared(ctx, x)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -76,75 +76,75 @@ func (r *running) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.Selec
 	if !ok {
 		return nil, nil, nil, pgerror.New(pgerror.WrongObjectType, "prepared statement is not a SELECT")
 	}
-	return query, st.about.Params, params, nil
+	return query, st.description.Params, params, nil
 }
 
 // executePrepared executes the SQL statement EXECUTE. It starts the named statement and adopts its result.
-func (r *running) executePrepared(ctx context.Context, x *ast.Execute) error {
+func (r *statementRun) executePrepared(ctx context.Context, x *ast.Execute) error {
 	s := r.s
-	st, params, err := r.prepared(ctx, x)
+	st, params, err := r.resolvePrepared(ctx, x)
 	if err != nil {
 		return err
 	}
 	if st.tree == nil && st.text == "" {
-		r.result, r.columns = &kept{}, nil
+		r.result, r.columns = &staticResult{}, nil
 		return nil
 	}
 	inner := *st
 	inner.offset = 0
-	in := running{s: s, st: &inner, params: params}
+	in := statementRun{s: s, st: &inner, params: params}
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	if s.reweigh(ctx, st, inner.plan) == nil { // without memory for the new plan, replan next time
+	if s.adjustPlanMemory(ctx, st, inner.plan) == nil { // without memory for the new plan, replan next time
 		st.plan, st.snap, st.settings, st.literals = inner.plan, inner.snap, inner.settings, inner.literals
 	}
-	r.result, r.columns, r.plan = &nested{in}, in.columns, in.plan
+	r.result, r.columns, r.plan = &nestedResult{in}, in.columns, in.plan
 	return nil
 }
 
 // nestedResult is the result of a statement that runs inside another statement, such as EXECUTE.
-type nested struct{ running }
+type nestedResult struct{ statementRun }
 
 // Next returns the next row.
-func (n *nested) Next(ctx context.Context) ([]datum.Datum, bool, error) { return n.next(ctx) }
+func (n *nestedResult) Next(ctx context.Context) ([]datum.Datum, bool, error) { return n.next(ctx) }
 
 // Tag returns the inner statement's command tag.
-func (n *nested) Tag(rows int64) string { return n.result.Tag(rows) }
+func (n *nestedResult) Tag(rows int64) string { return n.result.Tag(rows) }
 
 // Close ends the inner statement.
-func (n *nested) Close() { n.close() }
+func (n *nestedResult) Close() { n.close() }
 
 // evaluateArguments evaluates the arguments of EXECUTE like a select list and casts them to the parameter types.
-func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.Type) ([]datum.Datum, error) {
+func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types []datum.Type) ([]datum.Datum, error) {
 	if len(args) == 0 {
 		return nil, nil
 	}
 	query := &ast.Select{}
 	for i, a := range args {
 		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // a domain's type modifier affects how the text is parsed
-			format := *s.now.format
-			format.Meter = &valueMeter{ctx: ctx}
+			format := *s.derived.format
+			format.Meter = &cancellationMeter{ctx: ctx}
 			value, err := datum.ParseText(text.Text, types[i], &format)
 			if err != nil {
 				return nil, bind.At(err, a)
 			}
-			written := datum.AppendTextLong(nil, &value, types[i], &format, format.Meter)
-			if err := datum.Spent(format.Meter, len(written)); err != nil {
+			written := datum.AppendTextMetered(nil, &value, types[i], &format, format.Meter)
+			if err := datum.ChargeBytes(format.Meter, len(written)); err != nil {
 				return nil, err
 			}
 			a = &ast.Literal{Pos: text.Pos, Kind: ast.String, Text: string(written)}
 		}
-		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: nameOf(s.catalog(), types[i])}})
+		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.catalog(), types[i])}})
 	}
 	p, err := bind.Statement(ctx, query, bind.Config{
-		Catalog: s.catalog(), Path: s.now.path.schemas, Policies: s.backend.deps.Policies,
-		Format: s.now.format, Database: s.start.Database, Reserve: s.reserve,
+		Catalog: s.catalog(), SearchPath: s.derived.path.schemas, PlacementPolicies: s.backend.deps.Policies,
+		Format: s.derived.format, Database: s.startup.Database, Reserve: s.reserve,
 	})
 	if err != nil {
 		return nil, err
 	}
-	x, err := s.backend.deps.Executor.Start(ctx, p, nil, s.now.settings, nil)
+	x, err := s.backend.deps.Executor.Start(ctx, p, nil, s.derived.settings, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 }
 
 // astTypeName returns the syntax tree node that names a type.
-func nameOf(snap *catalog.Snapshot, t datum.Type) ast.TypeName {
+func astTypeName(snap *catalog.Snapshot, t datum.Type) ast.TypeName {
 	name := ast.TypeName{Name: t.Name()}
 	if elem, ok := t.Elem(); ok {
 		name = ast.TypeName{Name: elem.Name(), Bounds: []int32{-1}}
@@ -173,12 +173,12 @@ func (s *Session) deallocate(d *ast.Deallocate) (string, error) {
 	if d.All {
 		for name := range s.statements {
 			if name != "" {
-				s.forget(name)
+				s.dropStatement(name)
 			}
 		}
 		return "DEALLOCATE ALL", nil
 	}
-	if d.Name == "" || !s.forget(d.Name) {
+	if d.Name == "" || !s.dropStatement(d.Name) {
 		return "", errNoStatement(d.Name)
 	}
 	return "DEALLOCATE", nil

@@ -16,7 +16,7 @@ import (
 // object, and a list of privileges. The result is true if the role has any of the privileges, and NULL if an OID or
 // column number does not exist.
 func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datum, error) {
-	snap, actor := s.known(), s.actor()
+	snap, actor := s.currentCatalog(), s.actor()
 	about := 1
 	if function == "has_column_privilege" {
 		about = 2
@@ -43,7 +43,7 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 	if !ok {
 		return datum.Null, nil // the OID or column number does not exist
 	}
-	has, err := s.may(snap, actor, function, args, about)
+	has, err := s.hasPrivilegeByName(snap, actor, function, args, about)
 	return datum.NewBool(has), err
 }
 
@@ -104,7 +104,7 @@ func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, o
 
 // hasPrivilegeByName implements hasPrivilege after the role has been resolved and OIDs have been converted to
 // names. args[about] is the list of privileges.
-func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
+func (s *Session) hasPrivilegeByName(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
 	if function == "pg_has_role" {
 		return s.hasRole(snap, actor, args[0], args[1])
 	}
@@ -113,20 +113,20 @@ func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function str
 	if ofTable {
 		held, grantable, implicit = s.catalogSource().ImplicitPrivileges(actor, args[0])
 	}
-	var need catalog.Need
+	var need catalog.RequiredPrivilege
 	var entry *catalog.Entry
 	if !implicit {
 		var err error
-		if need, err = s.needOf(snap, function, args); err != nil {
+		if need, err = s.privilegeTarget(snap, function, args); err != nil {
 			return false, err
 		}
 		entry = snap.Entry(need.OID, need.Class)
 	}
-	valid, has := catalog.TableClass.All(), false
+	valid, has := catalog.TableClass.AllPrivileges(), false
 	if strings.Contains(function, "column") {
-		valid = catalog.OfColumns
+		valid = catalog.ColumnPrivileges
 	} else if !ofTable {
-		valid = need.Class.All()
+		valid = need.Class.AllPrivileges()
 	}
 	for _, text := range strings.Split(args[about], ",") {
 		text = strings.TrimSpace(text)
@@ -142,12 +142,12 @@ func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function str
 		switch {
 		case implicit:
 			has = has || grantable&right != 0 || !option && held&right != 0
-		case need.Class == catalog.SequenceClass && (actor.Superuser || right&need.Class.All() == 0): // asked about as a table
+		case need.Class == catalog.SequenceClass && (actor.Superuser || right&need.Class.AllPrivileges() == 0): // asked about as a table
 			has = has || actor.Superuser
 		case option:
-			has = has || actor.Gives(entry, right, need.Columns)
+			has = has || actor.CanGrant(entry, right, need.Columns)
 		case strings.Contains(function, "column"):
-			has = has || actor.Refuse(&need) == nil
+			has = has || actor.CheckPrivilege(&need) == nil
 		default: // column-level privileges are not enough
 			has = has || actor.Rights(entry)&right != 0
 		}
@@ -174,7 +174,7 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 		case function == "has_schema_privilege":
 			args[i] = snap.SchemaName(object.OID(oid))
 		case function == "has_database_privilege" && object.OID(oid) == snap.DatabaseOID():
-			args[i] = s.start.Database
+			args[i] = s.startup.Database
 		case function == "has_database_privilege" && object.OID(oid) == catalog.Database:
 			args[i] = s.backend.firstDatabase()
 		case function == "has_database_privilege" && snap.Definitions[object.OID(oid)] != nil:
@@ -194,35 +194,35 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 }
 
 // privilegeTarget resolves the object that a privilege function checks. The caller fills in the Rights field.
-func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string) (catalog.Need, error) {
+func (s *Session) privilegeTarget(snap *catalog.Snapshot, function string, args []string) (catalog.RequiredPrivilege, error) {
 	switch function {
 	case "has_schema_privilege":
 		schema := snap.Schema(args[0])
 		if schema == nil {
-			return catalog.Need{}, pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", args[0])
+			return catalog.RequiredPrivilege{}, pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", args[0])
 		}
-		return catalog.Need{OID: schema.ID, Class: catalog.SchemaClass}, nil
+		return catalog.RequiredPrivilege{OID: schema.ID, Class: catalog.SchemaClass}, nil
 	case "has_database_privilege":
 		if d := snap.DatabaseNamed(args[0]); d != nil {
-			return catalog.Need{OID: d.OID, Class: catalog.DatabaseClass}, nil
+			return catalog.RequiredPrivilege{OID: d.OID, Class: catalog.DatabaseClass}, nil
 		}
-		if args[0] != s.start.Database && args[0] != s.backend.firstDatabase() {
-			return catalog.Need{}, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", args[0])
+		if args[0] != s.startup.Database && args[0] != s.backend.firstDatabase() {
+			return catalog.RequiredPrivilege{}, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", args[0])
 		}
-		return catalog.Need{OID: catalog.Database, Class: catalog.DatabaseClass}, nil
+		return catalog.RequiredPrivilege{OID: catalog.Database, Class: catalog.DatabaseClass}, nil
 	}
 	seq, err := s.findSequence(args[0]) // the functions for tables accept a sequence, too
 	if err == nil {
-		return catalog.Need{OID: seq.OID, Class: catalog.SequenceClass}, nil
+		return catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass}, nil
 	}
 	if function == "has_sequence_privilege" {
-		return catalog.Need{}, err
+		return catalog.RequiredPrivilege{}, err
 	}
 	t, err := s.tableNamed(args[0])
 	if err != nil {
-		return catalog.Need{}, err
+		return catalog.RequiredPrivilege{}, err
 	}
-	need := catalog.Need{OID: t.OID, Class: catalog.TableClass}
+	need := catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass}
 	if function == "has_column_privilege" {
 		i := t.PrivilegeColumn(args[1])
 		if i == catalog.NoColumn {
@@ -244,11 +244,11 @@ func (s *Session) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, ho
 		word = strings.ToUpper(strings.TrimSpace(word))
 		switch word {
 		case "USAGE":
-			has = has || actor.Superuser || actor.Has(id)
+			has = has || actor.Superuser || actor.HasPrivilegesOf(id)
 		case "MEMBER":
-			has = has || actor.Superuser || snap.Member(actor.ID, id)
+			has = has || actor.Superuser || snap.IsMember(actor.ID, id)
 		case "USAGE WITH GRANT OPTION", "USAGE WITH ADMIN OPTION", "MEMBER WITH GRANT OPTION", "MEMBER WITH ADMIN OPTION":
-			has = has || actor.Superuser || snap.Admits(actor.ID, id)
+			has = has || actor.Superuser || snap.HasAdminOption(actor.ID, id)
 		default:
 			return false, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", word)
 		}
@@ -265,7 +265,7 @@ func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID,
 	if r := snap.Role(name); r != nil {
 		return r.ID, nil
 	}
-	if name == s.now.acting.name {
+	if name == s.derived.acting.name {
 		return s.role(), nil
 	}
 	return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
@@ -274,6 +274,6 @@ func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID,
 // tableNamed resolves a possibly qualified table name.
 func (s *Session) tableNamed(text string) (t *catalog.Table, err error) {
 	snap := s.catalog()
-	err = s.uncheckedRelation(text, func(n catalog.Name) bool { t = snap.Names[n]; return t != nil })
+	err = s.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool { t = snap.TablesByName[n]; return t != nil })
 	return t, err
 }

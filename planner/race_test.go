@@ -19,7 +19,7 @@ import (
 // race is one statement about one object, with something that happens between
 // two of its steps.
 type race struct {
-	w         *memory.World
+	w         *memory.FakeCluster
 	b         *Backend
 	placement string
 	id        object.ID
@@ -104,7 +104,7 @@ var events = []event{
 	{"schema change", func(t *testing.T, r *race) { r.must(t, "ALTER TABLE t ADD COLUMN extra int") }, nil},
 	{"descriptor missing", func(_ *testing.T, r *race) {
 		for p := range 3 {
-			r.w.Forget(object.PartitionID(p+1), r.id.Table())
+			r.w.ForgetDescriptor(object.PartitionID(p+1), r.id.Table())
 		}
 	}, nil},
 	{"deleted and created", func(t *testing.T, r *race) {
@@ -369,7 +369,7 @@ func TestCancel(t *testing.T) {
 }
 
 // hangingPolicies are policies that say nothing of a table.
-type hangingPolicies struct{ bind.Policies }
+type hangingPolicies struct{ bind.PlacementPolicies }
 
 func (hangingPolicies) Placement(ctx context.Context, _ *catalog.Table, _ string, _ map[string]string) (catalog.Placement, error) {
 	<-ctx.Done()

@@ -15,11 +15,11 @@ func (s *Session) reindex(r *ast.Reindex) error {
 		if r.Concurrently {
 			what = "CONCURRENTLY"
 		}
-		if err := s.refuseTogether("REINDEX " + what); err != nil {
+		if err := s.rejectInTransactionBlock("REINDEX " + what); err != nil {
 			return err
 		}
 	}
-	snap, need := s.catalog(), catalog.Need{Owner: true}
+	snap, need := s.catalog(), catalog.RequiredPrivilege{Owner: true}
 	switch r.Kind {
 	case "SCHEMA":
 		schema := snap.Schema(r.Name.Name)
@@ -28,32 +28,32 @@ func (s *Session) reindex(r *ast.Reindex) error {
 		}
 		need.OID, need.Class = schema.ID, catalog.SchemaClass
 	case "DATABASE", "SYSTEM":
-		if r.Name.Name != s.start.Database {
+		if r.Name.Name != s.startup.Database {
 			return pgerror.New(pgerror.FeatureNotSupported, "can only reindex the currently open database")
 		}
 		need.OID, need.Class = snap.DatabaseOID(), catalog.DatabaseClass
 	default:
-		table, err := s.reindexed(snap, r)
+		table, err := s.reindexTarget(snap, r)
 		if err != nil {
 			return err
 		}
 		need.OID, need.Class = table, catalog.TableClass
 	}
-	if refused := s.actor().Refuse(&need); refused != nil {
+	if refused := s.actor().CheckPrivilege(&need); refused != nil {
 		return refused
 	}
 	return nil
 }
 
 // reindexTarget returns the table that REINDEX TABLE names, or the table of the index that REINDEX INDEX names.
-func (s *Session) reindexed(snap *catalog.Snapshot, r *ast.Reindex) (table object.OID, err error) {
+func (s *Session) reindexTarget(snap *catalog.Snapshot, r *ast.Reindex) (table object.OID, err error) {
 	text := expr.QuoteIdent(r.Name.Name)
 	if r.Name.Schema != "" {
 		text = expr.QuoteIdent(r.Name.Schema) + "." + text
 	}
 	isIndex := false
-	err = s.relation(text, func(n catalog.Name) bool {
-		t := snap.Names[n]
+	err = s.resolveRelation(text, func(n catalog.QualifiedName) bool {
+		t := snap.TablesByName[n]
 		if t == nil {
 			t, _ = snap.IndexNamed(n)
 			isIndex = t != nil
@@ -77,14 +77,14 @@ func (s *Session) reindexed(snap *catalog.Snapshot, r *ast.Reindex) (table objec
 // index exist.
 func (s *Session) cluster(c *ast.Cluster) error {
 	if c.Table == nil {
-		return s.refuseTogether("CLUSTER")
+		return s.rejectInTransactionBlock("CLUSTER")
 	}
 	table := ast.Reindex{Kind: "TABLE", Name: *c.Table}
 	if err := s.reindex(&table); err != nil || c.Index.Name == "" {
 		return err
 	}
 	snap := s.catalog()
-	oid, err := s.reindexed(snap, &table)
+	oid, err := s.reindexTarget(snap, &table)
 	if t := snap.TableByOID(oid); t != nil && !t.HasIndex(c.Index.Name) {
 		return pgerror.New(pgerror.UndefinedObject, "index \"%s\" for table \"%s\" does not exist", c.Index.Name, t.Name)
 	}

@@ -25,7 +25,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 		"ALTER ROLE ada IN DATABASE other SET lock_timeout = 4", "ALTER ROLE ada SET my.own = 'x'", "ALTER ROLE eve SET role = staff",
 		"ALTER ROLE ada SET role = staff", // she is no member, and is let in all the same
 	} {
-		if _, err := admin.Query(t.Context(), session.Text{SQL: sql}, 0, 1, &recorder{}); err != nil {
+		if _, err := admin.Query(t.Context(), session.StatementText{SQL: sql}, 0, 1, &recorder{}); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
 	}
@@ -34,7 +34,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 	}{
 		{"ada", "app", "", "3ms"}, {"ada", "other", "", "4ms"}, {"ada", "other", "5", "5ms"}, {"eve", "app", "", "2ms"}, {"eve", "third", "", "1ms"},
 	} {
-		start := session.Startup{User: tt.user, Database: tt.database, Proved: true, Options: map[string]string{}}
+		start := session.Startup{User: tt.user, Database: tt.database, Authenticated: true, Options: map[string]string{}}
 		if tt.option != "" {
 			start.Options["lock_timeout"] = tt.option
 		}
@@ -44,10 +44,10 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 		}
 		s := opened.(*Session)
 		role := map[string]string{"ada": "none", "eve": "staff"}[tt.user]
-		if got, _ := s.shown("lock_timeout"); got != tt.want || s.Parameters()["is_superuser"] != "off" {
+		if got, _ := s.displayedSetting("lock_timeout"); got != tt.want || s.Parameters()["is_superuser"] != "off" {
 			t.Errorf("%+v: %s", tt, got)
 		}
-		if got, _ := s.shown("role"); got != role || s.functions.SessionUser != tt.user {
+		if got, _ := s.displayedSetting("role"); got != role || s.functions.SessionUser != tt.user {
 			t.Errorf("%+v: role %s, session of %s", tt, got, s.functions.SessionUser)
 		}
 		if tt.user == "ada" {
@@ -58,7 +58,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 		s.Close()
 	}
 	for _, known := range admin.(*Session).listSettings() {
-		if (known.Context == "superuser") != (known.Name == catalog.ShareSetting) {
+		if (known.Context == "superuser") != (known.Name == catalog.QuotaSetting) {
 			t.Errorf("%s is set by %q", known.Name, known.Context)
 		}
 	}
@@ -71,7 +71,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 			t.Errorf("%s takes a place that is kept for superusers: %v, want %q", user, err, code)
 		}
 	}
-	start := session.Startup{User: "ada", Proved: true, Options: map[string]string{"lock_timeout": "never"}}
+	start := session.Startup{User: "ada", Authenticated: true, Options: map[string]string{"lock_timeout": "never"}}
 	for range 2 { // a session that does not begin does not count
 		if _, err := b.Open(t.Context(), start); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InvalidParameterValue {
 			t.Errorf("a wrong option: %v", err)

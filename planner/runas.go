@@ -22,10 +22,10 @@ const (
 
 // securityContext describes the innermost call of runAs. The zero value means that there is none.
 type securityContext struct {
-	role identity
+	role roleIdentity
 	// changed holds the earlier values of the settings that the innermost restricted operation has changed. It is nil
 	// outside such an operation.
-	changed *undo
+	changed *settingsUndo
 }
 
 func (c securityContext) active() bool     { return c.role.id != 0 }
@@ -39,14 +39,14 @@ func (c securityContext) restricted() bool { return c.changed != nil }
 // fn ends. Therefore fn must finish its work: rows that are computed after it returns are computed as the caller.
 func (s *Session) runAs(role object.RoleID, mode securityMode, fn func() error) error {
 	outer := s.security
-	inner := securityContext{role: s.now.acting, changed: outer.changed}
+	inner := securityContext{role: s.derived.acting, changed: outer.changed}
 	if role != inner.role.id {
-		inner.role = identity{s.roleOf(role).Name, role}
+		inner.role = roleIdentity{s.roleOf(role).Name, role}
 	}
 	defer s.setSecurityContext(outer)
 	if mode == securityRestricted {
-		inner.changed = new(undo)
-		defer s.takeBack(inner.changed)
+		inner.changed = new(settingsUndo)
+		defer s.restoreSettings(inner.changed)
 		defer s.setReadOnly(s.tx.readOnly) // the only transaction mode that can change after the first query
 	}
 	s.setSecurityContext(inner)
@@ -61,15 +61,15 @@ func (s *Session) runAsDefiner(role object.RoleID, fn func() error) error {
 // setSecurityContext installs c and recomputes everything that depends on the current role.
 func (s *Session) setSecurityContext(c securityContext) {
 	s.security = c
-	s.now.acting = s.currentRole()
-	s.functions.User = s.now.acting.name
-	s.now.path.of = nil
+	s.derived.acting = s.currentRole()
+	s.functions.User = s.derived.acting.name
+	s.derived.path.actor = nil
 	s.catalog()
 }
 
 // currentRole returns the role whose privileges apply. That is the role of the innermost runAs call, if any, and
 // otherwise the role selected by the session's settings.
-func (s *Session) currentRole() identity {
+func (s *Session) currentRole() roleIdentity {
 	if s.security.active() {
 		return s.security.role
 	}

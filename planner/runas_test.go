@@ -27,7 +27,7 @@ func newRunAsSession(t *testing.T) runAsSession {
 }
 
 func (s runAsSession) try(sql string) error {
-	_, err := s.Query(s.t.Context(), session.Text{SQL: sql}, 0, 1, &recorder{})
+	_, err := s.Query(s.t.Context(), session.StatementText{SQL: sql}, 0, 1, &recorder{})
 	return err
 }
 
@@ -41,13 +41,13 @@ func (s runAsSession) must(statements ...string) {
 }
 
 func (s runAsSession) as(role string, mode securityMode, fn func() error) error {
-	return s.runAs(s.known().Role(role).ID, mode, fn)
+	return s.runAs(s.currentCatalog().Role(role).ID, mode, fn)
 }
 
 // expect checks the current role and the value of lock_timeout.
 func (s runAsSession) expect(role, lockTimeout string) {
 	s.t.Helper()
-	shown, _ := s.shown("lock_timeout")
+	shown, _ := s.displayedSetting("lock_timeout")
 	if s.actor().Name != role || s.functions.User != role || s.functions.SessionUser != "postgres" || shown != lockTimeout {
 		s.t.Errorf("role %s, current_user %s, session_user %s, lock_timeout %s; want %s and %s",
 			s.actor().Name, s.functions.User, s.functions.SessionUser, shown, role, lockTimeout)

@@ -28,14 +28,14 @@ func (fixedClock) Now() time.Time { return time.Date(2026, 11, 24, 12, 0, 0, 0, 
 
 // newBackend makes a backend over a world in memory, with a fixed clock and
 // reproducible random values.
-func newBackend(t testing.TB, w *memory.World, cfg Config) *Backend {
+func newBackend(t testing.TB, w *memory.FakeCluster, cfg Config) *Backend {
 	t.Helper()
 	deps := w.Dependencies()
 	deps.Clock = fixedClock{}
 	var seed atomic.Uint64
 	x, err := execute.New(execute.Config{
-		Patience: 200 * time.Millisecond,
-		Rand:     func() uint64 { return seed.Add(1000003) },
+		RetryBudget: 200 * time.Millisecond,
+		Rand:        func() uint64 { return seed.Add(1000003) },
 	}, deps)
 	if err != nil {
 		t.Fatal(err)
@@ -335,7 +335,7 @@ func TestScripts(t *testing.T) {
 // plansOfShapes counts the plans that are kept by shapes.
 func plansOfShapes(c *planCache) (n int) {
 	for key, e := range c.plans.byKey {
-		if strings.IndexByte(key.text, 0) >= 0 && e.Value.(*sized[planKey, *plan.Plan]).value != nil {
+		if strings.IndexByte(key.text, 0) >= 0 && e.Value.(*lruEntry[planKey, *plan.Plan]).value != nil {
 			n++
 		}
 	}
@@ -345,7 +345,7 @@ func plansOfShapes(c *planCache) (n int) {
 func runScript(t *testing.T, path string, plans *planCache) {
 	w := memory.New(4)
 	w.ChunkRows = 3
-	w.Choose = func(r execute.PlaceRequest) ([]object.PartitionID, error) {
+	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
 			out[i] = object.PartitionID(row[0].Int()%4 + 1)
@@ -394,7 +394,7 @@ func runScript(t *testing.T, path string, plans *planCache) {
 // world changes or shows the world behind the sessions: "where table key", "move
 // table key to", "depart table key to", "arrive table key", "stale table key
 // partition version", "forget partition table", "lag on|off", "sweep".
-func world(t *testing.T, w *memory.World, script string) string {
+func world(t *testing.T, w *memory.FakeCluster, script string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(script, "\n") {
 		f := strings.Fields(line)
@@ -426,9 +426,9 @@ func world(t *testing.T, w *memory.World, script string) string {
 		case "stale":
 			w.SetCached(id(), object.Location{Partition: object.PartitionID(num(3)), Version: object.LocationVersion(num(4))})
 		case "forget":
-			w.Forget(object.PartitionID(num(1)), w.Catalog().Relation("public", f[2]).ID)
+			w.ForgetDescriptor(object.PartitionID(num(1)), w.Catalog().Relation("public", f[2]).ID)
 		case "lag":
-			w.Lag(f[1] == "on")
+			w.SetCatalogLag(f[1] == "on")
 		case "sweep":
 			fmt.Fprintf(&out, "%d released\n", w.Sweep())
 		default:

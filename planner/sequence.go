@@ -15,27 +15,27 @@ import (
 )
 
 // noteSequenceValue remembers a value that a sequence has generated, for currval and lastval.
-func (s *Session) generated(seq object.OID, value int64) {
+func (s *Session) noteSequenceValue(seq object.OID, value int64) {
 	s.lastSequence = seq
-	s.keepValue(seq, value)
+	s.setCurrval(seq, value)
 }
 
 // recordNextval calls noteSequenceValue for a result of nextval. A replay skips statements that use no table, but
 // it repeats the earlier statements, which draw new values. The value from a statement without tables is therefore
 // recorded as a separate replay step, so that currval and lastval still return it.
-func (s *Session) drawn(seq object.OID, value int64) error {
-	if s.tx.work == nil || s.tx.inStep {
-		s.generated(seq, value)
+func (s *Session) recordNextval(seq object.OID, value int64) error {
+	if s.tx.txn == nil || s.tx.inStep {
+		s.noteSequenceValue(seq, value)
 		return nil
 	}
-	return s.perform(func(*execute.Transaction) error {
-		s.generated(seq, value)
+	return s.performAndRecord(func(*execute.Transaction) error {
+		s.noteSequenceValue(seq, value)
 		return nil
 	})
 }
 
 // setCurrval sets the value that currval returns for a sequence.
-func (s *Session) keepValue(seq object.OID, value int64) {
+func (s *Session) setCurrval(seq object.OID, value int64) {
 	if s.sequences == nil {
 		s.sequences = make(map[object.OID]int64)
 	}
@@ -45,7 +45,7 @@ func (s *Session) keepValue(seq object.OID, value int64) {
 // sequence implements nextval, currval and lastval.
 func (s *Session) sequence(function, name string) (int64, error) {
 	if function != "nextval" {
-		if err := s.once(); err != nil { // a replay would draw different values than the client received
+		if err := s.guardSideEffect(); err != nil { // a replay would draw different values than the client received
 			return 0, err
 		}
 		s.effects.readSequences(s)
@@ -59,21 +59,21 @@ func (s *Session) sequence(function, name string) (int64, error) {
 	}
 	rights := privilege.Usage | privilege.Update
 	if function == "currval" {
-		rights = mayRead
+		rights = sequenceReadPrivileges
 	}
-	if err := s.mayUse(seq, rights); err != nil {
+	if err := s.checkSequencePrivilege(seq, rights); err != nil {
 		return 0, err
 	}
 	switch function {
 	case "nextval":
-		if err := s.writesSequence(function, seq); err != nil {
+		if err := s.checkSequenceWritable(function, seq); err != nil {
 			return 0, err
 		}
-		v, err := s.backend.deps.Executor.NextValue(s.ctx, s.tx.work, seq.OID)
+		v, err := s.backend.deps.Executor.NextValue(s.ctx, s.tx.txn, seq.OID)
 		if err != nil {
 			return 0, err
 		}
-		return v, s.drawn(seq.OID, v)
+		return v, s.recordNextval(seq.OID, v)
 	case "currval":
 		v, ok := s.sequences[seq.OID]
 		if !ok {
@@ -85,7 +85,7 @@ func (s *Session) sequence(function, name string) (int64, error) {
 }
 
 // sequenceReadPrivileges are the privileges that allow currval and lastval. Any one of them is enough.
-const mayRead = privilege.Usage | privilege.Select
+const sequenceReadPrivileges = privilege.Usage | privilege.Select
 
 // lastVal implements lastval. It returns currval of the sequence that most recently generated a value in this
 // session.
@@ -95,7 +95,7 @@ func (s *Session) lastVal() (int64, error) {
 	if !ok || seq == nil {
 		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
-	return v, s.mayUse(seq, mayRead)
+	return v, s.checkSequencePrivilege(seq, sequenceReadPrivileges)
 }
 
 // setSequence implements setval. If taken (is_called) is true, the sequence continues after value. Otherwise its
@@ -105,44 +105,44 @@ func (s *Session) setSequence(name string, value int64, taken bool) (int64, erro
 	if err != nil {
 		return 0, err
 	}
-	if err := s.mayUse(seq, privilege.Update); err != nil {
+	if err := s.checkSequencePrivilege(seq, privilege.Update); err != nil {
 		return 0, err
 	}
-	if err := s.writesSequence("setval", seq); err != nil {
+	if err := s.checkSequenceWritable("setval", seq); err != nil {
 		return 0, err
 	}
 	if limits := seq.Sequence; value < limits.Min || value > limits.Max {
 		return 0, pgerror.New(pgerror.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", value, seq.Name, limits.Min, limits.Max)
 	}
-	if err := s.once(); err != nil {
+	if err := s.guardSideEffect(); err != nil {
 		return 0, err
 	}
-	err = s.backend.deps.Executor.RestartSequence(s.ctx, s.tx.work, seq.OID, catalog.Position{Last: value, Called: taken})
+	err = s.backend.deps.Executor.RestartSequence(s.ctx, s.tx.txn, seq.OID, catalog.SequencePosition{Last: value, Called: taken})
 	if err == nil && taken {
-		s.keepValue(seq.OID, value)
+		s.setCurrval(seq.OID, value)
 	}
 	return value, err
 }
 
 // checkSequencePrivilege fails if the current role has none of the given privileges on a sequence, or if it is a
 // temporary sequence of another session.
-func (s *Session) mayUse(seq *catalog.Definition, any privilege.Set) error {
-	if catalog.OthersTemporary(s.known().SchemaName(seq.Schema), s.temporary.schema) {
-		return bind.OthersTemporary()
+func (s *Session) checkSequencePrivilege(seq *catalog.Definition, any privilege.Set) error {
+	if catalog.IsOtherTempSchema(s.currentCatalog().SchemaName(seq.Schema), s.temporary.schema) {
+		return bind.OtherSessionTempError()
 	}
-	need := catalog.Need{OID: seq.OID, Class: catalog.SequenceClass, Rights: any, Any: true}
-	if s.actor().Refuse(&need) == nil {
+	need := catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass, Rights: any, Any: true}
+	if s.actor().CheckPrivilege(&need) == nil {
 		return nil
 	}
 	_ = s.backend.deps.Catalog.Refresh(s.ctx) // the privilege may have just been granted
-	if s.actor().Refuse(&need) == nil {
+	if s.actor().CheckPrivilege(&need) == nil {
 		return nil
 	}
 	return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for sequence %s", seq.Name)
 }
 
-func (s *Session) writesSequence(function string, seq *catalog.Definition) error {
-	if own := s.known().Schema(s.temporary.schema); s.tx.readOnly && (own == nil || seq.Schema != own.ID) {
+func (s *Session) checkSequenceWritable(function string, seq *catalog.Definition) error {
+	if own := s.currentCatalog().Schema(s.temporary.schema); s.tx.readOnly && (own == nil || seq.Schema != own.ID) {
 		return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", function)
 	}
 	return nil
@@ -151,8 +151,8 @@ func (s *Session) writesSequence(function string, seq *catalog.Definition) error
 // findSequence resolves a possibly qualified sequence name.
 func (s *Session) findSequence(text string) (seq *catalog.Definition, err error) {
 	snap, table := s.catalog(), ""
-	err = s.uncheckedRelation(text, func(n catalog.Name) bool {
-		if seq = snap.Definition(n); seq == nil && snap.Names[n] != nil {
+	err = s.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool {
+		if seq = snap.Definition(n); seq == nil && snap.TablesByName[n] != nil {
 			table = n.Name
 		}
 		return seq != nil || table != ""
@@ -166,8 +166,8 @@ func (s *Session) findSequence(text string) (seq *catalog.Definition, err error)
 // serialSequence implements pg_get_serial_sequence. An empty result stands for NULL.
 func (s *Session) serialSequence(table, column string) (string, error) {
 	snap, t := s.catalog(), (*catalog.Table)(nil)
-	err := s.relation(table, func(n catalog.Name) bool {
-		t = snap.Names[n]
+	err := s.resolveRelation(table, func(n catalog.QualifiedName) bool {
+		t = snap.TablesByName[n]
 		return t != nil || systemTable(snap, n)
 	})
 	if err != nil || t == nil { // system tables have no sequences
@@ -185,7 +185,7 @@ func (s *Session) serialSequence(table, column string) (string, error) {
 	return "", nil
 }
 
-func systemTable(snap *catalog.Snapshot, n catalog.Name) bool {
+func systemTable(snap *catalog.Snapshot, n catalog.QualifiedName) bool {
 	switch n.Schema {
 	case catalog.ServerSchema:
 		return plan.LookupVirtual(n.Name) != nil

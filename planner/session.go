@@ -22,58 +22,58 @@ import (
 // Session is one client's SQL session. It implements session.Session and must be used by only one goroutine at a
 // time.
 type Session struct {
-	backend *Backend
-	start   session.Startup
-	disk    *spill.Account // temporary files for data that exceeds work_mem
-	login   object.RoleID  // role that logged in; 0 for a client without a role, which has all privileges
-	acting  *catalog.Actor // cached result of actor
+	backend     *Backend
+	startup     session.Startup
+	disk        *spill.Account // temporary files for data that exceeds work_mem
+	login       object.RoleID  // role that logged in; 0 for a client without a role, which has all privileges
+	cachedActor *catalog.Actor // cached result of actor
 	// database is the session's database, or 0 for the cluster's first database. cachedCatalog holds the latest
 	// catalog and its filtered copy for that database.
-	database object.OID
-	seen     struct{ whole, in *catalog.Snapshot }
+	database      object.OID
+	cachedCatalog struct{ whole, in *catalog.Snapshot }
 	// assumedRoles maps the names used in SET ROLE and SET SESSION AUTHORIZATION to the role IDs that they had at
 	// that time.
-	named map[string]object.RoleID
+	assumedRoles map[string]object.RoleID
 	// security overrides the current role while the session runs another role's code; see runAs.
 	security securityContext
 
-	values map[string]string // parameters changed with SET, by lower-case name
-	locals map[string]string // parameters changed with SET LOCAL
-	resets map[string]string // values that RESET restores, if not the built-in defaults
-	now    current           // state computed from the parameters by refreshSettings
+	values  map[string]string // parameters changed with SET, by lower-case name
+	locals  map[string]string // parameters changed with SET LOCAL
+	resets  map[string]string // values that RESET restores, if not the built-in defaults
+	derived derivedSettings   // state computed from the parameters by refreshSettings
 
-	statements map[string]*statement // prepared statements; the unnamed one has the key ""
-	kept       memory.Hold           // memory for prepared statements
-	setTo      memory.Hold           // memory for parameter values, including old values saved for rollback
-	weighed    int64                 // size of settingsMemory after the last transaction; -1 if a parameter was set since
-	planning   memory.Hold           // memory for statements being planned and executed, held until Sync
-	growth     memory.Hold           // additional memory that binding the last statement needed
-	computed   memory.Hold           // memory for the values that expressions computed for the current row
-	input      datum.Format          // storage for the result of inputFormat
-	output     datum.Format          // storage for the result of Format
-	meter      valueMeter            // meter of the output format
-	skimmed    []*statement          // parsed statements of the current simple query
-	portals    map[string]*portal
-	active     *portal // the portal that Execute is running
-	room       *portal // a closed portal, saved for reuse
-	bound      uint64  // source of portal.serial
+	statements             map[string]*statement // prepared statements; the unnamed one has the key ""
+	preparedMemory         memory.Reservation    // memory for prepared statements
+	settingsMemory         memory.Reservation    // memory for parameter values, including old values saved for rollback
+	settingsMemoryBaseline int64                 // size of settingsMemory after the last transaction; -1 if a parameter was set since
+	planningMemory         memory.Reservation    // memory for statements being planned and executed, held until Sync
+	planGrowthMemory       memory.Reservation    // additional memory that binding the last statement needed
+	valueMemory            memory.Reservation    // memory for the values that expressions computed for the current row
+	input                  datum.Format          // storage for the result of inputFormat
+	output                 datum.Format          // storage for the result of Format
+	meter                  cancellationMeter     // meter of the output format
+	preparsed              []*statement          // parsed statements of the current simple query
+	portals                map[string]*portal
+	active                 *portal // the portal that Execute is running
+	sparePortal            *portal // a closed portal, saved for reuse
+	portalsCreated         uint64  // source of portal.serial
 
 	functions    expr.Session    // values and callbacks for session-dependent SQL functions
 	ctx          context.Context // context of the current call, for functions such as pg_sleep and nextval
 	began        time.Time       // start time of the current call
 	sequences    map[object.OID]int64
 	lastSequence object.OID // the sequence that most recently generated a value
-	sizes        tableSizes
-	contention   contention
-	activity     *activity
-	temporary    temporary
+	sizes        statementTableSizes
+	contention   cachedContention
+	activity     *sessionActivity
+	temporary    tempTableState
 	advisory     advisoryLocks
-	effects      *effects         // side effects of the executing statement; nil if none is executing
-	listener     *notify.Listener // nil until the first LISTEN
+	effects      *statementEffects // side effects of the executing statement; nil if none is executing
+	listener     *notify.Listener  // nil until the first LISTEN
 
 	tx transaction
 	// singleStatement is true if the current statement is the only one in its implicit transaction.
-	alone bool
+	singleStatement bool
 	// executed counts the statements since the last Sync or COMMIT. committed counts those among them that have
 	// already taken effect, because a standalone statement such as MOVE forced an early commit.
 	executed, committed int
@@ -82,16 +82,16 @@ type Session struct {
 
 // derivedSettings holds the state that is computed from the session's parameters. Running executions share the
 // values that it points to, so those must not be modified, except for the current time in format.
-type current struct {
-	format   *datum.Format
-	settings *execute.Settings
-	timeout  time.Duration // statement_timeout
-	idle     time.Duration // idle_session_timeout
-	idleIn   time.Duration // idle_in_transaction_session_timeout
-	level    int           // client_min_messages, as a value from severities
-	plan     planSettings
+type derivedSettings struct {
+	format            *datum.Format
+	settings          *execute.Settings
+	timeout           time.Duration // statement_timeout
+	idle              time.Duration // idle_session_timeout
+	idleInTransaction time.Duration // idle_in_transaction_session_timeout
+	minSeverity       int           // client_min_messages, as a value from severities
+	plan              planSettings
 	// owner is the session user, and acting is the current role.
-	owner, acting identity
+	owner, acting roleIdentity
 	path          searchPath // kept up to date by Session.catalog
 	noRowSecurity bool       // row_security is off, so queries that it would filter are rejected
 
@@ -103,14 +103,14 @@ func (s *Session) logger() *slog.Logger { return s.backend.cfg.Logger }
 
 // Format returns the session's current settings for converting values to and from text.
 func (s *Session) Format() *datum.Format {
-	s.output, s.meter = *s.now.format, valueMeter{timeout: s.now.timeout}
+	s.output, s.meter = *s.derived.format, cancellationMeter{timeout: s.derived.timeout}
 	s.output.Meter = &s.meter
 	return &s.output
 }
 
-// cancellationMeter is a datum.Meter that interrupts the parsing of large parameters and the output of large
+// cancellationMeter is a datum.WorkMeter that interrupts the parsing of large parameters and the output of large
 // results after a cancellation or timeout.
-type valueMeter struct {
+type cancellationMeter struct {
 	ctx context.Context // from statementRun.outputContext; nil while parameters are parsed
 	// Parameters are parsed between calls into the session, when there is no context, so they have their own
 	// timeout.
@@ -119,10 +119,10 @@ type valueMeter struct {
 }
 
 // Context implements session.Meter.
-func (m *valueMeter) Context() context.Context { return m.ctx }
+func (m *cancellationMeter) Context() context.Context { return m.ctx }
 
-// Spend implements datum.Meter.
-func (m *valueMeter) Spend(int64) error {
+// Spend implements datum.WorkMeter.
+func (m *cancellationMeter) Spend(int64) error {
 	switch {
 	case m.ctx != nil:
 		return context.Cause(m.ctx)
@@ -136,10 +136,10 @@ func (m *valueMeter) Spend(int64) error {
 
 // IdleLimit returns how long the client may stay idle, and the error to send if it exceeds that time.
 func (s *Session) IdleLimit() (time.Duration, *pgerror.Error) {
-	if s.tx.block == explicit {
-		return s.now.idleIn, errIdleInTransaction
+	if s.tx.block == explicitBlock {
+		return s.derived.idleInTransaction, errIdleInTransaction
 	}
-	return s.now.idle, errIdle
+	return s.derived.idle, errIdle
 }
 
 var (
@@ -153,7 +153,7 @@ func (s *Session) Close() {
 		return
 	}
 	s.closed = true
-	s.start.Client = nil // send nothing more to the client
+	s.startup.Client = nil // send nothing more to the client
 	s.rollback()
 	s.closeAllPortals()
 	s.dropTemporary()
@@ -164,40 +164,40 @@ func (s *Session) Close() {
 		s.listener.Close()
 	}
 	s.logOut()
-	s.backend.activities.close(s)
+	s.backend.activities.unregister(s)
 	s.statements = nil
-	s.kept.Release()
-	s.setTo.Release()
-	s.planning.Release()
-	s.growth.Release()
-	s.computed.Release()
+	s.preparedMemory.Release()
+	s.settingsMemory.Release()
+	s.planningMemory.Release()
+	s.planGrowthMemory.Release()
+	s.valueMemory.Release()
 }
 
 // beginCall prepares the session for a call that executes a statement. The returned context expires at the
 // statement timeout. The caller must call the returned function when it is done.
-func (s *Session) begin(ctx context.Context) (context.Context, func()) {
+func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	s.began = s.backend.deps.Clock.Now()
 	s.functions.StatementTime = datum.Micros(s.began)
-	s.enter(untilSync)
-	s.now.format.Now = s.functions.TransactionTime
-	if s.now.timeout <= 0 {
+	s.enterBlock(implicitBlock)
+	s.derived.format.Now = s.functions.TransactionTime
+	if s.derived.timeout <= 0 {
 		s.ctx = ctx
-		return ctx, s.end
+		return ctx, s.endCall
 	}
-	limited, cancel := s.within(ctx)
+	limited, cancel := s.withStatementTimeout(ctx)
 	s.ctx = limited
-	return limited, func() { cancel(); s.end() }
+	return limited, func() { cancel(); s.endCall() }
 }
 
 // withStatementTimeout returns a context that expires after statement_timeout.
-func (s *Session) within(ctx context.Context) (context.Context, context.CancelFunc) {
-	if s.now.timeout <= 0 {
+func (s *Session) withStatementTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.derived.timeout <= 0 {
 		return ctx, func() {}
 	}
-	return context.WithTimeoutCause(ctx, s.now.timeout, errTimeout)
+	return context.WithTimeoutCause(ctx, s.derived.timeout, errTimeout)
 }
 
-func (s *Session) end() { s.ctx = nil }
+func (s *Session) endCall() { s.ctx = nil }
 
 // reserve reserves memory for a value that an expression is about to create.
 func (s *Session) reserve(bytes int64) error {
@@ -205,14 +205,14 @@ func (s *Session) reserve(bytes int64) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	return s.computed.Add(ctx, bytes)
+	return s.valueMemory.Add(ctx, bytes)
 }
 
 // inputFormat returns the format for parsing literals. It reserves memory for values that are much larger than
 // their text.
 func (s *Session) inputFormat() *datum.Format {
-	s.input = *s.now.format
-	s.input.Reserve = s.now.settings.Reserve
+	s.input = *s.derived.format
+	s.input.Reserve = s.derived.settings.Reserve
 	return &s.input
 }
 
@@ -238,18 +238,18 @@ func (s *Session) clientError(ctx context.Context, err error) error {
 	e := pgerror.As(err)
 	if e == nil {
 		s.logger().Error("statement failed with an internal error", "error", err)
-		e = pgerror.Logged()
+		e = pgerror.OpaqueInternal()
 	}
 	copied := *e
 	if copied.Detail != "" {
 		copied.Detail += "\n"
 	}
-	copied.Detail += s.effect()
+	copied.Detail += s.committedDetail()
 	return &copied
 }
 
 // committedDetail returns the error detail that lists which earlier statements have already taken effect.
-func (s *Session) effect() string {
+func (s *Session) committedDetail() string {
 	switch {
 	case s.committed < s.executed && s.committed == 1:
 		return "The first of the statements that were sent together with it has taken effect."
@@ -268,12 +268,12 @@ var severities = map[string]int{
 
 // notice sends a notice to the client, unless client_min_messages suppresses it.
 func (s *Session) notice(severity, code, message string) {
-	s.tell(severity, pgerror.Error{Code: code, Message: message})
+	s.sendNotice(severity, pgerror.Error{Code: code, Message: message})
 }
 
-func (s *Session) tell(severity string, e pgerror.Error) {
-	if s.start.Client == nil || s.tx.replaying || severity != "INFO" && severities[severity] < s.now.level {
+func (s *Session) sendNotice(severity string, e pgerror.Error) {
+	if s.startup.Client == nil || s.tx.replaying || severity != "INFO" && severities[severity] < s.derived.minSeverity {
 		return
 	}
-	s.start.Client.Notice(session.Notice{Severity: severity, Error: e})
+	s.startup.Client.Notice(session.Notice{Severity: severity, Error: e})
 }

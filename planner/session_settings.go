@@ -20,16 +20,16 @@ import (
 )
 
 // settingValue returns a parameter's value in its stored form. It reports false if the parameter is unknown.
-func (s *Session) value(key string) (string, bool) {
+func (s *Session) settingValue(key string) (string, bool) {
 	if key == superuserKey {
 		_, set := s.identities() // as in PostgreSQL, runAs does not change it
 		return onOff(s.roleOf(set.id).Superuser), true
 	}
-	if v, ok := s.given(key); ok {
+	if v, ok := s.explicitSetting(key); ok {
 		return v, true
 	}
-	if known := settings.Of(key); known != nil {
-		if known.Mode {
+	if known := settings.ByKey(key); known != nil {
+		if known.TransactionMode {
 			return s.mode(key), true
 		}
 		return known.Boot, true
@@ -41,7 +41,7 @@ func (s *Session) value(key string) (string, bool) {
 const superuserKey = "is_superuser"
 
 // explicitSetting returns a parameter's value if something has overridden the built-in default.
-func (s *Session) given(key string) (string, bool) {
+func (s *Session) explicitSetting(key string) (string, bool) {
 	if v, ok := s.locals[key]; ok {
 		return v, true
 	}
@@ -53,9 +53,9 @@ func (s *Session) given(key string) (string, bool) {
 }
 
 // displayedSetting returns a parameter's value as SHOW displays it.
-func (s *Session) shown(key string) (string, bool) {
-	v, ok := s.value(key)
-	if known := settings.Of(key); ok && known != nil {
+func (s *Session) displayedSetting(key string) (string, bool) {
+	v, ok := s.settingValue(key)
+	if known := settings.ByKey(key); ok && known != nil {
 		v = known.Show(v)
 	}
 	return v, ok
@@ -66,7 +66,7 @@ func (s *Session) Parameters() map[string]string {
 	out := make(map[string]string)
 	for _, known := range settings.All {
 		if known.Report {
-			out[known.Name], _ = s.shown(known.Key)
+			out[known.Name], _ = s.displayedSetting(known.Key)
 		}
 	}
 	return out
@@ -74,10 +74,10 @@ func (s *Session) Parameters() map[string]string {
 
 // parseSetting validates a value and returns its stored form. If a DateStyle value omits the style or the field
 // order, the current one is retained.
-func (s *Session) readSetting(known *settings.Setting, value string) (string, error) {
-	kept, err := known.Read(value)
+func (s *Session) parseSetting(known *settings.Setting, value string) (string, error) {
+	kept, err := known.Normalize(value)
 	if err == nil && known.Name == "DateStyle" {
-		old, _ := s.value("datestyle")
+		old, _ := s.settingValue("datestyle")
 		kept = settings.CompleteDateStyle(kept, old)
 	}
 	return kept, err
@@ -90,44 +90,44 @@ func (s *Session) set(name, value string, local bool) error {
 	if len(value) > maxSettingBytes {
 		return pgerror.New(pgerror.InvalidParameterValue, "value of parameter \"%s\" is longer than %d bytes", name, maxSettingBytes)
 	}
-	if !s.setTo.Try(int64(parameterBytes + len(key) + len(value))) {
-		return pgerror.New(pgerror.OutOfMemory, "out of memory").WithDetail("The session's parameters take %d kB.", s.setTo.Bytes()>>10)
+	if !s.settingsMemory.Try(int64(parameterBytes + len(key) + len(value))) {
+		return pgerror.New(pgerror.OutOfMemory, "out of memory").WithDetail("The session's parameters take %d kB.", s.settingsMemory.Bytes()>>10)
 	}
 	key, value = strings.Clone(key), strings.Clone(value) // the strings outlive the protocol message
 	if known == nil {
-		if !settings.Custom(name) {
+		if !settings.IsCustom(name) {
 			return settings.ErrUnknown(name)
 		}
-		if _, exists := s.value(key); !exists && len(s.values)+len(s.locals) >= maxCustomSettings {
+		if _, exists := s.settingValue(key); !exists && len(s.values)+len(s.locals) >= maxCustomSettings {
 			return pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d parameters", maxCustomSettings)
 		}
 		s.assign(nil, key, value, local)
 		return nil
 	}
-	if err := known.Changeable(); err != nil {
+	if err := known.CheckChangeable(); err != nil {
 		return err
 	}
 	if err := s.checkRoleChange(known); err != nil {
 		s.auditIdentity(key, value, err)
 		return err
 	}
-	if known.ForSuperusers() && !s.actor().Superuser {
+	if known.SuperuserOnly() && !s.actor().Superuser {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", key)
 	}
-	kept, err := s.readSetting(known, value)
+	kept, err := s.parseSetting(known, value)
 	if err == nil && known.Identity {
-		err = s.mayBecome(key, value)
+		err = s.checkIdentityChange(key, value)
 		s.auditIdentity(key, value, err)
 	}
 	if err != nil {
 		return err
 	}
-	if known.Mode {
+	if known.TransactionMode {
 		return s.setMode(key, kept)
 	}
 	s.assign(known, key, kept, local)
-	s.leaveRole(key, local)
-	if most := s.backend.cfg.MaxWorkMem; key == "work_mem" && most > 0 && s.now.settings.WorkMem == most && kept != strconv.FormatInt(most>>10, 10) {
+	s.resetRoleOnAuthChange(key, local)
+	if most := s.backend.cfg.MaxWorkMem; key == "work_mem" && most > 0 && s.derived.settings.WorkMem == most && kept != strconv.FormatInt(most>>10, 10) {
 		s.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", most>>10))
 	}
 	return nil
@@ -135,9 +135,9 @@ func (s *Session) set(name, value string, local bool) error {
 
 // assign stores an already validated value for a parameter.
 func (s *Session) assign(known *settings.Setting, key, value string, local bool) {
-	s.remember(key)
-	s.effects.setConfig(key, s.was(key))
-	s.change(known, key, func() {
+	s.saveForUndo(key)
+	s.effects.setConfig(key, s.captureSetting(key))
+	s.changeSetting(known, key, func() {
 		if local {
 			s.locals[key] = value
 			return
@@ -156,8 +156,8 @@ const (
 
 // trimSettingsMemory releases the memory reserved for parameter values that no longer exist. Every SET reserves
 // memory, even if it is later overwritten or rolled back.
-func (s *Session) weighParameters() {
-	if s.setTo.Bytes() == s.weighed {
+func (s *Session) trimSettingsMemory() {
+	if s.settingsMemory.Bytes() == s.settingsMemoryBaseline {
 		return
 	}
 	bytes := 0
@@ -166,27 +166,27 @@ func (s *Session) weighParameters() {
 			bytes += parameterBytes + len(key) + len(value)
 		}
 	}
-	if less := s.setTo.Bytes() - int64(bytes); less > 0 {
-		_ = s.setTo.Add(context.Background(), -less) // releasing memory cannot fail
+	if less := s.settingsMemory.Bytes() - int64(bytes); less > 0 {
+		_ = s.settingsMemory.Add(context.Background(), -less) // releasing memory cannot fail
 	}
-	s.weighed = s.setTo.Bytes()
+	s.settingsMemoryBaseline = s.settingsMemory.Bytes()
 }
 
 // parseStoredSetting validates a SET clause that is stored for future sessions, as in ALTER ROLE ... SET.
-func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
+func (s *Session) parseStoredSetting(st *ast.Set) (name, value string, err error) {
 	known, key := settings.Find(st.Name)
 	switch {
-	case known == nil && !settings.Custom(key):
+	case known == nil && !settings.IsCustom(key):
 		return "", "", settings.ErrUnknown(st.Name)
-	case known != nil && (known.ForRoles() || known.ForSuperusers()):
+	case known != nil && (known.AlterRoleOnly() || known.SuperuserOnly()):
 		if !s.actor().Superuser {
 			return "", "", pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", known.Name)
 		}
 	case known != nil:
-		if err := known.Changeable(); err != nil {
+		if err := known.CheckChangeable(); err != nil {
 			return "", "", err
 		}
-		if known.Mode {
+		if known.TransactionMode {
 			return "", "", pgerror.New(pgerror.CantChangeRuntimeParam, "parameter \"%s\" cannot be set locally in functions", known.Name)
 		}
 	}
@@ -195,7 +195,7 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 	}
 	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
 		written := value
-		if value, err = s.readSetting(known, value); known.HasUnit() { // values with units are displayed as they were written
+		if value, err = s.parseSetting(known, value); known.HasUnit() { // values with units are displayed as they were written
 			value = written
 		}
 	}
@@ -206,21 +206,21 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 func (s *Session) reset(name string, local bool) error {
 	known, key := settings.Find(name)
 	if known == nil {
-		if _, ok := s.value(key); !ok && !settings.Custom(name) {
+		if _, ok := s.settingValue(key); !ok && !settings.IsCustom(name) {
 			return settings.ErrUnknown(name)
 		}
-		if _, ok := s.value(key); ok { // PostgreSQL keeps a custom parameter, with an empty value
+		if _, ok := s.settingValue(key); ok { // PostgreSQL keeps a custom parameter, with an empty value
 			s.assign(nil, key, s.resets[key], local)
 		}
 		return nil
 	}
-	if err := known.Changeable(); err != nil {
+	if err := known.CheckChangeable(); err != nil {
 		return err
 	}
 	if err := s.checkRoleChange(known); err != nil {
 		return err
 	}
-	if known.Mode {
+	if known.TransactionMode {
 		return nil
 	}
 	if local {
@@ -229,15 +229,15 @@ func (s *Session) reset(name string, local bool) error {
 			value = known.Boot
 		}
 		s.assign(known, key, value, true)
-		s.leaveRole(key, true)
+		s.resetRoleOnAuthChange(key, true)
 		return nil
 	}
-	s.remember(key)
-	s.change(known, key, func() {
+	s.saveForUndo(key)
+	s.changeSetting(known, key, func() {
 		delete(s.values, key)
 		delete(s.locals, key)
 	})
-	s.leaveRole(key, false)
+	s.resetRoleOnAuthChange(key, false)
 	return nil
 }
 
@@ -247,11 +247,11 @@ func (s *Session) resetAll() {
 	keys = slices.AppendSeq(keys, maps.Keys(s.locals))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
-		if known := settings.Of(key); known != nil && known.Identity {
+		if known := settings.ByKey(key); known != nil && known.Identity {
 			continue
 		}
-		s.remember(key)
-		s.change(settings.Of(key), key, func() {
+		s.saveForUndo(key)
+		s.changeSetting(settings.ByKey(key), key, func() {
 			delete(s.values, key)
 			delete(s.locals, key)
 		})
@@ -260,29 +260,29 @@ func (s *Session) resetAll() {
 
 // changeSetting calls make to change a parameter. It then recomputes the derived settings and, if necessary,
 // reports the new value to the client.
-func (s *Session) change(known *settings.Setting, key string, make func()) {
-	before, _ := s.shown(key)
+func (s *Session) changeSetting(known *settings.Setting, key string, make func()) {
+	before, _ := s.displayedSetting(key)
 	super := s.actor().Superuser
 	make()
 	if known == nil {
 		return // nothing depends on a custom parameter
 	}
-	after, _ := s.shown(key)
-	s.refresh()
-	if s.start.Client == nil {
+	after, _ := s.displayedSetting(key)
+	s.refreshSettings()
+	if s.startup.Client == nil {
 		return
 	}
 	if known.Report && before != after {
-		s.start.Client.ParameterStatus(known.Name, after)
+		s.startup.Client.ParameterStatus(known.Name, after)
 	}
 	if known.Identity && s.actor().Superuser != super {
-		s.start.Client.ParameterStatus(superuserKey, onOff(!super))
+		s.startup.Client.ParameterStatus(superuserKey, onOff(!super))
 	}
 }
 
 // refreshSettings recomputes the derived settings from the session's parameters.
-func (s *Session) refresh() {
-	get := func(key string) string { v, _ := s.value(key); return v }
+func (s *Session) refreshSettings() {
+	get := func(key string) string { v, _ := s.settingValue(key); return v }
 	number := func(key string) int64 { n, _ := strconv.ParseInt(get(key), 10, 64); return n }
 	milliseconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Millisecond }
 	f := &datum.Format{
@@ -291,7 +291,7 @@ func (s *Session) refresh() {
 		DateOrder:     settings.DateOrder(get("datestyle")),
 		IntervalStyle: settings.IntervalStyle(get("intervalstyle")),
 		ByteaEscape:   get("bytea_output") == "escape",
-		Names:         names{s},
+		Names:         catalogNames{s},
 	}
 	if digits := number("extra_float_digits"); digits <= 0 {
 		f.RoundFloats, f.ExtraFloatDigits = true, int(digits)
@@ -300,30 +300,30 @@ func (s *Session) refresh() {
 	if loc, err := datum.ParseTimeZone(zone); err == nil {
 		f.Location = loc
 	}
-	n := current{
-		format:     f,
-		timeout:    milliseconds("statement_timeout"),
-		idle:       milliseconds("idle_session_timeout"),
-		idleIn:     milliseconds("idle_in_transaction_session_timeout"),
-		isolation:  get("default_transaction_isolation"),
-		readOnly:   get("default_transaction_read_only") == "on",
-		deferrable: get("default_transaction_deferrable") == "on",
-		level:      severities[strings.ToUpper(get("client_min_messages"))],
+	n := derivedSettings{
+		format:            f,
+		timeout:           milliseconds("statement_timeout"),
+		idle:              milliseconds("idle_session_timeout"),
+		idleInTransaction: milliseconds("idle_in_transaction_session_timeout"),
+		isolation:         get("default_transaction_isolation"),
+		readOnly:          get("default_transaction_read_only") == "on",
+		deferrable:        get("default_transaction_deferrable") == "on",
+		minSeverity:       severities[strings.ToUpper(get("client_min_messages"))],
 
 		noRowSecurity: get("row_security") == "off",
-		plan:          planSettings{format: f.Text(zone), database: s.start.Database},
+		plan:          planSettings{format: f.Encode(zone), database: s.startup.Database},
 	}
-	n.plan.disabled = optimize.Disabled{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
+	n.plan.disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
 	n.owner, _ = s.identities()
 	n.acting = s.currentRole()
 	x := &execute.Settings{
-		Format: f, FormatText: f.Text(zone), Session: &s.functions, Actor: s.actor, Catalog: s.catalogSource,
+		Format: f, FormatText: f.Encode(zone), Session: &s.functions, Actor: s.actor, Catalog: s.catalogSource,
 		RunAs:       s.runAsDefiner,
 		TableRows:   s.backend.tableRows,
-		Memory:      s.start.Memory,
+		Memory:      s.startup.Memory,
 		Reserve:     s.reserve,
-		Turns:       s.backend.cfg.Turns,
-		Values:      &s.computed,
+		TimeSlices:  s.backend.cfg.Turns,
+		Values:      &s.valueMemory,
 		WorkMem:     s.backend.cfg.capWorkMem(number("work_mem") << 10),
 		Disk:        s.disk,
 		LockTimeout: milliseconds("lock_timeout"),
@@ -331,20 +331,20 @@ func (s *Session) refresh() {
 		Hint:        get("ssmr.hint"),
 		// Check for a superuser here, because the value may come from the startup packet or from ALTER ROLE without
 		// a privilege check.
-		NoTriggers: get(settings.ReplicationRole) == "replica" && s.catalog().Actor(s.authenticated().id).Superuser,
-		Generated:  s.generated,
-		Builds:     s.builds,
+		NoTriggers:    get(settings.ReplicationRole) == "replica" && s.catalog().Actor(s.authenticated().id).Superuser,
+		Generated:     s.noteSequenceValue,
+		BuildProgress: s.reportBuildProgress,
 		Notice: func(m plan.Notice) {
-			s.tell(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
+			s.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},
 	}
 	if get("ssmr.read_consistency") == "stale" {
 		x.MaxStaleness = milliseconds("ssmr.max_staleness")
 	}
 	n.settings = x
-	s.now = n
+	s.derived = n
 	s.setFunctions()
-	s.nameApplication()
+	s.reportApplicationName()
 	s.catalog() // a new search_path applies immediately, even within the statement that set it
 }
 

@@ -103,7 +103,7 @@ func TestPlanCache(t *testing.T) {
 	c.put(key(strings.Repeat("x", 101)), p) // a 1024th of the whole is the most
 	c.put(key("now"), &plan.Plan{})
 	c.put(key("repeat"), &plan.Plan{Cacheable: true, ConstantBytes: 10 << 10})
-	if kept := c.plans; len(kept.byKey) != 2 || kept.order.Len() != 2 || kept.size != 2*int(dialect.Weight(t.Context(), "a")/4) {
+	if kept := c.plans; len(kept.byKey) != 2 || kept.order.Len() != 2 || kept.size != 2*int(dialect.EstimateMemory(t.Context(), "a")/4) {
 		t.Errorf("%d plans, %d in order, %d bytes", len(kept.byKey), kept.order.Len(), kept.size)
 	}
 }
@@ -145,7 +145,7 @@ func TestFenced(t *testing.T) {
 	c.take()
 	table := *w.Catalog().Relation("public", "t")
 	table.Fenced = true
-	fenced, err := w.AlterTable(ctx, catalog.Change{Base: catalog.TableRef{ID: table.ID, Version: table.Version, Name: "t"}, Table: &table})
+	fenced, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: table.ID, Version: table.Version, Name: "t"}, Table: &table})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestFenced(t *testing.T) {
 		if refreshes++; refreshes == 3 {
 			public := *fenced
 			public.Fenced = false
-			_, err := w.AlterTable(ctx, catalog.Change{Base: catalog.TableRef{ID: fenced.ID, Version: fenced.Version, Name: "t"}, Table: &public})
+			_, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: fenced.ID, Version: fenced.Version, Name: "t"}, Table: &public})
 			return err
 		}
 		return nil

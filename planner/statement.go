@@ -23,22 +23,22 @@ type statement struct {
 	text string
 	tree ast.Statement // nil for an empty statement, or if a cached plan made parsing unnecessary
 	// offset is the position of text within the client's query string. It is added to error positions.
-	offset   int
-	declared []datum.Type // parameter types; replaced by the inferred types after planning
-	settings planSettings
-	deferred bool // the statement is not bound until it is executed
-	simple   bool // from a simple query; the columns are described only once the first row is ready
-	about    session.Statement
-	sql      bool        // created by the SQL statement PREPARE or DECLARE
-	whole    string      // the PREPARE or DECLARE that contains text; empty if there is none
-	since    int64       // creation time, for pg_prepared_statements
-	cursor   bool        // true for the query of a DECLARE
-	normal   plan.Normal // cached result of normalized
+	offset      int
+	declared    []datum.Type // parameter types; replaced by the inferred types after planning
+	settings    planSettings
+	deferred    bool // the statement is not bound until it is executed
+	simple      bool // from a simple query; the columns are described only once the first row is ready
+	description session.Statement
+	fromSQL     bool                     // created by the SQL statement PREPARE or DECLARE
+	fullText    string                   // the PREPARE or DECLARE that contains text; empty if there is none
+	preparedAt  int64                    // creation time, for pg_prepared_statements
+	cursor      bool                     // true for the query of a DECLARE
+	normal      plan.NormalizedStatement // cached result of normalized
 
 	// fingerprinted holds the statement's fingerprint if the statement has literals. literals holds their values if
 	// the statement uses the fingerprint's shared plan.
-	shaped   *shaped
-	literals []datum.Datum
+	fingerprinted *fingerprintedStatement
+	literals      []datum.Datum
 	// peek returns a parameter's value in the statement from which a shared plan is built. The plan is optimized
 	// for those values.
 	peek func(*expr.Param) (datum.Datum, bool)
@@ -46,27 +46,27 @@ type statement struct {
 	plan *plan.Plan
 	snap *catalog.Snapshot // the catalog snapshot for which plan is known to be valid
 	// planningTime is how long planning took. It is 0 if the plan came from the cache.
-	planning   time.Duration
-	weight     int64 // memory reserved while the statement's name or a portal references it
-	planWeight int64 // the part of memoryBytes that the plan needs in addition to the text
-	uses       int
+	planningTime time.Duration
+	memoryBytes  int64 // memory reserved while the statement's name or a portal references it
+	planBytes    int64 // the part of memoryBytes that the plan needs in addition to the text
+	refCount     int
 }
 
 // Parse prepares a statement.
 func (s *Session) Parse(ctx context.Context, name, query string, paramTypes []uint32) error {
-	ctx, end := s.begin(ctx)
+	ctx, end := s.beginCall(ctx)
 	defer end()
 	err := s.parse(ctx, name, query, paramTypes)
 	if err != nil {
 		err = s.clientError(ctx, err)
-		s.fail()
+		s.abortOnError()
 	}
 	return err
 }
 
 func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) error {
 	if name == "" {
-		s.forget("") // even if the new statement turns out to be invalid
+		s.dropStatement("") // even if the new statement turns out to be invalid
 	} else if s.statements[name] != nil {
 		return errStatementExists(name)
 	}
@@ -81,7 +81,7 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 		}
 		types[i] = t
 	}
-	if err := s.planning.Set(ctx, dialect.Weight(ctx, query)); err != nil {
+	if err := s.planningMemory.Set(ctx, dialect.EstimateMemory(ctx, query)); err != nil {
 		return err
 	}
 	texts, err := dialect.Split(ctx, query)
@@ -96,21 +96,21 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 				types[i] = datum.Text
 			}
 		}
-		st.about.Params = types
+		st.description.Params = types
 	case 1:
 		st.text, st.offset = texts[0].SQL, texts[0].Offset
-		if err := s.passes(ctx, st); err != nil {
-			return shift(err, st.offset)
+		if err := s.rejectIfAborted(ctx, st); err != nil {
+			return shiftErrorPosition(err, st.offset)
 		}
 		if err := s.analyze(ctx, st); err != nil {
-			return shift(err, st.offset)
+			return shiftErrorPosition(err, st.offset)
 		}
 	default:
 		return pgerror.New(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
-	s.planning.Release() // storeStatement reserves the statement's memory from here on
-	s.growth.Release()
-	return s.keep(ctx, st, st.text)
+	s.planningMemory.Release() // storeStatement reserves the statement's memory from here on
+	s.planGrowthMemory.Release()
+	return s.storeStatement(ctx, st, st.text)
 }
 
 // analyze parses and plans a statement, or finds its cached plan, and determines its parameter types and result
@@ -119,14 +119,14 @@ func (s *Session) analyze(ctx context.Context, st *statement) error {
 	// Use the same snapshot for the lookup and for st.snap. A plan that is marked valid for a newer snapshot than
 	// it was checked against would be restarted endlessly.
 	snap := s.catalog()
-	st.settings = s.now.plan
-	if p := s.cached(st, snap); p != nil {
+	st.settings = s.derived.plan
+	if p := s.cachedPlan(st, snap); p != nil {
 		s.tx.queried = true // name resolution counts as a query
-		st.described(p)
+		st.setDescription(p)
 		st.plan, st.snap = p, snap
 		return nil
 	}
-	if s.planOfShape(st, snap) {
+	if s.useSharedPlan(st, snap) {
 		s.tx.queried = true
 		return nil
 	}
@@ -137,11 +137,11 @@ func (s *Session) analyze(ctx context.Context, st *statement) error {
 			return err
 		}
 	}
-	s.learnShape(st, tree)
+	s.learnFingerprint(st, tree)
 	err = s.analyzeTree(ctx, st, tree)
-	st.planning = s.backend.deps.Clock.Now().Sub(began)
+	st.planningTime = s.backend.deps.Clock.Now().Sub(began)
 	if err == nil {
-		s.planShape(ctx, st)
+		s.cacheSharedPlan(ctx, st)
 	}
 	return err
 }
@@ -151,16 +151,16 @@ func (s *Session) analyzeTree(ctx context.Context, st *statement, tree ast.State
 	if tree == nil {
 		return nil
 	}
-	st.settings = s.now.plan
-	if st.deferred = bind.Deferred(tree); st.deferred {
-		if u, ok := tree.(*ast.Unsupported); ok && !(s.tx.failed && exits(tree)) {
+	st.settings = s.derived.plan
+	if st.deferred = bind.BindsAtExecution(tree); st.deferred {
+		if u, ok := tree.(*ast.Unsupported); ok && !(s.tx.failed && allowedWhenAborted(tree)) {
 			return pgerror.NotSupported("%s", u.What).At(u.Position())
 		}
 		if _, query := tree.(*ast.DeclareCursor); query {
 			s.tx.queried = true
 		}
-		st.about.Params = []datum.Type{}
-		st.about.Columns = s.utilityColumns(tree)
+		st.description.Params = []datum.Type{}
+		st.description.Columns = s.utilityColumns(tree)
 		return nil
 	}
 	s.tx.queried = true // name resolution counts as a query
@@ -168,21 +168,21 @@ func (s *Session) analyzeTree(ctx context.Context, st *statement, tree ast.State
 	if err != nil {
 		return err
 	}
-	st.described(p)
+	st.setDescription(p)
 	st.plan = p
 	return nil
 }
 
 // setDescription copies the parameter types and result columns from a plan to the statement.
-func (st *statement) described(p *plan.Plan) {
-	st.about = session.Statement{Params: p.Inputs, Columns: p.Columns}
-	if !slices.ContainsFunc(st.declared, datum.Type.OfUser) {
+func (st *statement) setDescription(p *plan.Plan) {
+	st.description = session.Statement{Params: p.ParamInputTypes, Columns: p.Columns}
+	if !slices.ContainsFunc(st.declared, datum.Type.IsUserDefined) {
 		st.declared = p.Params
 		return
 	}
 	declared := slices.Clone(p.Params)
 	for i, t := range st.declared[:min(len(st.declared), len(declared))] {
-		if t.OfUser() { // the plan has only the base type of a domain
+		if t.IsUserDefined() { // the plan has only the base type of a domain
 			declared[i] = t
 		}
 	}
@@ -190,7 +190,7 @@ func (st *statement) described(p *plan.Plan) {
 }
 
 // rejectIfAborted fails if the transaction is aborted, unless the statement is allowed in an aborted transaction.
-func (s *Session) passes(ctx context.Context, st *statement) (err error) {
+func (s *Session) rejectIfAborted(ctx context.Context, st *statement) (err error) {
 	if !s.tx.failed {
 		return nil
 	}
@@ -199,7 +199,7 @@ func (s *Session) passes(ctx context.Context, st *statement) (err error) {
 			return err
 		}
 	}
-	if st.tree != nil && !exits(st.tree) {
+	if st.tree != nil && !allowedWhenAborted(st.tree) {
 		return errAborted
 	}
 	return nil
@@ -207,57 +207,57 @@ func (s *Session) passes(ctx context.Context, st *statement) (err error) {
 
 // storeStatement registers a prepared statement. It fails if the session has too many statements or lacks the
 // memory for the statement and its source text.
-func (s *Session) keep(ctx context.Context, st *statement, source string) error {
+func (s *Session) storeStatement(ctx context.Context, st *statement, source string) error {
 	cfg := &s.backend.cfg
 	if len(s.statements) >= cfg.Statements {
 		return pgerror.New(pgerror.ConfigurationLimitExceeded, "too many prepared statements").
 			WithDetail("A session can have at most %d prepared statements.", cfg.Statements).
 			WithHint("Close or DEALLOCATE the statements that are no longer needed.")
 	}
-	if err := s.use(ctx, st, source); err != nil {
+	if err := s.retainStatement(ctx, st, source); err != nil {
 		return err
 	}
-	st.shaped = nil // not needed after planning, and not covered by the memory estimate
+	st.fingerprinted = nil // not needed after planning, and not covered by the memory estimate
 	s.statements[st.name] = st
 	return nil
 }
 
 // dropStatement removes a prepared statement and reports whether it existed.
-func (s *Session) forget(name string) bool {
+func (s *Session) dropStatement(name string) bool {
 	st := s.statements[name]
 	if st == nil {
 		return false
 	}
 	delete(s.statements, name)
-	s.unuse(st)
+	s.releaseStatement(st)
 	return true
 }
 
 // source returns the full text that the client sent for the statement, including any PREPARE or DECLARE.
 func (st *statement) source() string {
-	if st.whole != "" {
-		return st.whole
+	if st.fullText != "" {
+		return st.fullText
 	}
 	return st.text
 }
 
 // retainStatement reserves memory for a statement that was parsed from source, and adds the first reference to it.
-func (s *Session) use(ctx context.Context, st *statement, source string) error {
-	st.since = s.functions.StatementTime
-	if st.weight = dialect.Weight(ctx, source); ctx.Err() != nil { // cancellation may have left the estimate incomplete
+func (s *Session) retainStatement(ctx context.Context, st *statement, source string) error {
+	st.preparedAt = s.functions.StatementTime
+	if st.memoryBytes = dialect.EstimateMemory(ctx, source); ctx.Err() != nil { // cancellation may have left the estimate incomplete
 		return context.Cause(ctx)
 	}
-	if st.sql {
-		st.whole = strings.Clone(source)
+	if st.fromSQL {
+		st.fullText = strings.Clone(source)
 	}
-	st.planWeight = planWeight(st.plan)
-	st.weight += st.planWeight + int64(len(st.name)+typeBytes*(len(st.declared)+len(st.about.Params)))
+	st.planBytes = planMemory(st.plan)
+	st.memoryBytes += st.planBytes + int64(len(st.name)+typeBytes*(len(st.declared)+len(st.description.Params)))
 	for i := range st.literals {
-		st.weight += st.literals[i].MemoryBytes()
+		st.memoryBytes += st.literals[i].MemoryBytes()
 	}
-	err := s.kept.Add(ctx, st.weight)
+	err := s.preparedMemory.Add(ctx, st.memoryBytes)
 	if err == nil {
-		st.uses++
+		st.refCount++
 	}
 	return err
 }
@@ -265,31 +265,31 @@ func (s *Session) use(ctx context.Context, st *statement, source string) error {
 // typeBytes is the size of a datum.Type.
 const typeBytes = 8
 
-func planWeight(p *plan.Plan) int64 {
+func planMemory(p *plan.Plan) int64 {
 	if p == nil {
 		return 0
 	}
-	return p.ConstantBytes + p.GrownBytes
+	return p.ConstantBytes + p.ExpansionBytes
 }
 
 // adjustPlanMemory updates the memory reservation of a prepared statement for a new plan. The plan may be larger,
 // for example if a view has changed.
-func (s *Session) reweigh(ctx context.Context, st *statement, p *plan.Plan) error {
-	more := planWeight(p) - st.planWeight
+func (s *Session) adjustPlanMemory(ctx context.Context, st *statement, p *plan.Plan) error {
+	more := planMemory(p) - st.planBytes
 	if more == 0 || s.statements[st.name] != st { // st may be a copy, which has no reservation
 		return nil
 	}
-	err := s.kept.Add(ctx, more)
+	err := s.preparedMemory.Add(ctx, more)
 	if err == nil {
-		st.weight, st.planWeight = st.weight+more, st.planWeight+more
+		st.memoryBytes, st.planBytes = st.memoryBytes+more, st.planBytes+more
 	}
 	return err
 }
 
 // releaseStatement drops a reference to a statement, and releases its memory if that was the last reference.
-func (s *Session) unuse(st *statement) {
-	if st.uses--; st.uses == 0 {
-		_ = s.kept.Add(context.Background(), -st.weight) // releasing memory cannot fail
+func (s *Session) releaseStatement(st *statement) {
+	if st.refCount--; st.refCount == 0 {
+		_ = s.preparedMemory.Add(context.Background(), -st.memoryBytes) // releasing memory cannot fail
 	}
 }
 
@@ -310,17 +310,17 @@ func (s *Session) Statement(name string) (*session.Statement, error) {
 	if st == nil {
 		return nil, s.clientError(context.Background(), errNoStatement(name))
 	}
-	if s.tx.failed && st.about.Columns != nil {
+	if s.tx.failed && st.description.Columns != nil {
 		return nil, errAborted
 	}
 	if s.tx.block == noBlock { // parameters such as 'now' are parsed before the transaction begins
-		s.now.format.Now = datum.Micros(s.backend.deps.Clock.Now())
+		s.derived.format.Now = datum.Micros(s.backend.deps.Clock.Now())
 	}
-	return &st.about, nil
+	return &st.description, nil
 }
 
 // CloseStatement removes a prepared statement, if it exists.
-func (s *Session) CloseStatement(name string) { s.forget(name) }
+func (s *Session) CloseStatement(name string) { s.dropStatement(name) }
 
 // sameResult reports whether two results have the same column names and types.
 func sameResult(a, b []session.Column) bool {
@@ -330,7 +330,7 @@ func sameResult(a, b []session.Column) bool {
 }
 
 // shiftErrorPosition adds offset, the number of characters before the statement, to an error's position.
-func shift(err error, offset int) error {
+func shiftErrorPosition(err error, offset int) error {
 	e := pgerror.As(err)
 	if e == nil || e.Position == 0 || offset == 0 {
 		return err

@@ -23,7 +23,7 @@ type untimed struct {
 	w *stopwatch.Watch
 }
 
-func (p untimed) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (p untimed) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	defer p.w.Pause()()
 	return p.Partitions.Read(ctx, id, r)
 }
@@ -33,7 +33,7 @@ func (p untimed) Write(ctx context.Context, id object.PartitionID, w *command.Wr
 	return p.Partitions.Write(ctx, id, w)
 }
 
-func (p untimed) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+func (p untimed) Evaluate(ctx context.Context, id object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	defer p.w.Pause()()
 	return p.Partitions.Evaluate(ctx, id, e)
 }
@@ -53,17 +53,17 @@ type untimedSnapshot struct {
 	w *stopwatch.Watch
 }
 
-func (s untimedSnapshot) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (s untimedSnapshot) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	defer s.w.Pause()()
 	return s.Snapshot.Read(ctx, id, r)
 }
 
-func (s untimedSnapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+func (s untimedSnapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	defer s.w.Pause()()
 	return s.Snapshot.Evaluate(ctx, id, e)
 }
 
-func (p untimed) Validate(ctx context.Context, id object.PartitionID, v *command.Validate) (*command.Validation, error) {
+func (p untimed) Validate(ctx context.Context, id object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error) {
 	defer p.w.Pause()()
 	return p.Partitions.Validate(ctx, id, v)
 }
@@ -80,9 +80,9 @@ func (e *encoder) Columns(c []session.Column) error { e.columns, e.f = c, e.form
 
 func (e *encoder) Row(values []datum.Datum) error {
 	for i, v := range values {
-		room, _ := turns.Grow(e.stop, []byte{}, int(v.LeastBytes()))
-		text := datum.AppendTextLong(room, &v, e.columns[i].Type, e.f, e.f.Meter)
-		if err := datum.Spent(e.f.Meter, len(text)); err != nil {
+		room, _ := turns.Grow(e.stop, []byte{}, int(v.MinOutputBytes()))
+		text := datum.AppendTextMetered(room, &v, e.columns[i].Type, e.f, e.f.Meter)
+		if err := datum.ChargeBytes(e.f.Meter, len(text)); err != nil {
 			return err
 		}
 	}

@@ -21,44 +21,44 @@ import (
 // as 'account'::regclass.
 func (s *Session) catalogSource() *pgcatalog.Source {
 	snap := s.catalog()
-	if have := s.now.path.source; have != nil && have.Snapshot == snap {
+	if have := s.derived.path.source; have != nil && have.Snapshot == snap {
 		return have
 	}
-	s.now.path.source = &pgcatalog.Source{
-		Index: s.backend.indexes.Of(snap),
+	s.derived.path.source = &pgcatalog.Source{
+		SnapshotIndex: s.backend.indexes.Of(snap),
 		Session: pgcatalog.Session{
-			Actor: s.now.path.of, User: s.now.acting.name, Path: s.now.path.schemas, Database: s.start.Database, FirstDatabase: s.backend.firstDatabase(),
-			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
-			Contention: s.listContention, Deparse: s.deparse, Placements: s.shownPlacements,
+			Actor: s.derived.path.actor, User: s.derived.acting.name, Path: s.derived.path.schemas, Database: s.startup.Database, FirstDatabase: s.backend.firstDatabase(),
+			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Peek, LastValue: s.lastValue, Sessions: s.listActivity, AdvisoryLocks: s.listLocks,
+			LockState: s.listContention, Deparse: s.deparse, Placements: s.shownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access,
 		},
 	}
 	if s.login == 0 {
-		s.now.path.source.Guest = s.start.User
+		s.derived.path.source.Guest = s.startup.User
 	}
-	return s.now.path.source
+	return s.derived.path.source
 }
 
 // shownPlacements determines for which tables pg_catalog includes placement options. For psql it includes all of
 // them, because psql displays them to the user in \d.
-func (s *Session) shownPlacements() pgcatalog.Placements {
-	if shown, _ := s.value("ssmr.show_placement"); shown == "off" {
+func (s *Session) shownPlacements() pgcatalog.PlacementVisibility {
+	if shown, _ := s.settingValue("ssmr.show_placement"); shown == "off" {
 		return pgcatalog.NoPlacements
 	}
-	if client, _ := s.value("application_name"); client == "psql" {
+	if client, _ := s.settingValue("application_name"); client == "psql" {
 		return pgcatalog.AllPlacements
 	}
-	return pgcatalog.ChosenPlacements
+	return pgcatalog.ExplicitPlacements
 }
 
 // deparse calls deparse.View and charges the memory to the session.
 func (s *Session) deparse(view *catalog.Table) (string, bool) {
-	held := memory.Hold{Account: s.start.Memory}
+	held := memory.Reservation{Account: s.startup.Memory}
 	defer held.Release()
 	take, source := func(bytes int64) error { return held.Add(s.ctx, bytes) }, s.catalogSource()
 	return deparse.View(s.ctx, view, bind.Config{
-		Catalog: source.Snapshot, Format: s.now.format, Database: s.start.Database, Role: s.role(), Path: s.now.path.schemas,
-		Temporary: s.temporary.schema, Parse: dialect.Parse, Reserve: take, Grow: take, Turns: s.backend.cfg.Turns,
+		Catalog: source.Snapshot, Format: s.derived.format, Database: s.startup.Database, Role: s.role(), SearchPath: s.derived.path.schemas,
+		TempSchema: s.temporary.schema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.Turns,
 	}, source)
 }
 
@@ -66,17 +66,17 @@ func (s *Session) deparse(view *catalog.Table) (string, bool) {
 func (s *Session) listCursors() (list []pgcatalog.Cursor) {
 	for _, name := range slices.Sorted(maps.Keys(s.portals)) {
 		if p := s.portals[name]; name != "" && p.run.st != nil {
-			list = append(list, pgcatalog.Cursor{Name: name, Text: p.run.st.source(), Holdable: p.hold, Binary: p.binary, CanGoBack: p.scroll != nil, Since: p.since})
+			list = append(list, pgcatalog.Cursor{Name: name, Text: p.run.st.source(), Holdable: p.hold, Binary: p.binary, Scrollable: p.scroll != nil, Since: p.createdAt})
 		}
 	}
 	return list
 }
 
 // listPrepared returns the session's prepared statements, sorted by name.
-func (s *Session) listPrepared() (list []pgcatalog.Prepared) {
+func (s *Session) listPrepared() (list []pgcatalog.PreparedStatement) {
 	for _, name := range slices.Sorted(maps.Keys(s.statements)) {
 		if st := s.statements[name]; name != "" {
-			list = append(list, pgcatalog.Prepared{Name: name, Text: st.source(), Since: st.since, Params: st.about.Params, SQL: st.sql})
+			list = append(list, pgcatalog.PreparedStatement{Name: name, Text: st.source(), Since: st.preparedAt, Params: st.description.Params, SQL: st.fromSQL})
 		}
 	}
 	return list
@@ -84,39 +84,41 @@ func (s *Session) listPrepared() (list []pgcatalog.Prepared) {
 
 // lastValue returns the last value that a sequence generated, or NULL if it has not generated any.
 func (s *Session) lastValue(sequence object.OID) (datum.Datum, error) {
-	p, err := s.backend.deps.Executor.SequencePosition(s.ctx, s.tx.work, sequence)
+	p, err := s.backend.deps.Executor.SequencePosition(s.ctx, s.tx.txn, sequence)
 	if err != nil || !p.Called {
 		return datum.Null, err
 	}
 	return datum.NewInt(p.Last), nil
 }
 
-// catalogNames implements datum.Names with the session's catalog. It is used to convert reg* and enum values to and
+// catalogNames implements datum.CatalogNames with the session's catalog. It is used to convert reg* and enum values to and
 // from text.
-type names struct{ *Session }
+type catalogNames struct{ *Session }
 
-// NameOf implements datum.Names.
-func (n names) NameOf(t datum.Type, oid uint32) string { return n.catalogSource().NameOf(t, oid) }
+// NameOf implements datum.CatalogNames.
+func (n catalogNames) NameOf(t datum.Type, oid uint32) string {
+	return n.catalogSource().NameOf(t, oid)
+}
 
-// OIDOf implements datum.Names.
-func (n names) OIDOf(t datum.Type, name string) (uint32, error) {
+// OIDOf implements datum.CatalogNames.
+func (n catalogNames) OIDOf(t datum.Type, name string) (uint32, error) {
 	return n.catalogSource().OIDOf(t, name)
 }
 
 // Stored returns the name resolver for the text of a stored view or row security policy. Privileges on those names
 // were checked when the object was created.
-func (n names) Stored() datum.Names { return storedNames{n} }
+func (n catalogNames) Stored() datum.CatalogNames { return uncheckedNames{n} }
 
 // uncheckedNames resolves names without checking the privileges on their schemas.
-type storedNames struct{ names }
+type uncheckedNames struct{ catalogNames }
 
-// OIDOf implements datum.Names.
-func (n storedNames) OIDOf(t datum.Type, name string) (uint32, error) {
+// OIDOf implements datum.CatalogNames.
+func (n uncheckedNames) OIDOf(t datum.Type, name string) (uint32, error) {
 	return n.catalogSource().UncheckedOIDOf(t, name)
 }
 
-// EnumValues implements datum.Names.
-func (n names) EnumValues(t datum.Type) (name string, values []datum.Datum) {
+// EnumValues implements datum.CatalogNames.
+func (n catalogNames) EnumValues(t datum.Type) (name string, values []datum.Datum) {
 	return n.catalog().EnumValues(t)
 }
 
@@ -126,9 +128,9 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	case "pg_postmaster_start_time", "pg_conf_load_time":
 		return datum.NewTimestampTZ(datum.Micros(s.backend.started)), nil
 	case "inet_client_addr", "inet_client_port", "inet_server_addr", "inet_server_port":
-		end := s.start.Local
+		end := s.startup.Local
 		if strings.HasPrefix(function, "inet_client") {
-			end = s.start.Remote
+			end = s.startup.Remote
 		}
 		addr, port := pgcatalog.Address(end)
 		if strings.HasSuffix(function, "port") {
@@ -147,24 +149,24 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 // includes part of the process ID, so it is unique in practice.
 func (s *Session) transactionNumber() int64 {
 	const sessions = 1 << 12
-	return s.functions.TransactionTime*sessions + int64(s.start.PID)%sessions
+	return s.functions.TransactionTime*sessions + int64(s.startup.PID)%sessions
 }
 
 // statementTableSizes caches the table sizes that the partitions reported, for the duration of one statement.
-type tableSizes struct {
-	at   int64 // start time of the statement
-	size map[object.TableID]status.Size
+type statementTableSizes struct {
+	statementTime int64 // start time of the statement
+	size          map[object.TableID]status.Size
 }
 
 // tableSize returns the number of objects in a table and their size in bytes. It queries the partitions only once
 // per statement.
 func (s *Session) tableSize(table object.TableID) (objects, bytes int64, err error) {
-	if s.sizes.size == nil || s.sizes.at != s.functions.StatementTime {
+	if s.sizes.size == nil || s.sizes.statementTime != s.functions.StatementTime {
 		size, err := s.backend.deps.Executor.TableSizes(s.ctx)
 		if err != nil {
 			return 0, 0, err
 		}
-		s.sizes = tableSizes{s.functions.StatementTime, size}
+		s.sizes = statementTableSizes{s.functions.StatementTime, size}
 	}
 	size := s.sizes.size[table]
 	return size.Objects, size.Bytes, nil
@@ -175,13 +177,13 @@ func (s *Session) listSettings() []pgcatalog.Setting {
 	list := make([]pgcatalog.Setting, len(settings.All))
 	for i, known := range settings.All {
 		x := known.Describe()
-		x.Value, _ = s.value(known.Key)
+		x.Value, _ = s.settingValue(known.Key)
 		if reset, given := s.resets[known.Key]; given {
 			x.Reset = reset
 		}
-		if _, set := s.given(known.Key); set {
+		if _, set := s.explicitSetting(known.Key); set {
 			x.Source = "session"
-			if known.OfServer() {
+			if known.ServerOnly() {
 				x.Source = "configuration file"
 			}
 		}

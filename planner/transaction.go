@@ -12,22 +12,22 @@ import (
 )
 
 // blockKind describes how a transaction was started, which determines when it ends.
-type block uint8
+type blockKind uint8
 
 const (
 	// noBlock means that nothing has been executed since the last transaction ended.
-	noBlock block = iota
+	noBlock blockKind = iota
 	// implicitBlock covers a simple query with one statement, or the extended-protocol messages up to a Sync.
-	untilSync
+	implicitBlock
 	// multiStatementBlock covers a simple query with several statements.
-	together
+	multiStatementBlock
 	// explicitBlock lasts from the client's BEGIN to its COMMIT or ROLLBACK.
-	explicit
+	explicitBlock
 )
 
 // transaction is the state of a session's current transaction.
 type transaction struct {
-	block  block
+	block  blockKind
 	failed bool // an explicit transaction is aborted; implicit ones roll back immediately
 
 	// isolation is the isolation level that the client requested. See readsCommitted for the effective level.
@@ -37,20 +37,20 @@ type transaction struct {
 
 	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it. A
 	// statement that runs as its own transaction does not.
-	work       *execute.Transaction
-	savepoints []savepoint // oldest first
-	undo       undo        // old values of the parameters set outside any savepoint
+	txn        *execute.Transaction
+	savepoints []savepoint  // oldest first
+	undo       settingsUndo // old values of the parameters set outside any savepoint
 
 	// steps records the transaction's statements and actions for replay. It is empty if replayDisabled is true.
-	steps      []step
-	firstSteps *firstSteps // initial backing array of steps, from stepBufferPool
-	stepBytes  int
-	held       memory.Hold // memory for steps
-	replays    int
-	replaying  bool // a replay is running, so notices are suppressed
-	nested     bool // inSavepoint of the step that is being replayed
-	fixed      bool
-	inStep     bool // the most recently started statement will be recorded as a step
+	steps           []replayStep
+	pooledSteps     *stepBuffer // initial backing array of steps, from stepBufferPool
+	stepBytes       int
+	held            memory.Reservation // memory for steps
+	replays         int
+	replaying       bool // a replay is running, so notices are suppressed
+	stepInSavepoint bool // inSavepoint of the step that is being replayed
+	replayDisabled  bool
+	inStep          bool // the most recently started statement will be recorded as a step
 
 	exported []string // IDs of the exported snapshots
 }
@@ -59,31 +59,31 @@ type transaction struct {
 type savepoint struct {
 	name     string
 	readOnly bool
-	undo     undo // old values of the parameters set since the savepoint
+	undo     settingsUndo // old values of the parameters set since the savepoint
 }
 
 // enterBlock starts a transaction unless one is in progress. The transaction's start time is the start time of the
 // current statement.
-func (s *Session) enter(kind block) {
+func (s *Session) enterBlock(kind blockKind) {
 	if s.tx.block != noBlock {
 		return
 	}
-	s.tx = transaction{block: kind, isolation: s.now.isolation, readOnly: s.now.readOnly, deferrable: s.now.deferrable}
+	s.tx = transaction{block: kind, isolation: s.derived.isolation, readOnly: s.derived.readOnly, deferrable: s.derived.deferrable}
 	s.functions.TransactionTime = s.functions.StatementTime
 	s.forgetDropped()
 }
 
 // ensureTxn returns the execute.Transaction of the current transaction, and creates it on first use.
-func (s *Session) join() *execute.Transaction {
-	if s.tx.work == nil {
-		s.tx.work = s.backend.deps.Executor.Begin(execute.TransactionOptions{
+func (s *Session) ensureTxn() *execute.Transaction {
+	if s.tx.txn == nil {
+		s.tx.txn = s.backend.deps.Executor.Begin(execute.TransactionOptions{
 			ReadOnly: s.tx.readOnly, ReadCommitted: readsCommitted(s.tx.isolation), Replay: s.tx.replaying,
-			Memory: s.start.Memory, Actor: s.actor,
+			Memory: s.startup.Memory, Actor: s.actor,
 		})
-		s.nameTransaction()
-		s.enters(s.tx.work.ID())
+		s.linkAdvisoryToTransaction()
+		s.reportTransaction(s.tx.txn.ID())
 	}
-	return s.tx.work
+	return s.tx.txn
 }
 
 // commit commits the transaction, replaying it after a conflict if possible. After an error the transaction is
@@ -94,10 +94,10 @@ func (s *Session) commit(ctx context.Context) error {
 	}
 	err := s.holdCursors(ctx)
 	if err == nil {
-		err = s.endTemporary(ctx)
+		err = s.runOnCommitActions(ctx)
 	}
-	if err == nil && s.tx.work != nil && s.advisory.any() && !s.advisory.holder.Kept() {
-		err = s.tx.work.LocksLost()
+	if err == nil && s.tx.txn != nil && s.advisory.holdsAny() && !s.advisory.holder.LocksIntact() {
+		err = s.tx.txn.LocksLost()
 	}
 	if err != nil {
 		s.rollback()
@@ -105,10 +105,10 @@ func (s *Session) commit(ctx context.Context) error {
 	}
 	s.closePortals()
 	s.forgetExported()
-	for s.tx.work != nil {
-		err := s.tx.work.Commit(ctx)
+	for s.tx.txn != nil {
+		err := s.tx.txn.Commit(ctx)
 		if err == nil {
-			s.announce(s.tx.work.Events().Take())
+			s.applyChannelEvents(s.tx.txn.Events().Take())
 			break
 		}
 		if s.replayable(err) {
@@ -127,10 +127,10 @@ func (s *Session) commit(ctx context.Context) error {
 // leaveTransaction releases transaction-scoped state after a commit or a rollback.
 func (s *Session) leaveTransaction() {
 	s.dropLocals()
-	s.weighParameters()
+	s.trimSettingsMemory()
 	s.unlockTransaction(0)
 	if s.advisory.holder != nil {
-		s.advisory.holder.InTransaction(object.TransactionID{})
+		s.advisory.holder.SetTransaction(object.TransactionID{})
 	}
 }
 
@@ -138,13 +138,13 @@ func (s *Session) leaveTransaction() {
 func (s *Session) rollback() {
 	s.closePortals()
 	s.forgetExported()
-	if s.tx.work != nil {
-		s.tx.work.Rollback()
+	if s.tx.txn != nil {
+		s.tx.txn.Rollback()
 	}
 	for i := len(s.tx.savepoints) - 1; i >= 0; i-- {
-		s.takeBack(&s.tx.savepoints[i].undo)
+		s.restoreSettings(&s.tx.savepoints[i].undo)
 	}
-	s.takeBack(&s.tx.undo)
+	s.restoreSettings(&s.tx.undo)
 	s.tx.end()
 	s.leaveTransaction()
 }
@@ -152,11 +152,11 @@ func (s *Session) rollback() {
 // abortOnError is called after any error. It rolls back an implicit transaction. An explicit transaction becomes
 // aborted and rejects statements until it ends or rolls back to a savepoint. Writes since the last savepoint are
 // discarded immediately. If there is no savepoint, locks are released too.
-func (s *Session) fail() {
+func (s *Session) abortOnError() {
 	switch {
 	case s.tx.block == noBlock || s.tx.failed:
 		return
-	case s.tx.block != explicit:
+	case s.tx.block != explicitBlock:
 		s.rollback()
 		return
 	}
@@ -165,46 +165,46 @@ func (s *Session) fail() {
 	s.unlockTransaction(len(s.tx.savepoints))
 	if n := len(s.tx.savepoints); n > 0 {
 		last := &s.tx.savepoints[n-1]
-		if s.tx.work != nil {
-			_ = s.perform(func(t *execute.Transaction) error { return t.RollbackTo(last.name) })
+		if s.tx.txn != nil {
+			_ = s.performAndRecord(func(t *execute.Transaction) error { return t.RollbackTo(last.name) })
 		}
-		s.takeBack(&last.undo)
+		s.restoreSettings(&last.undo)
 		return
 	}
 	s.forgetExported()
-	s.fix()
-	if s.tx.work != nil {
-		s.tx.work.Rollback()
+	s.disableReplay()
+	if s.tx.txn != nil {
+		s.tx.txn.Rollback()
 	}
-	s.takeBack(&s.tx.undo)
+	s.restoreSettings(&s.tx.undo)
 }
 
 // Sync ends the implicit transaction that covers the messages since the previous Sync.
 func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	switch {
 	case failed:
-		s.fail()
-	case s.tx.block == untilSync || s.tx.block == together:
+		s.abortOnError()
+	case s.tx.block == implicitBlock || s.tx.block == multiStatementBlock:
 		err = s.commitImplicit(ctx)
 	}
-	if s.tx.block != explicit {
+	if s.tx.block != explicitBlock {
 		s.closePortals()
 	}
 	s.executed, s.committed = 0, 0
-	s.planning.Release()
-	s.growth.Release()
-	s.computed.Release()
-	s.rests()
+	s.planningMemory.Release()
+	s.planGrowthMemory.Release()
+	s.valueMemory.Release()
+	s.reportIdle()
 	return err
 }
 
 // commitImplicit commits an implicit transaction. Usually there is nothing to commit, because its only statement
 // ran as a single command.
 func (s *Session) commitImplicit(ctx context.Context) error {
-	if s.tx.work == nil {
+	if s.tx.txn == nil {
 		return s.commit(ctx)
 	}
-	ctx, end := s.begin(ctx)
+	ctx, end := s.beginCall(ctx)
 	defer end()
 	return s.clientError(ctx, s.commit(ctx))
 }
@@ -212,7 +212,7 @@ func (s *Session) commitImplicit(ctx context.Context) error {
 // commitEarly commits the current implicit transaction and starts a new one. It is called before a statement that
 // always runs as its own transaction.
 func (s *Session) commitEarly(ctx context.Context) error {
-	if s.tx.work == nil && len(s.tx.undo) == 0 {
+	if s.tx.txn == nil && len(s.tx.undo) == 0 {
 		return nil
 	}
 	kind := s.tx.block
@@ -220,14 +220,14 @@ func (s *Session) commitEarly(ctx context.Context) error {
 		return err
 	}
 	s.committed = s.executed
-	s.enter(kind)
+	s.enterBlock(kind)
 	return nil
 }
 
 // Status returns the session's transaction status.
-func (s *Session) Status() session.Status {
+func (s *Session) Status() session.TransactionStatus {
 	switch {
-	case s.tx.block != explicit:
+	case s.tx.block != explicitBlock:
 		return session.Idle
 	case s.tx.failed:
 		return session.Failed
@@ -239,7 +239,7 @@ func (s *Session) Status() session.Status {
 var errAborted = pgerror.New(pgerror.InFailedSQLTransaction, "current transaction is aborted, commands ignored until end of transaction block")
 
 // allowedWhenAborted reports whether a statement may run in an aborted transaction.
-func exits(tree ast.Statement) bool {
+func allowedWhenAborted(tree ast.Statement) bool {
 	switch st := tree.(type) {
 	case *ast.Commit, *ast.Rollback, *ast.RollbackTo:
 		return true
@@ -252,7 +252,7 @@ func exits(tree ast.Statement) bool {
 const prepareTransaction = "PREPARE TRANSACTION"
 
 // executeTransactionControl executes transaction control statements such as BEGIN, COMMIT and SAVEPOINT.
-func (s *Session) control(ctx context.Context, tree ast.Statement) (tag string, err error) {
+func (s *Session) executeTransactionControl(ctx context.Context, tree ast.Statement) (tag string, err error) {
 	switch st := tree.(type) {
 	case *ast.Begin:
 		return s.beginBlock(st)
@@ -263,7 +263,7 @@ func (s *Session) control(ctx context.Context, tree ast.Statement) (tag string, 
 	case *ast.Savepoint:
 		return "SAVEPOINT", s.savepoint(st.Name.Name)
 	case *ast.Release:
-		return "RELEASE", s.release(st.Name.Name)
+		return "RELEASE", s.releaseSavepoint(st.Name.Name)
 	case *ast.RollbackTo:
 		return "ROLLBACK", s.rollbackTo(st.Name.Name)
 	case *ast.Unsupported:
@@ -282,13 +282,13 @@ func (s *Session) beginBlock(st *ast.Begin) (string, error) {
 	if st.Start {
 		tag = "START TRANSACTION"
 	}
-	if s.tx.block == explicit {
+	if s.tx.block == explicitBlock {
 		s.notice("WARNING", pgerror.ActiveSQLTransaction, "there is already a transaction in progress")
 	}
 	if err := s.setModes(&st.Modes); err != nil {
 		return "", err
 	}
-	s.tx.block = explicit
+	s.tx.block = explicitBlock
 	return tag, nil
 }
 
@@ -299,14 +299,14 @@ func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string,
 		tag = "COMMIT"
 	}
 	was := s.tx
-	if was.block != explicit {
+	if was.block != explicitBlock {
 		if chain {
 			return "", errOnlyInTransaction(tag + " AND CHAIN")
 		}
 		s.notice("WARNING", pgerror.NoActiveSQLTransaction, "there is no transaction in progress")
 	}
 	if s.active != nil {
-		s.active.over = true
+		s.active.closeAfterExecute = true
 	}
 	if tag == "COMMIT" {
 		err = s.commit(ctx)
@@ -314,7 +314,7 @@ func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string,
 		s.rollback()
 	}
 	if err == nil && chain {
-		s.enter(explicit)
+		s.enterBlock(explicitBlock)
 		s.tx.isolation, s.tx.readOnly, s.tx.deferrable = was.isolation, was.readOnly, was.deferrable
 	}
 	return tag, err

@@ -238,7 +238,7 @@ func TestBank(t *testing.T) { atEachLevel(t, testBank) }
 func testBank(t *testing.T, cfg Config) {
 	const accounts, clients, rounds = 12, 4, 60
 	w := memory.New(3)
-	w.Choose = func(r execute.PlaceRequest) ([]object.PartitionID, error) {
+	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 		return make([]object.PartitionID, len(r.Rows)), nil
 	}
 	b := newBackend(t, w, cfg)

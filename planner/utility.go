@@ -19,13 +19,13 @@ func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 		return showColumns(u.Name)
 	case *ast.Execute:
 		if st := s.statements[u.Name]; st != nil {
-			return st.about.Columns
+			return st.description.Columns
 		}
 	case *ast.Explain:
 		return bind.ExplainColumns(u)
 	case *ast.Fetch:
 		if p := s.portals[u.Cursor]; p != nil && !u.Move {
-			return p.about.Columns
+			return p.description.Columns
 		}
 	}
 	return nil
@@ -33,25 +33,25 @@ func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 
 // rejectInTransactionBlock fails if the session is in an explicit transaction or a multi-statement simple query. It
 // is for statements that must run as their own transaction.
-func (s *Session) refuseTogether(what string) error {
-	if s.tx.block == explicit || s.tx.block == together {
+func (s *Session) rejectInTransactionBlock(what string) error {
+	if s.tx.block == explicitBlock || s.tx.block == multiStatementBlock {
 		return errNotInTransaction(what)
 	}
 	return nil
 }
 
 // utility executes a utility statement, which the session handles itself instead of passing it to the executor.
-func (r *running) utility(ctx context.Context, u *plan.Utility) error {
+func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	s := r.s
 	tag, err := "", s.checkRestricted(u.Statement)
 	if err != nil {
 		return err
 	}
-	if looks(u.Statement) {
+	if countsAsQuery(u.Statement) {
 		s.tx.queried = true
 	}
-	if !repeatable(u.Statement, s.tx.work != nil) {
-		s.fix()
+	if !allowsReplay(u.Statement, s.tx.txn != nil) {
+		s.disableReplay()
 	}
 	switch st := u.Statement.(type) {
 	case *ast.Set:
@@ -79,7 +79,7 @@ func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 		tag, err = s.discard(ctx, st.What)
 	case *ast.Vacuum: // ssmr has nothing to vacuum
 		if tag = "ANALYZE"; !st.Analyze {
-			tag, err = "VACUUM", s.refuseTogether("VACUUM")
+			tag, err = "VACUUM", s.rejectInTransactionBlock("VACUUM")
 		}
 		if err == nil {
 			err = s.sampleTables(ctx, st)
@@ -99,18 +99,18 @@ func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.Channel:
 		tag, err = s.channelStatement(ctx, st)
 	default:
-		tag, err = s.control(ctx, u.Statement)
+		tag, err = s.executeTransactionControl(ctx, u.Statement)
 	}
 	if err != nil {
-		return shift(err, r.st.offset)
+		return shiftErrorPosition(err, r.st.offset)
 	}
-	r.result, r.columns = &kept{tag: tag}, nil
+	r.result, r.columns = &staticResult{tag: tag}, nil
 	return nil
 }
 
 // countsAsQuery reports whether a utility statement fixes the transaction modes, as a query does. These are the
 // statements that take a snapshot in PostgreSQL.
-func looks(st ast.Statement) bool {
+func countsAsQuery(st ast.Statement) bool {
 	switch st.(type) {
 	case *ast.Prepare, *ast.Execute, *ast.Deallocate, *ast.Discard, *ast.Vacuum, *ast.Reindex, *ast.Cluster, *ast.DeclareCursor, *ast.CloseCursor:
 		return true
@@ -121,7 +121,7 @@ func looks(st ast.Statement) bool {
 // allowsReplay reports whether a transaction remains replayable after a utility statement. begun is true if the
 // transaction has already accessed tables. Transaction control statements are recorded as steps. Settings changed
 // before the first access still apply during a replay.
-func repeatable(st ast.Statement, begun bool) bool {
+func allowsReplay(st ast.Statement, begun bool) bool {
 	switch st.(type) {
 	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel:
 		return true
@@ -134,7 +134,7 @@ func repeatable(st ast.Statement, begun bool) bool {
 // setStatement executes SET.
 func (s *Session) setStatement(st *ast.Set) error {
 	local := st.Scope == ast.LocalScope
-	if local && s.tx.block == untilSync {
+	if local && s.tx.block == implicitBlock {
 		s.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET LOCAL can only be used in transaction blocks")
 	}
 	if st.Values == nil {
@@ -159,17 +159,17 @@ func showColumns(name string) []session.Column {
 }
 
 // show executes SHOW.
-func (r *running) show(name string) error {
+func (r *statementRun) show(name string) error {
 	s := r.s
-	k := &kept{tag: "SHOW"}
+	k := &staticResult{tag: "SHOW"}
 	if name == "all" {
 		for _, known := range settings.All {
-			value, _ := s.shown(known.Key)
-			k.rows = append(k.rows, []datum.Datum{datum.NewText(known.Name), datum.NewText(value), datum.NewText(known.About)})
+			value, _ := s.displayedSetting(known.Key)
+			k.rows = append(k.rows, []datum.Datum{datum.NewText(known.Name), datum.NewText(value), datum.NewText(known.Description)})
 		}
 	} else {
 		_, key := settings.Find(name)
-		value, ok := s.shown(key)
+		value, ok := s.displayedSetting(key)
 		if !ok {
 			return settings.ErrUnknown(name)
 		}
@@ -180,7 +180,7 @@ func (r *running) show(name string) error {
 }
 
 // discard executes DISCARD.
-func (s *Session) discard(ctx context.Context, what ast.DiscardWhat) (string, error) {
+func (s *Session) discard(ctx context.Context, what ast.DiscardTarget) (string, error) {
 	switch what {
 	case ast.DiscardPlans:
 		for _, st := range s.statements {
@@ -193,7 +193,7 @@ func (s *Session) discard(ctx context.Context, what ast.DiscardWhat) (string, er
 	case ast.DiscardTemp:
 		return "DISCARD TEMP", s.discardTemporary(ctx)
 	}
-	if err := s.refuseTogether("DISCARD ALL"); err != nil {
+	if err := s.rejectInTransactionBlock("DISCARD ALL"); err != nil {
 		return "", err
 	}
 	if err := s.reset("session_authorization", false); err != nil {
@@ -202,7 +202,7 @@ func (s *Session) discard(ctx context.Context, what ast.DiscardWhat) (string, er
 	s.resetAll()
 	s.sequences, s.lastSequence = nil, 0
 	for name := range s.statements {
-		s.forget(name)
+		s.dropStatement(name)
 	}
 	s.closeAllPortals()
 	if s.listener != nil {

@@ -67,12 +67,12 @@ func (n *Node) listen(context.Context) error {
 		return err
 	}
 	config := pgwire.Config{
-		Number:         n.number(),
-		MaxConnections: n.cfg.Limits.Connections, ReservedConnections: reservedConnections, MaxMessageBytes: int(n.cfg.Limits.MessageBytes), Memory: n.budget, Turns: n.turns, Access: gate{n},
+		NodeNumber:     n.nodeNumber(),
+		MaxConnections: n.cfg.Limits.Connections, ReservedConnections: reservedConnections, MaxMessageBytes: int(n.cfg.Limits.MessageBytes), Memory: n.budget, TimeSlices: n.timeSlices, Access: authBackend{n},
 		Logger: n.log.With("part", "pgwire"), Audit: n.audit,
 	}
 	if n.certs != nil {
-		config.TLS = func() *tls.Config { return n.certs.Server(tls.VerifyClientCertIfGiven) }
+		config.TLS = func() *tls.Config { return n.certs.ServerConfig(tls.VerifyClientCertIfGiven) }
 	}
 	if n.pgwire, err = pgwire.New(config, &n.sessions); err != nil {
 		return errors.Join(err, l.Close())
@@ -94,29 +94,29 @@ func (n *Node) listen(context.Context) error {
 }
 
 // sessionOpener opens client sessions once the planner is ready.
-type sessions struct {
-	planner atomic.Pointer[planner.Backend]
-	waiting atomic.Pointer[string] // what startup is waiting for; may be nil
+type sessionOpener struct {
+	planner       atomic.Pointer[planner.Backend]
+	startupStatus atomic.Pointer[string] // what startup is waiting for; may be nil
 }
 
 // setStartupStatus records why startup is waiting. Rejected clients see the text in the error detail.
-func (s *sessions) waits(what string) { s.waiting.Store(&what) }
+func (s *sessionOpener) setStartupStatus(what string) { s.startupStatus.Store(&what) }
 
-func (s *sessions) Open(ctx context.Context, start session.Startup) (session.Session, error) {
+func (s *sessionOpener) Open(ctx context.Context, start session.Startup) (session.Session, error) {
 	if p := s.planner.Load(); p != nil {
 		return p.Open(ctx, start)
 	}
 	e := pgerror.New(pgerror.CannotConnectNow, "the database system is starting up")
-	if what := s.waiting.Load(); what != nil {
+	if what := s.startupStatus.Load(); what != nil {
 		e.Detail = "The node is " + *what + "."
 	}
 	return nil, e
 }
 
 // openClusterPort starts the cluster transport. A single node opens no port, because it only calls itself.
-func (n *Node) joinNetwork(context.Context) error {
+func (n *Node) openClusterPort(context.Context) error {
 	peers := nodeAddresses(&n.cfg.Config)
-	listener := net.Listener(newNoListener())
+	listener := net.Listener(newNullListener())
 	if n.ports.cluster.address != nil {
 		l, err := n.ports.cluster.listen()
 		if err != nil {
@@ -139,8 +139,8 @@ func (n *Node) joinNetwork(context.Context) error {
 // openFormation starts answering the introductions of other nodes.
 func (n *Node) openFormation(context.Context) error {
 	replaced := func(err error) { go n.fail(err) } // the caller holds the formation's lock, which fail may need
-	n.formation = newFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, replaced)
-	n.formation.waits = n.sessions.waits
+	n.formation = newClusterFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, replaced)
+	n.formation.setStartupStatus = n.sessions.setStartupStatus
 	return nil
 }
 
@@ -156,7 +156,7 @@ func (n *Node) openLog(context.Context) (err error) {
 
 // openStore opens a store in the data directory, and fails the node if the store fails later.
 func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store, error) {
-	opts.MemTableBytes, opts.MaxOpenFiles, opts.Logger = int(n.cfg.Storage.MemtableBytes), n.files, n.log.With("part", what)
+	opts.MemTableBytes, opts.MaxOpenFiles, opts.Logger = int(n.cfg.Storage.MemtableBytes), n.maxStoreFiles, n.log.With("part", what)
 	opts.MustExist = n.dir.identity.Formed // the stores are created before the cluster is formed
 	store, err := storage.Open(filepath.Join(n.dir.path, dir), opts)
 	if err != nil {
@@ -175,8 +175,8 @@ func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store
 
 // openAdvisoryLocks starts the advisory lock service. It tracks the locks of this node's sessions, and manages the
 // locks of all nodes while this node leads the oracle.
-func (n *Node) openLocks(context.Context) error {
-	group := n.host.Group(object.OracleGroup)
+func (n *Node) openAdvisoryLocks(context.Context) error {
+	group := n.host.RaftGroup(object.OracleRaftGroup)
 	var err error
 	n.locks, err = advisory.New(advisory.Config{
 		Transport: n.transport, Incarnation: n.dir.identity.Incarnation, Nodes: n.nodes,
@@ -185,15 +185,15 @@ func (n *Node) openLocks(context.Context) error {
 			return role.Term, role.Leading
 		},
 		Confirm:   func(ctx context.Context) error { return group.Read(ctx, func() error { return nil }) },
-		AskLeader: n.locator.Call,
+		AskLeader: n.oracleClient.Call,
 		Deadlock: func(ctx context.Context, waiter object.TransactionID, waits []advisory.Wait) error {
-			fences, err := n.cache.Await(ctx, object.TransactionID{}, object.TransactionID{})
+			fences, err := n.cache.ReportFenceWait(ctx, object.TransactionID{}, object.TransactionID{})
 			if err != nil {
 				return err
 			}
-			return n.deadlock(ctx, waiter, fences, waits)
+			return n.checkDeadlock(ctx, waiter, fences, waits)
 		},
-		End: n.endSession, Logger: n.log.With("part", "advisory locks"),
+		Terminate: n.endSession, Logger: n.log.With("part", "advisory locks"),
 	})
 	if err == nil {
 		n.onClose("advisory locks", func() error { n.locks.Close(); return nil })
@@ -202,10 +202,10 @@ func (n *Node) openLocks(context.Context) error {
 }
 
 // openNotifications starts the LISTEN/NOTIFY service.
-func (n *Node) openChannels(context.Context) error {
+func (n *Node) openNotifications(context.Context) error {
 	var err error
 	n.channels, err = notify.New(notify.Config{
-		Transport: n.transport, Incarnation: n.dir.identity.Incarnation, Nodes: n.nodes(), End: n.endSession,
+		Transport: n.transport, Incarnation: n.dir.identity.Incarnation, Nodes: n.nodes(), Terminate: n.endSession,
 		Logger: n.log.With("part", "notifications"),
 	})
 	if err == nil {
@@ -218,15 +218,15 @@ func (n *Node) openChannels(context.Context) error {
 func (n *Node) endSession(pid uint32, reason *pgerror.Error) { n.pgwire.Terminate(pid, reason) }
 
 // nodeNumber returns the number that distinguishes this node in the process IDs of sessions.
-func (n *Node) number() uint32 {
-	return uint32(slices.Index(n.sortedNodes(), n.cfg.Node)) % pgwire.MaxNumber
+func (n *Node) nodeNumber() uint32 {
+	return uint32(slices.Index(n.sortedNodes(), n.cfg.Node)) % pgwire.NodeNumberLimit
 }
 
 func (n *Node) sortedNodes() []object.NodeID { return slices.Sorted(slices.Values(n.nodes())) }
 
 // startPlanner creates the planner and the executor.
 func (n *Node) startPlanner(context.Context) error {
-	tracer, err := n.trace()
+	tracer, err := n.openTrace()
 	if err != nil {
 		return err
 	}
@@ -239,9 +239,11 @@ func (n *Node) startPlanner(context.Context) error {
 		StatisticsDir: filepath.Join(n.dir.path, statisticsDir),
 	}, execute.Dependencies{
 		Catalog: n.cache, Directory: n.cache, Schema: n.cache, Mover: n.cache, Sequences: n.cache,
-		Partitions: executorsPartitions{n.client}, Founder: founder{n.cache, n.client}, Policies: n.policies, Status: n.monitor,
-		Trace: tracer, Draft: func(id object.TransactionID, role object.RoleID) execute.Draft { return n.cache.Draft(id, role) },
-		Await: n.await, ClaimTables: n.claimTables,
+		Partitions: partitionsAdapter{n.client}, AtomicCreator: atomicCreator{n.cache, n.client}, Policies: n.policies, Status: n.monitor,
+		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) execute.CatalogTxn {
+			return n.cache.BeginCatalogTxn(id, role)
+		},
+		Await: n.recordSchemaWait, ClaimTables: n.claimTables,
 	})
 	if err != nil {
 		return err
@@ -252,9 +254,9 @@ func (n *Node) startPlanner(context.Context) error {
 	n.transport.Handle(methodGroupTraffic, n.handleGroupTraffic)
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
-		Version: Version(), Database: n.cfg.Database, Turns: n.turns, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
+		Version: Version(), Database: n.cfg.Database, Turns: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
 		Settings: n.settings(), Access: n.cfg.Access,
-	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: peers{n}})
+	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n}})
 	if err == nil {
 		n.serveSessions()
 	}
@@ -285,30 +287,30 @@ func (n *Node) serveClients(context.Context) error {
 
 // watchLeadership logs the leadership changes that happen after startup. The greeting reports the initial leaders,
 // so this step first waits briefly for elections in progress. Clients are already being served during the wait.
-func (n *Node) watchRoles(ctx context.Context) error {
+func (n *Node) watchLeadership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	for !n.led() && ctx.Err() == nil {
+	for !n.allLeadersKnown() && ctx.Err() == nil {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
 		}
 	}
-	n.roles = newRoles(n.log, n.cfg.Node)
-	n.onClose("leadership logger", n.roles.close)
-	members := make(map[object.GroupID][]object.PartitionID)
+	n.leadershipLog = newLeadershipLogger(n.log, n.cfg.Node)
+	n.onClose("leadership logger", n.leadershipLog.close)
+	members := make(map[object.RaftGroupID][]object.PartitionID)
 	for _, p := range n.cache.Catalog().Partitions {
-		members[p.Group] = append(members[p.Group], p.ID)
+		members[p.RaftGroup] = append(members[p.RaftGroup], p.ID)
 	}
-	for _, g := range n.host.Groups() {
-		n.roles.watch(g, members[g.ID()])
+	for _, g := range n.host.RaftGroups() {
+		n.leadershipLog.watch(g, members[g.ID()])
 	}
 	return nil
 }
 
 // allLeadersKnown reports whether every Raft group on this node has a leader.
-func (n *Node) led() bool {
-	for _, g := range n.host.Groups() {
+func (n *Node) allLeadersKnown() bool {
+	for _, g := range n.host.RaftGroups() {
 		if leader := g.Leader(); leader == "" || leader == n.cfg.Node && !g.IsLeader() {
 			return false
 		}

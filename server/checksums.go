@@ -41,7 +41,7 @@ func (n *Node) watchChecksums(context.Context) error {
 	return nil
 }
 
-func (n *Node) compareInBackground(ctx context.Context, id object.MachineID) {
+func (n *Node) compareInBackground(ctx context.Context, id object.StateMachineID) {
 	if machine := n.host.Machine(id); machine != nil && machine.IsLeader() {
 		if own, err := machine.TakeBackgroundChecksum(ctx); err == nil {
 			n.compareChecksums(ctx, id, own, backgroundFollowerWait)
@@ -50,8 +50,8 @@ func (n *Node) compareInBackground(ctx context.Context, id object.MachineID) {
 }
 
 // recordMismatches logs and remembers which replicas differ from the others. sums has one element for each replica.
-func (n *Node) recordMismatches(id object.MachineID, replicas []replication.Replica, sums []replicaChecksum) {
-	group := n.host.Machine(id).Group.ID()
+func (n *Node) recordMismatches(id object.StateMachineID, replicas []replication.Replica, sums []replicaChecksum) {
+	group := n.host.Machine(id).RaftGroup.ID()
 	for i, differs := range differingChecksums(sums) {
 		var problem *replicaProblem
 		if differs {
@@ -86,18 +86,18 @@ func differingChecksums(sums []replicaChecksum) map[int]bool {
 }
 
 // checksumMismatches holds the replicas that differed from the others when this node last compared them.
-type mismatches struct {
+type checksumMismatches struct {
 	mu    sync.Mutex // guards found
 	found map[mismatchKey]replicaProblem
 }
 
 type mismatchKey struct {
 	member  replication.MemberID
-	machine object.MachineID
+	machine object.StateMachineID
 }
 
 // set records a mismatch, or clears it if problem is nil.
-func (m *mismatches) set(key mismatchKey, problem *replicaProblem) {
+func (m *checksumMismatches) set(key mismatchKey, problem *replicaProblem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if problem == nil {
@@ -111,7 +111,7 @@ func (m *mismatches) set(key mismatchKey, problem *replicaProblem) {
 }
 
 // of returns the mismatches of one member of a Raft group.
-func (m *mismatches) of(group object.GroupID, member replication.MemberID) (out []replicaProblem) {
+func (m *checksumMismatches) of(group object.RaftGroupID, member replication.MemberID) (out []replicaProblem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for key, problem := range m.found {

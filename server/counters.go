@@ -26,14 +26,14 @@ func (n *Node) handleCounters(context.Context, object.NodeID, []byte) ([]byte, e
 }
 
 // Counters returns the counters of all nodes.
-func (m *monitor) Counters(ctx context.Context) ([]status.Counter, error) {
-	return gather(ctx, m, methodCounters, m.node.counters, func(c *status.Counter, node object.NodeID) { c.Node = node })
+func (m *clusterMonitor) Counters(ctx context.Context) ([]status.Counter, error) {
+	return gatherFromNodes(ctx, m, methodCounters, m.node.counters, func(c *status.Counter, node object.NodeID) { c.Node = node })
 }
 
 // gatherFromNodes requests rows from all nodes concurrently, and concatenates them in node order. Nodes that do not
 // respond in time are omitted. own produces the local rows, and mark labels each row with its node.
-func gather[T any](ctx context.Context, m *monitor, method uint16, own func() []T, mark func(row *T, node object.NodeID)) ([]T, error) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+func gatherFromNodes[T any](ctx context.Context, m *clusterMonitor, method uint16, own func() []T, mark func(row *T, node object.NodeID)) ([]T, error) {
+	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	nodes := m.node.nodes()
 	lists := make([][]T, len(nodes))

@@ -31,14 +31,14 @@ const (
 )
 
 // nodeIdentity is the content of the identity file. It records which node and cluster own a data directory.
-type identity struct {
+type nodeIdentity struct {
 	Format  int           `json:"format"`
 	Cluster string        `json:"cluster"`
 	Node    object.NodeID `json:"node"`
 	// Incarnation counts the node's starts on this data directory. It keeps command IDs unique across restarts.
 	Incarnation uint64 `json:"incarnation"`
 	// DataDirID is a random ID that is assigned when the data directory is created.
-	Folder string `json:"folder"`
+	DataDirID string `json:"folder"`
 	// Formed is true once the cluster has been formed, after which the node no longer waits for its peers at
 	// startup. Founders maps each founding node to its data directory ID.
 	Formed   bool                     `json:"formed"`
@@ -52,7 +52,7 @@ type identity struct {
 }
 
 // encode returns the content of the identity file.
-func (id identity) encode() ([]byte, error) {
+func (id nodeIdentity) encode() ([]byte, error) {
 	var err error
 	if id.Checksum, err = id.computeChecksum(); err != nil {
 		return nil, err
@@ -61,14 +61,14 @@ func (id identity) encode() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-func (id identity) computeChecksum() (uint32, error) {
+func (id nodeIdentity) computeChecksum() (uint32, error) {
 	id.Checksum = 0
 	text, err := json.Marshal(id)
 	return crc32.ChecksumIEEE(text), err
 }
 
 // readIdentityFile reads and verifies one of the two copies of the identity.
-func (d *dataDir) readIdentityFile(name string) (id identity, err error) {
+func (d *dataDir) readIdentityFile(name string) (id nodeIdentity, err error) {
 	text, err := os.ReadFile(filepath.Join(d.path, name))
 	if err != nil {
 		return id, fmt.Errorf("data directory: %w", err)
@@ -87,7 +87,7 @@ func (d *dataDir) readIdentityFile(name string) (id identity, err error) {
 }
 
 // member returns the current member ID of a node.
-func (id *identity) member(node object.NodeID) replication.MemberID {
+func (id *nodeIdentity) member(node object.NodeID) replication.MemberID {
 	if m := id.Members[node]; m != "" {
 		return m
 	}
@@ -95,15 +95,15 @@ func (id *identity) member(node object.NodeID) replication.MemberID {
 }
 
 // dataDirIDOf returns the data directory ID that the cluster expects a node to have.
-func (id *identity) folder(node object.NodeID) string {
+func (id *nodeIdentity) dataDirIDOf(node object.NodeID) string {
 	if m := id.Members[node]; m != "" {
-		return m.Folder()
+		return m.DataDirID()
 	}
 	return id.Founders[node]
 }
 
 // mergeMembers records any members that are newer than the known ones, and reports whether there were any.
-func (id *identity) learn(members map[object.NodeID]replication.MemberID) (news bool) {
+func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.MemberID) (news bool) {
 	for node, m := range members {
 		if m.Node() != node || m.Generation() <= id.member(node).Generation() {
 			continue
@@ -120,7 +120,7 @@ func (id *identity) learn(members map[object.NodeID]replication.MemberID) (news 
 type dataDir struct {
 	path     string
 	lock     *os.File
-	identity identity
+	identity nodeIdentity
 	// identityDamage is why the identity was read from its second copy; nil if it was not.
 	identityDamage error
 }
@@ -168,7 +168,7 @@ func lockDir(path string) (*os.File, error) {
 
 // readIdentity loads the identity, and rejects a data directory that belongs to another node or cluster.
 func (d *dataDir) readIdentity(cfg *configs.Config) error {
-	own := identity{Format: format.Version, Cluster: cfg.Cluster.Name, Node: cfg.Node}
+	own := nodeIdentity{Format: format.Version, Cluster: cfg.Cluster.Name, Node: cfg.Node}
 	got, err := d.readIdentityFile(identityFile)
 	if err != nil && !errors.As(err, new(*format.VersionError)) {
 		var copyErr error
@@ -185,7 +185,7 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 		return fmt.Errorf("data directory %s belongs to cluster %q, but this server is configured for cluster %q", d.path, got.Cluster, own.Cluster)
 	case got.Node != own.Node:
 		return fmt.Errorf("data directory %s belongs to node %q, but this server is node %q", d.path, got.Node, own.Node)
-	case got.Formed && got.folder(own.Node) != got.Folder:
+	case got.Formed && got.dataDirIDOf(own.Node) != got.DataDirID:
 		return errReplaced(d.path, own.Node)
 	}
 	d.identity = got
@@ -193,21 +193,21 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 }
 
 // wrongDataDirError reports that the cluster expects this node to have a different data directory.
-type folderError struct{ text string }
+type wrongDataDirError struct{ text string }
 
-func (e *folderError) Error() string { return e.text }
+func (e *wrongDataDirError) Error() string { return e.text }
 
-func isFolderError(err error) bool { return errors.As(err, new(*folderError)) }
+func isWrongDataDir(err error) bool { return errors.As(err, new(*wrongDataDirError)) }
 
 // errReplaced returns the error for a data directory that has been permanently replaced. The directory lacks the
 // writes that the cluster has acknowledged since then.
 func errReplaced(path string, node object.NodeID) error {
-	return &folderError{fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
+	return &wrongDataDirError{fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
 		"start the node with its newest data directory, or start it with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
 }
 
 // claim initializes the identity of an empty data directory. It rejects a directory that contains other files.
-func (d *dataDir) claim(own identity) error {
+func (d *dataDir) claim(own nodeIdentity) error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
@@ -218,7 +218,7 @@ func (d *dataDir) claim(own identity) error {
 				d.path, e.Name(), identityFile)
 		}
 	}
-	own.Folder = rand.Text()
+	own.DataDirID = rand.Text()
 	d.identity = own
 	return nil
 }
@@ -263,15 +263,15 @@ func syncDir(path string) error {
 
 // maxSocketDirLen limits the length of the socket directory's path, because Unix socket paths are limited to about
 // 100 bytes.
-const maxSocketFolder = 64
+const maxSocketDirLen = 64
 
 // socketDir returns the directory for plugin sockets. It is inside the data directory, or in the system's temporary
 // directory if that path would be too long.
-func (d *dataDir) socketFolder() string {
-	if path := filepath.Join(d.path, "sockets"); len(path) <= maxSocketFolder {
+func (d *dataDir) socketDir() string {
+	if path := filepath.Join(d.path, "sockets"); len(path) <= maxSocketDirLen {
 		return path
 	}
-	return filepath.Join(os.TempDir(), "ssmr-"+d.identity.Folder)
+	return filepath.Join(os.TempDir(), "ssmr-"+d.identity.DataDirID)
 }
 
 func (d *dataDir) close() error { return d.lock.Close() }

@@ -115,7 +115,7 @@ func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		text[i] ^= 1
-		d.identity, d.identityDamage = identity{}, nil
+		d.identity, d.identityDamage = nodeIdentity{}, nil
 		err := d.readIdentity(cfg)
 		if d.identity.Checksum = 0; !errors.As(err, new(*format.VersionError)) && (!reflect.DeepEqual(d.identity, want) || d.identityDamage == nil) {
 			t.Errorf("byte %d: got %+v, %v", i, d.identity, err)

@@ -12,13 +12,13 @@ import (
 
 // listenPort is a TCP address that the node listens on. Its host name is resolved only once, so the address that is
 // checked for exposure is the address that is bound.
-type port struct {
+type listenPort struct {
 	name    string       // for messages; includes the configuration key
 	address *net.TCPAddr // nil if the node does not listen on this port
 }
 
 // listen binds the port.
-func (p port) listen() (net.Listener, error) {
+func (p listenPort) listen() (net.Listener, error) {
 	l, err := net.ListenTCP("tcp", p.address)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
@@ -27,15 +27,15 @@ func (p port) listen() (net.Listener, error) {
 }
 
 // exposed reports whether other machines may be able to connect. An empty host binds every interface.
-func (p port) exposed() bool { return p.address != nil && !p.address.IP.IsLoopback() }
+func (p listenPort) exposed() bool { return p.address != nil && !p.address.IP.IsLoopback() }
 
 // listenPorts contains all TCP ports of a node.
-type ports struct{ sql, cluster, debug port }
+type listenPorts struct{ sql, cluster, debug listenPort }
 
 // resolvePorts resolves the addresses that a configuration asks the node to listen on.
-func resolvePorts(cfg *configs.Config) (p ports, err error) {
-	resolve := func(what, key, address string) port {
-		out := port{name: fmt.Sprintf("%s (key %q)", what, key)}
+func resolvePorts(cfg *configs.Config) (p listenPorts, err error) {
+	resolve := func(what, key, address string) listenPort {
+		out := listenPort{name: fmt.Sprintf("%s (key %q)", what, key)}
 		if err == nil {
 			if out.address, err = net.ResolveTCPAddr("tcp", address); err != nil {
 				err = fmt.Errorf("%s: %w", out.name, err)
@@ -58,9 +58,9 @@ func resolvePorts(cfg *configs.Config) (p ports, err error) {
 }
 
 // risks describes each way in which other machines could use the node without authentication.
-func (p ports) risks(rules auth.Rules, certificates bool) (risks []string) {
+func (p listenPorts) risks(rules auth.Rules, certificates bool) (risks []string) {
 	for i := range rules {
-		if r := &rules[i]; p.sql.exposed() && r.TrustsStrangers() {
+		if r := &rules[i]; p.sql.exposed() && r.TrustsRemoteClients() {
 			risks = append(risks, fmt.Sprintf("clients on other machines need no password (change \"trust\" to \"scram-sha-256\" in rule %q of key \"access\")", r.Text))
 		}
 	}

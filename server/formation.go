@@ -20,21 +20,21 @@ import (
 
 // methodIntroduce exchanges introductions between two nodes. Method numbers are part of the wire format, so never
 // change them.
-const methodMeet uint16 = 0x0301
+const methodIntroduce uint16 = 0x0301
 
 const (
-	meetInterval   = 200 * time.Millisecond
-	confirmTimeout = 500 * time.Millisecond
-	meetTimeout    = 2 * time.Second
-	meetLogs       = 10 * time.Second
-	maxMeetBytes   = 1 << 20
+	introduceInterval    = 200 * time.Millisecond
+	confirmTimeout       = 500 * time.Millisecond
+	introduceTimeout     = 2 * time.Second
+	formationLogInterval = 10 * time.Second
+	maxIntroductionBytes = 1 << 20
 )
 
 // nodeIntroduction describes a node's identity and configuration to a peer.
-type introduction struct {
+type nodeIntroduction struct {
 	Version    int                      `json:"version"`
 	Node       object.NodeID            `json:"node"`
-	Folder     string                   `json:"folder"` // nodeIdentity.DataDirID
+	DataDirID  string                   `json:"folder"` // nodeIdentity.DataDirID
 	Formed     bool                     `json:"formed"`
 	Founders   map[object.NodeID]string `json:"founders,omitempty"`
 	Partitions int                      `json:"partitions"`
@@ -49,7 +49,7 @@ type introduction struct {
 }
 
 // decodeIntroduction decodes the introduction of a node, which must have this node's format version.
-func decodeIntroduction(node object.NodeID, b []byte) (other introduction, err error) {
+func decodeIntroduction(node object.NodeID, b []byte) (other nodeIntroduction, err error) {
 	if err := format.Check(fmt.Sprintf("node %q", node), format.PeekVersion(b, "version")); err != nil {
 		return other, err
 	}
@@ -65,93 +65,93 @@ func decodeIntroduction(node object.NodeID, b []byte) (other introduction, err e
 // A node is rejected if its data directory is not the one that the cluster knows. With an empty directory it has
 // forgotten the writes that it acknowledged, and its vote could cause them to be lost. Such a node waits until an
 // operator replaces the old member (members.go).
-type formation struct {
-	cfg       *configs.Config
-	dir       *dataDir
-	transport *cluster.Transport
-	log       *slog.Logger
-	started   time.Time
-	waits     func(what string) // receives the reason why form is waiting; may be nil
-	replaced  func(error)       // called if this node has been replaced
+type clusterFormation struct {
+	cfg              *configs.Config
+	dir              *dataDir
+	transport        *cluster.Transport
+	log              *slog.Logger
+	started          time.Time
+	setStartupStatus func(what string) // receives the reason why form is waiting; may be nil
+	onReplaced       func(error)       // called if this node has been replaced
 
-	mu        sync.Mutex // guards the fields below and dir.identity
-	rejoining bool       // this start began with a repair; see nodeIntroduction.Rejoining
-	met       map[object.NodeID]introduction
-	misfits   map[object.NodeID]string // last logged reason why each peer was rejected
+	mu              sync.Mutex // guards the fields below and dir.identity
+	rejoining       bool       // this start began with a repair; see nodeIntroduction.Rejoining
+	met             map[object.NodeID]nodeIntroduction
+	mismatchReasons map[object.NodeID]string // last logged reason why each peer was rejected
 }
 
-func newFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport, log *slog.Logger, started time.Time, replaced func(error)) *formation {
-	f := &formation{replaced: replaced, cfg: cfg, dir: dir, transport: t, log: log, started: started, met: make(map[object.NodeID]introduction), misfits: make(map[object.NodeID]string)}
-	t.Handle(methodMeet, f.meet)
+func newClusterFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport, log *slog.Logger, started time.Time, replaced func(error)) *clusterFormation {
+	f := &clusterFormation{onReplaced: replaced, cfg: cfg, dir: dir, transport: t, log: log, started: started, met: make(map[object.NodeID]nodeIntroduction), mismatchReasons: make(map[object.NodeID]string)}
+	t.Handle(methodIntroduce, f.handleIntroduction)
 	return f
 }
 
 // ownIntroduction returns this node's introduction.
-func (f *formation) introduce() introduction {
+func (f *clusterFormation) ownIntroduction() nodeIntroduction {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	id := f.dir.identity
-	return introduction{
-		Version: format.Version, Node: f.cfg.Node, Folder: id.Folder, Formed: id.Formed, Founders: maps.Clone(id.Founders),
+	return nodeIntroduction{
+		Version: format.Version, Node: f.cfg.Node, DataDirID: id.DataDirID, Formed: id.Formed, Founders: maps.Clone(id.Founders),
 		Partitions: f.cfg.Partitions, Nodes: nodeAddresses(f.cfg), Release: Version(), Started: f.started,
 		Members: maps.Clone(id.Members), Rejoining: f.rejoining && !id.Formed,
 	}
 }
 
 // handleIntroduction checks a peer's introduction and replies with this node's.
-func (f *formation) meet(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
-	if len(req) > maxMeetBytes {
+func (f *clusterFormation) handleIntroduction(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
+	if len(req) > maxIntroductionBytes {
 		return nil, fmt.Errorf("introduction of %d bytes is too large", len(req))
 	}
 	other, err := decodeIntroduction(from, req)
 	if err != nil {
-		f.logMisfit(from, err)
+		f.logMismatch(from, err)
 		return nil, err
 	}
 	// A new member may call before this node has learned of the replacement. That is not worth a warning.
 	successor := other.Members[from].Generation() > max(f.members()[from].Generation(), 1)
-	other.Members = nil                                                    // trust replacements only in responses, not in unsolicited requests
-	if err := f.remember(from, other); !isFolderError(err) && !successor { // form reports a wrongDataDirError
-		f.logMisfit(from, err)
+	other.Members = nil                                                               // trust replacements only in responses, not in unsolicited requests
+	if err := f.checkAndRecordPeer(from, other); !isWrongDataDir(err) && !successor { // form reports a wrongDataDirError
+		f.logMismatch(from, err)
 	}
-	return json.Marshal(f.introduce())
+	return json.Marshal(f.ownIntroduction())
 }
 
 // logMismatch logs why a peer is rejected. Each reason is logged only once, because the peer keeps retrying.
-func (f *formation) logMisfit(from object.NodeID, err error) {
+func (f *clusterFormation) logMismatch(from object.NodeID, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
-		delete(f.misfits, from)
-	} else if f.misfits[from] != err.Error() {
-		f.misfits[from] = err.Error()
+		delete(f.mismatchReasons, from)
+	} else if f.mismatchReasons[from] != err.Error() {
+		f.mismatchReasons[from] = err.Error()
 		f.log.Warn("peer cannot take part in the cluster", "peer", from, "reason", err)
 	}
 }
 
 // checkAndRecordPeer records a peer's introduction. It returns an error if the peer's identity or configuration
 // conflicts with this node's.
-func (f *formation) remember(from object.NodeID, other introduction) error {
+func (f *clusterFormation) checkAndRecordPeer(from object.NodeID, other nodeIntroduction) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	own := &f.dir.identity
-	formed := identity{Founders: other.Founders, Members: other.Members}
+	formed := nodeIdentity{Founders: other.Founders, Members: other.Members}
 	switch {
 	case own.Formed && other.Formed && own.Founders[f.cfg.Node] == other.Founders[f.cfg.Node]:
-		if err := f.learn(other.Members); err != nil {
+		if err := f.updateMembers(other.Members); err != nil {
 			return err
 		}
-	case other.Formed && formed.folder(f.cfg.Node) != own.Folder:
-		return &folderError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
+	case other.Formed && formed.dataDirIDOf(f.cfg.Node) != own.DataDirID:
+		return &wrongDataDirError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
 			"start the node with its previous data directory, or, if that is permanently lost, run \"ssmr-server replace %s\" with this configuration",
 			f.cfg.Node, f.dir.path, f.cfg.Node)}
 	}
 	switch {
-	case other.Rejoining && own.folder(from) != other.Folder:
+	case other.Rejoining && own.dataDirIDOf(from) != other.DataDirID:
 		return fmt.Errorf("the data of node %q is damaged or outdated; it will rejoin as a new member", from)
-	case own.Formed && own.folder(from) != other.Folder && !other.Formed:
+	case own.Formed && own.dataDirIDOf(from) != other.DataDirID && !other.Formed:
 		return fmt.Errorf("node %q has an empty data directory; if its previous one is permanently lost, run \"ssmr-server replace %s\"", from, from)
-	case own.Formed && own.folder(from) != other.Folder:
+	case own.Formed && own.dataDirIDOf(from) != other.DataDirID:
 		return fmt.Errorf("node %q has a different data directory than the cluster expects; see that node's log", from)
 	case !maps.Equal(other.Nodes, nodeAddresses(f.cfg)):
 		return fmt.Errorf("node configurations differ: on %q, cluster.nodes are %v, but here they are %v", from, other.Nodes, nodeAddresses(f.cfg))
@@ -164,23 +164,23 @@ func (f *formation) remember(from object.NodeID, other introduction) error {
 
 // updateMembers persists newly learned replacement members. It returns an error if this node has been replaced. The
 // caller holds mu.
-func (f *formation) learn(members map[object.NodeID]replication.MemberID) error {
+func (f *clusterFormation) updateMembers(members map[object.NodeID]replication.MemberID) error {
 	own := &f.dir.identity
-	if own.learn(members) {
+	if own.mergeMembers(members) {
 		if err := f.dir.writeIdentity(); err != nil {
 			return err
 		}
 	}
-	if own.folder(f.cfg.Node) != own.Folder {
+	if own.dataDirIDOf(f.cfg.Node) != own.DataDirID {
 		err := errReplaced(f.dir.path, f.cfg.Node)
-		f.replaced(err)
+		f.onReplaced(err)
 		return err
 	}
 	return nil
 }
 
 // members returns a copy of nodeIdentity.Members.
-func (f *formation) members() map[object.NodeID]replication.MemberID {
+func (f *clusterFormation) members() map[object.NodeID]replication.MemberID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.dir.identity.Members)
@@ -188,18 +188,18 @@ func (f *formation) members() map[object.NodeID]replication.MemberID {
 
 // form waits until the cluster is formed and this node is a member. It does not wait for peers if the cluster was
 // formed earlier or has only this node.
-func (f *formation) form(ctx context.Context) error {
+func (f *clusterFormation) form(ctx context.Context) error {
 	if f.dir.identity.Formed {
-		return f.confirm(ctx)
+		return f.checkNotReplaced(ctx)
 	}
 	logged, refused := time.Now(), false
 	for {
-		missing, err := f.meetAll(ctx)
-		waits, pause := fmt.Sprintf("waiting for the other nodes to form the cluster: %v", missing), meetInterval
+		missing, err := f.introduceToAll(ctx)
+		waits, pause := fmt.Sprintf("waiting for the other nodes to form the cluster: %v", missing), introduceInterval
 		switch {
 		case f.dir.identity.Formed:
 			return nil
-		case isFolderError(err):
+		case isWrongDataDir(err):
 			waits, pause = fmt.Sprintf("waiting to replace the lost node (ssmr-server replace %s)", f.cfg.Node), time.Second
 			if !refused {
 				f.log.Warn("the cluster has rejected this node", "reason", err)
@@ -208,13 +208,13 @@ func (f *formation) form(ctx context.Context) error {
 		case err != nil:
 			return err
 		case len(missing) == 0:
-			return f.formed()
-		case time.Since(logged) > meetLogs:
+			return f.markFormed()
+		case time.Since(logged) > formationLogInterval:
 			f.log.Info("waiting for the other nodes to form the cluster", "missing", missing)
 			logged = time.Now()
 		}
-		if f.waits != nil {
-			f.waits(waits)
+		if f.setStartupStatus != nil {
+			f.setStartupStatus(waits)
 		}
 		select {
 		case <-time.After(pause):
@@ -225,7 +225,7 @@ func (f *formation) form(ctx context.Context) error {
 }
 
 // checkNotReplaced asks the reachable peers whether this node has been replaced, and returns an error if so.
-func (f *formation) confirm(ctx context.Context) error {
+func (f *clusterFormation) checkNotReplaced(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	answers := make(chan error, len(f.cfg.Cluster.Nodes))
@@ -233,13 +233,13 @@ func (f *formation) confirm(ctx context.Context) error {
 		go func() {
 			var err error
 			if n.Name != f.cfg.Node {
-				_, err = f.visit(ctx, n.Name)
+				_, err = f.introduceTo(ctx, n.Name)
 			}
 			answers <- err
 		}()
 	}
 	for range f.cfg.Cluster.Nodes {
-		if err := <-answers; isFolderError(err) {
+		if err := <-answers; isWrongDataDir(err) {
 			return err
 		}
 	}
@@ -249,17 +249,17 @@ func (f *formation) confirm(ctx context.Context) error {
 // introduceToAll introduces this node to each peer, and returns the peers that are still missing. It returns an
 // error for an incompatible peer. If a peer reports a formed cluster that includes this node, it joins that cluster
 // and returns early.
-func (f *formation) meetAll(ctx context.Context) (missing []object.NodeID, err error) {
+func (f *clusterFormation) introduceToAll(ctx context.Context) (missing []object.NodeID, err error) {
 	for _, n := range f.cfg.Cluster.Nodes {
 		if n.Name == f.cfg.Node {
 			continue
 		}
-		switch other, met := f.visit(ctx, n.Name); {
+		switch other, met := f.introduceTo(ctx, n.Name); {
 		case met == nil && other.Formed:
 			return nil, f.join(other)
-		case errors.Is(met, errNotMet), other.Rejoining:
+		case errors.Is(met, errPeerUnreachable), other.Rejoining:
 			missing = append(missing, n.Name)
-		case isFolderError(met):
+		case isWrongDataDir(met):
 			err = met // another peer may have newer membership
 		case met != nil:
 			return nil, met
@@ -269,12 +269,12 @@ func (f *formation) meetAll(ctx context.Context) (missing []object.NodeID, err e
 }
 
 // join adopts the membership of an already formed cluster from a peer's introduction.
-func (f *formation) join(other introduction) error {
+func (f *clusterFormation) join(other nodeIntroduction) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	own := &f.dir.identity
 	own.Founders, own.Formed = other.Founders, true
-	own.learn(other.Members)
+	own.mergeMembers(other.Members)
 	if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
 		// Partitions remember the previous member's incarnation, and reject commands with an older one.
 		own.Incarnation += generation << 32
@@ -284,33 +284,33 @@ func (f *formation) join(other introduction) error {
 }
 
 // errPeerUnreachable is returned by introduceTo if the call to the peer fails.
-var errNotMet = errors.New("peer is unreachable")
+var errPeerUnreachable = errors.New("peer is unreachable")
 
 // introduceTo sends this node's introduction to a peer, and returns the peer's introduction.
-func (f *formation) visit(ctx context.Context, node object.NodeID) (other introduction, err error) {
-	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
+func (f *clusterFormation) introduceTo(ctx context.Context, node object.NodeID) (other nodeIntroduction, err error) {
+	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
-	req, err := json.Marshal(f.introduce())
+	req, err := json.Marshal(f.ownIntroduction())
 	if err != nil {
 		return other, err
 	}
-	answer, err := f.transport.Call(ctx, node, methodMeet, req)
+	answer, err := f.transport.Call(ctx, node, methodIntroduce, req)
 	if err != nil {
-		return other, errNotMet
+		return other, errPeerUnreachable
 	}
 	if other, err = decodeIntroduction(node, answer); err != nil {
 		return other, err
 	}
-	return other, f.remember(node, other)
+	return other, f.checkAndRecordPeer(node, other)
 }
 
 // markFormed persists the founding members, so that later starts do not wait for peers.
-func (f *formation) formed() error {
+func (f *clusterFormation) markFormed() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	founders := map[object.NodeID]string{f.cfg.Node: f.dir.identity.Folder}
+	founders := map[object.NodeID]string{f.cfg.Node: f.dir.identity.DataDirID}
 	for node, other := range f.met {
-		founders[node] = other.Folder
+		founders[node] = other.DataDirID
 	}
 	f.dir.identity.Founders = founders
 	f.dir.identity.Formed = true

@@ -18,7 +18,7 @@ import (
 func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "server")
 	g.Constants("server methods", formattest.Names{
-		"meet": methodMeet, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
+		"meet": methodIntroduce, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
 		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
 		"replica problems": methodProblems, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
 		"table locks": methodTableLocks, "witness": methodWitness,
@@ -28,22 +28,22 @@ func TestFormats(t *testing.T) {
 		"state": stateDir, "log": logDir, "statistics": statisticsDir,
 	})
 	g.Constants("records of the log store", formattest.Names{"starts": startsRecord, "positions": positionsRecord})
-	formattest.JSON[identity](g, "ssmr.json")
-	sum, err := formattest.Fill[identity](g).computeChecksum()
+	formattest.JSON[nodeIdentity](g, "ssmr.json")
+	sum, err := formattest.Fill[nodeIdentity](g).computeChecksum()
 	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))
-	formattest.JSON[[]position](g, "earlier starts")
-	formattest.JSON[map[object.NodeID]position](g, "positions of the nodes")
+	formattest.JSON[[]historyPosition](g, "earlier starts")
+	formattest.JSON[map[object.NodeID]historyPosition](g, "positions of the nodes")
 	formattest.JSON[witnessMessage](g, "witness message")
-	formattest.JSON[introduction](g, "introduction")
-	formattest.JSON[[]groupMembers](g, "members of Raft groups")
+	formattest.JSON[nodeIntroduction](g, "introduction")
+	formattest.JSON[[]raftGroupMembers](g, "members of Raft groups")
 	formattest.JSON[replaceRequest](g, "replace request")
-	formattest.JSON[Replacement](g, "replace reply")
+	formattest.JSON[ReplacementStatus](g, "replace reply")
 	formattest.JSON[[]replicaChecksum](g, "replica checksums")
 	formattest.JSON[[]replicaProblem](g, "replica problems")
-	formattest.JSON[signal](g, "signal to a session")
+	formattest.JSON[sessionSignal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
 	formattest.JSON[[]status.Counter](g, "counters of a node")
-	formattest.JSON[[]status.Policy](g, "placement policies of a node")
+	formattest.JSON[[]status.PlacementPolicy](g, "placement policies of a node")
 	formattest.JSON[[]status.Lock](g, "table locks of a node")
 	formattest.JSON[tablelocks.Claim](g, "table lock request")
 	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")

@@ -7,24 +7,24 @@ import (
 
 // nullListener is a net.Listener that never accepts a connection. It stands in for the cluster port of a node
 // without peers.
-type noListener struct {
+type nullListener struct {
 	once   sync.Once
 	closed chan struct{}
 }
 
-func newNoListener() *noListener { return &noListener{closed: make(chan struct{})} }
+func newNullListener() *nullListener { return &nullListener{closed: make(chan struct{})} }
 
 // Accept blocks until Close is called.
-func (l *noListener) Accept() (net.Conn, error) {
+func (l *nullListener) Accept() (net.Conn, error) {
 	<-l.closed
 	return nil, net.ErrClosed
 }
 
 // Close unblocks Accept.
-func (l *noListener) Close() error {
+func (l *nullListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
 // Addr returns a placeholder address.
-func (l *noListener) Addr() net.Addr { return &net.UnixAddr{Name: "none", Net: "none"} }
+func (l *nullListener) Addr() net.Addr { return &net.UnixAddr{Name: "none", Net: "none"} }

@@ -29,19 +29,19 @@ const (
 )
 
 const (
-	watchMembersEvery = time.Second
-	alignLogs         = 10 * time.Second
+	memberSyncInterval    = time.Second
+	memberSyncLogInterval = 10 * time.Second
 	// memberChangeTimeout limits the wait for a membership change. The change continues in the background
 	// afterwards.
-	changeTimeout = 5 * time.Second
+	memberChangeTimeout = 5 * time.Second
 	// introduceRetryTimeout limits how long introduceWithRetry tries to reach a replacement node.
-	visitPatience = time.Second
-	visitPause    = 100 * time.Millisecond
+	introduceRetryTimeout  = time.Second
+	introduceRetryInterval = 100 * time.Millisecond
 )
 
 // replacementMembers returns the newest replacement member of each node in list. If decided is true, it includes
 // only those whose predecessors have been removed, which makes the replacement irreversible.
-func successors(list []replication.Replica, decided bool) map[object.NodeID]replication.MemberID {
+func replacementMembers(list []replication.Replica, decided bool) map[object.NodeID]replication.MemberID {
 	out, count := make(map[object.NodeID]replication.MemberID), make(map[object.NodeID]int)
 	for _, r := range list {
 		if count[r.Node]++; r.Member.Generation() > max(out[r.Node].Generation(), 1) {
@@ -56,11 +56,11 @@ func successors(list []replication.Replica, decided bool) map[object.NodeID]repl
 func (n *Node) watchMembers(context.Context) error {
 	copying := !n.votesEverywhere()
 	n.runUntilClosed("membership watcher", func(ctx context.Context) {
-		ticker := time.NewTicker(watchMembersEvery)
+		ticker := time.NewTicker(memberSyncInterval)
 		defer ticker.Stop()
 		var logged time.Time
 		for {
-			if err := n.alignMembers(ctx); err != nil && ctx.Err() == nil && time.Since(logged) > alignLogs {
+			if err := n.syncRaftMembers(ctx); err != nil && ctx.Err() == nil && time.Since(logged) > memberSyncLogInterval {
 				n.log.Warn("could not replace a replica; retrying", "reason", err)
 				logged = time.Now()
 			}
@@ -81,21 +81,21 @@ func (n *Node) watchMembers(context.Context) error {
 // votesEverywhere reports whether this node is a voter in all of its Raft groups.
 func (n *Node) votesEverywhere() bool {
 	self := cmp.Or(n.formation.members()[n.cfg.Node], replication.MemberID(n.cfg.Node))
-	return !slices.ContainsFunc(n.host.Groups(), func(g *replication.Group) bool {
+	return !slices.ContainsFunc(n.host.RaftGroups(), func(g *replication.RaftGroup) bool {
 		return !slices.ContainsFunc(g.Members(), func(r replication.Replica) bool { return r.Member == self && r.Voter })
 	})
 }
 
-func (n *Node) alignMembers(ctx context.Context) (failure error) {
-	oracle := n.host.Group(object.OracleGroup)
-	n.learnMembers(oracle)
-	for _, g := range n.host.Groups() {
+func (n *Node) syncRaftMembers(ctx context.Context) (failure error) {
+	oracle := n.host.RaftGroup(object.OracleRaftGroup)
+	n.recordOracleMembers(oracle)
+	for _, g := range n.host.RaftGroups() {
 		if !g.IsLeader() {
 			continue
 		}
-		for _, next := range successors(oracle.Members(), g != oracle) {
-			changing, cancel := context.WithTimeout(ctx, changeTimeout)
-			if _, err := g.Replace(changing, next); err != nil && !errors.As(err, new(*cluster.NotLeader)) {
+		for _, next := range replacementMembers(oracle.Members(), g != oracle) {
+			changing, cancel := context.WithTimeout(ctx, memberChangeTimeout)
+			if _, err := g.ReplaceMember(changing, next); err != nil && !errors.As(err, new(*cluster.NotLeader)) {
 				failure = err
 			}
 			cancel()
@@ -105,47 +105,47 @@ func (n *Node) alignMembers(ctx context.Context) (failure error) {
 }
 
 // recordOracleMembers copies the completed replacements from the oracle's Raft group to this node's identity file.
-func (n *Node) learnMembers(oracle *replication.Group) {
+func (n *Node) recordOracleMembers(oracle *replication.RaftGroup) {
 	n.formation.mu.Lock()
 	defer n.formation.mu.Unlock()
-	if err := n.formation.learn(successors(oracle.Members(), true)); err != nil && !isFolderError(err) {
+	if err := n.formation.updateMembers(replacementMembers(oracle.Members(), true)); err != nil && !isWrongDataDir(err) {
 		n.log.Warn("could not record the cluster's members", "reason", err)
 	}
 }
 
 // raftGroupMembers describes one Raft group in the response to methodMembers.
-type groupMembers struct {
-	Group  object.GroupID         `json:"group"`
-	Voters []replication.MemberID `json:"voters"`
-	Others []replication.MemberID `json:"others"`
+type raftGroupMembers struct {
+	Group     object.RaftGroupID     `json:"group"`
+	Voters    []replication.MemberID `json:"voters"`
+	NonVoters []replication.MemberID `json:"others"`
 }
 
 // hasFullyReplaced reports whether m is a voter and no other member of its node remains.
-func (g *groupMembers) soleVoter(m replication.MemberID) bool {
-	return slices.Contains(g.Voters, m) && !slices.ContainsFunc(slices.Concat(g.Voters, g.Others), func(other replication.MemberID) bool {
+func (g *raftGroupMembers) hasFullyReplaced(m replication.MemberID) bool {
+	return slices.Contains(g.Voters, m) && !slices.ContainsFunc(slices.Concat(g.Voters, g.NonVoters), func(other replication.MemberID) bool {
 		return other != m && other.Node() == m.Node()
 	})
 }
 
 func (n *Node) handleMembers(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
-	return json.Marshal(n.ledGroups(ctx))
+	return json.Marshal(n.ledRaftGroups(ctx))
 }
 
 // ledRaftGroups lists the Raft groups that this node leads and in which a majority responds now. A lease is not
 // enough. It may have been granted by the members that ask to be replaced, and without them the Raft group could
 // never change its members again.
-func (n *Node) ledGroups(ctx context.Context) []groupMembers {
-	var out []groupMembers
-	for _, g := range n.host.Groups() {
+func (n *Node) ledRaftGroups(ctx context.Context) []raftGroupMembers {
+	var out []raftGroupMembers
+	for _, g := range n.host.RaftGroups() {
 		if !g.IsLeader() || g.ConfirmMajority(ctx) != nil {
 			continue
 		}
-		list := groupMembers{Group: g.ID()}
+		list := raftGroupMembers{Group: g.ID()}
 		for _, r := range g.Members() {
 			if r.Voter {
 				list.Voters = append(list.Voters, r.Member)
 			} else {
-				list.Others = append(list.Others, r.Member)
+				list.NonVoters = append(list.NonVoters, r.Member)
 			}
 		}
 		out = append(out, list)
@@ -154,18 +154,18 @@ func (n *Node) ledGroups(ctx context.Context) []groupMembers {
 }
 
 // ReplacementStatus reports the progress of replacing a lost node.
-type Replacement struct {
-	Refused string               `json:"refused,omitempty"` // why the request was rejected; if set, the other fields are empty
-	Member  replication.MemberID `json:"member"`
+type ReplacementStatus struct {
+	Rejected string               `json:"refused,omitempty"` // why the request was rejected; if set, the other fields are empty
+	Member   replication.MemberID `json:"member"`
 	// Voting lists the Raft groups in which the node has caught up and votes. Copying lists those in which it is
 	// still catching up. Leaderless lists those whose progress is unknown because they have no leader.
-	Voting     []object.GroupID `json:"voting"`
-	Copying    []object.GroupID `json:"copying"`
-	Leaderless []object.GroupID `json:"leaderless"`
+	Voting     []object.RaftGroupID `json:"voting"`
+	Copying    []object.RaftGroupID `json:"copying"`
+	Leaderless []object.RaftGroupID `json:"leaderless"`
 }
 
 // Done reports whether the replacement is complete.
-func (r *Replacement) Done() bool { return len(r.Copying)+len(r.Leaderless) == 0 }
+func (r *ReplacementStatus) Done() bool { return len(r.Copying)+len(r.Leaderless) == 0 }
 
 // replaceRequest is the request of methodReplace.
 type replaceRequest struct {
@@ -179,7 +179,7 @@ func (n *Node) handleReplace(ctx context.Context, _ object.NodeID, b []byte) ([]
 	if err := format.Unmarshal(b, &req); err != nil {
 		return nil, fmt.Errorf("invalid request to replace a node: %w", err)
 	}
-	oracle := n.host.Group(object.OracleGroup)
+	oracle := n.host.RaftGroup(object.OracleRaftGroup)
 	switch leader := oracle.Leader(); {
 	case oracle.IsLeader():
 	case leader == "" || leader == n.cfg.Node || req.Forwarded:
@@ -191,9 +191,9 @@ func (n *Node) handleReplace(ctx context.Context, _ object.NodeID, b []byte) ([]
 		}
 		return n.transport.Call(ctx, leader, methodReplace, b)
 	}
-	r, err := n.replace(ctx, oracle, req.Node)
-	if errors.As(err, new(*replaceRefused)) {
-		r, err = &Replacement{Refused: err.Error()}, nil
+	r, err := n.replaceMember(ctx, oracle, req.Node)
+	if errors.As(err, new(*replaceRejectedError)) {
+		r, err = &ReplacementStatus{Rejected: err.Error()}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -202,15 +202,15 @@ func (n *Node) handleReplace(ctx context.Context, _ object.NodeID, b []byte) ([]
 }
 
 // replaceRejectedError explains why a node cannot be replaced and how to proceed.
-type replaceRefused struct{ text string }
+type replaceRejectedError struct{ text string }
 
-func (e *replaceRefused) Error() string { return e.text }
+func (e *replaceRejectedError) Error() string { return e.text }
 
-func refuseReplace(format string, args ...any) error {
-	return &replaceRefused{fmt.Sprintf(format, args...)}
+func rejectReplace(format string, args ...any) error {
+	return &replaceRejectedError{fmt.Sprintf(format, args...)}
 }
 
-func (n *Node) replace(ctx context.Context, oracle *replication.Group, node object.NodeID) (*Replacement, error) {
+func (n *Node) replaceMember(ctx context.Context, oracle *replication.RaftGroup, node object.NodeID) (*ReplacementStatus, error) {
 	current := replication.MemberID("")
 	for _, r := range oracle.Members() {
 		if r.Node == node && r.Member.Generation() > current.Generation() {
@@ -218,52 +218,52 @@ func (n *Node) replace(ctx context.Context, oracle *replication.Group, node obje
 		}
 	}
 	if current == "" {
-		return nil, refuseReplace("the cluster has no node %q; its nodes are %v", node, n.nodes())
+		return nil, rejectReplace("the cluster has no node %q; its nodes are %v", node, n.nodes())
 	}
 	n.formation.mu.Lock()
-	folder := cmp.Or(current.Folder(), n.formation.dir.identity.Founders[node])
+	folder := cmp.Or(current.DataDirID(), n.formation.dir.identity.Founders[node])
 	n.formation.mu.Unlock()
-	other, err := n.meet(ctx, node)
-	silent := errors.Is(err, errNotMet)
-	if !silent && other.Folder == folder && current.Generation() == 1 {
-		return nil, refuseReplace("node %q still has its original data directory, so there is nothing to replace", node)
+	other, err := n.introduceWithRetry(ctx, node)
+	silent := errors.Is(err, errPeerUnreachable)
+	if !silent && other.DataDirID == folder && current.Generation() == 1 {
+		return nil, rejectReplace("node %q still has its original data directory, so there is nothing to replace", node)
 	}
-	now, err := n.replacement(ctx, current)
+	now, err := n.replacementStatus(ctx, current)
 	switch {
 	case err != nil:
 		return nil, err
-	case !silent && other.Folder == folder, silent && current.Generation() > 1 && !now.Done():
+	case !silent && other.DataDirID == folder, silent && current.Generation() > 1 && !now.Done():
 		return now, nil
 	case silent:
-		return nil, refuseReplace("node %q does not answer at %s; start it there with an empty data directory, and then run this command again",
+		return nil, rejectReplace("node %q does not answer at %s; start it there with an empty data directory, and then run this command again",
 			node, nodeAddresses(&n.cfg.Config)[node])
 	case other.Formed:
-		return nil, refuseReplace("the data directory of node %q is not empty; start the node with an empty one", node)
+		return nil, rejectReplace("the data directory of node %q is not empty; start the node with an empty one", node)
 	case !maps.Equal(other.Nodes, nodeAddresses(&n.cfg.Config)):
-		return nil, refuseReplace("node configurations differ: on %q, cluster.nodes are %v, but on the other nodes they are %v", node, other.Nodes, nodeAddresses(&n.cfg.Config))
+		return nil, rejectReplace("node configurations differ: on %q, cluster.nodes are %v, but on the other nodes they are %v", node, other.Nodes, nodeAddresses(&n.cfg.Config))
 	case len(now.Leaderless) > 0:
-		return nil, refuseReplace("Raft groups %v have no majority, and the disk of node %q may hold the only copy of their data; start their other nodes first, because a replaced disk can never rejoin",
+		return nil, rejectReplace("Raft groups %v have no majority, and the disk of node %q may hold the only copy of their data; start their other nodes first, because a replaced disk can never rejoin",
 			now.Leaderless, node)
 	}
-	next := current.Successor(other.Folder)
+	next := current.Successor(other.DataDirID)
 	n.log.Info("replacing a member whose data is lost or damaged", "member", next, "previous", current)
-	if _, err := oracle.Replace(ctx, next); err != nil {
+	if _, err := oracle.ReplaceMember(ctx, next); err != nil {
 		return nil, err
 	}
-	n.learnMembers(oracle)
-	return n.replacement(ctx, next)
+	n.recordOracleMembers(oracle)
+	return n.replacementStatus(ctx, next)
 }
 
 // introduceWithRetry introduces this node to a peer, and retries briefly if the peer is unreachable. The peer may
 // have just started, and the transport may still remember an earlier failed dial.
-func (n *Node) meet(ctx context.Context, node object.NodeID) (introduction, error) {
+func (n *Node) introduceWithRetry(ctx context.Context, node object.NodeID) (nodeIntroduction, error) {
 	for started := time.Now(); ; {
-		other, err := n.formation.visit(ctx, node)
-		if !errors.Is(err, errNotMet) || time.Since(started) > visitPatience {
+		other, err := n.formation.introduceTo(ctx, node)
+		if !errors.Is(err, errPeerUnreachable) || time.Since(started) > introduceRetryTimeout {
 			return other, err
 		}
 		select {
-		case <-time.After(visitPause):
+		case <-time.After(introduceRetryInterval):
 		case <-ctx.Done():
 			return other, err
 		}
@@ -272,34 +272,34 @@ func (n *Node) meet(ctx context.Context, node object.NodeID) (introduction, erro
 
 // replacementStatus asks the leaders of all Raft groups on a member's node for the progress of its replacement. If
 // a Raft group has no leader, it waits briefly for an election.
-func (n *Node) replacement(ctx context.Context, m replication.MemberID) (*Replacement, error) {
-	groups := []object.GroupID{object.OracleGroup}
+func (n *Node) replacementStatus(ctx context.Context, m replication.MemberID) (*ReplacementStatus, error) {
+	groups := []object.RaftGroupID{object.OracleRaftGroup}
 	for _, p := range n.cache.Catalog().Partitions {
-		if slices.Contains(p.Replicas, m.Node()) && !slices.Contains(groups, p.Group) {
-			groups = append(groups, p.Group)
+		if slices.Contains(p.Replicas, m.Node()) && !slices.Contains(groups, p.RaftGroup) {
+			groups = append(groups, p.RaftGroup)
 		}
 	}
 	for started := time.Now(); ; {
-		led, err := gather(ctx, n.monitor, methodMembers, func() []groupMembers { return n.ledGroups(ctx) }, func(*groupMembers, object.NodeID) {})
+		led, err := gatherFromNodes(ctx, n.monitor, methodMembers, func() []raftGroupMembers { return n.ledRaftGroups(ctx) }, func(*raftGroupMembers, object.NodeID) {})
 		if err != nil {
 			return nil, err
 		}
-		r := &Replacement{Member: m}
+		r := &ReplacementStatus{Member: m}
 		for _, id := range groups {
-			switch i := slices.IndexFunc(led, func(g groupMembers) bool { return g.Group == id }); {
+			switch i := slices.IndexFunc(led, func(g raftGroupMembers) bool { return g.Group == id }); {
 			case i < 0:
 				r.Leaderless = append(r.Leaderless, id)
-			case led[i].soleVoter(m):
+			case led[i].hasFullyReplaced(m):
 				r.Voting = append(r.Voting, id)
 			default:
 				r.Copying = append(r.Copying, id)
 			}
 		}
-		if len(r.Leaderless) == 0 || time.Since(started) > electionPatience {
+		if len(r.Leaderless) == 0 || time.Since(started) > electionRetryTimeout {
 			return r, nil
 		}
 		select {
-		case <-time.After(electionPause):
+		case <-time.After(electionRetryInterval):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

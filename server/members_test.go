@@ -28,10 +28,10 @@ func TestSuccessors(t *testing.T) {
 			m := replication.MemberID(id)
 			list = append(list, replication.Replica{Member: m, Node: m.Node()})
 		}
-		if got := successors(list, false); !maps.Equal(got, c.wanted) {
+		if got := replacementMembers(list, false); !maps.Equal(got, c.wanted) {
 			t.Errorf("%s: wanted %v, got %v", c.members, c.wanted, got)
 		}
-		if got := successors(list, true); !maps.Equal(got, c.decided) {
+		if got := replacementMembers(list, true); !maps.Equal(got, c.decided) {
 			t.Errorf("%s: decided %v, got %v", c.members, c.decided, got)
 		}
 	}
@@ -44,12 +44,12 @@ func TestReplacedDataDir(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.identity.Formed, d.identity.Founders = true, map[object.NodeID]string{"n1": d.identity.Folder, "n2": "OTHER"}
-	if d.identity.learn(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
+	d.identity.Formed, d.identity.Founders = true, map[object.NodeID]string{"n1": d.identity.DataDirID, "n2": "OTHER"}
+	if d.identity.mergeMembers(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
 		t.Errorf("learnt from nothing: %+v", d.identity)
 	}
 	for _, m := range []replication.MemberID{"n2@2.NEW", "n1@2.NEW"} {
-		if !d.identity.learn(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.identity.folder(m.Node()) != "NEW" {
+		if !d.identity.mergeMembers(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.identity.dataDirIDOf(m.Node()) != "NEW" {
 			t.Errorf("after %s: %+v", m, d.identity)
 		}
 		if err := d.writeIdentity(); err != nil {
@@ -57,7 +57,7 @@ func TestReplacedDataDir(t *testing.T) {
 		}
 		d.close()
 		again, err := openDataDir(cfg)
-		if replaced := m.Node() == cfg.Node; replaced != isFolderError(err) || !replaced && err != nil {
+		if replaced := m.Node() == cfg.Node; replaced != isWrongDataDir(err) || !replaced && err != nil {
 			t.Errorf("after %s: %v", m, err)
 		}
 		if err == nil {

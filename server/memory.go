@@ -11,18 +11,18 @@ import (
 
 // MemoryLimit returns the memory limit of the process (limits.memory) in bytes.
 func MemoryLimit(cfg *configs.Config) int64 {
-	return cfg.Limits.Memory.Resolve(memory.Machine(os.DirFS("/")))
+	return cfg.Limits.Memory.Resolve(memory.SystemLimit(os.DirFS("/")))
 }
 
 // HeapBytes returns the part of MemoryLimit that is available to the Go heap.
 func HeapBytes(cfg *configs.Config) int64 {
 	limit := MemoryLimit(cfg)
-	return max(heapBeside(fitStorage(cfg), limit), limit/4)
+	return max(heapAfterStores(fitStorage(cfg), limit), limit/4)
 }
 
 // heapAfterStores returns how much of limit remains for the Go heap after the stores' off-heap caches and fixed
 // overhead.
-func heapBeside(s configs.Storage, limit int64) int64 {
+func heapAfterStores(s configs.Storage, limit int64) int64 {
 	const program = 64 << 20                                       // the executable's code and the cache allocator's overhead
 	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // margin, because the garbage collector's limit is soft
 }
@@ -32,7 +32,7 @@ func heapBeside(s configs.Storage, limit int64) int64 {
 func fitStorage(cfg *configs.Config) configs.Storage {
 	const leastCache, leastMemtable = 8 << 20, 4 << 20
 	s, limit := cfg.Storage, MemoryLimit(cfg)
-	for heapBeside(s, limit) < min(limit/2, 1<<30) {
+	for heapAfterStores(s, limit) < min(limit/2, 1<<30) {
 		switch {
 		case s.MemtableBytes >= 2*leastMemtable && (4*s.MemtableBytes > s.CacheBytes || s.CacheBytes < 2*leastCache):
 			s.MemtableBytes /= 2
@@ -62,7 +62,7 @@ func columnBytes(cfg *configs.Config) int64 {
 // initMemoryBudget creates the memory budget that clients share, and the CPU time slice scheduler. The budget is
 // three quarters of the memory that remains of limits.memory after the caches. The last quarter is for untracked
 // memory and garbage.
-func (n *Node) newBudget() {
+func (n *Node) initMemoryBudget() {
 	limit := MemoryLimit(&n.cfg.Config)
 	if s := fitStorage(&n.cfg.Config); s != n.cfg.Storage {
 		n.log.Warn("reduced storage.cache and storage.memtable to fit limits.memory", "cache", s.CacheBytes, "memtable", s.MemtableBytes)
@@ -76,5 +76,5 @@ func (n *Node) newBudget() {
 		n.log.Warn("caches use most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
 	}
 	n.budget = memory.New(memory.Config{Bytes: bytes, HeapBytes: HeapBytes(&n.cfg.Config) + limit/4})
-	n.turns = turns.New(n.budget.CheckHeap)
+	n.timeSlices = turns.New(n.budget.CheckHeap)
 }

@@ -15,15 +15,15 @@ import (
 
 const (
 	// peerQueryTimeout limits how long a query on a table in schema ssmr waits for another node.
-	askTimeout = time.Second
+	peerQueryTimeout = time.Second
 	// maxLoadAge is the age at which the load statistics for placement policies are refreshed.
-	loadAge = 2 * time.Second
+	maxLoadAge = 2 * time.Second
 	// loadRefreshWait limits how long a statement waits for fresh load statistics.
-	loadPatience = 100 * time.Millisecond
+	loadRefreshWait = 100 * time.Millisecond
 )
 
 // clusterMonitor collects cluster-wide status for the tables in schema ssmr and for load-based placement policies.
-type monitor struct {
+type clusterMonitor struct {
 	node *Node
 
 	ctx     context.Context
@@ -36,29 +36,31 @@ type monitor struct {
 	refreshing chan struct{} // closed when the running refresh ends; nil if there is none
 }
 
-func newMonitor(n *Node) *monitor {
-	m := &monitor{node: n}
+func newClusterMonitor(n *Node) *clusterMonitor {
+	m := &clusterMonitor{node: n}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	return m
 }
 
-func (m *monitor) close() error {
+func (m *clusterMonitor) close() error {
 	m.stop()
 	m.running.Wait()
 	return nil
 }
 
 // Self returns the name of this node.
-func (m *monitor) Self() object.NodeID { return m.node.cfg.Node }
+func (m *clusterMonitor) Self() object.NodeID { return m.node.cfg.Node }
 
 // CacheStats returns the statistics of this node's location cache.
-func (m *monitor) CacheStats() catalog.CacheStats { return m.node.cache.CacheStats() }
+func (m *clusterMonitor) CacheStats() catalog.CacheStats { return m.node.cache.CacheStats() }
 
 // Moves returns the moves that the oracle has on record.
-func (m *monitor) Moves(ctx context.Context) ([]catalog.Move, error) { return m.node.cache.Moves(ctx) }
+func (m *clusterMonitor) Moves(ctx context.Context) ([]catalog.Move, error) {
+	return m.node.cache.Moves(ctx)
+}
 
 // Nodes returns the status of every node.
-func (m *monitor) Nodes(ctx context.Context) ([]status.Node, error) {
+func (m *clusterMonitor) Nodes(ctx context.Context) ([]status.Node, error) {
 	nodes := m.node.nodes()
 	addresses := nodeAddresses(&m.node.cfg.Config)
 	snapshot := m.node.cache.Catalog()
@@ -74,24 +76,24 @@ func (m *monitor) Nodes(ctx context.Context) ([]status.Node, error) {
 				out[i].Leads++
 			}
 		}
-		if g := m.node.host.Group(object.OracleGroup); g != nil {
+		if g := m.node.host.RaftGroup(object.OracleRaftGroup); g != nil {
 			out[i].LeadsOracle = g.Leader() == node
 		}
 		if node == m.Self() {
 			out[i].Alive, out[i].Version, out[i].Started = true, Version(), m.node.started
 			continue
 		}
-		asking.Go(func() { m.ask(ctx, node, &out[i]) })
+		asking.Go(func() { m.fillNodeStatus(ctx, node, &out[i]) })
 	}
 	asking.Wait()
 	return out, nil
 }
 
 // fillNodeStatus asks a node for the status fields that only it knows.
-func (m *monitor) ask(ctx context.Context, node object.NodeID, status *status.Node) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (m *clusterMonitor) fillNodeStatus(ctx context.Context, node object.NodeID, status *status.Node) {
+	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	other, err := m.node.formation.visit(ctx, node)
+	other, err := m.node.formation.introduceTo(ctx, node)
 	if err != nil {
 		return
 	}
@@ -100,10 +102,10 @@ func (m *monitor) ask(ctx context.Context, node object.NodeID, status *status.No
 
 // partitionStatuses requests the status of each partition from its leader. An element is nil if the leader does not
 // respond.
-func (m *monitor) statuses(ctx context.Context) []*partitions.Status {
+func (m *clusterMonitor) partitionStatuses(ctx context.Context) []*partitions.Status {
 	all := m.node.cache.Catalog().Partitions
 	out := make([]*partitions.Status, len(all))
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	for i, p := range all {
@@ -118,15 +120,15 @@ func (m *monitor) statuses(ctx context.Context) []*partitions.Status {
 }
 
 // Partitions returns the status of every partition.
-func (m *monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
+func (m *clusterMonitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 	all := m.node.cache.Catalog().Partitions
-	statuses := m.statuses(ctx)
+	statuses := m.partitionStatuses(ctx)
 	out := make([]status.Partition, len(all))
 	for i, p := range all {
 		out[i] = status.Partition{Partition: p.ID}
 		if s := statuses[i]; s != nil {
 			out[i].Known, out[i].Leader, out[i].Applied = true, s.Leader, s.Applied
-			out[i].Size, out[i].CommandsPerSecond, out[i].Unbuilt = status.Size(s.Size), s.CommandsPerSecond, s.Unbuilt
+			out[i].Size, out[i].CommandsPerSecond, out[i].Unbuilt = status.Size(s.Size), s.CommandsPerSecond, s.UnbuiltIndexes
 		}
 	}
 	return out, nil
@@ -134,12 +136,12 @@ func (m *monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 
 // TableSizes returns the size of each table, summed over all partitions. It returns nil if a partition does not
 // respond.
-func (m *monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+func (m *clusterMonitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	out := make(map[object.TableID]status.Size)
 	for id := range m.node.cache.Catalog().Tables {
 		out[id] = status.Size{}
 	}
-	for _, s := range m.statuses(ctx) {
+	for _, s := range m.partitionStatuses(ctx) {
 		if s == nil {
 			return nil, nil // a partial sum would be misleading
 		}
@@ -155,19 +157,19 @@ func (m *monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Siz
 // partitionLoad returns the size and load of each partition, ordered by ID, for placement policies. Stale
 // statistics are refreshed in the background. If they are very stale, as after an idle period, the caller waits
 // briefly for the refresh.
-func (m *monitor) partitionLoad() []placement.Partition {
+func (m *clusterMonitor) partitionLoad() []placement.Partition {
 	m.mu.Lock()
 	age := time.Since(m.loadTaken)
-	if m.refreshing == nil && age > loadAge && m.ctx.Err() == nil {
+	if m.refreshing == nil && age > maxLoadAge && m.ctx.Err() == nil {
 		m.refreshing = make(chan struct{})
 		m.running.Go(m.refreshLoad)
 	}
 	refreshing := m.refreshing
 	m.mu.Unlock()
-	if refreshing != nil && age > 2*loadAge {
+	if refreshing != nil && age > 2*maxLoadAge {
 		select {
 		case <-refreshing:
-		case <-time.After(loadPatience):
+		case <-time.After(loadRefreshWait):
 		}
 	}
 	m.mu.Lock()
@@ -175,9 +177,9 @@ func (m *monitor) partitionLoad() []placement.Partition {
 	return m.load
 }
 
-func (m *monitor) refreshLoad() {
+func (m *clusterMonitor) refreshLoad() {
 	all := m.node.cache.Catalog().Partitions
-	statuses := m.statuses(m.ctx)
+	statuses := m.partitionStatuses(m.ctx)
 	load := make([]placement.Partition, len(all))
 	for i, p := range all {
 		load[i] = placement.Partition{ID: uint32(p.ID)}

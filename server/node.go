@@ -43,38 +43,38 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	budget     *memory.Budget // memory for work done on behalf of clients
-	turns      *turns.Turns   // shares CPU time among long computations
-	certs      *certs.Keeper  // nil if TLS is off
-	audit      *slog.Logger   // nil if the audit log is off
-	dir        *dataDir
-	ports      ports
-	sql        net.Listener
-	files      int // open file limit of each store
-	transport  *cluster.Transport
-	formation  *formation
-	state      *storage.Store
-	logs       *storage.Store
-	host       *replication.Host
-	service    *partitions.Service
-	client     *partitions.Client
-	oracle     *oracle.Service
-	locator    *oracle.Client
-	cache      *oracle.Cache
-	known      atomic.Pointer[oracle.Cache] // same as cache, for components that start before it
-	policies   *registry.Registry
-	monitor    *monitor
-	locks      *advisory.Locks
-	channels   *notify.Channels
-	roles      *roles
-	executor   *execute.Executor
-	planner    *planner.Backend
-	pgwire     *pgwire.Server
-	sessions   sessions
-	witness    *witness
-	mismatches mismatches
-	failed     chan error
-	failOnce   sync.Once
+	budget        *memory.Budget   // memory for work done on behalf of clients
+	timeSlices    *turns.Scheduler // shares CPU time among long computations
+	certs         *certs.Reloader  // nil if TLS is off
+	audit         *slog.Logger     // nil if the audit log is off
+	dir           *dataDir
+	ports         listenPorts
+	sql           net.Listener
+	maxStoreFiles int // open file limit of each store
+	transport     *cluster.Transport
+	formation     *clusterFormation
+	state         *storage.Store
+	logs          *storage.Store
+	host          *replication.Host
+	service       *partitions.Service
+	client        *partitions.Client
+	oracle        *oracle.Service
+	oracleClient  *oracle.Client
+	cache         *oracle.Cache
+	cacheIfReady  atomic.Pointer[oracle.Cache] // same as cache, for components that start before it
+	policies      *registry.Registry
+	monitor       *clusterMonitor
+	locks         *advisory.Manager
+	channels      *notify.Broker
+	leadershipLog *leadershipLogger
+	executor      *execute.Executor
+	planner       *planner.Backend
+	pgwire        *pgwire.Server
+	sessions      sessionOpener
+	witness       *historyWitness
+	mismatches    checksumMismatches
+	failed        chan error
+	failOnce      sync.Once
 	// abortStart cancels the steps of Start if the node fails during startup.
 	abortStart context.CancelFunc
 
@@ -99,18 +99,18 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node)), started: time.Now(), failed: make(chan error, 1)}
 	ctx, n.abortStart = context.WithCancel(ctx)
-	n.newBudget()
-	n.divideFiles()
+	n.initMemoryBudget()
+	n.applyFileLimits()
 	defer func() {
 		if err != nil {
-			_ = n.unlessHung(n.closeAll)
+			_ = n.runStep(n.closeAll)
 		}
 	}()
 	for _, step := range []func(context.Context) error{
-		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveProfiles, n.joinNetwork, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
-		n.startReplicas, n.openPolicies, n.openLocks, n.openChannels, n.startPlanner, n.serveClients, n.dropTemporary, n.watchPeers, n.watchMembers, n.watchRoles, n.watchGroups, n.watchBuilds, n.watchChecksums,
+		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveProfiles, n.openClusterPort, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
+		n.startReplicas, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums,
 	} {
-		if err := n.unlessHung(func() error { return step(ctx) }); err != nil {
+		if err := n.runStep(func() error { return step(ctx) }); err != nil {
 			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))
 			return nil, <-n.failed // the first failure, which may have caused this one
 		}
@@ -150,27 +150,27 @@ func (n *Node) Addr() net.Addr { return n.sql.Addr() }
 // ends, running statements are canceled. Repeated calls return the first result. If a store has failed, Shutdown
 // does not wait indefinitely for goroutines that are stuck in it.
 func (n *Node) Shutdown(ctx context.Context) error {
-	n.shutdown.Do(func() { n.err = n.unlessHung(func() error { return n.stop(ctx) }) })
+	n.shutdown.Do(func() { n.err = n.runStep(func() error { return n.stop(ctx) }) })
 	return n.err
 }
 
 // failedStoreTimeout limits a startup or shutdown step after a store has failed.
-const stopLimit = 8 * time.Second
+const failedStoreTimeout = 8 * time.Second
 
 // runStep runs a startup or shutdown step, and stops waiting for it if a failed store makes it hang.
-func (n *Node) unlessHung(step func() error) error {
+func (n *Node) runStep(step func() error) error {
 	failed := func(s *storage.Store) <-chan struct{} {
 		if s == nil {
 			return nil
 		}
 		return s.Failed()
 	}
-	return unlessHung(step, failed(n.state), failed(n.logs))
+	return runWithHangTimeout(step, failed(n.state), failed(n.logs))
 }
 
 // runWithHangTimeout runs step and waits for it. After a store has failed it waits at most failedStoreTimeout,
 // because operations in that store may never return.
-func unlessHung(step func() error, state, logs <-chan struct{}) error {
+func runWithHangTimeout(step func() error, state, logs <-chan struct{}) error {
 	done := make(chan error, 1)
 	go func() { done <- step() }()
 	select {
@@ -182,15 +182,15 @@ func unlessHung(step func() error, state, logs <-chan struct{}) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(stopLimit):
+	case <-time.After(failedStoreTimeout):
 		return errors.New("timed out waiting for an operation in a failed store")
 	}
 }
 
 func (n *Node) stop(ctx context.Context) error {
 	drained := n.pgwire.Shutdown(ctx)
-	_ = n.roles.close() // leadership changes during shutdown are expected
-	n.service.StayLeader()
+	_ = n.leadershipLog.close() // leadership changes during shutdown are expected
+	n.service.StopLeaderTransfers()
 	n.service.DrainLocks(context.WithoutCancel(ctx))
 	// Transfer leadership even if the grace period has expired. A transfer is faster than the election that the
 	// other nodes would otherwise wait for.
@@ -200,7 +200,7 @@ func (n *Node) stop(ctx context.Context) error {
 		n.log.Info("could not transfer leadership", "reason", err)
 	}
 	n.witness.publishFinal()
-	if errors.Is(drained, pgwire.ErrHangs) {
+	if errors.Is(drained, pgwire.ErrStatementStuck) {
 		return drained // a hung session may still use the components
 	}
 	return errors.Join(drained, n.closeAll())
@@ -224,7 +224,7 @@ func (n *Node) Greeting() string {
 		host = "127.0.0.1"
 	}
 	which := "none yet"
-	if leads := n.leads(); len(leads) > 0 {
+	if leads := n.ledPartitions(); len(leads) > 0 {
 		which = strings.ReplaceAll(strings.Trim(fmt.Sprint(leads), "[]"), " ", ", ")
 	}
 	return fmt.Sprintf(`ssmr %s, node %s of %d
@@ -239,11 +239,11 @@ func (n *Node) Greeting() string {
 // LogGreeting logs the information in Greeting. Use it if all output must be log records.
 func (n *Node) LogGreeting() {
 	n.log.Info("serving clients", "version", Version(), "nodes", len(n.nodes()), "address", n.Addr().String(),
-		"data", n.dir.path, "partitions", len(n.cache.Catalog().Partitions), "leads", n.leads())
+		"data", n.dir.path, "partitions", len(n.cache.Catalog().Partitions), "leads", n.ledPartitions())
 }
 
 // ledPartitions returns the partitions that this node leads.
-func (n *Node) leads() []object.PartitionID {
+func (n *Node) ledPartitions() []object.PartitionID {
 	leads := []object.PartitionID{}
 	for _, s := range n.service.Status() {
 		if s.Leading {

@@ -17,7 +17,7 @@ func Quarantine(cfg *configs.Config, retry bool, out io.Writer) error {
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%s is not the data directory of a node that has been started: %w", cfg.DataDir, err)
 	}
-	attempts, err := replication.OpenAttempts(path)
+	attempts, err := replication.OpenApplyAttempts(path)
 	if err != nil {
 		return err
 	}

@@ -15,17 +15,17 @@ import (
 const (
 	// rebalanceInterval is how often placement policies are asked to rebalance busy placement groups. It roughly
 	// matches the load measurement window, so that a policy sees the effect of its previous decision.
-	rebalanceEvery = 6 * time.Second
+	rebalanceInterval = 6 * time.Second
 	// rebalanceTimeout limits one round of rebalancing, including its moves.
-	rebalanceTime = time.Minute
+	rebalanceTimeout = time.Minute
 )
 
 // startRebalancer periodically rebalances placement groups while this node leads the oracle.
-func (n *Node) watchGroups(context.Context) error {
+func (n *Node) startRebalancer(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		ticker := time.NewTicker(rebalanceEvery)
+		ticker := time.NewTicker(rebalanceInterval)
 		defer ticker.Stop()
 		for {
 			select {
@@ -33,7 +33,7 @@ func (n *Node) watchGroups(context.Context) error {
 			case <-ctx.Done():
 				return
 			}
-			if g := n.host.Group(object.OracleGroup); g != nil && g.IsLeader() {
+			if g := n.host.RaftGroup(object.OracleRaftGroup); g != nil && g.IsLeader() {
 				n.rebalance(ctx)
 			}
 		}
@@ -45,12 +45,12 @@ func (n *Node) watchGroups(context.Context) error {
 // rebalance asks each placement policy that supports rebalancing for moves, and executes them. It makes one request
 // for each set of tables that share placement groups.
 func (n *Node) rebalance(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, rebalanceTime)
+	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 	defer cancel()
 	snap := n.cache.Catalog()
-	var busy []status.Group
+	var busy []status.PlacementGroup
 	for id := range snap.Groups {
-		t := catalog.Members(snap.Tables, id)[0]
+		t := catalog.GroupTables(snap.Tables, id)[0]
 		if !n.policies.Rebalances(t) {
 			continue
 		}
@@ -60,7 +60,7 @@ func (n *Node) rebalance(ctx context.Context) {
 				return
 			}
 		}
-		own := slices.DeleteFunc(slices.Clone(busy), func(g status.Group) bool { return g.ID.Table() != id })
+		own := slices.DeleteFunc(slices.Clone(busy), func(g status.PlacementGroup) bool { return g.ID.Table() != id })
 		if len(own) == 0 {
 			continue
 		}
@@ -69,12 +69,12 @@ func (n *Node) rebalance(ctx context.Context) {
 			n.log.Debug("placement policy could not rebalance its placement groups", "policy", t.Placement.Policy, "reason", err)
 			continue
 		}
-		n.moveGroups(ctx, moves)
+		n.movePlacementGroups(ctx, moves)
 	}
 }
 
 // movePlacementGroups executes moves one at a time, and stops at an error or when the move budget is exhausted.
-func (n *Node) moveGroups(ctx context.Context, moves []registry.GroupMove) {
+func (n *Node) movePlacementGroups(ctx context.Context, moves []registry.PlacementGroupMove) {
 	for _, m := range moves {
 		results, err := n.cache.Move(ctx, catalog.MoveRequest{To: m.To, IDs: []object.ID{m.Group}, Origin: m.Origin, Bytes: []int64{m.Bytes}})
 		if err != nil || slices.Contains(results, catalog.Deferred) {

@@ -19,7 +19,7 @@ const (
 	salvageDir = "salvage"
 	// incarnationSkip is added to the incarnation, which must exceed that of any start that the data directory has
 	// forgotten.
-	forgottenStarts = 1 << 16
+	incarnationSkip = 1 << 16
 )
 
 // AcceptDataLoss lets a stopped node start again after it has found a data fault, and prints to out which data is
@@ -56,7 +56,7 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	if err := salvageStores(d, work, sole, out); err != nil {
 		return errors.Join(fmt.Errorf("could not salvage the data, and changed nothing: %w", err), os.RemoveAll(work))
 	}
-	saved, err := d.setAside(&dataFault{Time: time.Now().UTC(), Accepted: true, NextFolder: rand.Text()}, stateDir, logDir, attemptsFile)
+	saved, err := d.setAside(&dataFault{Time: time.Now().UTC(), Accepted: true, NextDataDirID: rand.Text()}, stateDir, logDir, attemptsFile)
 	for _, name := range []string{stateDir, logDir} {
 		if err == nil {
 			err = os.Rename(filepath.Join(work, name), filepath.Join(d.path, name))
@@ -66,7 +66,7 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 		return err
 	}
 	d.identity.Fault = nil
-	d.identity.Incarnation += forgottenStarts
+	d.identity.Incarnation += incarnationSkip
 	if err := errors.Join(d.writeIdentity(), os.Remove(work)); err != nil {
 		return err
 	}

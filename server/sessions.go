@@ -19,28 +19,28 @@ const (
 )
 
 // sessionSignal is the request of methodSignal. End terminates the session instead of canceling its statement.
-type signal struct {
+type sessionSignal struct {
 	PID uint32 `json:"pid"`
 	End bool   `json:"end"`
 }
 
-// clusterSessions implements planner.Peers, which provides access to the sessions of all nodes.
-type peers struct{ *Node }
+// clusterSessions implements planner.ClusterSessions, which provides access to the sessions of all nodes.
+type clusterSessions struct{ *Node }
 
 func (n *Node) serveSessions() {
 	n.transport.Handle(methodActivity, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		return json.Marshal(n.planner.Activity())
 	})
 	n.transport.Handle(methodSignal, func(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-		var s signal
+		var s sessionSignal
 		if err := format.Unmarshal(req, &s); err != nil {
 			return nil, err
 		}
-		return json.Marshal(n.signal(s))
+		return json.Marshal(n.signalLocalSession(s))
 	})
 }
 
-func (n *Node) signal(s signal) (there bool) {
+func (n *Node) signalLocalSession(s sessionSignal) (there bool) {
 	if s.End {
 		return n.pgwire.Terminate(s.PID, nil)
 	}
@@ -48,26 +48,26 @@ func (n *Node) signal(s signal) (there bool) {
 }
 
 // Activity returns the activity of the sessions on all nodes.
-func (p peers) Activity(ctx context.Context) ([]pgcatalog.Activity, error) {
-	return gather(ctx, p.monitor, methodActivity, p.planner.Activity, func(*pgcatalog.Activity, object.NodeID) {})
+func (p clusterSessions) Activity(ctx context.Context) ([]pgcatalog.Activity, error) {
+	return gatherFromNodes(ctx, p.monitor, methodActivity, p.planner.Activity, func(*pgcatalog.Activity, object.NodeID) {})
 }
 
 // Signal cancels the statement of a session on any node, or terminates the session if end is true. It reports
 // whether the session exists.
-func (p peers) Signal(ctx context.Context, pid uint32, end bool) (there bool, err error) {
-	s := signal{pid, end}
+func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (there bool, err error) {
+	s := sessionSignal{pid, end}
 	for i, node := range p.sortedNodes() {
-		if uint32(i)%pgwire.MaxNumber != pgwire.NodeOf(pid) {
+		if uint32(i)%pgwire.NodeNumberLimit != pgwire.NodeOfPID(pid) {
 			continue
 		}
 		if node == p.cfg.Node {
-			return p.signal(s), nil
+			return p.signalLocalSession(s), nil
 		}
 		req, err := json.Marshal(s)
 		if err != nil {
 			return false, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 		defer cancel()
 		answer, err := p.transport.Call(ctx, node, methodSignal, req)
 		if err != nil {
@@ -80,21 +80,21 @@ func (p peers) Signal(ctx context.Context, pid uint32, end bool) (there bool, er
 }
 
 // tempTableSweepInterval is the interval between searches for orphaned temporary tables.
-const sweepTemporary = time.Minute
+const tempTableSweepInterval = time.Minute
 
 // startTempTableSweeper periodically drops the temporary tables that this node's sessions have left behind,
 // including those from before the last restart. Dropping them requires other nodes, so a failed sweep is retried
 // soon.
-func (n *Node) dropTemporary(context.Context) error {
+func (n *Node) startTempTableSweeper(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		own := func(pid uint32) bool { return pgwire.NodeOf(pid) == n.number() }
+		own := func(pid uint32) bool { return pgwire.NodeOfPID(pid) == n.nodeNumber() }
 		for ctx.Err() == nil {
-			pause := sweepTemporary
+			pause := tempTableSweepInterval
 			if n.planner.DropTemporary(ctx, own) != nil {
-				pause = askPeers
+				pause = peerPingInterval
 			}
 			select {
 			case <-time.After(pause):
@@ -108,23 +108,23 @@ func (n *Node) dropTemporary(context.Context) error {
 
 // orphanedBuildInterval is how often the oracle's leader looks for orphaned builds of unique indexes and foreign
 // keys.
-const resumeBuilds = 5 * time.Second
+const orphanedBuildInterval = 5 * time.Second
 
 // watchOrphanedBuilds resumes orphaned index and constraint builds while this node leads the oracle.
-func (n *Node) watchBuilds(context.Context) error {
+func (n *Node) watchOrphanedBuilds(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ticker := time.NewTicker(resumeBuilds)
+		ticker := time.NewTicker(orphanedBuildInterval)
 		defer ticker.Stop()
-		for builds := n.planner.UnfinishedBuilds(); ; {
+		for builds := n.planner.NewBuildResumer(); ; {
 			select {
 			case <-ticker.C:
 			case <-ctx.Done():
 				return
 			}
-			if g := n.host.Group(object.OracleGroup); g != nil && g.IsLeader() {
+			if g := n.host.RaftGroup(object.OracleRaftGroup); g != nil && g.IsLeader() {
 				builds.Resume(ctx)
 			}
 		}

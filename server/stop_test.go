@@ -15,15 +15,15 @@ func TestStopsUnlessHung(t *testing.T) {
 		after := func(d time.Duration) func() error {
 			return func() error { time.Sleep(d); return own }
 		}
-		if err := unlessHung(after(time.Hour), failed, nil); err != own {
+		if err := runWithHangTimeout(after(time.Hour), failed, nil); err != own {
 			t.Errorf("without a failure the answer is %v", err)
 		}
 		time.AfterFunc(time.Minute, func() { close(failed) })
-		if err := unlessHung(after(time.Minute+stopLimit/2), nil, failed); err != own {
+		if err := runWithHangTimeout(after(time.Minute+failedStoreTimeout/2), nil, failed); err != own {
 			t.Errorf("in time the answer is %v", err)
 		}
 		began := time.Now()
-		if err := unlessHung(after(time.Hour), failed, nil); err == nil || err == own || time.Since(began) != stopLimit {
+		if err := runWithHangTimeout(after(time.Hour), failed, nil); err == nil || err == own || time.Since(began) != failedStoreTimeout {
 			t.Errorf("where something hangs the answer is %v, after %s", err, time.Since(began))
 		}
 		time.Sleep(time.Hour)

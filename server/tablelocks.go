@@ -43,7 +43,7 @@ func (n *Node) claimTables(ctx context.Context, claim tablelocks.Claim) (users [
 	if err != nil {
 		return nil
 	}
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	var (
 		all sync.WaitGroup

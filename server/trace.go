@@ -7,26 +7,26 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// traceAdapter adapts a trace.Recorder to execute.Trace.
-type tracer struct{ recorder *trace.Recorder }
+// traceAdapter adapts a trace.Recorder to execute.AccessTracer.
+type traceAdapter struct{ recorder *trace.Recorder }
 
 // Touched records the objects that a command accessed.
-func (t tracer) Touched(touches []execute.Touch) {
-	t.recorder.Record(len(touches), func(i int) trace.Touch {
+func (t traceAdapter) Touched(touches []execute.ObjectAccess) {
+	t.recorder.Record(len(touches), func(i int) trace.Access {
 		touch := &touches[i]
-		return trace.Touch{
+		return trace.Access{
 			Table: touch.Table, ID: touch.ID, Start: touch.Span.Start, End: touch.Span.End,
-			Kind: traced[touch.Kind], Values: touch.Values, Set: touch.Set,
+			Kind: traceKinds[touch.Kind], Values: touch.Values, Set: touch.Set,
 		}
 	})
 }
 
-var traced = [...]trace.Kind{
-	execute.TouchRead: trace.Read, execute.TouchCreate: trace.Create, execute.TouchUpdate: trace.Update, execute.TouchDelete: trace.Delete,
+var traceKinds = [...]trace.AccessKind{
+	execute.AccessRead: trace.Read, execute.AccessCreate: trace.Create, execute.AccessUpdate: trace.Update, execute.AccessDelete: trace.Delete,
 }
 
 // openTrace starts recording the objects that commands access. It returns nil if tracing is not configured.
-func (n *Node) trace() (execute.Trace, error) {
+func (n *Node) openTrace() (execute.AccessTracer, error) {
 	if n.cfg.Trace.File == "" {
 		return nil, nil
 	}
@@ -42,5 +42,5 @@ func (n *Node) trace() (execute.Trace, error) {
 		}
 		return r.Close()
 	})
-	return tracer{r}, nil
+	return traceAdapter{r}, nil
 }

@@ -34,11 +34,11 @@ func TestTracer(t *testing.T) {
 	}
 	prefix := key("x")
 	x, y := datum.NewText("x"), datum.NewText("y")
-	tracer{r}.Touched([]execute.Touch{
-		{Table: table, Kind: execute.TouchRead, Span: command.Span{Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))}},
-		{Table: table, Kind: execute.TouchCreate, ID: key("x", "y"), Values: []datum.Datum{x, y}},
-		{Table: table, Kind: execute.TouchUpdate, ID: key("x", "y"), Values: []datum.Datum{x}, Set: []int{1}},
-		{Table: table, Kind: execute.TouchDelete, ID: key("x", "y")},
+	traceAdapter{r}.Touched([]execute.ObjectAccess{
+		{Table: table, Kind: execute.AccessRead, Span: command.Span{Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))}},
+		{Table: table, Kind: execute.AccessCreate, ID: key("x", "y"), Values: []datum.Datum{x, y}},
+		{Table: table, Kind: execute.AccessUpdate, ID: key("x", "y"), Values: []datum.Datum{x}, Set: []int{1}},
+		{Table: table, Kind: execute.AccessDelete, ID: key("x", "y")},
 	})
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestTracer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	var touches []trace.Touched
+	var touches []trace.AccessRecord
 	for in := trace.NewReader(f); ; {
 		l, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -62,7 +62,7 @@ func TestTracer(t *testing.T) {
 	if len(touches) != 4 {
 		t.Fatalf("%d touches", len(touches))
 	}
-	for i, want := range []trace.Kind{trace.Read, trace.Create, trace.Update, trace.Delete} {
+	for i, want := range []trace.AccessKind{trace.Read, trace.Create, trace.Update, trace.Delete} {
 		if touches[i].Kind != want || touches[i].Table != 3 {
 			t.Errorf("touch %d: %+v", i, touches[i])
 		}

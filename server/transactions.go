@@ -12,7 +12,7 @@ import (
 
 // partitionIDs returns the IDs of all partitions, or nil early during startup.
 func (n *Node) partitionIDs() []object.PartitionID {
-	cache := n.known.Load()
+	cache := n.cacheIfReady.Load()
 	if cache == nil {
 		return nil
 	}
@@ -25,8 +25,8 @@ func (n *Node) partitionIDs() []object.PartitionID {
 }
 
 // Transactions returns the transactions that the leaders of all partitions know of.
-func (m *monitor) Transactions(ctx context.Context) ([]status.Transaction, error) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+func (m *clusterMonitor) Transactions(ctx context.Context) ([]status.Transaction, error) {
+	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	list := m.node.client.Transactions(asking, m.node.partitionIDs())
 	out := make([]status.Transaction, len(list))
@@ -43,8 +43,8 @@ func (m *monitor) Transactions(ctx context.Context) ([]status.Transaction, error
 }
 
 // Locks returns the row locks of all partitions and the table locks of all nodes.
-func (m *monitor) Locks(ctx context.Context) ([]status.Lock, error) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+func (m *clusterMonitor) Locks(ctx context.Context) ([]status.Lock, error) {
+	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	list := m.node.client.Locks(asking, m.node.partitionIDs())
 	out := make([]status.Lock, len(list))
@@ -56,7 +56,7 @@ func (m *monitor) Locks(ctx context.Context) ([]status.Lock, error) {
 		s.Table = s.Span.Start.Table()
 		out[i] = s
 	}
-	tables, err := gather(ctx, m, methodTableLocks, m.node.tableLocks, func(*status.Lock, object.NodeID) {})
+	tables, err := gatherFromNodes(ctx, m, methodTableLocks, m.node.tableLocks, func(*status.Lock, object.NodeID) {})
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ const (
 	witnessInterval = 250 * time.Millisecond
 	// finalWitnessTimeout bounds how long a node that shuts down waits for its peers.
 	finalWitnessTimeout = 300 * time.Millisecond
-	keptStarts          = 256
+	maxRecordedStarts   = 256
 
 	// Names of the records in the log store.
 	startsRecord    = "starts"    // []historyPosition: the final position of each earlier start, oldest first
@@ -35,8 +35,8 @@ const (
 )
 
 // historyPosition is a point in the history of a node's log store.
-type position struct {
-	Folder      string `json:"folder"`      // nodeIdentity.DataDirID
+type historyPosition struct {
+	DataDirID   string `json:"folder"`      // nodeIdentity.DataDirID
 	Incarnation uint64 `json:"incarnation"` // nodeIdentity.Incarnation
 	// Token is generated randomly at each start. Two copies of a data directory reach the same incarnations, but
 	// have different tokens.
@@ -48,9 +48,9 @@ type position struct {
 // witnessMessage is both the request and the reply of methodWitness.
 type witnessMessage struct {
 	// Seen is the newest position that the sender has stored for the receiver.
-	Seen position `json:"seen"`
+	Seen historyPosition `json:"seen"`
 	// Own is the sender's position. It is sent only after the sender has checked the receiver's Seen, which it replaces.
-	Own *position `json:"own,omitempty"`
+	Own *historyPosition `json:"own,omitempty"`
 }
 
 // historyWitness detects that this node's data directory is an old copy. Every node stores its own position and
@@ -59,31 +59,31 @@ type witnessMessage struct {
 //
 // Raft messages are exchanged with a peer only after that check has passed and the peer has stored the present
 // start.
-type witness struct {
+type historyWitness struct {
 	self      object.NodeID
 	peers     []object.NodeID
 	store     *storage.Store
 	transport *cluster.Transport
 	// onOutdated is called if a peer has seen a position that this node has forgotten. It returns nil to continue
 	// anyway.
-	outdated func(peer object.NodeID) error
+	onOutdated func(peer object.NodeID) error
 
 	host            atomic.Pointer[replication.Host] // nil until it is created
 	replicasStarted atomic.Bool
 	admitted        sync.Map // object.NodeID -> bool
 
 	mu        sync.Mutex // guards the fields below, and orders the writes of positionsRecord
-	starts    []position
-	positions map[object.NodeID]position
-	logsAt    uint64                     // logsVersion at the last change of Progress
-	told      map[object.NodeID]position // for each peer that was checked, its last Seen
+	starts    []historyPosition
+	positions map[object.NodeID]historyPosition
+	logsAt    uint64                            // logsVersion at the last change of Progress
+	peerSeen  map[object.NodeID]historyPosition // for each peer that was checked, its last Seen
 }
 
 // openWitness records this start, and checks the data directory against all peers that can be reached.
 func (n *Node) openWitness(ctx context.Context) error {
-	w := &witness{
+	w := &historyWitness{
 		self: n.cfg.Node, peers: slices.DeleteFunc(n.nodes(), func(node object.NodeID) bool { return node == n.cfg.Node }),
-		store: n.logs, transport: n.transport, outdated: n.outdated, told: make(map[object.NodeID]position),
+		store: n.logs, transport: n.transport, onOutdated: n.handleOutdatedData, peerSeen: make(map[object.NodeID]historyPosition),
 	}
 	if err := errors.Join(readRecord(w.store, startsRecord, &w.starts), readRecord(w.store, positionsRecord, &w.positions)); err != nil {
 		return asDamage(err)
@@ -91,14 +91,14 @@ func (n *Node) openWitness(ctx context.Context) error {
 	if err := n.skipUsedIncarnations(w.positions[w.self].Incarnation); err != nil {
 		return err
 	}
-	if err := w.recordStart(position{Folder: n.dir.identity.Folder, Incarnation: n.dir.identity.Incarnation, Token: rand.Text()}); err != nil {
+	if err := w.recordStart(historyPosition{DataDirID: n.dir.identity.DataDirID, Incarnation: n.dir.identity.Incarnation, Token: rand.Text()}); err != nil {
 		return err
 	}
 	n.witness = w
-	n.transport.HandleVital(methodWitness, w.handle)
-	w.exchangeWithAll(ctx, meetTimeout)
+	n.transport.HandleCritical(methodWitness, w.handle)
+	w.exchangeWithAll(ctx, introduceTimeout)
 	for _, peer := range w.peers {
-		n.runUntilClosed("witness", func(ctx context.Context) { w.keepTelling(ctx, peer) })
+		n.runUntilClosed("witness", func(ctx context.Context) { w.exchangeLoop(ctx, peer) })
 	}
 	return ctx.Err()
 }
@@ -118,10 +118,10 @@ func (n *Node) skipUsedIncarnations(used uint64) error {
 // handleOutdatedData fails the node after a peer has shown that its data directory is an old copy. If the node has
 // already caught up with the leaders of all its Raft groups, copying their data would change nothing, and it
 // continues.
-func (n *Node) outdated(peer object.NodeID) error {
+func (n *Node) handleOutdatedData(peer object.NodeID) error {
 	err := fmt.Errorf("data directory %s is outdated: node %s has seen a newer state of it, so it was probably restored from a copy", n.dir.path, peer)
 	if w := n.witness; w.replicasStarted.Load() &&
-		!slices.ContainsFunc(w.host.Load().Groups(), func(g *replication.Group) bool { return !g.HasCaughtUp() }) {
+		!slices.ContainsFunc(w.host.Load().RaftGroups(), func(g *replication.RaftGroup) bool { return !g.HasCaughtUp() }) {
 		n.log.Error("this node has voted with outdated data, so acknowledged writes may be lost; a node that still has them will stop and say so", "reason", err)
 		return nil
 	}
@@ -150,13 +150,13 @@ func writeRecord(store *storage.Store, name string, value any) error {
 
 // forgetStarts erases a node's own history, so that no peer can show that it has forgotten something.
 func forgetStarts(store *storage.Store) error {
-	return errors.Join(writeRecord(store, startsRecord, []position{}), writeRecord(store, positionsRecord, map[object.NodeID]position{}))
+	return errors.Join(writeRecord(store, startsRecord, []historyPosition{}), writeRecord(store, positionsRecord, map[object.NodeID]historyPosition{}))
 }
 
 // recordStart adds the previous start to the history, and stores the position of the present one.
-func (w *witness) recordStart(own position) error {
+func (w *historyWitness) recordStart(own historyPosition) error {
 	if previous, found := w.positions[w.self]; found {
-		w.starts = append(w.starts[max(len(w.starts)+1-keptStarts, 0):], previous)
+		w.starts = append(w.starts[max(len(w.starts)+1-maxRecordedStarts, 0):], previous)
 		if err := writeRecord(w.store, startsRecord, w.starts); err != nil {
 			return err
 		}
@@ -165,11 +165,11 @@ func (w *witness) recordStart(own position) error {
 }
 
 // storePosition durably stores the position of this node or of a peer. The caller holds mu.
-func (w *witness) storePosition(node object.NodeID, p position) error {
+func (w *historyWitness) storePosition(node object.NodeID, p historyPosition) error {
 	if w.positions[node] == p {
 		return nil
 	}
-	next := map[object.NodeID]position{}
+	next := map[object.NodeID]historyPosition{}
 	maps.Copy(next, w.positions)
 	next[node] = p
 	if err := writeRecord(w.store, positionsRecord, next); err != nil {
@@ -181,17 +181,17 @@ func (w *witness) storePosition(node object.NodeID, p position) error {
 
 // hasForgotten reports whether a position that a peer has seen is missing from the history of the same data directory. The
 // history ends with the present position. A position from before the history cannot be judged, and is accepted.
-func hasForgotten(history []position, seen position) bool {
-	if seen.Folder != history[len(history)-1].Folder || seen.Incarnation < history[0].Incarnation {
+func hasForgotten(history []historyPosition, seen historyPosition) bool {
+	if seen.DataDirID != history[len(history)-1].DataDirID || seen.Incarnation < history[0].Incarnation {
 		return false
 	}
-	return !slices.ContainsFunc(history, func(p position) bool { return p.Token == seen.Token && p.Progress >= seen.Progress })
+	return !slices.ContainsFunc(history, func(p historyPosition) bool { return p.Token == seen.Token && p.Progress >= seen.Progress })
 }
 
 // logsVersion returns a number that changes when a Raft log or term of this node does.
-func (w *witness) logsVersion() (version uint64) {
+func (w *historyWitness) logsVersion() (version uint64) {
 	if host := w.host.Load(); host != nil {
-		for _, g := range host.Groups() {
+		for _, g := range host.RaftGroups() {
 			status := g.Status()
 			version += status.LastIndex + status.Role.Term<<32
 		}
@@ -201,7 +201,7 @@ func (w *witness) logsVersion() (version uint64) {
 
 // message advances this node's position if its logs have changed, and returns the message for a peer. upToDate is true if
 // the peer already has that position.
-func (w *witness) message(peer object.NodeID) (m witnessMessage, upToDate bool, err error) {
+func (w *historyWitness) message(peer object.NodeID) (m witnessMessage, upToDate bool, err error) {
 	version := w.logsVersion()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -214,7 +214,7 @@ func (w *witness) message(peer object.NodeID) (m witnessMessage, upToDate bool, 
 		w.logsAt = version
 	}
 	m.Seen = w.positions[peer]
-	told, checked := w.told[peer]
+	told, checked := w.peerSeen[peer]
 	if checked {
 		m.Own = &own
 	}
@@ -222,7 +222,7 @@ func (w *witness) message(peer object.NodeID) (m witnessMessage, upToDate bool, 
 }
 
 // receive checks this node's history against a peer's message, and stores the peer's position.
-func (w *witness) receive(peer object.NodeID, b []byte) error {
+func (w *historyWitness) receive(peer object.NodeID, b []byte) error {
 	var m witnessMessage
 	if err := format.Unmarshal(b, &m); err != nil {
 		return err
@@ -230,12 +230,12 @@ func (w *witness) receive(peer object.NodeID, b []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	own := w.positions[w.self]
-	if _, checked := w.told[peer]; !checked && hasForgotten(append(slices.Clip(w.starts), own), m.Seen) {
-		if err := w.outdated(peer); err != nil {
+	if _, checked := w.peerSeen[peer]; !checked && hasForgotten(append(slices.Clip(w.starts), own), m.Seen) {
+		if err := w.onOutdated(peer); err != nil {
 			return err
 		}
 	}
-	w.told[peer] = m.Seen
+	w.peerSeen[peer] = m.Seen
 	if m.Seen.Token == own.Token {
 		w.admitted.Store(peer, true)
 	}
@@ -245,7 +245,7 @@ func (w *witness) receive(peer object.NodeID, b []byte) error {
 	return w.storePosition(peer, *m.Own)
 }
 
-func (w *witness) handle(_ context.Context, peer object.NodeID, b []byte) ([]byte, error) {
+func (w *historyWitness) handle(_ context.Context, peer object.NodeID, b []byte) ([]byte, error) {
 	if err := w.receive(peer, b); err != nil {
 		return nil, err
 	}
@@ -257,7 +257,7 @@ func (w *witness) handle(_ context.Context, peer object.NodeID, b []byte) ([]byt
 }
 
 // exchange brings a peer up to date. The first contact takes two calls, because the first one only fetches Seen.
-func (w *witness) exchange(ctx context.Context, peer object.NodeID, timeout time.Duration) error {
+func (w *historyWitness) exchange(ctx context.Context, peer object.NodeID, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
@@ -280,7 +280,7 @@ func (w *witness) exchange(ctx context.Context, peer object.NodeID, timeout time
 }
 
 // exchangeWithAll ignores errors: a peer that cannot be reached is not admitted, and an outdated node has already failed.
-func (w *witness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
+func (w *historyWitness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
 	var calls sync.WaitGroup
 	for _, peer := range w.peers {
 		calls.Go(func() { _ = w.exchange(ctx, peer, timeout) })
@@ -288,13 +288,13 @@ func (w *witness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
 	calls.Wait()
 }
 
-func (w *witness) keepTelling(ctx context.Context, peer object.NodeID) {
+func (w *historyWitness) exchangeLoop(ctx context.Context, peer object.NodeID) {
 	ticker := time.NewTicker(witnessInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			_ = w.exchange(ctx, peer, meetTimeout) // the next tick tries again
+			_ = w.exchange(ctx, peer, introduceTimeout) // the next tick tries again
 		case <-ctx.Done():
 			return
 		}
@@ -302,12 +302,12 @@ func (w *witness) keepTelling(ctx context.Context, peer object.NodeID) {
 }
 
 // publishFinal exchanges the positions once more before the node stops.
-func (w *witness) publishFinal() { w.exchangeWithAll(context.Background(), finalWitnessTimeout) }
+func (w *historyWitness) publishFinal() { w.exchangeWithAll(context.Background(), finalWitnessTimeout) }
 
 var errNotAdmitted = errors.New("the nodes have not yet compared their histories")
 
 // admit implements replication.Config.Admit.
-func (w *witness) admit(peer object.NodeID) error {
+func (w *historyWitness) admit(peer object.NodeID) error {
 	if _, admitted := w.admitted.Load(peer); !admitted {
 		return errNotAdmitted
 	}

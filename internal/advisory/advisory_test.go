@@ -120,9 +120,9 @@ func TestWaiting(t *testing.T) {
 
 // Where many wait for one lock, each waits for who has it: what they are told is no longer than that.
 func TestManyWait(t *testing.T) {
-	var all table
+	var all lockTable
 	all.clear()
-	session := func(n int) *owner { return all.owner(object.TransactionID{Node: "n1", Sequence: uint64(n)}) }
+	session := func(n int) *lockOwner { return all.owner(object.TransactionID{Node: "n1", Sequence: uint64(n)}) }
 	const many = 1000
 	all.grant(session(1), Lock{key(1), Exclusive})
 	for n := range many {
@@ -154,7 +154,7 @@ func TestManyWait(t *testing.T) {
 
 // Who waits behind somebody that waits for a lock in another mode waits for what that one waits for.
 func TestWaitsBehindOthers(t *testing.T) {
-	var all table
+	var all lockTable
 	all.clear()
 	reader, writer, next := all.owner(object.TransactionID{Sequence: 1}), all.owner(object.TransactionID{Sequence: 2}), all.owner(object.TransactionID{Sequence: 3})
 	all.grant(reader, Lock{key(1), Shared})
@@ -276,21 +276,21 @@ func TestStoppedNode(t *testing.T) {
 			c := startCluster(t, time.Hour, "a", "b")
 			l := c.locks["b"]
 			h := l.Open(1, 0)
-			if err := h.Lock(t.Context(), Lock{Key{Object: 1}, Exclusive}); err != nil || !h.Kept() {
+			if err := h.Lock(t.Context(), Lock{Key{Object: 1}, Exclusive}); err != nil || !h.LocksIntact() {
 				t.Fatal(err)
 			}
 			l.mu.Lock()
-			l.told = l.told.Add(-l.cfg.Lease)
+			l.lastContact = l.lastContact.Add(-l.cfg.Lease)
 			l.mu.Unlock()
 			switch first {
 			case "report":
-				l.tellOnce()
+				l.sendReport()
 			case "lock":
 				if err := h.Lock(t.Context(), Lock{Key{Object: 2}, Exclusive}); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if h.Kept() {
+			if h.LocksIntact() {
 				t.Error("the lock counts as kept")
 			}
 			l.Close()

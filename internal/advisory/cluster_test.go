@@ -20,7 +20,7 @@ type handler = func(ctx context.Context, from object.NodeID, req []byte) ([]byte
 // testCluster is nodes without a network. One of them leads.
 type testCluster struct {
 	nodes []object.NodeID
-	locks map[object.NodeID]*Locks
+	locks map[object.NodeID]*Manager
 
 	mu       sync.Mutex // guards what follows
 	handlers map[object.NodeID]map[uint16]handler
@@ -116,7 +116,7 @@ func deadlock(_ context.Context, waiter object.TransactionID, waits []Wait) erro
 func startCluster(t *testing.T, lease time.Duration, nodes ...object.NodeID) *testCluster {
 	t.Helper()
 	c := &testCluster{
-		nodes: nodes, locks: make(map[object.NodeID]*Locks), handlers: make(map[object.NodeID]map[uint16]handler),
+		nodes: nodes, locks: make(map[object.NodeID]*Manager), handlers: make(map[object.NodeID]map[uint16]handler),
 		leader: nodes[0], term: 1, down: make(map[object.NodeID]bool), ended: make(map[uint32]bool),
 	}
 	for _, node := range nodes {
@@ -130,8 +130,8 @@ func startCluster(t *testing.T, lease time.Duration, nodes ...object.NodeID) *te
 				}
 				return nil
 			},
-			AskLeader: transport.askLeader, Deadlock: deadlock, Lease: lease, Most: mostLocks,
-			End: func(pid uint32, _ *pgerror.Error) {
+			AskLeader: transport.askLeader, Deadlock: deadlock, Lease: lease, MaxLocks: mostLocks,
+			Terminate: func(pid uint32, _ *pgerror.Error) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
 				c.ended[pid] = true

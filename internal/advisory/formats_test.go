@@ -10,16 +10,16 @@ import (
 func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "advisory")
 	g.Constants("advisory lock methods", formattest.Names{
-		"ask": methodAsk, "report": methodReport, "recall": methodRecall, "list": methodList, "waits": methodWaits,
+		"ask": methodAsk, "report": methodReport, "recall": methodCollect, "list": methodList, "waits": methodWaits,
 	})
 	g.Constants("advisory lock modes", formattest.Names{"shared": Shared, "exclusive": Exclusive})
 	g.Constants("advisory lock actions", formattest.Names{
-		"waits": waits, "tries": tries, "releases": releases, "ends": ends,
+		"waits": actionLock, "tries": actionTryLock, "releases": actionRelease, "ends": actionEndSession,
 	})
-	formattest.JSON[question](g, "advisory lock request")
-	formattest.JSON[answer](g, "advisory lock reply")
-	formattest.JSON[report](g, "advisory lock report")
+	formattest.JSON[lockRequest](g, "advisory lock request")
+	formattest.JSON[lockResponse](g, "advisory lock reply")
+	formattest.JSON[nodeReport](g, "advisory lock report")
 	formattest.JSON[[]object.TransactionID](g, "sessions that lost advisory locks")
-	formattest.JSON[[]Entry](g, "advisory lock list")
+	formattest.JSON[[]LockInfo](g, "advisory lock list")
 	formattest.JSON[[]Wait](g, "advisory lock waits")
 }

@@ -12,7 +12,7 @@ import (
 
 // Holder manages the advisory locks of one session. It is not safe for concurrent use.
 type Holder struct {
-	locks *Locks
+	locks *Manager
 
 	// Manager.mu guards the fields below.
 	session Session
@@ -23,13 +23,13 @@ type Holder struct {
 
 // Open returns the Holder for a session, which the caller must close. The sessions of one role can hold at most
 // half of Config.MaxLocks. Role 0 is exempt from this quota.
-func (l *Locks) Open(pid uint32, role object.RoleID) *Holder {
+func (l *Manager) Open(pid uint32, role object.RoleID) *Holder {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Session IDs use the upper half of the sequence numbers, so they do not collide with transaction IDs, which
 	// start at 1.
 	l.opened++
-	l.left = lastReports
+	l.reportsLeft = trailingReports
 	id := object.TransactionID{Node: l.cfg.Transport.Node(), Incarnation: l.cfg.Incarnation, Sequence: l.opened}
 	h := &Holder{locks: l, session: Session{ID: id, PID: pid, Role: role}, held: make(map[Key]Mode)}
 	l.holders[id] = h
@@ -41,20 +41,20 @@ func (h *Holder) Close() {
 	l := h.locks
 	l.mu.Lock()
 	delete(l.holders, h.session.ID)
-	l.left = lastReports
+	l.reportsLeft = trailingReports
 	l.mu.Unlock()
 	if l.ctx.Err() == nil {
 		l.running.Go(func() {
-			ctx, cancel := context.WithTimeout(l.ctx, l.cfg.tellEvery())
+			ctx, cancel := context.WithTimeout(l.ctx, l.cfg.reportInterval())
 			defer cancel()
-			_, _ = h.ask(ctx, question{Wish: ends}) // if this fails, the next report has the same effect
+			_, _ = h.ask(ctx, lockRequest{Action: actionEndSession}) // if this fails, the next report has the same effect
 		})
 	}
 }
 
 // SetTransaction records the session's current transaction, or zero if there is none. For deadlock detection, a
 // wait for one of the session's advisory locks counts as a wait for that transaction.
-func (h *Holder) InTransaction(id object.TransactionID) {
+func (h *Holder) SetTransaction(id object.TransactionID) {
 	l := h.locks
 	l.mu.Lock()
 	changed := h.session.Transaction != id
@@ -62,7 +62,7 @@ func (h *Holder) InTransaction(id object.TransactionID) {
 	l.mu.Unlock()
 	if changed && !id.IsZero() {
 		select {
-		case l.news <- struct{}{}:
+		case l.reportNow <- struct{}{}:
 		default:
 		}
 	}
@@ -71,8 +71,8 @@ func (h *Holder) InTransaction(id object.TransactionID) {
 // Try acquires a lock if that is possible without waiting for another session.
 func (h *Holder) Try(ctx context.Context, lock Lock) (granted bool, err error) {
 	for {
-		a, err := h.ask(ctx, question{Lock: lock, Wish: tries})
-		if err != nil || !a.Again {
+		a, err := h.ask(ctx, lockRequest{Lock: lock, Action: actionTryLock})
+		if err != nil || !a.Retry {
 			return a.Granted, err
 		}
 	}
@@ -82,13 +82,13 @@ func (h *Holder) Try(ctx context.Context, lock Lock) (granted bool, err error) {
 // or with an error if there is no leader.
 func (h *Holder) Lock(ctx context.Context, lock Lock) error {
 	circles := 0 // consecutive deadlocks seen; the wait graph is not a consistent snapshot, so two are required
-	for patience := firstWait; ; patience = min(2*patience, waitFor) {
-		a, err := h.ask(ctx, question{Lock: lock, Wish: waits, Patience: patience})
+	for patience := firstWait; ; patience = min(2*patience, maxRequestWait) {
+		a, err := h.ask(ctx, lockRequest{Lock: lock, Action: actionLock, Timeout: patience})
 		if err == nil && a.Granted {
 			return nil
 		}
-		if err == nil && !a.Again {
-			err = h.locks.cfg.Deadlock(ctx, h.name(), a.Waits)
+		if err == nil && !a.Retry {
+			err = h.locks.cfg.Deadlock(ctx, h.waitGraphID(), a.Waits)
 			if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && circles == 0 {
 				circles, patience, err = 1, firstWait/2, nil
 			} else if err == nil {
@@ -102,21 +102,21 @@ func (h *Holder) Lock(ctx context.Context, lock Lock) error {
 	}
 }
 
-func (h *Holder) name() object.TransactionID {
+func (h *Holder) waitGraphID() object.TransactionID {
 	h.locks.mu.Lock()
 	defer h.locks.mu.Unlock()
-	return h.session.name()
+	return h.session.waitGraphID()
 }
 
 // LocksIntact reports whether the session has held all its locks without interruption since it acquired them. If it
 // returns false, work that depends on these locks must not be committed.
-func (h *Holder) Kept() bool {
+func (h *Holder) LocksIntact() bool {
 	l := h.locks
 	l.mu.Lock()
-	silent := time.Since(l.told) >= l.cfg.nodeLease()
+	silent := time.Since(l.lastContact) >= l.cfg.nodeLease()
 	l.mu.Unlock()
 	if silent {
-		l.tellOnce()
+		l.sendReport()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,16 +139,16 @@ func (h *Holder) Unlock(locks ...Lock) {
 // release tells the leader that the session neither holds nor waits for the given locks. If the leader is
 // unreachable, it finds out from the next report.
 func (h *Holder) release(locks ...Lock) {
-	ctx, cancel := context.WithTimeout(h.locks.ctx, h.locks.cfg.tellEvery())
+	ctx, cancel := context.WithTimeout(h.locks.ctx, h.locks.cfg.reportInterval())
 	defer cancel()
-	_, _ = h.ask(ctx, question{Released: locks, Wish: releases})
+	_, _ = h.ask(ctx, lockRequest{Released: locks, Action: actionRelease})
 }
 
 // ask sends a request to the leader and records a granted lock in h.
-func (h *Holder) ask(ctx context.Context, q question) (a answer, err error) {
+func (h *Holder) ask(ctx context.Context, q lockRequest) (a lockResponse, err error) {
 	l := h.locks
 	l.mu.Lock()
-	h.session.Last++
+	h.session.LastRequest++
 	h.busy = true
 	q.Session = h.session
 	l.mu.Unlock()
@@ -167,11 +167,11 @@ func (h *Holder) ask(ctx context.Context, q question) (a answer, err error) {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
-		return answer{}, err
+		return lockResponse{}, err
 	}
-	l.heard(asked)
+	l.recordContact(asked)
 	if a.Term < l.term { // a newer leader does not know about this grant
-		return answer{Again: true}, nil
+		return lockResponse{Retry: true}, nil
 	}
 	if a.Granted {
 		h.held[q.Lock.Key] |= q.Lock.Mode

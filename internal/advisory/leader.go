@@ -18,12 +18,12 @@ import (
 const (
 	// maxRequestWait is the longest time that the leader blocks on one lock request. A waiting session must repeat
 	// its request within waitLease to keep its place in the queue.
-	waitFor   = time.Second
-	waitLease = 4 * time.Second
+	maxRequestWait = time.Second
+	waitLease      = 4 * time.Second
 	// collectTimeout is how long a new leader waits for a node's report.
-	recallFor = 500 * time.Millisecond
+	collectTimeout = 500 * time.Millisecond
 	// sweepInterval is the minimum time between two scans for expired sessions and waits.
-	sweepEvery = 100 * time.Millisecond
+	sweepInterval = 100 * time.Millisecond
 	// manyWaits is the number of waits up to which every session runs deadlock detection after each unsuccessful
 	// request. Above it only a random sample does, because deadlock detection queries all nodes.
 	manyWaits = 64
@@ -31,11 +31,11 @@ const (
 
 // leader serves the advisory lock requests of all sessions while this node leads the oracle's Raft group.
 type leader struct {
-	cfg    Config
-	recall chan struct{} // semaphore; held while reports are collected from the nodes
+	cfg        Config
+	collecting chan struct{} // semaphore; held while reports are collected from the nodes
 
 	mu    sync.Mutex // guards the fields below
-	table table
+	table lockTable
 	term  uint64    // the Raft term that table belongs to
 	began time.Time // when this node started to serve the term
 	swept time.Time
@@ -44,24 +44,24 @@ type leader struct {
 
 // peer is the leader's state for one node in the current term.
 type peer struct {
-	heard       time.Time
+	lastContact time.Time
 	incarnation uint64
 	report      uint64 // sequence number of the node's latest report
-	recalled    bool   // the node has answered this term's request for a report
+	collected   bool   // the node has answered this term's request for a report
 }
 
 func newLeader(cfg Config) *leader {
-	s := &leader{cfg: cfg, recall: make(chan struct{}, 1)}
+	s := &leader{cfg: cfg, collecting: make(chan struct{}, 1)}
 	cfg.Transport.Handle(methodAsk, s.handleAsk)
 	cfg.Transport.Handle(methodReport, s.handleReport)
-	cfg.Transport.Handle(methodList, s.tell(func() any { return s.table.list() }))
-	cfg.Transport.Handle(methodWaits, s.tell(func() any { return s.table.waits() }))
+	cfg.Transport.Handle(methodList, s.queryHandler(func() any { return s.table.list() }))
+	cfg.Transport.Handle(methodWaits, s.queryHandler(func() any { return s.table.waits() }))
 	return s
 }
 
 // lockIfLeader locks mu if this node is the leader, and returns an error otherwise. It discards any state from an
 // earlier term.
-func (s *leader) lead() error {
+func (s *leader) lockIfLeader() error {
 	term, leads := s.cfg.Leads()
 	if !leads {
 		return &cluster.NotLeader{}
@@ -76,7 +76,7 @@ func (s *leader) lead() error {
 
 // recordContact notes that a message from node has arrived. It also drops the sessions of nodes that have restarted
 // or whose lease has expired. The caller must hold mu.
-func (s *leader) hear(node object.NodeID, incarnation uint64) *peer {
+func (s *leader) recordContact(node object.NodeID, incarnation uint64) *peer {
 	now := time.Now()
 	p := s.peers[node]
 	restarted := p != nil && p.incarnation < incarnation
@@ -84,15 +84,15 @@ func (s *leader) hear(node object.NodeID, incarnation uint64) *peer {
 		p = &peer{incarnation: incarnation}
 		s.peers[node] = p
 	}
-	p.heard = now
-	if now.Sub(s.swept) < sweepEvery && !restarted {
+	p.lastContact = now
+	if now.Sub(s.swept) < sweepInterval && !restarted {
 		return p
 	}
 	s.swept = now
 	for _, o := range s.table.owners {
 		of := s.peers[o.ID.Node]
 		switch {
-		case of.incarnation != o.ID.Incarnation || now.Sub(of.heard) > s.cfg.Lease:
+		case of.incarnation != o.ID.Incarnation || now.Sub(of.lastContact) > s.cfg.Lease:
 			s.table.drop(o)
 		case o.wait != nil && now.Sub(o.wait.heard) > waitLease:
 			s.table.endWait(o)
@@ -102,14 +102,14 @@ func (s *leader) hear(node object.NodeID, incarnation uint64) *peer {
 }
 
 // unreportedNodes returns the nodes whose sessions may hold locks that the leader does not know about yet.
-func (s *leader) missing() (list []object.NodeID) {
+func (s *leader) unreportedNodes() (list []object.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.began) > s.cfg.Lease {
 		return nil
 	}
 	for _, node := range s.cfg.Nodes() {
-		if p := s.peers[node]; p == nil || !p.recalled {
+		if p := s.peers[node]; p == nil || !p.collected {
 			list = append(list, node)
 		}
 	}
@@ -118,49 +118,49 @@ func (s *leader) missing() (list []object.NodeID) {
 
 // collectReports requests a report from each of the unreportedNodes. It returns true if the leader then knows about
 // all locks.
-func (s *leader) complete(ctx context.Context, term uint64) bool {
-	if len(s.missing()) == 0 {
+func (s *leader) collectReports(ctx context.Context, term uint64) bool {
+	if len(s.unreportedNodes()) == 0 {
 		return true
 	}
 	select {
-	case s.recall <- struct{}{}:
-		defer func() { <-s.recall }()
+	case s.collecting <- struct{}{}:
+		defer func() { <-s.collecting }()
 	case <-ctx.Done():
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, recallFor)
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
-	for _, node := range s.missing() {
+	for _, node := range s.unreportedNodes() {
 		asking.Go(func() {
-			report, err := s.cfg.Transport.Call(ctx, node, methodRecall, strconv.AppendUint(nil, term, 10))
+			report, err := s.cfg.Transport.Call(ctx, node, methodCollect, strconv.AppendUint(nil, term, 10))
 			if err == nil {
-				_, err = s.learn(node, report, term)
+				_, err = s.applyReport(node, report, term)
 			}
 			if err != nil { // back off; the node may be starting, or its lease may expire soon
 				select {
-				case <-time.After(recallFor / 10):
+				case <-time.After(collectTimeout / 10):
 				case <-ctx.Done():
 				}
 			}
 		})
 	}
 	asking.Wait()
-	return len(s.missing()) == 0
+	return len(s.unreportedNodes()) == 0
 }
 
 func (s *leader) handleAsk(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	var q question
+	var q lockRequest
 	if err := format.Unmarshal(req, &q); err != nil {
 		return nil, fmt.Errorf("could not decode advisory lock request: %w", err)
 	}
-	if err := s.lead(); err != nil {
+	if err := s.lockIfLeader(); err != nil {
 		return nil, err
 	}
 	term := s.term
 	s.mu.Unlock()
-	a := answer{Again: true}
-	if q.Wish == releases || q.Wish == ends || s.complete(ctx, term) {
+	a := lockResponse{Retry: true}
+	if q.Action == actionRelease || q.Action == actionEndSession || s.collectReports(ctx, term) {
 		var err error
 		if a, err = s.serve(ctx, &q, term); err != nil {
 			return nil, err
@@ -175,34 +175,34 @@ func (s *leader) handleAsk(ctx context.Context, _ object.NodeID, req []byte) ([]
 
 // serve handles a lock request. If the request has to wait, serve returns when the lock is granted or the request
 // times out.
-func (s *leader) serve(ctx context.Context, q *question, term uint64) (answer, error) {
-	waiting, granted, err := s.take(q, term)
+func (s *leader) serve(ctx context.Context, q *lockRequest, term uint64) (lockResponse, error) {
+	waiting, granted, err := s.applyRequest(q, term)
 	if err != nil || waiting == nil {
-		return answer{Granted: granted}, err
+		return lockResponse{Granted: granted}, err
 	}
-	timer := time.NewTimer(min(q.Patience, waitFor))
+	timer := time.NewTimer(min(q.Timeout, maxRequestWait))
 	defer timer.Stop()
 	select {
 	case <-waiting.over:
 	case <-timer.C:
 	case <-ctx.Done():
-		return answer{}, ctx.Err()
+		return lockResponse{}, ctx.Err()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o := s.table.owners[q.Session.ID]; o != nil && o.has(q.Lock) {
-		return answer{Granted: true}, nil
+		return lockResponse{Granted: true}, nil
 	}
 	all := s.table.waits()
 	if n := len(all); n > manyWaits && rand.IntN(n) >= manyWaits {
-		return answer{Again: true}, nil // leave deadlock detection to other waiters this time
+		return lockResponse{Retry: true}, nil // leave deadlock detection to other waiters this time
 	}
-	return answer{Waits: all}, nil
+	return lockResponse{Waits: all}, nil
 }
 
 // applyRequest applies q to the lock table. If the session has to wait, it returns the queued waiter.
-func (s *leader) take(q *question, term uint64) (waiting *request, granted bool, err error) {
-	if err := s.lead(); err != nil {
+func (s *leader) applyRequest(q *lockRequest, term uint64) (waiting *lockWaiter, granted bool, err error) {
+	if err := s.lockIfLeader(); err != nil {
 		return nil, false, err
 	}
 	defer s.mu.Unlock()
@@ -210,35 +210,35 @@ func (s *leader) take(q *question, term uint64) (waiting *request, granted bool,
 		return nil, false, &cluster.NotLeader{} // this node lost the leadership and regained it
 	}
 	t := &s.table
-	if s.hear(q.Session.ID.Node, q.Session.ID.Incarnation).incarnation != q.Session.ID.Incarnation {
+	if s.recordContact(q.Session.ID.Node, q.Session.ID.Incarnation).incarnation != q.Session.ID.Incarnation {
 		return nil, false, nil // the request is from before the node restarted
 	}
 	o := t.owner(q.Session.ID)
-	if q.Session.Last < o.Last {
+	if q.Session.LastRequest < o.LastRequest {
 		return nil, false, nil // a newer request has overtaken this one
 	}
 	o.Session = q.Session
 	switch {
-	case q.Wish == ends:
+	case q.Action == actionEndSession:
 		t.drop(o)
-	case q.Wish == releases:
+	case q.Action == actionRelease:
 		t.endWait(o)
 		for _, lock := range q.Released {
 			t.release(o, lock)
 		}
 	case o.has(q.Lock):
 		return nil, true, nil
-	case !t.blocked(o, q.Lock) && t.count >= s.cfg.Most:
+	case !t.blocked(o, q.Lock) && t.count >= s.cfg.MaxLocks:
 		return nil, false, pgerror.New(pgerror.OutOfMemory, "out of shared memory").
-			WithDetail("At most %d advisory locks can be held in the cluster.", s.cfg.Most)
-	case !t.blocked(o, q.Lock) && q.Session.Role != 0 && t.count >= s.cfg.Most/2 && t.countOf(q.Session.Role) >= s.cfg.Most/2:
+			WithDetail("At most %d advisory locks can be held in the cluster.", s.cfg.MaxLocks)
+	case !t.blocked(o, q.Lock) && q.Session.Role != 0 && t.count >= s.cfg.MaxLocks/2 && t.countOf(q.Session.Role) >= s.cfg.MaxLocks/2:
 		return nil, false, pgerror.New(pgerror.OutOfMemory, "out of shared memory").
-			WithDetail("A non-superuser role can hold at most %d advisory locks, and all roles together at most %d.", s.cfg.Most/2, s.cfg.Most)
+			WithDetail("A non-superuser role can hold at most %d advisory locks, and all roles together at most %d.", s.cfg.MaxLocks/2, s.cfg.MaxLocks)
 	case !t.blocked(o, q.Lock):
 		t.endWait(o)
 		t.grant(o, q.Lock)
 		return nil, true, nil
-	case q.Wish == waits:
+	case q.Action == actionLock:
 		return t.enqueue(o, q.Lock, time.Now()), false, nil
 	}
 	return nil, false, nil
@@ -247,7 +247,7 @@ func (s *leader) take(q *question, term uint64) (waiting *request, granted bool,
 // handleReport handles a node's periodic report of its sessions' locks. The response lists the sessions whose locks
 // have been granted to other sessions in the meantime.
 func (s *leader) handleReport(_ context.Context, node object.NodeID, req []byte) ([]byte, error) {
-	lost, err := s.learn(node, req, 0)
+	lost, err := s.applyReport(node, req, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -256,20 +256,20 @@ func (s *leader) handleReport(_ context.Context, node object.NodeID, req []byte)
 
 // applyReport updates the lock table from a node's report. term is the term in which the leader requested the
 // report, or 0 for a periodic report.
-func (s *leader) learn(node object.NodeID, encoded []byte, term uint64) (lost []object.TransactionID, err error) {
-	var r report
+func (s *leader) applyReport(node object.NodeID, encoded []byte, term uint64) (lost []object.TransactionID, err error) {
+	var r nodeReport
 	if err := format.Unmarshal(encoded, &r); err != nil {
 		return nil, fmt.Errorf("could not decode advisory lock report: %w", err)
 	}
-	if err := s.lead(); err != nil {
+	if err := s.lockIfLeader(); err != nil {
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	p := s.hear(node, r.Incarnation)
+	p := s.recordContact(node, r.Incarnation)
 	if p.incarnation != r.Incarnation {
 		return nil, nil
 	}
-	p.recalled = p.recalled || term == s.term
+	p.collected = p.collected || term == s.term
 	if r.Number <= p.report {
 		return nil, nil
 	}
@@ -290,9 +290,9 @@ func (s *leader) learn(node object.NodeID, encoded []byte, term uint64) (lost []
 }
 
 // queryHandler returns an RPC handler that calls what with mu held and responds with its result.
-func (s *leader) tell(what func() any) func(context.Context, object.NodeID, []byte) ([]byte, error) {
+func (s *leader) queryHandler(what func() any) func(context.Context, object.NodeID, []byte) ([]byte, error) {
 	return func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
-		if err := s.lead(); err != nil {
+		if err := s.lockIfLeader(); err != nil {
 			return nil, err
 		}
 		told := what()

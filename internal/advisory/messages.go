@@ -8,21 +8,21 @@ import (
 
 // RPC method IDs. They are sent between nodes, so only append new ones.
 const (
-	methodAsk    uint16 = 0x0501
-	methodReport uint16 = 0x0502
-	methodRecall uint16 = 0x0503
-	methodList   uint16 = 0x0504
-	methodWaits  uint16 = 0x0505
+	methodAsk     uint16 = 0x0501
+	methodReport  uint16 = 0x0502
+	methodCollect uint16 = 0x0503
+	methodList    uint16 = 0x0504
+	methodWaits   uint16 = 0x0505
 )
 
 // lockAction is the operation that a lockRequest asks for.
-type wish uint8
+type lockAction uint8
 
 const (
-	waits    wish = iota // acquire a lock, waiting if necessary
-	tries                // acquire a lock without waiting
-	releases             // release some locks and stop waiting
-	ends                 // release all locks and forget the session
+	actionLock       lockAction = iota // acquire a lock, waiting if necessary
+	actionTryLock                      // acquire a lock without waiting
+	actionRelease                      // release some locks and stop waiting
+	actionEndSession                   // release all locks and forget the session
 )
 
 // Session identifies a session that holds or waits for advisory locks.
@@ -35,30 +35,30 @@ type Session struct {
 	// ID.
 	Transaction object.TransactionID `json:"transaction"`
 	// LastRequest is the sequence number of the session's latest request.
-	Last uint64 `json:"last"`
+	LastRequest uint64 `json:"last"`
 }
 
 // lockRequest is a request from a session to the leader.
-type question struct {
+type lockRequest struct {
 	Session  Session       `json:"session"`
 	Lock     Lock          `json:"lock"` // the lock to acquire
 	Released []Lock        `json:"released"`
-	Wish     wish          `json:"wish"`
-	Patience time.Duration `json:"patience"` // how long to wait; capped at maxRequestWait
+	Action   lockAction    `json:"wish"`
+	Timeout  time.Duration `json:"patience"` // how long to wait; capped at maxRequestWait
 }
 
-type answer struct {
+type lockResponse struct {
 	Term    uint64 `json:"term"` // the leader's Raft term
 	Granted bool   `json:"granted"`
 	// Retry asks the session to repeat the request. Either the leader has not collected all nodes' locks yet, or it
 	// leaves deadlock detection to other waiters this time.
-	Again bool `json:"again"`
+	Retry bool `json:"again"`
 	// Waits lists all current waits, for deadlock detection. It is set if the request timed out.
 	Waits []Wait `json:"waits"`
 }
 
 // nodeReport lists the locks that all sessions of one node hold.
-type report struct {
+type nodeReport struct {
 	Incarnation uint64         `json:"incarnation"`
 	Number      uint64         `json:"number"`
 	Opened      uint64         `json:"opened"` // latest session number; sessions up to it that are not listed have ended
@@ -73,7 +73,7 @@ type sessionLocks struct {
 }
 
 // LockInfo describes a lock that a session holds or waits for.
-type Entry struct {
+type LockInfo struct {
 	Lock    Lock    `json:"lock"`
 	Session Session `json:"session"`
 	Granted bool    `json:"granted"`

@@ -39,43 +39,43 @@ type Lock struct {
 }
 
 // lockTable holds the advisory locks of all sessions, in the leader's memory.
-type table struct {
+type lockTable struct {
 	locks  map[Key]*lockState
-	owners map[object.TransactionID]*owner
+	owners map[object.TransactionID]*lockOwner
 	count  int // number of held locks
 }
 
 type lockState struct {
-	holders []*owner
-	waiting []*request // in order of arrival
+	holders []*lockOwner
+	waiting []*lockWaiter // in order of arrival
 }
 
 // lockOwner is a session that holds or waits for locks.
-type owner struct {
+type lockOwner struct {
 	Session
 	held map[Key]Mode
-	wait *request // nil if the session is not waiting
+	wait *lockWaiter // nil if the session is not waiting
 }
 
 // lockWaiter is a session's place in the queue for a lock. The session keeps it by repeating its request.
-type request struct {
-	by    *owner
+type lockWaiter struct {
+	by    *lockOwner
 	lock  Lock
 	heard time.Time
 	over  chan struct{} // closed when the wait ends
 }
 
-func (t *table) clear() {
+func (t *lockTable) clear() {
 	for _, o := range t.owners {
 		if o.wait != nil {
 			close(o.wait.over)
 		}
 	}
-	*t = table{locks: make(map[Key]*lockState), owners: make(map[object.TransactionID]*owner)}
+	*t = lockTable{locks: make(map[Key]*lockState), owners: make(map[object.TransactionID]*lockOwner)}
 }
 
 // countOf returns the number of locks that the sessions of a role hold.
-func (t *table) countOf(role object.RoleID) (n int) {
+func (t *lockTable) countOf(role object.RoleID) (n int) {
 	for _, o := range t.owners {
 		if o.Role == role {
 			n += len(o.held)
@@ -84,18 +84,18 @@ func (t *table) countOf(role object.RoleID) (n int) {
 	return n
 }
 
-func (t *table) owner(id object.TransactionID) *owner {
+func (t *lockTable) owner(id object.TransactionID) *lockOwner {
 	o := t.owners[id]
 	if o == nil {
-		o = &owner{Session: Session{ID: id}, held: make(map[Key]Mode)}
+		o = &lockOwner{Session: Session{ID: id}, held: make(map[Key]Mode)}
 		t.owners[id] = o
 	}
 	return o
 }
 
-func (o *owner) has(lock Lock) bool { return o.held[lock.Key]&lock.Mode == lock.Mode }
+func (o *lockOwner) has(lock Lock) bool { return o.held[lock.Key]&lock.Mode == lock.Mode }
 
-func (t *table) state(key Key) *lockState {
+func (t *lockTable) state(key Key) *lockState {
 	l := t.locks[key]
 	if l == nil {
 		l = new(lockState)
@@ -106,7 +106,7 @@ func (t *table) state(key Key) *lockState {
 
 // blocked reports whether want conflicts with another holder or with an earlier waiter. A session that already
 // holds the lock in another mode does not queue behind waiters.
-func (t *table) blocked(o *owner, want Lock) bool {
+func (t *lockTable) blocked(o *lockOwner, want Lock) bool {
 	l := t.locks[want.Key]
 	if l == nil {
 		return false
@@ -130,7 +130,7 @@ func (t *table) blocked(o *owner, want Lock) bool {
 	return false
 }
 
-func (t *table) grant(o *owner, lock Lock) {
+func (t *lockTable) grant(o *lockOwner, lock Lock) {
 	if o.held[lock.Key] == 0 {
 		l := t.state(lock.Key)
 		l.holders = append(l.holders, o)
@@ -140,12 +140,12 @@ func (t *table) grant(o *owner, lock Lock) {
 }
 
 // enqueue queues a session for a lock, or renews its existing wait for that lock.
-func (t *table) enqueue(o *owner, lock Lock, now time.Time) *request {
+func (t *lockTable) enqueue(o *lockOwner, lock Lock, now time.Time) *lockWaiter {
 	if o.wait != nil && o.wait.lock != lock {
 		t.endWait(o)
 	}
 	if o.wait == nil {
-		o.wait = &request{by: o, lock: lock, over: make(chan struct{})}
+		o.wait = &lockWaiter{by: o, lock: lock, over: make(chan struct{})}
 		l := t.state(lock.Key)
 		l.waiting = append(l.waiting, o.wait)
 	}
@@ -154,7 +154,7 @@ func (t *table) enqueue(o *owner, lock Lock, now time.Time) *request {
 }
 
 // endWait cancels the session's wait, if it has one.
-func (t *table) endWait(o *owner) {
+func (t *lockTable) endWait(o *lockOwner) {
 	if o.wait != nil {
 		key := o.wait.lock.Key
 		t.dequeue(o.wait)
@@ -162,15 +162,15 @@ func (t *table) endWait(o *owner) {
 	}
 }
 
-func (t *table) dequeue(r *request) {
+func (t *lockTable) dequeue(r *lockWaiter) {
 	l := t.locks[r.lock.Key]
-	l.waiting = slices.DeleteFunc(l.waiting, func(other *request) bool { return other == r })
+	l.waiting = slices.DeleteFunc(l.waiting, func(other *lockWaiter) bool { return other == r })
 	r.by.wait = nil
 	close(r.over)
 }
 
 // release releases the given modes of a lock.
-func (t *table) release(o *owner, lock Lock) {
+func (t *lockTable) release(o *lockOwner, lock Lock) {
 	had := o.held[lock.Key]
 	if had&lock.Mode == 0 {
 		return
@@ -181,13 +181,13 @@ func (t *table) release(o *owner, lock Lock) {
 		delete(o.held, lock.Key)
 		t.count--
 		l := t.locks[lock.Key]
-		l.holders = slices.DeleteFunc(l.holders, func(h *owner) bool { return h == o })
+		l.holders = slices.DeleteFunc(l.holders, func(h *lockOwner) bool { return h == o })
 	}
 	t.wake(lock.Key)
 }
 
 // wake grants a lock to the waiters that are no longer blocked.
-func (t *table) wake(key Key) {
+func (t *lockTable) wake(key Key) {
 	l := t.locks[key]
 	for _, r := range slices.Clone(l.waiting) {
 		if !t.blocked(r.by, r.lock) {
@@ -201,7 +201,7 @@ func (t *table) wake(key Key) {
 }
 
 // drop removes a session, cancels its wait and releases all its locks.
-func (t *table) drop(o *owner) {
+func (t *lockTable) drop(o *lockOwner) {
 	delete(t.owners, o.ID)
 	t.endWait(o)
 	for key, mode := range o.held {
@@ -211,9 +211,9 @@ func (t *table) drop(o *owner) {
 
 // reconcile updates a session's locks to match its node's report, unless the leader has seen a newer request from
 // the session. It returns false if another session now holds a conflicting lock.
-func (t *table) reconcile(s *sessionLocks) bool {
+func (t *lockTable) reconcile(s *sessionLocks) bool {
 	o := t.owner(s.Session.ID)
-	if s.Session.Last < o.Last {
+	if s.Session.LastRequest < o.LastRequest {
 		return true
 	}
 	o.Session = s.Session
@@ -252,7 +252,7 @@ const maxWaits = 1 << 14
 
 // waits returns the wait-for edges. A session that is queued behind another waiter is listed as waiting for the
 // holders that block that waiter. This keeps the list short if many sessions wait for the same lock.
-func (t *table) waits() (list []Wait) {
+func (t *lockTable) waits() (list []Wait) {
 	for key, l := range t.locks {
 		var before Mode // modes requested by earlier waiters
 		for _, r := range l.waiting {
@@ -265,7 +265,7 @@ func (t *table) waits() (list []Wait) {
 				if h == r.by || !h.held[key].conflicts(mode) {
 					continue
 				}
-				if list = append(list, Wait{r.by.name(), h.name()}); len(list) == maxWaits {
+				if list = append(list, Wait{r.by.waitGraphID(), h.waitGraphID()}); len(list) == maxWaits {
 					return list
 				}
 			}
@@ -275,7 +275,7 @@ func (t *table) waits() (list []Wait) {
 }
 
 // waitGraphID returns the ID that represents the session in the wait-for graph.
-func (s *Session) name() object.TransactionID {
+func (s *Session) waitGraphID() object.TransactionID {
 	if s.Transaction.IsZero() {
 		return s.ID
 	}
@@ -283,18 +283,18 @@ func (s *Session) name() object.TransactionID {
 }
 
 // list returns all held and awaited locks.
-func (t *table) list() []Entry {
-	list := []Entry{}
+func (t *lockTable) list() []LockInfo {
+	list := []LockInfo{}
 	for _, o := range t.owners {
 		for key, mode := range o.held {
 			for _, m := range []Mode{Shared, Exclusive} {
 				if mode&m != 0 {
-					list = append(list, Entry{Lock: Lock{key, m}, Session: o.Session, Granted: true})
+					list = append(list, LockInfo{Lock: Lock{key, m}, Session: o.Session, Granted: true})
 				}
 			}
 		}
 		if o.wait != nil {
-			list = append(list, Entry{Lock: o.wait.lock, Session: o.Session})
+			list = append(list, LockInfo{Lock: o.wait.lock, Session: o.Session})
 		}
 	}
 	return list

@@ -24,21 +24,21 @@ type Rule struct {
 	Method Method
 	// RequireCert is true if the client must present a valid certificate in addition to Method. RequireCertName is
 	// true if the certificate's common name must also be the user name.
-	Verified, Named bool
+	RequireCert, RequireCertName bool
 
 	encrypted *bool // whether TLS must be on or off; nil matches both
-	databases []name
-	users     []name
+	databases []ruleToken
+	users     []ruleToken
 	addresses []netip.Prefix // nil matches all addresses
 }
 
 // ruleToken is one element of a comma-separated field in a rule. A quoted token is never a keyword.
-type name struct {
+type ruleToken struct {
 	text   string
 	quoted bool
 }
 
-func (n name) is(keyword string) bool { return !n.quoted && n.text == keyword }
+func (n ruleToken) is(keyword string) bool { return !n.quoted && n.text == keyword }
 
 // Rules is an ordered list of access rules. The first match wins.
 type Rules []Rule
@@ -55,31 +55,31 @@ type Client struct {
 // Match returns the first rule that matches the client, or nil if none does.
 func (r Rules) Match(c *Client) *Rule {
 	for i := range r {
-		if r[i].fits(c) {
+		if r[i].matches(c) {
 			return &r[i]
 		}
 	}
 	return nil
 }
 
-func (r *Rule) fits(c *Client) bool {
+func (r *Rule) matches(c *Client) bool {
 	if r.encrypted != nil && *r.encrypted != c.Encrypted {
 		return false
 	}
 	address := c.Address.Unmap()
 	return (r.addresses == nil || slices.ContainsFunc(r.addresses, func(p netip.Prefix) bool { return p.Contains(address) })) &&
-		slices.ContainsFunc(r.databases, func(n name) bool {
+		slices.ContainsFunc(r.databases, func(n ruleToken) bool {
 			return n.is("all") || n.is("sameuser") && c.User == c.Database || n.text == c.Database
 		}) &&
-		slices.ContainsFunc(r.users, func(n name) bool {
+		slices.ContainsFunc(r.users, func(n ruleToken) bool {
 			role, group := strings.CutPrefix(n.text, "+")
 			return n.is("all") || n.text == c.User || group && !n.quoted && c.Member != nil && c.Member(role)
 		})
 }
 
 // TrustsRemoteClients reports whether the rule admits clients from other machines without authentication.
-func (r *Rule) TrustsStrangers() bool {
-	if r.Method != Trust || r.Verified {
+func (r *Rule) TrustsRemoteClients() bool {
+	if r.Method != Trust || r.RequireCert {
 		return false
 	}
 	return r.addresses == nil || slices.ContainsFunc(r.addresses, func(p netip.Prefix) bool {
@@ -88,7 +88,7 @@ func (r *Rule) TrustsStrangers() bool {
 }
 
 // Fields returns the rule's fields as they were written, each split at its commas.
-func (r *Rule) Words() [][]string {
+func (r *Rule) Fields() [][]string {
 	fields, _ := split(r.Text) // cannot fail: the text was already parsed
 	words := make([][]string, len(fields))
 	for i, field := range fields {
@@ -119,7 +119,7 @@ func Parse(lines []string) (Rules, error) {
 	return rules, nil
 }
 
-func (r *Rule) parse(fields [][]name) (err error) {
+func (r *Rule) parse(fields [][]ruleToken) (err error) {
 	if len(fields) < 5 {
 		return fmt.Errorf("expected host|hostssl|hostnossl DATABASE USER ADDRESS METHOD [OPTION...]")
 	}
@@ -146,20 +146,20 @@ func (r *Rule) parse(fields [][]name) (err error) {
 	for _, option := range fields[5:] {
 		switch text := option[0].text; text {
 		case "clientcert=verify-ca":
-			r.Verified = true
+			r.RequireCert = true
 		case "clientcert=verify-full":
-			r.Verified, r.Named = true, true
+			r.RequireCert, r.RequireCertName = true, true
 		default:
 			return fmt.Errorf("option %q is not clientcert=verify-ca or clientcert=verify-full", text)
 		}
 	}
 	if r.Method == Certificate {
-		r.Verified, r.Named = true, true
+		r.RequireCert, r.RequireCertName = true, true
 	}
 	return nil
 }
 
-func parseAddresses(list []name) (out []netip.Prefix, err error) {
+func parseAddresses(list []ruleToken) (out []netip.Prefix, err error) {
 	for _, n := range list {
 		switch {
 		case n.is("all"):
@@ -182,13 +182,13 @@ func parseAddresses(list []name) (out []netip.Prefix, err error) {
 }
 
 // split splits a line into whitespace-separated fields, and each field into comma-separated tokens.
-func split(line string) (fields [][]name, err error) {
-	var field []name
+func split(line string) (fields [][]ruleToken, err error) {
+	var field []ruleToken
 	var word strings.Builder
 	started, quoted, inside := false, false, false
 	endWord := func() {
 		if started {
-			field = append(field, name{word.String(), quoted})
+			field = append(field, ruleToken{word.String(), quoted})
 		}
 		word.Reset()
 		started, quoted = false, false

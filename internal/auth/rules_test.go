@@ -67,7 +67,7 @@ func TestRulesThatTrustStrangers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := rules[0].TrustsStrangers(); got != want {
+		if got := rules[0].TrustsRemoteClients(); got != want {
 			t.Errorf("%s: %v", line, got)
 		}
 	}

@@ -11,26 +11,26 @@ import (
 type Actor struct {
 	*Role
 	// Database is the name under which the client connected to the database.
-	Database string
-	in       *Snapshot
-	has      map[object.RoleID]bool // roles whose privileges it inherits; nil if there are none
+	Database  string
+	snapshot  *Snapshot
+	inherited map[object.RoleID]bool // roles whose privileges it inherits; nil if there are none
 }
 
 // Actor returns the Actor for a role. If the role was dropped, the Actor has no attributes or memberships.
 func (s *Snapshot) Actor(id object.RoleID) *Actor {
-	a := &Actor{Role: s.RoleByID(id), in: s}
+	a := &Actor{Role: s.RoleByID(id), snapshot: s}
 	if a.Role == nil {
 		a.Role = &Role{ID: id}
 	}
 	a.inherit(a.Role)
-	if a.Has(s.Entry(s.DatabaseOID(), DatabaseClass).Owner) {
+	if a.HasPrivilegesOf(s.Entry(s.DatabaseOID(), DatabaseClass).Owner) {
 		a.add(DatabaseOwner)
 	}
 	return a
 }
 
 // Is reports whether a was created for the role id from the snapshot s.
-func (a *Actor) Is(id object.RoleID, s *Snapshot) bool { return a.ID == id && a.in == s }
+func (a *Actor) Is(id object.RoleID, s *Snapshot) bool { return a.ID == id && a.snapshot == s }
 
 // inherit recursively adds the roles that r is a member of, unless r is NOINHERIT.
 func (a *Actor) inherit(r *Role) {
@@ -38,8 +38,8 @@ func (a *Actor) inherit(r *Role) {
 		return
 	}
 	for _, m := range r.MemberOf {
-		of := a.in.RoleByID(m.Role)
-		if of == nil || a.has[of.ID] {
+		of := a.snapshot.RoleByID(m.Role)
+		if of == nil || a.inherited[of.ID] {
 			continue
 		}
 		a.add(of.ID)
@@ -48,22 +48,22 @@ func (a *Actor) inherit(r *Role) {
 }
 
 func (a *Actor) add(role object.RoleID) {
-	if a.has == nil {
-		a.has = make(map[object.RoleID]bool)
+	if a.inherited == nil {
+		a.inherited = make(map[object.RoleID]bool)
 	}
-	a.has[role] = true
+	a.inherited[role] = true
 }
 
 // HasPrivilegesOf reports whether the actor is the given role or inherits its privileges.
-func (a *Actor) Has(role object.RoleID) bool { return role == a.ID || a.has[role] }
+func (a *Actor) HasPrivilegesOf(role object.RoleID) bool { return role == a.ID || a.inherited[role] }
 
 // Owns reports whether the actor has the privileges of the object's owner. A superuser owns every object.
-func (a *Actor) Owns(e *Entry) bool { return a.Superuser || a.Has(e.Owner) }
+func (a *Actor) Owns(e *Entry) bool { return a.Superuser || a.HasPrivilegesOf(e.Owner) }
 
 // RequiredPrivilege describes the privileges on one catalog object that a statement requires.
-type Need struct {
+type RequiredPrivilege struct {
 	OID    object.OID
-	Class  Class
+	Class  ObjectClass
 	Rights privilege.Set
 	// Any means that one of Rights is sufficient. If the object is a role, it means that membership is sufficient,
 	// even without inheritance.
@@ -76,7 +76,7 @@ type Need struct {
 	// View, if not 0, is the view whose owner must have the privileges, instead of the current role.
 	View object.OID
 	// OwningSchema, if not 0, is a schema whose owner also satisfies the Owner requirement.
-	Within object.OID
+	OwningSchema object.OID
 	// System, if set, names a system relation that only superusers may read, such as "table pg_authid". System
 	// relations have no Entry.
 	System string
@@ -84,10 +84,10 @@ type Need struct {
 
 // CheckPrivilege returns an insufficient privilege error (42501) if the actor does not meet the requirement n, and
 // nil otherwise.
-func (a *Actor) Refuse(n *Need) *pgerror.Error {
+func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	if n.View != 0 {
-		if owner := a.in.Entry(n.View, TableClass).Owner; owner != a.ID {
-			a = a.in.Actor(owner)
+		if owner := a.snapshot.Entry(n.View, TableClass).Owner; owner != a.ID {
+			a = a.snapshot.Actor(owner)
 		}
 	}
 	if a.Superuser {
@@ -97,29 +97,29 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for %s", n.System)
 	}
 	if n.Class == RoleClass {
-		if role := a.in.RoleByID(object.RoleID(n.OID)); role != nil && !a.Has(role.ID) && !(n.Any && a.in.Member(a.ID, role.ID)) {
+		if role := a.snapshot.RoleByID(object.RoleID(n.OID)); role != nil && !a.HasPrivilegesOf(role.ID) && !(n.Any && a.snapshot.IsMember(a.ID, role.ID)) {
 			return pgerror.New(pgerror.InsufficientPrivilege, "must be member of role \"%s\"", role.Name)
 		}
 		return nil
 	}
-	e := a.in.Entry(n.OID, n.Class)
+	e := a.snapshot.Entry(n.OID, n.Class)
 	why := "permission denied for %s %s"
 	switch {
-	case n.Owner && !a.Owns(e) && (n.Within == 0 || !a.Owns(a.in.Entry(n.Within, SchemaClass))):
+	case n.Owner && !a.Owns(e) && (n.OwningSchema == 0 || !a.Owns(a.snapshot.Entry(n.OwningSchema, SchemaClass))):
 		why = "must be owner of %s %s"
-	case a.may(e, n):
+	case a.hasRights(e, n):
 		return nil
 	}
 	what, name := n.Class.String(), a.Database
 	if n.Class != DatabaseClass {
-		name = a.in.NameOf(e) // may scan the catalog, so it is only called on failure
-	} else if d := a.in.Definitions[e.OID]; d != nil {
+		name = a.snapshot.NameOf(e) // may scan the catalog, so it is only called on failure
+	} else if d := a.snapshot.Definitions[e.OID]; d != nil {
 		name = d.Name
 	}
 	if n.Rights == privilege.Temporary {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create temporary tables in database \"%s\"", name)
 	}
-	if t := a.in.TableByOID(n.OID); t != nil && n.Class == TableClass {
+	if t := a.snapshot.TableByOID(n.OID); t != nil && n.Class == TableClass {
 		what = t.Kind()
 	}
 	return pgerror.New(pgerror.InsufficientPrivilege, why, what, name)
@@ -128,21 +128,21 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 // Rights returns the privileges that the actor has on the object as a whole, ignoring column privileges.
 func (a *Actor) Rights(e *Entry) privilege.Set {
 	if a.Superuser {
-		return e.Class.All()
+		return e.Class.AllPrivileges()
 	}
 	return a.rights(e, e.ACL)
 }
 
 // rights returns the privileges that the access control list l gives the actor on the object as a whole, plus those
 // from predefined roles. A nil list gives the owner all privileges.
-func (a *Actor) rights(e *Entry, l privilege.List) privilege.Set {
-	if l == nil && a.Has(e.Owner) {
-		return e.Class.All()
+func (a *Actor) rights(e *Entry, l privilege.ACL) privilege.Set {
+	if l == nil && a.HasPrivilegesOf(e.Owner) {
+		return e.Class.AllPrivileges()
 	}
-	return l.Of(a.Has) | a.predefined(e.Class)
+	return l.PrivilegesOf(a.HasPrivilegesOf) | a.predefinedRights(e.Class)
 }
 
-func (a *Actor) may(e *Entry, n *Need) bool {
+func (a *Actor) hasRights(e *Entry, n *RequiredPrivilege) bool {
 	missing := n.Rights &^ a.rights(e, e.ACL)
 	if n.Any {
 		return missing != n.Rights
@@ -151,16 +151,16 @@ func (a *Actor) may(e *Entry, n *Need) bool {
 		return missing == 0
 	}
 	if len(n.Columns) == 0 {
-		t := a.in.TableByOID(e.OID)
+		t := a.snapshot.TableByOID(e.OID)
 		for c, l := range e.Columns {
-			if missing&^l.Of(a.Has) == 0 && t != nil && c >= 0 && !t.Columns[c].Dropped {
+			if missing&^l.PrivilegesOf(a.HasPrivilegesOf) == 0 && t != nil && c >= 0 && !t.Columns[c].Dropped {
 				return true
 			}
 		}
 		return false
 	}
 	for _, c := range n.Columns {
-		if missing&^e.Columns[c].Of(a.Has) != 0 {
+		if missing&^e.Columns[c].PrivilegesOf(a.HasPrivilegesOf) != 0 {
 			return false
 		}
 	}

@@ -34,8 +34,8 @@ func household() *Snapshot {
 	return s
 }
 
-func refusal(s *Snapshot, role object.RoleID, n Need) string {
-	if err := s.Actor(role).Refuse(&n); err != nil {
+func refusal(s *Snapshot, role object.RoleID, n RequiredPrivilege) string {
+	if err := s.Actor(role).CheckPrivilege(&n); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -44,9 +44,9 @@ func refusal(s *Snapshot, role object.RoleID, n Need) string {
 // TestActorsMayWhatTheyWereGiven: the owner and superusers everything, others what the lists say.
 func TestActorsMayWhatTheyWereGiven(t *testing.T) {
 	s := household()
-	read := Need{OID: 30000, Class: TableClass, Rights: privilege.Select}
+	read := RequiredPrivilege{OID: 30000, Class: TableClass, Rights: privilege.Select}
 	const denied = "permission denied for table t (SQLSTATE 42501)"
-	check := func(when string, role object.RoleID, n Need, want string) {
+	check := func(when string, role object.RoleID, n RequiredPrivilege, want string) {
 		t.Helper()
 		if got := refusal(s, role, n); got != want {
 			t.Errorf("%s, role %d: %q, want %q", when, role, got, want)
@@ -55,17 +55,17 @@ func TestActorsMayWhatTheyWereGiven(t *testing.T) {
 	for role, want := range map[object.RoleID]string{ann: "", root: "", BootstrapRole: "", bob: denied, cid: denied, 1: denied} {
 		check("without a grant", role, read, want)
 	}
-	check("as owner", bob, Need{OID: 30000, Class: TableClass, Owner: true}, "must be owner of table t (SQLSTATE 42501)")
-	check("as owner", ann, Need{OID: 30000, Class: TableClass, Owner: true}, "")
+	check("as owner", bob, RequiredPrivilege{OID: 30000, Class: TableClass, Owner: true}, "must be owner of table t (SQLSTATE 42501)")
+	check("as owner", ann, RequiredPrivilege{OID: 30000, Class: TableClass, Owner: true}, "")
 
-	s.Entries[30000] = &Entry{OID: 30000, Class: TableClass, Owner: ann, ACL: privilege.List{{Grantee: staff, Grantor: ann, Rights: privilege.Select}}}
+	s.Entries[30000] = &Entry{OID: 30000, Class: TableClass, Owner: ann, ACL: privilege.ACL{{Grantee: staff, Grantor: ann, Rights: privilege.Select}}}
 	check("granted to staff", bob, read, "")
 	check("granted to staff, which it does not inherit from", cid, read, denied)
 	check("granted to staff alone", ann, read, denied)
-	check("to read", bob, Need{OID: 30000, Class: TableClass, Rights: privilege.Select | privilege.Insert}, denied)
+	check("to read", bob, RequiredPrivilege{OID: 30000, Class: TableClass, Rights: privilege.Select | privilege.Insert}, denied)
 
 	s.Entries[30000] = &Entry{OID: 30000, Class: TableClass, Owner: ann,
-		Columns: map[int]privilege.List{1: {{Grantee: bob, Grantor: ann, Rights: privilege.Select}}}}
+		Columns: map[int]privilege.ACL{1: {{Grantee: bob, Grantor: ann, Rights: privilege.Select}}}}
 	for _, c := range []struct {
 		columns []int
 		want    string
@@ -74,11 +74,11 @@ func TestActorsMayWhatTheyWereGiven(t *testing.T) {
 		n.Columns = c.columns
 		check("granted on a column", bob, n, c.want)
 	}
-	check("in public", bob, Need{OID: PublicSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema public (SQLSTATE 42501)")
-	check("in public", bob, Need{OID: PublicSchema, Class: SchemaClass, Rights: privilege.Usage}, "")
-	s.Entries[Database] = &Entry{OID: Database, Class: DatabaseClass, Owner: ann, ACL: privilege.List{}}
-	check("temporary tables", bob, Need{OID: Database, Class: DatabaseClass, Rights: privilege.Temporary}, `permission denied to create temporary tables in database "" (SQLSTATE 42501)`)
-	check("in pg_catalog", bob, Need{OID: CatalogSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema pg_catalog (SQLSTATE 42501)")
+	check("in public", bob, RequiredPrivilege{OID: PublicSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema public (SQLSTATE 42501)")
+	check("in public", bob, RequiredPrivilege{OID: PublicSchema, Class: SchemaClass, Rights: privilege.Usage}, "")
+	s.Entries[Database] = &Entry{OID: Database, Class: DatabaseClass, Owner: ann, ACL: privilege.ACL{}}
+	check("temporary tables", bob, RequiredPrivilege{OID: Database, Class: DatabaseClass, Rights: privilege.Temporary}, `permission denied to create temporary tables in database "" (SQLSTATE 42501)`)
+	check("in pg_catalog", bob, RequiredPrivilege{OID: CatalogSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema pg_catalog (SQLSTATE 42501)")
 }
 
 // TestOldDescriptors: a table that was written before there were schemas is in public.

@@ -24,7 +24,7 @@ type TableRef struct {
 }
 
 // TableChange asks the oracle to replace a table's descriptor.
-type Change struct {
+type TableChange struct {
 	// Base identifies the descriptor that the new one was derived from.
 	Base TableRef `json:"base"`
 	// Table is the new descriptor. The oracle sets its Version. Existing columns keep their positions, and the
@@ -45,11 +45,11 @@ type Change struct {
 }
 
 // NeedsValidation reports whether the existing rows must be checked before the descriptor is published.
-func (c *Change) Verifies() bool { return len(c.NotNull)+len(c.Checks)+len(c.Empty) > 0 }
+func (c *TableChange) NeedsValidation() bool { return len(c.NotNull)+len(c.Checks)+len(c.Empty) > 0 }
 
 // DropRequest asks the oracle to drop tables, schemas and definitions atomically. It must include the whole
 // contents of each dropped schema, or it fails with a serialization failure (40001).
-type Drop struct {
+type DropRequest struct {
 	Tables  []TableRef  `json:"tables"`
 	Schemas []SchemaRef `json:"schemas,omitempty"`
 	// Definitions lists the definitions to drop. The request must also include every object that depends on a
@@ -60,26 +60,26 @@ type Drop struct {
 	Roles   []Role  `json:"roles,omitempty"`
 	// DependentsRemovedLater means that later steps of the same catalog transaction remove the column defaults and
 	// row security policies that depend on the dropped objects.
-	Early bool `json:"early,omitempty"`
+	DependentsRemovedLater bool `json:"early,omitempty"`
 }
 
 // IsEmpty reports whether the request drops and changes nothing.
-func (d *Drop) None() bool {
+func (d *DropRequest) IsEmpty() bool {
 	return len(d.Tables)+len(d.Schemas)+len(d.Definitions)+len(d.Entries)+len(d.Roles) == 0
 }
 
 // TruncateRequest asks the oracle to empty tables atomically. Each table gets a new ID, and the rows under its old
 // ID are dropped.
-type Truncate struct {
+type TruncateRequest struct {
 	Tables          []TableRef `json:"tables"`
 	RestartIdentity bool       `json:"restart_identity"`
 }
 
 // SequenceRestart sets the position of a sequence, for setval.
 type SequenceRestart struct {
-	Sequence object.OID `json:"sequence"`
-	State    object.OID `json:"state"` // see Sequence.State
-	To       Position   `json:"to"`
+	Sequence object.OID       `json:"sequence"`
+	State    object.OID       `json:"state"` // see Sequence.State
+	To       SequencePosition `json:"to"`
 }
 
 // EntryChange asks the oracle to replace catalog entries atomically. Each entry carries the Version that it was

@@ -43,7 +43,7 @@ func (t *Table) PrivilegeColumnName(index int) string {
 // and row security does not apply to it. Errors, plans and system views show stored values only if this holds. A nil
 // actor may read everything.
 func (a *Actor) MayRead(t *Table, columns ...int) bool {
-	return a == nil || !a.Secured(t) && a.Refuse(&Need{OID: t.OID, Class: TableClass, Rights: privilege.Select, Columns: columns}) == nil
+	return a == nil || !a.RowSecurityApplies(t) && a.CheckPrivilege(&RequiredPrivilege{OID: t.OID, Class: TableClass, Rights: privilege.Select, Columns: columns}) == nil
 }
 
 // MayReadPlacement reports whether the actor may learn where arbitrary rows of t are placed, and why. A placement policy
@@ -53,5 +53,5 @@ func (a *Actor) MayReadPlacement(t *Table) bool {
 		return true
 	}
 	return a.MayRead(t, WholeTable) && (!t.Grouped() ||
-		!slices.ContainsFunc(Members(a.in.Tables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
+		!slices.ContainsFunc(GroupTables(a.snapshot.Tables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
 }

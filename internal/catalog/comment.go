@@ -5,7 +5,7 @@ import "slices"
 // Comment is the text that COMMENT ON attaches to a catalog object or to a part of it, such as a column. The
 // comment on a dropped part remains stored but is never shown.
 type Comment struct {
-	Part Part `json:"part,omitempty"`
+	Target CommentTarget `json:"part,omitempty"`
 	// Column is the index into Table.Columns plus one. It is only set for a ColumnComment.
 	Column int    `json:"column,omitempty"`
 	Name   string `json:"name,omitempty"` // name of the constraint, index, policy or trigger
@@ -14,23 +14,23 @@ type Comment struct {
 
 // CommentTarget is the kind of thing that a Comment is attached to. The values are stored on disk, so only append
 // new ones.
-type Part uint8
+type CommentTarget uint8
 
 // The kinds of comment targets.
 const (
-	WholePart Part = iota
-	ColumnPart
-	ConstraintPart
-	IndexPart
-	PolicyPart
-	TriggerPart
+	ObjectComment CommentTarget = iota
+	ColumnComment
+	ConstraintComment
+	IndexComment
+	RowSecurityPolicyComment
+	TriggerComment
 )
 
 // SetComment sets a comment, or removes it if c.Text is empty. It does not modify the old Comments slice, which e
 // may share with the entry that it was copied from.
-func (e *Entry) Comment(c Comment) {
+func (e *Entry) SetComment(c Comment) {
 	e.Comments = slices.DeleteFunc(slices.Clone(e.Comments), func(o Comment) bool {
-		return o.Part == c.Part && o.Column == c.Column && o.Name == c.Name
+		return o.Target == c.Target && o.Column == c.Column && o.Name == c.Name
 	})
 	if c.Text != "" {
 		e.Comments = append(e.Comments, c)

@@ -21,7 +21,7 @@ const (
 
 // DatabaseNamed returns the user-created database with the given name, or nil if there is none.
 func (s *Snapshot) DatabaseNamed(name string) *Definition {
-	return s.Definition(Name{Name: name, Space: DatabaseNames})
+	return s.Definition(QualifiedName{Name: name, Space: DatabaseNames})
 }
 
 // Databases returns the user-created databases, sorted by name.
@@ -41,7 +41,7 @@ func (s *Snapshot) DatabaseOID() object.OID { return cmp.Or(s.Database, Database
 // DatabaseOf returns the database that a schema belongs to, in the form of Schema.Database. For a system schema or
 // a schema that does not exist, it returns the snapshot's own database.
 func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
-	if found := cmp.Or(s.whole, s).SchemaByID(schema); found != nil && s.SchemaByID(schema) == nil {
+	if found := cmp.Or(s.unrestricted, s).SchemaByID(schema); found != nil && s.SchemaByID(schema) == nil {
 		return found.Database
 	}
 	return s.Database
@@ -49,9 +49,9 @@ func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
 
 // ForDatabase returns the catalog as one database sees it: with only that database's schemas and the system
 // schemas. Database 0 is the initial database.
-func (s *Snapshot) In(database object.OID) *Snapshot {
-	if s.whole != nil {
-		s = s.whole
+func (s *Snapshot) ForDatabase(database object.OID) *Snapshot {
+	if s.unrestricted != nil {
+		s = s.unrestricted
 	}
 	others := func(c Schema) bool {
 		return c.Database != database && (c.Database != 0 || c.ID == PublicSchema || c.ID >= FirstOID)
@@ -60,7 +60,7 @@ func (s *Snapshot) In(database object.OID) *Snapshot {
 		return s
 	}
 	in := *s
-	in.Database, in.whole = database, s
+	in.Database, in.unrestricted = database, s
 	in.Schemas = slices.DeleteFunc(slices.Clone(s.Schemas), others)
 	return &in
 }

@@ -6,10 +6,10 @@ import "github.com/ssmr/ssmr/internal/object"
 // sequence, type, extension or database. Its owner and privileges are in its Entry. A published Definition is
 // immutable, so a change creates a new one.
 type Definition struct {
-	OID    object.OID `json:"oid"`
-	Class  Class      `json:"class"`
-	Schema object.OID `json:"schema"`
-	Name   string     `json:"name"`
+	OID    object.OID  `json:"oid"`
+	Class  ObjectClass `json:"class"`
+	Schema object.OID  `json:"schema"`
+	Name   string      `json:"name"`
 	// Version is the oracle's logical clock at the time the definition was created or last changed.
 	Version uint64 `json:"version"`
 	// At most one of these fields is set, depending on the kind of object.
@@ -44,41 +44,41 @@ func (d *Definition) Ref() DefinitionRef { return DefinitionRef{d.OID, d.Version
 
 // FullName returns the definition's qualified name, which is unique among definitions. Sequences also share their
 // namespace with tables.
-func (d *Definition) FullName() Name {
-	return Name{Schema: d.Schema, Name: d.Name, Space: d.Class.Space()}
+func (d *Definition) FullName() QualifiedName {
+	return QualifiedName{Schema: d.Schema, Name: d.Name, Space: d.Class.Space()}
 }
 
 // NameKind selects a namespace within a schema. Names of different kinds do not conflict. The values are stored on
 // disk, so only append new ones.
-type Space uint8
+type NameKind uint8
 
 // The kinds of names.
 const (
-	Relations Space = iota // tables and sequences
-	Types
+	RelationNames NameKind = iota // tables and sequences
+	TypeNames
 	ExtensionNames // unique in the whole database, not just the schema
 	DatabaseNames
 )
 
 // Space returns the kind of name that definitions of this class have.
-func (c Class) Space() Space {
+func (c ObjectClass) Space() NameKind {
 	switch c {
 	case TypeClass:
-		return Types
+		return TypeNames
 	case ExtensionClass:
 		return ExtensionNames
 	case DatabaseClass:
 		return DatabaseNames
 	}
-	return Relations
+	return RelationNames
 }
 
 // Definition returns the definition with the given name, or nil if there is none.
-func (s *Snapshot) Definition(n Name) *Definition {
-	if n.Space == Types && n.Name == citext {
+func (s *Snapshot) Definition(n QualifiedName) *Definition {
+	if n.Space == TypeNames && n.Name == citext {
 		if d := s.citext(); d != nil && d.Schema == n.Schema {
 			return d
 		}
 	}
-	return s.Definitions[s.Defined[n]]
+	return s.Definitions[s.DefinitionOIDs[n]]
 }

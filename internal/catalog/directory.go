@@ -7,7 +7,7 @@ import (
 )
 
 // LocationInfo is the result of looking up an object in the directory, which maps objects to partitions.
-type Located struct {
+type LocationInfo struct {
 	// Location is zero if the directory has no entry for the object. With static placement the object is then in
 	// its home partition. Otherwise it does not exist.
 	object.Location
@@ -20,14 +20,14 @@ type Located struct {
 }
 
 // LocationAssignment asks the oracle to assign a partition to an object ID that has no location yet.
-type Assignment struct {
+type LocationAssignment struct {
 	ID        object.ID
 	Partition object.PartitionID
-	Origin    Origin
+	Origin    PlacementOrigin
 	// PreviousID is the object's former ID in the same table, or empty for a new object. The object inherits the
 	// placement history of that ID. If that ID is pinned, the object also inherits the pin and the partition, and
 	// the Partition field is ignored.
-	Was object.ID
+	PreviousID object.ID
 }
 
 // PinMode specifies how a MoveRequest treats pinned objects. A pinned object is one that a user has moved manually.
@@ -52,8 +52,8 @@ type MoveRequest struct {
 	Pin PinMode
 	// Origin identifies the user or placement policy that requested the move. Moves that a policy requests without
 	// a user are limited by the table's MoveBudget.
-	Origin Origin
-	// Reasons holds one reason per element of IDs. If it is nil, Origin.Reason applies to all objects.
+	Origin PlacementOrigin
+	// Reasons holds one reason per element of IDs. If it is nil, PlacementOrigin.Reason applies to all objects.
 	Reasons []string
 	// Bytes holds the approximate size of each object, which is charged to the MoveBudget. It is nil if the sizes
 	// are unknown.
@@ -61,7 +61,7 @@ type MoveRequest struct {
 }
 
 // Subset returns a request for only the objects at the given indexes of IDs.
-func (m *MoveRequest) Part(indexes []int) MoveRequest {
+func (m *MoveRequest) Subset(indexes []int) MoveRequest {
 	some := MoveRequest{To: m.To, Pin: m.Pin, Origin: m.Origin}
 	for _, i := range indexes {
 		some.IDs = append(some.IDs, m.IDs[i])
@@ -102,7 +102,7 @@ const (
 	Locked
 	// MoveInProgress means that a large placement group is still being copied, either the object's own group or one
 	// that moves with it. Only requests from placement policies get this result. Other requests wait.
-	MoveGoesOn
+	MoveInProgress
 )
 
 // String returns the name of the result.
@@ -124,7 +124,7 @@ func (r MoveResult) String() string {
 		return "cancelled"
 	case Locked:
 		return "locked"
-	case MoveGoesOn:
+	case MoveInProgress:
 		return "going on"
 	}
 	return "unknown"

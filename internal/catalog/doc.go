@@ -6,6 +6,6 @@
 // was planned against a different version of the table's descriptor.
 //
 // The owner, privileges and comments of a catalog object are in its Entry, which the oracle stores separately from
-// the descriptor. A plan lists the privileges that it requires (plan.Plan.Needs). At each execution, an Actor
+// the descriptor. A plan lists the privileges that it requires (plan.Plan.RequiredPrivileges). At each execution, an Actor
 // checks that the current role has them.
 package catalog

@@ -15,20 +15,20 @@ type Domain struct {
 	Base datum.Type `json:"base"`
 	// Parent is the domain that this domain was defined over, whose constraints also apply. It is 0 if the domain
 	// was defined directly over Base.
-	Over    object.OID `json:"over,omitempty"`
-	Default *Default   `json:"default,omitempty"`
+	Parent  object.OID   `json:"over,omitempty"`
+	Default *DefaultExpr `json:"default,omitempty"`
 	// Checks are evaluated over a row with the single column VALUE. A check without a name is the NOT NULL
 	// constraint.
-	Checks []Check `json:"checks,omitempty"`
+	Checks []CheckConstraint `json:"checks,omitempty"`
 }
 
 // NotNull reports whether the domain has a NOT NULL constraint.
 func (d *Domain) NotNull() bool { return len(d.Checks) > 0 && d.Checks[0].Name == "" }
 
 // UnderlyingType returns the type that the domain was defined over, which may be another domain.
-func (d *Domain) Below() datum.Type {
-	if d.Over != 0 {
-		return datum.Type{OID: uint32(d.Over), Mod: -1}
+func (d *Domain) UnderlyingType() datum.Type {
+	if d.Parent != 0 {
+		return datum.Type{OID: uint32(d.Parent), Mod: -1}
 	}
 	return d.Base
 }
@@ -47,7 +47,7 @@ func ChainOf(id object.OID, definitions map[object.OID]*Definition) (chain Domai
 		if d == nil || d.Domain == nil {
 			return nil
 		}
-		chain, id = slices.Insert(chain, 0, d), d.Domain.Over
+		chain, id = slices.Insert(chain, 0, d), d.Domain.Parent
 	}
 	return chain
 }
@@ -58,7 +58,7 @@ func (c DomainChain) Has(id object.OID) bool {
 }
 
 // Checks returns the constraints of all domains in the chain, in evaluation order.
-func (c DomainChain) Checks() (all []Check) {
+func (c DomainChain) Checks() (all []CheckConstraint) {
 	for _, d := range c {
 		for _, check := range d.Domain.Checks {
 			if check.Name != "" {
@@ -75,8 +75,8 @@ func (c DomainChain) Checks() (all []Check) {
 // partitions have no access to definitions. A change to a domain's constraints must therefore also update the
 // tables that use the domain.
 type ColumnDomain struct {
-	OID    object.OID `json:"oid"`
-	Checks []Check    `json:"checks,omitempty"`
+	OID    object.OID        `json:"oid"`
+	Checks []CheckConstraint `json:"checks,omitempty"`
 	// Array means that the column's type is an array of the domain. The constraints then apply to the elements.
 	Array bool `json:"array,omitempty"`
 }
@@ -100,7 +100,7 @@ func (s *Snapshot) ColumnOf(table object.OID, attribute int) *Column {
 
 // DefaultOf returns the default of a column, or else the default of its domain. A nil result means NULL. A change
 // to a domain's default also changes the version of the tables that use it.
-func (s *Snapshot) DefaultOf(c *Column) *Default {
+func (s *Snapshot) DefaultOf(c *Column) *DefaultExpr {
 	if c.Default != nil || c.Domain == nil || c.Domain.Array {
 		return c.Default
 	}
@@ -111,13 +111,13 @@ func (s *Snapshot) DefaultOf(c *Column) *Default {
 }
 
 // SameChecks reports whether two lists of constraints accept the same values and report the same errors.
-func SameConditions(a, b []Check) bool {
-	return slices.EqualFunc(a, b, func(a, b Check) bool { return a.Name == b.Name && bytes.Equal(a.Expr, b.Expr) })
+func SameChecks(a, b []CheckConstraint) bool {
+	return slices.EqualFunc(a, b, func(a, b CheckConstraint) bool { return a.Name == b.Name && bytes.Equal(a.Expr, b.Expr) })
 }
 
 // WithChecks wraps x so that it fails for values that violate the domain's constraints. It returns x itself if
 // there are no constraints.
-func (d *ColumnDomain) Value(x expr.Expr) (expr.Expr, error) {
+func (d *ColumnDomain) WithChecks(x expr.Expr) (expr.Expr, error) {
 	if len(d.Checks) == 0 {
 		return x, nil
 	}
@@ -146,7 +146,7 @@ func (c *Column) CheckDomain(env *expr.Env, v datum.Datum) error {
 	if c.Domain == nil {
 		return nil
 	}
-	x, err := c.Domain.Value(expr.NewConst(v, c.Type))
+	x, err := c.Domain.WithChecks(expr.NewConst(v, c.Type))
 	if err == nil {
 		_, err = x.Eval(env)
 	}

@@ -12,29 +12,29 @@ import (
 //
 // Roles belong to the whole cluster and have no Entry.
 type Entry struct {
-	OID   object.OID `json:"oid"`
-	Class Class      `json:"class"`
+	OID   object.OID  `json:"oid"`
+	Class ObjectClass `json:"class"`
 	// Version is the oracle's logical clock at the time the entry was created or last changed.
 	Version uint64        `json:"version"`
 	Owner   object.RoleID `json:"owner"`
 	// ACL is the access control list. A nil list, unlike an empty one, means the default privileges of the class
 	// (see Privileges).
-	ACL privilege.List `json:"acl,omitzero"`
+	ACL privilege.ACL `json:"acl,omitzero"`
 	// Columns holds the access control lists of a table's columns, keyed by index in Table.Columns.
-	Columns map[int]privilege.List `json:"columns,omitempty"`
+	Columns map[int]privilege.ACL `json:"columns,omitempty"`
 	// Comments holds the comments on the object and on its parts.
 	Comments []Comment `json:"comments,omitempty"`
 }
 
 // ObjectClass is the kind of a catalog object. It determines which type of descriptor the object has. The values
 // are stored on disk, so only append new ones.
-type Class uint8
+type ObjectClass uint8
 
 // The object classes.
 const (
-	TableClass Class = iota + 1
+	TableClass ObjectClass = iota + 1
 	SchemaClass
-	PolicyClass
+	PlacementPolicyClass
 	DatabaseClass
 	RoleClass // only used in RequiredPrivilege; roles have no Entry
 	SequenceClass
@@ -46,13 +46,13 @@ const (
 const Database object.OID = 5
 
 // String returns the name of the class as used in error messages.
-func (c Class) String() string {
+func (c ObjectClass) String() string {
 	switch c {
 	case TableClass:
 		return "table"
 	case SchemaClass:
 		return "schema"
-	case PolicyClass:
+	case PlacementPolicyClass:
 		return "policy"
 	case DatabaseClass:
 		return "database"
@@ -69,7 +69,7 @@ func (c Class) String() string {
 }
 
 // AllPrivileges returns all privileges that can be granted on an object of the class.
-func (c Class) All() privilege.Set {
+func (c ObjectClass) AllPrivileges() privilege.Set {
 	switch c {
 	case TableClass:
 		return privilege.Insert | privilege.Select | privilege.Update | privilege.Delete | privilege.Truncate |
@@ -85,19 +85,19 @@ func (c Class) All() privilege.Set {
 }
 
 // ColumnPrivileges is the set of privileges that can be granted on individual columns.
-const OfColumns = privilege.Insert | privilege.Select | privilege.Update | privilege.References
+const ColumnPrivileges = privilege.Insert | privilege.Select | privilege.Update | privilege.References
 
 // Privileges returns the object's access control list. If no privilege was ever granted or revoked, it returns the
 // default list, which gives the owner all privileges.
-func (e *Entry) Privileges() privilege.List {
-	if e.ACL != nil || e.Class.All() == 0 {
+func (e *Entry) Privileges() privilege.ACL {
+	if e.ACL != nil || e.Class.AllPrivileges() == 0 {
 		return e.ACL
 	}
 	return ownerList(e.Owner, e.Class)
 }
 
 // MentionsRole reports whether any of the entry's access control lists refers to the role.
-func (e *Entry) Grants(role object.RoleID) bool {
+func (e *Entry) MentionsRole(role object.RoleID) bool {
 	if e.ACL.Mentions(role) {
 		return true
 	}
@@ -111,45 +111,45 @@ func (e *Entry) Grants(role object.RoleID) bool {
 
 // ChangeOwner transfers the object to another role. The new owner replaces the old one in all access control lists,
 // both as grantee and as grantor.
-func (e *Entry) Give(to object.RoleID) {
-	e.ACL = e.ACL.Replace(e.Owner, to)
-	columns := make(map[int]privilege.List, len(e.Columns))
+func (e *Entry) ChangeOwner(to object.RoleID) {
+	e.ACL = e.ACL.ReplaceRole(e.Owner, to)
+	columns := make(map[int]privilege.ACL, len(e.Columns))
 	for i, l := range e.Columns {
-		columns[i] = l.Replace(e.Owner, to)
+		columns[i] = l.ReplaceRole(e.Owner, to)
 	}
 	e.Columns, e.Owner = columns, to
 }
 
 // RevokeAll removes all privileges on the object that were granted to or by the role.
-func (e *Entry) Deny(role object.RoleID) {
-	e.ACL = e.ACL.Without(role)
-	columns := make(map[int]privilege.List, len(e.Columns))
+func (e *Entry) RevokeAll(role object.RoleID) {
+	e.ACL = e.ACL.WithoutRole(role)
+	columns := make(map[int]privilege.ACL, len(e.Columns))
 	for i, l := range e.Columns {
-		columns[i] = l.Without(role)
+		columns[i] = l.WithoutRole(role)
 	}
 	e.Columns = columns
 }
 
 // systemEntry returns the implicit entry of a built-in object, or of an object created before the catalog recorded
 // owners. The bootstrap role owns these objects, except for schema public.
-func systemEntry(id object.OID, c Class) *Entry {
+func systemEntry(id object.OID, c ObjectClass) *Entry {
 	e := &Entry{OID: id, Class: c, Owner: BootstrapRole}
-	all := privilege.Item{Grantee: BootstrapRole, Grantor: BootstrapRole, Rights: c.All()}
+	all := privilege.ACLItem{Grantee: BootstrapRole, Grantor: BootstrapRole, Rights: c.AllPrivileges()}
 	switch id {
 	case PublicSchema:
 		e.Owner = DatabaseOwner
 		all.Grantee, all.Grantor = DatabaseOwner, DatabaseOwner
-		e.ACL = privilege.List{all, {Grantee: privilege.Public, Grantor: DatabaseOwner, Rights: privilege.Usage}}
+		e.ACL = privilege.ACL{all, {Grantee: privilege.Public, Grantor: DatabaseOwner, Rights: privilege.Usage}}
 	case CatalogSchema, InformationSchema, ServerSchema:
-		e.ACL = privilege.List{all, {Grantee: privilege.Public, Grantor: BootstrapRole, Rights: privilege.Usage}}
+		e.ACL = privilege.ACL{all, {Grantee: privilege.Public, Grantor: BootstrapRole, Rights: privilege.Usage}}
 	case Database:
-		e.ACL = privilege.List{all, {Grantee: privilege.Public, Grantor: BootstrapRole, Rights: privilege.Temporary | privilege.Connect}}
+		e.ACL = privilege.ACL{all, {Grantee: privilege.Public, Grantor: BootstrapRole, Rights: privilege.Temporary | privilege.Connect}}
 	}
 	return e
 }
 
 // Entry returns the catalog entry of an object, or its implicit entry if none is stored. It never returns nil.
-func (s *Snapshot) Entry(id object.OID, c Class) *Entry {
+func (s *Snapshot) Entry(id object.OID, c ObjectClass) *Entry {
 	if e := s.Entries[id]; e != nil {
 		return e
 	}
@@ -185,7 +185,7 @@ func (s *Snapshot) NameOf(e *Entry) string {
 		if found := s.SchemaByID(e.OID); found != nil {
 			return found.Name
 		}
-	case PolicyClass:
+	case PlacementPolicyClass:
 		for i := range s.Policies {
 			if s.Policies[i].OID == e.OID {
 				return s.Policies[i].Name

@@ -18,18 +18,18 @@ type Enum struct {
 
 // EnumValue is one value of an enum. Sort keys have gaps between them so that values can be inserted later.
 type EnumValue struct {
-	Place int64  `json:"place"`
-	Label string `json:"label"`
+	SortKey int64  `json:"place"`
+	Label   string `json:"label"`
 }
 
 // sortKeyGap is the default distance between the sort keys of adjacent enum values.
-const placeGap = 1 << 32
+const sortKeyGap = 1 << 32
 
 // NewEnum returns an enum with the given labels, in that order.
 func NewEnum(labels []string) *Enum {
 	e := &Enum{Values: make([]EnumValue, len(labels))}
 	for i, label := range labels {
-		e.Values[i] = EnumValue{int64(i+1) * placeGap, label}
+		e.Values[i] = EnumValue{int64(i+1) * sortKeyGap, label}
 	}
 	return e
 }
@@ -37,15 +37,15 @@ func NewEnum(labels []string) *Enum {
 // Insert adds a value before index at, which may equal the number of values. It returns false if no sort key is
 // free at that position.
 func (e *Enum) Insert(at int, label string) bool {
-	place := int64(placeGap)
+	place := int64(sortKeyGap)
 	switch {
 	case len(e.Values) == 0:
 	case at == len(e.Values):
-		place = e.Values[at-1].Place + placeGap
+		place = e.Values[at-1].SortKey + sortKeyGap
 	case at == 0:
-		place = e.Values[0].Place - placeGap
+		place = e.Values[0].SortKey - sortKeyGap
 	default:
-		before, behind := e.Values[at-1].Place, e.Values[at].Place
+		before, behind := e.Values[at-1].SortKey, e.Values[at].SortKey
 		if place = before + (behind-before)/2; place == before {
 			return false
 		}
@@ -61,7 +61,7 @@ func (e *Enum) Find(label string) int {
 
 // label returns the label of the value with the given sort key, or "" if there is none.
 func (e *Enum) label(place int64) string {
-	if at, found := slices.BinarySearchFunc(e.Values, place, func(v EnumValue, place int64) int { return cmp.Compare(v.Place, place) }); found {
+	if at, found := slices.BinarySearchFunc(e.Values, place, func(v EnumValue, place int64) int { return cmp.Compare(v.SortKey, place) }); found {
 		return e.Values[at].Label
 	}
 	return ""
@@ -72,8 +72,8 @@ func (e *Enum) label(place int64) string {
 func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	switch v.Kind() {
 	case datum.KindEnum:
-		if label := e.label(v.Place()); label != "" && label != v.Text() {
-			return datum.NewEnum(v.Place(), label), true
+		if label := e.label(v.EnumOrder()); label != "" && label != v.Text() {
+			return datum.NewEnum(v.EnumOrder(), label), true
 		}
 	case datum.KindArray:
 		a := v.Array()
@@ -93,7 +93,7 @@ func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	for id, d := range s.Definitions {
 		was := old.Definitions[id]
 		if d.Enum != nil && was != nil && was != d && was.Enum != nil &&
-			slices.ContainsFunc(was.Enum.Values, func(v EnumValue) bool { return d.Enum.label(v.Place) != v.Label }) {
+			slices.ContainsFunc(was.Enum.Values, func(v EnumValue) bool { return d.Enum.label(v.SortKey) != v.Label }) {
 			return true
 		}
 	}
@@ -101,7 +101,7 @@ func (s *Snapshot) Relabelled(old *Snapshot) bool {
 }
 
 // OIDFor derives the OID of a new definition of this class from the unused number n.
-func (c Class) Number(n object.OID) object.OID {
+func (c ObjectClass) OIDFor(n object.OID) object.OID {
 	if c == TypeClass {
 		return object.OID(datum.EnumOID(uint32(n)))
 	}
@@ -114,7 +114,7 @@ func (s *Snapshot) Type(t datum.Type) *Definition {
 	if t.IsCIText() {
 		return s.citext()
 	}
-	if d := s.Definitions[TypeNumber(t)]; d != nil && (s.whole == nil || s.SchemaByID(d.Schema) != nil) {
+	if d := s.Definitions[UserTypeOID(t)]; d != nil && (s.unrestricted == nil || s.SchemaByID(d.Schema) != nil) {
 		return d
 	}
 	return nil
@@ -122,8 +122,8 @@ func (s *Snapshot) Type(t datum.Type) *Definition {
 
 // UserTypeOID returns the OID of the definition of a user-defined type, or of the element type of an array of one.
 // It returns 0 for other types.
-func TypeNumber(t datum.Type) object.OID {
-	if !t.OfUser() || t.IsCIText() {
+func UserTypeOID(t datum.Type) object.OID {
+	if !t.IsUserDefined() || t.IsCIText() {
 		return 0
 	}
 	if elem, ok := t.Elem(); ok {
@@ -132,7 +132,7 @@ func TypeNumber(t datum.Type) object.OID {
 	return object.OID(t.OID)
 }
 
-// EnumValues returns the name of an enum type and its values in sort order. It implements datum.Names.
+// EnumValues returns the name of an enum type and its values in sort order. It implements datum.CatalogNames.
 func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) {
 	d := s.Type(t)
 	if d == nil || d.Enum == nil {
@@ -140,38 +140,38 @@ func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) 
 	}
 	values = make([]datum.Datum, len(d.Enum.Values))
 	for i, v := range d.Enum.Values {
-		values[i] = datum.NewEnum(v.Place, v.Label)
+		values[i] = datum.NewEnum(v.SortKey, v.Label)
 	}
 	return d.Name, values
 }
 
 // ResolveTypeNames returns err with the OIDs of user-defined types replaced by their names. A datum.Type knows only
 // its OID, so errors are first formatted with that.
-func (s *Snapshot) NameTypes(err error) error {
+func (s *Snapshot) ResolveTypeNames(err error) error {
 	e := pgerror.As(err)
-	if e == nil || !strings.Contains(e.Message+e.Detail+e.Hint, typeNumber) {
+	if e == nil || !strings.Contains(e.Message+e.Detail+e.Hint, typeOIDPrefix) {
 		return err
 	}
 	named := *e
-	if digits, ok := strings.CutPrefix(e.DataType, typeNumber); ok {
+	if digits, ok := strings.CutPrefix(e.DataType, typeOIDPrefix); ok {
 		n, _ := strconv.ParseUint(digits, 10, 32)
 		if d := s.Type(datum.Type{OID: uint32(n)}); d != nil {
 			named.Schema = s.SchemaName(d.Schema)
 		}
 	}
 	for _, text := range []*string{&named.Message, &named.Detail, &named.Hint, &named.DataType} {
-		*text = s.nameTypes(*text)
+		*text = s.resolveTypeNames(*text)
 	}
 	return &named
 }
 
 // typeOIDPrefix is the text that datum.Type.String writes before the OID of a user-defined type.
-const typeNumber = "oid "
+const typeOIDPrefix = "oid "
 
-func (s *Snapshot) nameTypes(text string) string {
+func (s *Snapshot) resolveTypeNames(text string) string {
 	var b strings.Builder
 	for {
-		before, rest, found := strings.Cut(text, typeNumber)
+		before, rest, found := strings.Cut(text, typeOIDPrefix)
 		b.WriteString(before)
 		if !found {
 			return b.String()
@@ -183,7 +183,7 @@ func (s *Snapshot) nameTypes(text string) string {
 			text = rest[len(digits):]
 			continue
 		}
-		b.WriteString(typeNumber)
+		b.WriteString(typeOIDPrefix)
 		text = rest
 	}
 }

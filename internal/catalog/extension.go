@@ -40,15 +40,15 @@ func (s *Snapshot) citext() *Definition {
 }
 
 // plpgsqlExtension is preinstalled in every database, as in PostgreSQL.
-var procedural = Definition{OID: 13559, Class: ExtensionClass, Schema: CatalogSchema, Name: "plpgsql"}
+var plpgsqlExtension = Definition{OID: 13559, Class: ExtensionClass, Schema: CatalogSchema, Name: "plpgsql"}
 
 // Extension returns the named extension, or nil if it is not installed in the database.
 func (s *Snapshot) Extension(name string) *Definition {
-	if name == procedural.Name {
-		return &procedural
+	if name == plpgsqlExtension.Name {
+		return &plpgsqlExtension
 	}
 	for i := range s.Schemas {
-		if d := s.Definition(Name{Schema: s.Schemas[i].ID, Name: name, Space: ExtensionNames}); d != nil {
+		if d := s.Definition(QualifiedName{Schema: s.Schemas[i].ID, Name: name, Space: ExtensionNames}); d != nil {
 			return d
 		}
 	}

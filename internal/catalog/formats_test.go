@@ -18,26 +18,26 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[Role](g, "role")
 	formattest.JSON[Schema](g, "schema")
 	formattest.JSON[Setting](g, "setting")
-	formattest.JSON[Policy](g, "placement policy")
+	formattest.JSON[PlacementPolicy](g, "placement policy")
 	formattest.JSON[Partition](g, "partition")
 	formattest.JSON[Move](g, "move")
 
 	g.Constants("object classes", formattest.Names{
-		"table class": TableClass, "schema class": SchemaClass, "policy class": PolicyClass,
+		"table class": TableClass, "schema class": SchemaClass, "policy class": PlacementPolicyClass,
 		"database class": DatabaseClass, "role class": RoleClass, "sequence class": SequenceClass,
 		"type class": TypeClass, "extension class": ExtensionClass,
 	})
 	g.Constants("parts with comments", formattest.Names{
-		"whole part": WholePart, "column part": ColumnPart, "constraint part": ConstraintPart, "index part": IndexPart,
-		"policy part": PolicyPart, "trigger part": TriggerPart,
+		"whole part": ObjectComment, "column part": ColumnComment, "constraint part": ConstraintComment, "index part": IndexComment,
+		"policy part": RowSecurityPolicyComment, "trigger part": TriggerComment,
 	})
 	g.Constants("name spaces", formattest.Names{
-		"relations": Relations, "types": Types, "extension names": ExtensionNames, "database names": DatabaseNames,
+		"relations": RelationNames, "types": TypeNames, "extension names": ExtensionNames, "database names": DatabaseNames,
 	})
 	g.Constants("pin modes", formattest.Names{"keep pins": KeepPins, "pin": Pin, "unpin": Unpin})
 	g.Constants("move results", formattest.Names{
 		"unknown": MoveUnknown, "d": Moved, "already there": AlreadyThere, "not found": NotFound, "pinned": Pinned,
-		"barred": Barred, "deferred": Deferred, "cancelled": MoveCancelled, "locked": Locked, "goes on": MoveGoesOn,
+		"barred": Barred, "deferred": Deferred, "cancelled": MoveCancelled, "locked": Locked, "goes on": MoveInProgress,
 	})
 	g.Constants("move states", formattest.Names{
 		"pending": MovePending, "running": MoveRunning, "done": MoveDone, "failed": MoveFailed, "copying": MoveCopying,
@@ -81,9 +81,9 @@ func TestFormatOfSlots(t *testing.T) {
 	table := Table{ID: id.Table(), Columns: []Column{{Type: datum.Int8}, {Type: datum.Text}}, PrimaryKey: []int{0, 1}}
 	var lines []string
 	for _, table.Placement.Columns = range [][]int{nil, {0}, {1}, {1, 0}} {
-		lines = append(lines, fmt.Sprintf("by key columns %v: %d of %d", table.Placement.Columns, table.Slot(id), object.Slots))
+		lines = append(lines, fmt.Sprintf("by key columns %v: %d of %d", table.Placement.Columns, table.Slot(id), object.NumHashSlots))
 	}
 	g.Lines("hash slots", lines...)
-	table.Placement.Group = Group{ID: 0x05060708, Name: "group", Columns: 1}
+	table.Placement.Group = PlacementGroup{ID: 0x05060708, Name: "group", Columns: 1}
 	g.Bytes("id of a placement group", []byte(table.DirectoryID(id)))
 }

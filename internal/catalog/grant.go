@@ -30,10 +30,10 @@ type Grant struct {
 }
 
 // grantExecutor holds the state of an Actor while it executes a Grant.
-type granting struct {
+type grantExecutor struct {
 	*Actor
 	*Grant
-	change   privilege.Change
+	change   privilege.ACLEditor
 	entry    Entry
 	warnings []*pgerror.Error
 }
@@ -41,32 +41,32 @@ type granting struct {
 // Grant executes a GRANT or REVOKE as the actor. It returns the updated copy of e and the warnings for the client.
 // Both match PostgreSQL's behavior.
 func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Error) {
-	w := &granting{Actor: a, Grant: g, entry: *e, change: privilege.Change{Owner: e.Owner, Has: a.in.HasPrivileges(), Cascade: g.Cascade}}
+	w := &grantExecutor{Actor: a, Grant: g, entry: *e, change: privilege.ACLEditor{Owner: e.Owner, HasPrivilegesOf: a.snapshot.HasPrivileges(), Cascade: g.Cascade}}
 	whole := e.Privileges()
 	if g.Rights != 0 {
-		next, err := w.list(whole, whole, g.Rights, NoColumn)
+		next, err := w.applyToACL(whole, whole, g.Rights, NoColumn)
 		if err != nil {
 			return *e, nil, err
 		}
 		w.entry.ACL = next
 	}
 	columns := maps.Clone(g.Columns)
-	if g.Revoke && g.Rights&OfColumns != 0 { // revoking on a table also revokes on its columns
+	if g.Revoke && g.Rights&ColumnPrivileges != 0 { // revoking on a table also revokes on its columns
 		for c := range e.Columns {
 			if columns == nil {
 				columns = make(map[int]privilege.Set)
 			}
-			columns[c] |= g.Rights & OfColumns
+			columns[c] |= g.Rights & ColumnPrivileges
 		}
 	}
 	if len(columns) == 0 {
 		return w.entry, w.warnings, nil
 	}
 	if w.entry.Columns = maps.Clone(e.Columns); w.entry.Columns == nil {
-		w.entry.Columns = make(map[int]privilege.List)
+		w.entry.Columns = make(map[int]privilege.ACL)
 	}
 	for _, c := range slices.Sorted(maps.Keys(columns)) {
-		next, err := w.list(e.Columns[c], slices.Concat(whole, e.Columns[c]), columns[c], c)
+		next, err := w.applyToACL(e.Columns[c], slices.Concat(whole, e.Columns[c]), columns[c], c)
 		if err != nil {
 			return *e, nil, err
 		}
@@ -79,11 +79,11 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 
 // applyToACL applies the statement to the access control list l of a column, or of the whole object if column is
 // NoColumn. valid holds all grants that are in effect there, including those on the whole object.
-func (w *granting) list(l, valid privilege.List, rights privilege.Set, column int) (privilege.List, *pgerror.Error) {
+func (w *grantExecutor) applyToACL(l, valid privilege.ACL, rights privilege.Set, column int) (privilege.ACL, *pgerror.Error) {
 	as, may := w.grantor(valid, rights)
 	held := w.rights(&w.entry, valid)
 	if column != NoColumn {
-		held &= OfColumns
+		held &= ColumnPrivileges
 	}
 	if may == 0 && held == 0 {
 		if column != NoColumn {
@@ -98,7 +98,7 @@ func (w *granting) list(l, valid privilege.List, rights privilege.Set, column in
 		return l, nil
 	}
 	for _, role := range w.Roles {
-		next, err := w.change.Apply(l, privilege.Item{Grantee: role, Grantor: as, Rights: may}, w.Revoke, w.Option)
+		next, err := w.change.Apply(l, privilege.ACLItem{Grantee: role, Grantor: as, Rights: may}, w.Revoke, w.Option)
 		if err != nil {
 			return nil, err
 		}
@@ -110,13 +110,13 @@ func (w *granting) list(l, valid privilege.List, rights privilege.Set, column in
 // grantor returns the role on whose behalf the actor grants or revokes, and the subset of rights that this role can
 // grant. For the owner or a superuser, that role is the owner. Otherwise it is whichever of the actor's roles can
 // grant the most of rights.
-func (w *granting) grantor(valid privilege.List, rights privilege.Set) (as object.RoleID, may privilege.Set) {
+func (w *grantExecutor) grantor(valid privilege.ACL, rights privilege.Set) (as object.RoleID, may privilege.Set) {
 	if w.Superuser || w.ID == w.entry.Owner {
 		return w.entry.Owner, rights
 	}
 	as = w.ID
-	for _, role := range append([]object.RoleID{w.ID}, slices.Sorted(maps.Keys(w.has))...) {
-		can := rights & valid.Options(role)
+	for _, role := range append([]object.RoleID{w.ID}, slices.Sorted(maps.Keys(w.inherited))...) {
+		can := rights & valid.GrantOptions(role)
 		if role == w.entry.Owner {
 			can = rights
 		}
@@ -129,8 +129,8 @@ func (w *granting) grantor(valid privilege.List, rights privilege.Set) (as objec
 
 // CanGrant reports whether the actor can grant right to others, either on the object or on one of the given
 // columns.
-func (a *Actor) Gives(e *Entry, right privilege.Set, columns []int) bool {
-	w := granting{Actor: a, entry: *e}
+func (a *Actor) CanGrant(e *Entry, right privilege.Set, columns []int) bool {
+	w := grantExecutor{Actor: a, entry: *e}
 	l := e.Privileges()
 	for _, c := range columns {
 		l = slices.Concat(l, e.Columns[c])
@@ -140,8 +140,8 @@ func (a *Actor) Gives(e *Entry, right privilege.Set, columns []int) bool {
 }
 
 // warn records a warning if some of the requested privileges could not be granted or revoked.
-func (w *granting) warn(rights, may privilege.Set, column int) {
-	all := column == NoColumn && w.All || column != NoColumn && rights == OfColumns
+func (w *grantExecutor) warn(rights, may privilege.Set, column int) {
+	all := column == NoColumn && w.All || column != NoColumn && rights == ColumnPrivileges
 	if may == rights || may != 0 && all {
 		return
 	}
@@ -171,6 +171,6 @@ func (s *Snapshot) HasPrivileges() func(role, of object.RoleID) bool {
 			a = s.Actor(role)
 			actors[role] = a
 		}
-		return a.Superuser || a.Has(of)
+		return a.Superuser || a.HasPrivilegesOf(of)
 	}
 }

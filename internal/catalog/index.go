@@ -25,7 +25,7 @@ type Index struct {
 	// Include lists the non-key columns of the INCLUDE clause.
 	Include []int `json:"include,omitempty"`
 	// Where is the predicate of a partial index.
-	Where *Condition `json:"where,omitempty"`
+	Where *StoredExpr `json:"where,omitempty"`
 	// Reads lists the columns that the keys and the predicate refer to, in ascending order.
 	Reads []int `json:"reads"`
 	// Unique means that no two rows may have equal keys. Constraint means that the index backs a UNIQUE constraint
@@ -52,7 +52,7 @@ type Index struct {
 	Ordered bool `json:"ordered,omitempty"`
 	// TooCostly means that a local index has no entries because they would be too expensive to compute. See
 	// index.MaxNodes.
-	Costly bool `json:"costly,omitempty"`
+	TooCostly bool `json:"costly,omitempty"`
 	// Building means that rows that existed before the index may not have index entries yet.
 	Building bool `json:"building,omitempty"`
 }
@@ -69,12 +69,12 @@ func (x *Index) Global() bool { return x.Unique || x.Scope == GlobalScope }
 
 // IndexKey is one key of an index: a table column or an expression over the row.
 type IndexKey struct {
-	Column     int        `json:"column"` // -1 if the key is the expression in Value
-	Value      *Condition `json:"value,omitempty"`
-	Type       datum.Type `json:"type"`
-	Operators  string     `json:"operators,omitempty"` // operator class, if one was specified
-	Descending bool       `json:"descending,omitempty"`
-	NullsFirst bool       `json:"nullsFirst,omitempty"`
+	Column     int         `json:"column"` // -1 if the key is the expression in Value
+	Value      *StoredExpr `json:"value,omitempty"`
+	Type       datum.Type  `json:"type"`
+	Operators  string      `json:"operators,omitempty"` // operator class, if one was specified
+	Descending bool        `json:"descending,omitempty"`
+	NullsFirst bool        `json:"nullsFirst,omitempty"`
 }
 
 // Columns returns the key columns of the index, or nil if any key is an expression.
@@ -90,7 +90,7 @@ func (x *Index) Columns() []int {
 }
 
 // Expressions returns the expression keys of the index, followed by its predicate.
-func (x *Index) Expressions() (list []*Condition) {
+func (x *Index) Expressions() (list []*StoredExpr) {
 	for i := range x.Keys {
 		if v := x.Keys[i].Value; v != nil {
 			list = append(list, v)
@@ -104,17 +104,17 @@ func (x *Index) Expressions() (list []*Condition) {
 
 // ColocateIndexEntries sets InGroup on every unique index that contains the placement group columns and has no
 // entry table yet.
-func (t *Table) GroupEntries() {
+func (t *Table) ColocateIndexEntries() {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Entries == 0 {
-			x.InGroup = x.Unique && t.FixesGroup(x)
+			x.InGroup = x.Unique && t.HasGroupColumns(x)
 		}
 	}
 }
 
 // HasGroupColumns reports whether the table has placement groups and the keys of x include all of the group
 // columns.
-func (t *Table) FixesGroup(x *Index) bool {
+func (t *Table) HasGroupColumns(x *Index) bool {
 	keys := t.groupKeys(x)
 	return len(keys) > 0 && !slices.Contains(keys, -1)
 }
@@ -212,7 +212,7 @@ func (t *Table) EntryTablesInGroups() (list []*Table) {
 
 // IndexNamed returns the named index and its table, or two nils if there is none. For the implicit index of a
 // primary key it returns the table and a nil Index.
-func (s *Snapshot) IndexNamed(n Name) (*Table, *Index) {
+func (s *Snapshot) IndexNamed(n QualifiedName) (*Table, *Index) {
 	for _, t := range s.Tables {
 		if t.Schema != n.Schema || !t.HasIndex(n.Name) {
 			continue
@@ -236,16 +236,16 @@ func (t *Table) HasIndex(name string) bool {
 // ForeignKey is a FOREIGN KEY constraint. Each row whose Columns are not NULL must match a row of the Parent table
 // in ParentColumns. The constraint is dropped together with the parent table.
 type ForeignKey struct {
-	OID      object.OID        `json:"oid"`
-	Name     string            `json:"name"`
-	Columns  []int             `json:"columns"`
-	Parent   object.OID        `json:"parent"` // 0 for a self-reference during CREATE TABLE
-	To       []int             `json:"to"`     // referenced columns of Parent
-	OnDelete ReferentialAction `json:"onDelete,omitempty"`
-	OnUpdate ReferentialAction `json:"onUpdate,omitempty"`
+	OID           object.OID        `json:"oid"`
+	Name          string            `json:"name"`
+	Columns       []int             `json:"columns"`
+	Parent        object.OID        `json:"parent"` // 0 for a self-reference during CREATE TABLE
+	ParentColumns []int             `json:"to"`     // referenced columns of Parent
+	OnDelete      ReferentialAction `json:"onDelete,omitempty"`
+	OnUpdate      ReferentialAction `json:"onUpdate,omitempty"`
 	// SetColumns is the subset of Columns that ON DELETE SET NULL or SET DEFAULT changes. If it is nil, all are
 	// changed.
-	Sets []int `json:"sets,omitempty"`
+	SetColumns []int `json:"sets,omitempty"`
 	// MatchFull requires that either all or none of Columns are NULL.
 	MatchFull bool `json:"matchFull,omitempty"`
 	// Deferrable means that SET CONSTRAINTS can defer the check until COMMIT. Deferred means INITIALLY DEFERRED.
@@ -280,7 +280,7 @@ func (a ReferentialAction) String() string {
 
 // BuildsInProgress returns the OIDs of the table's indexes and foreign keys that are still being built or
 // validated.
-func (t *Table) Unfinished() (list []object.OID) {
+func (t *Table) BuildsInProgress() (list []object.OID) {
 	for i := range t.Indexes {
 		if t.Indexes[i].Building {
 			list = append(list, t.Indexes[i].OID)
@@ -296,13 +296,13 @@ func (t *Table) Unfinished() (list []object.OID) {
 
 // ReferencingKey is a foreign key together with the table that it is defined on, which may be the referenced table
 // itself.
-type Referrer struct {
+type ReferencingKey struct {
 	Table *Table
 	Key   *ForeignKey
 }
 
 // ReferencingKeys returns the foreign keys that reference t.
-func (s *Snapshot) Referrers(t *Table) (list []Referrer) {
+func (s *Snapshot) ReferencingKeys(t *Table) (list []ReferencingKey) {
 	for _, id := range t.Referrers {
 		child := s.TableByOID(id)
 		if child == nil {
@@ -310,7 +310,7 @@ func (s *Snapshot) Referrers(t *Table) (list []Referrer) {
 		}
 		for i := range child.ForeignKeys {
 			if child.ForeignKeys[i].Parent == t.OID {
-				list = append(list, Referrer{child, &child.ForeignKeys[i]})
+				list = append(list, ReferencingKey{child, &child.ForeignKeys[i]})
 			}
 		}
 	}
@@ -320,12 +320,12 @@ func (s *Snapshot) Referrers(t *Table) (list []Referrer) {
 // HiddenKey reports whether rows are stored under a key other than a declared primary key. This is the case if the
 // table was created without a primary key, or with one that does not start with the placement group columns.
 func (t *Table) HiddenKey() bool {
-	return len(t.PrimaryKey) > 0 && (t.Columns[t.PrimaryKey[len(t.PrimaryKey)-1]].Hidden || t.AddedKey() != nil)
+	return len(t.PrimaryKey) > 0 && (t.Columns[t.PrimaryKey[len(t.PrimaryKey)-1]].Hidden || t.PrimaryKeyIndex() != nil)
 }
 
 // PrimaryKeyIndex returns the index that enforces the declared primary key if rows are stored under a different
 // key. Otherwise it returns nil.
-func (t *Table) AddedKey() *Index {
+func (t *Table) PrimaryKeyIndex() *Index {
 	for i := range t.Indexes {
 		if t.Indexes[i].Primary {
 			return &t.Indexes[i]
@@ -340,7 +340,7 @@ func (t *Table) DeclaredKey() []int {
 	if !t.HiddenKey() {
 		return t.PrimaryKey
 	}
-	if x := t.AddedKey(); x != nil && !x.Building {
+	if x := t.PrimaryKeyIndex(); x != nil && !x.Building {
 		return x.Columns()
 	}
 	return nil
@@ -348,8 +348,8 @@ func (t *Table) DeclaredKey() []int {
 
 // KeyForErrors returns the constraint name and columns that errors show as the table's key. That is the declared
 // primary key if there is one, and otherwise the storage key.
-func (t *Table) NamedKey() (constraint string, columns []int) {
-	if x := t.AddedKey(); x != nil {
+func (t *Table) KeyForErrors() (constraint string, columns []int) {
+	if x := t.PrimaryKeyIndex(); x != nil {
 		return x.Name, x.Columns()
 	}
 	return t.KeyName, t.PrimaryKey

@@ -13,7 +13,7 @@ import (
 // partition. For other tables it is just a hash of the ID.
 //
 // Stored data depends on this function, so its results must never change.
-func (t *Table) Slot(id object.ID) object.Slot {
+func (t *Table) Slot(id object.ID) object.HashSlot {
 	if len(t.Placement.Columns) == 0 {
 		return HashSlot(string(id))
 	}
@@ -21,13 +21,13 @@ func (t *Table) Slot(id object.ID) object.Slot {
 }
 
 // HashSlot returns the slot that s hashes to.
-func HashSlot(s string) object.Slot {
-	return object.Slot(xxhash.Sum64String(s) % object.Slots)
+func HashSlot(s string) object.HashSlot {
+	return object.HashSlot(xxhash.Sum64String(s) % object.NumHashSlots)
 }
 
 // slotOfColumns hashes the encoded placement columns of the key. It does not hash the table ID, so rows of
 // different tables with equal values are placed in the same partition.
-func (t *Table) slotOfColumns(id object.ID) object.Slot {
+func (t *Table) slotOfColumns(id object.ID) object.HashSlot {
 	last := slices.Max(t.Placement.Columns)
 	if last >= len(t.PrimaryKey) || slices.Min(t.Placement.Columns) < 0 {
 		return HashSlot(string(id))

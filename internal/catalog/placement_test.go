@@ -33,7 +33,7 @@ func TestSlotIsFixed(t *testing.T) {
 	for _, c := range []struct {
 		table *Table
 		id    object.ID
-		want  object.Slot
+		want  object.HashSlot
 	}{
 		{keyedTable(1), keyed(t, 1, "acme", 7), 2182},
 		{keyedTable(1, 0), keyed(t, 1, "acme", 7), 1572},
@@ -50,7 +50,7 @@ func TestSlotIsFixed(t *testing.T) {
 // tables that are placed by such a column.
 func TestSlotOfColumns(t *testing.T) {
 	a, b := keyedTable(1, 0), keyedTable(2, 0)
-	slots := make(map[object.Slot]bool)
+	slots := make(map[object.HashSlot]bool)
 	for _, tenant := range []string{"acme", "x", "", "long tenant's name", "ä"} {
 		want := a.Slot(keyed(t, 1, tenant, 1))
 		slots[want] = true
@@ -64,7 +64,7 @@ func TestSlotOfColumns(t *testing.T) {
 		t.Errorf("five tenants in %d slots", len(slots))
 	}
 	for _, malformed := range []object.ID{"", "\x00\x00\x00\x01", "\x00\x00\x00\x01\xff"} {
-		if got := a.Slot(malformed); got >= object.Slots {
+		if got := a.Slot(malformed); got >= object.NumHashSlots {
 			t.Errorf("slot %d", got)
 		}
 	}
@@ -76,7 +76,7 @@ func TestHome(t *testing.T) {
 	if got := s.Home(d, id); !got.IsZero() {
 		t.Errorf("before there are slots: %v", got)
 	}
-	s.Slots = make([]object.Location, object.Slots)
+	s.Slots = make([]object.Location, object.NumHashSlots)
 	s.Slots[d.Slot(id)] = object.Location{Partition: 3, Version: 1}
 	if got := s.Home(d, id); got.Partition != 3 || s.Partition(3) == nil || s.Partition(4) != nil {
 		t.Errorf("home %v", got)

@@ -24,7 +24,7 @@ type Role struct {
 	Replication bool `json:"replication,omitempty"`
 	BypassRLS   bool `json:"bypassRLS,omitempty"`
 	// ConnectionLimit is the maximum number of sessions of the role on each node. A negative value means no limit.
-	Connections int `json:"connections"`
+	ConnectionLimit int `json:"connections"`
 	// ValidUntil is the time at which the password expires. The zero value means never.
 	ValidUntil time.Time `json:"validUntil,omitzero"`
 	// Secret is the password verifier (see auth.NewSecret). It is empty if the role has no password.
@@ -33,7 +33,7 @@ type Role struct {
 	MemberOf []Membership `json:"memberOf,omitempty"`
 	Comment  string       `json:"comment,omitempty"`
 	// DefaultPrivileges holds the changes that ALTER DEFAULT PRIVILEGES has made for this role.
-	Defaults []Defaults `json:"defaults,omitempty"`
+	DefaultPrivileges []DefaultPrivileges `json:"defaults,omitempty"`
 }
 
 // Membership records that a role is a member of another role.
@@ -47,7 +47,7 @@ type Membership struct {
 func Bootstrap() Role {
 	return Role{
 		ID: BootstrapRole, Name: "postgres", Superuser: true, CreateRole: true, CreateDB: true, Login: true, Replication: true,
-		BypassRLS: true, Connections: -1,
+		BypassRLS: true, ConnectionLimit: -1,
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *RoleChange) Apply(roles []Role, newID func() object.RoleID, newVersion 
 	set := newRoleSet(roles)
 	for i := range c.Drop {
 		gone := &c.Drop[i]
-		if failure = set.refuse(gone); failure != nil {
+		if failure = set.checkConflict(gone); failure != nil {
 			return nil, nil, failure
 		}
 		if gone.Predefined() {
@@ -112,7 +112,7 @@ func (c *RoleChange) Apply(roles []Role, newID func() object.RoleID, newVersion 
 		}
 	}
 	for _, r := range c.Set {
-		if failure = set.refuse(&r); failure != nil {
+		if failure = set.checkConflict(&r); failure != nil {
 			return nil, nil, failure
 		}
 		if r.ID == 0 {
@@ -156,7 +156,7 @@ func (s roleSet) remove(id object.RoleID) {
 }
 
 // checkConflict returns an error if r was changed concurrently or if another role has its name.
-func (s roleSet) refuse(r *Role) *pgerror.Error {
+func (s roleSet) checkConflict(r *Role) *pgerror.Error {
 	if other := s.byName[r.Name]; other != nil && other.ID != r.ID {
 		return pgerror.New(pgerror.DuplicateObject, "role \"%s\" already exists", r.Name)
 	}
@@ -211,13 +211,13 @@ func (s *Snapshot) RoleByID(id object.RoleID) *Role {
 }
 
 // IsMember reports whether one role is a direct or indirect member of another. Every role is a member of itself.
-func (s *Snapshot) Member(role, of object.RoleID) bool {
+func (s *Snapshot) IsMember(role, of object.RoleID) bool {
 	return role == of || s.anyMembership(role, func(m Membership) bool { return m.Role == of })
 }
 
 // HasAdminOption reports whether role can grant the role to to others. It can if it has the ADMIN OPTION, either
 // directly or through a role that it is a member of.
-func (s *Snapshot) Admits(role, to object.RoleID) bool {
+func (s *Snapshot) HasAdminOption(role, to object.RoleID) bool {
 	return s.anyMembership(role, func(m Membership) bool { return m.Role == to && m.Admin })
 }
 

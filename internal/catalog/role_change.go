@@ -11,7 +11,7 @@ import (
 // CheckRoleChange returns an error if the role by is not allowed to make the change. Only superusers can change
 // superusers. Changing other roles requires CREATEROLE, with two exceptions: the ADMIN OPTION is sufficient to
 // change memberships, and every role can change its own password.
-func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
+func (s *Snapshot) CheckRoleChange(by *Role, change *RoleChange) error {
 	if by.Superuser {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 		case next.ID == 0 && !by.CreateRole:
 			return denied("permission denied to create role")
 		case next.ID == 0:
-			if err := mayAdmit(s, by, nil, next); err != nil {
+			if err := checkMembershipChange(s, by, nil, next); err != nil {
 				return err
 			}
 		case was == nil:
@@ -57,7 +57,7 @@ func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 		case was.Superuser || next.Superuser || was.Replication != next.Replication || was.BypassRLS != next.BypassRLS:
 			return denied("must be superuser to alter superuser roles or change superuser attribute")
 		default:
-			if err := mayAlter(s, by, was, next); err != nil {
+			if err := checkAlterRole(s, by, was, next); err != nil {
 				return err
 			}
 		}
@@ -66,8 +66,8 @@ func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 }
 
 // checkAlterRole returns an error if by is not allowed to change the non-superuser role was into next.
-func mayAlter(snap *Snapshot, by, was, next *Role) error {
-	if err := mayAdmit(snap, by, was, next); err != nil || by.CreateRole {
+func checkAlterRole(snap *Snapshot, by, was, next *Role) error {
+	if err := checkMembershipChange(snap, by, was, next); err != nil || by.CreateRole {
 		return err
 	}
 	same := *next
@@ -84,7 +84,7 @@ func mayAlter(snap *Snapshot, by, was, next *Role) error {
 // checkMembershipChange returns an error if by is not allowed to grant or revoke the memberships that differ
 // between was and next. Only superusers can change membership in a superuser role, because a member can switch to
 // that role.
-func mayAdmit(snap *Snapshot, by, was, next *Role) error {
+func checkMembershipChange(snap *Snapshot, by, was, next *Role) error {
 	memberships := make(map[object.RoleID]Membership)
 	if was != nil {
 		for _, m := range was.MemberOf {
@@ -106,7 +106,7 @@ func mayAdmit(snap *Snapshot, by, was, next *Role) error {
 		case role == nil: // the role was dropped
 		case role.Superuser:
 			return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to alter superusers")
-		case !by.CreateRole && !snap.Admits(by.ID, id):
+		case !by.CreateRole && !snap.HasAdminOption(by.ID, id):
 			return pgerror.New(pgerror.InsufficientPrivilege, "must have admin option on role \"%s\"", role.Name)
 		}
 	}
@@ -119,5 +119,5 @@ func sameAttributes(a, b *Role) bool {
 	x, y := *a, *b
 	x.MemberOf, y.MemberOf = nil, nil
 	return x.Name == y.Name && x.CreateRole == y.CreateRole && x.CreateDB == y.CreateDB && x.Login == y.Login && x.NoInherit == y.NoInherit &&
-		x.Connections == y.Connections && x.ValidUntil.Equal(y.ValidUntil) && x.Secret == y.Secret && x.Comment == y.Comment
+		x.ConnectionLimit == y.ConnectionLimit && x.ValidUntil.Equal(y.ValidUntil) && x.Secret == y.Secret && x.Comment == y.Comment
 }

@@ -12,15 +12,15 @@ import (
 type RowSecurity struct {
 	Enabled bool `json:"enabled,omitempty"`
 	// Forced means that row security also applies to the table's owner.
-	Forced   bool        `json:"forced,omitempty"`
-	Policies []RowPolicy `json:"policies,omitempty"` // sorted by name
+	Forced   bool                `json:"forced,omitempty"`
+	Policies []RowSecurityPolicy `json:"policies,omitempty"` // sorted by name
 }
 
 // RowSecurityPolicy restricts the rows of a table that certain roles can read or write.
-type RowPolicy struct {
+type RowSecurityPolicy struct {
 	Name string `json:"name"`
 	// Command is the command that the policy applies to. The zero value means all commands.
-	Command RowCommand `json:"command,omitempty"`
+	Command RowSecurityCommand `json:"command,omitempty"`
 	// Restrictive distinguishes restrictive from permissive policies. A row must pass all restrictive policies and
 	// at least one permissive policy.
 	Restrictive bool `json:"restrictive,omitempty"`
@@ -28,15 +28,15 @@ type RowPolicy struct {
 	Roles []object.RoleID `json:"roles"`
 	// Using is the condition for existing rows, and Check is the condition for new rows. Each is nil if it was not
 	// specified.
-	Using *Condition `json:"using,omitempty"`
-	Check *Condition `json:"check,omitempty"`
+	Using *StoredExpr `json:"using,omitempty"`
+	Check *StoredExpr `json:"check,omitempty"`
 	// Dependencies lists the tables, sequences and types that the conditions refer to. See Table.Dependencies.
-	Needs []object.OID `json:"needs,omitempty"`
+	Dependencies []object.OID `json:"needs,omitempty"`
 }
 
 // Names returns the tables that the Using and Check conditions refer to.
-func (p *RowPolicy) Names() (list []NamedTable) {
-	for _, c := range []*Condition{p.Using, p.Check} {
+func (p *RowSecurityPolicy) Names() (list []ReferencedTable) {
+	for _, c := range []*StoredExpr{p.Using, p.Check} {
 		if c != nil {
 			list = append(list, c.Names...)
 		}
@@ -46,21 +46,21 @@ func (p *RowPolicy) Names() (list []NamedTable) {
 
 // StoredExpr is an expression over a row, as stored in the catalog. Text is its SQL source, for display. Expr is
 // its encoding (see expr.Append), for the planner.
-type Condition struct {
+type StoredExpr struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr,omitempty"`
 	// Names is set if the condition of a row security policy contains subqueries, which cannot be encoded. Each
 	// statement then binds Text again, and uses Names to resolve names to the tables that they meant when the
 	// policy was created.
-	Names []NamedTable `json:"names,omitempty"`
+	Names []ReferencedTable `json:"names,omitempty"`
 	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses. They are nil
 	// in conditions stored by older versions.
-	Parts []string  `json:"parts,omitempty"`
-	Uses  []NameUse `json:"uses,omitempty"`
+	Parts []string        `json:"parts,omitempty"`
+	Uses  []NameReference `json:"uses,omitempty"`
 }
 
 // Source returns a condition with subqueries in the form of a View.
-func (c *Condition) Source() *View {
+func (c *StoredExpr) Source() *View {
 	if c.Parts == nil {
 		return &View{Text: []string{c.Text}}
 	}
@@ -69,7 +69,7 @@ func (c *Condition) Source() *View {
 
 // ReferencedTable records a table that a StoredExpr or a View refers to, with the names that were in effect at its
 // creation. The first one in a StoredExpr is the table whose rows the expression applies to.
-type NamedTable struct {
+type ReferencedTable struct {
 	Name  string     `json:"name"`
 	Table object.OID `json:"table"`
 	// Columns holds the table's column names by index. Used lists the indexes of the columns that are read.
@@ -77,20 +77,20 @@ type NamedTable struct {
 	Used    []int    `json:"used,omitempty"`
 	// GroupedByKey means that the query groups by the table's primary key and relies on other columns being
 	// functionally dependent on it.
-	Keyed bool `json:"keyed,omitempty"`
+	GroupedByKey bool `json:"keyed,omitempty"`
 }
 
 // Reads reports whether a condition with subqueries depends on the given column of a table. If column is negative,
 // it reports whether the condition depends on the table at all.
-func (c *Condition) Reads(table object.OID, column int) bool {
-	return c != nil && slices.ContainsFunc(c.Names, func(n NamedTable) bool {
+func (c *StoredExpr) Reads(table object.OID, column int) bool {
+	return c != nil && slices.ContainsFunc(c.Names, func(n ReferencedTable) bool {
 		return n.Table == table && (column < 0 || slices.Contains(n.Used, column))
 	})
 }
 
 // DependentPolicy returns a policy with subqueries that depends on the given column of a table, or nil if there is
 // none. A negative column matches any use of the table.
-func (s *RowSecurity) Reader(table object.OID, column int) *RowPolicy {
+func (s *RowSecurity) DependentPolicy(table object.OID, column int) *RowSecurityPolicy {
 	for i := range s.Policies {
 		if p := &s.Policies[i]; p.Using.Reads(table, column) || p.Check.Reads(table, column) {
 			return p
@@ -101,11 +101,11 @@ func (s *RowSecurity) Reader(table object.OID, column int) *RowPolicy {
 
 // RowSecurityCommand is the SQL command that a RowSecurityPolicy applies to. The values are stored on disk, so only
 // append new ones.
-type RowCommand uint8
+type RowSecurityCommand uint8
 
 // The commands that a row security policy can apply to.
 const (
-	EveryCommand RowCommand = iota
+	EveryCommand RowSecurityCommand = iota
 	SelectRows
 	InsertRows
 	UpdateRows
@@ -113,30 +113,30 @@ const (
 )
 
 // String returns the command as it is spelled in CREATE POLICY.
-func (c RowCommand) String() string {
+func (c RowSecurityCommand) String() string {
 	return [...]string{"ALL", "SELECT", "INSERT", "UPDATE", "DELETE"}[min(c, DeleteRows)]
 }
 
 // Policy returns the index of the named policy in Policies, or the index at which to insert it.
 func (s *RowSecurity) Policy(name string) (at int, found bool) {
-	return slices.BinarySearchFunc(s.Policies, name, func(p RowPolicy, name string) int { return strings.Compare(p.Name, name) })
+	return slices.BinarySearchFunc(s.Policies, name, func(p RowSecurityPolicy, name string) int { return strings.Compare(p.Name, name) })
 }
 
 // Mentions reports whether any policy lists the role.
 func (s *RowSecurity) Mentions(role object.RoleID) bool {
-	return slices.ContainsFunc(s.Policies, func(p RowPolicy) bool { return slices.Contains(p.Roles, role) })
+	return slices.ContainsFunc(s.Policies, func(p RowSecurityPolicy) bool { return slices.Contains(p.Roles, role) })
 }
 
 // RowSecurityApplies reports whether the actor is subject to row-level security on t.
-func (a *Actor) Secured(t *Table) bool {
-	return t.Security.Enabled && !a.Superuser && !a.BypassRLS && (t.Security.Forced || !a.Has(a.in.Entry(t.OID, TableClass).Owner))
+func (a *Actor) RowSecurityApplies(t *Table) bool {
+	return t.Security.Enabled && !a.Superuser && !a.BypassRLS && (t.Security.Forced || !a.HasPrivilegesOf(a.snapshot.Entry(t.OID, TableClass).Owner))
 }
 
 // RowSecurityPolicies returns the policies of t that apply to the actor and the command c.
-func (a *Actor) RowPolicies(t *Table, c RowCommand) (permissive, restrictive []*RowPolicy) {
+func (a *Actor) RowSecurityPolicies(t *Table, c RowSecurityCommand) (permissive, restrictive []*RowSecurityPolicy) {
 	for i := range t.Security.Policies {
 		switch p := &t.Security.Policies[i]; {
-		case p.Command != EveryCommand && p.Command != c || !a.subject(p):
+		case p.Command != EveryCommand && p.Command != c || !a.policyApplies(p):
 		case p.Restrictive:
 			restrictive = append(restrictive, p)
 		default:
@@ -147,8 +147,8 @@ func (a *Actor) RowPolicies(t *Table, c RowCommand) (permissive, restrictive []*
 }
 
 // policyApplies reports whether p applies to the actor.
-func (a *Actor) subject(p *RowPolicy) bool {
-	return slices.ContainsFunc(p.Roles, func(r object.RoleID) bool { return r == privilege.Public || a.Has(r) })
+func (a *Actor) policyApplies(p *RowSecurityPolicy) bool {
+	return slices.ContainsFunc(p.Roles, func(r object.RoleID) bool { return r == privilege.Public || a.HasPrivilegesOf(r) })
 }
 
 // KeySecured appears in a SecurityKey once for each table on which row-level security applies.
@@ -159,13 +159,13 @@ const KeySecured = "+"
 func (a *Actor) SecurityKey(tables []*Table) string {
 	var key []byte
 	for _, t := range tables {
-		if !a.Secured(t) {
+		if !a.RowSecurityApplies(t) {
 			key = append(key, '-')
 			continue
 		}
 		key = append(key, KeySecured...)
 		for i := range t.Security.Policies {
-			if a.subject(&t.Security.Policies[i]) {
+			if a.policyApplies(&t.Security.Policies[i]) {
 				key = append(key, '1')
 			} else {
 				key = append(key, '0')

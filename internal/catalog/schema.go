@@ -53,14 +53,14 @@ func SystemSchemas() []Schema {
 }
 
 // QualifiedName is the unique, schema-qualified name of a table or definition.
-type Name struct {
+type QualifiedName struct {
 	Schema object.OID `json:"schema"`
 	Name   string     `json:"name"`
-	Space  Space      `json:"space,omitempty"`
+	Space  NameKind   `json:"space,omitempty"`
 }
 
 // FullName returns the table's qualified name.
-func (t *Table) FullName() Name { return Name{Schema: t.Schema, Name: t.Name} }
+func (t *Table) FullName() QualifiedName { return QualifiedName{Schema: t.Schema, Name: t.Name} }
 
 // Relation returns the table with the given schema name and table name, or nil if there is none.
 func (s *Snapshot) Relation(schema, name string) *Table {
@@ -68,26 +68,26 @@ func (s *Snapshot) Relation(schema, name string) *Table {
 	if found == nil {
 		return nil
 	}
-	return s.Names[Name{Schema: found.ID, Name: name}]
+	return s.TablesByName[QualifiedName{Schema: found.ID, Name: name}]
 }
 
 // FullName returns the schema's unique name, which is qualified by its database.
-func (s *Schema) FullName() Name { return Name{Schema: s.Database, Name: s.Name} }
+func (s *Schema) FullName() QualifiedName { return QualifiedName{Schema: s.Database, Name: s.Name} }
 
 // compareSchema orders schemas by name and then by database.
-func compareSchema(s Schema, n Name) int {
+func compareSchema(s Schema, n QualifiedName) int {
 	return cmp.Or(strings.Compare(s.Name, n.Name), cmp.Compare(s.Database, n.Schema))
 }
 
 // HasSchema reports whether a schema with the full name n exists. See Schema.FullName.
-func (s *Snapshot) HasSchema(n Name) bool {
+func (s *Snapshot) HasSchema(n QualifiedName) bool {
 	_, found := slices.BinarySearchFunc(s.Schemas, n, compareSchema)
 	return found
 }
 
 // Schema returns the schema with the given name, or nil if there is none.
 func (s *Snapshot) Schema(name string) *Schema {
-	at, _ := slices.BinarySearchFunc(s.Schemas, Name{Name: name}, compareSchema)
+	at, _ := slices.BinarySearchFunc(s.Schemas, QualifiedName{Name: name}, compareSchema)
 	if at == len(s.Schemas) || s.Schemas[at].Name != name || s.Schemas[at].Database != 0 && s.Schemas[at].Database != s.Database {
 		return nil
 	}
@@ -127,7 +127,7 @@ const TemporaryPrefix = "pg_temp_"
 
 // IsOtherTempSchema reports whether name is the temporary schema of another session. own is the name of the current
 // session's temporary schema.
-func OthersTemporary(name, own string) bool {
+func IsOtherTempSchema(name, own string) bool {
 	return name != own && strings.HasPrefix(name, TemporaryPrefix)
 }
 

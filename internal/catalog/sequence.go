@@ -41,7 +41,7 @@ func (s *Sequence) SameValues(o *Sequence) bool {
 
 // CheckBounds returns an error if n is less than Min or greater than Max. what is the name of the option that
 // specified n.
-func (s *Sequence) Within(what string, n int64) error {
+func (s *Sequence) CheckBounds(what string, n int64) error {
 	switch {
 	case n < s.Min:
 		return pgerror.New(pgerror.InvalidParameterValue, "%s value (%d) cannot be less than MINVALUE (%d)", what, n, s.Min)
@@ -64,19 +64,19 @@ func MaxOf(t datum.Type) int64 {
 
 // SequencePosition is the state of a sequence, like last_value and is_called in PostgreSQL. If Called is false,
 // Last is the next value to return.
-type Position struct {
+type SequencePosition struct {
 	Last   int64 `json:"last"`
 	Called bool  `json:"called"`
 }
 
 // StartPosition returns the position of a sequence that has not returned any value yet.
-func (s *Sequence) Begin() Position { return Position{Last: s.First} }
+func (s *Sequence) StartPosition() SequencePosition { return SequencePosition{Last: s.First} }
 
 // Take allocates up to count values after position p. It returns the first value, the number of values and the new
 // position. The values are Increment apart. n is 0 if the sequence is exhausted.
-func (s *Sequence) Take(p Position, count int64) (first, n int64, next Position) {
+func (s *Sequence) Take(p SequencePosition, count int64) (first, n int64, next SequencePosition) {
 	first = p.Last
-	switch more := s.behind(p.Last); {
+	switch more := s.countAfter(p.Last); {
 	case !p.Called:
 	case more > 0:
 		first += s.Increment
@@ -87,12 +87,12 @@ func (s *Sequence) Take(p Position, count int64) (first, n int64, next Position)
 	default:
 		first = s.Max
 	}
-	n = min(count, s.behind(first)+1)
-	return first, n, Position{Last: first + (n-1)*s.Increment, Called: true}
+	n = min(count, s.countAfter(first)+1)
+	return first, n, SequencePosition{Last: first + (n-1)*s.Increment, Called: true}
 }
 
 // countAfter returns the number of values between v (exclusive) and the end of the sequence.
-func (s *Sequence) behind(v int64) int64 {
+func (s *Sequence) countAfter(v int64) int64 {
 	room, step := uint64(s.Max)-uint64(v), uint64(s.Increment)
 	if s.Increment < 0 {
 		room, step = uint64(v)-uint64(s.Min), -uint64(s.Increment)
@@ -123,11 +123,11 @@ func (s *Snapshot) Sequences(t *Table) (list []*Definition) {
 }
 
 // ValueCount returns the number of values in the sequence's whole range.
-func (s *Sequence) Values() int64 {
+func (s *Sequence) ValueCount() int64 {
 	if s.Increment > 0 {
-		return s.behind(s.Min) + 1
+		return s.countAfter(s.Min) + 1
 	}
-	return s.behind(s.Max) + 1
+	return s.countAfter(s.Max) + 1
 }
 
 // Exhausted returns the error that nextval reports when the sequence has no more values.
@@ -140,20 +140,20 @@ func (d *Definition) Exhausted() *pgerror.Error {
 }
 
 // SequenceBlock is a range of N sequence values that starts at First and advances by Step.
-type Block struct{ First, N, Step int64 }
+type SequenceBlock struct{ First, N, Step int64 }
 
 // Cut removes and returns the first n values, or all values if there are fewer.
-func (b *Block) Cut(n int64) Block {
-	cut := Block{b.First, min(n, b.N), b.Step}
+func (b *SequenceBlock) Cut(n int64) SequenceBlock {
+	cut := SequenceBlock{b.First, min(n, b.N), b.Step}
 	b.First, b.N = b.First+cut.N*b.Step, b.N-cut.N
 	return cut
 }
 
 // Next removes and returns the first value.
-func (b *Block) Next() int64 { return b.Cut(1).First }
+func (b *SequenceBlock) Next() int64 { return b.Cut(1).First }
 
 // Extend appends more to b if b is not empty and more directly continues it. It reports whether it did.
-func (b *Block) Extend(more Block) bool {
+func (b *SequenceBlock) Extend(more SequenceBlock) bool {
 	if b.N == 0 || more.N > 0 && (more.Step != b.Step || more.First != b.First+b.N*b.Step) {
 		return false
 	}

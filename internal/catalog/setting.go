@@ -24,7 +24,7 @@ type SettingChange struct {
 	Remove bool `json:"remove,omitempty"`
 	// DatabaseOID, if not 0, is the database that the name in Database must still refer to. Otherwise the change
 	// fails with 40001.
-	Of object.OID `json:"of,omitempty"`
+	DatabaseOID object.OID `json:"of,omitempty"`
 	// Keep names an additional parameter to preserve when all settings are removed.
 	Keep string `json:"keep,omitempty"`
 }
@@ -38,7 +38,7 @@ const (
 
 // QuotaSetting is the parameter that limits a role's share of the catalog's capacity, in percent. Only superusers
 // can set it.
-const ShareSetting = "ssmr.catalog_share"
+const QuotaSetting = "ssmr.catalog_share"
 
 // ReplicationSetting is the parameter session_replication_role. Like QuotaSetting, only superusers can set it.
 const ReplicationSetting = "session_replication_role"
@@ -51,7 +51,7 @@ func compareSettings(a, b Setting) int {
 // role, database and name.
 func (c *SettingChange) Apply(settings []Setting) ([]Setting, *pgerror.Error) {
 	next := slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
-		return s.Role == c.Role && s.Database == c.Database && (s.Name == c.Name || c.Name == "" && s.Name != ShareSetting && s.Name != c.Keep)
+		return s.Role == c.Role && s.Database == c.Database && (s.Name == c.Name || c.Name == "" && s.Name != QuotaSetting && s.Name != c.Keep)
 	})
 	if c.Remove {
 		return next, nil

@@ -22,9 +22,9 @@ type Table struct {
 	Columns []Column `json:"columns"`
 	// PrimaryKey holds indexes into Columns, in key order. It is never empty: a table declared without a primary
 	// key gets a hidden uuid column.
-	PrimaryKey []int   `json:"primaryKey"`
-	KeyName    string  `json:"keyName"` // primary key constraint name; "<table>_pkey" by default
-	Checks     []Check `json:"checks,omitempty"`
+	PrimaryKey []int             `json:"primaryKey"`
+	KeyName    string            `json:"keyName"` // primary key constraint name; "<table>_pkey" by default
+	Checks     []CheckConstraint `json:"checks,omitempty"`
 	// Indexes lists the secondary indexes, oldest first. If a row violates several of them, the error names the
 	// first.
 	Indexes     []Index      `json:"indexes,omitempty"`
@@ -41,9 +41,9 @@ type Table struct {
 	// View is set if the table is a view or a materialized view.
 	View *View `json:"view,omitempty"`
 	// Security holds the row-level security settings and policies.
-	Security  RowSecurity `json:"security,omitzero"`
-	Placement Placement   `json:"placement"`
-	Rules     Rules       `json:"rules,omitzero"`
+	Security  RowSecurity    `json:"security,omitzero"`
+	Placement Placement      `json:"placement"`
+	Rules     PlacementRules `json:"rules,omitzero"`
 	// Fenced means that a schema change is in progress. No statement may start with this descriptor. Statements
 	// must wait until the next version is published.
 	Fenced bool `json:"fenced,omitempty"`
@@ -77,9 +77,9 @@ type Column struct {
 	Collation string `json:"collation,omitempty"`
 	// Domain is set if the column was declared with a domain type. Type is then the domain's base type.
 	Domain  *ColumnDomain `json:"domain,omitempty"`
-	Default *Default      `json:"default,omitempty"`
+	Default *DefaultExpr  `json:"default,omitempty"`
 	// Generated is the expression of a generated column (GENERATED ALWAYS AS ... STORED), or nil for other columns.
-	Generated *Default `json:"generated,omitempty"`
+	Generated *DefaultExpr `json:"generated,omitempty"`
 	// Serial is set for serial and identity columns, and for columns whose default is the next value of a sequence.
 	// Sequence is the OID of that sequence.
 	Serial   bool       `json:"serial,omitempty"`
@@ -98,31 +98,31 @@ type Column struct {
 
 // DefaultExpr is the default expression of a column or domain. Text is its SQL source, for display. Expr is its
 // encoding (see expr.Append), for the planner.
-type Default struct {
+type DefaultExpr struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr"`
 	// Dependencies lists the tables, sequences and types that the expression referred to when it was created. See
 	// Table.Dependencies.
-	Needs []object.OID `json:"needs,omitempty"`
+	Dependencies []object.OID `json:"needs,omitempty"`
 }
 
 // Dependencies returns the tables, sequences and types that the table's column defaults and row security policies
 // refer to. The oracle uses the list to keep a DROP of these objects from racing with the statement that adds the
 // reference. References created by older versions are not listed.
-func (t *Table) Needs() (list []object.OID) {
+func (t *Table) Dependencies() (list []object.OID) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
-			list = append(list, d.Needs...)
+			list = append(list, d.Dependencies...)
 		}
 	}
 	for i := range t.Security.Policies {
-		list = append(list, t.Security.Policies[i].Needs...)
+		list = append(list, t.Security.Policies[i].Dependencies...)
 	}
 	return list
 }
 
 // CheckConstraint is a CHECK constraint.
-type Check struct {
+type CheckConstraint struct {
 	Name string `json:"name"`
 	Text string `json:"text"`
 	Expr []byte `json:"expr"`
@@ -138,14 +138,14 @@ type Placement struct {
 	Options map[string]string `json:"options,omitempty"`
 	// IsPlugin means that the policy is a plugin (see Snapshot.Policies). Such a policy cannot be dropped while a
 	// table uses it.
-	Program bool `json:"program,omitempty"`
+	IsPlugin bool `json:"program,omitempty"`
 	// Static means that the home partition of every object is computed from its key. The directory then only holds
 	// objects that were moved or pinned. Columns lists the positions in PrimaryKey whose values are hashed. If it
 	// is empty, the whole object ID is hashed.
 	Static  bool  `json:"static,omitempty"`
 	Columns []int `json:"columns,omitempty"`
 	// Group is set if the table has placement groups. Columns then lists the group's columns.
-	Group Group `json:"group,omitzero"`
+	Group PlacementGroup `json:"group,omitzero"`
 }
 
 // The system columns, which are hidden but can be selected by name. In a row they follow the table's own columns,
@@ -171,32 +171,32 @@ type Partition struct {
 	Replicas []object.NodeID    `json:"replicas"`
 	// RaftGroup is the Raft group that orders the partition's commands. Other partitions and the oracle may share
 	// it, in which case they have the same replicas and the same leader.
-	Group object.GroupID `json:"group"`
+	RaftGroup object.RaftGroupID `json:"group"`
 	PartitionLimits
 }
 
 // Snapshot is the whole catalog as of one entry in the oracle's log. It is immutable.
 type Snapshot struct {
-	Version uint64
-	Tables  map[object.TableID]*Table
-	Names   map[Name]*Table       // Tables, keyed by qualified name
-	Numbers map[object.OID]*Table // Tables, keyed by OID, which is stable unlike the ID
-	Schemas []Schema              // sorted by name
+	Version      uint64
+	Tables       map[object.TableID]*Table
+	TablesByName map[QualifiedName]*Table // Tables, keyed by qualified name
+	TablesByOID  map[object.OID]*Table    // Tables, keyed by OID, which is stable unlike the ID
+	Schemas      []Schema                 // sorted by name
 	// Database is the database that Schemas is restricted to (see ForDatabase). It is 0 for the initial database
 	// and for an unrestricted snapshot.
-	Database object.OID
-	whole    *Snapshot             // source of a ForDatabase snapshot; otherwise nil
-	Entries  map[object.OID]*Entry // see Snapshot.Entry
+	Database     object.OID
+	unrestricted *Snapshot             // source of a ForDatabase snapshot; otherwise nil
+	Entries      map[object.OID]*Entry // see Snapshot.Entry
 	// Definitions holds the sequences, types, extensions and databases by OID. DefinitionOIDs maps their names to
 	// these OIDs.
-	Definitions map[object.OID]*Definition
-	Defined     map[Name]object.OID
-	Partitions  []Partition // sorted by ID
-	Policies    []Policy    // placement policy plugins, sorted by name
-	Roles       []Role      // sorted by name
-	Settings    []Setting   // session defaults of roles and databases
+	Definitions    map[object.OID]*Definition
+	DefinitionOIDs map[QualifiedName]object.OID
+	Partitions     []Partition       // sorted by ID
+	Policies       []PlacementPolicy // placement policy plugins, sorted by name
+	Roles          []Role            // sorted by name
+	Settings       []Setting         // session defaults of roles and databases
 	// Slots maps each hash slot to its partition and the version of that assignment.
-	Slots []object.Location // the length is object.Slots
+	Slots []object.Location // the length is object.NumHashSlots
 	// Groups is the result of GroupsOf(Tables). It is nil if no table has placement groups.
 	Groups map[object.TableID]*Table
 	// GroupedEntries is the result of GroupedEntriesOf(Tables): the index entry tables that are stored in placement
@@ -205,27 +205,27 @@ type Snapshot struct {
 }
 
 // TableByOID returns the table with the given OID, or nil if there is none.
-func (s *Snapshot) TableByOID(id object.OID) *Table { return s.Numbers[id] }
+func (s *Snapshot) TableByOID(id object.OID) *Table { return s.TablesByOID[id] }
 
 // SetTables sets the tables of a snapshot that is under construction. The snapshot takes ownership of the map.
 func (s *Snapshot) SetTables(tables map[object.TableID]*Table) {
-	s.Tables, s.Names, s.Numbers = tables, make(map[Name]*Table, len(tables)), make(map[object.OID]*Table, len(tables))
+	s.Tables, s.TablesByName, s.TablesByOID = tables, make(map[QualifiedName]*Table, len(tables)), make(map[object.OID]*Table, len(tables))
 	for _, t := range tables {
-		s.Names[t.FullName()], s.Numbers[t.OID] = t, t
+		s.TablesByName[t.FullName()], s.TablesByOID[t.OID] = t, t
 	}
 }
 
 // PutTable adds a table to a snapshot that is under construction, replacing any table with the same OID.
 func (s *Snapshot) PutTable(t *Table) {
-	if old := s.Numbers[t.OID]; old != nil {
+	if old := s.TablesByOID[t.OID]; old != nil {
 		s.RemoveTable(old)
 	}
-	s.Tables[t.ID], s.Names[t.FullName()], s.Numbers[t.OID] = t, t, t
+	s.Tables[t.ID], s.TablesByName[t.FullName()], s.TablesByOID[t.OID] = t, t, t
 }
 
 // RemoveTable removes a table from a snapshot that is under construction.
 func (s *Snapshot) RemoveTable(t *Table) {
 	delete(s.Tables, t.ID)
-	delete(s.Names, t.FullName())
-	delete(s.Numbers, t.OID)
+	delete(s.TablesByName, t.FullName())
+	delete(s.TablesByOID, t.OID)
 }

@@ -15,11 +15,11 @@ import (
 type View struct {
 	// Text is the query's source text, split around table names, user-defined type names, extension function names
 	// and regclass literals. Uses[i] describes the reference that follows Text[i].
-	Text []string  `json:"text"`
-	Uses []NameUse `json:"uses,omitempty"`
+	Text []string        `json:"text"`
+	Uses []NameReference `json:"uses,omitempty"`
 	// Names lists the tables that the query reads, under the names that they had when the view was created. The
 	// first element is the view itself.
-	Names []NamedTable `json:"names"`
+	Names []ReferencedTable `json:"names"`
 	// Zone, DateOrder and IntervalStyle are the session settings under which the query's literals were written.
 	Zone          string              `json:"zone,omitempty"`
 	DateOrder     datum.DateOrder     `json:"dateOrder,omitempty"`
@@ -38,7 +38,7 @@ type View struct {
 }
 
 // NameReference is an occurrence of a table, type or function name, or of a regclass literal, in a view's query.
-type NameUse struct {
+type NameReference struct {
 	Text string `json:"text"` // original source text
 	Name int    `json:"name"` // index into View.Names
 	// Type is the OID of the referenced type, and Function is the unqualified name of the referenced function. Both
@@ -51,7 +51,7 @@ type NameUse struct {
 	InFrom bool       `json:"in_from,omitempty"`
 	// Alias is the name by which the rest of the query refers to the table. It is empty if an explicit alias
 	// follows in the text.
-	Called string `json:"called,omitempty"`
+	Alias string `json:"called,omitempty"`
 }
 
 // CheckOption is a view's WITH CHECK OPTION setting. It selects the conditions that rows written through the view
@@ -71,10 +71,10 @@ func (c CheckOption) String() string { return [...]string{"none", "local", "casc
 // Query returns the view's query text for binding. Its names refer to the same objects as when the view was
 // created, provided that the caller resolves table names through View.Names. quote quotes an identifier.
 func (v *View) Query(s *Snapshot, quote func(string) string) string {
-	return v.text(func(u NameUse) string { return u.inQuery(s, quote) })
+	return v.text(func(u NameReference) string { return u.inQuery(s, quote) })
 }
 
-func (u NameUse) inQuery(s *Snapshot, quote func(string) string) string {
+func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
 	if d := u.typeIn(s); d != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
 	}
@@ -85,12 +85,12 @@ func (u NameUse) inQuery(s *Snapshot, quote func(string) string) string {
 }
 
 // class writes the reference to u.Class. name is the relation's current name, and bare is that name without a schema.
-func (u NameUse) class(name, bare string) string {
+func (u NameReference) class(name, bare string) string {
 	switch {
 	case !u.InFrom:
 		return QuoteLiteral(name)
-	case u.Called != "" && u.Called != bare:
-		return name + " AS " + u.Called
+	case u.Alias != "" && u.Alias != bare:
+		return name + " AS " + u.Alias
 	}
 	return name
 }
@@ -100,7 +100,7 @@ func QuoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'
 
 // RelationName returns the name of the table, view or sequence with the given OID. ok is false if the database has
 // no such relation.
-func (s *Snapshot) RelationName(id object.OID) (name Name, ok bool) {
+func (s *Snapshot) RelationName(id object.OID) (name QualifiedName, ok bool) {
 	if t := s.TableByOID(id); t != nil {
 		name = t.FullName()
 	} else if d := s.Definitions[id]; d != nil && d.Sequence != nil {
@@ -132,7 +132,7 @@ func (v *View) Replace(s *Snapshot, quote func(string) string, at int, old, new 
 }
 
 // typeIn returns the type that u refers to, or nil if u does not refer to a type.
-func (u NameUse) typeIn(s *Snapshot) *Definition {
+func (u NameReference) typeIn(s *Snapshot) *Definition {
 	if u.Type == 0 {
 		return nil
 	}
@@ -141,14 +141,14 @@ func (u NameUse) typeIn(s *Snapshot) *Definition {
 
 // NameFormatter formats names for a session. It adds the schema if the session's search path would not find the
 // object.
-type Namer interface {
+type NameFormatter interface {
 	TableName(*Table) string
 	TypeName(*Definition) string
 	FunctionName(string) string
 	ClassName(object.OID) string // empty if the relation does not exist
 }
 
-func (v *View) text(name func(NameUse) string) string {
+func (v *View) text(name func(NameReference) string) string {
 	var b strings.Builder
 	for i, part := range v.Text {
 		b.WriteString(part)
@@ -161,8 +161,8 @@ func (v *View) text(name func(NameUse) string) string {
 
 // Definition returns the view's query for display, using the current names of the referenced objects. quote quotes
 // a column name.
-func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) string {
-	return v.text(func(u NameUse) string {
+func (v *View) Definition(s *Snapshot, names NameFormatter, quote func(string) string) string {
+	return v.text(func(u NameReference) string {
 		switch d := u.typeIn(s); {
 		case d != nil:
 			return names.TypeName(d)
@@ -197,8 +197,8 @@ func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) s
 		if renamed {
 			text = "(SELECT " + strings.Join(columns, ", ") + " FROM " + text + ")"
 		}
-		if u.Called != "" && (renamed || u.Called != quote(t.Name)) {
-			text += " AS " + u.Called
+		if u.Alias != "" && (renamed || u.Alias != quote(t.Name)) {
+			text += " AS " + u.Alias
 		}
 		return text
 	})
@@ -207,14 +207,14 @@ func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) s
 // Reads reports whether the view depends on the given column of a table. If column is negative, it reports whether
 // the view depends on the table at all.
 func (v *View) Reads(table object.OID, column int) bool {
-	return v != nil && slices.ContainsFunc(v.Names[1:], func(n NamedTable) bool {
+	return v != nil && slices.ContainsFunc(v.Names[1:], func(n ReferencedTable) bool {
 		return n.Table == table && (column < 0 || slices.Contains(n.Used, column))
 	})
 }
 
 // NeedsKey reports whether the view depends on the primary key of the given table.
 func (v *View) NeedsKey(table object.OID) bool {
-	return v != nil && slices.ContainsFunc(v.Names[1:], func(n NamedTable) bool { return n.Table == table && n.Keyed })
+	return v != nil && slices.ContainsFunc(v.Names[1:], func(n ReferencedTable) bool { return n.Table == table && n.GroupedByKey })
 }
 
 // IsView reports whether t is a plain view, which stores no rows.

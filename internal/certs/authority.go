@@ -29,7 +29,7 @@ const (
 	blockKey         = "PRIVATE KEY"
 
 	// clockSkewAllowance is how far a certificate's validity is backdated, to allow for clocks that differ.
-	backdated = time.Hour
+	clockSkewAllowance = time.Hour
 )
 
 // Authority is a certificate authority that issues node and client certificates.
@@ -122,7 +122,7 @@ func (a *Authority) issue(name string, template *x509.Certificate) error {
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
 		return err
 	}
-	template.NotBefore = time.Now().Add(-backdated)
+	template.NotBefore = time.Now().Add(-clockSkewAllowance)
 	parent, signer := a.cert, a.key
 	if parent == nil {
 		parent, signer = template, key

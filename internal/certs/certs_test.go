@@ -34,7 +34,7 @@ func files(dir, name string) Files {
 	return Files{CA: filepath.Join(dir, CACertificate), Certificate: filepath.Join(dir, name+".crt"), Key: filepath.Join(dir, name+".key")}
 }
 
-func load(t *testing.T, dir, name string) *Keeper {
+func load(t *testing.T, dir, name string) *Reloader {
 	t.Helper()
 	k, err := Load(files(dir, name), nil)
 	if err != nil {
@@ -100,7 +100,7 @@ func TestPeersAreNodesOfOneAuthority(t *testing.T) {
 	dir, other := authority(t), authority(t)
 	for _, tt := range []struct {
 		name           string
-		called, caller *Keeper
+		called, caller *Reloader
 		ok             bool
 	}{
 		{"nodes", load(t, dir, "n1"), load(t, dir, "n1"), true},
@@ -108,7 +108,7 @@ func TestPeersAreNodesOfOneAuthority(t *testing.T) {
 		{"a user is called", load(t, dir, "client.ada"), load(t, dir, "n1"), false},
 		{"a stranger calls", load(t, dir, "n1"), load(t, other, "n1"), false},
 	} {
-		called, caller := handshake(t, tt.called.Peer(), tt.caller.Peer())
+		called, caller := handshake(t, tt.called.PeerConfig(), tt.caller.PeerConfig())
 		if ok := called == nil && caller == nil; ok != tt.ok {
 			t.Errorf("%s: %v, %v", tt.name, called, caller)
 		}
@@ -117,7 +117,7 @@ func TestPeersAreNodesOfOneAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if called, _ := handshake(t, without.Peer(), load(t, dir, "n1").Peer()); called == nil {
+	if called, _ := handshake(t, without.PeerConfig(), load(t, dir, "n1").PeerConfig()); called == nil {
 		t.Error("a side without an authority trusts a caller")
 	}
 }
@@ -129,14 +129,14 @@ func TestClientsOfANode(t *testing.T) {
 		host string
 		ok   bool
 	}{{"db.example.com", true}, {"127.0.0.1", true}, {"n1", true}, {"elsewhere.example.com", false}} {
-		_, err := handshake(t, node.Server(tls.VerifyClientCertIfGiven), &tls.Config{RootCAs: ada.now.roots, ServerName: tt.host})
+		_, err := handshake(t, node.ServerConfig(tls.VerifyClientCertIfGiven), &tls.Config{RootCAs: ada.active.roots, ServerName: tt.host})
 		if (err == nil) != tt.ok {
 			t.Errorf("host %s: %v", tt.host, err)
 		}
 	}
 	strange := load(t, authority(t), "client.ada")
-	config := &tls.Config{RootCAs: ada.now.roots, ServerName: "n1", Certificates: []tls.Certificate{strange.now.own}}
-	if err, _ := handshake(t, node.Server(tls.VerifyClientCertIfGiven), config); err == nil {
+	config := &tls.Config{RootCAs: ada.active.roots, ServerName: "n1", Certificates: []tls.Certificate{strange.active.own}}
+	if err, _ := handshake(t, node.ServerConfig(tls.VerifyClientCertIfGiven), config); err == nil {
 		t.Error("the certificate of another authority's user is taken")
 	}
 }
@@ -158,7 +158,7 @@ func TestRenewedCertificateIsRead(t *testing.T) {
 		if err := errors.Join(os.WriteFile(path, text, 0o600), os.Chtimes(path, later, later)); err != nil {
 			t.Fatal(err)
 		}
-		k.looked = time.Time{}
+		k.lastCheck = time.Time{}
 	}
 	replace("n1.crt", []byte("half a file"))
 	if k.current().own.Leaf.SerialNumber != was || !strings.Contains(log.String(), "could not reload certificate") {

@@ -15,8 +15,8 @@ import (
 // that have not completed the handshake. At that limit a new connection evicts the oldest, so that silent
 // connections cannot lock out peers.
 const (
-	maxConnections = 1024
-	maxStrangers   = 256
+	maxConnections       = 1024
+	maxPendingHandshakes = 256
 )
 
 func (t *Transport) accept() {
@@ -41,9 +41,9 @@ func (t *Transport) accept() {
 // serve performs the handshake on an accepted connection, and then serves its calls or its stream.
 func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 	defer raw.Close()
-	t.addStranger(raw)
+	t.addHandshaking(raw)
 	conn, h, stream := t.acceptHandshake(raw)
-	t.removeStranger(raw)
+	t.removeHandshaking(raw)
 	if conn == nil {
 		return
 	}
@@ -69,12 +69,12 @@ func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 }
 
 // addHandshaking registers a connection whose handshake is in progress, so that Close can interrupt it.
-func (t *Transport) addStranger(conn net.Conn) {
+func (t *Transport) addHandshaking(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.strangers = append(t.strangers, conn); len(t.strangers) > maxStrangers {
-		_ = t.strangers[0].Close()
-		t.strangers = slices.Delete(t.strangers, 0, 1)
+	if t.handshaking = append(t.handshaking, conn); len(t.handshaking) > maxPendingHandshakes {
+		_ = t.handshaking[0].Close()
+		t.handshaking = slices.Delete(t.handshaking, 0, 1)
 	}
 	if t.closed {
 		_ = conn.Close()
@@ -82,25 +82,25 @@ func (t *Transport) addStranger(conn net.Conn) {
 }
 
 // removeHandshaking unregisters a connection whose handshake has ended.
-func (t *Transport) removeStranger(conn net.Conn) {
+func (t *Transport) removeHandshaking(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if i := slices.Index(t.strangers, conn); i >= 0 {
-		t.strangers = slices.Delete(t.strangers, i, i+1)
+	if i := slices.Index(t.handshaking, conn); i >= 0 {
+		t.handshaking = slices.Delete(t.handshaking, i, i+1)
 	}
 }
 
 // acceptHandshake performs the server side of the handshake. It returns a nil connection if the caller is rejected.
-func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandler) {
+func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, StreamHandler) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
-	conn, err := t.secure(raw, "")
+	conn, err := t.startTLS(raw, "")
 	if err != nil {
-		t.logRefusal(slog.LevelWarn, raw, "", err.Error())
-		return nil, hello{}, nil
+		t.logRejection(slog.LevelWarn, raw, "", err.Error())
+		return nil, handshakeRequest{}, nil
 	}
-	h, err := readHello(conn)
+	h, err := readHandshake(conn)
 	if err != nil {
-		_ = writeShort(conn, err.Error())
+		_ = writeShortString(conn, err.Error())
 		return nil, h, nil
 	}
 	t.mu.RLock()
@@ -122,8 +122,8 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandle
 		refusal = fmt.Sprintf("this is node %q, not %q", t.cfg.Node, h.to)
 	case !known:
 		refusal = fmt.Sprintf("node %q is not in this node's configuration", h.from)
-	case t.identify(conn, h.from) != nil:
-		refusal = t.identify(conn, h.from).Error()
+	case t.verifyPeerIdentity(conn, h.from) != nil:
+		refusal = t.verifyPeerIdentity(conn, h.from).Error()
 	case !allowed:
 		return nil, h, nil
 	case h.purpose != purposeCalls && stream == nil:
@@ -131,15 +131,15 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandle
 		level = slog.LevelDebug // this node is still starting, and the caller will retry
 	}
 	if refusal != "" {
-		t.logRefusal(level, raw, h.from, refusal)
+		t.logRejection(level, raw, h.from, refusal)
 	}
-	if err := writeShort(conn, refusal); err != nil || refusal != "" {
+	if err := writeShortString(conn, refusal); err != nil || refusal != "" {
 		return nil, h, nil
 	}
 	_ = conn.SetDeadline(time.Time{})
 	return conn, h, stream
 }
 
-func (t *Transport) logRefusal(level slog.Level, conn net.Conn, from object.NodeID, reason string) {
+func (t *Transport) logRejection(level slog.Level, conn net.Conn, from object.NodeID, reason string) {
 	t.cfg.Logger.Log(t.ctx, level, "rejected a connection on the cluster port", "from", from, "address", conn.RemoteAddr().String(), "reason", reason)
 }

@@ -23,17 +23,17 @@ const (
 )
 
 // peerClient makes calls to one other node.
-type peer struct {
+type peerClient struct {
 	t    *Transport
 	node object.NodeID
 	next atomic.Uint32
-	conn [connectionsPerPeer]peerConn
+	conn [connectionsPerPeer]connSlot
 
-	rejection atomic.Pointer[refusedError] // from the last handshake; nil if it succeeded
+	rejection atomic.Pointer[rejectedError] // from the last handshake; nil if it succeeded
 }
 
 // connSlot holds one pooled connection. The connection is dialed on first use, and again after it is lost.
-type peerConn struct {
+type connSlot struct {
 	mu       sync.Mutex // guards the fields below
 	current  *callConn
 	dialing  chan struct{} // closed when the current dial ends; nil if not dialing
@@ -43,23 +43,23 @@ type peerConn struct {
 
 // callConn is an outgoing connection together with its in-flight calls.
 type callConn struct {
-	out  *outbox
+	out  *frameWriter
 	node object.NodeID
 
 	mu      sync.Mutex
-	waiting map[uint64]chan answer
+	waiting map[uint64]chan callResult
 	lastID  uint64
 	dead    bool
 }
 
-type answer struct {
+type callResult struct {
 	body []byte
 	err  error
 }
 
-var answerChannels = sync.Pool{New: func() any { return make(chan answer, 1) }}
+var resultChannelPool = sync.Pool{New: func() any { return make(chan callResult, 1) }}
 
-func (p *peer) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
+func (p *peerClient) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	if len(req) > maxFrameBytes/2 {
 		return nil, fmt.Errorf("request of %d bytes exceeds the maximum size", len(req))
 	}
@@ -67,10 +67,10 @@ func (p *peer) call(ctx context.Context, method uint16, req []byte) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	ch := answerChannels.Get().(chan answer)
+	ch := resultChannelPool.Get().(chan callResult)
 	id, err := c.register(ch)
 	if err != nil {
-		answerChannels.Put(ch)
+		resultChannelPool.Put(ch)
 		return nil, err
 	}
 	var head [10]byte
@@ -79,8 +79,8 @@ func (p *peer) call(ctx context.Context, method uint16, req []byte) ([]byte, err
 		binary.BigEndian.PutUint64(head[2:], uint64(max(time.Until(deadline).Microseconds(), 1)))
 	}
 	if !c.out.send(ctx, frameRequest, id, head[:], req) {
-		if c.forget(id) {
-			answerChannels.Put(ch)
+		if c.unregister(id) {
+			resultChannelPool.Put(ch)
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -89,22 +89,22 @@ func (p *peer) call(ctx context.Context, method uint16, req []byte) ([]byte, err
 	}
 	select {
 	case a := <-ch:
-		answerChannels.Put(ch)
+		resultChannelPool.Put(ch)
 		return a.body, a.err
 	case <-ctx.Done():
-		if c.forget(id) {
-			answerChannels.Put(ch)
-			c.out.sendSmall(frameCancel, id)
+		if c.unregister(id) {
+			resultChannelPool.Put(ch)
+			c.out.sendControl(frameCancel, id)
 			return nil, fmt.Errorf("%w: %w", ErrInterrupted, ctx.Err())
 		}
 		a := <-ch
-		answerChannels.Put(ch)
+		resultChannelPool.Put(ch)
 		return a.body, a.err
 	}
 }
 
 // connection returns a live connection, and dials one if necessary. Concurrent callers share one dial.
-func (p *peer) connection(ctx context.Context) (*callConn, error) {
+func (p *peerClient) connection(ctx context.Context) (*callConn, error) {
 	slot := &p.conn[p.next.Add(1)%connectionsPerPeer]
 	for {
 		slot.mu.Lock()
@@ -136,13 +136,13 @@ func (p *peer) connection(ctx context.Context) (*callConn, error) {
 }
 
 // dialSlot dials the connection for a slot, and closes done when the attempt has ended.
-func (p *peer) dialSlot(slot *peerConn, done chan struct{}) {
+func (p *peerClient) dialSlot(slot *connSlot, done chan struct{}) {
 	ctx, cancel := context.WithTimeout(p.t.ctx, dialTimeout)
 	defer cancel()
 	conn, err := p.t.dial(ctx, p.node, purposeCalls)
 	var c *callConn
 	if err == nil {
-		c = &callConn{out: newOutbox(conn), node: p.node, waiting: make(map[uint64]chan answer)}
+		c = &callConn{out: newFrameWriter(conn), node: p.node, waiting: make(map[uint64]chan callResult)}
 		p.t.track(conn, p.node)
 		if !p.t.spawn(c.out.run) || !p.t.spawn(func() {
 			defer p.t.untrack(conn)
@@ -166,8 +166,8 @@ func (p *peer) dialSlot(slot *peerConn, done chan struct{}) {
 
 // logRejection logs why the peer rejected a handshake, unless it gave the same reason the last time.
 // Callers treat such a peer as unreachable and retry, so the reason would otherwise go unnoticed.
-func (p *peer) logRejection(err error) {
-	var refused *refusedError
+func (p *peerClient) logRejection(err error) {
+	var refused *rejectedError
 	if err == nil {
 		p.rejection.Store(nil)
 	} else if errors.As(err, &refused) {
@@ -183,7 +183,7 @@ func (c *callConn) isDead() bool {
 	return c.dead
 }
 
-func (c *callConn) register(ch chan answer) (uint64, error) {
+func (c *callConn) register(ch chan callResult) (uint64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dead {
@@ -199,7 +199,7 @@ func (c *callConn) register(ch chan answer) (uint64, error) {
 
 // unregister cancels the wait for a call's response. It returns false if the response has been, or is about to be,
 // sent on the call's channel.
-func (c *callConn) forget(id uint64) bool {
+func (c *callConn) unregister(id uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, ok := c.waiting[id]
@@ -208,16 +208,16 @@ func (c *callConn) forget(id uint64) bool {
 }
 
 func (c *callConn) receive(conn net.Conn) {
-	r := bufio.NewReaderSize(socket.Quick(conn), 64<<10)
+	r := bufio.NewReaderSize(socket.Wrap(conn), 64<<10)
 	for {
 		kind, id, body, err := readFrame(r)
 		if err != nil {
 			c.fail(err)
 			return
 		}
-		a := answer{body: body}
+		a := callResult{body: body}
 		if kind == frameError {
-			a = answer{err: decodeError(c.node, body)}
+			a = callResult{err: decodeError(c.node, body)}
 		}
 		c.mu.Lock()
 		ch, ok := c.waiting[id]
@@ -241,6 +241,6 @@ func (c *callConn) fail(cause error) {
 		cause = errors.New("connection closed")
 	}
 	for _, ch := range waiting {
-		ch <- answer{err: fmt.Errorf("%s: %w: %v", c.node, ErrInterrupted, cause)}
+		ch <- callResult{err: fmt.Errorf("%s: %w: %v", c.node, ErrInterrupted, cause)}
 	}
 }

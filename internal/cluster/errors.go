@@ -51,13 +51,13 @@ func (e *RemoteError) Error() string { return fmt.Sprintf("node %s: %s", e.Node,
 // noHandlerError is returned for a method that has no handler. It reaches the caller as ErrUnreachable. An
 // ErrUnreachable that a handler returns from a nested call does not, because the handler may already have had
 // effects.
-type notServed struct{ method uint16 }
+type noHandlerError struct{ method uint16 }
 
-func (e *notServed) Error() string {
+func (e *noHandlerError) Error() string {
 	return fmt.Sprintf("no handler is registered for method 0x%04x", e.method)
 }
 
-func (e *notServed) Unwrap() error { return ErrUnreachable }
+func (e *noHandlerError) Unwrap() error { return ErrUnreachable }
 
 // Error kinds in the wire format. Never renumber them.
 const (
@@ -79,7 +79,7 @@ func appendError(dst []byte, err error) []byte {
 		return append(dst, wireOverloaded)
 	case errors.Is(err, ErrInterrupted):
 		return append(append(dst, wireInterrupted), err.Error()...)
-	case errors.As(err, new(*notServed)):
+	case errors.As(err, new(*noHandlerError)):
 		return append(append(dst, wireNotServed), err.Error()...)
 	}
 	if pg := pgerror.As(err); pg != nil {

@@ -22,7 +22,7 @@ func TestFormats(t *testing.T) {
 		"interrupted": wireInterrupted, "not served": wireNotServed,
 	})
 	for _, err := range []error{
-		errors.New("text"), &NotLeader{Leader: "b"}, pgerror.New(pgerror.InternalError, "text"), ErrOverloaded, ErrInterrupted, &notServed{1},
+		errors.New("text"), &NotLeader{Leader: "b"}, pgerror.New(pgerror.InternalError, "text"), ErrOverloaded, ErrInterrupted, &noHandlerError{1},
 	} {
 		b := appendError(nil, err)
 		if again := appendError(nil, decodeError("a", b)); again[0] != b[0] && b[0] != wireNotServed {
@@ -49,7 +49,7 @@ func TestFormats(t *testing.T) {
 	defer conn.Close()
 	var seen bytes.Buffer
 	in := bufio.NewReader(io.TeeReader(conn, &seen))
-	if h, err := readHello(in); err != nil || h != (hello{format.Version, "test", "a", "b", purposeCalls}) {
+	if h, err := readHandshake(in); err != nil || h != (handshakeRequest{format.Version, "test", "a", "b", purposeCalls}) {
 		t.Fatalf("the handshake decodes to %+v, %v", h, err)
 	}
 	g.Bytes("handshake, with V for the version", bytes.Replace(seen.Bytes(), []byte{format.Version}, []byte("V"), 1))

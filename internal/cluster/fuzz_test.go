@@ -37,7 +37,7 @@ func (f failing) Write(line []byte) (int, error) {
 func FuzzServe(f *testing.F) {
 	var greeting bytes.Buffer
 	for _, purpose := range []string{purposeCalls, "stream", "nothing"} {
-		if err := (hello{cluster: "test", from: "b", to: "a", purpose: purpose}).write(&greeting); err != nil {
+		if err := (handshakeRequest{cluster: "test", from: "b", to: "a", purpose: purpose}).write(&greeting); err != nil {
 			f.Fatal(err)
 		}
 		request := func(method uint16) []byte {
@@ -57,7 +57,7 @@ func FuzzServe(f *testing.F) {
 			t.Fatal(err)
 		}
 		a.Handle(1, echo)
-		a.HandleQuick(2, echo)
+		a.HandleInline(2, echo)
 		a.HandleStream("stream", func(_ context.Context, _ object.NodeID, conn net.Conn) { _, _ = conn.Read(make([]byte, 10)) })
 		a.serve(sent{Reader: bytes.NewReader(input)}, make(chan struct{}, 1))
 		if err := a.Close(); err != nil {

@@ -27,7 +27,7 @@ const (
 	purposeCalls = "calls"
 )
 
-type hello struct {
+type handshakeRequest struct {
 	version byte // set by readHandshake; write always sends handshakeVersion
 	cluster string
 	from    object.NodeID
@@ -35,7 +35,7 @@ type hello struct {
 	purpose string
 }
 
-func (h hello) write(w io.Writer) error {
+func (h handshakeRequest) write(w io.Writer) error {
 	b := append([]byte(handshakeMagic), handshakeVersion)
 	for _, s := range []string{h.cluster, string(h.from), string(h.to), h.purpose} {
 		if len(s) > 255 {
@@ -48,8 +48,8 @@ func (h hello) write(w io.Writer) error {
 	return err
 }
 
-func readHello(r io.Reader) (hello, error) {
-	var h hello
+func readHandshake(r io.Reader) (handshakeRequest, error) {
+	var h handshakeRequest
 	var head [len(handshakeMagic) + 1]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return h, err
@@ -59,17 +59,17 @@ func readHello(r io.Reader) (hello, error) {
 	}
 	var fields [4]string
 	for i := range fields {
-		s, err := readShort(r)
+		s, err := readShortString(r)
 		if err != nil {
 			return h, err
 		}
 		fields[i] = s
 	}
-	h = hello{version: head[len(handshakeMagic)], cluster: fields[0], from: object.NodeID(fields[1]), to: object.NodeID(fields[2]), purpose: fields[3]}
+	h = handshakeRequest{version: head[len(handshakeMagic)], cluster: fields[0], from: object.NodeID(fields[1]), to: object.NodeID(fields[2]), purpose: fields[3]}
 	return h, nil
 }
 
-func readShort(r io.Reader) (string, error) {
+func readShortString(r io.Reader) (string, error) {
 	var n [1]byte
 	if _, err := io.ReadFull(r, n[:]); err != nil {
 		return "", err
@@ -79,7 +79,7 @@ func readShort(r io.Reader) (string, error) {
 	return string(b), err
 }
 
-func writeShort(w io.Writer, s string) error {
+func writeShortString(w io.Writer, s string) error {
 	if len(s) > 255 {
 		s = s[:255]
 	}
@@ -88,24 +88,24 @@ func writeShort(w io.Writer, s string) error {
 }
 
 // rejectedError reports that a node rejected the handshake.
-type refusedError struct {
+type rejectedError struct {
 	node   object.NodeID
 	reason string
 }
 
-func (e *refusedError) Error() string { return fmt.Sprintf("rejected by %s: %s", e.node, e.reason) }
+func (e *rejectedError) Error() string { return fmt.Sprintf("rejected by %s: %s", e.node, e.reason) }
 
 // clientHandshake performs the dialing side of the handshake.
-func greet(conn net.Conn, h hello) error {
+func clientHandshake(conn net.Conn, h handshakeRequest) error {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer conn.SetDeadline(time.Time{})
 	unsent := h.write(conn)
-	refusal, err := readShort(conn) // even after a failed write, because the peer may have sent a reason
+	refusal, err := readShortString(conn) // even after a failed write, because the peer may have sent a reason
 	if err != nil {
 		return errors.Join(err, unsent)
 	}
 	if refusal != "" {
-		return &refusedError{node: h.to, reason: refusal}
+		return &rejectedError{node: h.to, reason: refusal}
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func appendFrame(dst []byte, kind byte, id uint64, parts ...[]byte) []byte {
 
 // readFrame reads one frame; the body is freshly allocated.
 func readFrame(r *bufio.Reader) (kind byte, id uint64, body []byte, err error) {
-	kind, id, size, err := readHead(r)
+	kind, id, size, err := readFrameHeader(r)
 	if err == nil {
 		body, err = readBody(r, size)
 	}
@@ -146,7 +146,7 @@ func readFrame(r *bufio.Reader) (kind byte, id uint64, body []byte, err error) {
 }
 
 // readFrameHeader reads a frame's header, and returns its kind, call ID and body size.
-func readHead(r *bufio.Reader) (kind byte, id uint64, size int, err error) {
+func readFrameHeader(r *bufio.Reader) (kind byte, id uint64, size int, err error) {
 	var head [frameHeader]byte
 	if _, err = io.ReadFull(r, head[:]); err != nil {
 		return 0, 0, 0, err

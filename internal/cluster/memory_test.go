@@ -14,10 +14,10 @@ import (
 // counts until it is sent. Small ones, and those between replicas, are heard always.
 func TestRequestsTakeMemory(t *testing.T) {
 	a, b := pair(t)
-	budget := memory.New(memory.Config{Bytes: 80 << 20, Patience: time.Hour})
+	budget := memory.New(memory.Config{Bytes: 80 << 20, Timeout: time.Hour})
 	b.cfg.Memory = budget
 	b.Handle(1, echo)
-	b.HandleVital(2, echo)
+	b.HandleCritical(2, echo)
 	call := func(method uint16, bytes int) error {
 		answer, err := a.Call(context.Background(), "b", method, make([]byte, bytes))
 		if err == nil && len(answer) != bytes+len("a:") {
@@ -29,8 +29,8 @@ func TestRequestsTakeMemory(t *testing.T) {
 	if err := call(1, large); err != nil {
 		t.Error(err)
 	}
-	others := memory.Hold{Account: budget.Open()}
-	others.Count(75 << 20)
+	others := memory.Reservation{Account: budget.Open()}
+	others.ForceAdd(75 << 20)
 	if err := call(1, large); !errors.Is(err, ErrOverloaded) {
 		t.Errorf("got %v, want %v", err, ErrOverloaded)
 	}

@@ -17,28 +17,28 @@ import (
 
 // maxConcurrentHandlers limits the running handlers of one connection. At the limit the connection is no longer
 // read, which applies backpressure to the peer.
-const maxCallsServed = 1 << 14
+const maxConcurrentHandlers = 1 << 14
 
 // maxUncountedBytes is the largest request or response that is not charged to the memory budget. A connection's own
 // buffers are larger than this.
-const smallBody = 64 << 10
+const maxUncountedBytes = 64 << 10
 
 // Handler serves a call. It owns req, and must return when ctx ends. It runs on its own goroutine unless it was
 // registered with HandleInline.
 type Handler func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)
 
 // registeredMethod is the handler of a method number, with its options.
-type method struct {
-	handle Handler
-	quick  bool // runs on the goroutine that reads the connection
-	vital  bool // never rejected for lack of memory
+type registeredMethod struct {
+	handle   Handler
+	inline   bool // runs on the goroutine that reads the connection
+	critical bool // never rejected for lack of memory
 }
 
 // serveCalls handles the calls of one connection until it is closed.
 func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 	ctx, stop := context.WithCancel(t.ctx)
 	defer stop()
-	out := newOutbox(conn)
+	out := newFrameWriter(conn)
 	defer out.close()
 	if !t.spawn(out.run) {
 		return
@@ -46,19 +46,19 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 
 	var mu sync.Mutex
 	cancels := make(map[uint64]context.CancelFunc)
-	slots := make(chan struct{}, maxCallsServed)
-	handlers := workers{work: make(chan func())}
+	slots := make(chan struct{}, maxConcurrentHandlers)
+	handlers := workerPool{work: make(chan func())}
 	defer handlers.close()
 	defer stop()
 
-	r := bufio.NewReaderSize(socket.Quick(conn), 64<<10)
+	r := bufio.NewReaderSize(socket.Wrap(conn), 64<<10)
 	for {
-		kind, id, size, err := readHead(r)
+		kind, id, size, err := readFrameHeader(r)
 		if err != nil {
 			return
 		}
-		held := memory.Hold{}
-		if kind == frameRequest && size > smallBody && !t.room(r, &held, size) {
+		held := memory.Reservation{}
+		if kind == frameRequest && size > maxUncountedBytes && !t.reserveRequestMemory(r, &held, size) {
 			if _, err := r.Discard(size); err != nil {
 				return
 			}
@@ -83,7 +83,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 			}
 			number := binary.BigEndian.Uint16(body)
 			m := t.method(number)
-			if m.quick {
+			if m.inline {
 				answer, err := t.dispatch(ctx, from, number, m.handle, body[10:])
 				out.reply(ctx, id, answer, err)
 				held.Release()
@@ -107,11 +107,11 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 					<-slots
 				}()
 				answer, err := t.dispatch(callCtx, from, number, m.handle, body[10:])
-				if len(answer) > smallBody {
+				if len(answer) > maxUncountedBytes {
 					if held.Account == nil {
 						held.Account = t.cfg.Memory.Open()
 					}
-					held.Count(int64(len(answer)))
+					held.ForceAdd(int64(len(answer)))
 				}
 				// Send no reply, because the caller's deadline has also passed. The caller could mistake the error
 				// for another failure of this node and retry.
@@ -128,11 +128,11 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 
 // reserveRequestMemory charges a large request to the memory budget before it is read, and reports whether that
 // succeeded. It does not wait for memory, because other calls share the connection.
-func (t *Transport) room(r *bufio.Reader, held *memory.Hold, size int) bool {
+func (t *Transport) reserveRequestMemory(r *bufio.Reader, held *memory.Reservation, size int) bool {
 	held.Account = t.cfg.Memory.Open()
 	head, err := r.Peek(2)
-	if err != nil || t.method(binary.BigEndian.Uint16(head)).vital {
-		held.Count(int64(size))
+	if err != nil || t.method(binary.BigEndian.Uint16(head)).critical {
+		held.ForceAdd(int64(size))
 		return true
 	}
 	return held.Try(int64(size))
@@ -145,14 +145,14 @@ func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, c
 	return context.WithTimeout(ctx, timeout)
 }
 
-func (t *Transport) method(number uint16) method {
+func (t *Transport) method(number uint16) registeredMethod {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.methods[number]
 }
 
 // reply sends the response to a call.
-func (o *outbox) reply(ctx context.Context, id uint64, answer []byte, err error) {
+func (o *frameWriter) reply(ctx context.Context, id uint64, answer []byte, err error) {
 	if err != nil {
 		o.send(ctx, frameError, id, appendError(nil, err))
 		return
@@ -164,7 +164,7 @@ func (o *outbox) reply(ctx context.Context, id uint64, answer []byte, err error)
 // not the node.
 func (t *Transport) dispatch(ctx context.Context, from object.NodeID, method uint16, h Handler, req []byte) (answer []byte, err error) {
 	if h == nil {
-		return nil, &notServed{method}
+		return nil, &noHandlerError{method}
 	}
 	defer func() {
 		if p := recover(); p != nil {

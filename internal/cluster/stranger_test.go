@@ -50,14 +50,14 @@ func FuzzStrangers(f *testing.F) {
 	t.Handle(1, func(context.Context, object.NodeID, []byte) ([]byte, error) { reached.Add(1); return nil, nil })
 	t.HandleStream("s", func(context.Context, object.NodeID, net.Conn) { reached.Add(1) })
 
-	approach := func(way byte, shown *certs.Keeper, said []byte, patience time.Duration) {
+	approach := func(way byte, shown *certs.Reloader, said []byte, patience time.Duration) {
 		ours, theirs := net.Pipe()
 		_ = ours.SetDeadline(time.Now().Add(30 * time.Second))
 		conn := ours
 		if way != inTheClear {
 			config := &tls.Config{InsecureSkipVerify: true}
 			if shown != nil {
-				config.Certificates = shown.Peer().Certificates
+				config.Certificates = shown.PeerConfig().Certificates
 			}
 			conn = tls.Client(ours, config)
 		}
@@ -75,7 +75,7 @@ func FuzzStrangers(f *testing.F) {
 	if approach(ways, keeper("a"), call, 30*time.Second); reached.Swap(0) != 1 {
 		f.Fatal("a node does not get in")
 	}
-	shown := map[byte]*certs.Keeper{withThatOfAUser: keeper("client.a"), withThatOfAnotherAuthority: others("a")}
+	shown := map[byte]*certs.Reloader{withThatOfAUser: keeper("client.a"), withThatOfAnotherAuthority: others("a")}
 	f.Fuzz(func(test *testing.T, way byte, said []byte) {
 		way %= ways
 		if approach(way, shown[way], said, 50*time.Millisecond); reached.Load() > 0 {

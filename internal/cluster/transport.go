@@ -22,7 +22,7 @@ type Config struct {
 	Peers map[object.NodeID]string
 	// Certificates authenticate this node and its peers. If it is nil, connections are neither authenticated nor
 	// encrypted.
-	Certificates *certs.Keeper
+	Certificates *certs.Reloader
 	// Memory is the budget that large requests and responses are charged to while they are handled. If it is nil,
 	// there is no limit.
 	Memory *memory.Budget
@@ -39,17 +39,17 @@ type Transport struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	running  sync.WaitGroup
-	gate     *certs.Gate // throttles incoming TLS handshakes
+	gate     *certs.HandshakeLimiter // throttles incoming TLS handshakes
 
 	mu      sync.RWMutex // guards the fields below
-	methods map[uint16]method
+	methods map[uint16]registeredMethod
 	streams map[string]StreamHandler
-	peers   map[object.NodeID]*peer
+	peers   map[object.NodeID]*peerClient
 	open    map[net.Conn]object.NodeID
 	// handshaking lists the accepted connections that have not completed the handshake, oldest first.
-	strangers []net.Conn
-	allow     func(object.NodeID) bool
-	closed    bool
+	handshaking []net.Conn
+	allow       func(object.NodeID) bool
+	closed      bool
 }
 
 // Listen starts serving peers on listener, and takes ownership of it.
@@ -62,15 +62,15 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	t := &Transport{
-		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewGate(),
-		methods: make(map[uint16]method),
+		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewHandshakeLimiter(),
+		methods: make(map[uint16]registeredMethod),
 		streams: make(map[string]StreamHandler),
-		peers:   make(map[object.NodeID]*peer),
+		peers:   make(map[object.NodeID]*peerClient),
 		open:    make(map[net.Conn]object.NodeID),
 	}
 	for node := range cfg.Peers {
 		if node != cfg.Node {
-			t.peers[node] = &peer{t: t, node: node}
+			t.peers[node] = &peerClient{t: t, node: node}
 		}
 	}
 	t.running.Go(t.accept)
@@ -100,23 +100,23 @@ func (t *Transport) Addr() net.Addr { return t.listener.Addr() }
 func (t *Transport) Handle(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.methods[number] = method{handle: h}
+	t.methods[number] = registeredMethod{handle: h}
 }
 
 // HandleCritical is like Handle, for methods that the cluster needs to stay available. Their requests are never
 // rejected for lack of memory.
-func (t *Transport) HandleVital(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
+func (t *Transport) HandleCritical(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.methods[number] = method{handle: h, vital: true}
+	t.methods[number] = registeredMethod{handle: h, critical: true}
 }
 
 // HandleInline is like Handle, but runs the handler on the goroutine that reads the caller's connection. The
 // handler must not block and must return quickly.
-func (t *Transport) HandleQuick(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
+func (t *Transport) HandleInline(number uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.methods[number] = method{handle: h, quick: true}
+	t.methods[number] = registeredMethod{handle: h, inline: true}
 }
 
 // HandleStream registers the handler for streams with the given name.
@@ -192,11 +192,11 @@ func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) 
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
-	conn, err := t.secure(raw, to)
+	conn, err := t.startTLS(raw, to)
 	if err != nil {
 		return nil, err
 	}
-	if err := greet(conn, hello{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: purpose}); err != nil {
+	if err := clientHandshake(conn, handshakeRequest{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: purpose}); err != nil {
 		_ = conn.Close()
 		if ctx.Err() != nil {
 			err = ctx.Err()
@@ -250,7 +250,7 @@ func (t *Transport) Close() error {
 	for conn := range t.open {
 		_ = conn.Close()
 	}
-	for _, conn := range t.strangers {
+	for _, conn := range t.handshaking {
 		_ = conn.Close()
 	}
 	t.mu.Unlock()

@@ -187,7 +187,7 @@ func TestNetsplitInterruptsAndHeals(t *testing.T) {
 func TestStrangersAreTurnedAway(t *testing.T) {
 	a, b := pair(t)
 	_ = a
-	for name, h := range map[string]hello{
+	for name, h := range map[string]handshakeRequest{
 		"cluster": {cluster: "other", from: "a", to: "b", purpose: purposeCalls},
 		"node":    {cluster: "test", from: "a", to: "c", purpose: purposeCalls},
 		"unknown": {cluster: "test", from: "z", to: "b", purpose: purposeCalls},
@@ -197,7 +197,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := greet(conn, h); err == nil || !strings.Contains(err.Error(), "rejected") {
+		if err := clientHandshake(conn, h); err == nil || !strings.Contains(err.Error(), "rejected") {
 			t.Errorf("%s: got %v, want a refusal with its reason", name, err)
 		}
 		conn.Close()
@@ -256,7 +256,7 @@ func FuzzReadFrame(f *testing.F) {
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _, _, _ = readFrame(bufioReader(b))
-		_, _ = readHello(bytes.NewReader(b))
+		_, _ = readHandshake(bytes.NewReader(b))
 		_ = decodeError("n", b).Error()
 	})
 }

@@ -50,7 +50,7 @@ func TestCallerOfAnotherVersionIsRejected(t *testing.T) {
 		defer conn.Close()
 		_, _ = conn.Write(slices.Concat([]byte("SSMR"), []byte{version}, []byte("\x04test\x01a\x01b\x05calls")))
 		want := fmt.Sprintf(`node "a" has version %d, node "b" has version %d`, version, format.Version)
-		if reason, err := readShort(conn); err != nil || !strings.Contains(reason, want) {
+		if reason, err := readShortString(conn); err != nil || !strings.Contains(reason, want) {
 			t.Fatalf("the caller received %q, %v; want %q", reason, err, want)
 		}
 		if line := <-log; !strings.Contains(line, "WARN") || !strings.Contains(line, want) {
@@ -67,7 +67,7 @@ func TestCallerLogsRejectionOnce(t *testing.T) {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			var head [5]byte
 			_, _ = io.ReadFull(conn, head[:])
-			_ = writeShort(conn, fmt.Sprintf("peer speaks version %d of the cluster protocol, this node speaks 1", head[4]))
+			_ = writeShortString(conn, fmt.Sprintf("peer speaks version %d of the cluster protocol, this node speaks 1", head[4]))
 			_ = conn.Close()
 		}
 	}()

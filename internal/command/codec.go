@@ -153,7 +153,7 @@ func (r *reader) string() string { return string(r.take(r.uint())) }
 
 // internedString reads a string that has few distinct values, such as a node ID or a time zone. It reuses the
 // Decoder's copy if there is one.
-func (r *reader) name() string { return r.d.name(r.take(r.uint())) }
+func (r *reader) internedString() string { return r.d.intern(r.take(r.uint())) }
 
 // bytes is the inverse of appendBytes.
 func (r *reader) bytes() []byte {
@@ -201,7 +201,7 @@ func flag(set bool, bit byte) byte {
 func appendTarget(dst []byte, t *Target) []byte {
 	dst = appendString(dst, t.ID)
 	dst = appendUint(dst, uint64(t.Version))
-	flags := flag(t.Arriving, targetArriving) | flag(t.Unsure, targetUnsure)
+	flags := flag(t.Arriving, targetArriving) | flag(t.MaybeStale, targetUnsure)
 	return appendBytes(append(dst, flags), t.Row)
 }
 
@@ -211,7 +211,7 @@ func (r *reader) targets(into []Target) []Target {
 	if n == 0 {
 		return nil
 	}
-	targets := room(into, n)
+	targets := reuseSlice(into, n)
 	for i := range targets {
 		r.target(&targets[i])
 	}
@@ -220,7 +220,7 @@ func (r *reader) targets(into []Target) []Target {
 
 // reuseSlice returns a slice of length n, reusing the memory of s if it is large enough. The caller must overwrite
 // all elements.
-func room[T any](s []T, n int) []T {
+func reuseSlice[T any](s []T, n int) []T {
 	if n > cap(s) {
 		return make([]T, n)
 	}
@@ -234,7 +234,7 @@ func (r *reader) target(t *Target) {
 	if flags > targetArriving|targetUnsure {
 		r.fail("unknown target flags")
 	}
-	t.Arriving, t.Unsure = flags&targetArriving != 0, flags&targetUnsure != 0
+	t.Arriving, t.MaybeStale = flags&targetArriving != 0, flags&targetUnsure != 0
 	t.Row = r.bytes()
 }
 
@@ -260,17 +260,17 @@ func (r *reader) spans() []Span {
 }
 
 // appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
-func appendContext(stop turns.Stopper, dst []byte, c *Context) []byte {
-	dst, _ = datum.AppendTupleLong(stop, dst, c.Params)
+func appendContext(stop turns.Stopper, dst []byte, c *EvalContext) []byte {
+	dst, _ = datum.AppendTupleCancelable(stop, dst, c.Params)
 	dst = appendString(dst, c.Format)
 	return appendUint(dst, c.Seed)
 }
 
 // context reads an EvalContext, reusing the memory of params if it is large enough.
-func (r *reader) context(params []datum.Datum) Context {
-	var c Context
+func (r *reader) context(params []datum.Datum) EvalContext {
+	var c EvalContext
 	if n := r.count(1); n > 0 {
-		c.Params = room(params, n)
+		c.Params = reuseSlice(params, n)
 		for i := range c.Params {
 			if r.err != nil {
 				break
@@ -283,7 +283,7 @@ func (r *reader) context(params []datum.Datum) Context {
 			c.Params[i], r.b = d, rest
 		}
 	}
-	c.Format = r.name()
+	c.Format = r.internedString()
 	c.Seed = r.uint()
 	return c
 }
@@ -330,7 +330,7 @@ func (r *reader) revisions() []object.Revision {
 
 // prefixLength inserts the length of dst[start:] at offset start. The length prefix allows later versions to append
 // fields to the nested message.
-func nest(dst []byte, start int) []byte {
+func prefixLength(dst []byte, start int) []byte {
 	var head [binary.MaxVarintLen64]byte
 	n := len(dst) - start
 	h := binary.PutUvarint(head[:], uint64(n))
@@ -345,7 +345,7 @@ func nest(dst []byte, start int) []byte {
 func (r *reader) nested() reader { return reader{b: r.take(r.uint()), d: r.d} }
 
 // closeNested finishes a nested reader and propagates its error to r.
-func (r *reader) within(inner *reader) {
+func (r *reader) closeNested(inner *reader) {
 	if err := inner.done(); err != nil && r.err == nil {
 		r.err, r.b = err, nil
 	}

@@ -14,19 +14,19 @@ const (
 	kindWrite byte = iota + 1
 	kindDepart
 	kindArrive
-	kindSettle
+	kindCleanUpMove
 	kindInstallTable
 	kindDropTable
 	kindInstallSlots
-	kindRaiseFloor
+	kindRaiseVersionFloor
 	kindPrepare
-	kindConclude
+	kindFinalize
 	kindResolve
 	_ // retired; was used for session locks
-	kindWithdraw
-	kindArrived      // CleanUpMove with Arrived set
-	kindConcludeSome // Finalize with Objects, which is encoded first
-	kindWithdrawWaiting
+	kindCancelCommand
+	kindArrived         // CleanUpMove with Arrived set
+	kindFinalizeLimited // Finalize with Objects, which is encoded first
+	kindCancelWaiting
 	kindDepartGroups // Depart with Spans, which is encoded last
 	kindBuildIndex
 	kindDepartRows  // Depart with Rows; Spans and Rows are encoded last
@@ -80,7 +80,7 @@ func (r *reader) header() (id object.CommandID, acknowledged uint64) {
 }
 
 func (r *reader) commandID() object.CommandID {
-	return object.CommandID{Node: object.NodeID(r.name()), Incarnation: r.uint(), Sequence: r.uint()}
+	return object.CommandID{Node: object.NodeID(r.internedString()), Incarnation: r.uint(), Sequence: r.uint()}
 }
 
 // AppendBody encodes the body of a command.
@@ -121,11 +121,11 @@ func AppendBody(dst []byte, body Body) []byte {
 		dst = appendUint(dst, uint64(b.Move))
 		dst = appendArrivals(dst, b.Objects)
 		return appendArrivalRevisions(dst, b.Objects)
-	case *Settle:
+	case *CleanUpMove:
 		if b.Arrived {
 			dst = append(dst, kindArrived)
 		} else {
-			dst = append(dst, kindSettle)
+			dst = append(dst, kindCleanUpMove)
 		}
 		dst = appendUint(dst, uint64(len(b.Moves)))
 		for _, m := range b.Moves {
@@ -143,26 +143,26 @@ func AppendBody(dst []byte, body Body) []byte {
 			dst = appendUint(dst, uint64(s))
 		}
 		return appendUint(dst, uint64(b.Version))
-	case *RaiseFloor:
-		return appendUint(append(dst, kindRaiseFloor), uint64(b.Floor))
+	case *RaiseVersionFloor:
+		return appendUint(append(dst, kindRaiseVersionFloor), uint64(b.Floor))
 	case *Discard:
 		return appendIDs(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
 		return appendUint(appendUint(append(dst, kindBuildIndex), uint64(b.Table)), uint64(b.Index))
 	case *Prepare:
 		return appendPrepare(append(dst, kindPrepare), b)
-	case *Conclude:
+	case *Finalize:
 		if b.Objects > 0 {
-			return appendConclude(appendUint(append(dst, kindConcludeSome), uint64(b.Objects)), b)
+			return appendFinalize(appendUint(append(dst, kindFinalizeLimited), uint64(b.Objects)), b)
 		}
-		return appendConclude(append(dst, kindConclude), b)
+		return appendFinalize(append(dst, kindFinalize), b)
 	case *Resolve:
 		return appendTransaction(append(dst, kindResolve), b.Transaction)
-	case *Withdraw:
-		if b.Waiting {
-			return appendCommandID(append(dst, kindWithdrawWaiting), b.Command)
+	case *CancelCommand:
+		if b.OnlyIfWaiting {
+			return appendCommandID(append(dst, kindCancelWaiting), b.Command)
 		}
-		return appendCommandID(append(dst, kindWithdraw), b.Command)
+		return appendCommandID(append(dst, kindCancelCommand), b.Command)
 	}
 	return append(dst, 0) // an invalid tag, which every decoder rejects
 }
@@ -197,8 +197,8 @@ func (r *reader) body() Body {
 		return b
 	case kindDiscard:
 		return &Discard{Move: r.version(), Groups: r.ids()}
-	case kindSettle, kindArrived:
-		b := &Settle{Arrived: kind == kindArrived}
+	case kindCleanUpMove, kindArrived:
+		b := &CleanUpMove{Arrived: kind == kindArrived}
 		if n := r.count(1); n > 0 {
 			b.Moves = make([]object.LocationVersion, n)
 			for i := range b.Moves {
@@ -213,34 +213,34 @@ func (r *reader) body() Body {
 	case kindInstallSlots:
 		b := new(InstallSlots)
 		if n := r.count(1); n > 0 {
-			b.Slots = make([]object.Slot, n)
+			b.Slots = make([]object.HashSlot, n)
 			for i := range b.Slots {
 				s := r.uint()
-				if s >= object.Slots {
+				if s >= object.NumHashSlots {
 					r.fail("slot is out of range")
 				}
-				b.Slots[i] = object.Slot(s)
+				b.Slots[i] = object.HashSlot(s)
 			}
 		}
 		b.Version = r.version()
 		return b
-	case kindRaiseFloor:
-		return &RaiseFloor{Floor: r.version()}
+	case kindRaiseVersionFloor:
+		return &RaiseVersionFloor{Floor: r.version()}
 	case kindBuildIndex:
 		return &BuildIndex{Table: object.TableID(r.uint32()), Index: object.OID(r.uint32())}
 	case kindPrepare:
 		return r.prepare()
-	case kindConclude:
-		return r.conclude()
-	case kindConcludeSome:
+	case kindFinalize:
+		return r.finalize()
+	case kindFinalizeLimited:
 		objects := int(r.uint32())
-		b := r.conclude()
+		b := r.finalize()
 		b.Objects = objects
 		return b
 	case kindResolve:
 		return &Resolve{Transaction: r.transaction()}
-	case kindWithdraw, kindWithdrawWaiting:
-		return &Withdraw{Command: r.commandID(), Waiting: kind == kindWithdrawWaiting}
+	case kindCancelCommand, kindCancelWaiting:
+		return &CancelCommand{Command: r.commandID(), OnlyIfWaiting: kind == kindCancelWaiting}
 	default:
 		r.fail("unknown kind of command")
 		return nil
@@ -273,7 +273,7 @@ func (r *reader) arrive() *Arrive {
 	return b
 }
 
-func appendArrivals(dst []byte, objects []Arrival) []byte {
+func appendArrivals(dst []byte, objects []ArrivingObject) []byte {
 	dst = appendUint(dst, uint64(len(objects)))
 	for i := range objects {
 		dst = appendString(dst, objects[i].ID)
@@ -283,22 +283,22 @@ func appendArrivals(dst []byte, objects []Arrival) []byte {
 }
 
 // arrivals is the inverse of appendArrivals.
-func (r *reader) arrivals() []Arrival {
+func (r *reader) arrivals() []ArrivingObject {
 	n := r.count(2)
 	if n == 0 {
 		return nil
 	}
-	objects := make([]Arrival, n)
+	objects := make([]ArrivingObject, n)
 	for i := range objects {
-		objects[i] = Arrival{ID: object.ID(r.string()), Row: r.bytes()}
+		objects[i] = ArrivingObject{ID: object.ID(r.string()), Row: r.bytes()}
 	}
 	return objects
 }
 
 // appendArrivalRevisions encodes the revisions of the objects, or nothing if all are zero. They follow all of the
 // rows because they were added to the format later.
-func appendArrivalRevisions(dst []byte, objects []Arrival) []byte {
-	if !slices.ContainsFunc(objects, func(a Arrival) bool { return a.Revision != 0 }) {
+func appendArrivalRevisions(dst []byte, objects []ArrivingObject) []byte {
+	if !slices.ContainsFunc(objects, func(a ArrivingObject) bool { return a.Revision != 0 }) {
 		return dst
 	}
 	for i := range objects {
@@ -320,7 +320,7 @@ func appendWrite(stop turns.Stopper, dst []byte, w *Write) []byte {
 	dst = appendUint(dst, uint64(w.Schema))
 	dst = appendTargets(dst, w.Targets)
 	dst = appendSpans(dst, w.Spans)
-	dst = appendString(dst, w.Program)
+	dst = appendString(dst, w.PushdownExpr)
 	dst = appendContext(stop, dst, &w.Context)
 	if w.Lookup != nil {
 		dst = appendLookup(dst, w.Lookup)
@@ -341,7 +341,7 @@ func (r *reader) write() *Write {
 	w.Schema = object.SchemaVersion(r.uint())
 	w.Targets = r.targets(targets)
 	w.Spans = r.spans()
-	w.Program = r.take(r.uint())
+	w.PushdownExpr = r.take(r.uint())
 	w.Context = r.context(params)
 	if r.more() {
 		w.Lookup = r.lookup()

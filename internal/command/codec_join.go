@@ -21,7 +21,7 @@ func appendJoin(ctx context.Context, dst []byte, j *Join) []byte {
 	return dst
 }
 
-func (r *programReader) join() Join {
+func (r *pushdownReader) join() Join {
 	j := Join{Kind: JoinKind(r.byte()), Table: object.TableID(r.uint32()), Schema: object.SchemaVersion(r.uint()), Base: r.int(), Keys: r.int()}
 	j.Filter, j.Cond, j.Where = r.optional(), r.optional(), r.optional()
 	n := r.count(2)
@@ -41,7 +41,7 @@ func appendOptional(ctx context.Context, dst []byte, e expr.Expr) []byte {
 	return appendExpr(ctx, append(dst, 1), e)
 }
 
-func (r *programReader) optional() expr.Expr {
+func (r *pushdownReader) optional() expr.Expr {
 	if !r.bool() {
 		return nil
 	}

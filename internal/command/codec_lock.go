@@ -18,7 +18,7 @@ func DecodeLockRequest(b []byte) (*LockRequest, error) {
 }
 
 func (r *reader) lockRequest() *LockRequest {
-	l := &LockRequest{Mode: RowLock(r.byte()), Wait: LockWait(r.byte()), Owner: r.transaction()}
+	l := &LockRequest{Mode: RowLockMode(r.byte()), Wait: LockWaitPolicy(r.byte()), Owner: r.transaction()}
 	if l.Mode < ForKeyShare || l.Mode > ForUpdate || l.Wait > LockSkips {
 		r.fail("unknown kind of lock")
 	}
@@ -51,7 +51,7 @@ func DecodeRowLocks(b []byte) ([]RowLocks, error) {
 func (r *reader) rowLocks() []RowLocks {
 	list := make([]RowLocks, r.count(3))
 	for i := range list {
-		list[i] = RowLocks{Mode: RowLock(r.byte()), IDs: r.ids(), Spans: r.spans()}
+		list[i] = RowLocks{Mode: RowLockMode(r.byte()), IDs: r.ids(), Spans: r.spans()}
 		if list[i].Mode < ForKeyShare || list[i].Mode > ForUpdate {
 			r.fail("unknown kind of lock")
 		}
@@ -60,17 +60,17 @@ func (r *reader) rowLocks() []RowLocks {
 }
 
 // AppendLockResponse encodes a LockResponse.
-func AppendLockAnswer(dst []byte, a *LockAnswer) []byte {
-	dst = append(dst, answerFlags(nil, a.Err))
+func AppendLockResponse(dst []byte, a *LockResponse) []byte {
+	dst = append(dst, responseFlags(nil, a.Err))
 	dst = appendError(dst, a.Err)
 	return appendGrant(appendIndexes(dst, a.Skipped), a.Grant)
 }
 
 // DecodeLockResponse is the inverse of AppendLockResponse.
-func DecodeLockAnswer(b []byte) (*LockAnswer, error) {
+func DecodeLockResponse(b []byte) (*LockResponse, error) {
 	r := reader{b: b}
-	a := new(LockAnswer)
-	_, a.Err = r.answer()
+	a := new(LockResponse)
+	_, a.Err = r.responseStatus()
 	a.Skipped, a.Grant = r.indexes(), r.grant()
 	if err := r.done(); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func AppendRead(stop turns.Stopper, dst []byte, q *Read) []byte {
 	dst = appendSpans(dst, q.Spans)
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
 	dst = append(dst, flags)
-	dst = appendString(dst, q.Program)
+	dst = appendString(dst, q.PushdownExpr)
 	dst = appendContext(stop, dst, &q.Context)
 	dst = binary.AppendVarint(dst, q.Limit)
 	dst = binary.AppendVarint(dst, q.MaxStaleness)
@@ -51,7 +51,7 @@ func DecodeRead(b []byte) (*Read, error) {
 		r.fail("unknown read flags")
 	}
 	q.Reverse, q.Home, q.CheckIndexes = flags&readReverse != 0, flags&readHome != 0, flags&readCheckIndexes != 0
-	q.Program = r.take(r.uint())
+	q.PushdownExpr = r.take(r.uint())
 	q.Context = r.context(nil)
 	q.Limit = r.varint()
 	q.MaxStaleness = r.varint()
@@ -68,7 +68,7 @@ func DecodeRead(b []byte) (*Read, error) {
 	return q, nil
 }
 
-func appendLookup(dst []byte, l *Lookup) []byte {
+func appendLookup(dst []byte, l *IndexLookup) []byte {
 	dst = appendSpans(appendUint(dst, uint64(l.Index)), l.Spans)
 	dst = appendUint(dst, uint64(max(l.Order, 0)))
 	dst = append(dst, flag(l.Reverse, lookupReverse)|flag(l.Nulls != "", lookupNulls)|flag(l.Exact, lookupExact))
@@ -85,8 +85,8 @@ const (
 	lookupExact
 )
 
-func (r *reader) lookup() *Lookup {
-	l := &Lookup{Index: object.OID(r.uint32()), Spans: r.spans(), Order: r.int()}
+func (r *reader) lookup() *IndexLookup {
+	l := &IndexLookup{Index: object.OID(r.uint32()), Spans: r.spans(), Order: r.int()}
 	flags := r.byte()
 	l.Reverse, l.Exact = flags&lookupReverse != 0, flags&lookupExact != 0
 	if flags&lookupNulls != 0 {
@@ -99,21 +99,21 @@ func (r *reader) lookup() *Lookup {
 }
 
 // AppendChunk encodes a ReadChunk.
-func AppendChunk(dst []byte, c *Chunk) []byte {
-	dst = append(dst, answerFlags(c.Refusal, c.Err))
-	dst = appendRefusal(dst, c.Refusal)
+func AppendChunk(dst []byte, c *ReadChunk) []byte {
+	dst = append(dst, responseFlags(c.Rejection, c.Err))
+	dst = appendRejection(dst, c.Rejection)
 	dst = appendError(dst, c.Err)
 	dst = appendRows(dst, c.Rows)
 	dst = appendIndexes(dst, c.Absent)
 	dst = AppendCursor(dst, c.Cursor)
 	dst = binary.AppendVarint(dst, c.Scanned)
-	if c.Conflict == nil && len(c.Revisions) == 0 && c.Print == (Fingerprint{}) && c.Upto == "" && c.Grant == (LockGrant{}) && c.Changes.Index == 0 {
+	if c.Conflict == nil && len(c.Revisions) == 0 && c.Fingerprint == (Fingerprint{}) && c.StoppedAt == "" && c.Grant == (LockGrant{}) && c.Changes.Index == 0 {
 		return dst
 	}
 	dst = appendConflict(dst, c.Conflict)
 	dst = appendRevisions(dst, c.Revisions)
-	dst = appendPrint(dst, c.Print)
-	dst = appendSpans(appendChanges(appendGrant(appendString(dst, c.Upto), c.Grant), &c.Changes), c.Looked)
+	dst = appendFingerprint(dst, c.Fingerprint)
+	dst = appendSpans(appendChanges(appendGrant(appendString(dst, c.StoppedAt), c.Grant), &c.Changes), c.ScannedSpans)
 	for _, u := range c.Used {
 		dst = appendUsed(dst, u)
 	}
@@ -121,17 +121,17 @@ func AppendChunk(dst []byte, c *Chunk) []byte {
 }
 
 // DecodeChunk is the inverse of AppendChunk. Rows in the result alias b.
-func DecodeChunk(b []byte) (*Chunk, error) {
+func DecodeChunk(b []byte) (*ReadChunk, error) {
 	r := reader{b: b}
-	c := new(Chunk)
-	c.Refusal, c.Err = r.answer()
+	c := new(ReadChunk)
+	c.Rejection, c.Err = r.responseStatus()
 	c.Rows = r.rows()
 	c.Absent = r.indexes()
 	c.Cursor = r.cursor()
 	c.Scanned = r.varint()
 	if r.more() {
-		c.Conflict, c.Revisions, c.Print, c.Upto = r.conflict(), r.revisions(), r.print(), object.ID(r.string())
-		c.Grant, c.Changes, c.Looked = r.grant(), r.changes(), r.spans()
+		c.Conflict, c.Revisions, c.Fingerprint, c.StoppedAt = r.conflict(), r.revisions(), r.fingerprint(), object.ID(r.string())
+		c.Grant, c.Changes, c.ScannedSpans = r.grant(), r.changes(), r.spans()
 		for r.more() {
 			c.Used = append(c.Used, r.used())
 		}

@@ -16,7 +16,7 @@ const (
 	outcomeResult byte = iota + 1
 	outcomeDeparted
 	outcomeVote
-	outcomeConcluded
+	outcomeFinalizeResult
 	outcomeResolution
 	_ // retired; was used for session locks
 	outcomeAssigned
@@ -24,8 +24,8 @@ const (
 
 // Flag bits in the first byte of a response. Only append new ones.
 const (
-	answerRefused byte = 1 << iota
-	answerFailed
+	responseRejected byte = 1 << iota
+	responseFailed
 )
 
 // Flag bits in the first byte of a DepartedObject. Only append new ones.
@@ -44,15 +44,15 @@ func AppendOutcome(dst []byte, outcome any) []byte {
 	switch o := outcome.(type) {
 	case *Result:
 		return AppendResult(append(dst, outcomeResult), o)
-	case *Departed:
-		return AppendDeparted(append(dst, outcomeDeparted), o)
+	case *DepartResult:
+		return AppendDepartResult(append(dst, outcomeDeparted), o)
 	case *Vote:
 		return AppendVote(append(dst, outcomeVote), o)
-	case *Concluded:
-		return appendTransactions(append(dst, outcomeConcluded), o.Rest)
-	case *Resolution:
+	case *FinalizeResult:
+		return appendTransactions(append(dst, outcomeFinalizeResult), o.Rest)
+	case *ResolveResult:
 		return append(dst, outcomeResolution, byte(o.State))
-	case *Assigned:
+	case *AssignResult:
 		return appendUint(append(dst, outcomeAssigned), uint64(o.Version))
 	}
 	return append(dst, 0) // an invalid tag, which every decoder rejects
@@ -65,11 +65,11 @@ func DecodeOutcome(b []byte) (any, error) {
 		case outcomeResult:
 			return asOutcome(DecodeResult(b[1:]))
 		case outcomeDeparted:
-			return asOutcome(DecodeDeparted(b[1:]))
+			return asOutcome(DecodeDepartResult(b[1:]))
 		case outcomeVote:
 			return asOutcome(DecodeVote(b[1:]))
-		case outcomeConcluded:
-			return asOutcome(decodeConcluded(b[1:]))
+		case outcomeFinalizeResult:
+			return asOutcome(decodeFinalizeResult(b[1:]))
 		case outcomeResolution:
 			return asOutcome(decodeResolution(b[1:]))
 		case outcomeAssigned:
@@ -88,9 +88,9 @@ func asOutcome[T any](o *T, err error) (any, error) {
 	return o, nil
 }
 
-func decodeAssigned(b []byte) (*Assigned, error) {
+func decodeAssigned(b []byte) (*AssignResult, error) {
 	r := reader{b: b}
-	a := &Assigned{Version: object.LocationVersion(r.uint())}
+	a := &AssignResult{Version: object.LocationVersion(r.uint())}
 	if err := r.done(); err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func decodeAssigned(b []byte) (*Assigned, error) {
 
 // AppendResult encodes a result.
 func AppendResult(dst []byte, res *Result) []byte {
-	dst = append(dst, answerFlags(res.Refusal, res.Err))
-	dst = appendRefusal(dst, res.Refusal)
+	dst = append(dst, responseFlags(res.Rejection, res.Err))
+	dst = appendRejection(dst, res.Rejection)
 	dst = appendError(dst, res.Err)
 	dst = binary.AppendVarint(dst, res.Affected)
 	dst = appendRows(dst, res.Rows)
@@ -115,7 +115,7 @@ func AppendResult(dst []byte, res *Result) []byte {
 func DecodeResult(b []byte) (*Result, error) {
 	r := reader{b: b}
 	res := new(Result)
-	res.Refusal, res.Err = r.answer()
+	res.Rejection, res.Err = r.responseStatus()
 	res.Affected = r.varint()
 	res.Rows = r.rows()
 	res.Absent = r.indexes()
@@ -129,9 +129,9 @@ func DecodeResult(b []byte) (*Result, error) {
 }
 
 // AppendDepartResult encodes the response to a Depart.
-func AppendDeparted(dst []byte, d *Departed) []byte {
-	dst = append(dst, answerFlags(d.Refusal, nil))
-	dst = appendRefusal(dst, d.Refusal)
+func AppendDepartResult(dst []byte, d *DepartResult) []byte {
+	dst = append(dst, responseFlags(d.Rejection, nil))
+	dst = appendRejection(dst, d.Rejection)
 	dst = appendUint(dst, uint64(len(d.Objects)))
 	for i := range d.Objects {
 		dst = append(dst, departureFlags(&d.Objects[i]))
@@ -139,7 +139,7 @@ func AppendDeparted(dst []byte, d *Departed) []byte {
 	}
 	// The revisions follow all of the rows because they were added to the format later. They are omitted if all are
 	// zero and no Members follow.
-	if len(d.Members) > 0 || slices.ContainsFunc(d.Objects, func(o Departure) bool { return o.Revision != 0 }) {
+	if len(d.Members) > 0 || slices.ContainsFunc(d.Objects, func(o DepartedObject) bool { return o.Revision != 0 }) {
 		for i := range d.Objects {
 			dst = appendUint(dst, uint64(d.Objects[i].Revision))
 		}
@@ -154,19 +154,19 @@ func AppendDeparted(dst []byte, d *Departed) []byte {
 }
 
 // DecodeDepartResult is the inverse of AppendDepartResult. Rows in the result alias b.
-func DecodeDeparted(b []byte) (*Departed, error) {
+func DecodeDepartResult(b []byte) (*DepartResult, error) {
 	r := reader{b: b}
-	d := new(Departed)
-	d.Refusal, _ = r.answer()
+	d := new(DepartResult)
+	d.Rejection, _ = r.responseStatus()
 	if n := r.count(2); n > 0 {
-		d.Objects = make([]Departure, n)
+		d.Objects = make([]DepartedObject, n)
 		for i := range d.Objects {
 			flags := r.byte()
 			state := CopyState(flags &^ departureLocked / departureCopy)
 			if state > Stalled {
 				r.fail("unknown kind of departure")
 			}
-			d.Objects[i] = Departure{
+			d.Objects[i] = DepartedObject{
 				Gone:     flags&departureGone != 0,
 				Deferred: flags&departureDeferred != 0,
 				Locked:   flags&departureLocked != 0,
@@ -192,26 +192,26 @@ func DecodeDeparted(b []byte) (*Departed, error) {
 	return d, nil
 }
 
-func departureFlags(d *Departure) byte {
+func departureFlags(d *DepartedObject) byte {
 	return flag(d.Gone, departureGone) | flag(d.Deferred, departureDeferred) | flag(d.Locked, departureLocked) | byte(d.Copy)*departureCopy
 }
 
-func answerFlags(refusal *Refusal, err *pgerror.Error) byte {
-	flags := flag(refusal != nil, answerRefused) | flag(err != nil, answerFailed)
+func responseFlags(refusal *Rejection, err *pgerror.Error) byte {
+	flags := flag(refusal != nil, responseRejected) | flag(err != nil, responseFailed)
 	return flags
 }
 
 // responseStatus reads the flags, the Rejection and the error that start a response.
-func (r *reader) answer() (refusal *Refusal, failure *pgerror.Error) {
+func (r *reader) responseStatus() (refusal *Rejection, failure *pgerror.Error) {
 	flags := r.byte()
-	if flags > answerRefused|answerFailed {
+	if flags > responseRejected|responseFailed {
 		r.fail("unknown response flags")
 		return nil, nil
 	}
-	if flags&answerRefused != 0 {
-		refusal = r.refusal()
+	if flags&responseRejected != 0 {
+		refusal = r.rejection()
 	}
-	if flags&answerFailed != 0 {
+	if flags&responseFailed != 0 {
 		failure = new(pgerror.Error)
 		if err := format.Unmarshal(r.take(r.uint()), failure); err != nil {
 			r.fail("statement error: " + err.Error())
@@ -220,7 +220,7 @@ func (r *reader) answer() (refusal *Refusal, failure *pgerror.Error) {
 	return refusal, failure
 }
 
-func appendRefusal(dst []byte, refusal *Refusal) []byte {
+func appendRejection(dst []byte, refusal *Rejection) []byte {
 	if refusal == nil {
 		return dst
 	}
@@ -235,8 +235,8 @@ func appendRefusal(dst []byte, refusal *Refusal) []byte {
 	return dst
 }
 
-func (r *reader) refusal() *Refusal {
-	refusal := &Refusal{Reason: Reason(r.byte()), Schema: object.SchemaVersion(r.uint())}
+func (r *reader) rejection() *Rejection {
+	refusal := &Rejection{Reason: RejectionReason(r.byte()), Schema: object.SchemaVersion(r.uint())}
 	if n := r.count(3); n > 0 {
 		refusal.Objects = make([]Redirect, n)
 		for i := range refusal.Objects {

@@ -21,12 +21,12 @@ func exampleBodies() []Body {
 	}
 	return append(transactionBodies(),
 		&Write{
-			Kind: Create, Conflict: ConflictUpdates, Table: 3, Schema: 9, Program: []byte{1, 2},
+			Kind: Create, Conflict: ConflictUpdates, Table: 3, Schema: 9, PushdownExpr: []byte{1, 2},
 			Targets: []Target{{ID: "\x00\x00\x00\x03a", Version: 7, Arriving: true, Row: []byte("row")}, {ID: "x"}},
-			Context: Context{Params: []datum.Datum{datum.NewInt(5), {}, datum.NewText("ä")}, Format: "Europe/Berlin", Seed: 1 << 63},
+			Context: EvalContext{Params: []datum.Datum{datum.NewInt(5), {}, datum.NewText("ä")}, Format: "Europe/Berlin", Seed: 1 << 63},
 		},
-		&Write{Kind: Delete, Table: 3, Schema: 9, Program: []byte{}, Spans: []Span{{"a", "b"}, {"", "\xff"}}},
-		&Write{Kind: Delete, Conflict: ConflictUpdates, Table: 3, Schema: 9, Program: []byte{}, Spans: []Span{{"a", "b"}}, Home: true},
+		&Write{Kind: Delete, Table: 3, Schema: 9, PushdownExpr: []byte{}, Spans: []Span{{"a", "b"}, {"", "\xff"}}},
+		&Write{Kind: Delete, Conflict: ConflictUpdates, Table: 3, Schema: 9, PushdownExpr: []byte{}, Spans: []Span{{"a", "b"}}, Home: true},
 		&Depart{Move: 1 << 40, To: 2, Objects: []object.ID{"a", "b"}},
 		&Depart{Move: 1},
 		&Depart{Move: 1, To: 2, Objects: []object.ID{"a", "b"}, Locked: []object.ID{"b"}},
@@ -34,44 +34,44 @@ func exampleBodies() []Body {
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}, {"c", "d"}}},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, Rows: 64},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, CopyOnly: true},
-		&Arrive{Move: 2, Objects: []Arrival{{ID: "g"}, {ID: "a"}}, Spans: []Span{{"a", "b"}}},
+		&Arrive{Move: 2, Objects: []ArrivingObject{{ID: "g"}, {ID: "a"}}, Spans: []Span{{"a", "b"}}},
 		&Discard{Move: 3, Groups: []object.ID{"g", "h"}},
-		&Arrive{Move: 5, Objects: []Arrival{{ID: "a", Row: []byte("r")}, {ID: "b"}, {ID: "c", Row: []byte{}}}},
-		&Arrive{Move: 5, Objects: []Arrival{{ID: "a", Row: []byte("r"), Revision: 1 << 60}, {ID: "b"}}},
-		&Settle{Moves: []object.LocationVersion{1, 2}},
-		&Settle{Moves: []object.LocationVersion{3}, Arrived: true},
+		&Arrive{Move: 5, Objects: []ArrivingObject{{ID: "a", Row: []byte("r")}, {ID: "b"}, {ID: "c", Row: []byte{}}}},
+		&Arrive{Move: 5, Objects: []ArrivingObject{{ID: "a", Row: []byte("r"), Revision: 1 << 60}, {ID: "b"}}},
+		&CleanUpMove{Moves: []object.LocationVersion{1, 2}},
+		&CleanUpMove{Moves: []object.LocationVersion{3}, Arrived: true},
 		&InstallTable{Table: table},
 		&DropTable{Table: 1<<32 - 1},
-		&InstallSlots{Slots: []object.Slot{0, object.Slots - 1}, Version: 4},
-		&RaiseFloor{Floor: 1<<64 - 1},
+		&InstallSlots{Slots: []object.HashSlot{0, object.NumHashSlots - 1}, Version: 4},
+		&RaiseVersionFloor{Floor: 1<<64 - 1},
 	)
 }
 
 func exampleOutcomes() []any {
-	refusal := &Refusal{Reason: Elsewhere, Schema: 4, Objects: []Redirect{{ID: "a", Location: object.Location{Partition: 2, Version: 9}}, {ID: "b"}}}
+	refusal := &Rejection{Reason: WrongPartition, Schema: 4, Objects: []Redirect{{ID: "a", Location: object.Location{Partition: 2, Version: 9}}, {ID: "b"}}}
 	return append(transactionOutcomes(),
 		&Result{Affected: 3, Rows: [][]byte{{1}, {}}, Absent: []int{0, 5}},
-		&Result{Refusal: refusal},
+		&Result{Rejection: refusal},
 		&Result{Err: pgerror.New("23505", "no").WithDetail("d"), Rest: []Span{{"a", "b"}}},
-		&Departed{Refusal: &Refusal{Reason: Superseded}},
-		&Departed{Objects: []Departure{{Gone: true, Row: []byte("r")}, {Deferred: true}, {Gone: true}}},
-		&Departed{Objects: []Departure{{Gone: true, Row: []byte("r"), Revision: 9}, {Deferred: true}}},
-		&Departed{Objects: []Departure{{Gone: true, Copy: Switched}, {Copy: Copying}}, Members: []Arrival{{ID: "a", Row: []byte("r"), Revision: 7}, {ID: "b", Row: []byte("s")}}},
+		&DepartResult{Rejection: &Rejection{Reason: Superseded}},
+		&DepartResult{Objects: []DepartedObject{{Gone: true, Row: []byte("r")}, {Deferred: true}, {Gone: true}}},
+		&DepartResult{Objects: []DepartedObject{{Gone: true, Row: []byte("r"), Revision: 9}, {Deferred: true}}},
+		&DepartResult{Objects: []DepartedObject{{Gone: true, Copy: Switched}, {Copy: Copying}}, Members: []ArrivingObject{{ID: "a", Row: []byte("r"), Revision: 7}, {ID: "b", Row: []byte("s")}}},
 	)
 }
 
 func exampleRead() *Read {
 	return &Read{
 		Table: 3, Schema: 9, Targets: []Target{{ID: "a", Version: 1}}, Spans: []Span{{"a", "b"}}, Reverse: true,
-		Program: []byte{9}, Limit: -1, MaxStaleness: 1000, ChunkBytes: 1 << 20, Context: Context{Seed: 3}, CheckIndexes: true,
+		PushdownExpr: []byte{9}, Limit: -1, MaxStaleness: 1000, ChunkBytes: 1 << 20, Context: EvalContext{Seed: 3}, CheckIndexes: true,
 	}
 }
 
-func exampleChunk() *Chunk {
-	return &Chunk{Rows: [][]byte{{1, 2}}, Absent: []int{1}, Cursor: Cursor{Node: "n", ID: 1 << 60}, Scanned: 12}
+func exampleChunk() *ReadChunk {
+	return &ReadChunk{Rows: [][]byte{{1, 2}}, Absent: []int{1}, Cursor: Cursor{Node: "n", ID: 1 << 60}, Scanned: 12}
 }
 
-func exampleProgram(t testing.TB) *Program {
+func exampleProgram(t testing.TB) *PushdownExpr {
 	t.Helper()
 	n := expr.NewColumn(1, datum.Int4, "n")
 	less, err := expr.NewOperator("<", n, expr.NewParam(0, datum.Int4))
@@ -82,11 +82,11 @@ func exampleProgram(t testing.TB) *Program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Program{
+	return &PushdownExpr{
 		Filter: less, Set: []Assignment{{Column: 1, Value: n}, {Column: 2, Value: expr.NewConst(datum.NewText("x"), datum.Text)}},
 		ConflictFilter: less, Project: []expr.Expr{n, less}, GroupBy: []expr.Expr{n}, Aggregates: []*expr.Aggregate{count},
-		OrderBy: []Order{{Column: 1, Descending: true}, {Column: 0, NullsFirst: true}}, KeyOrder: true, Distinct: true,
-		Checks: []RowCheck{{Policy: "p", Cond: less}, {Existing: true, Cond: less}, {View: "v", Cond: less}}, Beside: true,
+		OrderBy: []SortKey{{Column: 1, Descending: true}, {Column: 0, NullsFirst: true}}, KeyOrder: true, Distinct: true,
+		Checks: []RowCheck{{Policy: "p", Cond: less}, {Existing: true, Cond: less}, {View: "v", Cond: less}}, LeaderOnly: true,
 	}
 }
 
@@ -129,7 +129,7 @@ func withoutRevisions(c *Command) int {
 	}
 	old := &Arrive{Move: a.Move}
 	for _, o := range a.Objects {
-		old.Objects = append(old.Objects, Arrival{ID: o.ID, Row: o.Row})
+		old.Objects = append(old.Objects, ArrivingObject{ID: o.ID, Row: o.Row})
 	}
 	return len(AppendCommand(nil, &Command{ID: c.ID, Acknowledged: c.Acknowledged, Body: old}))
 }
@@ -159,19 +159,19 @@ func TestAnswersComeBack(t *testing.T) {
 
 func TestProgramsComeBack(t *testing.T) {
 	p := exampleProgram(t)
-	b := EncodeProgram(p)
-	got, err := DecodeProgram(b)
+	b := EncodePushdownExpr(p)
+	got, err := DecodePushdownExpr(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(EncodeProgram(got), b) || len(got.Set) != 2 || !got.KeyOrder || !got.Distinct || got.OrderBy[1] != p.OrderBy[1] ||
-		len(got.Checks) != 3 || got.Checks[2].View != "v" || got.Checks[0].Policy != "p" || got.Checks[0].Existing || !got.Checks[1].Existing || !got.Beside {
+	if !bytes.Equal(EncodePushdownExpr(got), b) || len(got.Set) != 2 || !got.KeyOrder || !got.Distinct || got.OrderBy[1] != p.OrderBy[1] ||
+		len(got.Checks) != 3 || got.Checks[2].View != "v" || got.Checks[0].Policy != "p" || got.Checks[0].Existing || !got.Checks[1].Existing || !got.LeaderOnly {
 		t.Errorf("%+v", got)
 	}
-	if len(EncodeProgram(&Program{})) != 0 || len(EncodeProgram(nil)) != 0 {
+	if len(EncodePushdownExpr(&PushdownExpr{})) != 0 || len(EncodePushdownExpr(nil)) != 0 {
 		t.Error("an empty program has bytes")
 	}
-	if got, err := DecodeProgram(nil); err != nil || got.Filter != nil {
+	if got, err := DecodePushdownExpr(nil); err != nil || got.Filter != nil {
 		t.Errorf("%v %+v", err, got)
 	}
 }
@@ -179,7 +179,7 @@ func TestProgramsComeBack(t *testing.T) {
 // What is in logs must be read by later versions: these bytes never change.
 func TestEncodingsStay(t *testing.T) {
 	c := &Command{ID: object.CommandID{Node: "n", Incarnation: 2, Sequence: 3}, Acknowledged: 1, Body: &Write{
-		Kind: Update, Table: 1, Schema: 2, Targets: []Target{{ID: "ab", Version: 5}}, Program: []byte{7},
+		Kind: Update, Table: 1, Schema: 2, Targets: []Target{{ID: "ab", Version: 5}}, PushdownExpr: []byte{7},
 	}}
 	want := []byte{1, 'n', 2, 3, 1, 1, 2, 0, 1, 2, 1, 2, 'a', 'b', 5, 0, 0, 0, 1, 7, 0, 0, 0}
 	if got := AppendCommand(nil, c); !bytes.Equal(got, want) {
@@ -245,15 +245,15 @@ func FuzzDecodeRead(f *testing.F) {
 }
 
 func FuzzDecodeProgram(f *testing.F) {
-	f.Add(EncodeProgram(exampleProgram(f)))
+	f.Add(EncodePushdownExpr(exampleProgram(f)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := DecodeProgram(b)
+		p, err := DecodePushdownExpr(b)
 		if err != nil {
 			return
 		}
-		again, err := DecodeProgram(EncodeProgram(p))
-		if err != nil || !bytes.Equal(EncodeProgram(p), EncodeProgram(again)) {
-			t.Fatalf("%v: %x, again %x", err, EncodeProgram(p), EncodeProgram(again))
+		again, err := DecodePushdownExpr(EncodePushdownExpr(p))
+		if err != nil || !bytes.Equal(EncodePushdownExpr(p), EncodePushdownExpr(again)) {
+			t.Fatalf("%v: %x, again %x", err, EncodePushdownExpr(p), EncodePushdownExpr(again))
 		}
 	})
 }

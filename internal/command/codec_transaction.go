@@ -16,7 +16,7 @@ func appendTransaction(dst []byte, t object.TransactionID) []byte {
 }
 
 func (r *reader) transaction() object.TransactionID {
-	return object.TransactionID{Node: object.NodeID(r.name()), Incarnation: r.uint(), Sequence: r.uint()}
+	return object.TransactionID{Node: object.NodeID(r.internedString()), Incarnation: r.uint(), Sequence: r.uint()}
 }
 
 func appendTransactions(dst []byte, list []object.TransactionID) []byte {
@@ -52,7 +52,7 @@ func (r *reader) partitions(into []object.PartitionID) []object.PartitionID {
 	if n == 0 {
 		return nil
 	}
-	list := room(into, n)
+	list := reuseSlice(into, n)
 	for i := range list {
 		list[i] = object.PartitionID(r.uint32())
 	}
@@ -67,8 +67,8 @@ const (
 	preparePlaced
 	prepareEvaluated
 	prepareGranted
-	prepareLoaded
-	prepareRelies
+	prepareBulkLoad
+	prepareLockDependent
 )
 
 // Flag bits of an encoded LeaderEvaluation. Only append new ones.
@@ -82,7 +82,7 @@ const (
 func appendPrepare(dst []byte, p *Prepare) []byte {
 	flags := flag(p.Wait, prepareWaits) | flag(p.More, prepareMore) | flag(p.Continues, prepareContinues) |
 		flag(p.Placed, preparePlaced) | flag(p.Evaluated != nil, prepareEvaluated) |
-		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.Loaded) > 0, prepareLoaded) | flag(len(p.Relied) > 0, prepareRelies)
+		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.BulkLoadSpans) > 0, prepareBulkLoad) | flag(len(p.DependentLocks) > 0, prepareLockDependent)
 	dst = append(dst, flags)
 	dst = appendTransaction(dst, p.Transaction)
 	dst = appendPartitions(dst, p.Participants)
@@ -94,28 +94,28 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 	if p.Grant != (LockGrant{}) {
 		dst = appendGrant(dst, p.Grant)
 	}
-	if len(p.Loaded) > 0 {
-		dst = appendSpans(dst, p.Loaded)
+	if len(p.BulkLoadSpans) > 0 {
+		dst = appendSpans(dst, p.BulkLoadSpans)
 	}
-	if len(p.Relied) > 0 {
-		dst = AppendRowLocks(dst, p.Relied)
+	if len(p.DependentLocks) > 0 {
+		dst = AppendRowLocks(dst, p.DependentLocks)
 	}
 	return dst
 }
 
-func appendEvaluated(dst []byte, e *Evaluated) []byte {
-	flags := flag(e.Large, evaluatedLarge) | flag(e.Exclusive, evaluatedExclusive) | flag(e.Single, evaluatedSingle) | flag(e.Compared, evaluatedCompared)
+func appendEvaluated(dst []byte, e *LeaderEvaluation) []byte {
+	flags := flag(e.RowsOmitted, evaluatedLarge) | flag(e.Exclusive, evaluatedExclusive) | flag(e.SingleWrite, evaluatedSingle) | flag(e.Compared, evaluatedCompared)
 	dst = appendUint(append(dst, flags), e.Term)
 	return appendResults(dst, e.Results)
 }
 
-func (r *reader) evaluated() *Evaluated {
+func (r *reader) evaluated() *LeaderEvaluation {
 	flags := r.byte()
 	if flags > evaluatedLarge|evaluatedExclusive|evaluatedSingle|evaluatedCompared {
 		r.fail("unknown leader evaluation flags")
 	}
-	return &Evaluated{
-		Large: flags&evaluatedLarge != 0, Exclusive: flags&evaluatedExclusive != 0, Single: flags&evaluatedSingle != 0,
+	return &LeaderEvaluation{
+		RowsOmitted: flags&evaluatedLarge != 0, Exclusive: flags&evaluatedExclusive != 0, SingleWrite: flags&evaluatedSingle != 0,
 		Compared: flags&evaluatedCompared != 0, Term: r.uint(), Results: r.results(),
 	}
 }
@@ -143,22 +143,22 @@ func (r *reader) prepare() *Prepare {
 	if flags&prepareGranted != 0 {
 		p.Grant = r.grant()
 	}
-	if flags&prepareLoaded != 0 {
-		p.Loaded = r.spans()
+	if flags&prepareBulkLoad != 0 {
+		p.BulkLoadSpans = r.spans()
 	}
-	if flags&prepareRelies != 0 {
-		if p.Relied = r.rowLocks(); len(p.Relied) == 0 || p.Owner.IsZero() {
+	if flags&prepareLockDependent != 0 {
+		if p.DependentLocks = r.rowLocks(); len(p.DependentLocks) == 0 || p.Owner.IsZero() {
 			r.fail("lock-dependent prepare has no locks or no lock owner")
 		}
 	}
-	if single := p.Evaluated != nil && p.Evaluated.Single; p.Transaction.IsZero() != single || len(p.Participants) == 0 {
+	if single := p.Evaluated != nil && p.Evaluated.SingleWrite; p.Transaction.IsZero() != single || len(p.Participants) == 0 {
 		r.fail("prepare has an invalid transaction ID or no participants")
 	}
 	return p
 }
 
 // appendPart encodes a TransactionPart with a length prefix.
-func appendPart(stop turns.Stopper, dst []byte, p *Part) []byte {
+func appendPart(stop turns.Stopper, dst []byte, p *TransactionPart) []byte {
 	start := len(dst)
 	dst = appendUint(dst, uint64(len(p.Tables)))
 	for _, t := range p.Tables {
@@ -169,55 +169,55 @@ func appendPart(stop turns.Stopper, dst []byte, p *Part) []byte {
 		g := &p.Ranges[i]
 		dst = appendUint(dst, uint64(g.Table))
 		dst = appendSpans(dst, g.Spans)
-		dst = appendString(dst, g.Program)
+		dst = appendString(dst, g.PushdownExpr)
 		dst = appendContext(stop, dst, &g.Context)
-		print := g.Print
+		print := g.Fingerprint
 		if g.Home { // Home is encoded as a negative count
 			print.Count = ^print.Count
 		}
-		dst = appendPrint(dst, print)
+		dst = appendFingerprint(dst, print)
 	}
 	dst = appendEffects(dst, p.Effects)
 	dst = appendUint(dst, uint64(len(p.Writes)))
 	for _, w := range p.Writes {
 		at := len(dst)
-		dst = nest(appendWrite(stop, dst, w), at)
+		dst = prefixLength(appendWrite(stop, dst, w), at)
 	}
 	for i := range p.Ranges {
 		if l := p.Ranges[i].Lookup; l != nil {
 			dst = appendLookup(appendUint(dst, uint64(i)), l)
 		}
 	}
-	return nest(dst, start)
+	return prefixLength(dst, start)
 }
 
 // part reads a TransactionPart into p, reusing the slices of was if they are large enough.
-func (r *reader) part(p *Part, was Part) {
+func (r *reader) part(p *TransactionPart, was TransactionPart) {
 	in := r.nested()
 	if n := in.count(2); n > 0 {
-		p.Tables = room(was.Tables, n)
+		p.Tables = reuseSlice(was.Tables, n)
 		for i := range p.Tables {
 			p.Tables[i] = TableVersion{Table: object.TableID(in.uint32()), Schema: object.SchemaVersion(in.uint())}
 		}
 	}
 	if n := in.count(9); n > 0 {
-		p.Ranges = make([]Range, n)
+		p.Ranges = make([]ReadRange, n)
 		for i := range p.Ranges {
-			p.Ranges[i] = Range{
-				Table: object.TableID(in.uint32()), Spans: in.spans(), Program: in.take(in.uint()), Context: in.context(nil), Print: in.print(),
+			p.Ranges[i] = ReadRange{
+				Table: object.TableID(in.uint32()), Spans: in.spans(), PushdownExpr: in.take(in.uint()), Context: in.context(nil), Fingerprint: in.fingerprint(),
 			}
-			if g := &p.Ranges[i]; g.Print.Count < 0 {
-				g.Home, g.Print.Count = true, ^g.Print.Count
+			if g := &p.Ranges[i]; g.Fingerprint.Count < 0 {
+				g.Home, g.Fingerprint.Count = true, ^g.Fingerprint.Count
 			}
 		}
 	}
 	p.Effects = in.effects(was.Effects)
 	if n := in.count(10); n > 0 {
-		p.Writes = room(was.Writes, n)
+		p.Writes = reuseSlice(was.Writes, n)
 		for i := range p.Writes {
 			w := in.nested()
 			p.Writes[i] = w.write()
-			in.within(&w)
+			in.closeNested(&w)
 		}
 	}
 	for in.more() {
@@ -228,7 +228,7 @@ func (r *reader) part(p *Part, was Part) {
 		}
 		p.Ranges[i].Lookup = in.lookup()
 	}
-	r.within(&in)
+	r.closeNested(&in)
 }
 
 // effectUsed is the bit in an Effect's encoded kind that indicates that its UsedColumns follows.
@@ -237,7 +237,7 @@ const effectUsed = 0x80
 // maxUsedWords is the maximum length of the column bitmap in a UsedColumns, in words.
 const maxUsedWords = 1 << 8
 
-func appendUsed(dst []byte, u Used) []byte {
+func appendUsed(dst []byte, u UsedColumns) []byte {
 	dst = appendUint(appendUint(dst, u.Sum), uint64(len(u.Columns)))
 	for _, word := range u.Columns {
 		dst = appendUint(dst, word)
@@ -245,14 +245,14 @@ func appendUsed(dst []byte, u Used) []byte {
 	return dst
 }
 
-func (r *reader) used() (u Used) {
+func (r *reader) used() (u UsedColumns) {
 	u.Sum = r.uint()
 	n := r.count(1)
 	if n > maxUsedWords {
 		r.fail("too many columns")
 		return u
 	}
-	u.Columns = make(datum.Columns, n) // must not be nil, which would mean all columns
+	u.Columns = make(datum.ColumnSet, n) // must not be nil, which would mean all columns
 	for i := range u.Columns {
 		u.Columns[i] = r.uint()
 	}
@@ -289,14 +289,14 @@ func (r *reader) effects(into []Effect) []Effect {
 	if n == 0 {
 		return nil
 	}
-	if n > keptElements && n > cap(into) && n+n/4 <= keptLoaded { // see Decoder.trim
+	if n > maxRetainedElements && n > cap(into) && n+n/4 <= maxRetainedLoadEffects { // see Decoder.trim
 		into = make([]Effect, n+n/4)
 	}
-	list := room(into, n)
+	list := reuseSlice(into, n)
 	for i := range list {
 		r.target(&list[i].Target)
 		kind := r.byte()
-		list[i].Kind, list[i].Used = EffectKind(kind&^effectUsed), Used{}
+		list[i].Kind, list[i].Used = EffectKind(kind&^effectUsed), UsedColumns{}
 		if list[i].Kind > EffectDelete {
 			r.fail("unknown kind of effect")
 		}
@@ -310,12 +310,12 @@ func (r *reader) effects(into []Effect) []Effect {
 	return list
 }
 
-func appendPrint(dst []byte, p Fingerprint) []byte {
+func appendFingerprint(dst []byte, p Fingerprint) []byte {
 	dst = binary.AppendVarint(dst, p.Count)
 	return appendUint(appendUint(dst, p.Sum), p.Index)
 }
 
-func (r *reader) print() Fingerprint {
+func (r *reader) fingerprint() Fingerprint {
 	return Fingerprint{Count: r.varint(), Sum: r.uint(), Index: r.uint()}
 }
 
@@ -333,12 +333,12 @@ func (r *reader) conflict() *Conflict {
 	return &Conflict{ID: object.ID(r.string()), Table: object.TableID(r.uint32())}
 }
 
-func appendConclude(dst []byte, c *Conclude) []byte {
+func appendFinalize(dst []byte, c *Finalize) []byte {
 	dst = appendTransactions(dst, c.Commit)
 	dst = appendTransactions(dst, c.Abort)
 	return appendTransactions(dst, c.Forget)
 }
 
-func (r *reader) conclude() *Conclude {
-	return &Conclude{Commit: r.transactions(), Abort: r.transactions(), Forget: r.transactions()}
+func (r *reader) finalize() *Finalize {
+	return &Finalize{Commit: r.transactions(), Abort: r.transactions(), Forget: r.transactions()}
 }

@@ -17,23 +17,23 @@ var (
 	examplePrint = Fingerprint{Count: 12, Sum: 1<<64 - 1, Index: 77}
 )
 
-func examplePart() *Part {
-	return &Part{
+func examplePart() *TransactionPart {
+	return &TransactionPart{
 		Tables: []TableVersion{{Table: 3, Schema: 9}, {Table: 4, Schema: 1 << 40}},
-		Ranges: []Range{
-			{Table: 3, Spans: []Span{{"a", "b"}}, Program: []byte{1}, Context: Context{Params: []datum.Datum{datum.NewInt(1)}}, Print: examplePrint},
-			{Table: 4, Program: []byte{}},
+		Ranges: []ReadRange{
+			{Table: 3, Spans: []Span{{"a", "b"}}, PushdownExpr: []byte{1}, Context: EvalContext{Params: []datum.Datum{datum.NewInt(1)}}, Fingerprint: examplePrint},
+			{Table: 4, PushdownExpr: []byte{}},
 		},
 		Effects: []Effect{
-			{Target: Target{ID: "a", Version: 3, Unsure: true}, Revision: 5},
-			{Target: Target{ID: "b", Arriving: true, Unsure: true, Row: []byte("row")}, Kind: EffectPut, Revision: 1 << 63},
+			{Target: Target{ID: "a", Version: 3, MaybeStale: true}, Revision: 5},
+			{Target: Target{ID: "b", Arriving: true, MaybeStale: true, Row: []byte("row")}, Kind: EffectPut, Revision: 1 << 63},
 			{Target: Target{ID: "c"}, Kind: EffectDelete},
-			{Target: Target{ID: "d"}, Revision: 6, Used: Used{Columns: datum.Columns{}, Sum: 1}},
-			{Target: Target{ID: "e"}, Revision: 6, Used: Used{Columns: datum.Columns{0, 1 << 63}, Sum: 1 << 63}},
+			{Target: Target{ID: "d"}, Revision: 6, Used: UsedColumns{Columns: datum.ColumnSet{}, Sum: 1}},
+			{Target: Target{ID: "e"}, Revision: 6, Used: UsedColumns{Columns: datum.ColumnSet{0, 1 << 63}, Sum: 1 << 63}},
 		},
 		Writes: []*Write{
-			{Kind: Update, Table: 3, Schema: 9, Targets: []Target{{ID: "d", Unsure: true}}, Program: []byte{2}, Context: Context{Format: "UTC"}},
-			{Kind: Delete, Table: 4, Schema: 9, Spans: []Span{{"a", "b"}}, Program: []byte{}},
+			{Kind: Update, Table: 3, Schema: 9, Targets: []Target{{ID: "d", MaybeStale: true}}, PushdownExpr: []byte{2}, Context: EvalContext{Format: "UTC"}},
+			{Kind: Delete, Table: 4, Schema: 9, Spans: []Span{{"a", "b"}}, PushdownExpr: []byte{}},
 		},
 	}
 }
@@ -47,21 +47,21 @@ func transactionBodies() []Body {
 		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}},
 		&Prepare{
 			Transaction: exampleID, Participants: []object.PartitionID{2, 3}, Owner: exampleOwner, Grant: LockGrant{Term: 3, Number: 1},
-			Relied: []RowLocks{{Mode: ForKeyShare, IDs: []object.ID{"a", "b"}}, {Mode: ForUpdate, Spans: []Span{TableSpan(7)}}},
+			DependentLocks: []RowLocks{{Mode: ForKeyShare, IDs: []object.ID{"a", "b"}}, {Mode: ForUpdate, Spans: []Span{TableSpan(7)}}},
 		},
-		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}, More: true, Loaded: []Span{TableSpan(7)}},
+		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}, More: true, BulkLoadSpans: []Span{TableSpan(7)}},
 		&Prepare{
 			Transaction: exampleID, Participants: []object.PartitionID{2}, Part: *examplePart(),
-			Evaluated: &Evaluated{Term: 7, Results: []*Result{{Affected: 3, Rows: [][]byte{{1}}}, {}}, Large: true, Exclusive: true},
+			Evaluated: &LeaderEvaluation{Term: 7, Results: []*Result{{Affected: 3, Rows: [][]byte{{1}}}, {}}, RowsOmitted: true, Exclusive: true},
 		},
-		&Prepare{Participants: []object.PartitionID{2}, Evaluated: &Evaluated{Single: true, Compared: true}},
-		&Conclude{Commit: []object.TransactionID{exampleID, exampleOwner}, Forget: []object.TransactionID{exampleOwner}},
-		&Conclude{Abort: []object.TransactionID{exampleID}},
-		&Conclude{},
-		&Conclude{Commit: []object.TransactionID{exampleID}, Objects: 77},
+		&Prepare{Participants: []object.PartitionID{2}, Evaluated: &LeaderEvaluation{SingleWrite: true, Compared: true}},
+		&Finalize{Commit: []object.TransactionID{exampleID, exampleOwner}, Forget: []object.TransactionID{exampleOwner}},
+		&Finalize{Abort: []object.TransactionID{exampleID}},
+		&Finalize{},
+		&Finalize{Commit: []object.TransactionID{exampleID}, Objects: 77},
 		&Resolve{Transaction: exampleID},
-		&Withdraw{Command: object.CommandID{Node: "n", Incarnation: 1, Sequence: 3}},
-		&Withdraw{Command: object.CommandID{Node: "n", Incarnation: 1, Sequence: 3}, Waiting: true},
+		&CancelCommand{Command: object.CommandID{Node: "n", Incarnation: 1, Sequence: 3}},
+		&CancelCommand{Command: object.CommandID{Node: "n", Incarnation: 1, Sequence: 3}, OnlyIfWaiting: true},
 	}
 }
 
@@ -69,27 +69,27 @@ func transactionOutcomes() []any {
 	return []any{
 		&Vote{},
 		&Vote{Results: []*Result{{Affected: 1, Rows: [][]byte{{1}}}, {Affected: 2, Rest: []Span{{"a", "b"}}}, {}}},
-		&Vote{Refusal: &Refusal{Reason: Locked}, Conflict: &Conflict{ID: "a", Table: 3}},
+		&Vote{Rejection: &Rejection{Reason: Locked}, Conflict: &Conflict{ID: "a", Table: 3}},
 		&Vote{Err: pgerror.New("23505", "no")},
 		&Vote{Conflict: &Conflict{Table: 3}},
-		&Concluded{Rest: []object.TransactionID{exampleID}},
-		&Concluded{},
-		&Resolution{State: TransactionAborted},
-		&Resolution{},
+		&FinalizeResult{Rest: []object.TransactionID{exampleID}},
+		&FinalizeResult{},
+		&ResolveResult{State: TransactionAborted},
+		&ResolveResult{},
 	}
 }
 
-func exampleView() View {
-	return View{
-		Pin: Pin{Node: "n", ID: 1 << 40}, Include: []object.TransactionID{exampleID}, Outgoing: []object.LocationVersion{3, 1 << 50},
-		Overlay: []Overlaid{{ID: "a", Row: []byte("r"), Version: 7}, {ID: "b"}}, Track: true, Checks: examplePart(),
-		Since: Since{Index: 1 << 40, Most: 100},
+func exampleView() StateView {
+	return StateView{
+		Pin: SnapshotPin{Node: "n", ID: 1 << 40}, Include: []object.TransactionID{exampleID}, Outgoing: []object.LocationVersion{3, 1 << 50},
+		Overlay: []OverlayObject{{ID: "a", Row: []byte("r"), Version: 7}, {ID: "b"}}, Track: true, Checks: examplePart(),
+		Since: ChangeQuery{Index: 1 << 40, MaxObjects: 100},
 	}
 }
 
 func TestViewsComeBack(t *testing.T) {
 	q := exampleRead()
-	for _, v := range []View{exampleView(), {}, {Track: true}, {Pin: Pin{Node: "n", ID: 1}}, {Checks: &Part{}}} {
+	for _, v := range []StateView{exampleView(), {}, {Track: true}, {Pin: SnapshotPin{Node: "n", ID: 1}}, {Checks: &TransactionPart{}}} {
 		q.View = v
 		b := AppendRead(nil, nil, q)
 		if got, err := DecodeRead(b); err != nil || !equal(got, q) {
@@ -98,47 +98,47 @@ func TestViewsComeBack(t *testing.T) {
 		if _, err := DecodeRead(append(b, 1)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("a byte more: %v", err)
 		}
-		e := &Evaluate{Write: examplePart().Writes[0], View: v}
-		if got, err := DecodeEvaluate(AppendEvaluate(nil, nil, e)); err != nil || !equal(got, e) {
+		e := &EvaluateRequest{Write: examplePart().Writes[0], View: v}
+		if got, err := DecodeEvaluateRequest(AppendEvaluateRequest(nil, nil, e)); err != nil || !equal(got, e) {
 			t.Errorf("%v\n%+v\n%+v", err, got, e)
 		}
 	}
 	c := exampleChunk()
-	c.Conflict, c.Revisions, c.Print, c.Upto = &Conflict{ID: "a", Table: 3}, []object.Revision{0, 9}, examplePrint, "z"
+	c.Conflict, c.Revisions, c.Fingerprint, c.StoppedAt = &Conflict{ID: "a", Table: 3}, []object.Revision{0, 9}, examplePrint, "z"
 	c.Changes = exampleChanges
 	if got, err := DecodeChunk(AppendChunk(nil, c)); err != nil || !equal(got, c) {
 		t.Errorf("%v\n%+v\n%+v", err, got, c)
 	}
 }
 
-var exampleChanges = Changes{Index: 7, Objects: []object.ID{"a", "b"}}
+var exampleChanges = ChangeList{Index: 7, Objects: []object.ID{"a", "b"}}
 
 func TestAnswersOutsideTheLogComeBack(t *testing.T) {
-	for _, e := range []*Evaluation{
-		{}, {Refusal: &Refusal{Reason: Elsewhere}}, {Err: pgerror.New("22012", "no")}, {Conflict: &Conflict{ID: "a"}},
-		{Result: &Result{Affected: 1, Rest: []Span{{"a", "b"}}}, Effects: examplePart().Effects, Print: examplePrint, Changes: exampleChanges},
+	for _, e := range []*EvaluateResult{
+		{}, {Rejection: &Rejection{Reason: WrongPartition}}, {Err: pgerror.New("22012", "no")}, {Conflict: &Conflict{ID: "a"}},
+		{Result: &Result{Affected: 1, Rest: []Span{{"a", "b"}}}, Effects: examplePart().Effects, Fingerprint: examplePrint, Changes: exampleChanges},
 	} {
-		if got, err := DecodeEvaluation(AppendEvaluation(nil, e)); err != nil || !equal(got, e) {
+		if got, err := DecodeEvaluateResult(AppendEvaluateResult(nil, e)); err != nil || !equal(got, e) {
 			t.Errorf("%v\n%+v\n%+v", err, got, e)
 		}
 	}
-	question := &Validate{Part: *examplePart(), Since: Since{Index: 3, Most: 4}}
-	if got, err := DecodeValidate(AppendValidate(nil, nil, question)); err != nil || !equal(got, question) {
+	question := &ValidateRequest{Part: *examplePart(), Since: ChangeQuery{Index: 3, MaxObjects: 4}}
+	if got, err := DecodeValidateRequest(AppendValidateRequest(nil, nil, question)); err != nil || !equal(got, question) {
 		t.Errorf("%v %+v", err, got)
 	}
-	answer := &Validation{Vote: Vote{Conflict: &Conflict{ID: "a"}}, Changes: Changes{Index: 1, All: true}}
-	if got, err := DecodeValidation(AppendValidation(nil, answer)); err != nil || !equal(got, answer) {
+	answer := &ValidateResult{Vote: Vote{Conflict: &Conflict{ID: "a"}}, Changes: ChangeList{Index: 1, All: true}}
+	if got, err := DecodeValidateResult(AppendValidateResult(nil, answer)); err != nil || !equal(got, answer) {
 		t.Errorf("%v %+v", err, got)
 	}
 	p := examplePinned()
-	if got, err := DecodePinned(AppendPinned(nil, p)); err != nil || !equal(got, p) {
+	if got, err := DecodePinnedSnapshot(AppendPinnedSnapshot(nil, p)); err != nil || !equal(got, p) {
 		t.Errorf("%v %+v", err, got)
 	}
 }
 
-func examplePinned() *Pinned {
-	return &Pinned{
-		Pin: Pin{Node: "n", ID: 5}, Index: 99,
+func examplePinned() *PinnedSnapshot {
+	return &PinnedSnapshot{
+		Pin: SnapshotPin{Node: "n", ID: 5}, Index: 99,
 		Transactions: []PinnedTransaction{{ID: exampleID, State: TransactionPrepared, Participants: []object.PartitionID{1, 2}}, {ID: exampleOwner}},
 		Outgoing:     []PinnedMove{{Move: 7, To: 2}},
 	}
@@ -152,7 +152,7 @@ func TestOldEncodingsAreRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if target := c.Body.(*Write).Targets[0]; !target.Arriving || target.Unsure {
+	if target := c.Body.(*Write).Targets[0]; !target.Arriving || target.MaybeStale {
 		t.Errorf("%+v", target)
 	}
 	old = []byte{1, 'n', 2, 3, 1, 3, 5, 1, 1, 'a', 2, 'r'}
@@ -172,8 +172,8 @@ func TestPreparesAreChecked(t *testing.T) {
 		{Transaction: exampleID, Participants: []object.PartitionID{0, 1}},
 		{Transaction: exampleID, Participants: []object.PartitionID{2, 1}},
 		{Transaction: exampleID, Participants: []object.PartitionID{1, 1}},
-		{Transaction: exampleID, Participants: []object.PartitionID{1}, Part: Part{Effects: []Effect{{Kind: 9}}}},
-		{Transaction: exampleID, Participants: []object.PartitionID{1}, Part: Part{Writes: []*Write{{}}}},
+		{Transaction: exampleID, Participants: []object.PartitionID{1}, Part: TransactionPart{Effects: []Effect{{Kind: 9}}}},
+		{Transaction: exampleID, Participants: []object.PartitionID{1}, Part: TransactionPart{Writes: []*Write{{}}}},
 	} {
 		if _, err := DecodeBody(AppendBody(nil, p)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%+v: %v", p, err)
@@ -184,7 +184,7 @@ func TestPreparesAreChecked(t *testing.T) {
 // The numbers of what logs and states had once are not given to anything else.
 func TestRetiredKinds(t *testing.T) {
 	const lock, granted, locking = 12, 6, 5
-	if _, err := DecodeBody([]byte{lock}); !errors.Is(err, ErrMalformed) || kindWithdraw != lock+1 {
+	if _, err := DecodeBody([]byte{lock}); !errors.Is(err, ErrMalformed) || kindCancelCommand != lock+1 {
 		t.Errorf("a command: %v", err)
 	}
 	for _, b := range [][]byte{{granted}, {outcomeResolution, locking}} {
@@ -198,14 +198,14 @@ func TestRetiredKinds(t *testing.T) {
 // encoders.
 func FuzzDecodeView(f *testing.F) {
 	v := exampleView()
-	f.Add(AppendEvaluate(nil, nil, &Evaluate{Write: examplePart().Writes[0], View: v}),
-		AppendEvaluation(nil, &Evaluation{Effects: examplePart().Effects, Result: &Result{}}),
-		AppendPinned(nil, examplePinned()), AppendValidate(nil, nil, &Validate{Part: *examplePart()}))
+	f.Add(AppendEvaluateRequest(nil, nil, &EvaluateRequest{Write: examplePart().Writes[0], View: v}),
+		AppendEvaluateResult(nil, &EvaluateResult{Effects: examplePart().Effects, Result: &Result{}}),
+		AppendPinnedSnapshot(nil, examplePinned()), AppendValidateRequest(nil, nil, &ValidateRequest{Part: *examplePart()}))
 	f.Fuzz(func(t *testing.T, evaluate, evaluation, pinned, validate []byte) {
-		comesBack(t, evaluate, DecodeEvaluate, func(dst []byte, e *Evaluate) []byte { return AppendEvaluate(nil, dst, e) })
-		comesBack(t, evaluation, DecodeEvaluation, AppendEvaluation)
-		comesBack(t, pinned, DecodePinned, AppendPinned)
-		comesBack(t, validate, DecodeValidate, func(dst []byte, v *Validate) []byte { return AppendValidate(nil, dst, v) })
+		comesBack(t, evaluate, DecodeEvaluateRequest, func(dst []byte, e *EvaluateRequest) []byte { return AppendEvaluateRequest(nil, dst, e) })
+		comesBack(t, evaluation, DecodeEvaluateResult, AppendEvaluateResult)
+		comesBack(t, pinned, DecodePinnedSnapshot, AppendPinnedSnapshot)
+		comesBack(t, validate, DecodeValidateRequest, func(dst []byte, v *ValidateRequest) []byte { return AppendValidateRequest(nil, dst, v) })
 	})
 }
 
@@ -231,8 +231,8 @@ func TestLockCodec(t *testing.T) {
 			t.Errorf("%+v, want %+v (%v)", got, want, err)
 		}
 	}
-	for _, want := range []*LockAnswer{{}, {Skipped: []int{3}, Grant: LockGrant{Term: 2, Number: 9}}, {Err: pgerror.New(pgerror.DeadlockDetected, "no")}} {
-		if got, err := DecodeLockAnswer(AppendLockAnswer(nil, want)); err != nil || !reflect.DeepEqual(got, want) {
+	for _, want := range []*LockResponse{{}, {Skipped: []int{3}, Grant: LockGrant{Term: 2, Number: 9}}, {Err: pgerror.New(pgerror.DeadlockDetected, "no")}} {
+		if got, err := DecodeLockResponse(AppendLockResponse(nil, want)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, want %+v (%v)", got, want, err)
 		}
 	}

@@ -13,15 +13,15 @@ const (
 	viewSince
 )
 
-func (v *View) isZero() bool {
-	return v.Pin == Pin{} && len(v.Include) == 0 && len(v.Outgoing) == 0 && len(v.Overlay) == 0 && !v.Track && v.Checks == nil && v.Lock == nil && v.Since == Since{}
+func (v *StateView) isZero() bool {
+	return v.Pin == SnapshotPin{} && len(v.Include) == 0 && len(v.Outgoing) == 0 && len(v.Overlay) == 0 && !v.Track && v.Checks == nil && v.Lock == nil && v.Since == ChangeQuery{}
 }
 
 // appendView encodes a StateView with a length prefix.
-func appendView(stop turns.Stopper, dst []byte, v *View) []byte {
+func appendView(stop turns.Stopper, dst []byte, v *StateView) []byte {
 	start := len(dst)
 	flags := flag(v.Track, viewTracks) | flag(v.Checks != nil, viewChecks) | flag(v.Lock != nil, viewLocks) |
-		flag(v.Since != (Since{}), viewSince)
+		flag(v.Since != (ChangeQuery{}), viewSince)
 	dst = append(dst, flags)
 	dst = appendPin(dst, v.Pin)
 	dst = appendTransactions(dst, v.Include)
@@ -41,13 +41,13 @@ func appendView(stop turns.Stopper, dst []byte, v *View) []byte {
 	if v.Lock != nil {
 		dst = AppendLockRequest(dst, v.Lock)
 	}
-	if v.Since != (Since{}) {
+	if v.Since != (ChangeQuery{}) {
 		dst = appendSince(dst, v.Since)
 	}
-	return nest(dst, start)
+	return prefixLength(dst, start)
 }
 
-func (r *reader) view(v *View) {
+func (r *reader) view(v *StateView) {
 	in := r.nested()
 	flags := in.byte()
 	if flags > viewTracks|viewChecks|viewLocks|viewSince {
@@ -63,14 +63,14 @@ func (r *reader) view(v *View) {
 		}
 	}
 	if n := in.count(3); n > 0 {
-		v.Overlay = make([]Overlaid, n)
+		v.Overlay = make([]OverlayObject, n)
 		for i := range v.Overlay {
-			v.Overlay[i] = Overlaid{ID: object.ID(in.string()), Row: in.bytes(), Version: in.version()}
+			v.Overlay[i] = OverlayObject{ID: object.ID(in.string()), Row: in.bytes(), Version: in.version()}
 		}
 	}
 	if flags&viewChecks != 0 {
-		v.Checks = new(Part)
-		in.part(v.Checks, Part{})
+		v.Checks = new(TransactionPart)
+		in.part(v.Checks, TransactionPart{})
 	}
 	if flags&viewLocks != 0 {
 		v.Lock = in.lockRequest()
@@ -78,38 +78,38 @@ func (r *reader) view(v *View) {
 	if flags&viewSince != 0 {
 		v.Since = in.since()
 	}
-	r.within(&in)
+	r.closeNested(&in)
 }
 
-func appendPin(dst []byte, p Pin) []byte { return appendUint(appendString(dst, p.Node), p.ID) }
+func appendPin(dst []byte, p SnapshotPin) []byte { return appendUint(appendString(dst, p.Node), p.ID) }
 
-func (r *reader) pin() Pin { return Pin{Node: object.NodeID(r.string()), ID: r.uint()} }
+func (r *reader) pin() SnapshotPin { return SnapshotPin{Node: object.NodeID(r.string()), ID: r.uint()} }
 
-func appendSince(dst []byte, s Since) []byte {
-	return appendUint(appendUint(dst, s.Index), uint64(max(s.Most, 0)))
+func appendSince(dst []byte, s ChangeQuery) []byte {
+	return appendUint(appendUint(dst, s.Index), uint64(max(s.MaxObjects, 0)))
 }
 
-func (r *reader) since() Since { return Since{Index: r.uint(), Most: r.int()} }
+func (r *reader) since() ChangeQuery { return ChangeQuery{Index: r.uint(), MaxObjects: r.int()} }
 
-func appendChanges(dst []byte, c *Changes) []byte {
+func appendChanges(dst []byte, c *ChangeList) []byte {
 	return appendIDs(appendBool(appendUint(dst, c.Index), c.All), c.Objects)
 }
 
-func (r *reader) changes() Changes {
-	return Changes{Index: r.uint(), All: r.bool(), Objects: r.ids()}
+func (r *reader) changes() ChangeList {
+	return ChangeList{Index: r.uint(), All: r.bool(), Objects: r.ids()}
 }
 
 // AppendValidateRequest encodes a ValidateRequest. stop is used as in AppendRead.
-func AppendValidate(stop turns.Stopper, dst []byte, v *Validate) []byte {
+func AppendValidateRequest(stop turns.Stopper, dst []byte, v *ValidateRequest) []byte {
 	return appendPart(stop, appendSince(dst, v.Since), &v.Part)
 }
 
 // DecodeValidateRequest is the inverse of AppendValidateRequest. Rows and pushed-down expressions in the result
 // alias b.
-func DecodeValidate(b []byte) (*Validate, error) {
+func DecodeValidateRequest(b []byte) (*ValidateRequest, error) {
 	r := reader{b: b}
-	v := &Validate{Since: r.since()}
-	r.part(&v.Part, Part{})
+	v := &ValidateRequest{Since: r.since()}
+	r.part(&v.Part, TransactionPart{})
 	if err := r.done(); err != nil {
 		return nil, err
 	}
@@ -117,12 +117,12 @@ func DecodeValidate(b []byte) (*Validate, error) {
 }
 
 // AppendValidateResult encodes a ValidateResult.
-func AppendValidation(dst []byte, v *Validation) []byte {
+func AppendValidateResult(dst []byte, v *ValidateResult) []byte {
 	return AppendVote(appendChanges(dst, &v.Changes), &v.Vote)
 }
 
 // DecodeValidateResult is the inverse of AppendValidateResult.
-func DecodeValidation(b []byte) (*Validation, error) {
+func DecodeValidateResult(b []byte) (*ValidateResult, error) {
 	r := reader{b: b}
 	changes := r.changes()
 	if r.err != nil {
@@ -132,24 +132,24 @@ func DecodeValidation(b []byte) (*Validation, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Validation{Vote: *vote, Changes: changes}, nil
+	return &ValidateResult{Vote: *vote, Changes: changes}, nil
 }
 
 // AppendEvaluateRequest encodes an EvaluateRequest. stop is used as in AppendRead.
-func AppendEvaluate(stop turns.Stopper, dst []byte, e *Evaluate) []byte {
+func AppendEvaluateRequest(stop turns.Stopper, dst []byte, e *EvaluateRequest) []byte {
 	start := len(dst)
-	dst = nest(appendWrite(stop, dst, e.Write), start)
+	dst = prefixLength(appendWrite(stop, dst, e.Write), start)
 	return appendView(stop, dst, &e.View)
 }
 
 // DecodeEvaluateRequest is the inverse of AppendEvaluateRequest. Rows and pushed-down expressions in the result
 // alias b.
-func DecodeEvaluate(b []byte) (*Evaluate, error) {
+func DecodeEvaluateRequest(b []byte) (*EvaluateRequest, error) {
 	r := reader{b: b}
-	e := new(Evaluate)
+	e := new(EvaluateRequest)
 	w := r.nested()
 	e.Write = w.write()
-	r.within(&w)
+	r.closeNested(&w)
 	r.view(&e.View)
 	if err := r.done(); err != nil {
 		return nil, err
@@ -158,31 +158,31 @@ func DecodeEvaluate(b []byte) (*Evaluate, error) {
 }
 
 // AppendEvaluateResult encodes an EvaluateResult.
-func AppendEvaluation(dst []byte, e *Evaluation) []byte {
-	dst = append(dst, answerFlags(e.Refusal, e.Err))
-	dst = appendRefusal(dst, e.Refusal)
+func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
+	dst = append(dst, responseFlags(e.Rejection, e.Err))
+	dst = appendRejection(dst, e.Rejection)
 	dst = appendError(dst, e.Err)
 	dst = appendConflict(dst, e.Conflict)
 	dst = appendBool(dst, e.Result != nil)
 	if e.Result != nil {
 		start := len(dst)
-		dst = nest(AppendResult(dst, e.Result), start)
+		dst = prefixLength(AppendResult(dst, e.Result), start)
 	}
 	dst = appendEffects(dst, e.Effects)
-	return appendChanges(appendGrant(appendPrint(dst, e.Print), e.Grant), &e.Changes)
+	return appendChanges(appendGrant(appendFingerprint(dst, e.Fingerprint), e.Grant), &e.Changes)
 }
 
 // DecodeEvaluateResult is the inverse of AppendEvaluateResult. Rows in the result alias b.
-func DecodeEvaluation(b []byte) (*Evaluation, error) {
+func DecodeEvaluateResult(b []byte) (*EvaluateResult, error) {
 	r := reader{b: b}
-	e := new(Evaluation)
-	e.Refusal, e.Err = r.answer()
+	e := new(EvaluateResult)
+	e.Rejection, e.Err = r.responseStatus()
 	e.Conflict = r.conflict()
 	if r.bool() {
 		e.Result = r.result()
 	}
 	e.Effects = r.effects(nil)
-	e.Print, e.Grant, e.Changes = r.print(), r.grant(), r.changes()
+	e.Fingerprint, e.Grant, e.Changes = r.fingerprint(), r.grant(), r.changes()
 	if err := r.done(); err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func DecodeEvaluation(b []byte) (*Evaluation, error) {
 }
 
 // AppendPinnedSnapshot encodes a PinnedSnapshot.
-func AppendPinned(dst []byte, p *Pinned) []byte {
+func AppendPinnedSnapshot(dst []byte, p *PinnedSnapshot) []byte {
 	dst = appendPin(dst, p.Pin)
 	dst = appendUint(dst, p.Index)
 	dst = appendUint(dst, uint64(len(p.Transactions)))
@@ -208,9 +208,9 @@ func AppendPinned(dst []byte, p *Pinned) []byte {
 }
 
 // DecodePinnedSnapshot is the inverse of AppendPinnedSnapshot.
-func DecodePinned(b []byte) (*Pinned, error) {
+func DecodePinnedSnapshot(b []byte) (*PinnedSnapshot, error) {
 	r := reader{b: b}
-	p := &Pinned{Pin: r.pin(), Index: r.uint()}
+	p := &PinnedSnapshot{Pin: r.pin(), Index: r.uint()}
 	if n := r.count(5); n > 0 {
 		p.Transactions = make([]PinnedTransaction, n)
 		for i := range p.Transactions {

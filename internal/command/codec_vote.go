@@ -2,8 +2,8 @@ package command
 
 // AppendVote encodes a vote.
 func AppendVote(dst []byte, v *Vote) []byte {
-	dst = append(dst, answerFlags(v.Refusal, v.Err))
-	dst = appendRefusal(dst, v.Refusal)
+	dst = append(dst, responseFlags(v.Rejection, v.Err))
+	dst = appendRejection(dst, v.Rejection)
 	dst = appendError(dst, v.Err)
 	dst = appendConflict(dst, v.Conflict)
 	dst = appendResults(dst, v.Results)
@@ -17,7 +17,7 @@ func appendResults(dst []byte, list []*Result) []byte {
 	dst = appendUint(dst, uint64(len(list)))
 	for _, res := range list {
 		start := len(dst)
-		dst = nest(AppendResult(dst, res), start)
+		dst = prefixLength(AppendResult(dst, res), start)
 	}
 	return dst
 }
@@ -38,7 +38,7 @@ func (r *reader) results() []*Result {
 func DecodeVote(b []byte) (*Vote, error) {
 	r := reader{b: b}
 	v := new(Vote)
-	v.Refusal, v.Err = r.answer()
+	v.Rejection, v.Err = r.responseStatus()
 	v.Conflict = r.conflict()
 	v.Results = r.results()
 	if v.InPlace = r.more(); v.InPlace && r.byte() != 1 {
@@ -63,18 +63,18 @@ func (r *reader) result() *Result {
 	return res
 }
 
-func decodeConcluded(b []byte) (*Concluded, error) {
+func decodeFinalizeResult(b []byte) (*FinalizeResult, error) {
 	r := reader{b: b}
-	c := &Concluded{Rest: r.transactions()}
+	c := &FinalizeResult{Rest: r.transactions()}
 	if err := r.done(); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-func decodeResolution(b []byte) (*Resolution, error) {
+func decodeResolution(b []byte) (*ResolveResult, error) {
 	r := reader{b: b}
-	res := &Resolution{State: TransactionState(r.byte())}
+	res := &ResolveResult{State: TransactionState(r.byte())}
 	if res.State > TransactionAborted {
 		r.fail("unknown transaction state")
 	}

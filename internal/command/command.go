@@ -49,20 +49,20 @@ const (
 // It selects objects either by Targets or, for Update and Delete, by Spans. With Spans it applies to the objects in
 // those key ranges that the partition owns at execution time and that pass PushdownExpr.Filter.
 type Write struct {
-	Kind     WriteKind
-	Conflict OnConflict
-	Table    object.TableID
-	Schema   object.SchemaVersion
-	Targets  []Target
-	Spans    []Span
-	Program  []byte // encoded by EncodePushdownExpr; may be empty
-	Context  Context
+	Kind         WriteKind
+	Conflict     OnConflict
+	Table        object.TableID
+	Schema       object.SchemaVersion
+	Targets      []Target
+	Spans        []Span
+	PushdownExpr []byte // encoded by EncodePushdownExpr; may be empty
+	Context      EvalContext
 	// Home means that static placement maps all objects in Spans to one partition, and that the sender assumes it
 	// is this one. If it is not, or if an object in Spans has moved away, the partition rejects the command with
 	// WrongPartition and no Rejection.Objects.
 	Home bool
 	// Lookup has the same meaning as Read.Lookup.
-	Lookup *Lookup
+	Lookup *IndexLookup
 }
 
 // Target identifies one object that a command or a read accesses.
@@ -77,13 +77,13 @@ type Target struct {
 	// MaybeStale means that the sender's location may be out of date. If the partition does not have the object, it
 	// rejects the whole command with WrongPartition and a zero location, so the other targets are not changed
 	// either.
-	Unsure bool
+	MaybeStale bool
 	// Row is the new row, encoded by datum.AppendRow. It is only used by Create and EffectPut.
 	Row []byte
 }
 
 // EvalContext holds the inputs of expression evaluation other than the row.
-type Context struct {
+type EvalContext struct {
 	Params []datum.Datum
 	Format string // the session's formatting settings; see datum.ParseFormat
 	// Seed seeds random() and gen_random_uuid(), so that a command produces the same values on every replica.
@@ -92,7 +92,7 @@ type Context struct {
 
 // Reseed derives an independent seed for the nth piece of an operation that was split up. Seeds stay independent if
 // a piece is split again. A zero seed, which means that no random values are needed, stays zero.
-func (c *Context) Reseed(n uint64) {
+func (c *EvalContext) Reseed(n uint64) {
 	if c.Seed != 0 {
 		whole := expr.NewRand(c.Seed)
 		piece := expr.NewRand(whole.Uint64() + n)
@@ -103,7 +103,7 @@ func (c *Context) Reseed(n uint64) {
 // Result is the response to a Write.
 type Result struct {
 	// Rejection is set if the partition did not execute the command. Nothing was changed.
-	Refusal *Refusal
+	Rejection *Rejection
 	// Err is set if execution failed with a SQL error. Nothing was changed.
 	Err *pgerror.Error
 	// Affected counts the objects created, updated or deleted.
@@ -121,15 +121,15 @@ type Result struct {
 }
 
 // RejectionReason is the reason why a partition did not execute a command.
-type Reason uint8
+type RejectionReason uint8
 
 // The rejection reasons. The values are stored in logs, so only append new ones.
 const (
 	// WrongPartition means that some objects are in another partition, as far as this partition knows.
 	// Rejection.Objects has their locations. For a zero location, the sender must ask the oracle.
-	Elsewhere Reason = iota + 1
+	WrongPartition RejectionReason = iota + 1
 	// NotArrived means that some objects are still moving to this partition. The sender should retry shortly.
-	Awaited
+	NotArrived
 	// SchemaOld means that the command was planned against an outdated table descriptor, or that the table was
 	// dropped. The statement must be planned again.
 	SchemaOld
@@ -148,24 +148,24 @@ const (
 	// Aborted means that the transaction of a Prepare was already aborted in this partition.
 	Aborted
 	// Cancelled means that a CancelCommand removed the command from the lock queue.
-	Withdrawn
+	Cancelled
 	// EvaluationStale means that the state on which the leader evaluated the command may have changed. The sender
 	// should resend it with a new command ID.
-	Outdated
+	EvaluationStale
 	// RowLocked means that another session's transaction holds a row lock on an object that the command would
 	// write. The sender must acquire that lock before it retries.
 	RowLocked
 	// LocksLost means that the transaction has lost row locks that it depends on.
-	Unlocked
+	LocksLost
 	// GroupsMoving means that a Read with joins involves placement groups that are moving between partitions. The
 	// sender must read the tables and perform the join itself.
-	Apart
+	GroupsMoving
 )
 
 // Rejection explains why a partition did not execute a command. It includes the locations that the partition knows
 // for objects that it does not own.
-type Refusal struct {
-	Reason  Reason
+type Rejection struct {
+	Reason  RejectionReason
 	Objects []Redirect
 	// Schema is the partition's descriptor version of the table, or 0 if it has none. It is set for SchemaOld and
 	// SchemaNew.
@@ -208,17 +208,17 @@ type Depart struct {
 }
 
 // ArriveCommand returns the Arrive command for the objects that b removed or copied.
-func (b *Depart) Arrival(departed *Departed) *Arrive {
+func (b *Depart) ArriveCommand(departed *DepartResult) *Arrive {
 	arrive := &Arrive{Move: b.Move}
 	for i := range departed.Objects {
 		switch o := &departed.Objects[i]; {
 		case o.Gone:
-			arrive.Objects = append(arrive.Objects, Arrival{ID: b.Objects[i], Row: o.Row, Revision: o.Revision})
+			arrive.Objects = append(arrive.Objects, ArrivingObject{ID: b.Objects[i], Row: o.Row, Revision: o.Revision})
 			if o.Copy == Switched {
 				arrive.Spans = b.Spans
 			}
 		case o.Copy != NotCopied:
-			arrive.Objects = append(arrive.Objects, Arrival{ID: b.Objects[i], Row: []byte{}})
+			arrive.Objects = append(arrive.Objects, ArrivingObject{ID: b.Objects[i], Row: []byte{}})
 		}
 	}
 	arrive.Objects = append(arrive.Objects, departed.Members...)
@@ -226,16 +226,16 @@ func (b *Depart) Arrival(departed *Departed) *Arrive {
 }
 
 // DepartResult is the response to a Depart.
-type Departed struct {
-	Refusal *Refusal
-	Objects []Departure // in the order of Depart.Objects
+type DepartResult struct {
+	Rejection *Rejection
+	Objects   []DepartedObject // in the order of Depart.Objects
 	// Members holds the rows of the placement groups that left or were copied. In Arrive.Objects they follow the
 	// groups themselves.
-	Members []Arrival
+	Members []ArrivingObject
 }
 
 // DepartedObject is the outcome of a Depart for one object.
-type Departure struct {
+type DepartedObject struct {
 	// Gone means that the partition no longer owns the object. It is false if a move finds no such object, or if a
 	// release (Depart.To is 0) finds that the object exists.
 	Gone bool
@@ -266,7 +266,7 @@ const (
 )
 
 // Incomplete reports whether the copy has missing or stale rows.
-func (s CopyState) Behind() bool { return s == Copying || s == CatchingUp || s == Stalled }
+func (s CopyState) Incomplete() bool { return s == Copying || s == CatchingUp || s == Stalled }
 
 // Discard ends the copying of placement groups after their move has finished or was cancelled. The partition
 // deletes the groups' hidden rows, and stops copying the groups that it still owns. The sender repeats the command
@@ -280,14 +280,14 @@ type Discard struct {
 // the same Move has no effect.
 type Arrive struct {
 	Move    object.LocationVersion
-	Objects []Arrival
+	Objects []ArrivingObject
 	// Spans is set when a copied placement group switches to the destination. Previously copied rows in these
 	// ranges become visible, although Objects does not list them.
 	Spans []Span
 }
 
 // ArrivingObject is one object of an Arrive.
-type Arrival struct {
+type ArrivingObject struct {
 	ID object.ID
 	// Row is the row from the source partition. It is nil if only the ID arrives, without an object. For a
 	// placement group that is still being copied, it is empty but not nil.
@@ -299,7 +299,7 @@ type Arrival struct {
 // CleanUpMove is the last step of a move. After the objects have arrived, it deletes their outgoing values from the
 // source partition. With static placement, an object's home partition keeps a forwarding marker for as long as the
 // object is in another partition.
-type Settle struct {
+type CleanUpMove struct {
 	Moves []object.LocationVersion
 	// Arrived only informs the source that the objects have arrived. Nothing is deleted, and the Departs can still
 	// be repeated. Statements over the key ranges that the objects have left no longer need to wait.
@@ -319,14 +319,14 @@ type DropTable struct {
 
 // InstallSlots tells the partition which hash slots it owns.
 type InstallSlots struct {
-	Slots   []object.Slot
+	Slots   []object.HashSlot
 	Version object.LocationVersion
 }
 
 // RaiseVersionFloor forbids commands with a location version below Floor to create objects. It also declares that
 // all moves below Floor have been cleaned up, so the partition can delete the markers of IDs that left in these
 // moves. Each command deletes one batch of markers. Result.Affected is 0 if none were left.
-type RaiseFloor struct {
+type RaiseVersionFloor struct {
 	Floor object.LocationVersion
 }
 
@@ -344,19 +344,19 @@ type BuildIndex struct {
 // engine afterwards.
 const BuildPause = 3
 
-func (*Write) body()        {}
-func (*Depart) body()       {}
-func (*Arrive) body()       {}
-func (*Settle) body()       {}
-func (*InstallTable) body() {}
-func (*DropTable) body()    {}
-func (*InstallSlots) body() {}
-func (*RaiseFloor) body()   {}
-func (*BuildIndex) body()   {}
-func (*Discard) body()      {}
+func (*Write) body()             {}
+func (*Depart) body()            {}
+func (*Arrive) body()            {}
+func (*CleanUpMove) body()       {}
+func (*InstallTable) body()      {}
+func (*DropTable) body()         {}
+func (*InstallSlots) body()      {}
+func (*RaiseVersionFloor) body() {}
+func (*BuildIndex) body()        {}
+func (*Discard) body()           {}
 
 // String returns a short label for the reason.
-func (r Reason) String() string {
+func (r RejectionReason) String() string {
 	names := [...]string{"none", "elsewhere", "awaited", "schema old", "schema new", "expired", "busy", "superseded", "locked", "aborted", "withdrawn", "outdated", "row locked", "unlocked", "apart"}
 	if int(r) < len(names) {
 		return names[r]

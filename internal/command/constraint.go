@@ -19,11 +19,11 @@ type RowConstraints struct {
 	domains []expr.Expr // one check per column whose domain has constraints
 	notNull []int
 	// Checks is sorted by name, which is the order in which PostgreSQL evaluates them.
-	Checks []Check
+	Checks []DecodedCheck
 }
 
 // DecodedCheck is a CHECK constraint with its expression decoded.
-type Check struct {
+type DecodedCheck struct {
 	Name string
 	Cond expr.Expr // refers to the table's columns
 }
@@ -39,7 +39,7 @@ func NewRowConstraints(t *catalog.Table) (RowConstraints, error) {
 		if col.Domain == nil || len(col.Domain.Checks) == 0 || col.Dropped {
 			continue
 		}
-		value, err := col.Domain.Value(expr.NewColumn(i, col.Type, col.Name))
+		value, err := col.Domain.WithChecks(expr.NewColumn(i, col.Type, col.Name))
 		if err != nil {
 			return c, err
 		}
@@ -50,9 +50,9 @@ func NewRowConstraints(t *catalog.Table) (RowConstraints, error) {
 		if err != nil {
 			return c, err
 		}
-		c.Checks = append(c.Checks, Check{k.Name, cond})
+		c.Checks = append(c.Checks, DecodedCheck{k.Name, cond})
 	}
-	slices.SortStableFunc(c.Checks, func(a, b Check) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(c.Checks, func(a, b DecodedCheck) int { return strings.Compare(a.Name, b.Name) })
 	return c, nil
 }
 
@@ -96,7 +96,7 @@ func ConstraintError(code string, t *catalog.Table, constraint, format string, a
 // DuplicateKey returns the unique violation error (23505) for a row with a duplicate primary key. row holds all
 // columns of the table.
 func DuplicateKey(t *catalog.Table, row []datum.Datum, f *datum.Format) *pgerror.Error {
-	constraint, key := t.NamedKey()
+	constraint, key := t.KeyForErrors()
 	names, texts := make([]string, len(key)), make([]string, len(key))
 	for i, c := range key {
 		names[i], texts[i] = expr.QuoteIdent(t.Columns[c].Name), "null"
@@ -147,7 +147,7 @@ func failingRow(t *catalog.Table, env *expr.Env) string {
 			continue
 		}
 		start := len(b)
-		b = datum.AppendTextLong(b, &env.Row[i], c.Type, env.Format, env)
+		b = datum.AppendTextMetered(b, &env.Row[i], c.Type, env.Format, env)
 		if end := start + maxValueText; len(b) > end {
 			for end > start && !utf8.RuneStart(b[end]) {
 				end--

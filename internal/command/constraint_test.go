@@ -22,7 +22,7 @@ func constrained(t *testing.T) *catalog.Table {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.Checks = append(d.Checks, catalog.Check{Name: name, Text: "a > 0", Expr: expr.Append(nil, holds)})
+		d.Checks = append(d.Checks, catalog.CheckConstraint{Name: name, Text: "a > 0", Expr: expr.Append(nil, holds)})
 	}
 	return d
 }

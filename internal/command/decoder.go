@@ -11,11 +11,11 @@ type Decoder struct {
 
 // Limits on the memory that a Decoder retains between commands.
 const (
-	keptNames    = 1024
-	keptName     = 64 // in bytes
-	keptWrites   = 64
-	keptElements = 256  // per slice
-	keptLoaded   = 8192 // effects of a bulk load command
+	maxInternedStrings     = 1024
+	maxInternedLength      = 64 // in bytes
+	maxRetainedWrites      = 64
+	maxRetainedElements    = 256  // per slice
+	maxRetainedLoadEffects = 8192 // effects of a bulk load command
 )
 
 // Command is like DecodeCommand, but its result is only valid until the next call. IDs and other strings in the
@@ -28,25 +28,25 @@ func (d *Decoder) Command(b []byte) (*Command, error) {
 // trim releases oversized buffers that the previous command left.
 func (d *Decoder) trim() {
 	for _, w := range d.writes[:d.used] {
-		w.Targets, w.Context.Params = kept(w.Targets), kept(w.Context.Params)
+		w.Targets, w.Context.Params = retainIfSmall(w.Targets), retainIfSmall(w.Context.Params)
 	}
-	if len(d.writes) > keptWrites {
-		clear(d.writes[keptWrites:])
-		d.writes = d.writes[:keptWrites]
+	if len(d.writes) > maxRetainedWrites {
+		clear(d.writes[maxRetainedWrites:])
+		d.writes = d.writes[:maxRetainedWrites]
 	}
 	p := &d.prepare
-	p.Participants, p.Part.Tables, p.Part.Writes = kept(p.Participants), kept(p.Part.Tables), kept(p.Part.Writes)
-	if len(p.Loaded) > 0 && cap(p.Part.Effects) <= keptLoaded { // the next command is probably a similar bulk load batch
+	p.Participants, p.Part.Tables, p.Part.Writes = retainIfSmall(p.Participants), retainIfSmall(p.Part.Tables), retainIfSmall(p.Part.Writes)
+	if len(p.BulkLoadSpans) > 0 && cap(p.Part.Effects) <= maxRetainedLoadEffects { // the next command is probably a similar bulk load batch
 		clear(p.Part.Effects)
-		p.Loaded = nil
+		p.BulkLoadSpans = nil
 	} else {
-		p.Part.Effects = kept(p.Part.Effects)
+		p.Part.Effects = retainIfSmall(p.Part.Effects)
 	}
 	d.used = 0
 }
 
-func kept[T any](s []T) []T {
-	if cap(s) > keptElements {
+func retainIfSmall[T any](s []T) []T {
+	if cap(s) > maxRetainedElements {
 		return nil
 	}
 	return s
@@ -73,18 +73,18 @@ func (d *Decoder) newPrepare() *Prepare {
 }
 
 // intern returns b as a string, reusing an earlier equal string if possible. If d is nil, it always allocates.
-func (d *Decoder) name(b []byte) string {
+func (d *Decoder) intern(b []byte) string {
 	if d == nil {
 		return string(b)
 	}
 	if s, known := d.names[string(b)]; known {
 		return s
 	}
-	if d.names == nil || len(d.names) >= keptNames {
+	if d.names == nil || len(d.names) >= maxInternedStrings {
 		d.names = make(map[string]string)
 	}
 	s := string(b)
-	if len(s) <= keptName {
+	if len(s) <= maxInternedLength {
 		d.names[s] = s
 	}
 	return s

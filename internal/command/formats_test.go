@@ -47,17 +47,17 @@ func uninterrupted[T any](encode func(turns.Stopper, []byte, *T) []byte) func([]
 func TestFormatOfCommands(t *testing.T) {
 	g := openFormats(t, "command")
 	g.Constants("command kinds", formattest.Names{
-		"write": kindWrite, "depart": kindDepart, "arrive": kindArrive, "settle": kindSettle,
+		"write": kindWrite, "depart": kindDepart, "arrive": kindArrive, "settle": kindCleanUpMove,
 		"install table": kindInstallTable, "drop table": kindDropTable, "install slots": kindInstallSlots,
-		"raise floor": kindRaiseFloor, "prepare": kindPrepare, "conclude": kindConclude, "resolve": kindResolve,
-		"withdraw": kindWithdraw, "arrived": kindArrived, "conclude some": kindConcludeSome,
-		"withdraw waiting": kindWithdrawWaiting, "depart groups": kindDepartGroups, "build index": kindBuildIndex,
+		"raise floor": kindRaiseVersionFloor, "prepare": kindPrepare, "conclude": kindFinalize, "resolve": kindResolve,
+		"withdraw": kindCancelCommand, "arrived": kindArrived, "conclude some": kindFinalizeLimited,
+		"withdraw waiting": kindCancelWaiting, "depart groups": kindDepartGroups, "build index": kindBuildIndex,
 		"depart rows": kindDepartRows, "depart copy": kindDepartCopy, "arrive spans": kindArriveSpans,
 		"discard": kindDiscard, "depart locked": kindDepartLocked,
 	})
 	g.Constants("flags of a prepare", formattest.Names{
 		"waits": prepareWaits, "more": prepareMore, "continues": prepareContinues, "placed": preparePlaced,
-		"evaluated": prepareEvaluated, "granted": prepareGranted, "loaded": prepareLoaded, "relies": prepareRelies,
+		"evaluated": prepareEvaluated, "granted": prepareGranted, "loaded": prepareBulkLoad, "relies": prepareLockDependent,
 	})
 	g.Constants("write kinds", formattest.Names{"create": Create, "update": Update, "delete": Delete})
 	g.Constants("conflict actions", formattest.Names{
@@ -67,10 +67,10 @@ func TestFormatOfCommands(t *testing.T) {
 	g.Constants("row lock modes", formattest.Names{
 		"for key share": ForKeyShare, "for share": ForShare, "for no key update": ForNoKeyUpdate, "for update": ForUpdate,
 	})
-	g.Constants("lock modes", formattest.Names{"shared": LockShared, "exclusive": LockExclusive, "loading": LockLoading})
+	g.Constants("lock modes", formattest.Names{"shared": LockShared, "exclusive": LockExclusive, "loading": LockBulkLoad})
 	g.Constants("lock wait policies", formattest.Names{"waits": LockWaits, "fails": LockFails, "skips": LockSkips})
 
-	header := &Command{ID: formattest.Fill[object.CommandID](g), Acknowledged: 300, Body: &RaiseFloor{Floor: 1}}
+	header := &Command{ID: formattest.Fill[object.CommandID](g), Acknowledged: 300, Body: &RaiseVersionFloor{Floor: 1}}
 	formattest.Binary(g, "command header", header, formattest.Appender(AppendCommand), DecodeCommand)
 	logged[Write](g, "write")
 	logged(g, "plain write", func(w *Write) { *w = Write{Kind: Delete, Conflict: ConflictUpdates, Table: 1} })
@@ -79,37 +79,37 @@ func TestFormatOfCommands(t *testing.T) {
 	logged(g, "depart without a row limit", func(d *Depart) { d.Locked, d.CopyOnly, d.Rows = nil, false, 0 })
 	logged(g, "depart without spans", func(d *Depart) { d.Locked, d.CopyOnly, d.Rows, d.Spans = nil, false, 0, nil })
 	logged[Arrive](g, "arrive")
-	logged(g, "plain arrive", func(a *Arrive) { a.Spans, a.Objects = nil, []Arrival{{ID: "id"}} })
-	logged[Settle](g, "settle")
+	logged(g, "plain arrive", func(a *Arrive) { a.Spans, a.Objects = nil, []ArrivingObject{{ID: "id"}} })
+	logged[CleanUpMove](g, "settle")
 	logged[Discard](g, "discard")
 	logged[InstallTable](g, "install table")
 	logged[DropTable](g, "drop table")
 	logged[InstallSlots](g, "install slots")
-	logged[RaiseFloor](g, "raise floor")
+	logged[RaiseVersionFloor](g, "raise floor")
 	logged[BuildIndex](g, "build index")
-	logged(g, "prepare", func(p *Prepare) { p.Evaluated.Single = false })
+	logged(g, "prepare", func(p *Prepare) { p.Evaluated.SingleWrite = false })
 	logged(g, "evaluated write", func(p *Prepare) {
 		*p = Prepare{
-			Participants: []object.PartitionID{1}, Evaluated: &Evaluated{Single: true},
-			Part: Part{Effects: []Effect{{Target: Target{ID: "id", Row: []byte{}}, Kind: EffectPut}}},
+			Participants: []object.PartitionID{1}, Evaluated: &LeaderEvaluation{SingleWrite: true},
+			Part: TransactionPart{Effects: []Effect{{Target: Target{ID: "id", Row: []byte{}}, Kind: EffectPut}}},
 		}
 	})
-	logged[Conclude](g, "conclude")
-	logged(g, "conclude without a limit", func(c *Conclude) { c.Objects = 0 })
+	logged[Finalize](g, "conclude")
+	logged(g, "conclude without a limit", func(c *Finalize) { c.Objects = 0 })
 	logged[Resolve](g, "resolve")
-	logged[Withdraw](g, "withdraw")
+	logged[CancelCommand](g, "withdraw")
 }
 
 func TestFormatOfOutcomes(t *testing.T) {
 	g := openFormats(t, "outcome")
 	g.Constants("outcome kinds", formattest.Names{
-		"result": outcomeResult, "departed": outcomeDeparted, "vote": outcomeVote, "concluded": outcomeConcluded,
+		"result": outcomeResult, "departed": outcomeDeparted, "vote": outcomeVote, "concluded": outcomeFinalizeResult,
 		"resolution": outcomeResolution, "assigned": outcomeAssigned,
 	})
 	g.Constants("rejection reasons", formattest.Names{
-		"elsewhere": Elsewhere, "awaited": Awaited, "schema old": SchemaOld, "schema new": SchemaNew, "expired": Expired,
-		"busy": Busy, "superseded": Superseded, "locked": Locked, "aborted": Aborted, "withdrawn": Withdrawn,
-		"outdated": Outdated, "row locked": RowLocked, "unlocked": Unlocked, "apart": Apart,
+		"elsewhere": WrongPartition, "awaited": NotArrived, "schema old": SchemaOld, "schema new": SchemaNew, "expired": Expired,
+		"busy": Busy, "superseded": Superseded, "locked": Locked, "aborted": Aborted, "withdrawn": Cancelled,
+		"outdated": EvaluationStale, "row locked": RowLocked, "unlocked": LocksLost, "apart": GroupsMoving,
 	})
 	g.Constants("copy states", formattest.Names{
 		"not copied": NotCopied, "copying": Copying, "catching up": CatchingUp, "caught up": CaughtUp,
@@ -122,41 +122,41 @@ func TestFormatOfOutcomes(t *testing.T) {
 	answered[Result](g, "result")
 	answered(g, "plain result", func(r *Result) { *r = Result{Affected: 1} })
 	answered(g, "failed result", func(r *Result) { *r = Result{Err: r.Err} })
-	answered[Departed](g, "departed")
-	answered(g, "plain departed", func(d *Departed) { *d = Departed{Objects: []Departure{{Gone: true}}} })
+	answered[DepartResult](g, "departed")
+	answered(g, "plain departed", func(d *DepartResult) { *d = DepartResult{Objects: []DepartedObject{{Gone: true}}} })
 	answered[Vote](g, "vote")
-	answered[Concluded](g, "concluded")
-	answered[Resolution](g, "resolution")
-	answered[Assigned](g, "assigned")
+	answered[FinalizeResult](g, "concluded")
+	answered[ResolveResult](g, "resolution")
+	answered[AssignResult](g, "assigned")
 }
 
 func TestFormatOfReads(t *testing.T) {
 	g := openFormats(t, "read")
-	formattest.Skip(g, func(r *Read) []any { return []any{&r.Received} })
-	formattest.Skip(g, func(e *Evaluation) []any { return []any{&e.KeyBytes} })
+	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes} })
+	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes} })
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
 	// The flags of a view show which of its optional parts follow.
-	message(g, "read with checks", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: View{Checks: &Part{}}} })
-	message(g, "read with a lock", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: View{Lock: r.View.Lock}} })
+	message(g, "read with checks", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{Checks: &TransactionPart{}}} })
+	message(g, "read with a lock", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{Lock: r.View.Lock}} })
 	message(g, "chunk", AppendChunk, DecodeChunk)
-	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *Chunk) { *c = Chunk{Rows: c.Rows} })
-	message(g, "evaluate", uninterrupted(AppendEvaluate), DecodeEvaluate)
-	message(g, "evaluation", AppendEvaluation, DecodeEvaluation, func(e *Evaluation) {
-		e.Effects[0].Kind, e.Effects[0].Used = EffectPut, Used{}
+	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Rows: c.Rows} })
+	message(g, "evaluate", uninterrupted(AppendEvaluateRequest), DecodeEvaluateRequest)
+	message(g, "evaluation", AppendEvaluateResult, DecodeEvaluateResult, func(e *EvaluateResult) {
+		e.Effects[0].Kind, e.Effects[0].Used = EffectPut, UsedColumns{}
 	})
-	message(g, "validate", uninterrupted(AppendValidate), DecodeValidate)
-	message(g, "validation", AppendValidation, DecodeValidation)
-	message(g, "pinned", AppendPinned, DecodePinned)
+	message(g, "validate", uninterrupted(AppendValidateRequest), DecodeValidateRequest)
+	message(g, "validation", AppendValidateResult, DecodeValidateResult)
+	message(g, "pinned", AppendPinnedSnapshot, DecodePinnedSnapshot)
 	message(g, "lock request", AppendLockRequest, DecodeLockRequest)
-	message(g, "lock answer", AppendLockAnswer, DecodeLockAnswer)
+	message(g, "lock answer", AppendLockResponse, DecodeLockResponse)
 	formattest.Binary(g, "cursor", formattest.Fill[Cursor](g), formattest.Appender(AppendCursor), DecodeCursor)
-	formattest.Binary(g, "index mismatch", formattest.Fill[Mismatch](g), func(m Mismatch) []byte { return m.Append(nil) }, DecodeMismatch)
+	formattest.Binary(g, "index mismatch", formattest.Fill[IndexMismatch](g), func(m IndexMismatch) []byte { return m.Append(nil) }, DecodeMismatch)
 
 	g.Constants("program parts", formattest.Names{
 		"filter": partFilter, "set": partSet, "conflict filter": partConflictFilter, "project": partProject,
 		"group by": partGroupBy, "aggregate": partAggregate, "order by": partOrderBy, "key order": partKeyOrder,
-		"distinct": partDistinct, "check": partCheck, "beside": partBeside, "join": partJoin,
+		"distinct": partDistinct, "check": partCheck, "beside": partLeaderOnly, "join": partJoin,
 	})
 	g.Constants("join kinds", formattest.Names{
 		"inner join": InnerJoin, "left join": LeftJoin, "full join": FullJoin, "semi join": SemiJoin,
@@ -169,9 +169,9 @@ func TestFormatOfReads(t *testing.T) {
 		}
 		return a
 	})
-	program := formattest.Fill(g, func(p *Program) {
+	program := formattest.Fill(g, func(p *PushdownExpr) {
 		p.Checks[0].View, p.Checks[1].Policy = "", "" // a check is of a policy or of a view
 		p.Joins[0].Keys, p.Joins[1].Keys = 1, 2
 	})
-	formattest.Binary(g, "program", &program, EncodeProgram, DecodeProgram)
+	formattest.Binary(g, "program", &program, EncodePushdownExpr, DecodePushdownExpr)
 }

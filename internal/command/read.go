@@ -9,13 +9,13 @@ import (
 // Read requests objects of one table from a partition, selected by Targets or by Spans. The leader answers it under
 // its lease, without going through the log.
 type Read struct {
-	Table   object.TableID
-	Schema  object.SchemaVersion
-	Targets []Target
-	Spans   []Span
-	Reverse bool // scan Spans in descending key order
-	Program []byte
-	Context Context
+	Table        object.TableID
+	Schema       object.SchemaVersion
+	Targets      []Target
+	Spans        []Span
+	Reverse      bool // scan Spans in descending key order
+	PushdownExpr []byte
+	Context      EvalContext
 	// Limit is the maximum number of rows to return. A negative value means no limit. With PushdownExpr.OrderBy,
 	// the partition returns the first Limit rows in that order.
 	Limit int64
@@ -26,47 +26,47 @@ type Read struct {
 	ChunkBytes int
 	// View selects the state to read. The zero value selects the latest state. A read of the latest state waits for
 	// the outcome of prepared transactions that have staged changes to its objects.
-	View View
+	View StateView
 	// Home has the same meaning as Write.Home. In addition, a read of the latest state is rejected instead of
 	// waiting if a transaction has staged a change to an object in Spans.
 	Home bool
 	// Lookup names the local index entries that lead to all objects in Spans that can pass the filter. If it is
 	// nil, the partition scans Spans.
-	Lookup *Lookup
+	Lookup *IndexLookup
 	// CheckIndexes requests a consistency check instead of objects. The partition compares all its rows of the
 	// table with the entries of its local indexes. It returns one IndexMismatch per result row, up to Limit.
 	CheckIndexes bool
 	// ReceivedBytes is the memory that the request occupies if it came from another node. The client's memory
 	// account only covers the copy on that node. The field is not encoded.
-	Received int64
+	ReceivedBytes int64
 }
 
 // IndexMismatch is an inconsistency in a local index: either an object lacks its index entry, or an index entry has
 // no matching object.
-type Mismatch struct {
+type IndexMismatch struct {
 	Index   object.OID
 	ID      object.ID
 	Missing bool // true if the index entry is missing, false if it is spurious
 }
 
 // Append appends the mismatch to dst, encoded as a result row.
-func (m Mismatch) Append(dst []byte) []byte {
+func (m IndexMismatch) Append(dst []byte) []byte {
 	return datum.AppendTuple(dst, []datum.Datum{datum.NewInt(int64(m.Index)), datum.NewBytes([]byte(m.ID)), datum.NewBool(m.Missing)})
 }
 
 // DecodeMismatch is the inverse of IndexMismatch.Append.
-func DecodeMismatch(row []byte) (m Mismatch, err error) {
+func DecodeMismatch(row []byte) (m IndexMismatch, err error) {
 	values, err := datum.DecodeTuple(row, nil)
 	if err != nil || len(values) != 3 {
 		return m, ErrMalformed
 	}
-	return Mismatch{Index: object.OID(values[0].Int()), ID: object.ID(values[1].Bytes()), Missing: values[2].Bool()}, nil
+	return IndexMismatch{Index: object.OID(values[0].Int()), ID: object.ID(values[1].Bytes()), Missing: values[2].Bool()}, nil
 }
 
 // IndexLookup selects entries of a local index. The request's filter must only accept objects that have an index
 // entry in Spans. The lookup is therefore just an optimization and does not affect the result, unless Exact is set.
 // A partition scans all objects instead if it has not built the index or finds too many entries.
-type Lookup struct {
+type IndexLookup struct {
 	Index object.OID
 	// Spans holds ranges of index keys, sorted and disjoint. Each key starts with an index OID in place of a table
 	// ID. If the spans refer to several indexes, the lookup is their union. A span that starts with the table's own
@@ -86,8 +86,8 @@ type Lookup struct {
 }
 
 // ReadChunk is one batch of the response to a Read.
-type Chunk struct {
-	Refusal *Refusal
+type ReadChunk struct {
+	Rejection *Rejection
 	// Err is set if the read failed with a SQL error. The error reveals something about the data, so it counts as a
 	// read: Revisions, Fingerprint and StoppedAt are still set if they were requested.
 	Err  *pgerror.Error
@@ -106,20 +106,20 @@ type Chunk struct {
 	// revision of the stored object.
 	Revisions []object.Revision
 	// Used holds the columns that the read used of each of Read.Targets. If it is empty, the read used all columns.
-	Used []Used
+	Used []UsedColumns
 	// Fingerprint is set if StateView.Track is set. It covers the objects in Read.Spans for which the filter was
 	// true or failed, over all chunks so far, excluding those in StateView.Overlay. StoppedAt is the first key in
 	// scan order that was not examined, or empty if the scan is complete.
-	Print Fingerprint
-	Upto  object.ID
+	Fingerprint Fingerprint
+	StoppedAt   object.ID
 	// ScannedSpans is the part of IndexLookup.Spans that Fingerprint covers, if an ordered index scan stopped
 	// early. If it is empty, Fingerprint covers all of the spans.
-	Looked []Span
+	ScannedSpans []Span
 	// Grant identifies the locks that were acquired for StateView.Lock.
 	Grant LockGrant
 	// Changes is the result of StateView.Since. It is only set in the first chunk, and only if StateView.Track is
-	// set. If Since is zero, only Changes.Index is set.
-	Changes Changes
+	// set. If Since is zero, only ChangeList.Index is set.
+	Changes ChangeList
 }
 
 // Cursor identifies an unfinished read, which one node keeps open on a pinned snapshot.
@@ -132,7 +132,7 @@ type Cursor struct {
 func (c Cursor) IsZero() bool { return c == Cursor{} }
 
 // Each splits l into one lookup per index and calls fn for each, until fn returns false.
-func (l *Lookup) Each(fn func(*Lookup) bool) {
+func (l *IndexLookup) Each(fn func(*IndexLookup) bool) {
 	spans := l.Spans
 	if n := len(spans); n == 0 || object.OID(spans[0].Start.Table()) == l.Index && object.OID(spans[n-1].Start.Table()) == l.Index {
 		fn(l)
@@ -143,7 +143,7 @@ func (l *Lookup) Each(fn func(*Lookup) bool) {
 		for n < len(spans) && spans[n].Start.Table() == table {
 			n++
 		}
-		if !fn(&Lookup{Index: object.OID(table), Spans: spans[:n]}) {
+		if !fn(&IndexLookup{Index: object.OID(table), Spans: spans[:n]}) {
 			return
 		}
 		spans = spans[n:]

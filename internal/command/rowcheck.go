@@ -25,7 +25,7 @@ type RowCheck struct {
 // A new row is tested against the row security policies (42501). An existing row, which ON CONFLICT DO UPDATE has
 // found, is also tested against the conditions of the views (55000). That row may be hidden from the client, so the
 // caller must run this test before it evaluates any of the statement's own expressions on it.
-func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) error {
+func CheckRowSecurity(checks []RowCheck, existing bool, env *expr.Env, table string) error {
 	for i := range checks {
 		c := &checks[i]
 		if c.Existing != existing || c.View != "" && !existing {
@@ -56,7 +56,7 @@ func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) er
 // CheckViewOptions returns the error (44000) for the first view WITH CHECK OPTION that would not show the row in
 // env. As in PostgreSQL, this check runs after the table's constraints, and only for rows that are written. The
 // error includes the table's name, which the client's node uses to decide whether the client may see the row.
-func RefuseInView(checks []RowCheck, env *expr.Env, t *catalog.Table) error {
+func CheckViewOptions(checks []RowCheck, env *expr.Env, t *catalog.Table) error {
 	for i := range checks {
 		c := &checks[i]
 		if c.View == "" || c.Existing {

@@ -7,14 +7,14 @@ import (
 
 // RowLockMode is the mode of a row lock that a transaction takes before it commits. The modes are the same as in
 // PostgreSQL.
-type RowLock uint8
+type RowLockMode uint8
 
 // The row lock modes. The values are sent between nodes, so only append new ones.
 const (
-	ForKeyShare    RowLock = iota + 1 // blocks deletes by other transactions
-	ForShare                          // blocks updates and deletes by other transactions
-	ForNoKeyUpdate                    // taken by UPDATE
-	ForUpdate                         // taken by DELETE and INSERT
+	ForKeyShare    RowLockMode = iota + 1 // blocks deletes by other transactions
+	ForShare                              // blocks updates and deletes by other transactions
+	ForNoKeyUpdate                        // taken by UPDATE
+	ForUpdate                             // taken by DELETE and INSERT
 )
 
 // rowLockConflicts maps each mode to the bit set of the modes that conflict with it.
@@ -26,10 +26,10 @@ var rowLockConflicts = [...]uint8{
 }
 
 // Conflicts reports whether two transactions cannot hold the modes m and other on the same row at the same time.
-func (m RowLock) Conflicts(other RowLock) bool { return rowLockConflicts[m]&(1<<other) != 0 }
+func (m RowLockMode) Conflicts(other RowLockMode) bool { return rowLockConflicts[m]&(1<<other) != 0 }
 
 // Stronger returns whichever of m and other conflicts with more modes.
-func (m RowLock) And(other RowLock) RowLock {
+func (m RowLockMode) Stronger(other RowLockMode) RowLockMode {
 	if rowLockConflicts[m]&rowLockConflicts[other] == rowLockConflicts[other] {
 		return m
 	}
@@ -37,7 +37,7 @@ func (m RowLock) And(other RowLock) RowLock {
 }
 
 // String returns the SQL locking clause for the mode.
-func (m RowLock) String() string {
+func (m RowLockMode) String() string {
 	switch m {
 	case ForKeyShare:
 		return "FOR KEY SHARE"
@@ -52,7 +52,7 @@ func (m RowLock) String() string {
 }
 
 // WriteLock returns the row lock mode that a write of this kind takes.
-func (k WriteKind) WriteLock() RowLock {
+func (k WriteKind) WriteLock() RowLockMode {
 	if k == Update {
 		return ForNoKeyUpdate
 	}
@@ -63,8 +63,8 @@ func (k WriteKind) WriteLock() RowLock {
 // ends. Correctness does not rest on these locks alone, but on the validation at COMMIT.
 type LockRequest struct {
 	Owner object.TransactionID
-	Mode  RowLock
-	Wait  LockWait
+	Mode  RowLockMode
+	Wait  LockWaitPolicy
 	// IDs and Spans are the objects and key ranges to lock. In a StateView both are empty, and the request applies
 	// to the objects of the Read or Write.
 	IDs   []object.ID
@@ -73,13 +73,13 @@ type LockRequest struct {
 
 // RowLocks lists the objects and key ranges that a transaction has locked in one mode.
 type RowLocks struct {
-	Mode  RowLock
+	Mode  RowLockMode
 	IDs   []object.ID
 	Spans []Span
 }
 
 // LockResponse is the response to a LockRequest.
-type LockAnswer struct {
+type LockResponse struct {
 	// Err is set if nothing was locked. It is 55P03 if there is a conflicting lock and Wait is LockFails, and 40P01
 	// if waiting would cause a deadlock.
 	Err *pgerror.Error

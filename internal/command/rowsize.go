@@ -15,11 +15,11 @@ func RowTooBig(bytes int) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", bytes, MaxRowBytes)
 }
 
-// AppendRow encodes a row for storage with datum.AppendRowLong. It rejects a row that is far above MaxRowBytes
+// AppendRow encodes a row for storage with datum.AppendRowCancelable. It rejects a row that is far above MaxRowBytes
 // without encoding it.
 func AppendRow(stop turns.Stopper, dst []byte, values []datum.Datum) ([]byte, error) {
 	if bytes := datum.TupleBytes(values); bytes > 2*MaxRowBytes {
 		return nil, RowTooBig(int(bytes))
 	}
-	return datum.AppendRowLong(stop, dst, values)
+	return datum.AppendRowCancelable(stop, dst, values)
 }

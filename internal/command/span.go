@@ -42,7 +42,7 @@ func (s Span) Overlaps(o Span) bool {
 
 // NormalizeSpans clips the spans to table t, sorts them and merges those that overlap or touch. It does not modify
 // its argument.
-func OrderSpans(spans []Span, t object.TableID) []Span {
+func NormalizeSpans(spans []Span, t object.TableID) []Span {
 	lower := object.NewID(t, nil)
 	upper := object.ID(datum.PrefixEnd([]byte(lower)))
 	ordered := make([]Span, 0, len(spans))
@@ -72,11 +72,11 @@ const fewSpans = 1 << 13
 
 // NormalizeSpansLong is like NormalizeSpans, but returns early if stop reports an error. The sort may then continue
 // in the background, so the caller must never modify spans afterwards.
-func OrderSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span, error) {
+func NormalizeSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span, error) {
 	if len(spans) <= fewSpans {
-		return OrderSpans(spans, t), nil
+		return NormalizeSpans(spans, t), nil
 	}
-	return turns.Aside(stop, func() ([]Span, error) { return OrderSpans(spans, t), nil })
+	return turns.RunDetached(stop, func() ([]Span, error) { return NormalizeSpans(spans, t), nil })
 }
 
 // SeekWork is the cost of one seek in the store, even if it finds nothing, in the units of expr.Env.Spend.
@@ -88,7 +88,7 @@ func AllSpans(env *expr.Env, spans []Span, t object.TableID, holds func(Span) (b
 	if env == nil {
 		env = new(expr.Env)
 	}
-	spans, err := OrderSpansLong(env.Interrupt, spans, t)
+	spans, err := NormalizeSpansLong(env.Interrupt, spans, t)
 	for _, s := range spans {
 		if err := env.Spend(SeekWork); err != nil {
 			return false, err
@@ -127,7 +127,7 @@ func NewSpanSet(spans []Span) SpanSet {
 
 // SpansOf returns the union of the spans of ranges. It returns early if stop reports an error. The work may then
 // continue in the background, so the caller must never modify ranges afterwards.
-func SpansOf(stop turns.Stopper, ranges []Range) (SpanSet, error) {
+func SpansOf(stop turns.Stopper, ranges []ReadRange) (SpanSet, error) {
 	count := 0
 	for i := range ranges {
 		count += len(ranges[i].Spans)
@@ -135,14 +135,14 @@ func SpansOf(stop turns.Stopper, ranges []Range) (SpanSet, error) {
 	gather := func() (SpanSet, error) {
 		var spans []Span
 		for i := range ranges {
-			spans = append(spans, OrderSpans(ranges[i].Spans, ranges[i].Table)...)
+			spans = append(spans, NormalizeSpans(ranges[i].Spans, ranges[i].Table)...)
 		}
 		return NewSpanSet(spans), nil
 	}
 	if count <= fewSpans {
 		return gather()
 	}
-	return turns.Aside(stop, gather)
+	return turns.RunDetached(stop, gather)
 }
 
 // from returns the spans that end after id.

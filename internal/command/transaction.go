@@ -37,39 +37,39 @@ type Prepare struct {
 	// DependentLocks lists the locks that Grant identifies, or a superset of them. The leader adds them to the
 	// voting command if other Raft groups also take part in the decision. The partition stores them while the
 	// transaction is prepared, so that a new leader can restore them.
-	Relied    []RowLocks
-	More      bool
-	Continues bool
+	DependentLocks []RowLocks
+	More           bool
+	Continues      bool
 	// Placed means that the oracle assigns locations in the same log entry (a single-entry commit). Objects that
 	// the Writes create without a location version get the version of that assignment.
 	Placed bool
-	Part   Part
+	Part   TransactionPart
 	// BulkLoadSpans marks the command as part of a BulkLoad. The partition locks these key ranges instead of
 	// individual objects. Part may then only contain Tables, and Effects that create objects in these ranges. The
 	// sender must not send an object twice in one transaction. The transaction's last command must also set
 	// BulkLoadSpans.
-	Loaded []Span
-	// Evaluated is set by the partition's leader if it evaluated Part.Ranges and Part.Writes before proposing the
+	BulkLoadSpans []Span
+	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
-	Evaluated *Evaluated
+	Evaluated *LeaderEvaluation
 }
 
 // LeaderEvaluation marks a Prepare that the leader evaluated before proposing it. The leader has validated the
 // Ranges and executed the Writes. It has replaced the Writes with Effects for their changes and with Ranges for
 // their reads. The leader guarantees that no earlier log entry changes the data that the evaluation read.
-type Evaluated struct {
+type LeaderEvaluation struct {
 	// Term is the leader's Raft term. The guarantee does not hold in another term, so the command is then rejected
 	// with EvaluationStale. An evaluated command also never waits for a lock, and is rejected with Locked instead.
 	Term uint64
 	// Results holds the results of the Writes. RowsOmitted means that some result rows are not included because
 	// they came from earlier commands of the same series. The outcome is then not stored for retries.
-	Results []*Result
-	Large   bool
+	Results     []*Result
+	RowsOmitted bool
 	// Exclusive locks the Ranges exclusively instead of shared, because the part is split over several commands.
 	Exclusive bool
 	// SingleWrite means that the original command was a plain Write. It has no transaction ID, and its response is
 	// a Result.
-	Single bool
+	SingleWrite bool
 	// Compared means that the leader has also validated the Effects that only read or that create an object. It has
 	// removed the read-only Effects on existing objects, and replicas do not need to check that an object with
 	// revision 0 is absent.
@@ -78,13 +78,13 @@ type Evaluated struct {
 
 // TransactionPart holds the reads and writes of a transaction in one partition. The partition processes the fields
 // in order.
-type Part struct {
+type TransactionPart struct {
 	// Tables lists the descriptor versions that Ranges and Effects are based on. Each Write carries its own
 	// version.
 	Tables []TableVersion
 	// Ranges are validated and then locked in shared mode until the transaction commits or aborts. During that time
 	// no object in them can be created, updated, deleted or moved.
-	Ranges []Range
+	Ranges []ReadRange
 	// Effects are validated against the revisions that the transaction read. Objects that were only read are locked
 	// in shared mode, and written objects exclusively.
 	Effects []Effect
@@ -117,35 +117,37 @@ type Effect struct {
 	Revision object.Revision
 	// Used is only valid with EffectNone. It lets validation succeed despite a different revision, if the used
 	// columns are unchanged.
-	Used Used
+	Used UsedColumns
 }
 
 // UsedColumns records which columns a transaction used from an existing object that it read by key. Columns may be
 // empty. Sum is a checksum of the columns' values. If Sum is 0, the whole object was used.
-type Used struct {
-	Columns datum.Columns
+type UsedColumns struct {
+	Columns datum.ColumnSet
 	Sum     uint64
 }
 
 // UsedSum computes UsedColumns.Sum for a row whose unused columns are NULL. The outcome of a Prepare depends on it,
 // so it must be the same on every replica and in every version. room is a scratch buffer for the encoded row.
 func UsedSum(stop turns.Stopper, row []datum.Datum, room []byte) (sum uint64, encoded []byte, err error) {
-	encoded, err = datum.AppendRowLong(stop, room[:0], row)
+	encoded, err = datum.AppendRowCancelable(stop, room[:0], row)
 	return max(xxhash.Sum64(encoded), 1), encoded, err
 }
 
 // Equal reports whether u and o have the same columns and checksum.
-func (u Used) Equal(o Used) bool { return u.Sum == o.Sum && slices.Equal(u.Columns, o.Columns) }
+func (u UsedColumns) Equal(o UsedColumns) bool {
+	return u.Sum == o.Sum && slices.Equal(u.Columns, o.Columns)
+}
 
 // ReadRange records a transaction's scan of key ranges, for validation. It holds a fingerprint of the objects in
 // Spans that passed the filter.
-type Range struct {
-	Table   object.TableID
-	Spans   []Span
-	Program []byte // encoded; only its Filter is used, and empty matches all
-	Context Context
-	Print   Fingerprint
-	Lookup  *Lookup // same meaning as Read.Lookup
+type ReadRange struct {
+	Table        object.TableID
+	Spans        []Span
+	PushdownExpr []byte // encoded; only its Filter is used, and empty matches all
+	Context      EvalContext
+	Fingerprint  Fingerprint
+	Lookup       *IndexLookup // same meaning as Read.Lookup
 	// Home is copied from Read.Home. The transaction read no other partition, so this one must still be the home of
 	// all objects in Spans.
 	Home bool
@@ -164,7 +166,7 @@ type Fingerprint struct {
 
 // AssignResult is the oracle's response to a location assignment that shares a log entry with partition commands (a
 // single-entry commit).
-type Assigned struct {
+type AssignResult struct {
 	// Version is the location version of all newly assigned locations. It is 0 if any ID already has a location or
 	// cannot get one. In that case nothing was assigned.
 	Version object.LocationVersion
@@ -174,7 +176,7 @@ type Assigned struct {
 type Vote struct {
 	// Rejection is set if the part was not executed. The transaction then holds no locks in the partition, except
 	// those from its earlier commands (see Prepare.Continues).
-	Refusal *Refusal
+	Rejection *Rejection
 	// Err is set if a Write failed with a SQL error. No locks are held.
 	Err *pgerror.Error
 	// Conflict is set if data that the transaction read has changed. No locks are held.
@@ -188,7 +190,7 @@ type Vote struct {
 }
 
 // Yes reports whether the part can be committed.
-func (v *Vote) Yes() bool { return v.Refusal == nil && v.Err == nil && v.Conflict == nil }
+func (v *Vote) Yes() bool { return v.Rejection == nil && v.Err == nil && v.Conflict == nil }
 
 // Conflict identifies data that a transaction read and that has since changed.
 type Conflict struct {
@@ -200,7 +202,7 @@ type Conflict struct {
 // Finalize commits or aborts transactions. It is the second phase of two-phase commit. It is idempotent and ignores
 // transactions that the partition does not know. A transaction may only be committed after all participants have
 // prepared it. The partition remembers a committed transaction until it is listed in Forget.
-type Conclude struct {
+type Finalize struct {
 	Commit []object.TransactionID
 	Abort  []object.TransactionID
 	// Forget lists transactions that every participant has finalized.
@@ -211,7 +213,7 @@ type Conclude struct {
 }
 
 // FinalizeResult is the response to a Finalize.
-type Concluded struct {
+type FinalizeResult struct {
 	// Rest lists the transactions that have more staged effects than one log entry can apply. The sender must
 	// finalize them again, and they keep their locks until then.
 	Rest []object.TransactionID
@@ -224,7 +226,7 @@ type Resolve struct {
 }
 
 // ResolveResult is the response to a Resolve.
-type Resolution struct {
+type ResolveResult struct {
 	State TransactionState
 }
 
@@ -253,37 +255,37 @@ const (
 	// LockExclusive protects a prepared write. Reads wait for the transaction's outcome.
 	LockExclusive
 	// LockBulkLoad is held by a BulkLoad that is not prepared yet. It blocks all other locks, but not reads.
-	LockLoading
+	LockBulkLoad
 )
 
 // LockWaitPolicy specifies what a LockRequest does if there is a conflicting lock.
-type LockWait uint8
+type LockWaitPolicy uint8
 
 // The wait policies. The values are sent between nodes, so only append new ones.
 const (
-	LockWaits LockWait = iota // wait in the queue
-	LockFails                 // NOWAIT: fail with 55P03
-	LockSkips                 // SKIP LOCKED: skip the object
+	LockWaits LockWaitPolicy = iota // wait in the queue
+	LockFails                       // NOWAIT: fail with 55P03
+	LockSkips                       // SKIP LOCKED: skip the object
 )
 
 // CancelCommand cancels an earlier command from the same sender. It removes that command from the lock queue, or
 // prevents its execution if it has not arrived yet. The command's outcome is then a rejection with Cancelled. If
 // the command was already executed, nothing happens.
-type Withdraw struct {
+type CancelCommand struct {
 	Command object.CommandID
 	// OnlyIfWaiting only cancels the command if it is waiting in the queue. A command that is still in flight is
 	// not affected, however long it takes.
-	Waiting bool
+	OnlyIfWaiting bool
 }
 
-func (*Prepare) body()  {}
-func (*Conclude) body() {}
-func (*Resolve) body()  {}
-func (*Withdraw) body() {}
+func (*Prepare) body()       {}
+func (*Finalize) body()      {}
+func (*Resolve) body()       {}
+func (*CancelCommand) body() {}
 
 // OverlayObject is a transaction's uncommitted write to one object. Row is nil if the transaction has deleted the
 // object.
-type Overlaid struct {
+type OverlayObject struct {
 	ID  object.ID
 	Row []byte
 	// Version is the location version that the object has, or will have.
@@ -292,14 +294,14 @@ type Overlaid struct {
 
 // EvaluateRequest asks a partition to compute the effects of a Write without applying them. Like a Read, it does
 // not go through the log.
-type Evaluate struct {
+type EvaluateRequest struct {
 	Write *Write
-	View  View
+	View  StateView
 }
 
 // EvaluateResult is the response to an EvaluateRequest.
-type Evaluation struct {
-	Refusal *Refusal
+type EvaluateResult struct {
+	Rejection *Rejection
 	// Err is the SQL error with which the Write would fail. The error reveals something about the data, so it
 	// counts as a read: Effects and Fingerprint describe the data that it depends on. In Result, only Rest is set.
 	Err      *pgerror.Error
@@ -311,11 +313,11 @@ type Evaluation struct {
 	Effects []Effect
 	// Fingerprint covers the objects in Write.Spans, up to Result.Rest, that pass the filter. It excludes the
 	// objects in StateView.Overlay.
-	Print Fingerprint
+	Fingerprint Fingerprint
 	// Grant identifies the locks that were acquired for StateView.Lock.
 	Grant LockGrant
-	// Changes is the result of StateView.Since. If Since is zero, only Changes.Index is set.
-	Changes Changes
+	// Changes is the result of StateView.Since. If Since is zero, only ChangeList.Index is set.
+	Changes ChangeList
 	// KeyBytes is an upper bound on the size of the index entries that the effects add and remove. Only the
 	// partition's leader uses it, and it is not encoded.
 	KeyBytes int
@@ -323,9 +325,9 @@ type Evaluation struct {
 
 // StateView selects the state that a read sees, and the validation and locking that accompany the read. The zero
 // value is a plain read of the latest state.
-type View struct {
+type StateView struct {
 	// Pin selects a pinned snapshot. The zero value selects the latest state.
-	Pin Pin
+	Pin SnapshotPin
 	// Include lists the transactions that are prepared in the pinned snapshot and must be treated as committed.
 	// Other prepared transactions are invisible.
 	Include []object.TransactionID
@@ -334,29 +336,29 @@ type View struct {
 	Outgoing []object.LocationVersion
 	// Overlay holds uncommitted writes that override the stored objects. They are sorted by ID and belong to the
 	// table that is read. The partition assumes that it owns all of them.
-	Overlay []Overlaid
+	Overlay []OverlayObject
 	// Track makes the read return the revisions and the Fingerprint that the transaction needs for later
 	// validation.
 	Track bool
 	// Checks holds earlier reads, as Ranges and as Effects of kind EffectNone. They are validated against the same
 	// state that this read sees.
-	Checks *Part
+	Checks *TransactionPart
 	// Since makes the read also list the objects that changed between an earlier state and the state that it sees.
 	// It requires Track.
-	Since Since
+	Since ChangeQuery
 	// Lock makes the partition lock the request's objects before it reads the latest state, so that other
 	// transactions cannot change the result. The locks are kept even if the request is rejected or fails.
 	Lock *LockRequest
 }
 
 // ChangeQuery asks a partition which objects have changed since an earlier read.
-type Since struct {
-	Index uint64 // ChangeList.Index of the earlier read; 0 for no query
-	Most  int    // maximum number of objects to list
+type ChangeQuery struct {
+	Index      uint64 // ChangeList.Index of the earlier read; 0 for no query
+	MaxObjects int    // maximum number of objects to list
 }
 
 // ChangeList is the result of a ChangeQuery.
-type Changes struct {
+type ChangeList struct {
 	// Index is the value to pass as ChangeQuery.Index next time. It is a log entry that had been applied to the
 	// state that was read. It is 0 if the partition cannot report changes since that state.
 	Index uint64
@@ -367,57 +369,57 @@ type Changes struct {
 }
 
 // ValidateRequest asks a partition whether the data that a transaction read there is unchanged.
-type Validate struct {
-	Part  Part // Ranges and Effects are validated; Writes are ignored
-	Since Since
+type ValidateRequest struct {
+	Part  TransactionPart // Ranges and Effects are validated; Writes are ignored
+	Since ChangeQuery
 }
 
 // ValidateResult is the response to a ValidateRequest.
-type Validation struct {
+type ValidateResult struct {
 	Vote    // the verdict on ValidateRequest.Part
-	Changes Changes
+	Changes ChangeList
 }
 
 // Transaction describes the reads and writes that a coordinator commits atomically across partitions.
 type Transaction struct {
-	Parts []Share
+	Parts []ParticipantPart
 	// Owner is the session's transaction. Its own row locks do not block the commit.
 	Owner object.TransactionID
 	// BulkLoad holds additional objects to create, or is nil. Every partition that may receive some of them must be
 	// listed in Parts.
-	Load *Load
+	BulkLoad *BulkLoad
 }
 
 // BulkLoad is a stream of new objects that may be too large for memory. Partitions stage the objects in batches
 // under key range locks, so they need no memory per object.
-type Load struct {
+type BulkLoad struct {
 	// Spans covers all objects of the bulk load.
 	Spans []Span
 	// Stream passes all objects to stage as Effects, a few thousand at a time. It is called once per commit
 	// attempt. stage returns one vote per part, in order. A part without a yes vote was not staged, and may be
 	// resent to the same or another partition. Any error, including one from stage, aborts the attempt.
-	Stream func(stage Stage) error
+	Stream func(stage StageFunc) error
 }
 
 // StageFunc sends one batch of a BulkLoad to the partitions to be staged.
-type Stage func(parts []Share) ([]*Vote, error)
+type StageFunc func(parts []ParticipantPart) ([]*Vote, error)
 
 // ParticipantPart is a TransactionPart together with the partition that it is for.
-type Share struct {
+type ParticipantPart struct {
 	Partition object.PartitionID
-	Part      Part
+	Part      TransactionPart
 	Grant     LockGrant // see Prepare.Grant
 }
 
 // SnapshotPin identifies a snapshot of a partition that a node keeps open. The zero value refers to no snapshot.
-type Pin struct {
+type SnapshotPin struct {
 	Node object.NodeID
 	ID   uint64
 }
 
 // PinnedSnapshot describes a snapshot that a node has pinned.
-type Pinned struct {
-	Pin   Pin
+type PinnedSnapshot struct {
+	Pin   SnapshotPin
 	Index uint64 // the last log entry that the snapshot contains
 	// Transactions lists the transactions that are prepared in the snapshot, or committed and not yet forgotten.
 	Transactions []PinnedTransaction

@@ -8,23 +8,23 @@ import (
 
 // ViolationQuery finds existing rows that would violate a table's new descriptor. If any row matches Filter, the
 // schema change fails with Err.
-type Violation struct {
+type ViolationQuery struct {
 	Filter expr.Expr // nil matches every row
 	Err    *pgerror.Error
 }
 
 // Violations returns the queries that must find no rows before the change c is published. t is the new descriptor.
-func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
-	var list []Violation
+func Violations(t *catalog.Table, c *catalog.TableChange) ([]ViolationQuery, error) {
+	var list []ViolationQuery
 	for _, i := range c.Empty {
-		list = append(list, Violation{Err: ContainsNulls(t, t.Columns[i].Name)})
+		list = append(list, ViolationQuery{Err: ContainsNulls(t, t.Columns[i].Name)})
 	}
 	for _, i := range c.NotNull {
 		filter, err := expr.NewIsNull(expr.NewColumn(i, t.Columns[i].Type, t.Columns[i].Name), false)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, Violation{filter, ContainsNulls(t, t.Columns[i].Name)})
+		list = append(list, ViolationQuery{filter, ContainsNulls(t, t.Columns[i].Name)})
 	}
 	for _, i := range c.Checks {
 		check := &t.Checks[i]
@@ -36,7 +36,7 @@ func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, Violation{filter, CheckBroken(t, check.Name)})
+		list = append(list, ViolationQuery{filter, CheckViolated(t, check.Name)})
 	}
 	return list, nil
 }
@@ -51,6 +51,6 @@ func ContainsNulls(t *catalog.Table, column string) *pgerror.Error {
 
 // CheckViolated returns the error (23514) for a schema change that adds a CHECK constraint that an existing row
 // violates.
-func CheckBroken(t *catalog.Table, name string) *pgerror.Error {
+func CheckViolated(t *catalog.Table, name string) *pgerror.Error {
 	return ConstraintError(pgerror.CheckViolation, t, name, "check constraint \"%s\" of relation \"%s\" is violated by some row", name, t.Name)
 }

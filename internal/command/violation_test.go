@@ -15,8 +15,8 @@ func TestViolations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Checks = []catalog.Check{{Name: "good", Text: "v <> 'bad'", Expr: expr.Append(nil, holds)}}
-	list, failure := command.Violations(&d, &catalog.Change{NotNull: []int{1}, Checks: []int{0}, Empty: []int{1}})
+	d.Checks = []catalog.CheckConstraint{{Name: "good", Text: "v <> 'bad'", Expr: expr.Append(nil, holds)}}
+	list, failure := command.Violations(&d, &catalog.TableChange{NotNull: []int{1}, Checks: []int{0}, Empty: []int{1}})
 	if failure != nil || len(list) != 3 {
 		t.Fatalf("%v, %v", list, failure)
 	}

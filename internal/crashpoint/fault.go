@@ -10,7 +10,7 @@ import (
 )
 
 // controlFileEnv is the environment variable that holds the path of the control file.
-const variable = "FAULT_STEP"
+const controlFileEnv = "FAULT_STEP"
 
 // Before marks the point just before a command is sent or a log entry is proposed.
 func Before(what any) { at("before", what) }
@@ -19,7 +19,7 @@ func Before(what any) { at("before", what) }
 func After(what any) { at("after", what) }
 
 func at(when string, what any) {
-	path := os.Getenv(variable)
+	path := os.Getenv(controlFileEnv)
 	if path == "" {
 		return
 	}

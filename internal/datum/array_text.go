@@ -12,7 +12,7 @@ import (
 )
 
 // appendArrayText appends an array literal {...}. It is preceded by explicit bounds if any lower bound is not 1.
-func appendArrayText(dst []byte, a *Array, t Type, f *Format, m Meter) []byte {
+func appendArrayText(dst []byte, a *Array, t Type, f *Format, m WorkMeter) []byte {
 	if len(a.Elems) == 0 {
 		return append(dst, "{}"...)
 	}
@@ -37,9 +37,9 @@ func appendBounds(dst []byte, dims []Dim) []byte {
 	return append(dst, '=')
 }
 
-func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Format, m Meter) []byte {
+func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Format, m WorkMeter) []byte {
 	dst = append(dst, '{')
-	pace := pace{meter: m, told: len(dst)}
+	pace := meteredProgress{meter: m, charged: len(dst)}
 	if len(dims) > 1 && dims[0].Len > 0 {
 		size := len(elems) / int(dims[0].Len)
 		for i := range int(dims[0].Len) {
@@ -65,32 +65,32 @@ func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Forma
 			continue
 		}
 		start := len(dst)
-		dst = quoteElement(AppendTextLong(dst, &e, elem, f, m), start, m)
+		dst = quoteElement(AppendTextMetered(dst, &e, elem, f, m), start, m)
 	}
 	return append(dst, '}')
 }
 
 // quoteElement quotes dst[start:] if the array syntax requires it.
-func quoteElement(dst []byte, start int, m Meter) []byte {
+func quoteElement(dst []byte, start int, m WorkMeter) []byte {
 	s := dst[start:]
-	for len(s) > meterBytes && !slices.ContainsFunc(s[:meterBytes], quotesElement) {
-		if s = s[meterBytes:]; spent(m, meterBytes) {
+	for len(s) > meterChunkBytes && !slices.ContainsFunc(s[:meterChunkBytes], needsArrayQuoting) {
+		if s = s[meterChunkBytes:]; chargeFails(m, meterChunkBytes) {
 			return dst
 		}
 	}
-	if n := len(dst) - start; n == 0 || n == 4 && equalFold(string(s), "null") || slices.ContainsFunc(s, quotesElement) {
+	if n := len(dst) - start; n == 0 || n == 4 && equalFold(string(s), "null") || slices.ContainsFunc(s, needsArrayQuoting) {
 		return quote(dst, start, '\\', m)
 	}
 	return dst
 }
 
-func quotesElement(c byte) bool {
+func needsArrayQuoting(c byte) bool {
 	return c == '"' || c == '\\' || c == '{' || c == '}' || c == ',' || isSpace(c)
 }
 
 // quote wraps dst[start:] in double quotes. It puts escape before each embedded quote and doubles each backslash.
-func quote(dst []byte, start int, escape byte, m Meter) []byte {
-	text, pace := string(dst[start:]), pace{meter: m}
+func quote(dst []byte, start int, escape byte, m WorkMeter) []byte {
+	text, pace := string(dst[start:]), meteredProgress{meter: m}
 	dst = append(dst[:start], '"')
 	for i := 0; i < len(text) && pace.reached(i) == nil; i++ {
 		switch text[i] {
@@ -111,21 +111,21 @@ type arrayParser struct {
 	elem Type
 	f    *Format
 
-	dims  [MaxDims]int32 // length of each dimension; -1 until known
-	depth int            // number of dimensions; 0 until the first element is seen
-	elems []Datum
-	grown int // total growth of the numerics; see MaxNumericGrowth
-	told  int // position up to which the meter has been charged
+	dims       [MaxDims]int32 // length of each dimension; -1 until known
+	depth      int            // number of dimensions; 0 until the first element is seen
+	elems      []Datum
+	growth     int // total growth of the numerics; see MaxNumericGrowth
+	chargedPos int // position up to which the meter has been charged
 	// err is the first error from parsing an element. Syntax errors in the array take precedence over it.
 	err error
 }
 
-func (p *arrayParser) bad(detail string, args ...any) error {
+func (p *arrayParser) syntaxError(detail string, args ...any) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "malformed array literal: \"%s\"", p.text).
 		WithDetail(detail, args...)
 }
 
-func (p *arrayParser) space() {
+func (p *arrayParser) skipSpace() {
 	for p.pos < len(p.text) && isSpace(p.text[p.pos]) {
 		p.pos++
 	}
@@ -144,26 +144,26 @@ func parseArrayText(s string, elem Type, f *Format) (Datum, error) {
 	for i := range p.dims {
 		p.dims[i] = -1
 	}
-	if err := CheckTextLong(s, f.meter()); err != nil {
+	if err := CheckTextMetered(s, f.meter()); err != nil {
 		return Datum{}, err
 	}
-	p.space()
+	p.skipSpace()
 	bounds, err := p.bounds()
 	if err != nil {
 		return Datum{}, err
 	}
 	if p.peek() != '{' {
 		if bounds != nil {
-			return Datum{}, p.bad("Array contents must start with \"{\".")
+			return Datum{}, p.syntaxError("Array contents must start with \"{\".")
 		}
-		return Datum{}, p.bad("Array value must start with \"{\" or dimension information.")
+		return Datum{}, p.syntaxError("Array value must start with \"{\" or dimension information.")
 	}
 	if err := p.level(0); err != nil {
 		return Datum{}, err
 	}
-	p.space()
+	p.skipSpace()
 	if p.pos < len(s) {
-		return Datum{}, p.bad("Junk after closing right brace.")
+		return Datum{}, p.syntaxError("Junk after closing right brace.")
 	}
 	if p.err != nil {
 		return Datum{}, p.err
@@ -175,7 +175,7 @@ func parseArrayText(s string, elem Type, f *Format) (Datum, error) {
 func (p *arrayParser) finish(bounds []Dim) (Datum, error) {
 	if len(p.elems) == 0 {
 		if bounds != nil {
-			return Datum{}, p.bad("Specified array dimensions do not match array contents.")
+			return Datum{}, p.syntaxError("Specified array dimensions do not match array contents.")
 		}
 		return NewArray(p.elem, nil), nil
 	}
@@ -185,17 +185,17 @@ func (p *arrayParser) finish(bounds []Dim) (Datum, error) {
 	}
 	if bounds != nil {
 		if len(bounds) != len(dims) {
-			return Datum{}, p.bad("Specified array dimensions do not match array contents.")
+			return Datum{}, p.syntaxError("Specified array dimensions do not match array contents.")
 		}
 		for i := range dims {
 			if bounds[i].Len != dims[i].Len {
-				return Datum{}, p.bad("Specified array dimensions do not match array contents.")
+				return Datum{}, p.syntaxError("Specified array dimensions do not match array contents.")
 			}
 		}
 		dims = bounds
 	}
 	d := NewArrayDims(p.elem, dims, p.elems)
-	return d, d.Measure(p.f.meter())
+	return d, d.CacheSize(p.f.meter())
 }
 
 // bounds parses optional explicit bounds, such as "[1:2][0:3]=".
@@ -209,18 +209,18 @@ func (p *arrayParser) bounds() ([]Dim, error) {
 		lower, upper := int64(1), int64(0)
 		v, ok := p.integer()
 		if !ok {
-			return nil, p.bad("\"[\" must introduce explicitly-specified array dimensions.")
+			return nil, p.syntaxError("\"[\" must introduce explicitly-specified array dimensions.")
 		}
 		upper = v
 		if p.peek() == ':' {
 			p.pos++
 			lower = v
 			if upper, ok = p.integer(); !ok {
-				return nil, p.bad("Missing array dimension value.")
+				return nil, p.syntaxError("Missing array dimension value.")
 			}
 		}
 		if p.peek() != ']' {
-			return nil, p.bad("Missing \"%s\" after array dimensions.", "]")
+			return nil, p.syntaxError("Missing \"%s\" after array dimensions.", "]")
 		}
 		p.pos++
 		if upper < lower {
@@ -234,12 +234,12 @@ func (p *arrayParser) bounds() ([]Dim, error) {
 	if dims == nil {
 		return nil, nil
 	}
-	p.space()
+	p.skipSpace()
 	if p.peek() != '=' {
-		return nil, p.bad("Missing \"%s\" after array dimensions.", "=")
+		return nil, p.syntaxError("Missing \"%s\" after array dimensions.", "=")
 	}
 	p.pos++
-	p.space()
+	p.skipSpace()
 	return dims, nil
 }
 
@@ -249,10 +249,10 @@ func tooManyDims(n int) error {
 
 // MaxNumericGrowth limits by how many bytes the numerics of one array may exceed the size of their input. A short
 // input such as "1e100000" expands to a large value.
-const MaxGrowth = 4 << 20
+const MaxNumericGrowth = 4 << 20
 
 // numericGrowth returns by how many bytes a numeric exceeds the size of its input. It returns 0 for other kinds.
-func grown(d Datum, size int) int {
+func numericGrowth(d Datum, size int) int {
 	if d.kind != KindNumeric {
 		return 0
 	}
@@ -260,8 +260,8 @@ func grown(d Datum, size int) int {
 	return max(d.decimal(&buf).Coeff.BitLen()/8-size, 0)
 }
 
-func checkGrown(bytes int) error {
-	if bytes <= MaxGrowth {
+func checkNumericGrowth(bytes int) error {
+	if bytes <= MaxNumericGrowth {
 		return nil
 	}
 	return pgerror.New(pgerror.ProgramLimitExceeded, "array size exceeds the maximum allowed")
@@ -286,7 +286,7 @@ func (p *arrayParser) level(depth int) error {
 	}
 	p.pos++ // skip the opening brace
 	count := int32(0)
-	p.space()
+	p.skipSpace()
 	if depth > 0 && p.peek() == '}' {
 		return p.unexpected("")
 	}
@@ -296,11 +296,11 @@ func (p *arrayParser) level(depth int) error {
 				return p.unexpected("Unexpected array element.")
 			}
 			p.pos++
-			p.space()
+			p.skipSpace()
 		}
 		if p.peek() == '{' {
 			if p.depth != 0 && p.depth <= depth+1 {
-				return p.bad("Unexpected \"{\" character.")
+				return p.syntaxError("Unexpected \"{\" character.")
 			}
 			if err := p.level(depth + 1); err != nil {
 				return err
@@ -309,11 +309,11 @@ func (p *arrayParser) level(depth int) error {
 			return err
 		}
 		count++
-		p.space()
+		p.skipSpace()
 	}
 	p.pos++
 	if p.dims[depth] >= 0 && p.dims[depth] != count {
-		return p.bad("Multidimensional arrays must have sub-arrays with matching dimensions.")
+		return p.syntaxError("Multidimensional arrays must have sub-arrays with matching dimensions.")
 	}
 	p.dims[depth] = count
 	return nil
@@ -323,11 +323,11 @@ func (p *arrayParser) level(depth int) error {
 func (p *arrayParser) unexpected(detail string) error {
 	switch c := p.peek(); {
 	case p.pos >= len(p.text):
-		return p.bad("Unexpected end of input.")
+		return p.syntaxError("Unexpected end of input.")
 	case strings.IndexByte("{},\\", c) >= 0:
-		return p.bad("Unexpected \"%c\" character.", c)
+		return p.syntaxError("Unexpected \"%c\" character.", c)
 	}
-	return p.bad("%s", detail)
+	return p.syntaxError("%s", detail)
 }
 
 func (p *arrayParser) element(depth int) error {
@@ -338,7 +338,7 @@ func (p *arrayParser) element(depth int) error {
 		p.depth = depth + 1
 	}
 	if p.depth != depth+1 {
-		return p.bad("Unexpected array element.")
+		return p.syntaxError("Unexpected array element.")
 	}
 	text, quoted, err := p.elementText()
 	if err != nil {
@@ -353,9 +353,9 @@ func (p *arrayParser) element(depth int) error {
 	if err := p.grow(); err != nil {
 		return err
 	}
-	if p.elems = append(p.elems, d); p.pos-p.told > meterBytes || len(p.elems)%256 == 0 {
+	if p.elems = append(p.elems, d); p.pos-p.chargedPos > meterChunkBytes || len(p.elems)%256 == 0 {
 		if m := p.f.meter(); m != nil {
-			work := 8 * int64(p.pos-p.told)
+			work := 8 * int64(p.pos-p.chargedPos)
 			if p.elem.IsFloat() { // very small floats take a hundred times longer to parse
 				work *= 8
 			}
@@ -363,10 +363,10 @@ func (p *arrayParser) element(depth int) error {
 				return err
 			}
 		}
-		p.told = p.pos
+		p.chargedPos = p.pos
 	}
-	p.grown += grown(d, len(text))
-	return checkGrown(p.grown)
+	p.growth += numericGrowth(d, len(text))
+	return checkNumericGrowth(p.growth)
 }
 
 // grow ensures capacity for one more element.
@@ -390,7 +390,7 @@ func (p *arrayParser) elementText() (text string, quoted bool, err error) {
 	}
 	var b []byte
 	end := 0 // length of b without trailing whitespace
-	pace := pace{meter: p.f.meter()}
+	pace := meteredProgress{meter: p.f.meter()}
 	for p.pos < len(p.text) {
 		if err := pace.reached(len(b)); err != nil {
 			return "", false, err
@@ -399,13 +399,13 @@ func (p *arrayParser) elementText() (text string, quoted bool, err error) {
 		case c == ',' || c == '}':
 			return string(b[:end]), quoted, nil
 		case c == '{':
-			return "", false, p.bad("Unexpected \"%c\" character.", c)
+			return "", false, p.syntaxError("Unexpected \"%c\" character.", c)
 		case c == '"':
-			return "", false, p.bad("Unexpected array element.")
+			return "", false, p.syntaxError("Unexpected array element.")
 		case c == '\\':
 			p.pos++
 			if p.pos >= len(p.text) {
-				return "", false, p.bad("Unexpected end of input.")
+				return "", false, p.syntaxError("Unexpected end of input.")
 			}
 			b = append(b, p.text[p.pos])
 			end, quoted = len(b), true
@@ -417,12 +417,12 @@ func (p *arrayParser) elementText() (text string, quoted bool, err error) {
 		}
 		p.pos++
 	}
-	return "", false, p.bad("Unexpected end of input.")
+	return "", false, p.syntaxError("Unexpected end of input.")
 }
 
 func (p *arrayParser) quotedText() (string, bool, error) {
 	var b []byte
-	pace := pace{meter: p.f.meter()}
+	pace := meteredProgress{meter: p.f.meter()}
 	for p.pos++; p.pos < len(p.text); p.pos++ {
 		if err := pace.reached(len(b)); err != nil {
 			return "", false, err
@@ -430,7 +430,7 @@ func (p *arrayParser) quotedText() (string, bool, error) {
 		switch c := p.text[p.pos]; c {
 		case '"':
 			p.pos++
-			p.space()
+			p.skipSpace()
 			if c := p.peek(); p.pos < len(p.text) && c != ',' && c != '}' {
 				return "", false, p.unexpected("Unexpected array element.")
 			}
@@ -444,5 +444,5 @@ func (p *arrayParser) quotedText() (string, bool, error) {
 			b = append(b, c)
 		}
 	}
-	return "", false, p.bad("Unexpected end of input.")
+	return "", false, p.syntaxError("Unexpected end of input.")
 }

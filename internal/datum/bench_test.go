@@ -7,7 +7,7 @@ import "testing"
 func BenchmarkRow(b *testing.B) {
 	row := AppendRow(nil, []Datum{NewInt(12345), NewInt(-7), NewInt(100000), NewText("a text of about eighty characters, as pgbench has it in its filler column, more or less")})
 	into := make([]Datum, 4)
-	one := Columns(nil).With(2)
+	one := ColumnSet(nil).With(2)
 	b.Run("one", func(b *testing.B) {
 		for b.Loop() {
 			_ = DecodeRow(row, into, one, nil)

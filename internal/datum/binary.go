@@ -8,11 +8,11 @@ import (
 )
 
 // AppendBinary appends d, a value of type t, in PostgreSQL's binary format. For NULL it appends nothing.
-func AppendBinary(dst []byte, d Datum, t Type) []byte { return AppendBinaryLong(dst, d, t, nil) }
+func AppendBinary(dst []byte, d Datum, t Type) []byte { return AppendBinaryMetered(dst, d, t, nil) }
 
 // AppendBinaryMetered is like AppendBinary, but charges m for long values. If m fails, the output is incomplete.
 // Use ChargeBytes to check for that.
-func AppendBinaryLong(dst []byte, d Datum, t Type, m Meter) []byte {
+func AppendBinaryMetered(dst []byte, d Datum, t Type, m WorkMeter) []byte {
 	switch d.kind {
 	case KindBool:
 		return append(dst, byte(d.n))
@@ -87,7 +87,7 @@ const (
 
 // appendNumericBinary appends the number of base-10000 digits, the weight of the first digit, the sign, the display
 // scale and the digits.
-func appendNumericBinary(dst []byte, d *apd.Decimal, m Meter) []byte {
+func appendNumericBinary(dst []byte, d *apd.Decimal, m WorkMeter) []byte {
 	head := func(ndigits, weight int, sign uint16, scale int) {
 		dst = binary.BigEndian.AppendUint16(dst, uint16(ndigits))
 		dst = binary.BigEndian.AppendUint16(dst, uint16(weight))
@@ -145,7 +145,7 @@ func appendNumericBinary(dst []byte, d *apd.Decimal, m Meter) []byte {
 
 // appendArrayBinary appends the number of dimensions, a has-NULLs flag, the element type, the length and lower
 // bound of each dimension, and the length-prefixed elements.
-func appendArrayBinary(dst []byte, a *Array, t Type, m Meter) []byte {
+func appendArrayBinary(dst []byte, a *Array, t Type, m WorkMeter) []byte {
 	elem := a.Elem
 	if e, ok := t.Elem(); ok && e.OID == elem.OID {
 		elem = e
@@ -167,7 +167,7 @@ func appendArrayBinary(dst []byte, a *Array, t Type, m Meter) []byte {
 		dst = binary.BigEndian.AppendUint32(dst, uint32(dim.Len))
 		dst = binary.BigEndian.AppendUint32(dst, uint32(dim.Lower))
 	}
-	pace := pace{meter: m, told: len(dst)}
+	pace := meteredProgress{meter: m, charged: len(dst)}
 	for _, e := range a.Elems {
 		if pace.reached(len(dst)) != nil {
 			break
@@ -178,12 +178,12 @@ func appendArrayBinary(dst []byte, a *Array, t Type, m Meter) []byte {
 }
 
 // appendSizedBinary appends a value with its length prefix. The length of NULL is -1.
-func appendSizedBinary(dst []byte, d Datum, t Type, m Meter) []byte {
+func appendSizedBinary(dst []byte, d Datum, t Type, m WorkMeter) []byte {
 	if d.IsNull() {
 		return binary.BigEndian.AppendUint32(dst, 1<<32-1)
 	}
 	at := len(dst)
-	dst = AppendBinaryLong(append(dst, 0, 0, 0, 0), d, t, m)
+	dst = AppendBinaryMetered(append(dst, 0, 0, 0, 0), d, t, m)
 	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	return dst
 }

@@ -30,7 +30,7 @@ func ParseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		return Datum{}, err
 	}
 	if t.Mod >= 0 || t.OID == Char.OID || t.OID == Name.OID || t.OID == CharArray.OID || t.OID == NameArray.OID {
-		return ApplyModLong(d, t, false, f)
+		return ApplyModMetered(d, t, false, f)
 	}
 	return d, nil
 }
@@ -73,7 +73,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 			return newQuotedChar(b[0]), nil
 		}
 		s := string(b)
-		return NewText(s), CheckTextLong(s, f.meter())
+		return NewText(s), CheckTextMetered(s, f.meter())
 	case KindBytes:
 		return NewBytes(b), nil
 	case KindJSON:
@@ -91,7 +91,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		return NewJSONB(s), err
 	case KindCIText:
 		s := string(b)
-		return NewCIText(s), CheckTextLong(s, f.meter())
+		return NewCIText(s), CheckTextMetered(s, f.meter())
 	case KindEnum:
 		return parseEnum(string(b), t, f)
 	case KindArray:
@@ -150,7 +150,7 @@ func parseFixed(b []byte, t Type, kind Kind) (Datum, error) {
 	return Datum{kind: kind, n: n}, nil
 }
 
-func parseNumericBinary(b []byte, m Meter) (Datum, error) {
+func parseNumericBinary(b []byte, m WorkMeter) (Datum, error) {
 	if len(b) < 8 {
 		return Datum{}, shortMessage()
 	}
@@ -165,7 +165,7 @@ func parseNumericBinary(b []byte, m Meter) (Datum, error) {
 	if len(b) > 8+2*ndigits {
 		return Datum{}, errTrailing
 	}
-	x := &extra{}
+	x := &outOfLineData{}
 	switch sign {
 	case numericPositive, numericNegative:
 	case numericNaN:
@@ -192,7 +192,7 @@ func parseNumericBinary(b []byte, m Meter) (Datum, error) {
 	if len(digits) > 0 && !setCoeff(&raw.Coeff, string(digits), m) {
 		return Datum{}, numericOverflow()
 	}
-	if err := Spent(m, len(digits)); err != nil {
+	if err := ChargeBytes(m, len(digits)); err != nil {
 		return Datum{}, err
 	}
 	raw.Exponent = int32(4 * (weight + 1 - ndigits))
@@ -265,7 +265,7 @@ func parseArrayBinary(b []byte, t Type, f *Format) (Datum, error) {
 		return NewArray(elem, nil), err
 	}
 	d := NewArrayDims(elem, dims, elems)
-	return d, d.Measure(f.meter())
+	return d, d.CacheSize(f.meter())
 }
 
 func wrongElementType(oid uint32, want Type) error {
@@ -286,7 +286,7 @@ func parseElements(b []byte, n int, elem Type, f *Format) ([]Datum, error) {
 		return nil, err
 	}
 	elems, total := elems[:n], 0
-	pace, all := pace{meter: f.meter()}, len(b)
+	pace, all := meteredProgress{meter: f.meter()}, len(b)
 	for i := range elems {
 		if err := pace.reached(all - len(b)); err != nil {
 			return nil, err
@@ -308,8 +308,8 @@ func parseElements(b []byte, n int, elem Type, f *Format) ([]Datum, error) {
 			err = pgerror.New(pgerror.InvalidBinaryRepresentation, "improper binary format in array element %d", i+1)
 		}
 		if err == nil {
-			total += grown(elems[i], int(size))
-			err = checkGrown(total)
+			total += numericGrowth(elems[i], int(size))
+			err = checkNumericGrowth(total)
 		}
 		if err != nil {
 			return nil, err

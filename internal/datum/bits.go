@@ -26,7 +26,7 @@ func parseBits(s string, f *Format) (Datum, error) {
 	if hex {
 		return parseHexBits(digits, f)
 	}
-	pace := pace{meter: f.meter()}
+	pace := meteredProgress{meter: f.meter()}
 	for i := range len(digits) {
 		if digits[i]|1 != '1' {
 			return Datum{}, badDigit(digits[i:], "binary")
@@ -44,7 +44,7 @@ func parseHexBits(digits string, f *Format) (Datum, error) {
 	}
 	var b strings.Builder
 	b.Grow(4 * len(digits))
-	pace := pace{meter: f.meter()}
+	pace := meteredProgress{meter: f.meter()}
 	for i := range len(digits) {
 		if err := pace.reached(i); err != nil {
 			return Datum{}, err
@@ -83,10 +83,10 @@ func fitBits(d Datum, t Type, explicit bool) (Datum, error) {
 }
 
 // appendBitsBinary appends the number of bits as an int32, and then the bits, most significant first.
-func appendBitsBinary(dst []byte, d Datum, m Meter) []byte {
+func appendBitsBinary(dst []byte, d Datum, m WorkMeter) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(d.s)))
 	for i := range len(d.s) {
-		if i%meterBytes == meterBytes-1 && spent(m, meterBytes) {
+		if i%meterChunkBytes == meterChunkBytes-1 && chargeFails(m, meterChunkBytes) {
 			break
 		}
 		if i%8 == 0 {
@@ -116,7 +116,7 @@ func parseBitsBinary(b []byte, f *Format) (Datum, error) {
 	}
 	var digits strings.Builder
 	digits.Grow(int(n))
-	pace := pace{meter: f.meter()}
+	pace := meteredProgress{meter: f.meter()}
 	for i := range int(n) {
 		if err := pace.reached(i); err != nil {
 			return Datum{}, err

@@ -25,10 +25,10 @@ func NewCIText(s string) Datum { return Datum{kind: KindCIText, s: s} }
 const foldWork = 4
 
 // compareFolded compares the lowercase forms of two strings by code point, which is the same as UTF-8 byte order.
-func compareFolded(a, b string, m Meter) int {
+func compareFolded(a, b string, m WorkMeter) int {
 	for read := 0; len(a) > 0 && len(b) > 0; read++ {
-		if read == meterBytes/foldWork {
-			if spent(m, meterBytes) {
+		if read == meterChunkBytes/foldWork {
+			if chargeFails(m, meterChunkBytes) {
 				return 0
 			}
 			read = 0

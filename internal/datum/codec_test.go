@@ -108,7 +108,7 @@ func TestRow(t *testing.T) {
 		for i := range into {
 			into[i] = NewInt(-1)
 		}
-		if err := DecodeRow(row, into, Columns(nil).With(column), missing); err != nil {
+		if err := DecodeRow(row, into, ColumnSet(nil).With(column), missing); err != nil {
 			t.Fatal(err)
 		}
 		for i := range into {
@@ -120,7 +120,7 @@ func TestRow(t *testing.T) {
 	if err := DecodeRow(row, into[:2], nil, nil); err != nil || into[0].Int() != 1 {
 		t.Fatalf("a row that is wider than its table: %v", err)
 	}
-	none := Columns{}
+	none := ColumnSet{}
 	if err := DecodeRow(row, into, none, nil); err != nil || none.Has(0) || none.Has(64) {
 		t.Fatal("an empty set has columns")
 	}
@@ -134,7 +134,7 @@ func TestRowRoundTrip(t *testing.T) {
 	r := newRand(t)
 	for range 2000 {
 		values := make([]Datum, 1+r.IntN(100))
-		needed := Columns{}
+		needed := ColumnSet{}
 		for i := range values {
 			values[i] = randomDatum(r, allTypes[r.IntN(len(allTypes))])
 			if r.IntN(5) == 0 {
@@ -205,7 +205,7 @@ func TestAllocations(t *testing.T) {
 	}{
 		{"decode a row of numbers", 0, func() { _ = DecodeRow(row, into, nil, nil) }},
 		{"decode a text", 1, func() { _ = DecodeRow(text, into, nil, nil) }},
-		{"skip a text", 0, func() { _ = DecodeRow(text, into, Columns{2}, nil) }},
+		{"skip a text", 0, func() { _ = DecodeRow(text, into, ColumnSet{2}, nil) }},
 		{"encode a row", 0, func() { buf = AppendRow(buf[:0], into) }},
 		{"encode a key", 0, func() { buf, _ = AppendKey(buf[:0], into[0], Int8) }},
 		{"write an integer", 0, func() { buf = AppendText(buf[:0], into[0], Int8, f) }},
@@ -258,7 +258,7 @@ func TestRowsInPart(t *testing.T) {
 	row := AppendRow(nil, list)
 	into := make([]Datum, 7)
 	missing := []Datum{5: NewInt(3)}
-	if err := DecodeRowPart(nil, row, into, Columns{}.With(0).With(4), missing); err != nil {
+	if err := DecodeRowForUpdate(nil, row, into, ColumnSet{}.With(0).With(4), missing); err != nil {
 		t.Fatal(err)
 	}
 	for i, null := range []bool{false, false, true, false, false, false, true} {

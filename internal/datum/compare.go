@@ -107,7 +107,7 @@ const microsPerDay = 24 * 60 * 60 * 1000000
 
 // normalizeInterval converts an interval to the form in which PostgreSQL compares it, with 30 days per month and 24
 // hours per day. micros is in [0, microsPerDay).
-func span(v IntervalValue) (days, micros int64) {
+func normalizeInterval(v IntervalValue) (days, micros int64) {
 	days = int64(v.Months)*30 + int64(v.Days) + v.Micros/microsPerDay
 	micros = v.Micros % microsPerDay
 	if micros < 0 {
@@ -117,8 +117,8 @@ func span(v IntervalValue) (days, micros int64) {
 }
 
 func compareInterval(a, b IntervalValue) int {
-	da, ma := span(a)
-	db, mb := span(b)
+	da, ma := normalizeInterval(a)
+	db, mb := normalizeInterval(b)
 	if da != db {
 		return cmpOrdered(da, db)
 	}
@@ -126,18 +126,18 @@ func compareInterval(a, b IntervalValue) int {
 }
 
 // compareArray compares the elements first, then the number of elements, then the dimensions.
-func compareArray(a, b *Array, m Meter) int {
+func compareArray(a, b *Array, m WorkMeter) int {
 	read := 0
 	for i := range min(len(a.Elems), len(b.Elems)) {
 		if m != nil {
-			if read += 16 + min(len(a.Elems[i].s), len(b.Elems[i].s)); read > meterBytes {
-				if spent(m, read) {
+			if read += 16 + min(len(a.Elems[i].s), len(b.Elems[i].s)); read > meterChunkBytes {
+				if chargeFails(m, read) {
 					return 0
 				}
 				read = 0
 			}
 		}
-		if c := CompareLong(a.Elems[i], b.Elems[i], m); c != 0 {
+		if c := CompareMetered(a.Elems[i], b.Elems[i], m); c != 0 {
 			return c
 		}
 	}
@@ -178,7 +178,7 @@ func Hash(seed uint64, d Datum) uint64 {
 	case KindUUID:
 		return mix(mix(h^uint64(d.n)) ^ uint64(d.m))
 	case KindInterval:
-		days, micros := span(d.Interval())
+		days, micros := normalizeInterval(d.Interval())
 		return mix(mix(h^uint64(days)) ^ uint64(micros))
 	case KindNumeric:
 		var buf [64]byte
@@ -192,13 +192,13 @@ func Hash(seed uint64, d Datum) uint64 {
 	return mix(h ^ uint64(d.n))
 }
 
-func hashElements(h uint64, a *Array, m Meter) uint64 {
-	pace, done := pace{meter: m}, 0
+func hashElements(h uint64, a *Array, m WorkMeter) uint64 {
+	pace, done := meteredProgress{meter: m}, 0
 	for i := range a.Elems {
 		if done += a.Elems[i].cost(); pace.reached(done) != nil {
 			return h
 		}
-		h = HashLong(h, a.Elems[i], m)
+		h = HashMetered(h, a.Elems[i], m)
 	}
 	for _, dim := range a.Dims {
 		h = mix(h ^ uint64(uint32(dim.Len))<<32 ^ uint64(uint32(dim.Lower)))

@@ -7,7 +7,7 @@ import (
 )
 
 // decodeDateTime parses s as a date, time or timestamp.
-func decodeText(s, typ string, timeOnly bool, f *Format) (dateDecoder, error) {
+func decodeDateTime(s, typ string, timeOnly bool, f *Format) (dateDecoder, error) {
 	d := newDateDecoder(f)
 	d.timeOnly = timeOnly
 	if err := CheckText(s); err != nil {
@@ -41,16 +41,16 @@ func parseDate(s string, f *Format) (Datum, error) {
 	if year, month, day, rest, ok := isoDate(s); ok && rest == "" {
 		return NewDate(DaysOf(year, month, day)), nil
 	}
-	d, err := decodeText(s, "date", false, f)
+	d, err := decodeDateTime(s, "date", false, f)
 	if err != nil {
 		return Datum{}, err
 	}
 	switch d.special {
 	case reservedEpoch:
 		return NewDate(unixEpoch), nil
-	case reservedLate:
+	case reservedInfinity:
 		return NewDate(DateInfinity), nil
-	case reservedEarly:
+	case reservedMinusInfinity:
 		return NewDate(DateMinusInfinity), nil
 	}
 	days := DaysOf(d.year, d.month, d.day)
@@ -61,7 +61,7 @@ func parseDate(s string, f *Format) (Datum, error) {
 }
 
 func parseTime(s string, f *Format) (Datum, error) {
-	d, err := decodeText(s, "time", true, f)
+	d, err := decodeDateTime(s, "time", true, f)
 	if err != nil {
 		return Datum{}, err
 	}
@@ -72,7 +72,7 @@ func parseTimestamp(s string, f *Format) (Datum, error) {
 	if n, rest, ok := isoTimestamp(s); ok && rest == "" {
 		return NewTimestamp(n), nil
 	}
-	d, err := decodeText(s, "timestamp", false, f)
+	d, err := decodeDateTime(s, "timestamp", false, f)
 	if err != nil {
 		return Datum{}, err
 	}
@@ -92,9 +92,9 @@ func (d *dateDecoder) timestamp() int64 {
 	switch d.special {
 	case reservedEpoch:
 		return unixEpoch * microsPerDay
-	case reservedLate:
+	case reservedInfinity:
 		return TimestampInfinity
-	case reservedEarly:
+	case reservedMinusInfinity:
 		return TimestampMinusInfinity
 	}
 	return joinMicros(DaysOf(d.year, d.month, d.day), d.timeOfDay())
@@ -104,13 +104,13 @@ func parseTimestampTZ(s string, f *Format) (Datum, error) {
 	loc := f.location()
 	if n, rest, ok := isoTimestamp(s); ok {
 		if rest == "" {
-			return inZone(UTCMicros(n, loc), s)
+			return checkedTimestampTZ(UTCMicros(n, loc), s)
 		}
 		if offset, ok := isoOffset(rest); ok {
-			return inZone(n-offset*microsPerSecond, s)
+			return checkedTimestampTZ(n-offset*microsPerSecond, s)
 		}
 	}
-	d, err := decodeText(s, "timestamp with time zone", false, f)
+	d, err := decodeDateTime(s, "timestamp with time zone", false, f)
 	if err != nil {
 		return Datum{}, err
 	}
@@ -126,10 +126,10 @@ func parseTimestampTZ(s string, f *Format) (Datum, error) {
 	default:
 		n -= int64(d.offset) * microsPerSecond
 	}
-	return inZone(n, s)
+	return checkedTimestampTZ(n, s)
 }
 
-func inZone(n int64, s string) (Datum, error) {
+func checkedTimestampTZ(n int64, s string) (Datum, error) {
 	if n < minTime || n >= endTime {
 		return Datum{}, timestampRange(s)
 	}

@@ -53,7 +53,7 @@ func decodeClock(text string, minutes bool) (clockValue, dateError) {
 	var part [3]int64
 	n := 0
 	for n < 3 {
-		end := span1(text, 0, isDigit)
+		end := skipWhile(text, 0, isDigit)
 		v, err := strconv.ParseInt(text[:end], 10, 64)
 		if end == 0 {
 			v = 0 // matches strtol

@@ -58,7 +58,7 @@ const (
 	maskWeekday
 	maskEra
 	maskMeridian
-	maskSummer
+	maskDST
 	maskReserved
 
 	maskDate = maskYear | maskMonth | maskDay
@@ -74,15 +74,15 @@ type dateDecoder struct {
 	hour, minute, second        int
 	micros                      int64
 
-	special   int // reserved word that replaces the whole value, such as epoch; -1 if none
-	mask      int
-	label     int // unit of the next number, set by a preceding label; unitNone if none
-	timeLabel bool
-	bc        bool
-	julian    bool
-	textMonth bool
-	twoDigits bool
-	meridian  int // -1 none, 0 AM, 1 PM
+	special      int // reserved word that replaces the whole value, such as epoch; -1 if none
+	mask         int
+	label        int // unit of the next number, set by a preceding label; unitNone if none
+	timeLabel    bool
+	bc           bool
+	julian       bool
+	textMonth    bool
+	twoDigitYear bool
+	meridian     int // -1 none, 0 AM, 1 PM
 
 	offset   int // seconds east of UTC; valid if maskZone is set and zone is nil
 	zone     *Zone
@@ -103,7 +103,7 @@ func atoi(s string) (n, end int, ok bool) {
 	if i < len(s) && (s[i] == '-' || s[i] == '+') {
 		i++
 	}
-	i = span1(s, i, isDigit)
+	i = skipWhile(s, i, isDigit)
 	if i == 0 || !isDigit(s[i-1]) {
 		return 0, 0, true // matches strtol
 	}
@@ -188,7 +188,7 @@ func (d *dateDecoder) dateField(l *fieldList, i int) (int, dateError) {
 		if _, e := d.offsetField(text[dash:]); e != dateOK {
 			return 0, e
 		}
-		mask, e := d.runTogether(text[:dash], d.known())
+		mask, e := d.concatenatedField(text[:dash], d.known())
 		return mask | maskZone, e
 	}
 	return d.namedZone(text)
@@ -230,7 +230,7 @@ func (d *dateDecoder) date(text string) (int, dateError) {
 		if !isDigit(text[i]) {
 			in = func(c byte) bool { return isAlpha(c) || c >= 0x80 }
 		}
-		end := span1(text, i, in)
+		end := skipWhile(text, i, in)
 		if n == len(part) {
 			return 0, dateBad
 		}
@@ -243,7 +243,7 @@ func (d *dateDecoder) date(text string) (int, dateError) {
 		if isDigit(part[i][0]) {
 			continue
 		}
-		w := lookup(dateWords[:], part[i])
+		w := lookupKeyword(dateWords[:], part[i])
 		switch {
 		case w == nil:
 			return 0, dateBad
@@ -289,7 +289,7 @@ func (d *dateDecoder) number(text string, known int) (int, dateError) {
 			return 0, dateBad
 		}
 		if end > 2 {
-			return d.runTogether(text, known|maskDate)
+			return d.concatenatedField(text, known|maskDate)
 		}
 		var fine bool
 		if d.micros, fine = fraction(text[end:]); !fine {
@@ -319,20 +319,20 @@ func (d *dateDecoder) number(text string, known int) (int, dateError) {
 		}
 	case maskYear | maskMonth:
 		mask = maskDay
-		if d.textMonth && long && d.twoDigits { // the first number was the day
-			d.day, d.year, d.twoDigits = d.year, n, false
+		if d.textMonth && long && d.twoDigitYear { // the first number was the day
+			d.day, d.year, d.twoDigitYear = d.year, n, false
 			return maskDay, dateOK
 		}
 	case maskMonth | maskDay:
 		mask = maskYear
 	case maskDate:
-		return d.runTogether(text, known)
+		return d.concatenatedField(text, known)
 	default:
 		return 0, dateBad
 	}
 	switch mask {
 	case maskYear:
-		d.year, d.twoDigits = n, len(text) <= 2
+		d.year, d.twoDigitYear = n, len(text) <= 2
 	case maskMonth:
 		d.month = n
 	case maskDay:
@@ -342,7 +342,7 @@ func (d *dateDecoder) number(text string, known int) (int, dateError) {
 }
 
 // concatenatedField parses yyyymmdd, yymmdd, hhmmss or hhmm, with an optional fraction.
-func (d *dateDecoder) runTogether(text string, known int) (int, dateError) {
+func (d *dateDecoder) concatenatedField(text string, known int) (int, dateError) {
 	if dot := strings.IndexByte(text, '.'); dot >= 0 {
 		var ok bool
 		if d.micros, ok = fraction(text[dot:]); !ok {
@@ -357,7 +357,7 @@ func (d *dateDecoder) runTogether(text string, known int) (int, dateError) {
 		if !ok1 || !ok2 || !ok3 {
 			return 0, dateOverflow
 		}
-		d.year, d.month, d.day, d.twoDigits = year, month, day, n == 6
+		d.year, d.month, d.day, d.twoDigitYear = year, month, day, n == 6
 		return maskDate, dateOK
 	}
 	if known&maskTime == maskTime || len(text) != 6 && len(text) != 4 {

@@ -13,7 +13,7 @@ func (d *dateDecoder) numberField(l *fieldList, i int) (int, dateError) {
 	}
 	if d.timeLabel {
 		d.timeLabel = false
-		return d.runTogether(text, d.mask|maskDate)
+		return d.concatenatedField(text, d.mask|maskDate)
 	}
 	dot := strings.IndexByte(text, '.')
 	if d.timeOnly {
@@ -21,7 +21,7 @@ func (d *dateDecoder) numberField(l *fieldList, i int) (int, dateError) {
 		case dot >= 0 && i == 0 && l.n >= 2 && l.field[l.n-1].kind == fieldDate:
 			return d.date(text)
 		case dot > 2, dot < 0 && len(text) > 4:
-			return d.runTogether(text, d.mask|maskDate)
+			return d.concatenatedField(text, d.mask|maskDate)
 		case dot >= 0:
 			return 0, dateBad
 		}
@@ -31,9 +31,9 @@ func (d *dateDecoder) numberField(l *fieldList, i int) (int, dateError) {
 	case dot >= 0 && d.mask&maskDate == 0:
 		return d.date(text)
 	case dot > 2:
-		return d.runTogether(text, d.mask)
+		return d.concatenatedField(text, d.mask)
 	case len(text) >= 6 && (d.mask&maskDate == 0 || d.mask&maskTime == 0):
-		return d.runTogether(text, d.mask)
+		return d.concatenatedField(text, d.mask)
 	}
 	return d.number(text, d.mask)
 }
@@ -125,7 +125,7 @@ func (d *dateDecoder) wordField(l *fieldList, i int, now func() (int64, bool), l
 		d.zone = &z
 		return maskZone, dateOK
 	}
-	w := lookup(dateWords[:], text)
+	w := lookupKeyword(dateWords[:], text)
 	if w == nil {
 		if _, e := d.namedZone(text); e != dateOK {
 			return 0, dateBad
@@ -155,11 +155,11 @@ func (d *dateDecoder) wordField(l *fieldList, i int, now func() (int64, bool), l
 	case wordEra:
 		d.bc = w.value == 1
 		return maskEra, dateOK
-	case wordSummer:
+	case wordDST:
 		if d.zone == nil && d.mask&maskZone != 0 {
 			d.offset += 3600
 		}
-		return maskSummer, dateOK
+		return maskDST, dateOK
 	case wordUnit:
 		if w.value == unitOther {
 			return 0, dateBad
@@ -187,7 +187,7 @@ func (d *dateDecoder) reserved(value int, now func() (int64, bool), loc *time.Lo
 		d.hour, d.minute, d.second, d.micros = 0, 0, 0, 0
 		d.offset = 0
 		return maskTime | maskZone, dateOK
-	case reservedEpoch, reservedLate, reservedEarly:
+	case reservedEpoch, reservedInfinity, reservedMinusInfinity:
 		if d.timeOnly {
 			return 0, dateBad
 		}
@@ -222,7 +222,7 @@ func (d *dateDecoder) reserved(value int, now func() (int64, bool), loc *time.Lo
 
 // validate adjusts the year and checks that the date fields are consistent.
 func (d *dateDecoder) validate() dateError {
-	if d.mask&maskSummer != 0 && d.mask&maskZone == 0 {
+	if d.mask&maskDST != 0 && d.mask&maskZone == 0 {
 		return dateBad
 	}
 	if d.mask&maskYear != 0 && !d.julian {
@@ -232,7 +232,7 @@ func (d *dateDecoder) validate() dateError {
 				return dateOverflow
 			}
 			d.year = 1 - d.year
-		case d.twoDigits:
+		case d.twoDigitYear:
 			if d.year < 0 {
 				return dateOverflow
 			}

@@ -21,7 +21,7 @@ const (
 )
 
 // dateTimeField is one lowercased token of date/time input.
-type field struct {
+type dateTimeField struct {
 	kind fieldKind
 	text string
 }
@@ -34,7 +34,7 @@ const (
 
 // fieldList holds the fields that scan finds. It has a fixed size to avoid allocations.
 type fieldList struct {
-	field [maxFields]field
+	field [maxFields]dateTimeField
 	n     int
 }
 
@@ -55,12 +55,12 @@ func (l *fieldList) scan(s string) bool {
 		case isDigit(c):
 			i, kind = scanDigits(s, i)
 		case c == '.':
-			i = span1(s, i+1, isDigit)
+			i = skipWhile(s, i+1, isDigit)
 		case isAlpha(c) || c >= 0x80:
 			i, kind = scanWord(s, i)
 		case c == '+' || c == '-':
 			i++
-			rest := span1(s, i, isSpace)
+			rest := skipWhile(s, i, isSpace)
 			if rest >= len(s) {
 				return false
 			}
@@ -69,9 +69,9 @@ func (l *fieldList) scan(s string) bool {
 			}
 			switch {
 			case isDigit(s[i]):
-				i, kind = span1(s, i, func(c byte) bool { return isDigit(c) || c == ':' || c == '.' || c == '-' }), fieldOffset
+				i, kind = skipWhile(s, i, func(c byte) bool { return isDigit(c) || c == ':' || c == '.' || c == '-' }), fieldOffset
 			case isAlpha(s[i]):
-				i, kind = span1(s, i, isAlpha), fieldSpecial
+				i, kind = skipWhile(s, i, isAlpha), fieldSpecial
 			default:
 				return false
 			}
@@ -85,14 +85,14 @@ func (l *fieldList) scan(s string) bool {
 		if l.n >= maxFields || size > maxDateText+maxFields {
 			return false
 		}
-		l.field[l.n] = field{kind, s[start:i]}
+		l.field[l.n] = dateTimeField{kind, s[start:i]}
 		l.n++
 	}
 	return true
 }
 
 // skipWhile returns the first index at or after i whose byte does not satisfy in.
-func span1(s string, i int, in func(byte) bool) int {
+func skipWhile(s string, i int, in func(byte) bool) int {
 	for i < len(s) && in(s[i]) {
 		i++
 	}
@@ -102,13 +102,13 @@ func span1(s string, i int, in func(byte) bool) int {
 func isAlnum(c byte) bool { return isDigit(c) || isAlpha(c) || c >= 0x80 }
 
 func scanDigits(s string, i int) (int, fieldKind) {
-	i = span1(s, i, isDigit)
+	i = skipWhile(s, i, isDigit)
 	if i == len(s) {
 		return i, fieldNumber
 	}
 	switch c := s[i]; c {
 	case ':':
-		return span1(s, i, func(c byte) bool { return isDigit(c) || c == ':' || c == '.' }), fieldTime
+		return skipWhile(s, i, func(c byte) bool { return isDigit(c) || c == ':' || c == '.' }), fieldTime
 	case '-', '/', '.':
 		i++
 		if i < len(s) && isDigit(s[i]) {
@@ -116,47 +116,47 @@ func scanDigits(s string, i int) (int, fieldKind) {
 			if c == '.' {
 				kind = fieldNumber
 			}
-			i = span1(s, i, isDigit)
+			i = skipWhile(s, i, isDigit)
 			if i < len(s) && s[i] == c {
-				return span1(s, i, func(d byte) bool { return isDigit(d) || d == c }), fieldDate
+				return skipWhile(s, i, func(d byte) bool { return isDigit(d) || d == c }), fieldDate
 			}
 			return i, kind
 		}
-		return span1(s, i, func(d byte) bool { return isAlnum(d) || d == c }), fieldDate
+		return skipWhile(s, i, func(d byte) bool { return isAlnum(d) || d == c }), fieldDate
 	}
 	return i, fieldNumber
 }
 
 func scanWord(s string, i int) (int, fieldKind) {
 	start := i
-	i = span1(s, i, func(c byte) bool { return isAlpha(c) || c >= 0x80 })
+	i = skipWhile(s, i, func(c byte) bool { return isAlpha(c) || c >= 0x80 })
 	if i == len(s) {
 		return i, fieldString
 	}
 	switch c := s[i]; {
 	case c == '-' || c == '/' || c == '.':
-	case (c == '+' || isDigit(c)) && lookup(dateWords[:], s[start:i]) == nil:
+	case (c == '+' || isDigit(c)) && lookupKeyword(dateWords[:], s[start:i]) == nil:
 	default:
 		return i, fieldString
 	}
-	return span1(s, i, func(c byte) bool {
+	return skipWhile(s, i, func(c byte) bool {
 		return isAlnum(c) || c == '+' || c == '-' || c == '/' || c == '_' || c == '.' || c == ':'
 	}), fieldDate
 }
 
 // keywordKind is the category of a date/time keyword.
-type wordKind uint8
+type keywordKind uint8
 
 const (
-	wordIgnored  wordKind = iota
-	wordReserved          // now, today, ...
+	wordIgnored  keywordKind = iota
+	wordReserved             // now, today, ...
 	wordMonth
 	wordDay // day of the week
 	wordMeridian
 	wordEra
-	wordSummer // "dst" after a zone
-	wordUnit   // gives the unit of a number
-	wordTime   // "t", which precedes a time
+	wordDST  // "dst" after a zone
+	wordUnit // gives the unit of a number
+	wordTime // "t", which precedes a time
 	wordAgo
 )
 
@@ -168,8 +168,8 @@ const (
 	reservedTomorrow
 	reservedMidnight // allballs: 00:00 UTC
 	reservedEpoch
-	reservedLate
-	reservedEarly
+	reservedInfinity
+	reservedMinusInfinity
 )
 
 // Units of intervals and of labeled numbers.
@@ -191,15 +191,15 @@ const (
 	unitNone
 )
 
-type word struct {
+type dateKeyword struct {
 	name  string
-	kind  wordKind
+	kind  keywordKind
 	value int
 }
 
 // dateWords lists the keywords of date and time input, sorted by name.
-var dateWords = [...]word{
-	{"-infinity", wordReserved, reservedEarly},
+var dateWords = [...]dateKeyword{
+	{"-infinity", wordReserved, reservedMinusInfinity},
 	{"ad", wordEra, 0},
 	{"allballs", wordReserved, reservedMidnight},
 	{"am", wordMeridian, 0},
@@ -214,14 +214,14 @@ var dateWords = [...]word{
 	{"december", wordMonth, 12},
 	{"dow", wordUnit, unitOther},
 	{"doy", wordUnit, unitOther},
-	{"dst", wordSummer, 0},
+	{"dst", wordDST, 0},
 	{"epoch", wordReserved, reservedEpoch},
 	{"feb", wordMonth, 2},
 	{"february", wordMonth, 2},
 	{"fri", wordDay, 5},
 	{"friday", wordDay, 5},
 	{"h", wordUnit, unitHour},
-	{"infinity", wordReserved, reservedLate},
+	{"infinity", wordReserved, reservedInfinity},
 	{"isodow", wordUnit, unitOther},
 	{"isoyear", wordUnit, unitOther},
 	{"j", wordUnit, unitJulian},
@@ -273,7 +273,7 @@ var dateWords = [...]word{
 }
 
 // unitWords lists the keywords of interval input, sorted by name.
-var unitWords = [...]word{
+var unitWords = [...]dateKeyword{
 	{"@", wordIgnored, 0},
 	{"ago", wordAgo, 0},
 	{"c", wordUnit, unitCentury},
@@ -339,7 +339,7 @@ var unitWords = [...]word{
 
 // lookupKeyword finds a keyword by its first ten characters, as PostgreSQL does. It returns nil if there is no
 // match.
-func lookup(words []word, name string) *word {
+func lookupKeyword(words []dateKeyword, name string) *dateKeyword {
 	if len(name) > 10 {
 		name = name[:10]
 	}

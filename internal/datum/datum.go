@@ -59,16 +59,16 @@ type Datum struct {
 	kind Kind
 	n, m int64  // a number, the halves of a uuid, or an interval (microseconds, months<<32|days); see also NewSmallNumeric and NewChar
 	s    string // contents of a text, bytea or JSON value
-	x    *extra
+	x    *outOfLineData
 }
 
 // outOfLineData is the heap-allocated part of a large numeric, an array or a row value. It is immutable except for
 // sum.
-type extra struct {
+type outOfLineData struct {
 	dec apd.Decimal
-	arr Array                   // elements of an array, or fields of a row value
-	row *RowType                // type of a row value
-	sum atomic.Pointer[summary] // cached summary of a long array; computed on first use
+	arr Array                        // elements of an array, or fields of a row value
+	row *RowType                     // type of a row value
+	sum atomic.Pointer[arraySummary] // cached summary of a long array; computed on first use
 }
 
 // Null is the NULL value.
@@ -117,7 +117,7 @@ func NewNumeric(d *apd.Decimal) Datum {
 	if small, ok := smallNumericOf(d); ok {
 		return small
 	}
-	x := &extra{}
+	x := &outOfLineData{}
 	setNumeric(&x.dec, d)
 	return numericOf(x)
 }
@@ -135,7 +135,7 @@ func NewChar(s string) Datum {
 }
 
 // BlankPadded converts a value of type t, a character(n), to a bpchar value that records its own padding.
-func (d Datum) Filled(t Type) Datum {
+func (d Datum) BlankPadded(t Type) Datum {
 	if n, ok := t.MaxLen(); ok && d.kind == KindText {
 		_, missing := byteOffset(d.s, n)
 		d.n = int64(missing)
@@ -211,25 +211,25 @@ func NewArray(elem Type, elems []Datum) Datum {
 	if len(elems) > 0 {
 		a.Dims = []Dim{{int32(len(elems)), 1}}
 	}
-	return Datum{kind: KindArray, x: &extra{arr: a}}
+	return Datum{kind: KindArray, x: &outOfLineData{arr: a}}
 }
 
 // NewArrayDims returns an array with the given dimensions. The product of their lengths must equal len(elems). It
 // retains dims and elems.
 func NewArrayDims(elem Type, dims []Dim, elems []Datum) Datum {
-	return Datum{kind: KindArray, x: &extra{arr: Array{Elem: elem.WithMod(-1), Dims: dims, Elems: elems}}}
+	return Datum{kind: KindArray, x: &outOfLineData{arr: Array{Elem: elem.WithMod(-1), Dims: dims, Elems: elems}}}
 }
 
 // MemoryID identifies the heap memory that a value refers to. Values that share that memory have equal MemoryIDs. A
 // MemoryID keeps the memory from being garbage collected.
-type Memory struct {
+type MemoryID struct {
 	text  *byte
 	bytes int
-	extra *extra
+	extra *outOfLineData
 }
 
 // MemoryID returns the identity of the value's heap memory.
-func (d Datum) Memory() Memory { return Memory{unsafe.StringData(d.s), len(d.s), d.x} }
+func (d Datum) MemoryID() MemoryID { return MemoryID{unsafe.StringData(d.s), len(d.s), d.x} }
 
 // IsNull reports whether the value is NULL.
 func (d *Datum) IsNull() bool { return d.kind == KindNull }

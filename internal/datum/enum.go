@@ -48,10 +48,10 @@ func userType(oid uint32) *typeInfo {
 func NewEnum(place int64, label string) Datum { return Datum{kind: KindEnum, n: place, s: label} }
 
 // IsUserDefined reports whether t is an enum, citext, or an array of one of them.
-func (t Type) OfUser() bool { return userType(t.OID) != nil }
+func (t Type) IsUserDefined() bool { return userType(t.OID) != nil }
 
 // EnumOrder returns the sort order of an enum value within its type.
-func (d Datum) Place() int64 {
+func (d Datum) EnumOrder() int64 {
 	if d.kind != KindEnum {
 		return 0
 	}
@@ -72,10 +72,10 @@ func parseEnum(s string, t Type, f *Format) (Datum, error) {
 			return v, nil
 		}
 	}
-	return Datum{}, NoLabel(name, s)
+	return Datum{}, InvalidEnumLabel(name, s)
 }
 
 // InvalidEnumLabel returns the error for a string that is not a label of the enum.
-func NoLabel(enum, label string) error {
+func InvalidEnumLabel(enum, label string) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"", enum, label)
 }

@@ -53,16 +53,16 @@ type Format struct {
 	Now int64
 	// Names resolves enum labels and the names in regclass and similar types. If it is nil, as it must be inside a
 	// partition, those inputs are rejected with 0A000.
-	Names Names
+	Names CatalogNames
 	// Meter is charged for the work of parsing long values, such as JSON and arrays. It may be nil.
-	Meter Meter
+	Meter WorkMeter
 	// Reserve is called to reserve memory for values that may be much larger than their input: numerics, arrays,
 	// bit strings and jsonb. If it is nil, memory is not limited.
 	Reserve func(bytes int64) error
 }
 
 // CatalogNames resolves the names of catalog objects for text input and output.
-type Names interface {
+type CatalogNames interface {
 	// NameOf returns the output of oid as type t, such as regclass. It returns "" if no object has that OID.
 	NameOf(t Type, oid uint32) string
 	// OIDOf returns the OID of the named object, for a type such as regclass.
@@ -72,7 +72,7 @@ type Names interface {
 	EnumValues(t Type) (name string, values []Datum)
 }
 
-func (f *Format) meter() Meter {
+func (f *Format) meter() WorkMeter {
 	if f == nil {
 		return nil
 	}

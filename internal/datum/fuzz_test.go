@@ -47,10 +47,10 @@ func FuzzDecodeRow(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, needed uint64) {
 		all, some := make([]Datum, 20), make([]Datum, 20)
 		if DecodeRow(b, all, nil, nil) != nil {
-			_ = DecodeRow(b, some, Columns{needed}, nil)
+			_ = DecodeRow(b, some, ColumnSet{needed}, nil)
 			return
 		}
-		if err := DecodeRow(b, some, Columns{needed}, nil); err != nil {
+		if err := DecodeRow(b, some, ColumnSet{needed}, nil); err != nil {
 			t.Fatal(err)
 		}
 		for i := range all {

@@ -26,7 +26,7 @@ func (d *intervalDecoder) decodeISO(s string) dateError {
 		if s = rest; s != "" {
 			unit, s = s[0], s[1:]
 		}
-		width := span1(strings.TrimPrefix(start, "-"), 0, isDigit)
+		width := skipWhile(strings.TrimPrefix(start, "-"), 0, isDigit)
 		switch {
 		case d.isoUnit(date, unit, val, f):
 		case date && (unit == 'T' || unit == 0) && width == 8 && !have:
@@ -117,10 +117,10 @@ func isoNumber(s string) (val int64, f float64, rest string, _ dateError) {
 	if i < len(s) && s[i] == '-' {
 		i++
 	}
-	i = span1(s, i, isDigit)
+	i = skipWhile(s, i, isDigit)
 	digits := s[:i]
 	if i < len(s) && s[i] == '.' {
-		j := span1(s, i+1, isDigit)
+		j := skipWhile(s, i+1, isDigit)
 		v, ok := fractionOf(s[i:j])
 		if !ok {
 			return 0, 0, "", dateBad

@@ -174,7 +174,7 @@ func (d *intervalDecoder) decode(l *fieldList, r intervalRange, standard bool) d
 			unit = unitDay
 			mask, e = d.clock(f.text, r, false)
 		case fieldString, fieldSpecial:
-			w := lookup(unitWords[:], f.text)
+			w := lookupKeyword(unitWords[:], f.text)
 			switch {
 			case w == nil:
 				return dateBad
@@ -240,7 +240,7 @@ func (d *intervalDecoder) number(text string, unit int) (mask, newUnit int, _ da
 	if text[0] == '-' || text[0] == '+' {
 		end = 1
 	}
-	end = span1(text, end, isDigit)
+	end = skipWhile(text, end, isDigit)
 	digits := text[:end]
 	val := int64(0)
 	if digits != "" && digits != "-" && digits != "+" {

@@ -29,12 +29,12 @@ func (k JSONKind) String() string {
 
 // JSONValue is a view of a value within valid JSON text. It is parsed lazily, and navigating it does not allocate.
 type JSONValue struct {
-	raw   string // without surrounding white space
-	meter Meter  // may be nil
+	raw   string    // without surrounding white space
+	meter WorkMeter // may be nil
 }
 
 // Metered returns a view that charges m for everything that is read through it.
-func (v JSONValue) Metered(m Meter) JSONValue {
+func (v JSONValue) Metered(m WorkMeter) JSONValue {
 	v.meter = m
 	return v
 }
@@ -193,23 +193,23 @@ func (v JSONValue) Fields() iter.Seq2[string, JSONValue] {
 }
 
 // jsonIterator iterates over the members of an array or object.
-type jsonWalk struct {
+type jsonIterator struct {
 	rest   string // text that has not been read yet
 	object bool
 	name   string // key of the current member, still quoted
-	meter  Meter
+	meter  WorkMeter
 }
 
-func (v JSONValue) walk() jsonWalk {
+func (v JSONValue) walk() jsonIterator {
 	k := v.Kind()
 	if k != JSONObject && k != JSONArrayKind {
-		return jsonWalk{}
+		return jsonIterator{}
 	}
-	return jsonWalk{rest: v.raw[1:], object: k == JSONObject, meter: v.meter}
+	return jsonIterator{rest: v.raw[1:], object: k == JSONObject, meter: v.meter}
 }
 
 // next returns the next member with its unescaped key. In an array the key is empty.
-func (w *jsonWalk) next() (name string, v JSONValue, ok bool) {
+func (w *jsonIterator) next() (name string, v JSONValue, ok bool) {
 	if v, ok = w.skip(); ok && w.object {
 		name, _ = unquoteJSON(w.name, w.meter)
 	}
@@ -217,7 +217,7 @@ func (w *jsonWalk) next() (name string, v JSONValue, ok bool) {
 }
 
 // skip returns the next member without unescaping its key, which it leaves in w.name.
-func (w *jsonWalk) skip() (JSONValue, bool) {
+func (w *jsonIterator) skip() (JSONValue, bool) {
 	w.punctuation()
 	before := len(w.rest)
 	if w.rest == "" || w.rest[0] == ']' || w.rest[0] == '}' {
@@ -225,27 +225,27 @@ func (w *jsonWalk) skip() (JSONValue, bool) {
 		return JSONValue{}, false
 	}
 	if w.object {
-		n := jsonExtent(w.rest, w.meter)
+		n := jsonValueLen(w.rest, w.meter)
 		w.name, w.rest = w.rest[:n], w.rest[n:]
 		w.punctuation()
 	}
-	n := jsonExtent(w.rest, w.meter)
+	n := jsonValueLen(w.rest, w.meter)
 	v := JSONValue{w.rest[:n], w.meter}
 	w.rest = w.rest[n:]
-	if spent(w.meter, before-len(w.rest)+8) {
+	if chargeFails(w.meter, before-len(w.rest)+8) {
 		w.rest = ""
 		return JSONValue{}, false
 	}
 	return v, true
 }
 
-func (w *jsonWalk) punctuation() {
+func (w *jsonIterator) punctuation() {
 	for w.rest != "" && (isJSONSpace(w.rest[0]) || w.rest[0] == ',' || w.rest[0] == ':') {
 		w.rest = w.rest[1:]
 	}
 }
 
-func (w *jsonWalk) isNamed(name string) bool {
+func (w *jsonIterator) isNamed(name string) bool {
 	if strings.IndexByte(w.name, '\\') < 0 {
 		return len(w.name) == len(name)+2 && w.name[1:len(w.name)-1] == name
 	}
@@ -254,11 +254,11 @@ func (w *jsonWalk) isNamed(name string) bool {
 }
 
 // jsonValueLen returns the length of the valid JSON value at the start of s.
-func jsonExtent(s string, m Meter) int {
-	depth, look := 0, meterBytes
+func jsonValueLen(s string, m WorkMeter) int {
+	depth, look := 0, meterChunkBytes
 	for i := 0; i < len(s); i++ {
 		if i >= look {
-			if look = i + meterBytes; spent(m, meterBytes) {
+			if look = i + meterChunkBytes; chargeFails(m, meterChunkBytes) {
 				return len(s)
 			}
 		}
@@ -269,7 +269,7 @@ func jsonExtent(s string, m Meter) int {
 					i++
 				}
 				if i >= look {
-					if look = i + meterBytes; spent(m, meterBytes) {
+					if look = i + meterChunkBytes; chargeFails(m, meterChunkBytes) {
 						return len(s)
 					}
 				}

@@ -12,18 +12,18 @@ const MaxJSONDepth = 1000
 // CheckJSON returns PostgreSQL's error (22P02) if s is not valid JSON.
 func CheckJSON(s string) error { return checkJSON(s, nil) }
 
-func checkJSON(s string, m Meter) error { return (&jsonLexer{text: s, meter: m}).check() }
+func checkJSON(s string, m WorkMeter) error { return (&jsonLexer{text: s, meter: m}).check() }
 
 // check validates the entire text.
 func (l *jsonLexer) check() error {
-	err := CheckTextLong(l.text, l.meter)
+	err := CheckTextMetered(l.text, l.meter)
 	if err != nil {
 		return err
 	}
 	if err = l.value(0); err == nil {
 		err = l.end()
 	}
-	return cmp.Or(Spent(l.meter, len(l.text)), err)
+	return cmp.Or(ChargeBytes(l.meter, len(l.text)), err)
 }
 
 // jsonLexer scans and validates JSON text.
@@ -32,38 +32,38 @@ type jsonLexer struct {
 	pos  int
 	// decode enables the checks needed to convert strings to text: surrogates must be paired, and \u0000 is not
 	// allowed.
-	decode bool
-	meter  Meter
-	told   int // position up to which the meter has been charged
+	decode     bool
+	meter      WorkMeter
+	chargedPos int // position up to which the meter has been charged
 }
 
 // spend charges the meter for the text scanned since the last charge.
 func (l *jsonLexer) spend() error {
-	units := 4 * int64(l.pos-l.told)
-	if l.told = l.pos; l.meter == nil {
+	units := 4 * int64(l.pos-l.chargedPos)
+	if l.chargedPos = l.pos; l.meter == nil {
 		return nil
 	}
 	return l.meter.Spend(units)
 }
 
-func (l *jsonLexer) bad(detail string, args ...any) error {
+func (l *jsonLexer) syntaxError(detail string, args ...any) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "invalid input syntax for type %s", "json").
 		WithDetail(detail, args...)
 }
 
-func (l *jsonLexer) space() {
+func (l *jsonLexer) skipSpace() {
 	if l.pos < len(l.text) && isJSONSpace(l.text[l.pos]) {
 		l.pos += jsonSpace(l.text[l.pos:], l.meter)
 	}
 }
 
 // jsonSpace returns the length of the leading whitespace in s. If the meter fails, it returns len(s).
-func jsonSpace(s string, m Meter) int {
+func jsonSpace(s string, m WorkMeter) int {
 	for i := range len(s) {
 		if !isJSONSpace(s[i]) {
 			return i
 		}
-		if i%meterBytes == meterBytes-1 && spent(m, meterBytes) {
+		if i%meterChunkBytes == meterChunkBytes-1 && chargeFails(m, meterChunkBytes) {
 			break
 		}
 	}
@@ -103,9 +103,9 @@ func isWord(c byte) bool {
 
 // expected returns the syntax error for finding something other than what at the current position.
 func (l *jsonLexer) expected(what string) error {
-	l.space()
+	l.skipSpace()
 	if l.pos >= len(l.text) {
-		return l.bad("The input string ended unexpectedly.")
+		return l.syntaxError("The input string ended unexpectedly.")
 	}
 	text, ok := l.token()
 	if !ok {
@@ -113,14 +113,14 @@ func (l *jsonLexer) expected(what string) error {
 			m := jsonLexer{text: l.text, pos: l.pos}
 			return m.string()
 		}
-		return l.bad("Token \"%s\" is invalid.", text)
+		return l.syntaxError("Token \"%s\" is invalid.", text)
 	}
-	return l.bad("Expected %s, but found \"%s\".", what, text)
+	return l.syntaxError("Expected %s, but found \"%s\".", what, text)
 }
 
 // end checks that only whitespace remains.
 func (l *jsonLexer) end() error {
-	l.space()
+	l.skipSpace()
 	if l.pos < len(l.text) {
 		return l.expected("end of input")
 	}
@@ -128,8 +128,8 @@ func (l *jsonLexer) end() error {
 }
 
 // accept consumes the punctuation character c if it comes next, and reports whether it did.
-func (l *jsonLexer) is(c byte) bool {
-	l.space()
+func (l *jsonLexer) accept(c byte) bool {
+	l.skipSpace()
 	if l.pos < len(l.text) && l.text[l.pos] == c {
 		l.pos++
 		return true
@@ -143,12 +143,12 @@ func (l *jsonLexer) value(depth int) error {
 		return pgerror.New("54001", "stack depth limit exceeded").
 			WithDetail("A JSON value may be nested %d levels deep.", MaxJSONDepth)
 	}
-	if l.pos-l.told > meterBytes {
+	if l.pos-l.chargedPos > meterChunkBytes {
 		if err := l.spend(); err != nil {
 			return err
 		}
 	}
-	l.space()
+	l.skipSpace()
 	if l.pos >= len(l.text) {
 		return l.expected("")
 	}
@@ -177,27 +177,27 @@ func (l *jsonLexer) value(depth int) error {
 
 func (l *jsonLexer) object(depth int) error {
 	l.pos++
-	if l.is('}') {
+	if l.accept('}') {
 		return nil
 	}
 	for what := "string or \"}\""; ; what = "string" {
-		l.space()
+		l.skipSpace()
 		if l.pos >= len(l.text) || l.text[l.pos] != '"' {
 			return l.expected(what)
 		}
 		if err := l.string(); err != nil {
 			return err
 		}
-		if !l.is(':') {
+		if !l.accept(':') {
 			return l.expected("\":\"")
 		}
 		if err := l.value(depth + 1); err != nil {
 			return err
 		}
-		if l.is('}') {
+		if l.accept('}') {
 			return nil
 		}
-		if !l.is(',') {
+		if !l.accept(',') {
 			return l.expected("\",\" or \"}\"")
 		}
 	}
@@ -205,17 +205,17 @@ func (l *jsonLexer) object(depth int) error {
 
 func (l *jsonLexer) array(depth int) error {
 	l.pos++
-	if l.is(']') {
+	if l.accept(']') {
 		return nil
 	}
 	for {
 		if err := l.value(depth + 1); err != nil {
 			return err
 		}
-		if l.is(']') {
+		if l.accept(']') {
 			return nil
 		}
-		if !l.is(',') {
+		if !l.accept(',') {
 			return l.expected("\",\" or \"]\"")
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func (l *jsonLexer) string() error {
 	start, high := l.pos, false // high is true after a high surrogate
 	for l.pos++; l.pos < len(l.text); l.pos++ {
-		if l.pos-l.told > meterBytes {
+		if l.pos-l.chargedPos > meterChunkBytes {
 			if err := l.spend(); err != nil {
 				return err
 			}
@@ -24,7 +24,7 @@ func (l *jsonLexer) string() error {
 			l.pos++
 			return nil
 		case c < 0x20:
-			return l.bad("Character with value 0x%02x must be escaped.", c)
+			return l.syntaxError("Character with value 0x%02x must be escaped.", c)
 		case c != '\\':
 			continue
 		}
@@ -38,7 +38,7 @@ func (l *jsonLexer) string() error {
 			}
 			if !isEscape(l.text[l.pos]) {
 				_, n := utf8.DecodeRuneInString(l.text[l.pos:])
-				return l.bad("Escape sequence \"\\%s\" is invalid.", l.text[l.pos:l.pos+n])
+				return l.syntaxError("Escape sequence \"\\%s\" is invalid.", l.text[l.pos:l.pos+n])
 			}
 			continue
 		}
@@ -48,7 +48,7 @@ func (l *jsonLexer) string() error {
 				l.pos = len(l.text)
 				break
 			}
-			return l.bad("\"\\u\" must be followed by four hexadecimal digits.")
+			return l.syntaxError("\"\\u\" must be followed by four hexadecimal digits.")
 		}
 		l.pos += 4
 		if l.decode {
@@ -58,7 +58,7 @@ func (l *jsonLexer) string() error {
 			}
 		}
 	}
-	return l.bad("Token \"%s\" is invalid.", l.text[start:])
+	return l.syntaxError("Token \"%s\" is invalid.", l.text[start:])
 }
 
 func allHex(s string) bool {
@@ -72,9 +72,9 @@ func allHex(s string) bool {
 
 func (l *jsonLexer) surrogate(which string) error {
 	if which == "high" {
-		return l.bad("Unicode high surrogate must not follow a high surrogate.")
+		return l.syntaxError("Unicode high surrogate must not follow a high surrogate.")
 	}
-	return l.bad("Unicode low surrogate must follow a high surrogate.")
+	return l.syntaxError("Unicode low surrogate must follow a high surrogate.")
 }
 
 // checkRune validates the code point of a \u escape. It reports whether a low surrogate must follow.
@@ -123,7 +123,7 @@ func hex4(s string) (rune, bool) {
 
 // unquoteJSON decodes a quoted JSON string. ok is false if the string cannot be represented as text. If the meter
 // fails, the result is meaningless.
-func unquoteJSON(s string, m Meter) (text string, ok bool) {
+func unquoteJSON(s string, m WorkMeter) (text string, ok bool) {
 	if len(s) < 2 {
 		return "", false
 	}
@@ -132,7 +132,7 @@ func unquoteJSON(s string, m Meter) (text string, ok bool) {
 	if i < 0 {
 		return s, true
 	}
-	b, pace := append(make([]byte, 0, len(s)), s[:i]...), pace{meter: m}
+	b, pace := append(make([]byte, 0, len(s)), s[:i]...), meteredProgress{meter: m}
 	for i < len(s) {
 		if pace.reached(i) != nil {
 			return "", true

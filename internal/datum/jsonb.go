@@ -21,13 +21,13 @@ func normalizeJSON(s string, f *Format) (string, error) {
 		return "", err
 	}
 	n := jsonNormalizer{rest: s, format: f, meter: m}
-	n.room = len(s) + len(s)/8
-	if err := f.reserve(2 * int64(n.room)); err != nil { // for the buffer and the final string
+	n.reserved = len(s) + len(s)/8
+	if err := f.reserve(2 * int64(n.reserved)); err != nil { // for the buffer and the final string
 		return "", err
 	}
-	n.out = make([]byte, 0, n.room)
+	n.out = make([]byte, 0, n.reserved)
 	err := n.value()
-	if err = cmp.Or(Spent(m, len(s)), err); err != nil {
+	if err = cmp.Or(ChargeBytes(m, len(s)), err); err != nil {
 		return "", err
 	}
 	if string(n.out) == s {
@@ -41,26 +41,26 @@ const MaxJSONBSize = 64 << 20
 
 // jsonNormalizer converts valid JSON text to the normalized jsonb form in one pass.
 type jsonNormalizer struct {
-	rest   string
-	out    []byte
-	format *Format
-	meter  Meter // format.Meter, or nil
-	told   int   // length of out up to which the meter has been charged
-	room   int   // length of out for which memory is reserved
+	rest       string
+	out        []byte
+	format     *Format
+	meter      WorkMeter // format.Meter, or nil
+	chargedLen int       // length of out up to which the meter has been charged
+	reserved   int       // length of out for which memory is reserved
 }
 
 // jsonMember holds the offsets of one object field in the output. colon is the end of its key.
 type jsonMember struct{ start, colon, end int32 }
 
-func (n *jsonNormalizer) space() {
+func (n *jsonNormalizer) skipSpace() {
 	if n.rest != "" && isJSONSpace(n.rest[0]) {
 		n.rest = n.rest[jsonSpace(n.rest, n.meter):]
 	}
 }
 
 // accept consumes the punctuation character c if it comes next, and reports whether it did.
-func (n *jsonNormalizer) is(c byte) bool {
-	n.space()
+func (n *jsonNormalizer) accept(c byte) bool {
+	n.skipSpace()
 	if n.rest == "" || n.rest[0] != c {
 		return false
 	}
@@ -70,8 +70,8 @@ func (n *jsonNormalizer) is(c byte) bool {
 
 // scalar consumes and returns a string, number, boolean or null.
 func (n *jsonNormalizer) scalar() string {
-	n.space()
-	end := jsonExtent(n.rest, n.meter)
+	n.skipSpace()
+	end := jsonValueLen(n.rest, n.meter)
 	s := n.rest[:end]
 	n.rest = n.rest[end:]
 	return s
@@ -81,21 +81,21 @@ func (n *jsonNormalizer) value() error {
 	if len(n.out) > MaxJSONBSize {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "size of jsonb exceeds the maximum of %d bytes", MaxJSONBSize)
 	}
-	if len(n.out)-n.told > meterBytes {
+	if len(n.out)-n.chargedLen > meterChunkBytes {
 		if n.meter != nil {
-			if err := n.meter.Spend(4 * int64(len(n.out)-n.told)); err != nil {
+			if err := n.meter.Spend(4 * int64(len(n.out)-n.chargedLen)); err != nil {
 				return err
 			}
 		}
-		n.told = len(n.out)
-		if len(n.out) > n.room {
-			if err := n.format.reserve(2 * int64(n.room)); err != nil {
+		n.chargedLen = len(n.out)
+		if len(n.out) > n.reserved {
+			if err := n.format.reserve(2 * int64(n.reserved)); err != nil {
 				return err
 			}
-			n.room *= 2
+			n.reserved *= 2
 		}
 	}
-	n.space()
+	n.skipSpace()
 	switch (JSONValue{raw: n.rest}).Kind() {
 	case JSONObject:
 		n.rest = n.rest[1:]
@@ -107,7 +107,7 @@ func (n *jsonNormalizer) value() error {
 		return n.string(n.scalar())
 	case JSONNumber:
 		var ok bool
-		if n.out, ok = appendPlain(n.out, n.scalar()); !ok {
+		if n.out, ok = appendCanonicalNumber(n.out, n.scalar()); !ok {
 			return numericOverflow()
 		}
 	default:
@@ -118,16 +118,16 @@ func (n *jsonNormalizer) value() error {
 
 // string appends a valid, quoted JSON string, converting its escapes to those that AppendJSONString uses.
 func (n *jsonNormalizer) string(raw string) error {
-	if err := Spent(n.meter, len(raw)); err != nil { // raw is incomplete if the meter has already failed
+	if err := ChargeBytes(n.meter, len(raw)); err != nil { // raw is incomplete if the meter has already failed
 		return err
 	}
-	pace := pace{meter: n.meter}
+	pace := meteredProgress{meter: n.meter}
 	for i := 0; i < len(raw); {
 		if err := pace.reached(i); err != nil {
 			return err
 		}
 		if raw[i] != '\\' {
-			plain, _, _ := strings.Cut(raw[i:min(i+meterBytes, len(raw))], `\`)
+			plain, _, _ := strings.Cut(raw[i:min(i+meterChunkBytes, len(raw))], `\`)
 			n.out, i = append(n.out, plain...), i+len(plain)
 			continue
 		}
@@ -146,8 +146,8 @@ func (n *jsonNormalizer) string(raw string) error {
 
 func (n *jsonNormalizer) array() error {
 	n.out = append(n.out, '[')
-	for first := true; !n.is(']') && n.rest != ""; first = false {
-		if !first && n.is(',') {
+	for first := true; !n.accept(']') && n.rest != ""; first = false {
+		if !first && n.accept(',') {
 			n.out = append(n.out, ", "...)
 		}
 		if err := n.value(); err != nil {
@@ -163,8 +163,8 @@ func (n *jsonNormalizer) object() error {
 	start := len(n.out)
 	var members []jsonMember
 	ordered, last := true, ""
-	for !n.is('}') && n.rest != "" {
-		if len(members) > 0 && n.is(',') {
+	for !n.accept('}') && n.rest != "" {
+		if len(members) > 0 && n.accept(',') {
 			n.out = append(n.out, ", "...)
 		}
 		m := jsonMember{start: int32(len(n.out))}
@@ -175,7 +175,7 @@ func (n *jsonNormalizer) object() error {
 		}
 		m.colon = int32(len(n.out))
 		n.out = append(n.out, ": "...)
-		n.is(':')
+		n.accept(':')
 		if err := n.value(); err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (n *jsonNormalizer) reorder(start int, members []jsonMember) error {
 		return err
 	}
 	// Charge for the copy, because nested objects are copied again at every level.
-	pace := pace{meter: n.meter, told: start}
+	pace := meteredProgress{meter: n.meter, charged: start}
 	if err := pace.reached(len(n.out)); err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func compareQuoted(a, b []byte) int {
 }
 
 // compareJSONB compares two normalized jsonb values in PostgreSQL's order.
-func compareJSONB(a, b string, m Meter) int {
+func compareJSONB(a, b string, m WorkMeter) int {
 	if a == b {
 		return 0
 	}
@@ -306,7 +306,7 @@ func compareContainers(a, b JSONValue, depth int) int {
 }
 
 // hashJSONB hashes a jsonb value. Equal numbers, such as 1.0 and 1, have the same hash.
-func hashJSONB(h uint64, s string, m Meter) uint64 {
+func hashJSONB(h uint64, s string, m WorkMeter) uint64 {
 	return hashJSONValue(h, JSONValue{s, m}.trimmed(), 0)
 }
 

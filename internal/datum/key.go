@@ -24,8 +24,8 @@ import (
 //	numerics                 see appendNumericKey
 //	arrays                   01 before each element, 00, the dimensions
 const (
-	keyNull = 0xfe
-	keyHead = 0x01
+	keyNull   = 0xfe
+	keyMarker = 0x01
 
 	keyIntZero  = 0x88 // encoding of the integer 0
 	keyIntSmall = 109  // largest integer that is encoded in one byte
@@ -64,13 +64,13 @@ func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	case KindBool:
 		return append(dst, 1+byte(d.n)), nil
 	case KindUUID:
-		return appendUint64(appendUint64(append(dst, keyHead), uint64(d.n)), uint64(d.m)), nil
+		return appendUint64(appendUint64(append(dst, keyMarker), uint64(d.n)), uint64(d.m)), nil
 	case KindEnum:
 		return append(AppendKeyPrefix(appendKeyInt(dst, d.n), *d), 0, 1), nil
 	case KindFloat:
-		return appendUint64(append(dst, keyHead), floatKey(math.Float64frombits(uint64(d.n)))), nil
+		return appendUint64(append(dst, keyMarker), floatKey(math.Float64frombits(uint64(d.n)))), nil
 	case KindInterval:
-		days, micros := span(d.Interval())
+		days, micros := normalizeInterval(d.Interval())
 		return appendKeyInt(appendKeyInt(dst, days), micros), nil
 	case KindNumeric:
 		var buf apd.Decimal
@@ -81,8 +81,8 @@ func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 
 // appendJSONBKey encodes the text of a jsonb without the trailing zeros of fractions, which are the only difference
 // between equal jsonb values. See appendLongKey for end.
-func appendJSONBKey(dst []byte, s string, end int, m Meter) (_ []byte, err error) {
-	for dst = append(dst, keyHead); s != "" && len(dst) < end; {
+func appendJSONBKey(dst []byte, s string, end int, m WorkMeter) (_ []byte, err error) {
+	for dst = append(dst, keyMarker); s != "" && len(dst) < end; {
 		piece := s[:min(len(s), MaxKeyPart)]
 		n := strings.IndexAny(piece, `".`)
 		token := piece
@@ -92,14 +92,14 @@ func appendJSONBKey(dst []byte, s string, end int, m Meter) (_ []byte, err error
 		case n > 0:
 			token = s[:n]
 		case s[0] == '"':
-			n = jsonExtent(s[:min(len(s), end-len(dst))], m)
+			n = jsonValueLen(s[:min(len(s), end-len(dst))], m)
 			token = s[:n]
 		default:
 			n = len(s) - len(strings.TrimLeft(s[1:], "0123456789"))
 			token = strings.TrimSuffix(strings.TrimRight(s[:n], "0"), ".")
 		}
 		if dst, err = grow(m, dst, len(token)+2); err == nil {
-			err = Spent(m, n)
+			err = ChargeBytes(m, n)
 		}
 		if err != nil {
 			return dst, err
@@ -113,12 +113,12 @@ func appendJSONBKey(dst []byte, s string, end int, m Meter) (_ []byte, err error
 const MaxKeyPart = 64 << 10
 
 // AppendUntruncatedKey is like AppendKey, but never truncates. It charges m, which may be nil, and fails if m does.
-func AppendWholeKey(dst []byte, d Datum, t Type, m Meter) ([]byte, error) {
+func AppendUntruncatedKey(dst []byte, d Datum, t Type, m WorkMeter) ([]byte, error) {
 	return appendLongKey(dst, &d, t, math.MaxInt, m)
 }
 
 // appendLongKey encodes a value that may be long. It truncates the value once dst has reached the length end.
-func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, err error) {
+func appendLongKey(dst []byte, d *Datum, t Type, end int, m WorkMeter) (_ []byte, err error) {
 	switch {
 	case d.kind == KindArray:
 		return appendArrayKey(dst, &d.x.arr, end, m)
@@ -128,8 +128,8 @@ func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, er
 		return appendShortKey(dst, d, t)
 	}
 	room := end - len(dst)
-	dst = append(dst, keyHead)
-	for piece := range d.pieces(m) {
+	dst = append(dst, keyMarker)
+	for piece := range d.chunks(m) {
 		piece = piece[:min(len(piece), room)]
 		if dst, err = grow(m, dst, 2*len(piece)+2); err != nil {
 			return dst, err
@@ -138,13 +138,13 @@ func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, er
 			break
 		}
 	}
-	return append(dst, 0, 1), Spent(m, len(d.s))
+	return append(dst, 0, 1), ChargeBytes(m, len(d.s))
 }
 
 // AppendKeyPrefix appends the common prefix of the keys of all text or bytea values that start with d. It is used
 // for LIKE 'abc%'.
 func AppendKeyPrefix(dst []byte, d Datum) []byte {
-	return appendKeyBytes(append(dst, keyHead), d.s[:min(len(d.s), MaxKeyPart)])
+	return appendKeyBytes(append(dst, keyMarker), d.s[:min(len(d.s), MaxKeyPart)])
 }
 
 func appendKeyBytes(dst []byte, s string) []byte {
@@ -303,14 +303,14 @@ func appendNumericKey(dst []byte, d *apd.Decimal) []byte {
 	return dst
 }
 
-func appendArrayKey(dst []byte, a *Array, end int, m Meter) (_ []byte, err error) {
-	pace := pace{meter: m, told: len(dst)}
+func appendArrayKey(dst []byte, a *Array, end int, m WorkMeter) (_ []byte, err error) {
+	pace := meteredProgress{meter: m, charged: len(dst)}
 	for i := range a.Elems {
 		if a.Elems[i].kind == KindArray {
 			return dst, pgerror.NotSupported("a key of arrays of arrays")
 		}
 		if dst, err = grow(m, dst, 32); err == nil {
-			dst, err = appendLongKey(append(dst, keyHead), &a.Elems[i], a.Elem, end, m)
+			dst, err = appendLongKey(append(dst, keyMarker), &a.Elems[i], a.Elem, end, m)
 		}
 		if err = cmp.Or(err, pace.reached(len(dst))); err != nil {
 			return dst, err

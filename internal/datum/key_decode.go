@@ -58,12 +58,12 @@ func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 		}
 		return NewBool(b[0] == 2), b[1:], nil
 	case KindUUID:
-		if len(b) < 17 || b[0] != keyHead {
+		if len(b) < 17 || b[0] != keyMarker {
 			return Datum{}, nil, malformed("invalid uuid in key")
 		}
 		return Datum{kind: k, n: int64(be64(b[1:])), m: int64(be64(b[9:]))}, b[17:], nil
 	case KindFloat:
-		if len(b) < 9 || b[0] != keyHead {
+		if len(b) < 9 || b[0] != keyMarker {
 			return Datum{}, nil, malformed("invalid float in key")
 		}
 		f := floatOfKey(be64(b[1:]))
@@ -82,7 +82,7 @@ func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 }
 
 func decodeKeyString(b []byte) (string, []byte, error) {
-	if b[0] != keyHead {
+	if b[0] != keyMarker {
 		return "", nil, malformed("invalid text in key")
 	}
 	b = b[1:]
@@ -138,7 +138,7 @@ func decodeIntervalKey(b []byte) (Datum, []byte, error) {
 func clampInt32(n int64) int64 { return max(min(n, math.MaxInt32), math.MinInt32) }
 
 func decodeNumericKey(b []byte, t Type) (Datum, []byte, error) {
-	x := &extra{}
+	x := &outOfLineData{}
 	head, rest := b[0], b[1:]
 	switch head {
 	case keyMinusInfinity, keyInfinity:
@@ -205,8 +205,8 @@ func decodeNumericDigits(d *apd.Decimal, b []byte, negative bool) ([]byte, error
 
 func decodeArrayKey(b []byte, t Type) (Datum, []byte, error) {
 	elem, _ := t.Elem()
-	x := &extra{arr: Array{Elem: elem.WithMod(-1)}}
-	for len(b) > 0 && b[0] == keyHead {
+	x := &outOfLineData{arr: Array{Elem: elem.WithMod(-1)}}
+	for len(b) > 0 && b[0] == keyMarker {
 		e, rest, err := DecodeKeyPart(b[1:], elem)
 		if err != nil {
 			return Datum{}, nil, err

@@ -14,22 +14,22 @@ import (
 // WorkMeter limits the work done on long values, and lets it be canceled. Spend is called with the approximate
 // number of bytes read or compared. Once Spend has failed, it must keep failing. The operation then ends early, and
 // its result is meaningless.
-type Meter interface{ Spend(units int64) error }
+type WorkMeter interface{ Spend(units int64) error }
 
 // meterChunkBytes is how many bytes of a long value are processed between two calls to the WorkMeter.
-const meterBytes = 64 << 10
+const meterChunkBytes = 64 << 10
 
 // chargeFails charges units to m, which may be nil, and reports whether that failed.
-func spent(m Meter, units int) bool { return m != nil && m.Spend(int64(units)) != nil }
+func chargeFails(m WorkMeter, units int) bool { return m != nil && m.Spend(int64(units)) != nil }
 
 // appendLong appends s in chunks and charges m for each. If m fails, the output is incomplete (see ChargeBytes).
-func appendLong(dst []byte, s string, m Meter) []byte {
-	const piece = 16 * meterBytes
+func appendLong(dst []byte, s string, m WorkMeter) []byte {
+	const piece = 16 * meterChunkBytes
 	if len(s) > piece {
 		dst, _ = grow(m, dst, len(s)) // after an error, the charge below fails as well
 	}
 	for m != nil && len(s) > piece {
-		if dst, s = append(dst, s[:piece]...), s[piece:]; spent(m, piece) {
+		if dst, s = append(dst, s[:piece]...), s[piece:]; chargeFails(m, piece) {
 			return dst
 		}
 	}
@@ -37,15 +37,15 @@ func appendLong(dst []byte, s string, m Meter) []byte {
 }
 
 // grow is like turns.Grow, but is canceled through m, which may be nil.
-func grow[T any](m Meter, list []T, n int) ([]T, error) {
-	if len(list)+n < longArray {
+func grow[T any](m WorkMeter, list []T, n int) ([]T, error) {
+	if len(list)+n < minSummarizedLen {
 		m = nil // avoid allocating a stopper for short slices
 	}
 	return turns.Grow(stopper(m), list, n)
 }
 
 // stopper adapts m, which may be nil, to a turns.Stopper.
-func stopper(m Meter) turns.Stopper {
+func stopper(m WorkMeter) turns.Stopper {
 	switch m := m.(type) {
 	case nil:
 		return nil
@@ -55,7 +55,7 @@ func stopper(m Meter) turns.Stopper {
 	return meterStopper{m}
 }
 
-type meterStopper struct{ Meter }
+type meterStopper struct{ WorkMeter }
 
 func (m meterStopper) Err() error { return m.Spend(0) }
 
@@ -65,7 +65,7 @@ type stopperMeter struct{ turns.Stopper }
 func (s stopperMeter) Spend(int64) error { return s.Err() }
 
 // CompareMetered is like Compare, but charges m while it compares long text, citext, jsonb, array and row values.
-func CompareLong(a, b Datum, m Meter) int {
+func CompareMetered(a, b Datum, m WorkMeter) int {
 	switch {
 	case a.kind != b.kind:
 		return compareKinds(a.kind, b.kind)
@@ -78,8 +78,8 @@ func CompareLong(a, b Datum, m Meter) int {
 	case a.kind == KindRecord:
 		return compareRecord(a.x.arr.Elems, b.x.arr.Elems, m)
 	case a.kind == KindText || a.kind == KindBytes:
-		const piece = 16 * meterBytes
-		for len(a.s) > piece && len(b.s) > piece && a.s[:piece] == b.s[:piece] && !spent(m, piece/4) {
+		const piece = 16 * meterChunkBytes
+		for len(a.s) > piece && len(b.s) > piece && a.s[:piece] == b.s[:piece] && !chargeFails(m, piece/4) {
 			a.s, b.s = a.s[piece:], b.s[piece:]
 		}
 		if len(a.s) > piece && len(b.s) > piece { // they differ in this chunk, or the meter has failed
@@ -90,36 +90,36 @@ func CompareLong(a, b Datum, m Meter) int {
 }
 
 // HashMetered is like Hash, but charges m for long values.
-func HashLong(seed uint64, d Datum, m Meter) uint64 {
+func HashMetered(seed uint64, d Datum, m WorkMeter) uint64 {
 	h := hashKind(seed, d.kind)
 	switch {
 	case d.kind == KindJSONB:
 		return hashJSONB(h, d.s, m)
 	case d.kind == KindArray || d.kind == KindRecord:
 		return hashElements(h, &d.x.arr, m)
-	case len(d.s) <= meterBytes || d.kind == KindEnum:
+	case len(d.s) <= meterChunkBytes || d.kind == KindEnum:
 		return Hash(seed, d)
 	}
 	sum := xxhash.New()
-	for piece := range d.pieces(m) {
+	for piece := range d.chunks(m) {
 		_, _ = sum.WriteString(piece)
 	}
 	return mix(h ^ sum.Sum64())
 }
 
 // chunks yields the value's string in chunks, lowercased for citext. It stops early if m, which may be nil, fails.
-func (d *Datum) pieces(m Meter) iter.Seq[string] {
+func (d *Datum) chunks(m WorkMeter) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for s := d.s; len(s) > 0; {
-			n := min(len(s), meterBytes)
-			for d.kind == KindCIText && n < min(len(s), meterBytes+utf8.UTFMax) && !utf8.RuneStart(s[n]) {
+			n := min(len(s), meterChunkBytes)
+			for d.kind == KindCIText && n < min(len(s), meterChunkBytes+utf8.UTFMax) && !utf8.RuneStart(s[n]) {
 				n++
 			}
 			piece := s[:n]
 			if d.kind == KindCIText {
 				piece = strings.ToLower(piece)
 			}
-			if s = s[n:]; !yield(piece) || len(s) > 0 && spent(m, n) {
+			if s = s[n:]; !yield(piece) || len(s) > 0 && chargeFails(m, n) {
 				return
 			}
 		}
@@ -131,8 +131,8 @@ func (d *Datum) cost() int { return 16 + len(d.s) + int(d.x.bytes()) }
 
 // Clone returns a deep copy of the value, for example to keep a value from a RowReader. It charges m, which may be
 // nil, and fails if m does.
-func (d Datum) Clone(m Meter) (_ Datum, err error) {
-	if len(d.s) > meterBytes {
+func (d Datum) Clone(m WorkMeter) (_ Datum, err error) {
+	if len(d.s) > meterChunkBytes {
 		own, err := turns.Append(stopper(m), nil, bytesOf(d.s))
 		d.s = inPlace.text(own)
 		return d, err
@@ -140,10 +140,10 @@ func (d Datum) Clone(m Meter) (_ Datum, err error) {
 	if d.s = strings.Clone(d.s); d.kind != KindArray && d.kind != KindRecord {
 		return d, nil
 	}
-	x := &extra{arr: d.x.arr, row: d.x.row}
+	x := &outOfLineData{arr: d.x.arr, row: d.x.row}
 	x.sum.Store(d.x.sum.Load())
 	x.arr.Elems, err = grow[Datum](m, nil, len(d.x.arr.Elems))
-	for i, pace, done := 0, (pace{meter: m}), 0; i < len(d.x.arr.Elems) && err == nil; i++ {
+	for i, pace, done := 0, (meteredProgress{meter: m}), 0; i < len(d.x.arr.Elems) && err == nil; i++ {
 		e := d.x.arr.Elems[i]
 		if done += e.cost(); e.s != "" || e.x != nil {
 			e, err = e.Clone(m)
@@ -155,23 +155,23 @@ func (d Datum) Clone(m Meter) (_ Datum, err error) {
 }
 
 // meteredProgress charges a meter, which may be nil, as the reading or writing of a long value advances.
-type pace struct {
-	meter Meter
-	told  int
+type meteredProgress struct {
+	meter   WorkMeter
+	charged int
 }
 
 // reached records that offset has been reached. It charges the meter once more than meterChunkBytes have
 // accumulated, and returns the meter's error.
-func (p *pace) reached(offset int) error {
-	if offset-p.told <= meterBytes {
+func (p *meteredProgress) reached(offset int) error {
+	if offset-p.charged <= meterChunkBytes {
 		return nil
 	}
-	return p.tell(offset)
+	return p.charge(offset)
 }
 
-func (p *pace) tell(offset int) error {
-	units := int64(offset - p.told)
-	if p.told = offset; p.meter == nil {
+func (p *meteredProgress) charge(offset int) error {
+	units := int64(offset - p.charged)
+	if p.charged = offset; p.meter == nil {
 		return nil
 	}
 	return p.meter.Spend(units)
@@ -179,8 +179,8 @@ func (p *pace) tell(offset int) error {
 
 // ChargeBytes charges m, which may be nil, for a value of the given size, unless the value is short. Call it after
 // AppendTextMetered or AppendBinaryMetered: it returns an error if their output may be incomplete.
-func Spent(m Meter, bytes int) error {
-	if m == nil || bytes < meterBytes/16 {
+func ChargeBytes(m WorkMeter, bytes int) error {
+	if m == nil || bytes < meterChunkBytes/16 {
 		return nil
 	}
 	return m.Spend(int64(bytes))

@@ -35,21 +35,21 @@ func (m *impatient) Err() error {
 
 // TestLongValuesCanBeEnded: reading and writing tell the meter again and again, and fail soon after it has refused.
 func TestLongValuesCanBeEnded(t *testing.T) {
-	const long = 12 * meterBytes
+	const long = 12 * meterChunkBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
 	numbers := NewArray(Int8, slices.Repeat([]Datum{NewInt(1e6)}, long/8))
 	row, err := NewRecord(&RowType{Names: []string{"a"}, Types: []Type{Text}}, []Datum{NewText(many(`"`))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	parse := func(s string, t Type) func(Meter) error {
-		return func(m Meter) error { _, err := ParseText(s, t, &Format{Meter: m}); return err }
+	parse := func(s string, t Type) func(WorkMeter) error {
+		return func(m WorkMeter) error { _, err := ParseText(s, t, &Format{Meter: m}); return err }
 	}
-	write := func(d Datum, t Type, f *Format) func(Meter) error {
-		return func(m Meter) error { return Spent(m, len(AppendTextLong(nil, &d, t, f, m))) }
+	write := func(d Datum, t Type, f *Format) func(WorkMeter) error {
+		return func(m WorkMeter) error { return ChargeBytes(m, len(AppendTextMetered(nil, &d, t, f, m))) }
 	}
 	binary := AppendBinary(nil, numbers, Int8Array)
-	for name, work := range map[string]func(Meter) error{
+	for name, work := range map[string]func(WorkMeter) error{
 		"hex":            parse(`\x`+many("ff"), Bytea),
 		"octal":          parse(many(`\001`), Bytea),
 		"bits":           parse("x"+many("f"), Varbit),
@@ -58,15 +58,18 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 		"vector":         parse(many("1 "), OIDVector),
 		"json escapes":   parse(`"`+many(`\n`)+`"`, JSON),
 		"text":           parse(many("aä€"), Text),
-		"binary text":    func(m Meter) error { _, err := ParseBinary([]byte(many("ä")), Text, &Format{Meter: m}); return err },
-		"written word":   write(NewArray(Text, []Datum{NewText(many("x"))}), TextArray, nil),
-		"json string": func(m Meter) error {
+		"binary text": func(m WorkMeter) error {
+			_, err := ParseBinary([]byte(many("ä")), Text, &Format{Meter: m})
+			return err
+		},
+		"written word": write(NewArray(Text, []Datum{NewText(many("x"))}), TextArray, nil),
+		"json string": func(m WorkMeter) error {
 			_, _, err := JSONValue{`"` + many(`\n`) + `"`, m}.Text()
 			return cmp.Or(err, m.Spend(1))
 		},
-		"binary array": func(m Meter) error { _, err := ParseBinary(binary, Int8Array, &Format{Meter: m}); return err },
-		"modifier": func(m Meter) error {
-			_, err := ApplyModLong(NewArray(Name, slices.Repeat([]Datum{NewText("a")}, long/8)), NameArray, false, &Format{Meter: m})
+		"binary array": func(m WorkMeter) error { _, err := ParseBinary(binary, Int8Array, &Format{Meter: m}); return err },
+		"modifier": func(m WorkMeter) error {
+			_, err := ApplyModMetered(NewArray(Name, slices.Repeat([]Datum{NewText("a")}, long/8)), NameArray, false, &Format{Meter: m})
 			return err
 		},
 		"written hex":     write(NewByteString(many("x")), Bytea, nil),
@@ -74,10 +77,10 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 		"written array":   write(numbers, Int8Array, nil),
 		"written element": write(NewArray(Text, []Datum{NewText(many(`"`))}), TextArray, nil),
 		"written row":     write(row, Record, nil),
-		"written binary":  func(m Meter) error { return Spent(m, len(AppendBinaryLong(nil, numbers, Int8Array, m))) },
+		"written binary":  func(m WorkMeter) error { return ChargeBytes(m, len(AppendBinaryMetered(nil, numbers, Int8Array, m))) },
 	} {
 		all := &impatient{patience: 1 << 30}
-		if err := work(all); err != nil || all.asked < long/meterBytes-2 {
+		if err := work(all); err != nil || all.asked < long/meterChunkBytes-2 {
 			t.Errorf("%s: the meter was told %d times; error: %.80v", name, all.asked, err)
 		}
 		for _, patience := range []int{0, all.asked / 2, all.asked - 1} {
@@ -92,7 +95,7 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 // Each pass over a long JSON text tells the meter, whatever the text is made of.
 func TestPassesOverJSONCanBeEnded(t *testing.T) {
 	const pieces = 12
-	blanks, escapes := strings.Repeat(" ", pieces*meterBytes), strings.Repeat(`\/`, pieces*meterBytes/2)
+	blanks, escapes := strings.Repeat(" ", pieces*meterChunkBytes), strings.Repeat(`\/`, pieces*meterChunkBytes/2)
 	for text, passes := range map[string]int{"[" + blanks + "1]": 3, `"` + escapes + `"`: 4, `{"` + escapes + `": 1}`: 5} {
 		all := &impatient{patience: 1 << 30}
 		if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: all}); err != nil || all.asked < passes*(pieces-1) {
@@ -115,7 +118,7 @@ func TestEscapesOfJSONBAreNormalized(t *testing.T) {
 
 // A character may lie across the border of two pieces; what is no character is found there, too.
 func TestTextIsCheckedInPieces(t *testing.T) {
-	for before := meterBytes - 5; before <= meterBytes; before++ {
+	for before := meterChunkBytes - 5; before <= meterChunkBytes; before++ {
 		for _, s := range []string{"😀€ä", "😀\x80", "\xf0\x9f\x98a", "\x80\x80\x80\x80\x80", "ä\x00"} {
 			if got, want := CheckText(strings.Repeat("a", before)+s+"abcdef"), CheckText(s+"abcdef"); fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Errorf("%q behind %d bytes: %v, want %v", s, before, got, want)
@@ -153,7 +156,7 @@ func TestLongNumbersCanBeEnded(t *testing.T) {
 	text := "-7" + strings.Repeat("0", MaxNumericDigits-1) + "." + strings.Repeat("3", MaxNumericScale)
 	read, written := &impatient{patience: 1 << 30}, &impatient{patience: 1 << 30}
 	d, err := ParseText(text, Numeric, &Format{Meter: read})
-	if err != nil || string(AppendTextLong(nil, &d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
+	if err != nil || string(AppendTextMetered(nil, &d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
 		t.Errorf("the meters were told %d and %d times; error: %v", read.asked, written.asked, err)
 	}
 	if _, err := ParseText(text, Numeric, &Format{Meter: &impatient{}}); !errors.Is(err, context.Canceled) {
@@ -169,11 +172,11 @@ func TestSummaryOfLongArray(t *testing.T) {
 			if d.ElemsAre(elems[0].kind) != (elems[1].IsNull() || elems[1].kind == elems[0].kind) {
 				t.Errorf("%d times %v: wrong kinds", n, elems)
 			}
-			return [3]int64{d.MemoryBytes(), d.LeastBytes(), TupleBytes([]Datum{d})}
+			return [3]int64{d.MemoryBytes(), d.MinOutputBytes(), TupleBytes([]Datum{d})}
 		}
 		one, two := sizes(1), sizes(2)
-		for i, got := range sizes(longArray) {
-			if want := one[i] + (longArray-1)*(two[i]-one[i]); got != want {
+		for i, got := range sizes(minSummarizedLen) {
+			if want := one[i] + (minSummarizedLen-1)*(two[i]-one[i]); got != want {
 				t.Errorf("%v: size %d is %d, want %d", elems, i, got, want)
 			}
 		}

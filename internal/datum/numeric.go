@@ -188,7 +188,7 @@ func numericRank(d *apd.Decimal) int {
 }
 
 // appendNumericText appends a numeric with its display scale. If m fails, the output is invalid (see ChargeBytes).
-func appendNumericText(dst []byte, d *apd.Decimal, m Meter) []byte {
+func appendNumericText(dst []byte, d *apd.Decimal, m WorkMeter) []byte {
 	switch {
 	case d.Form == apd.Infinite && d.Negative:
 		return append(dst, "-Infinity"...)
@@ -232,7 +232,7 @@ func appendNumericText(dst []byte, d *apd.Decimal, m Meter) []byte {
 }
 
 // parseDecimal sets d to the number in s, or fails with errSyntax or 22003.
-func parseDecimal(d *apd.Decimal, s string, m Meter) error {
+func parseDecimal(d *apd.Decimal, s string, m WorkMeter) error {
 	body, negative := s, false
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		body, negative = s[1:], s[0] == '-'
@@ -255,7 +255,7 @@ func parseDecimal(d *apd.Decimal, s string, m Meter) error {
 	if !setCoeff(&d.Coeff, digits, m) {
 		return numericOverflow()
 	}
-	if err := Spent(m, len(digits)); err != nil {
+	if err := ChargeBytes(m, len(digits)); err != nil {
 		return err
 	}
 	if -exponent > MaxNumericScale || exponent > MaxNumericDigits && d.Coeff.Sign() != 0 {
@@ -329,7 +329,7 @@ func scanDecimal(s string) (digits string, point int, exponent int64, ok bool) {
 
 // appendCanonicalNumber appends the finite number in s as a numeric would print it, without constructing a numeric.
 // It returns false if the number has too many digits.
-func appendPlain(dst []byte, s string) ([]byte, bool) {
+func appendCanonicalNumber(dst []byte, s string) ([]byte, bool) {
 	if len(s) > maxShortText {
 		return dst, false
 	}
@@ -369,7 +369,7 @@ func appendPlain(dst []byte, s string) ([]byte, bool) {
 
 // setCoeff sets c from a string of digits, and returns false if there are too many. If m fails, c is invalid (see
 // ChargeBytes).
-func setCoeff(c *apd.BigInt, digits string, m Meter) bool {
+func setCoeff(c *apd.BigInt, digits string, m WorkMeter) bool {
 	for len(digits) > 1 && digits[0] == '0' {
 		digits = digits[1:]
 	}
@@ -397,16 +397,16 @@ func setCoeff(c *apd.BigInt, digits string, m Meter) bool {
 // manyDigits is the number of digits that takes about a millisecond to parse or print.
 const manyDigits = 32 << 10
 
-// appendDigits appends the decimal digits of c. It converts a very long number through turns.Aside, so that the
+// appendDigits appends the decimal digits of c. It converts a very long number through turns.RunDetached, so that the
 // caller can be canceled. If m fails, the output is invalid (see ChargeBytes).
-func appendDigits(dst []byte, c *apd.BigInt, m Meter) []byte {
+func appendDigits(dst []byte, c *apd.BigInt, m WorkMeter) []byte {
 	if m == nil || c.BitLen()*3/10 < manyDigits {
 		return c.Append(dst, 10)
 	}
 	own := c.MathBigInt()
-	_ = m.Spend(meterBytes) // if this fails, the conversion below does not start
-	digits, err := turns.Aside(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
-	if _ = m.Spend(meterBytes + 1); err != nil {
+	_ = m.Spend(meterChunkBytes) // if this fails, the conversion below does not start
+	digits, err := turns.RunDetached(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
+	if _ = m.Spend(meterChunkBytes + 1); err != nil {
 		return append(dst, strings.Repeat("9", manyDigits)...) // long enough that ChargeBytes checks the meter
 	}
 	return append(dst, digits...)
@@ -419,7 +419,7 @@ const chunkDigits = 1 << 10
 // setDigits sets x from a string of digits by divide and conquer. It splits off a tail of chunkDigits*2^k digits,
 // and computes head*power + tail with power = 10^len(tail). It returns power for reuse by its caller, or nil if it
 // did not split.
-func setDigits(x *big.Int, digits string, m Meter) (power *big.Int) {
+func setDigits(x *big.Int, digits string, m WorkMeter) (power *big.Int) {
 	if len(digits) <= chunkDigits {
 		x.SetString(digits, 10)
 		return nil
@@ -435,7 +435,7 @@ func setDigits(x *big.Int, digits string, m Meter) (power *big.Int) {
 	} else {
 		power = new(big.Int).Mul(power, power)
 	}
-	if len(digits) > manyDigits && spent(m, meterBytes) {
+	if len(digits) > manyDigits && chargeFails(m, meterChunkBytes) {
 		return power
 	}
 	setDigits(x, digits[:cut], m)

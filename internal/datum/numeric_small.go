@@ -68,7 +68,7 @@ func appendSmallNumeric(dst []byte, coef int64, scale int) []byte {
 }
 
 // numericOf returns the numeric for x.dec, which must be in the canonical form that setNumeric produces.
-func numericOf(x *extra) Datum {
+func numericOf(x *outOfLineData) Datum {
 	if d, ok := smallNumericOf(&x.dec); ok {
 		return d
 	}

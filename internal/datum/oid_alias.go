@@ -89,7 +89,7 @@ func quotedCharByte(s string) byte {
 }
 
 // NewCatalogVector returns an int2vector or oidvector, which is an array with lower bound 0. It retains elems.
-func NewVector(t Type, elems []Datum) Datum {
+func NewCatalogVector(t Type, elems []Datum) Datum {
 	elem, _ := t.Elem()
 	return NewArrayDims(elem, []Dim{{int32(len(elems)), 0}}, elems)
 }
@@ -108,7 +108,7 @@ func appendVector(dst []byte, a *Array) []byte {
 func parseVector(s string, t Type, f *Format) (Datum, error) {
 	elem, _ := t.Elem()
 	p := arrayParser{f: f}
-	pace := pace{meter: f.meter()}
+	pace := meteredProgress{meter: f.meter()}
 	for field := range strings.FieldsSeq(s) {
 		d, err := parseText(field, elem, nil)
 		if p.pos += len(field) + 1; err == nil {
@@ -119,5 +119,5 @@ func parseVector(s string, t Type, f *Format) (Datum, error) {
 		}
 		p.elems = append(p.elems, d)
 	}
-	return NewVector(t, p.elems), nil
+	return NewCatalogVector(t, p.elems), nil
 }

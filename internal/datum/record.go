@@ -27,7 +27,7 @@ func NewRecord(t *RowType, fields []Datum) (Datum, error) {
 	escaped, size := int64(0), extraBytes
 	for i := range fields {
 		f := &fields[i]
-		n := f.escaped()
+		n := f.escapeCount()
 		escaped += 2*n + 2 // includes the quotes around the field
 		size += f.MemoryBytes() + n
 		switch {
@@ -40,18 +40,18 @@ func NewRecord(t *RowType, fields []Datum) (Datum, error) {
 			return Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "row size exceeds the maximum allowed (%d)", MaxRecordBytes)
 		}
 	}
-	return Datum{kind: KindRecord, n: escaped, m: size, x: &extra{row: t, arr: Array{Elems: fields}}}, nil
+	return Datum{kind: KindRecord, n: escaped, m: size, x: &outOfLineData{row: t, arr: Array{Elems: fields}}}, nil
 }
 
 // escapeCount estimates how many characters of the value's text must be doubled if it is a field of a row.
-func (d *Datum) escaped() int64 {
+func (d *Datum) escapeCount() int64 {
 	switch d.kind {
 	case KindText, KindJSON, KindJSONB, KindBytes, KindEnum, KindCIText:
 		return int64(strings.Count(d.s, `"`) + strings.Count(d.s, `\`))
 	case KindArray:
 		n := int64(0)
 		for i := range d.x.arr.Elems {
-			n += 2 * (d.x.arr.Elems[i].escaped() + 1)
+			n += 2 * (d.x.arr.Elems[i].escapeCount() + 1)
 		}
 		return n
 	case KindRecord:
@@ -70,9 +70,9 @@ func (d Datum) Record() (*RowType, []Datum) {
 
 // appendRecordText appends a row as (a,b,...). A NULL field is left empty, and other fields are quoted if
 // necessary.
-func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
+func appendRecordText(dst []byte, d Datum, f *Format, m WorkMeter) []byte {
 	t, fields := d.Record()
-	pace := pace{meter: m, told: len(dst)}
+	pace := meteredProgress{meter: m, charged: len(dst)}
 	dst = append(dst, '(')
 	for i, v := range fields {
 		if pace.reached(len(dst)) != nil {
@@ -85,8 +85,8 @@ func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
 			continue
 		}
 		start := len(dst)
-		dst = AppendTextLong(dst, &v, t.Types[i], f, m)
-		if text := string(dst[start:]); QuotesField(text) || text == "" {
+		dst = AppendTextMetered(dst, &v, t.Types[i], f, m)
+		if text := string(dst[start:]); FieldNeedsQuotes(text) || text == "" {
 			dst = quote(dst, start, '"', m)
 		}
 	}
@@ -94,7 +94,7 @@ func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
 }
 
 // FieldNeedsQuotes reports whether a row field that contains text must be quoted.
-func QuotesField(text string) bool { return strings.ContainsAny(text, "\"\\(), \t\n\r\v\f") }
+func FieldNeedsQuotes(text string) bool { return strings.ContainsAny(text, "\"\\(), \t\n\r\v\f") }
 
 // EscapeField escapes text for use inside a quoted row field.
 func EscapeField(text string) string {
@@ -102,8 +102,8 @@ func EscapeField(text string) string {
 }
 
 // appendRecordBinary appends the number of fields, and then the type, length and value of each.
-func appendRecordBinary(dst []byte, d Datum, m Meter) []byte {
-	pace := pace{meter: m, told: len(dst)}
+func appendRecordBinary(dst []byte, d Datum, m WorkMeter) []byte {
+	pace := meteredProgress{meter: m, charged: len(dst)}
 	t, fields := d.Record()
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(fields)))
 	for i, v := range fields {
@@ -117,12 +117,12 @@ func appendRecordBinary(dst []byte, d Datum, m Meter) []byte {
 }
 
 // compareRecord orders rows by the first field that differs.
-func compareRecord(a, b []Datum, m Meter) int {
+func compareRecord(a, b []Datum, m WorkMeter) int {
 	for i := range min(len(a), len(b)) {
-		if spent(m, 32) {
+		if chargeFails(m, 32) {
 			return 0
 		}
-		if c := CompareLong(a[i], b[i], m); c != 0 {
+		if c := CompareMetered(a[i], b[i], m); c != 0 {
 			return c
 		}
 	}
@@ -175,7 +175,7 @@ func decodeRowType(b []byte) (*RowType, []byte, error) {
 	return t, b, nil
 }
 
-func decodeRecord(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
+func decodeRecord(stop turns.Stopper, b []byte, how decodeFlags) (Datum, error) {
 	if how/inRecord >= maxRecordDepth {
 		return Datum{}, malformed("rows are nested too deeply")
 	}

@@ -257,8 +257,8 @@ func AppendColumns(stop turns.Stopper, dst []byte, row []Datum, columns []int) (
 	dst = binary.AppendUvarint(dst, uint64(len(columns)))
 	for _, c := range columns {
 		switch v := &row[c]; {
-		case v.x != nil || len(dst)+len(v.s) > meterBytes:
-			if dst, err = AppendValuesLong(stop, dst, row[c:c+1]); err != nil {
+		case v.x != nil || len(dst)+len(v.s) > meterChunkBytes:
+			if dst, err = AppendValuesCancelable(stop, dst, row[c:c+1]); err != nil {
 				return dst, err
 			}
 		case v.kind == kindEncoded:

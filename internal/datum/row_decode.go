@@ -20,18 +20,18 @@ func DecodeDatum(b []byte) (d Datum, rest []byte, err error) {
 }
 
 // decodeFlags controls how a value is decoded.
-type decoding uint8
+type decodeFlags uint8
 
 const (
-	inPlace  decoding = 1 << iota // strings point into the input instead of being copied
-	inArray                       // reject nested arrays, so that corrupt input cannot recurse
-	inRecord                      // added once per enclosing row value, to count the depth
+	inPlace  decodeFlags = 1 << iota // strings point into the input instead of being copied
+	inArray                          // reject nested arrays, so that corrupt input cannot recurse
+	inRecord                         // added once per enclosing row value, to count the depth
 
-	copied decoding = 0
+	copied decodeFlags = 0
 )
 
 // text converts b to a string. It copies b unless inPlace is set.
-func (how decoding) text(b []byte) string {
+func (how decodeFlags) text(b []byte) string {
 	if how&inPlace != 0 {
 		return unsafe.String(unsafe.SliceData(b), len(b))
 	}
@@ -40,7 +40,7 @@ func (how decoding) text(b []byte) string {
 
 // decodeDatum decodes a value into *d, because a Datum is too large to return in registers. After an error, *d is
 // undefined.
-func decodeDatum(d *Datum, b []byte, how decoding) (rest []byte, err error) {
+func decodeDatum(d *Datum, b []byte, how decodeFlags) (rest []byte, err error) {
 	if len(b) == 0 {
 		return nil, malformed("too short")
 	}
@@ -140,13 +140,13 @@ func decodeInterval(b []byte) (Datum, []byte, error) {
 }
 
 // decodeSized decodes a length-prefixed value.
-func decodeSized(stop turns.Stopper, tag byte, b []byte, how decoding) (Datum, []byte, error) {
+func decodeSized(stop turns.Stopper, tag byte, b []byte, how decodeFlags) (Datum, []byte, error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
 		return Datum{}, nil, malformed("too short")
 	}
 	payload, rest := b[n:n+int(size)], b[n+int(size):]
-	if size > meterBytes && how&inPlace == 0 && tag != tagArray && tag != tagRecord {
+	if size > meterChunkBytes && how&inPlace == 0 && tag != tagArray && tag != tagRecord {
 		var err error
 		if payload, err = turns.Append(stop, nil, payload); err != nil {
 			return Datum{}, nil, err
@@ -221,7 +221,7 @@ func decodeNumeric(d *Datum, b []byte) error {
 		*d = Datum{kind: KindNumeric, n: v, m: int64(scale)}
 		return nil
 	}
-	x := &extra{}
+	x := &outOfLineData{}
 	x.dec.Coeff.SetBytes(coeff)
 	x.dec.Exponent = -int32(scale)
 	x.dec.Negative = form == formNegative && x.dec.Coeff.Sign() != 0
@@ -282,12 +282,12 @@ func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 
 // decodeArray decodes an array's payload. If stop is not nil, it also computes the summary of a long array while
 // that can be canceled.
-func decodeArray(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
+func decodeArray(stop turns.Stopper, b []byte, how decodeFlags) (Datum, error) {
 	head, total, b, err := decodeArrayHead(b)
 	if err != nil {
 		return Datum{}, err
 	}
-	x := &extra{arr: head}
+	x := &outOfLineData{arr: head}
 	if x.arr.Elems, err = turns.Grow(stop, x.arr.Elems, total); err != nil {
 		return Datum{}, err
 	}
@@ -300,7 +300,7 @@ func decodeArray(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	}
 	d := Datum{kind: KindArray, x: x}
 	if stop != nil {
-		err = d.Measure(stopperMeter{stop})
+		err = d.CacheSize(stopperMeter{stop})
 	}
 	return d, err
 }
@@ -363,7 +363,7 @@ func skipVarints(b []byte, count int) ([]byte, error) {
 func DecodeTuple(b []byte, into []Datum) ([]Datum, error) { return decodeTuple(nil, b, into, copied) }
 
 // DecodeTupleCancelable is like DecodeTuple, but fails soon after stop reports an error. stop may be nil.
-func DecodeTupleLong(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
+func DecodeTupleCancelable(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
 	return decodeTuple(stop, b, into, copied)
 }
 
@@ -390,7 +390,7 @@ func DecodeTupleInPlace(stop turns.Stopper, b []byte, into []Datum) ([]Datum, er
 	return decodeTuple(stop, b, into, inPlace)
 }
 
-func decodeTuple(stop turns.Stopper, b []byte, into []Datum, how decoding) ([]Datum, error) {
+func decodeTuple(stop turns.Stopper, b []byte, into []Datum, how decodeFlags) ([]Datum, error) {
 	count, b, err := decodeCount(b)
 	if err != nil {
 		return into, err
@@ -415,12 +415,12 @@ func decodeCount(b []byte) (int, []byte, error) {
 }
 
 // smallTupleBytes is the encoded size below which a tuple's array elements take less than a megabyte once decoded.
-const fewElements = 16 << 10
+const smallTupleBytes = 16 << 10
 
 // TupleElements counts the array elements in an encoded tuple, up to the first malformed value. It returns 0 for a
 // tuple that is too small to hold many.
 func TupleElements(tuple []byte) int {
-	if len(tuple) < fewElements {
+	if len(tuple) < smallTupleBytes {
 		return 0
 	}
 	_, b, _ := decodeCount(tuple)

@@ -6,17 +6,17 @@ import "unsafe"
 // If needed is nil, it decodes all columns. Other elements of into are left unchanged. A column that was added
 // after the row was written gets its value from missing (the decoded catalog.Column.Missing), or NULL if missing is
 // too short. The row may have more columns than into. The values do not retain b.
-func DecodeRow(b []byte, into []Datum, needed Columns, missing []Datum) error {
-	return DecodeRowBy(nil, b, into, needed, missing)
+func DecodeRow(b []byte, into []Datum, needed ColumnSet, missing []Datum) error {
+	return DecodeRowWith(nil, b, into, needed, missing)
 }
 
 // DecodeRowWith is like DecodeRow, but decodes the arrays of large rows through arrays, which may be nil.
-func DecodeRowBy(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, missing []Datum) error {
+func DecodeRowWith(arrays ArrayDecoder, b []byte, into []Datum, needed ColumnSet, missing []Datum) error {
 	last := len(into)
 	if needed != nil {
 		last = min(last, needed.End())
 	}
-	r := RowReader{Arrays: arrays, how: copied, passed: Columns{}}
+	r := RowReader{Arrays: arrays, how: copied, passThrough: ColumnSet{}}
 	err := r.start(b)
 	if err == nil {
 		err = r.Read(into, last, needed, missing)
@@ -27,7 +27,7 @@ func DecodeRowBy(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, mi
 // DecodeRowForUpdate is like DecodeRowWith, for a caller that will encode the row again. Columns that are not
 // needed are returned in undecoded form and share memory with b. They may only be tested for NULL or passed to
 // AppendRow, which writes them unchanged.
-func DecodeRowPart(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, missing []Datum) error {
+func DecodeRowForUpdate(arrays ArrayDecoder, b []byte, into []Datum, needed ColumnSet, missing []Datum) error {
 	r := RowReader{Arrays: arrays, how: copied} // a nil passThrough covers all columns
 	err := r.start(b)
 	if err == nil {
@@ -52,17 +52,17 @@ type RowReader struct {
 	large    bool // the row is large enough that its arrays are decoded by Arrays
 	elements int  // number of elements that Arrays has decoded in this row
 
-	rest   []byte
-	how    decoding
-	passed Columns // unneeded columns to return undecoded; see Start
-	count  int     // number of columns in the row
-	at     int     // index of the next column
+	rest        []byte
+	how         decodeFlags
+	passThrough ColumnSet // unneeded columns to return undecoded; see Start
+	count       int       // number of columns in the row
+	at          int       // index of the next column
 }
 
 // Start begins reading the row b. Unneeded columns that are in passed are returned in undecoded form, as by
 // DecodeRowForUpdate. A nil passed covers all columns. Read leaves the other unneeded columns unchanged.
-func (r *RowReader) Start(b []byte, passed Columns) error {
-	r.how, r.passed = inPlace, passed
+func (r *RowReader) Start(b []byte, passed ColumnSet) error {
+	r.how, r.passThrough = inPlace, passed
 	return r.start(b)
 }
 
@@ -76,13 +76,13 @@ func TupleOf(row []byte, columns int) []byte {
 }
 
 func (r *RowReader) start(b []byte) (err error) {
-	r.at, r.elements, r.large = 0, 0, r.Arrays != nil && len(b) >= fewElements
+	r.at, r.elements, r.large = 0, 0, r.Arrays != nil && len(b) >= smallTupleBytes
 	r.count, r.rest, err = rowCount(b)
 	return err
 }
 
 // Read decodes the columns up to but not including end, as DecodeRow does.
-func (r *RowReader) Read(into []Datum, end int, needed Columns, missing []Datum) (err error) {
+func (r *RowReader) Read(into []Datum, end int, needed ColumnSet, missing []Datum) (err error) {
 	b := r.rest
 	for last := min(end, r.count); r.at < last; r.at++ {
 		if needed.Has(r.at) {
@@ -100,14 +100,14 @@ func (r *RowReader) Read(into []Datum, end int, needed Columns, missing []Datum)
 		if err != nil {
 			return err
 		}
-		if r.passed.Has(r.at) {
+		if r.passThrough.Has(r.at) {
 			into[r.at] = encoded(b[:len(b)-len(rest)])
 		}
 		b = rest
 	}
 	r.rest = b
 	for ; r.at < end; r.at++ {
-		if !needed.Has(r.at) && !r.passed.Has(r.at) {
+		if !needed.Has(r.at) && !r.passThrough.Has(r.at) {
 			continue
 		}
 		into[r.at] = Datum{}

@@ -5,7 +5,7 @@ import "unsafe"
 // SlotBytes is the size of a Datum itself, even a NULL one. Variable-length values use additional heap memory.
 const SlotBytes = int64(unsafe.Sizeof(Datum{}))
 
-const extraBytes = int64(unsafe.Sizeof(extra{}))
+const extraBytes = int64(unsafe.Sizeof(outOfLineData{}))
 
 // MemoryBytes estimates the memory that the value uses.
 func (d *Datum) MemoryBytes() int64 {
@@ -26,7 +26,7 @@ func (d *Datum) MemoryBytes() int64 {
 }
 
 // bytes returns the memory of x, including a numeric's digits but excluding an array's elements.
-func (x *extra) bytes() int64 {
+func (x *outOfLineData) bytes() int64 {
 	if x == nil {
 		return 0
 	}
@@ -35,17 +35,17 @@ func (x *extra) bytes() int64 {
 
 // arraySummary caches totals over the elements of a long array. Without it, they would be recomputed many times,
 // for example once per row for a parameter.
-type summary struct {
-	memory, least, tuple int64  // sums of MemoryBytes, MinOutputBytes and TupleBytes
-	kinds                uint64 // one bit for each Kind that occurs
+type arraySummary struct {
+	memory, minOutput, tuple int64  // sums of MemoryBytes, MinOutputBytes and TupleBytes
+	kinds                    uint64 // one bit for each Kind that occurs
 }
 
 // minSummarizedLen is the minimum length of an array that caches an arraySummary.
-const longArray = 1024
+const minSummarizedLen = 1024
 
 // summary returns the array's summary, computing it if necessary. It returns nil for a short array.
-func (x *extra) summary() *summary {
-	if len(x.arr.Elems) < longArray {
+func (x *outOfLineData) summary() *arraySummary {
+	if len(x.arr.Elems) < minSummarizedLen {
 		return nil
 	}
 	s, _ := x.summarize(nil)
@@ -54,19 +54,19 @@ func (x *extra) summary() *summary {
 
 // CacheSize computes and caches the size of a long array, charging m, which may be nil. Later size queries then
 // need not scan the elements.
-func (d Datum) Measure(m Meter) (err error) {
-	if d.kind == KindArray && len(d.x.arr.Elems) >= longArray {
+func (d Datum) CacheSize(m WorkMeter) (err error) {
+	if d.kind == KindArray && len(d.x.arr.Elems) >= minSummarizedLen {
 		_, err = d.x.summarize(m)
 	}
 	return err
 }
 
-func (x *extra) summarize(m Meter) (*summary, error) {
+func (x *outOfLineData) summarize(m WorkMeter) (*arraySummary, error) {
 	if s := x.sum.Load(); s != nil {
 		return s, nil
 	}
-	var s summary
-	pace := pace{meter: m}
+	var s arraySummary
+	pace := meteredProgress{meter: m}
 	for i := range x.arr.Elems {
 		if err := pace.reached(4 * i); err != nil {
 			return nil, err
@@ -74,10 +74,10 @@ func (x *extra) summarize(m Meter) (*summary, error) {
 		e := &x.arr.Elems[i]
 		s.kinds |= 1 << e.kind
 		if e.x == nil && e.kind < KindText { // fast path: most long arrays hold numbers
-			s.memory, s.least = s.memory+SlotBytes, s.least+1
+			s.memory, s.minOutput = s.memory+SlotBytes, s.minOutput+1
 			continue
 		}
-		s.memory, s.least, s.tuple = s.memory+e.MemoryBytes(), s.least+e.LeastBytes(), s.tuple+TupleBytes(x.arr.Elems[i:i+1])
+		s.memory, s.minOutput, s.tuple = s.memory+e.MemoryBytes(), s.minOutput+e.MinOutputBytes(), s.tuple+TupleBytes(x.arr.Elems[i:i+1])
 	}
 	x.sum.Store(&s)
 	return &s, nil

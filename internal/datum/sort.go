@@ -2,7 +2,7 @@ package datum
 
 // Sort sorts list stably, using a temporary slice of the same size. It charges m, which may be nil, a fixed cost
 // per comparison. compare itself must charge for long values. If m fails, the order of list is unspecified.
-func Sort[T any](m Meter, list []T, compare func(a, b T) int) error {
+func Sort[T any](m WorkMeter, list []T, compare func(a, b T) int) error {
 	if len(list) < 2 {
 		return nil
 	}
@@ -13,7 +13,7 @@ func Sort[T any](m Meter, list []T, compare func(a, b T) int) error {
 	return mergeSort(m, list, room[:len(list)], compare)
 }
 
-func mergeSort[T any](m Meter, list, room []T, compare func(a, b T) int) error {
+func mergeSort[T any](m WorkMeter, list, room []T, compare func(a, b T) int) error {
 	if len(list) <= 8 {
 		for i := 1; i < len(list); i++ {
 			for j := i; j > 0 && compare(list[j], list[j-1]) < 0; j-- {
@@ -58,7 +58,7 @@ func mergeSort[T any](m Meter, list, room []T, compare func(a, b T) int) error {
 }
 
 // spend charges m for a number of comparisons.
-func spend(m Meter, comparisons int) error {
+func spend(m WorkMeter, comparisons int) error {
 	if m == nil {
 		return nil
 	}

@@ -30,12 +30,12 @@ func TextOf(d Datum, t Type, f *Format) string {
 // AppendText appends PostgreSQL's text output for d, a value of type t. For NULL it appends nothing, so the caller
 // must distinguish NULL from an empty string. f may be nil.
 func AppendText(dst []byte, d Datum, t Type, f *Format) []byte {
-	return AppendTextLong(dst, &d, t, f, nil)
+	return AppendTextMetered(dst, &d, t, f, nil)
 }
 
 // AppendTextMetered is like AppendText, but charges m for long values. If m fails, the output is incomplete. Use
 // ChargeBytes to check for that.
-func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
+func AppendTextMetered(dst []byte, d *Datum, t Type, f *Format, m WorkMeter) []byte {
 	switch d.kind {
 	case KindBool:
 		if d.n != 0 {
@@ -56,7 +56,7 @@ func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 		var buf apd.Decimal
 		return appendNumericText(dst, d.decimal(&buf), m)
 	case KindText:
-		if len(d.s) < meterBytes && t.OID != Char.OID {
+		if len(d.s) < meterChunkBytes && t.OID != Char.OID {
 			return append(dst, d.s...)
 		}
 		return appendChars(dst, d, t, m)
@@ -89,7 +89,7 @@ func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 	case KindInterval:
 		return appendInterval(dst, d.Interval(), f)
 	case KindArray:
-		if t.IsVector() {
+		if t.IsCatalogVector() {
 			return appendVector(dst, &d.x.arr)
 		}
 		return appendArrayText(dst, &d.x.arr, t, f, m)
@@ -100,13 +100,13 @@ func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 }
 
 // appendChars appends a string, including the trailing spaces of a character(n) or bpchar.
-func appendChars(dst []byte, d *Datum, t Type, m Meter) []byte {
+func appendChars(dst []byte, d *Datum, t Type, m WorkMeter) []byte {
 	dst = appendLong(dst, d.s, m)
 	if t.OID != Char.OID {
 		return dst
 	}
 	const blanks = "                                                                "
-	n := int(d.Filled(t).n)
+	n := int(d.BlankPadded(t).n)
 	for dst = slices.Grow(dst, n); n > 0; n -= len(blanks) {
 		dst = append(dst, blanks[:min(n, len(blanks))]...)
 	}
@@ -120,7 +120,7 @@ func ParseText(s string, t Type, f *Format) (Datum, error) {
 	d, err := parseText(s, t, f)
 	if err != nil {
 		// An error message must not quote invalid UTF-8.
-		if bad := CheckTextLong(s, f.meter()); bad != nil {
+		if bad := CheckTextMetered(s, f.meter()); bad != nil {
 			return Datum{}, bad
 		}
 		if err == errSyntax {
@@ -129,7 +129,7 @@ func ParseText(s string, t Type, f *Format) (Datum, error) {
 		return Datum{}, err
 	}
 	if t.Mod >= 0 || t.OID == Char.OID || t.OID == Name.OID {
-		return ApplyModLong(d, t, false, f)
+		return ApplyModMetered(d, t, false, f)
 	}
 	return d, nil
 }
@@ -173,7 +173,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	case XID.OID, CID.OID:
 		return parseXID(s), nil
 	case QuotedChar.OID:
-		return parseQuotedChar(s), CheckTextLong(s, f.meter())
+		return parseQuotedChar(s), CheckTextMetered(s, f.meter())
 	case Int2Vector.OID, OIDVector.OID:
 		return parseVector(s, t, f)
 	case NodeTree.OID, ACLItem.OID:
@@ -182,22 +182,22 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 		v, err := parseFloat(s, t.OID == Float4.OID)
 		return NewFloat(v), err
 	case Numeric.OID:
-		x := &extra{}
+		x := &outOfLineData{}
 		if err := parseDecimal(&x.dec, trimSpace(s), f.meter()); err != nil {
 			return Datum{}, err
 		}
 		d := numericOf(x)
 		return d, f.reserve(d.x.bytes())
 	case Text.OID, Varchar.OID, Char.OID, Name.OID, Unknown.OID, Void.OID:
-		return NewText(s), CheckTextLong(s, f.meter())
+		return NewText(s), CheckTextMetered(s, f.meter())
 	case CIText.OID:
-		return NewCIText(s), CheckTextLong(s, f.meter())
+		return NewCIText(s), CheckTextMetered(s, f.meter())
 	case JSONPath.OID:
 		p, err := turns.Compile(stopper(f.meter()), s, jsonpath.Parse)
 		if err != nil {
 			return Datum{}, err
 		}
-		return NewText(p.String()), CheckTextLong(s, f.meter())
+		return NewText(p.String()), CheckTextMetered(s, f.meter())
 	case Bytea.OID:
 		return parseBytea(s, f.meter())
 	case UUID.OID:
@@ -245,11 +245,11 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 // strings. If explicit is true, a string that is too long is truncated, as in a cast. Otherwise it is rejected with
 // 22001, as in an assignment, unless the excess consists of spaces.
 func ApplyMod(d Datum, t Type, explicit bool) (Datum, error) {
-	return ApplyModLong(d, t, explicit, nil)
+	return ApplyModMetered(d, t, explicit, nil)
 }
 
 // ApplyModMetered is like ApplyMod, but charges the meter of f for a long array. f may be nil.
-func ApplyModLong(d Datum, t Type, explicit bool, f *Format) (Datum, error) {
+func ApplyModMetered(d Datum, t Type, explicit bool, f *Format) (Datum, error) {
 	switch d.kind {
 	case KindText:
 		return fitText(d, t, explicit)
@@ -332,13 +332,13 @@ func byteOffset(s string, n int) (offset, missing int) {
 	return i, n
 }
 
-func fitArray(d Datum, t Type, explicit bool, m Meter) (Datum, error) {
+func fitArray(d Datum, t Type, explicit bool, m WorkMeter) (Datum, error) {
 	elem, ok := t.Elem()
 	if !ok || t.Mod < 0 && elem.OID != Char.OID && elem.OID != Name.OID {
 		return d, nil
 	}
 	a := d.x.arr
-	elems, pace := make([]Datum, len(a.Elems)), pace{meter: m}
+	elems, pace := make([]Datum, len(a.Elems)), meteredProgress{meter: m}
 	for i, e := range a.Elems {
 		if e.kind == KindArray {
 			return d, nil

@@ -9,8 +9,8 @@ import (
 )
 
 // appendBytea appends a bytea in hex format, or in escape format if f selects that.
-func appendBytea(dst []byte, s string, f *Format, m Meter) []byte {
-	pace := pace{meter: m}
+func appendBytea(dst []byte, s string, f *Format, m WorkMeter) []byte {
+	pace := meteredProgress{meter: m}
 	if f == nil || !f.ByteaEscape {
 		dst = append(slices.Grow(dst, 2+2*len(s)), '\\', 'x')
 		for i := 0; i < len(s) && pace.reached(i) == nil; i++ {
@@ -31,8 +31,8 @@ func appendBytea(dst []byte, s string, f *Format, m Meter) []byte {
 	return dst
 }
 
-func parseBytea(s string, m Meter) (Datum, error) {
-	if err := CheckTextLong(s, m); err != nil {
+func parseBytea(s string, m WorkMeter) (Datum, error) {
+	if err := CheckTextMetered(s, m); err != nil {
 		return Datum{}, err
 	}
 	if strings.HasPrefix(s, `\x`) {
@@ -41,7 +41,7 @@ func parseBytea(s string, m Meter) (Datum, error) {
 	if strings.IndexByte(s, '\\') < 0 {
 		return NewByteString(s), nil
 	}
-	out, pace := make([]byte, 0, len(s)), pace{meter: m}
+	out, pace := make([]byte, 0, len(s)), meteredProgress{meter: m}
 	for i := 0; i < len(s); i++ {
 		if err := pace.reached(i); err != nil {
 			return Datum{}, err
@@ -63,8 +63,8 @@ func parseBytea(s string, m Meter) (Datum, error) {
 }
 
 // parseByteaHex parses pairs of hex digits. Whitespace is allowed between pairs.
-func parseByteaHex(s string, m Meter) (Datum, error) {
-	out, pace := make([]byte, 0, len(s)/2), pace{meter: m}
+func parseByteaHex(s string, m WorkMeter) (Datum, error) {
+	out, pace := make([]byte, 0, len(s)/2), meteredProgress{meter: m}
 	digit := func(i int) (byte, error) {
 		if v := hexValue(s[i]); v < 16 {
 			return v, nil

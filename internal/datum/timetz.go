@@ -39,7 +39,7 @@ func appendTimeTZ(dst []byte, d Datum) []byte {
 // parseTimeTZ parses a timetz. Without an explicit zone, it uses the offset of the session's time zone on the given
 // date, or today if there is no date.
 func parseTimeTZ(s string, f *Format) (Datum, error) {
-	d, err := decodeText(s, "time with time zone", true, f)
+	d, err := decodeDateTime(s, "time with time zone", true, f)
 	if err != nil {
 		return Datum{}, err
 	}

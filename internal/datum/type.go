@@ -333,7 +333,7 @@ func (t Type) unsigned() bool {
 
 // IsCatalogVector reports whether t is int2vector or oidvector. These arrays have lower bound 0 and are printed
 // without braces.
-func (t Type) IsVector() bool { return t.OID == Int2Vector.OID || t.OID == OIDVector.OID }
+func (t Type) IsCatalogVector() bool { return t.OID == Int2Vector.OID || t.OID == OIDVector.OID }
 
 // IsDateTime reports whether the type is date, time, timestamp, timestamptz or
 // interval.
@@ -384,7 +384,7 @@ func (t Type) FractionDigits() (p int, ok bool) {
 
 // String returns the type's name as used in error messages, such as "character varying(20)".
 func (t Type) String() string {
-	if e, ok := t.Elem(); ok && !t.IsVector() {
+	if e, ok := t.Elem(); ok && !t.IsCatalogVector() {
 		return e.String() + "[]"
 	}
 	i := infoOf(t.OID)

@@ -15,7 +15,7 @@ import (
 // 22023 error. The name of the result is the output of SHOW TimeZone.
 func ParseTimeZone(name string) (*time.Location, error) {
 	if hours, err := strconv.ParseFloat(name, 64); err == nil && math.Abs(hours) < 168 && !strings.ContainsAny(name, "xX_") {
-		return hoursZone(int(math.Round(hours * 3600))), nil
+		return fixedOffsetZone(int(math.Round(hours * 3600))), nil
 	}
 	if loc := zoneByName(name); loc != nil {
 		return loc, nil
@@ -73,22 +73,22 @@ func (a *zoneAbbreviation) find() Zone {
 }
 
 // AbbreviationInfo describes the meaning of a time zone abbreviation at a given time.
-type Abbreviation struct {
+type AbbreviationInfo struct {
 	Name     string
 	Offset   time.Duration // east of UTC
 	Daylight bool          // true if it denotes daylight saving time
 }
 
 // Abbreviations returns all abbreviations that FindZone accepts, sorted by name, with their meaning at now.
-func Abbreviations(now time.Time) []Abbreviation {
-	list := make([]Abbreviation, len(zoneAbbreviations))
+func Abbreviations(now time.Time) []AbbreviationInfo {
+	list := make([]AbbreviationInfo, len(zoneAbbreviations))
 	for i := range zoneAbbreviations {
 		a := &zoneAbbreviations[i]
 		zone := a.find()
 		at, meant := now.In(zone.Location), now.In(zone.at(Micros(now)))
 		_, offset := meant.Zone()
 		_, own := at.Zone()
-		list[i] = Abbreviation{strings.ToUpper(a.name), time.Duration(offset) * time.Second, a.daylight || offset == own && at.IsDST()}
+		list[i] = AbbreviationInfo{strings.ToUpper(a.name), time.Duration(offset) * time.Second, a.daylight || offset == own && at.IsDST()}
 	}
 	return list
 }
@@ -141,7 +141,7 @@ func badZone(name string) error {
 }
 
 // fixedOffsetZone returns the zone that SET TIME ZONE creates for a numeric offset, given in seconds.
-func hoursZone(offset int) *time.Location {
+func fixedOffsetZone(offset int) *time.Location {
 	if offset == 0 {
 		return time.FixedZone("<+00>-00", 0)
 	}
@@ -178,7 +178,7 @@ func posixZone(name string) *time.Location {
 	if rest == "" {
 		return time.FixedZone(name, -offset)
 	}
-	return summerZone(name, winter, offset, rest)
+	return posixDSTZone(name, winter, offset, rest)
 }
 
 // posixName splits the leading zone abbreviation off s. As in PostgreSQL, it ends where a number or a rule begins.
@@ -187,7 +187,7 @@ func posixName(s string) (name, rest string, ok bool) {
 	if strings.HasPrefix(s, "<") {
 		return strings.Cut(s[1:], ">")
 	}
-	end := span1(s, 0, func(c byte) bool { return !isDigit(c) && c != ',' && c != '-' && c != '+' })
+	end := skipWhile(s, 0, func(c byte) bool { return !isDigit(c) && c != ',' && c != '-' && c != '+' })
 	return s[:end], s[end:], true
 }
 
@@ -199,7 +199,7 @@ func posixOffset(s string) (seconds int, rest string, ok bool) {
 		}
 		s = s[1:]
 	}
-	end := span1(s, 0, func(c byte) bool { return isDigit(c) || c == ':' })
+	end := skipWhile(s, 0, func(c byte) bool { return isDigit(c) || c == ':' })
 	unit := 3600
 	for i, part := range strings.Split(s[:end], ":") {
 		n, err := strconv.Atoi(part)

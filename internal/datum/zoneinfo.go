@@ -19,25 +19,25 @@ import (
 var zoneinfo string
 
 // tzdataZone is an entry of the time zone database. It is loaded on first use.
-type zone struct {
+type tzdataZone struct {
 	name string
 	file *zip.File
 	load func() *time.Location
 }
 
 // zones returns the time zone database, keyed by lowercase name. The map is built once and never modified.
-var zones = sync.OnceValue(func() map[string]*zone {
+var zones = sync.OnceValue(func() map[string]*tzdataZone {
 	r, err := zip.NewReader(strings.NewReader(zoneinfo), int64(len(zoneinfo)))
 	if err != nil {
 		return nil
 	}
-	m := make(map[string]*zone, 2*len(r.File))
+	m := make(map[string]*tzdataZone, 2*len(r.File))
 	for _, f := range r.File {
 		if strings.HasSuffix(f.Name, "/") {
 			continue
 		}
 		for _, name := range []string{f.Name, "posix/" + f.Name} { // posix/ means no leap seconds, which is true of all zones here
-			z := &zone{name: name, file: f}
+			z := &tzdataZone{name: name, file: f}
 			z.load = sync.OnceValue(z.read)
 			m[strings.ToLower(name)] = z
 		}
@@ -45,7 +45,7 @@ var zones = sync.OnceValue(func() map[string]*zone {
 	return m
 })
 
-func (z *zone) read() *time.Location {
+func (z *tzdataZone) read() *time.Location {
 	f, err := z.file.Open()
 	if err != nil {
 		return nil

@@ -93,7 +93,7 @@ func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct boo
 			return nil, err
 		}
 		for i, arg := range args {
-			if (distinct || fills(arg.Type(), a.Args[i].Type())) && Equal(arg, o.Expr) {
+			if (distinct || needsPadding(arg.Type(), a.Args[i].Type())) && Equal(arg, o.Expr) {
 				o.Expr = a.Args[i] // DISTINCT requires the sort key to equal the argument
 			}
 		}
@@ -244,19 +244,19 @@ func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 	dst = appendBool(appendType(dst, a.Typ), a.Distinct)
 	dst = binary.AppendUvarint(dst, uint64(len(a.Args)))
 	for _, e := range a.Args {
-		dst = AppendWithin(ctx, dst, e)
+		dst = AppendInterruptible(ctx, dst, e)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(a.OrderBy)))
 	for _, o := range a.OrderBy {
 		dst = appendBool(appendBool(dst, o.Descending), o.NullsFirst)
-		dst = AppendWithin(ctx, dst, o.Expr)
+		dst = AppendInterruptible(ctx, dst, o.Expr)
 	}
-	return AppendWithin(ctx, dst, a.Filter)
+	return AppendInterruptible(ctx, dst, a.Filter)
 }
 
 // DecodeAggregate is the inverse of AppendAggregate. It also returns the bytes that follow the encoding.
 func DecodeAggregate(ctx context.Context, b []byte) (*Aggregate, []byte, error) {
-	r := &reader{b: b, ctx: ctx}
+	r := &decoder{b: b, ctx: ctx}
 	id := r.uint()
 	a := &Aggregate{Typ: r.typ(), Distinct: r.byte() == 1}
 	c, fn := aggregateByID(uint32(id))
@@ -281,7 +281,7 @@ func DecodeAggregate(ctx context.Context, b []byte) (*Aggregate, []byte, error) 
 	return a, r.b, nil
 }
 
-func (a *Aggregate) checkDecoded(c candidate, fn *AggregateFunction) error {
+func (a *Aggregate) checkDecoded(c overloadCandidate, fn *AggregateFunction) error {
 	a.Fn = fn
 	for _, e := range a.Inputs() {
 		if e == nil {
@@ -297,7 +297,7 @@ func (a *Aggregate) checkDecoded(c candidate, fn *AggregateFunction) error {
 // FormatAggregate returns the SQL text of an aggregate call.
 func FormatAggregate(a *Aggregate) string {
 	p := &printer{}
-	p.put(QuoteIdent(a.Fn.Name), "(", when(a.Distinct, "DISTINCT "))
+	p.put(QuoteIdent(a.Fn.Name), "(", stringIf(a.Distinct, "DISTINCT "))
 	if len(a.Args) == 0 && !a.Fn.ordered {
 		p.put("*")
 	}
@@ -306,9 +306,9 @@ func FormatAggregate(a *Aggregate) string {
 		p.put(") WITHIN GROUP (")
 	}
 	for i, o := range a.OrderBy {
-		p.put(when(i == 0 && !a.Fn.ordered, " "), []string{"ORDER BY ", ", "}[min(i, 1)])
+		p.put(stringIf(i == 0 && !a.Fn.ordered, " "), []string{"ORDER BY ", ", "}[min(i, 1)])
 		p.expr(o.Expr)
-		p.put(when(o.Descending, " DESC"))
+		p.put(stringIf(o.Descending, " DESC"))
 		if o.NullsFirst != o.Descending {
 			p.put(" NULLS ", map[bool]string{true: "FIRST", false: "LAST"}[o.NullsFirst])
 		}

@@ -18,7 +18,7 @@ type In struct {
 	Not  bool
 
 	all []Expr // Left followed by List
-	ext extent
+	ext treeExtent
 	eq  *Call
 	set *constSet // set of the values in List; nil if a set cannot be used
 }
@@ -29,16 +29,16 @@ type AnyAll struct {
 	Fn          *Overload
 	Op          string
 	All         bool
-	ext         extent
+	ext         treeExtent
 	call        *Call
-	search      bool // true if a lookup in a set of the array's elements gives the result
+	canUseSet   bool // true if a lookup in a set of the array's elements gives the result
 }
 
 // ArrayExpr is ARRAY[...].
 type ArrayExpr struct {
 	Elems []Expr
 	Typ   datum.Type // the array's type
-	ext   extent
+	ext   treeExtent
 }
 
 // NewIn builds left [NOT] IN (list). If left and the elements have no common type, the result is an OR of
@@ -56,7 +56,7 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 	}
 	types := append(make([]datum.Type, 0, 1+len(list)), left.Type())
 	for i, e := range list {
-		if err := lookAt(ctx, i); err != nil {
+		if err := pollInterrupt(ctx, i); err != nil {
 			return nil, err
 		}
 		types = append(types, e.Type())
@@ -85,7 +85,7 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 			return nil, err
 		}
 	}
-	e, err := NewOrWithin(ctx, terms)
+	e, err := NewOrInterruptible(ctx, terms)
 	if err != nil || !not {
 		return e, err
 	}
@@ -130,7 +130,7 @@ func makeIn(stop Interrupter, eq *Overload, all []Expr, not bool) (Expr, error) 
 		right = list[0].Type()
 	}
 	e.eq = pairCall(eq, left.Type(), right)
-	d, err := belowList(stop, all)
+	d, err := extentOverList(stop, all)
 	e.ext = d
 	return e, err
 }
@@ -173,14 +173,14 @@ func NewAnyAll(left Expr, op string, array Expr, all bool) (Expr, error) {
 }
 
 func makeAnyAll(fn *Overload, op string, left, array Expr, all bool) (Expr, error) {
-	d, err := below(left, array)
+	d, err := extentOver(left, array)
 	if err != nil {
 		return nil, err
 	}
 	elem, _ := array.Type().Elem()
 	call := pairCall(fn, left.Type(), elem)
 	search := (op == "=" && !all || op == "<>" && all) && sameEquality(left.Type(), elem)
-	return &AnyAll{Left: left, Array: array, Fn: fn, Op: op, All: all, ext: d, call: call, search: search}, nil
+	return &AnyAll{Left: left, Array: array, Fn: fn, Op: op, All: all, ext: d, call: call, canUseSet: search}, nil
 }
 
 // NewArray builds ARRAY[...]. An array without elements has an unknown type, which a cast must supply.
@@ -210,7 +210,7 @@ func NewArrayOf(stop Interrupter, t datum.Type, elems ...Expr) (Expr, error) {
 }
 
 func makeArray(stop Interrupter, elems []Expr, t datum.Type) (Expr, error) {
-	d, err := belowList(stop, elems)
+	d, err := extentOverList(stop, elems)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 		}
 		return datum.NewBool(found != e.Not), nil
 	}
-	env.untilLook -= int64(len(e.List))
+	env.workUntilCheck -= int64(len(e.List))
 	null := l.IsNull()
 	for i, x := range e.List {
 		r, err := env.evalAfter(e.Left, &l, x)
@@ -260,7 +260,7 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 			null = true
 			continue
 		}
-		eq, err := e.eq.on(env, l, r)
+		eq, err := e.eq.applyTo(env, l, r)
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -284,7 +284,7 @@ func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 	if err != nil || a.IsNull() {
 		return datum.Datum{}, err
 	}
-	if e.search && !l.IsNull() {
+	if e.canUseSet && !l.IsNull() {
 		set, err := env.setOf(&a)
 		if err != nil {
 			return datum.Datum{}, err
@@ -299,7 +299,7 @@ func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 	}
 	null := false
 	for _, r := range a.Array().Elems {
-		v, err := e.call.on(env, l, r)
+		v, err := e.call.applyTo(env, l, r)
 		switch {
 		case err != nil:
 			return datum.Datum{}, err
@@ -321,7 +321,7 @@ func (e *ArrayExpr) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.reserve(SmallBytes(e.Elems, list)); err != nil {
+	if err := env.reserve(UnreservedBytes(e.Elems, list)); err != nil {
 		return datum.Datum{}, err
 	}
 	return env.array(e.Typ, list, len(list) > 0 && e.Elems[0].Type().IsArray())
@@ -334,9 +334,9 @@ func (e *Env) array(t datum.Type, list []datum.Datum, nested bool) (datum.Datum,
 	var err error
 	switch {
 	case nested:
-		v, err = e.stacked(elem, list)
-	case t.IsVector():
-		v = datum.NewVector(t, list)
+		v, err = e.stackArrays(elem, list)
+	case t.IsCatalogVector():
+		v = datum.NewCatalogVector(t, list)
 	default:
 		v = datum.NewArray(elem, list)
 	}
@@ -347,10 +347,10 @@ func (e *Env) array(t datum.Type, list []datum.Datum, nested bool) (datum.Datum,
 }
 
 // BuildArray builds an array of type t from one value per row, as ARRAY(SELECT ...) does.
-func (e *Env) Gather(t datum.Type, list []datum.Datum) (datum.Datum, error) {
+func (e *Env) BuildArray(t datum.Type, list []datum.Datum) (datum.Datum, error) {
 	nested := slices.ContainsFunc(list, func(d datum.Datum) bool { return d.Kind() == datum.KindArray })
 	for i := 0; nested && i < len(list); i++ {
-		if err := accumulates(list[0], list[i]); err != nil {
+		if err := checkAccumulable(list[0], list[i]); err != nil {
 			return datum.Datum{}, err
 		}
 	}
@@ -358,7 +358,7 @@ func (e *Env) Gather(t datum.Type, list []datum.Datum) (datum.Datum, error) {
 }
 
 // stackArrays builds a multidimensional array from arrays that all have the same dimensions.
-func (e *Env) stacked(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
+func (e *Env) stackArrays(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
 	bad := func() error {
 		return pgerror.New(pgerror.ArraySubscriptError, "multidimensional arrays must have array expressions with matching dimensions")
 	}
@@ -401,12 +401,16 @@ func (e *In) children() []Expr        { return e.all }
 func (e *AnyAll) children() []Expr    { return []Expr{e.Left, e.Array} }
 func (e *ArrayExpr) children() []Expr { return e.Elems }
 
-func (e *In) extent() extent        { return e.ext }
-func (e *AnyAll) extent() extent    { return e.ext }
-func (e *ArrayExpr) extent() extent { return e.ext }
+func (e *In) extent() treeExtent        { return e.ext }
+func (e *AnyAll) extent() treeExtent    { return e.ext }
+func (e *ArrayExpr) extent() treeExtent { return e.ext }
 
-func (e *In) with(stop Interrupter, c []Expr) (Expr, error) { return makeIn(stop, e.Eq, c, e.Not) }
-func (e *AnyAll) with(_ Interrupter, c []Expr) (Expr, error) {
+func (e *In) withChildren(stop Interrupter, c []Expr) (Expr, error) {
+	return makeIn(stop, e.Eq, c, e.Not)
+}
+func (e *AnyAll) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeAnyAll(e.Fn, e.Op, c[0], c[1], e.All)
 }
-func (e *ArrayExpr) with(stop Interrupter, c []Expr) (Expr, error) { return makeArray(stop, c, e.Typ) }
+func (e *ArrayExpr) withChildren(stop Interrupter, c []Expr) (Expr, error) {
+	return makeArray(stop, c, e.Typ)
+}

@@ -27,7 +27,7 @@ func arrayCat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if !ok {
 		return datum.Datum{}, pgerror.New(pgerror.ArraySubscriptError, "cannot concatenate incompatible arrays")
 	}
-	list, err := env.elements(len(x.Elems) + len(y.Elems))
+	list, err := env.allocElements(len(x.Elems) + len(y.Elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -102,7 +102,7 @@ func arrayFill(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if bytes := int64(len(a[0].Text()) + len(a[0].ByteString())); bytes*size > MaxValueBytes {
 		return datum.Datum{}, arrayTooLarge()
 	}
-	list, err := env.elements(int(size))
+	list, err := env.allocElements(int(size))
 	if err != nil {
 		return datum.Datum{}, err
 	}

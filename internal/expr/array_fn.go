@@ -58,7 +58,7 @@ func (e *Env) checkArray(v *datum.Datum) error {
 			return err
 		}
 	}
-	if err := v.Measure((*looker)(e)); err != nil {
+	if err := v.CacheSize((*interruptMeter)(e)); err != nil {
 		return err
 	}
 	return e.Spend(int64(len(elems)) * 4)
@@ -67,7 +67,7 @@ func (e *Env) checkArray(v *datum.Datum) error {
 func tooManyElements() error { return datum.CheckElements(maxElements + 1) }
 
 // arrayWithLowerBound builds a one-dimensional array of type t whose first index is lower.
-func likeArray(t datum.Type, lower int32, elems []datum.Datum) (datum.Datum, error) {
+func arrayWithLowerBound(t datum.Type, lower int32, elems []datum.Datum) (datum.Datum, error) {
 	if len(elems) > maxElements {
 		return datum.Datum{}, tooManyElements()
 	}
@@ -79,7 +79,7 @@ func likeArray(t datum.Type, lower int32, elems []datum.Datum) (datum.Datum, err
 }
 
 // allocElements returns an empty slice with capacity for n elements. It reserves the memory and charges the work.
-func (e *Env) elements(n int) ([]datum.Datum, error) {
+func (e *Env) allocElements(n int) ([]datum.Datum, error) {
 	if n > maxElements {
 		return nil, tooManyElements()
 	}
@@ -114,11 +114,11 @@ func arrayAppend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	out, err := env.elements(len(list) + 1)
+	out, err := env.allocElements(len(list) + 1)
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	return likeArray(c.Typ, lowerBound(a[0]), append(env.appendElements(out, list), a[1]))
+	return arrayWithLowerBound(c.Typ, lowerBound(a[0]), append(env.appendElements(out, list), a[1]))
 }
 
 func arrayPrepend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
@@ -126,11 +126,11 @@ func arrayPrepend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	out, err := env.elements(len(list) + 1)
+	out, err := env.allocElements(len(list) + 1)
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	return likeArray(c.Typ, lowerBound(a[1]), env.appendElements(append(out, a[0]), list))
+	return arrayWithLowerBound(c.Typ, lowerBound(a[1]), env.appendElements(append(out, a[0]), list))
 }
 
 func arrayLength(a, b datum.Datum) (datum.Datum, error) {
@@ -226,7 +226,7 @@ func arrayPositions(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if len(a[0].Array().Dims) > 1 {
 		return datum.Datum{}, pgerror.New(pgerror.FeatureNotSupported, "searching for elements in multidimensional arrays is not supported")
 	}
-	list, err := env.elements(len(a[0].Array().Elems))
+	list, err := env.allocElements(len(a[0].Array().Elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -248,7 +248,7 @@ func arrayRemove(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if len(a[0].Array().Dims) > 1 {
 		return datum.Datum{}, pgerror.New(pgerror.FeatureNotSupported, "removing elements from multidimensional arrays is not supported")
 	}
-	list, err := env.elements(len(a[0].Array().Elems))
+	list, err := env.allocElements(len(a[0].Array().Elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -260,14 +260,14 @@ func arrayRemove(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 			list = append(list, x)
 		}
 	}
-	return likeArray(c.Typ, lowerBound(a[0]), list)
+	return arrayWithLowerBound(c.Typ, lowerBound(a[0]), list)
 }
 
 func arrayReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[0].IsNull() {
 		return a[0], nil
 	}
-	list, err := env.elements(len(a[0].Array().Elems))
+	list, err := env.allocElements(len(a[0].Array().Elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -289,7 +289,7 @@ func arrayToString(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, nil
 	}
 	elem, _ := argType(c, 0).Elem()
-	w := writer{env: env}
+	w := textWriter{env: env}
 	some := false
 	for _, x := range a[0].Array().Elems {
 		missing := len(a) < 3 || a[2].IsNull()
@@ -326,7 +326,7 @@ func stringToArray(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	case sep != "":
 		parts = env.count(s, sep) + 1
 	}
-	list, err := env.elements(parts)
+	list, err := env.allocElements(parts)
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -349,7 +349,7 @@ func stringToArray(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 // arrayContains implements @>, which is true if every element of b is an element of a. NULL elements never match.
 func arrayContains(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	elems := b.Array().Elems
-	has, err := env.finder(a.Array().Elems, len(elems))
+	has, err := env.membershipTest(a.Array().Elems, len(elems))
 	return datum.NewBool(!slices.ContainsFunc(elems, func(x datum.Datum) bool { return !has(x) })), err
 }
 
@@ -357,7 +357,7 @@ func arrayContained(env *Env, a, b datum.Datum) (datum.Datum, error) { return ar
 
 func arrayOverlap(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	elems := b.Array().Elems
-	has, err := env.finder(a.Array().Elems, len(elems))
+	has, err := env.membershipTest(a.Array().Elems, len(elems))
 	return datum.NewBool(slices.ContainsFunc(elems, func(x datum.Datum) bool {
 		return env.Spend(1) != nil || has(x)
 	})), err
@@ -366,7 +366,7 @@ func arrayOverlap(env *Env, a, b datum.Datum) (datum.Datum, error) {
 // membershipTest returns a function that reports whether list contains a value. NULL never matches. calls is the
 // expected number of lookups. If both the list and the number of lookups are large, the function searches a sorted
 // copy of the list.
-func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, error) {
+func (e *Env) membershipTest(list []datum.Datum, calls int) (func(datum.Datum) bool, error) {
 	if len(list) < 16 || calls < 16 {
 		return func(x datum.Datum) bool {
 			for _, y := range list {
@@ -380,7 +380,7 @@ func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, err
 			return false
 		}, nil
 	}
-	sorted, err := e.elements(len(list))
+	sorted, err := e.allocElements(len(list))
 	if err == nil {
 		err = e.reserve(int64(len(list)) * datum.SlotBytes) // temporary memory for sorting
 	}
@@ -399,9 +399,9 @@ func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, err
 
 // optionPart implements one column of pg_options_to_table, whose argument is an array of name=value strings. The
 // function returns the values if value is true, and the names otherwise.
-func optionPart(value bool) fnx {
+func optionPart(value bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-		list, err := env.elements(len(a[0].Array().Elems))
+		list, err := env.allocElements(len(a[0].Array().Elems))
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -419,6 +419,6 @@ func optionPart(value bool) fnx {
 				list = append(list, datum.Null)
 			}
 		}
-		return likeArray(c.Typ, 1, list)
+		return arrayWithLowerBound(c.Typ, 1, list)
 	}
 }

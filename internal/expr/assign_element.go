@@ -74,7 +74,7 @@ func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	lower, length := int64(dims[0].Lower), int64(dims[0].Len)
 	if len(dims) == 1 {
 		first, last := min(lower, at[0]), max(lower+length-1, at[0])
-		grown, err := env.elements(int(min(last-first+1, maxElements+1)))
+		grown, err := env.allocElements(int(min(last-first+1, maxElements+1)))
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -91,7 +91,7 @@ func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		}
 		place = place*int64(d.Len) + n
 	}
-	changed, err := env.elements(len(elems))
+	changed, err := env.allocElements(len(elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -120,9 +120,9 @@ func jsonbAssigned(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	w := newJSONWriter(env)
 	var err error
 	if a[0].IsNull() || len(path) == 0 {
-		err = w.missing(path, value)
+		err = w.writeMissingPath(path, value)
 	} else {
-		err = (&pathChange{w: w, path: path, value: value, how: changeAssign}).write(env.viewJSON(a[0]), 0)
+		err = (&pathChange{w: w, path: path, value: value, mode: changeAssign}).write(env.viewJSON(a[0]), 0)
 	}
 	if err != nil {
 		return datum.Datum{}, err
@@ -132,7 +132,7 @@ func jsonbAssigned(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 
 // writeMissingPath writes nested objects and arrays for a path that does not exist yet, with value at the end of
 // the path.
-func (w *jsonWriter) missing(path []datum.Datum, value string) error {
+func (w *jsonWriter) writeMissingPath(path []datum.Datum, value string) error {
 	if len(path) == 0 {
 		w.write(value)
 		w.first = false
@@ -143,22 +143,22 @@ func (w *jsonWriter) missing(path []datum.Datum, value string) error {
 	if err != nil {
 		w.open('{')
 		w.key(name)
-		err := w.missing(path[1:], value)
+		err := w.writeMissingPath(path[1:], value)
 		w.close('}')
 		return err
 	}
 	w.open('[')
-	if err := w.gap(at); err != nil {
+	if err := w.padWithNulls(at); err != nil {
 		return err
 	}
-	err = w.missing(path[1:], value)
+	err = w.writeMissingPath(path[1:], value)
 	w.close(']')
 	return err
 }
 
 // padWithNulls writes n null elements to fill the gap between the end of an array and the element being assigned.
 // It also writes the separator before that element.
-func (w *jsonWriter) gap(n int64) error {
+func (w *jsonWriter) padWithNulls(n int64) error {
 	if n > maxElements {
 		return tooManyElements()
 	}

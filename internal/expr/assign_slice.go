@@ -37,7 +37,7 @@ func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
 }
 
 // dimRange is the zero-based range [first, last) that is assigned in one dimension.
-type span struct{ first, last int64 }
+type dimRange struct{ first, last int64 }
 
 // sliceAssigned returns a copy of an array in which the elements within the bounds are replaced, in order, by the
 // source elements. A one-dimensional array is extended if necessary, and gaps are filled with NULLs.
@@ -66,7 +66,7 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if len(dims) < len(bounds)/2 {
 		return datum.Datum{}, arraySubscript("wrong number of array subscripts")
 	}
-	spans, size := make([]span, len(dims)), int64(1)
+	spans, size := make([]dimRange, len(dims)), int64(1)
 	for i, d := range dims {
 		lower, upper := int64(d.Lower), int64(d.Lower)+int64(d.Len)-1
 		if 2*i < len(bounds) {
@@ -84,7 +84,7 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		case len(dims) > 1 && (first < 0 || last > int64(d.Len)):
 			return datum.Datum{}, arraySubscript("array subscript out of range")
 		}
-		spans[i] = span{first, last}
+		spans[i] = dimRange{first, last}
 		if size = min(size*(last-first), maxElements+1); size > int64(len(source)) {
 			return datum.Datum{}, arraySubscript("source array too small")
 		}
@@ -94,7 +94,7 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		before, after = max(-spans[0].first, 0), max(spans[0].last-int64(len(elems)), 0)
 	}
 	length := before + int64(len(elems)) + after
-	changed, err := env.elements(int(min(length, maxElements+1)))
+	changed, err := env.allocElements(int(min(length, maxElements+1)))
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -112,7 +112,7 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 
 // setWithin copies elements from source into the given ranges of a multidimensional array. It returns the unused
 // remainder of source.
-func (e *Env) setWithin(elems []datum.Datum, dims []datum.Dim, spans []span, source []datum.Datum) []datum.Datum {
+func (e *Env) setWithin(elems []datum.Datum, dims []datum.Dim, spans []dimRange, source []datum.Datum) []datum.Datum {
 	if len(dims) == 1 {
 		return source[e.copyElements(elems[spans[0].first:spans[0].last], source):]
 	}

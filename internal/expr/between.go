@@ -10,14 +10,14 @@ type Between struct {
 	Arg, Low, High Expr
 	Not, Symmetric bool
 
-	ext        extent
-	volatility Volatility // highest volatility of the operands and comparisons
-	volatile   [3]bool    // whether Arg, Low and High are volatile
-	sides      [2]side    // sides[1] is used only for SYMMETRIC
+	ext        treeExtent
+	volatility Volatility         // highest volatility of the operands and comparisons
+	volatile   [3]bool            // whether Arg, Low and High are volatile
+	sides      [2]rangeComparison // sides[1] is used only for SYMMETRIC
 }
 
 // rangeComparison holds the two comparisons of "Arg >= one bound AND Arg <= the other bound".
-type side struct{ above, below *comparison }
+type rangeComparison struct{ above, below *comparison }
 
 // NewBetween builds x [NOT] BETWEEN [SYMMETRIC] low AND high.
 func NewBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
@@ -40,11 +40,11 @@ func expandBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 		above, below, within, either = "<", ">", NewOr, NewAnd
 	}
 	side := func(low, high Expr) (Expr, error) {
-		l, err := NewOperator(above, again(x), again(low))
+		l, err := NewOperator(above, refreshParamType(x), refreshParamType(low))
 		if err != nil {
 			return nil, err
 		}
-		r, err := NewOperator(below, again(x), again(high))
+		r, err := NewOperator(below, refreshParamType(x), refreshParamType(high))
 		if err != nil {
 			return nil, err
 		}
@@ -70,10 +70,10 @@ func makeBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 			break
 		}
 		var err error
-		if e.sides[i].above, err = compareTypes(">=", x.Type(), bounds[0].Type()); err != nil {
+		if e.sides[i].above, err = resolveComparison(">=", x.Type(), bounds[0].Type()); err != nil {
 			return nil, err
 		}
-		if e.sides[i].below, err = compareTypes("<=", x.Type(), bounds[1].Type()); err != nil {
+		if e.sides[i].below, err = resolveComparison("<=", x.Type(), bounds[1].Type()); err != nil {
 			return nil, err
 		}
 		all = append(all, e.sides[i].above, e.sides[i].below)
@@ -82,8 +82,8 @@ func makeBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	for i, x := range operands {
 		e.volatile[i] = VolatilityOf(x) == Volatile
 	}
-	e.volatility = within(all, operands)
-	d, err := below(operands...)
+	e.volatility = maxVolatility(all, operands)
+	d, err := extentOver(operands...)
 	e.ext = d
 	return e, err
 }
@@ -93,10 +93,10 @@ func (*Between) Type() datum.Type { return datum.Bool }
 
 // Eval short-circuits in the same way as the equivalent AND and OR of comparisons.
 func (e *Between) Eval(env *Env) (datum.Datum, error) {
-	defer env.resume(env.waiting)
-	x := operand{expr: e.Arg, volatile: e.volatile[0]}
-	low := operand{expr: e.Low, volatile: e.volatile[1]}
-	high := operand{expr: e.High, volatile: e.volatile[2]}
+	defer env.releasePending(env.pending)
+	x := cachedOperand{expr: e.Arg, volatile: e.volatile[0]}
+	low := cachedOperand{expr: e.Low, volatile: e.volatile[1]}
+	high := cachedOperand{expr: e.High, volatile: e.volatile[2]}
 	v, err := e.sides[0].holds(env, &x, &low, &high)
 	if e.Symmetric && err == nil && (v.IsNull() || !v.Bool()) {
 		var other datum.Datum
@@ -110,12 +110,12 @@ func (e *Between) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewBool(v.Bool() != e.Not), nil
 }
 
-func (s *side) holds(env *Env, x, low, high *operand) (datum.Datum, error) {
-	above, err := s.above.on(env, x, low)
+func (s *rangeComparison) holds(env *Env, x, low, high *cachedOperand) (datum.Datum, error) {
+	above, err := s.above.evalOperands(env, x, low)
 	if err != nil || !above.IsNull() && !above.Bool() {
 		return above, err
 	}
-	below, err := s.below.on(env, x, high)
+	below, err := s.below.evalOperands(env, x, high)
 	if err != nil || !below.IsNull() && !below.Bool() {
 		return below, err
 	}
@@ -125,9 +125,9 @@ func (s *side) holds(env *Env, x, low, high *operand) (datum.Datum, error) {
 	return below, nil
 }
 
-func (e *Between) children() []Expr { return []Expr{e.Arg, e.Low, e.High} }
-func (e *Between) extent() extent   { return e.ext }
-func (e *Between) with(_ Interrupter, c []Expr) (Expr, error) {
+func (e *Between) children() []Expr   { return []Expr{e.Arg, e.Low, e.High} }
+func (e *Between) extent() treeExtent { return e.ext }
+func (e *Between) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeBetween(c[0], c[1], c[2], e.Not, e.Symmetric)
 }
 
@@ -155,7 +155,7 @@ func (e *Between) format(p *printer) {
 	}
 	p.put("(")
 	p.expr(e.Arg)
-	p.put(" ", when(e.Not, "NOT "), "BETWEEN ", when(e.Symmetric, "SYMMETRIC "))
+	p.put(" ", stringIf(e.Not, "NOT "), "BETWEEN ", stringIf(e.Symmetric, "SYMMETRIC "))
 	p.expr(e.Low)
 	p.put(" AND ")
 	p.expr(e.High)

@@ -151,7 +151,7 @@ func TestHideSession(t *testing.T) {
 			t.Fatal(c.sql, err)
 		}
 		var parts []string
-		hidden, err := HideSession(nil, e, func(part Expr) (Expr, error) {
+		hidden, err := ParameterizeSession(nil, e, func(part Expr) (Expr, error) {
 			parts = append(parts, Format(part))
 			return NewParam(len(parts)-1, part.Type()), nil
 		})

@@ -10,12 +10,12 @@ import (
 
 // bitFunctions returns the bit string functions, with their OIDs, types and properties from PostgreSQL 15's
 // pg_proc. A bit string is stored with one byte per digit, so several functions reuse the bytea implementation.
-func bitFunctions() []fun {
-	return []fun{
+func bitFunctions() []functionDef {
+	return []functionDef{
 		{6162, "bit_count", "bit", "int8", "", fn1(bitsSet)},
 		{1812, "bit_length", "bit", "int4", "", fn1(byteLen)},
 		{1673, "bitand", "bit,bit", "bit", "", bitsBitwise("AND")},
-		{1679, "bitcat", "varbit,varbit", "varbit", "", costly2(byteCat)},
+		{1679, "bitcat", "varbit,varbit", "varbit", "", meteredFn2(byteCat)},
 		{1596, "bitcmp", "bit,bit", "int4", "", fn2(enumCompare)},
 		{1581, "biteq", "bit,bit", "bool", "", opEq},
 		{1592, "bitge", "bit,bit", "bool", "", opGe},
@@ -23,12 +23,12 @@ func bitFunctions() []fun {
 		{1594, "bitle", "bit,bit", "bool", "", opLe},
 		{1595, "bitlt", "bit,bit", "bool", "", opLt},
 		{1582, "bitne", "bit,bit", "bool", "", opNe},
-		{1676, "bitnot", "bit", "bit", "", costly1(bitsNot)},
+		{1676, "bitnot", "bit", "bit", "", meteredFn1(bitsNot)},
 		{1674, "bitor", "bit,bit", "bit", "", bitsBitwise("OR")},
-		{1677, "bitshiftleft", "bit,int4", "bit", "", costly2(func(env *Env, a, n datum.Datum) (datum.Datum, error) {
+		{1677, "bitshiftleft", "bit,int4", "bit", "", meteredFn2(func(env *Env, a, n datum.Datum) (datum.Datum, error) {
 			return bitsShift(env, a, n.Int())
 		})},
-		{1678, "bitshiftright", "bit,int4", "bit", "", costly2(func(env *Env, a, n datum.Datum) (datum.Datum, error) {
+		{1678, "bitshiftright", "bit,int4", "bit", "", meteredFn2(func(env *Env, a, n datum.Datum) (datum.Datum, error) {
 			return bitsShift(env, a, -n.Int())
 		})},
 		{1675, "bitxor", "bit,bit", "bit", "", bitsBitwise("XOR")},
@@ -37,10 +37,10 @@ func bitFunctions() []fun {
 		{1682, "octet_length", "bit", "int4", "", fn1(func(a datum.Datum) (datum.Datum, error) {
 			return datum.NewInt(int64(len(a.ByteString())+7) / 8), nil
 		})},
-		{3030, "overlay", "bit,bit,int4,int4", "bit", "", fnx(byteOverlay)},
-		{3031, "overlay", "bit,bit,int4", "bit", "", fnx(byteOverlay)},
-		{1698, "position", "bit,bit", "int4", "", costly2(bitsPosition)},
-		{3033, "set_bit", "bit,int4,int4", "bit", "", costly3(setBitAt)},
+		{3030, "overlay", "bit,bit,int4,int4", "bit", "", generalFn(byteOverlay)},
+		{3031, "overlay", "bit,bit,int4", "bit", "", generalFn(byteOverlay)},
+		{1698, "position", "bit,bit", "int4", "", meteredFn2(bitsPosition)},
+		{3033, "set_bit", "bit,int4,int4", "bit", "", meteredFn3(setBitAt)},
 		{1680, "substring", "bit,int4,int4", "bit", "", fn3(byteSubstr)},
 		{1699, "substring", "bit,int4", "bit", "", fn2(byteSubstrFrom)},
 		{1672, "varbitcmp", "varbit,varbit", "int4", "", fn2(enumCompare)},
@@ -57,8 +57,8 @@ func bitFunctions() []fun {
 // (n < 1).
 func bitsOfInt(env *Env, v int64, n int) (datum.Datum, error) {
 	n = max(n, 1)
-	w := writer{env: env}
-	w.room(n)
+	w := textWriter{env: env}
+	w.ensureCapacity(n)
 	w.repeat(strconv.FormatInt(v>>63&1, 2), int64(n-64))
 	for i := min(n, 64) - 1; i >= 0; i-- {
 		w.byte('0' + byte(v>>i&1))
@@ -92,7 +92,7 @@ var bitwise = map[string]func(a, b byte) byte{
 	"XOR": func(a, b byte) byte { return a ^ b | '0' },
 }
 
-func bitsBitwise(name string) costly2 {
+func bitsBitwise(name string) meteredFn2 {
 	op := bitwise[name]
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		if len(a.ByteString()) != len(b.ByteString()) {
@@ -119,7 +119,7 @@ func (e *Env) combineBits(a, b string, op func(a, b byte) byte) (datum.Datum, er
 func startBitStrings(name string) func(*Env, *Aggregate) Accumulator {
 	return func(env *Env, _ *Aggregate) Accumulator {
 		op := bitsBitwise(name)
-		return &fold{step: func(s, v datum.Datum) (datum.Datum, error) { return op(env, s, v) }}
+		return &reduceAgg{step: func(s, v datum.Datum) (datum.Datum, error) { return op(env, s, v) }}
 	}
 }
 
@@ -129,10 +129,10 @@ func bitsNot(env *Env, a datum.Datum) (datum.Datum, error) {
 
 // bitsShift shifts a bit string left by n, or right if n is negative, and fills with zeros.
 func bitsShift(env *Env, a datum.Datum, n int64) (datum.Datum, error) {
-	s, w := a.ByteString(), writer{env: env}
+	s, w := a.ByteString(), textWriter{env: env}
 	size := int64(len(s))
 	n = max(min(n, size), -size)
-	w.room(len(s))
+	w.ensureCapacity(len(s))
 	w.repeat("0", -n)
 	w.write(s[max(n, 0) : size+min(n, 0)])
 	w.repeat("0", n)

@@ -33,8 +33,8 @@ func (b Bloom) Add(env *Env, v datum.Datum) {
 // positives. filter is a bytea that contains a Bloom. If filter is NULL, the condition is true for all values.
 func NewInBloom(value, filter Expr) (Expr, error) { return NewFunction("in_bloom", value, filter) }
 
-func bloomFunctions() []fun {
-	return []fun{{90400, "in_bloom", "anyelement,bytea", "bool", "n", opInBloom}}
+func bloomFunctions() []functionDef {
+	return []functionDef{{90400, "in_bloom", "anyelement,bytea", "bool", "n", opInBloom}}
 }
 
 // bloomBits returns the byte offset of v's word in a filter of size bytes, and the bits that v sets in that word.

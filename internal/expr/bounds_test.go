@@ -31,9 +31,9 @@ func TestRegexBounds(t *testing.T) {
 	long := strings.Repeat("ab", 1<<20)
 	env := &Env{}
 	env.LimitWork(1 << 24)
-	_, err = re.First(regexWork{env}, long)
+	_, err = re.First(regexMeter{env}, long)
 	wantState(t, "groups of an expression of many instructions", err, "54000")
-	if found, err := re.Matches(regexWork{&Env{}}, "ab"); err != nil || !found {
+	if found, err := re.Matches(regexMeter{&Env{}}, "ab"); err != nil || !found {
 		t.Errorf("a short text: %v %v", found, err)
 	}
 	if re, err = regex.Compile("a(a|b){200}c", ""); err != nil {
@@ -45,14 +45,14 @@ func TestRegexBounds(t *testing.T) {
 		mixed[i] = "ab"[rnd.IntN(2)]
 	}
 	env.LimitWork(1 << 24)
-	_, err = re.Matches(regexWork{env}, string(mixed))
+	_, err = re.Matches(regexMeter{env}, string(mixed))
 	wantState(t, "an expression of many states", err, "54000")
 	if re, err = regex.Compile("a", ""); err != nil {
 		t.Fatal(err)
 	}
-	_, err = re.All(regexWork{&Env{}}, long+long, 0)
+	_, err = re.All(regexMeter{&Env{}}, long+long, 0)
 	wantState(t, "many matches", err, "54000")
-	if list, err := re.All(regexWork{&Env{}}, long[:2000], 0); err != nil || len(list) != 1000 {
+	if list, err := re.All(regexMeter{&Env{}}, long[:2000], 0); err != nil || len(list) != 1000 {
 		t.Errorf("%d matches, %v", len(list), err)
 	}
 }
@@ -103,11 +103,11 @@ func TestArrayFinder(t *testing.T) {
 		}
 		before := slices.Clone(list)
 		env := &Env{}
-		one, err := env.finder(list, 1)
+		one, err := env.membershipTest(list, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		many, err := env.finder(list, 1000)
+		many, err := env.membershipTest(list, 1000)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,10 +40,10 @@ func unknownEncoding(name string) error {
 // encode implements encode(bytea, format).
 func encode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 	s := a.ByteString()
-	w := writer{env: env}
+	w := textWriter{env: env}
 	switch foldName(format.Text()) {
 	case "hex":
-		w.room(2 * len(s))
+		w.ensureCapacity(2 * len(s))
 		w.encoded(s, pieceBytes, func(piece string) string { return hex.EncodeToString([]byte(piece)) })
 	case "base64":
 		first := true
@@ -64,7 +64,7 @@ func encode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 }
 
 // encoded splits s into pieces of each bytes and writes f(piece) for every piece.
-func (w *writer) encoded(s string, each int, f func(piece string) string) {
+func (w *textWriter) encoded(s string, each int, f func(piece string) string) {
 	for s != "" && w.err == nil {
 		n := min(each, len(s))
 		w.write(f(s[:n]))
@@ -105,7 +105,7 @@ func blank(c rune) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r'
 
 // digits writes s without its white space. It returns the first character for which ok is false, or 0 if there is
 // none.
-func (w *writer) digits(s string, ok func(r rune) bool) (bad rune) {
+func (w *textWriter) digits(s string, ok func(r rune) bool) (bad rune) {
 	w.escaped(s, func(piece string) string {
 		return strings.Map(func(r rune) rune {
 			switch {
@@ -121,7 +121,7 @@ func (w *writer) digits(s string, ok func(r rune) bool) (bad rune) {
 }
 
 func decodeHex(env *Env, s string) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	if bad := w.digits(s, func(r rune) bool {
 		return r >= '0' && r <= '9' || r >= 'a' && r <= 'f' || r >= 'A' && r <= 'F'
 	}); bad != 0 {
@@ -131,7 +131,7 @@ func decodeHex(env *Env, s string) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.New(pgerror.InvalidParameterValue, "invalid hexadecimal data: odd number of digits")
 	}
 	code := w.string()
-	out := writer{env: env, err: w.err}
+	out := textWriter{env: env, err: w.err}
 	out.encoded(code, pieceBytes, func(piece string) string {
 		b, _ := hex.DecodeString(piece)
 		return string(b)
@@ -140,7 +140,7 @@ func decodeHex(env *Env, s string) (datum.Datum, error) {
 }
 
 func decodeBase64(env *Env, s string) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	if bad := w.digits(s, func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '+' || r == '/' || r == '='
 	}); bad != 0 {
@@ -148,7 +148,7 @@ func decodeBase64(env *Env, s string) (datum.Datum, error) {
 	}
 	var err error
 	code := w.string()
-	out := writer{env: env, err: w.err}
+	out := textWriter{env: env, err: w.err}
 	ended := false // true after the padding has been read
 	out.encoded(code, pieceBytes, func(piece string) string {
 		b, failed := base64.StdEncoding.DecodeString(piece)
@@ -166,7 +166,7 @@ func decodeBase64(env *Env, s string) (datum.Datum, error) {
 }
 
 func decodeEscape(env *Env, s string) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	for s != "" && w.err == nil {
 		i := env.find(s, `\`)
 		if i < 0 {

@@ -60,12 +60,12 @@ type (
 	fn3 func(a, b, c datum.Datum) (datum.Datum, error)
 	// Metered functions charge their work to env as they do it. A function must be metered if its cost is not
 	// proportional to the size of its arguments and result, or if it iterates over large values.
-	costly1 func(env *Env, a datum.Datum) (datum.Datum, error)
-	costly2 func(env *Env, a, b datum.Datum) (datum.Datum, error)
-	costly3 func(env *Env, a, b, c datum.Datum) (datum.Datum, error)
+	meteredFn1 func(env *Env, a datum.Datum) (datum.Datum, error)
+	meteredFn2 func(env *Env, a, b datum.Datum) (datum.Datum, error)
+	meteredFn3 func(env *Env, a, b, c datum.Datum) (datum.Datum, error)
 	// generalFn takes any number of arguments. It receives the Call so that it can inspect the argument types. It
 	// must not retain args.
-	fnx func(env *Env, c *Call, args []datum.Datum) (datum.Datum, error)
+	generalFn func(env *Env, c *Call, args []datum.Datum) (datum.Datum, error)
 )
 
 // Call is a function applied to arguments, or an operator to its operands.
@@ -75,19 +75,19 @@ type Call struct {
 	Typ  datum.Type // resolved result type
 	Op   string     // the operator as written; empty for a function call
 
-	ext      extent
+	ext      treeExtent
 	op       opcode
 	strict   bool
 	f1       fn1
 	f2       fn2
 	f3       fn3
-	fx       fnx
-	compiled atomic.Pointer[pattern] // most recently used pattern; see cachedPattern
+	fx       generalFn
+	compiled atomic.Pointer[compiledPattern] // most recently used pattern; see cachedPattern
 }
 
 // newCall builds a call whose arguments already have the right types.
 func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error) {
-	d, err := below(args...)
+	d, err := extentOver(args...)
 	if err != nil {
 		return nil, err
 	}
@@ -101,13 +101,13 @@ func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error
 		c.op, c.f2 = opFn2, f
 	case fn3:
 		c.op, c.f3 = opFn3, f
-	case costly1:
+	case meteredFn1:
 		c.op, c.fx = opFnx, func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0]) }
-	case costly2:
+	case meteredFn2:
 		c.op, c.fx = opFnx, func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0], a[1]) }
-	case costly3:
+	case meteredFn3:
 		c.op, c.fx = opFnx, func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0], a[1], a[2]) }
-	case fnx:
+	case generalFn:
 		c.op, c.fx = opFnx, f
 	default:
 		return nil, notSupportedCall(fn)
@@ -130,18 +130,18 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 		if err := env.Spend(callWork + work); err != nil {
 			return datum.Datum{}, err
 		}
-		if work > asideWork && env.maySetAside(a) {
-			return c.aside(env, a)
+		if work > backgroundWork && env.canRunInBackground(a) {
+			return c.runInBackground(env, a)
 		}
 		v, err := c.f1(a)
-		if env.untilLook -= weight(&v); err == nil && env.mayShare(&v) {
+		if env.workUntilCheck -= weight(&v); err == nil && env.mayShare(&v) {
 			return env.detach(v, a)
 		}
 		return v, err
 	case opFn3:
 		return c.eval3(env)
 	case opFnx:
-		return c.evalMany(env)
+		return c.evalGeneral(env)
 	case opInBloom:
 		ok, err := c.inBloom(env)
 		return datum.NewBool(ok), err
@@ -152,7 +152,7 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	b := &right
-	if c.ext.depth > shallow {
+	if c.ext.depth > shallowDepth {
 		right, err = env.evalAfter(c.Args[0], a, c.Args[1])
 	} else {
 		b, err = fetch(c.Args[1], env, &right)
@@ -160,7 +160,7 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 	if err != nil || (c.strict && (a.IsNull() || b.IsNull())) {
 		return datum.Datum{}, err
 	}
-	env.untilLook -= callWork
+	env.workUntilCheck -= callWork
 	var v datum.Datum
 	switch op := c.op; {
 	case op == opFn2:
@@ -168,11 +168,11 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 		if err := env.Spend(work); err != nil {
 			return datum.Datum{}, err
 		}
-		if work > asideWork && env.maySetAside(*a, *b) {
-			return c.aside(env, *a, *b)
+		if work > backgroundWork && env.canRunInBackground(*a, *b) {
+			return c.runInBackground(env, *a, *b)
 		}
 		v, err = c.f2(*a, *b)
-		if env.untilLook -= weight(&v); err == nil && env.mayShare(&v) {
+		if env.workUntilCheck -= weight(&v); err == nil && env.mayShare(&v) {
 			return env.detach(v, *a, *b)
 		}
 		return v, err
@@ -200,7 +200,7 @@ func (c *Call) compareInts(env *Env) (isTrue, isNull bool, err error) {
 	if err != nil || a.IsNull() || b.IsNull() {
 		return false, err == nil, err
 	}
-	env.untilLook -= callWork
+	env.workUntilCheck -= callWork
 	return compareInt(c.op, a.Int(), b.Int()), false, nil
 }
 
@@ -248,7 +248,7 @@ func (c *Call) eval3(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	result, err := c.f3(v[0], v[1], v[2])
-	if env.untilLook -= weight(&result); err == nil && env.mayShare(&result) {
+	if env.workUntilCheck -= weight(&result); err == nil && env.mayShare(&result) {
 		return env.detach(result, v...)
 	}
 	return result, err
@@ -256,9 +256,9 @@ func (c *Call) eval3(env *Env) (datum.Datum, error) {
 
 // evalGeneral evaluates a call of a generalFn. It keeps the arguments on env's stack, so calls do not allocate once
 // the stack has grown.
-func (c *Call) evalMany(env *Env) (datum.Datum, error) {
+func (c *Call) evalGeneral(env *Env) (datum.Datum, error) {
 	base := len(env.stack)
-	defer env.pop(base, env.waiting)
+	defer env.pop(base, env.pending)
 	if err := env.push(c.Args); err != nil {
 		return datum.Datum{}, err
 	}
@@ -266,7 +266,7 @@ func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 	if c.strict && datum.HasNull(args) {
 		return datum.Datum{}, nil
 	}
-	v, err := c.many(env, args)
+	v, err := c.callGeneral(env, args)
 	if err == nil && env.mayShare(&v) {
 		return env.detach(v, args...)
 	}
@@ -274,7 +274,7 @@ func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 }
 
 // callGeneral calls a generalFn with evaluated arguments and charges the work to env.
-func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
+func (c *Call) callGeneral(env *Env, args []datum.Datum) (datum.Datum, error) {
 	units := int64(callWork)
 	for i := range args {
 		units += weight(&args[i])
@@ -282,8 +282,8 @@ func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 	if err := env.Spend(units); err != nil {
 		return datum.Datum{}, err
 	}
-	if units > asideWork && c.Typ.OID == datum.Numeric.OID && env.maySetAside(args...) {
-		return c.aside(env, args...)
+	if units > backgroundWork && c.Typ.OID == datum.Numeric.OID && env.canRunInBackground(args...) {
+		return c.runInBackground(env, args...)
 	}
 	v, err := c.fx(env, c, args)
 	if err != nil {
@@ -302,11 +302,11 @@ func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 
 // backgroundWork is the weight of a numeric with about 27,000 digits. Above this size a single division takes
 // milliseconds, so calls use runInBackground.
-const asideWork = 1 << 18
+const backgroundWork = 1 << 18
 
 // canRunInBackground reports whether a call can run in the background and be abandoned on an interrupt. All
 // arguments must be numbers, because numbers share no memory with the row.
-func (e *Env) maySetAside(args ...datum.Datum) bool {
+func (e *Env) canRunInBackground(args ...datum.Datum) bool {
 	for i := range args {
 		if k := args[i].Kind(); k != datum.KindNumeric && k != datum.KindInt {
 			return false
@@ -315,13 +315,13 @@ func (e *Env) maySetAside(args ...datum.Datum) bool {
 	return e.Interrupt != nil && !e.limited
 }
 
-// runInBackground calls a function of very large numbers through turns.Aside, because the arithmetic cannot be
+// runInBackground calls a function of very large numbers through turns.RunDetached, because the arithmetic cannot be
 // interrupted.
-func (c *Call) aside(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
+func (c *Call) runInBackground(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
 	wanted, drop := context.WithCancel(context.Background())
 	defer drop()
-	args, own := slices.Clone(numbers), &Env{Interrupt: wanted, Turns: env.Turns}
-	return turns.Aside(env.Interrupt, func() (datum.Datum, error) {
+	args, own := slices.Clone(numbers), &Env{Interrupt: wanted, TimeSlices: env.TimeSlices}
+	return turns.RunDetached(env.Interrupt, func() (datum.Datum, error) {
 		switch c.op {
 		case opFn1:
 			return c.f1(args[0])
@@ -343,7 +343,7 @@ func pairCall(fn *Overload, l, r datum.Type) *Call {
 }
 
 // applyTo applies a two-argument call to already evaluated values.
-func (c *Call) on(env *Env, a, b datum.Datum) (datum.Datum, error) {
+func (c *Call) applyTo(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	if c.strict && (a.IsNull() || b.IsNull()) {
 		return datum.Datum{}, nil
 	}
@@ -357,7 +357,7 @@ func (c *Call) on(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		base := len(env.stack)
 		env.stack = append(env.stack, a, b)
 		args := env.stack[base : base+2 : base+2]
-		v, err := c.many(env, args)
+		v, err := c.callGeneral(env, args)
 		clear(args)
 		env.stack = env.stack[:base]
 		return v, err
@@ -367,8 +367,8 @@ func (c *Call) on(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return env.apply(c.op, &a, &b)
 }
 
-func (c *Call) children() []Expr { return c.Args }
-func (c *Call) extent() extent   { return c.ext }
-func (c *Call) with(_ Interrupter, args []Expr) (Expr, error) {
+func (c *Call) children() []Expr   { return c.Args }
+func (c *Call) extent() treeExtent { return c.ext }
+func (c *Call) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 	return newCall(c.Fn, args, c.Typ, c.Op)
 }

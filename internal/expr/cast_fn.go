@@ -13,33 +13,33 @@ import (
 var castFunctions = map[string]castFunction{
 	"bool int4": boolInt, "bool text": boolText, "bool varchar": boolText, "bool bpchar": boolText,
 	"int4 bool": intBool, "int4 oid": signedToOID, "oid int4": oidToSigned,
-	"int2 int4": keep, "int2 int8": keep, "int4 int8": keep, "int2 oid": keep, "oid int8": keep,
+	"int2 int4": identityCast, "int2 int8": identityCast, "int4 int8": identityCast, "int2 oid": identityCast, "oid int8": identityCast,
 	"int4 int2": narrow2, "int8 int2": narrow2, "int8 int4": narrow4, "int8 oid": toOID,
 	"int2 float4": intReal, "int4 float4": intReal, "int8 float4": intReal,
 	"int2 float8": intFloat, "int4 float8": intFloat, "int8 float8": intFloat,
 	"int2 numeric": intNumeric, "int4 numeric": intNumeric, "int8 numeric": intNumeric,
-	"float4 float8": keep, "float8 float4": castReal,
+	"float4 float8": identityCast, "float8 float4": castReal,
 	"float4 int2": floatInt("smallint"), "float4 int4": floatInt("integer"), "float4 int8": floatInt("bigint"),
 	"float8 int2": floatInt("smallint"), "float8 int4": floatInt("integer"), "float8 int8": floatInt("bigint"),
 	"float4 numeric": floatNumeric(true), "float8 numeric": floatNumeric(false),
 	"numeric int2": numericInt("smallint"), "numeric int4": numericInt("integer"), "numeric int8": numericInt("bigint"),
 	"numeric float4": numericReal, "numeric float8": numericDouble,
 	"bpchar text": charText, "bpchar varchar": charText, "text bpchar": textChar, "varchar bpchar": textChar, "bpchar name": toName, "text name": toName, "varchar name": toName,
-	"name text": keep, "name varchar": keep, "name bpchar": textChar,
+	"name text": identityCast, "name varchar": identityCast, "name bpchar": textChar,
 	"date timestamp": dateToTimestamp, "date timestamptz": dateToTimestampTZ,
 	"timestamp date": timestampToDate, "timestamp time": timestampToTime, "timestamp timestamptz": timestampToTZ,
 	"timestamptz date": tzToDate, "timestamptz time": tzToTime, "timestamptz timestamp": tzToTimestamp,
 	"time interval": timeToInterval, "interval time": intervalToTime,
-	"char text": keep, "char varchar": keep, "char bpchar": textChar, "text char": toQuotedChar, "varchar char": toQuotedChar,
+	"char text": identityCast, "char varchar": identityCast, "char bpchar": textChar, "text char": toQuotedChar, "varchar char": toQuotedChar,
 	"bpchar char": toQuotedChar, "char int4": quotedCharInt, "int4 char": intQuotedChar,
 	"jsonb bool": jsonbTo("boolean"), "jsonb numeric": jsonbTo("numeric"), "jsonb int2": jsonbTo("smallint"),
 	"jsonb int4": jsonbTo("integer"), "jsonb int8": jsonbTo("bigint"), "jsonb float4": jsonbTo("real"),
 	"jsonb float8": jsonbTo("double precision"),
 	"inet text":    networkText, "inet varchar": networkText, "inet bpchar": networkText, "inet cidr": toCIDR,
 	"timetz time": timeTZToTime, "time timetz": timeToTimeTZ, "timestamptz timetz": tzToTimeTZ,
-	"bit int4": intOfBits(32), "bit int8": intOfBits(64), "int4 bit": keep, "int8 bit": keep,
+	"bit int4": intOfBits(32), "bit int8": intOfBits(64), "int4 bit": identityCast, "int8 bit": identityCast,
 	"citext text": charText, "citext varchar": charText, "citext bpchar": textChar,
-	"text citext": toCIText, "varchar citext": toCIText, "bpchar citext": toCIText, "bool citext": through(boolText, toCIText), "inet citext": through(networkText, toCIText),
+	"text citext": toCIText, "varchar citext": toCIText, "bpchar citext": toCIText, "bool citext": chainCasts(boolText, toCIText), "inet citext": chainCasts(networkText, toCIText),
 	"cidr text": networkText, "cidr varchar": networkText, "cidr bpchar": networkText,
 }
 
@@ -60,7 +60,7 @@ func castFunctionOf(from, to string) castFunction {
 }
 
 // chainCasts returns a cast that applies two casts in sequence.
-func through(first, then castFunction) castFunction {
+func chainCasts(first, then castFunction) castFunction {
 	return func(env *Env, v datum.Datum) (datum.Datum, error) {
 		v, err := first(env, v)
 		if err != nil {
@@ -70,7 +70,7 @@ func through(first, then castFunction) castFunction {
 	}
 }
 
-func keep(_ *Env, v datum.Datum) (datum.Datum, error) { return v, nil }
+func identityCast(_ *Env, v datum.Datum) (datum.Datum, error) { return v, nil }
 
 func charText(_ *Env, v datum.Datum) (datum.Datum, error) { return datum.NewText(v.Text()), nil }
 
@@ -163,7 +163,7 @@ func floatToNumeric(f float64, single bool) datum.Datum {
 func numericInt(name string) castFunction {
 	return func(_ *Env, v datum.Datum) (datum.Datum, error) {
 		d := v.Numeric()
-		if special(d) {
+		if isNonFinite(d) {
 			what := "NaN"
 			if !nan(d) {
 				what = "infinity"
@@ -183,7 +183,7 @@ func numericInt(name string) castFunction {
 
 func numericDouble(env *Env, v datum.Datum) (datum.Datum, error) {
 	f := numericFloat(v.Numeric())
-	if !special(v.Numeric()) && (math.IsInf(f, 0) || f == 0 && signOf(v.Numeric()) != 0) {
+	if !isNonFinite(v.Numeric()) && (math.IsInf(f, 0) || f == 0 && signOf(v.Numeric()) != 0) {
 		return datum.Datum{}, outOfRangeText(env, v, "double precision")
 	}
 	return datum.NewFloat(f), nil
@@ -191,7 +191,7 @@ func numericDouble(env *Env, v datum.Datum) (datum.Datum, error) {
 
 func numericReal(env *Env, v datum.Datum) (datum.Datum, error) {
 	f := float64(float32(numericFloat(v.Numeric())))
-	if math.IsInf(f, 0) && !special(v.Numeric()) || f == 0 && signOf(v.Numeric()) != 0 && !nan(v.Numeric()) {
+	if math.IsInf(f, 0) && !isNonFinite(v.Numeric()) || f == 0 && signOf(v.Numeric()) != 0 && !nan(v.Numeric()) {
 		return datum.Datum{}, outOfRangeText(env, v, "real")
 	}
 	return datum.NewFloat(f), nil

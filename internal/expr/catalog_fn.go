@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-func no(*Env, *Call, []datum.Datum) (datum.Datum, error) { return datum.NewBool(false), nil }
+func alwaysFalse(*Env, *Call, []datum.Datum) (datum.Datum, error) { return datum.NewBool(false), nil }
 
 // numericSizePretty implements pg_size_pretty(numeric).
 func numericSizePretty(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {

@@ -10,7 +10,7 @@ import (
 // charge is what it costs to call a function.
 func charge(t *testing.T, id uint32, args ...datum.Datum) int64 {
 	t.Helper()
-	fn := catalog().byID[id]
+	fn := builtins().byID[id]
 	params := make([]Expr, len(args))
 	for i := range args {
 		params[i] = NewParam(i, concrete(fn.Args[i]))
@@ -25,7 +25,7 @@ func charge(t *testing.T, id uint32, args ...datum.Datum) int64 {
 	if _, err := call.Eval(env); err != nil {
 		t.Fatalf("%s: %v", fn.Name, err)
 	}
-	return limit - env.work - env.untilLook
+	return limit - env.work - env.workUntilCheck
 }
 
 // TestCostlyFunctionsAreChargedForIt: what takes the square of its arguments' size is

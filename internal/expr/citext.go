@@ -10,15 +10,15 @@ import (
 
 // citextFunctions returns the functions of the citext extension, which are case-insensitive versions of text
 // functions.
-func citextFunctions() []fun {
-	return []fun{
+func citextFunctions() []functionDef {
+	return []functionDef{
 		{90160, "citext_eq", "citext,citext", "bool", "", opEq},
 		{90161, "citext_ne", "citext,citext", "bool", "", opNe},
 		{90162, "citext_lt", "citext,citext", "bool", "", opLt},
 		{90163, "citext_le", "citext,citext", "bool", "", opLe},
 		{90164, "citext_gt", "citext,citext", "bool", "", opGt},
 		{90165, "citext_ge", "citext,citext", "bool", "", opGe},
-		{90166, "citext_cmp", "citext,citext", "int4", "", fnx(citextCompare)},
+		{90166, "citext_cmp", "citext,citext", "int4", "", generalFn(citextCompare)},
 		{90167, "texticlike", "citext,citext", "bool", "", like(true, false)},
 		{90168, "texticnlike", "citext,citext", "bool", "", like(true, true)},
 		{90169, "texticregexeq", "citext,citext", "bool", "", regexMatch("i", false)},
@@ -27,18 +27,18 @@ func citextFunctions() []fun {
 		{90172, "texticnlike", "citext,text", "bool", "", like(true, true)},
 		{90173, "texticregexeq", "citext,text", "bool", "", regexMatch("i", false)},
 		{90174, "texticregexne", "citext,text", "bool", "", regexMatch("i", true)},
-		{90175, "regexp_match", "citext,citext", "_text", "", insensitive(regexpMatch, 2)},
-		{90176, "regexp_match", "citext,citext,text", "_text", "", insensitive(regexpMatch, 2)},
-		{90177, "regexp_all", "citext,citext", "_text", "", insensitive(regexpAll, 2)},
-		{90178, "regexp_all", "citext,citext,text", "_text", "", insensitive(regexpAll, 2)},
-		{90179, "regexp_replace", "citext,citext,text", "text", "", insensitive(regexpReplace, 3)},
-		{90180, "regexp_replace", "citext,citext,text,text", "text", "", insensitive(regexpReplace, 3)},
-		{90181, "regexp_split_to_array", "citext,citext", "_text", "", insensitive(regexpSplit, 2)},
-		{90182, "regexp_split_to_array", "citext,citext,text", "_text", "", insensitive(regexpSplit, 2)},
-		{90183, "strpos", "citext,citext", "int4", "", fnx(citextPosition)},
-		{90184, "replace", "citext,citext,citext", "text", "", fnx(citextReplace)},
-		{90185, "split_part", "citext,citext,int4", "text", "", fnx(citextPart)},
-		{90186, "translate", "citext,citext,text", "text", "", fnx(citextTranslate)},
+		{90175, "regexp_match", "citext,citext", "_text", "", caseInsensitive(regexpMatch, 2)},
+		{90176, "regexp_match", "citext,citext,text", "_text", "", caseInsensitive(regexpMatch, 2)},
+		{90177, "regexp_all", "citext,citext", "_text", "", caseInsensitive(regexpAll, 2)},
+		{90178, "regexp_all", "citext,citext,text", "_text", "", caseInsensitive(regexpAll, 2)},
+		{90179, "regexp_replace", "citext,citext,text", "text", "", caseInsensitive(regexpReplace, 3)},
+		{90180, "regexp_replace", "citext,citext,text,text", "text", "", caseInsensitive(regexpReplace, 3)},
+		{90181, "regexp_split_to_array", "citext,citext", "_text", "", caseInsensitive(regexpSplit, 2)},
+		{90182, "regexp_split_to_array", "citext,citext,text", "_text", "", caseInsensitive(regexpSplit, 2)},
+		{90183, "strpos", "citext,citext", "int4", "", generalFn(citextPosition)},
+		{90184, "replace", "citext,citext,citext", "text", "", generalFn(citextReplace)},
+		{90185, "split_part", "citext,citext,int4", "text", "", generalFn(citextPart)},
+		{90186, "translate", "citext,citext,text", "text", "", generalFn(citextTranslate)},
 		{90187, "citext_larger", "citext,citext", "citext", "", citextExtreme(1)},
 		{90188, "citext_smaller", "citext,citext", "citext", "", citextExtreme(-1)},
 	}
@@ -50,7 +50,7 @@ func citextCompare(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 
 // caseInsensitive wraps a regular expression function so that it ignores case unless its flags contain c. flags is
 // the index of the optional flags argument.
-func insensitive(f fnx, flags int) fnx {
+func caseInsensitive(f generalFn, flags int) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		s := flagsArg(a, flags)
 		if !strings.Contains(s, "c") {
@@ -61,13 +61,13 @@ func insensitive(f fnx, flags int) fnx {
 }
 
 // literalRegex returns a regular expression that matches the text v literally.
-func literally(env *Env, v datum.Datum) (datum.Datum, error) {
+func literalRegex(env *Env, v datum.Datum) (datum.Datum, error) {
 	pattern, err := env.concat("***=", v.Text())
 	return datum.NewText(pattern), err
 }
 
 func citextReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	pattern, err := literally(env, a[1])
+	pattern, err := literalRegex(env, a[1])
 	if err != nil {
 		return datum.Null, err
 	}
@@ -77,7 +77,7 @@ func citextReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 // citextPart implements split_part for citext. Unlike the text version, it returns NULL if the requested part does
 // not exist.
 func citextPart(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	pattern, err := literally(env, a[1])
+	pattern, err := literalRegex(env, a[1])
 	if err != nil {
 		return datum.Null, err
 	}
@@ -118,7 +118,7 @@ func toCIText(_ *Env, v datum.Datum) (datum.Datum, error) { return datum.NewCITe
 
 // citextExtreme returns a function that picks the greater (sign 1) or the smaller (sign -1) of two values. If they
 // are equal, it picks the first.
-func citextExtreme(sign int) costly2 {
+func citextExtreme(sign int) meteredFn2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		if sign*env.Compare(a, b) < 0 {
 			return b, nil

@@ -6,41 +6,41 @@ import (
 )
 
 // CoercionContext is the situation in which a value is converted. It determines which casts are allowed.
-type Context uint8
+type CoercionContext uint8
 
 // The coercion contexts, from the most to the least restrictive. The values are stored in encoded expressions, so
 // add new ones only at the end.
 const (
-	Implicit   Context = iota // argument of an operator or function
-	Assignment                // value stored in a column
-	Explicit                  // CAST or ::
-	Input                     // field of a record; text is parsed with the type modifier, as in COPY
+	Implicit   CoercionContext = iota // argument of an operator or function
+	Assignment                        // value stored in a column
+	Explicit                          // CAST or ::
+	Input                             // field of a record; text is parsed with the type modifier, as in COPY
 )
 
 // Cast converts a value to another type and applies the type modifier.
 type Cast struct {
 	Arg     Expr
 	Typ     datum.Type
-	Context Context
-	ext     extent
+	Context CoercionContext
+	ext     treeExtent
 	conv    conversion
 	// relabel is true if the cast leaves the value unchanged.
 	relabel bool
 }
 
 // CanCoerce reports whether Coerce can convert from one type to the other in the given context.
-func CanCoerce(from, to datum.Type, ctx Context) bool {
+func CanCoerce(from, to datum.Type, ctx CoercionContext) bool {
 	if from == datum.Unknown || from.OID == to.OID {
 		return true
 	}
-	_, ok := pathway(from, to, ctx)
+	_, ok := findConversion(from, to, ctx)
 	return ok
 }
 
 // Coerce converts an expression to the type to, adding a cast if necessary. Untyped literals and parameters take on
 // the type. Literals are parsed immediately, which may fail with errors such as 22P02. If no cast exists, Coerce
 // fails with 42846. A caller that wants a more specific message should call CanCoerce first.
-func Coerce(e Expr, to datum.Type, ctx Context) (Expr, error) {
+func Coerce(e Expr, to datum.Type, ctx CoercionContext) (Expr, error) {
 	from := e.Type()
 	if from == datum.Unknown {
 		return coerceUnknown(e, to, ctx)
@@ -48,10 +48,10 @@ func Coerce(e Expr, to datum.Type, ctx Context) (Expr, error) {
 	if from == to {
 		return e, nil
 	}
-	if from.OID == to.OID && to.Mod < 0 && !fills(from, to) {
+	if from.OID == to.OID && to.Mod < 0 && !needsPadding(from, to) {
 		return e, nil
 	}
-	conv, ok := pathway(from, to, ctx)
+	conv, ok := findConversion(from, to, ctx)
 	if !ok {
 		return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", typeName(from), typeName(to))
 	}
@@ -68,13 +68,13 @@ func ResolveUnknown(e Expr) (Expr, error) {
 }
 
 // coerceUnknown gives the type to to an expression of unknown type.
-func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
+func coerceUnknown(e Expr, to datum.Type, ctx CoercionContext) (Expr, error) {
 	if to == datum.Unknown {
 		return e, nil
 	}
 	switch e := e.(type) {
 	case *Param:
-		p, err := e.decide(to)
+		p, err := e.inferType(to)
 		if err != nil {
 			return nil, err
 		}
@@ -97,27 +97,27 @@ func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
 	case *CaseTest:
 		return newCaseTest(base(to)), nil
 	}
-	conv, _ := pathway(datum.Text, to, Explicit)
+	conv, _ := findConversion(datum.Text, to, Explicit)
 	return makeCast(e, to, ctx, conv)
 }
 
 // storedCast rebuilds a decoded or rewritten cast by looking up its conversion again.
-func storedCast(arg Expr, to datum.Type, ctx Context) (Expr, error) {
+func storedCast(arg Expr, to datum.Type, ctx CoercionContext) (Expr, error) {
 	from := arg.Type()
 	if from == datum.Unknown {
 		from = datum.Text
 	}
-	conv, ok := pathway(from, to, ctx)
+	conv, ok := findConversion(from, to, ctx)
 	if !ok {
-		if conv, ok = pathway(from, to, Explicit); !ok {
+		if conv, ok = findConversion(from, to, Explicit); !ok {
 			return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", typeName(from), typeName(to))
 		}
 	}
 	return makeCast(arg, to, ctx, conv)
 }
 
-func makeCast(e Expr, to datum.Type, ctx Context, conv conversion) (Expr, error) {
-	d, err := below(e)
+func makeCast(e Expr, to datum.Type, ctx CoercionContext, conv conversion) (Expr, error) {
+	d, err := extentOver(e)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func makeCast(e Expr, to datum.Type, ctx Context, conv conversion) (Expr, error)
 	}
 	c := &Cast{
 		Arg: e, Typ: to, Context: ctx, ext: d, conv: conv,
-		relabel: conv.how == byRelabel && (to.Mod < 0 || to == e.Type()),
+		relabel: conv.method == byRelabel && (to.Mod < 0 || to == e.Type()),
 	}
 	if k, ok := e.(*Const); ok && ctx == Implicit && castVolatility(k.Typ, to) == Immutable {
 		if v, err := c.Eval(constEnv()); err == nil {
@@ -155,14 +155,14 @@ func (e *Cast) Eval(env *Env) (datum.Datum, error) {
 	return out, err
 }
 
-func (e *Cast) children() []Expr { return []Expr{e.Arg} }
-func (e *Cast) extent() extent   { return e.ext }
-func (e *Cast) with(_ Interrupter, c []Expr) (Expr, error) {
+func (e *Cast) children() []Expr   { return []Expr{e.Arg} }
+func (e *Cast) extent() treeExtent { return e.ext }
+func (e *Cast) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return storedCast(c[0], e.Typ, e.Context)
 }
 
 // CastValue converts a single value that is not part of an expression.
-func CastValue(env *Env, v datum.Datum, from, to datum.Type, ctx Context) (datum.Datum, error) {
+func CastValue(env *Env, v datum.Datum, from, to datum.Type, ctx CoercionContext) (datum.Datum, error) {
 	e, err := Coerce(&Const{Value: v, Typ: from}, to, ctx)
 	if err != nil {
 		return datum.Datum{}, err
@@ -174,7 +174,7 @@ func CastValue(env *Env, v datum.Datum, from, to datum.Type, ctx Context) (datum
 // UNION, COALESCE or ARRAY. context names the construct in error messages. If all types are unknown, the result is
 // text. CommonType fails with 42804 if the types cannot be matched.
 func CommonType(types []datum.Type, context string) (datum.Type, error) {
-	t, a, b := common(types)
+	t, a, b := findCommonType(types)
 	if a != b {
 		return t, pgerror.New(pgerror.DatatypeMismatch, "%s types %s and %s cannot be matched",
 			context, typeName(a), typeName(b))
@@ -183,13 +183,13 @@ func CommonType(types []datum.Type, context string) (datum.Type, error) {
 }
 
 func commonType(types []datum.Type) (datum.Type, bool) {
-	t, a, b := common(types)
+	t, a, b := findCommonType(types)
 	return t, a == b
 }
 
 // findCommonType returns the common type t. If there is none, a and b are two types that cannot be matched;
 // otherwise a equals b.
-func common(types []datum.Type) (t, a, b datum.Type) {
+func findCommonType(types []datum.Type) (t, a, b datum.Type) {
 	t = datum.Unknown
 	same := true
 	for _, n := range types {
@@ -229,7 +229,7 @@ func common(types []datum.Type) (t, a, b datum.Type) {
 func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 	types := make([]datum.Type, len(list))
 	for i, e := range list {
-		if err := lookAt(stop, i); err != nil {
+		if err := pollInterrupt(stop, i); err != nil {
 			return datum.Unknown, err
 		}
 		types[i] = e.Type()
@@ -239,7 +239,7 @@ func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 		return t, err
 	}
 	for i, e := range list {
-		if err := lookAt(stop, i); err != nil {
+		if err := pollInterrupt(stop, i); err != nil {
 			return t, err
 		}
 		if !CanCoerce(e.Type(), t, Implicit) {

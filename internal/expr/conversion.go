@@ -5,10 +5,10 @@ import (
 )
 
 // castMethod is the way in which a cast computes its result.
-type how uint8
+type castMethod uint8
 
 const (
-	byRelabel how = iota // the value is unchanged
+	byRelabel castMethod = iota // the value is unchanged
 	byFunction
 	byText  // through the value's text form
 	byArray // element by element
@@ -16,12 +16,12 @@ const (
 
 // conversion describes how to convert a value from one type to another.
 type conversion struct {
-	how   how
-	from  datum.Type
-	fn    castFunction
-	elem  *conversion // conversion of the elements, for byArray
-	to    datum.Type  // target element type, for byArray
-	input bool        // true in the Input coercion context
+	method castMethod
+	from   datum.Type
+	fn     castFunction
+	elem   *conversion // conversion of the elements, for byArray
+	to     datum.Type  // target element type, for byArray
+	input  bool        // true in the Input coercion context
 }
 
 // castFunction converts a value that is not NULL.
@@ -29,8 +29,8 @@ type castFunction func(env *Env, v datum.Datum) (datum.Datum, error)
 
 // castEntry is a row of PostgreSQL's pg_cast.
 type castEntry struct {
-	context Context
-	how     how
+	context CoercionContext
+	method  castMethod
 	fn      castFunction
 }
 
@@ -38,46 +38,46 @@ type castKey struct{ from, to uint32 }
 
 // needsPadding reports whether a cast converts character(n) to bpchar without a length, or arrays of those types.
 // The padding blanks are implied by the source type, so the cast must add them to the value.
-func fills(from, to datum.Type) bool {
+func needsPadding(from, to datum.Type) bool {
 	elem, _ := from.Elem()
 	return (from.OID == datum.Char.OID || elem.OID == datum.Char.OID) && from.OID == to.OID && from.Mod >= 0 && to.Mod < 0
 }
 
 // findConversion returns the conversion between two types that is allowed in a context, like PostgreSQL's
 // find_coercion_pathway. It also handles a change of only the type modifier.
-func pathway(from, to datum.Type, ctx Context) (conversion, bool) {
+func findConversion(from, to datum.Type, ctx CoercionContext) (conversion, bool) {
 	c := conversion{from: from, to: to}
 	if from.OID == to.OID {
-		if fe, array := from.Elem(); fills(from, to) && array {
+		if fe, array := from.Elem(); needsPadding(from, to) && array {
 			te, _ := to.Elem()
-			elem, _ := pathway(fe, te, ctx)
-			c.how, c.elem, c.to = byArray, &elem, te
-		} else if fills(from, to) {
-			c.how, c.fn = byFunction, func(_ *Env, v datum.Datum) (datum.Datum, error) { return v.Filled(from), nil }
+			elem, _ := findConversion(fe, te, ctx)
+			c.method, c.elem, c.to = byArray, &elem, te
+		} else if needsPadding(from, to) {
+			c.method, c.fn = byFunction, func(_ *Env, v datum.Datum) (datum.Datum, error) { return v.BlankPadded(from), nil }
 		}
 		return c, true
 	}
 	if polymorphic(from.OID) || polymorphic(to.OID) {
 		return c, false
 	}
-	if e, ok := catalog().casts[castKey{from.OID, to.OID}]; ok {
-		c.how, c.fn = e.how, e.fn
+	if e, ok := builtins().casts[castKey{from.OID, to.OID}]; ok {
+		c.method, c.fn = e.method, e.fn
 		return c, ctx >= e.context
 	}
 	fe, fromArray := from.Elem()
 	te, toArray := to.Elem()
-	if to.IsVector() {
+	if to.IsCatalogVector() {
 		toArray = false // otherwise vector types would compete with real arrays
 	}
 	if fromArray && toArray {
-		elem, ok := pathway(fe, te, ctx)
-		c.how, c.elem, c.to = byArray, &elem, te
-		if ok && elem.how == byRelabel {
+		elem, ok := findConversion(fe, te, ctx)
+		c.method, c.elem, c.to = byArray, &elem, te
+		if ok && elem.method == byRelabel {
 			return c, true
 		}
 		return c, ok
 	}
-	c.how = byText
+	c.method = byText
 	if category(to) == 'S' && from.OID != datum.Void.OID {
 		return c, ctx >= Assignment
 	}
@@ -88,7 +88,7 @@ func pathway(from, to datum.Type, ctx Context) (conversion, bool) {
 // apply converts a non-NULL value and applies the target's type modifier.
 func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool) (datum.Datum, error) {
 	var err error
-	switch c.how {
+	switch c.method {
 	case byFunction:
 		if to.OID == datum.Bit.OID {
 			return bitsOfInt(env, v.Int(), int(to.Mod)) // keeps the last bits; other casts to bit keep the first
@@ -136,7 +136,7 @@ func (c *conversion) applyArray(env *Env, v datum.Datum, to datum.Type, explicit
 	if n, ok := elem.MaxLen(); ok && elem.OID == datum.Char.OID && n > MaxValueBytes/max(len(a.Elems), 1) {
 		return datum.Datum{}, arrayTooLarge()
 	}
-	list, err := env.elements(len(a.Elems))
+	list, err := env.allocElements(len(a.Elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}

@@ -20,9 +20,9 @@ var bcryptText = base64.NewEncoding("./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmno
 const (
 	bcryptHead = "$2a$"
 	// bcryptSalt is the combined length of the "$2a$06$" prefix and the salt.
-	bcryptSalt = 29
-	leastLog   = 4
-	mostLog    = 31
+	bcryptSalt    = 29
+	minBcryptCost = 4
+	maxBcryptCost = 31
 	// bcryptRound is the approximate cost of one round in Env.Spend's units.
 	bcryptRound = 50_000
 )
@@ -39,7 +39,7 @@ func genSalt(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if len(a) > 1 && a[1].Int() != 0 {
 		log = a[1].Int()
 	}
-	if log < leastLog || log > mostLog {
+	if log < minBcryptCost || log > maxBcryptCost {
 		return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "gen_salt: Incorrect number of rounds")
 	}
 	x, y := env.Rand.UUID(), env.Rand.UUID()
@@ -61,7 +61,7 @@ func crypt(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Null, invalid
 	}
 	log, err := strconv.Atoi(setting[4:6])
-	if err != nil || log < leastLog || log > mostLog {
+	if err != nil || log < minBcryptCost || log > maxBcryptCost {
 		return datum.Null, invalid
 	}
 	salt, err := bcryptText.DecodeString(setting[7:bcryptSalt])

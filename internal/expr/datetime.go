@@ -184,7 +184,7 @@ func intervalToTime(_ *Env, v datum.Datum) (datum.Datum, error) {
 }
 
 // castFn adapts a cast so that it can be called as a SQL function.
-func castFn(f castFunction) fnx {
+func castFn(f castFunction) generalFn {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0]) }
 }
 
@@ -196,7 +196,7 @@ func compareInts(op opcode, a, b int64) datum.Datum {
 
 // compareDateTimestamp returns a function that compares a date with a timestamp. If swap is true, the timestamp is
 // the first argument.
-func dateVersus(op opcode, swap bool) fn2 {
+func compareDateTimestamp(op opcode, swap bool) fn2 {
 	return func(a, b datum.Datum) (datum.Datum, error) {
 		if swap {
 			return compareInts(op, a.Int(), clampDate(b.Int())), nil
@@ -216,7 +216,7 @@ func clampDate(days int64) int64 {
 }
 
 // compareWithTimestampTZ returns a function that compares a date or timestamp with a timestamptz.
-func zonedVersus(op opcode) fnx {
+func compareWithTimestampTZ(op opcode) generalFn {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		var v [2]int64
 		for i, d := range a {

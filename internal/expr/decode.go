@@ -8,7 +8,7 @@ import (
 
 // head decodes the fields of a node other than its children. It returns a function that builds the node from the
 // children.
-func (r *reader) head(tag byte) func([]Expr) (Expr, error) {
+func (r *decoder) head(tag byte) func([]Expr) (Expr, error) {
 	switch tag {
 	case tagConst:
 		t := r.typ()
@@ -29,32 +29,32 @@ func (r *reader) head(tag byte) func([]Expr) (Expr, error) {
 	case tagCall:
 		return r.callHead()
 	case tagAnd:
-		return some(func(k []Expr) (Expr, error) { return NewAndWithin(r.ctx, k) })
+		return withSomeChildren(func(k []Expr) (Expr, error) { return NewAndInterruptible(r.ctx, k) })
 	case tagOr:
-		return some(func(k []Expr) (Expr, error) { return NewOrWithin(r.ctx, k) })
+		return withSomeChildren(func(k []Expr) (Expr, error) { return NewOrInterruptible(r.ctx, k) })
 	case tagNot:
-		return over(1, func(k []Expr) (Expr, error) { return NewNot(k[0]) })
+		return withChildCount(1, func(k []Expr) (Expr, error) { return NewNot(k[0]) })
 	case tagCast:
-		ctx := Context(r.byte())
+		ctx := CoercionContext(r.byte())
 		t := r.typ()
 		if ctx > Input {
 			r.fail(malformed())
 		}
-		return over(1, func(k []Expr) (Expr, error) { return storedCast(k[0], t, ctx) })
+		return withChildCount(1, func(k []Expr) (Expr, error) { return storedCast(k[0], t, ctx) })
 	}
 	return r.moreHeads(tag)
 }
 
-func (r *reader) callHead() func([]Expr) (Expr, error) {
+func (r *decoder) callHead() func([]Expr) (Expr, error) {
 	fn, t := r.function(), r.typ()
 	op := r.string()
 	if r.err != nil {
 		return nil
 	}
 	return func(k []Expr) (Expr, error) {
-		c, ok := expand(fn, len(k))
+		c, ok := expandVariadic(fn, len(k))
 		if op != "" { // an operator passes a variadic argument as an array
-			c, ok = candidate{fn, fn.Args}, len(k) == len(fn.Args)
+			c, ok = overloadCandidate{fn, fn.Args}, len(k) == len(fn.Args)
 		}
 		if !ok {
 			return nil, malformed()
@@ -71,7 +71,7 @@ func (r *reader) callHead() func([]Expr) (Expr, error) {
 
 // checkArgs verifies the argument types of a decoded call, so that a function never receives a kind of value that
 // it cannot handle.
-func checkArgs(c candidate, args []Expr) error {
+func checkArgs(c overloadCandidate, args []Expr) error {
 	for i, a := range args {
 		d := c.args[i]
 		switch {
@@ -88,7 +88,7 @@ func checkArgs(c candidate, args []Expr) error {
 }
 
 // resultFits reports whether t, the type of a decoded call, is the function's result type for the given arguments.
-func resultFits(c candidate, args []Expr, t datum.Type) bool {
+func resultFits(c overloadCandidate, args []Expr, t datum.Type) bool {
 	if !polymorphic(c.fn.Result.OID) {
 		return c.fn.Result.OID == t.OID
 	}
@@ -96,12 +96,12 @@ func resultFits(c candidate, args []Expr, t datum.Type) bool {
 	for i, a := range args {
 		types[i] = a.Type()
 	}
-	_, g, err := bindGenerics(types, c.args)
+	_, g, err := resolvePolymorphic(types, c.args)
 	return err == nil && g.substitute(c.fn.Result).OID == t.OID
 }
 
 // checkSameKind verifies that the expressions have the same datum kind as t.
-func alike(t datum.Type, list ...Expr) error {
+func checkSameKind(t datum.Type, list ...Expr) error {
 	for _, e := range list {
 		if e.Type().Kind() != t.Kind() {
 			return malformed()
@@ -111,66 +111,66 @@ func alike(t datum.Type, list ...Expr) error {
 }
 
 // checkComparison verifies the function and operands of a decoded comparison.
-func pair(fn *Overload, l, r Expr) error {
-	c, ok := expand(fn, 2)
+func checkComparison(fn *Overload, l, r Expr) error {
+	c, ok := expandVariadic(fn, 2)
 	if !ok || fn.Result != datum.Bool {
 		return malformed()
 	}
 	return checkArgs(c, []Expr{l, r})
 }
 
-func (r *reader) moreHeads(tag byte) func([]Expr) (Expr, error) {
+func (r *decoder) moreHeads(tag byte) func([]Expr) (Expr, error) {
 	switch tag {
 	case tagCase:
 		return r.caseHead()
 	case tagCoalesce:
 		t := r.typ()
-		return some(func(k []Expr) (Expr, error) {
-			if err := alike(t, k...); err != nil {
+		return withSomeChildren(func(k []Expr) (Expr, error) {
+			if err := checkSameKind(t, k...); err != nil {
 				return nil, err
 			}
-			return (&Coalesce{Typ: t}).with(r.ctx, k)
+			return (&Coalesce{Typ: t}).withChildren(r.ctx, k)
 		})
 	case tagDomain:
 		return r.domainHead()
 	case tagMinMax:
 		greatest, t := r.byte() == 1, r.typ()
-		return some(func(k []Expr) (Expr, error) {
-			if err := alike(t, k...); err != nil {
+		return withSomeChildren(func(k []Expr) (Expr, error) {
+			if err := checkSameKind(t, k...); err != nil {
 				return nil, err
 			}
-			return (&MinMax{Greatest: greatest, Typ: t}).with(r.ctx, k)
+			return (&MinMax{Greatest: greatest, Typ: t}).withChildren(r.ctx, k)
 		})
 	case tagNullIf:
 		fn := r.function()
-		return over(2, func(k []Expr) (Expr, error) {
-			if err := pair(fn, k[0], k[1]); err != nil {
+		return withChildCount(2, func(k []Expr) (Expr, error) {
+			if err := checkComparison(fn, k[0], k[1]); err != nil {
 				return nil, err
 			}
 			return makeNullIf(fn, k[0], k[1])
 		})
 	case tagIsDistinct:
 		not, fn := r.byte() == 1, r.function()
-		return over(2, func(k []Expr) (Expr, error) {
-			if err := pair(fn, k[0], k[1]); err != nil {
+		return withChildCount(2, func(k []Expr) (Expr, error) {
+			if err := checkComparison(fn, k[0], k[1]); err != nil {
 				return nil, err
 			}
 			return makeIsDistinct(fn, k[0], k[1], not)
 		})
 	case tagIsNull:
 		not := r.byte() == 1
-		return over(1, func(k []Expr) (Expr, error) { return NewIsNull(k[0], not) })
+		return withChildCount(1, func(k []Expr) (Expr, error) { return NewIsNull(k[0], not) })
 	case tagBoolTest:
-		truth, not := Truth(r.byte()), r.byte() == 1
+		truth, not := TruthValue(r.byte()), r.byte() == 1
 		if truth > IsUnknown {
 			r.fail(malformed())
 		}
-		return over(1, func(k []Expr) (Expr, error) { return NewBoolTest(k[0], truth, not) })
+		return withChildCount(1, func(k []Expr) (Expr, error) { return NewBoolTest(k[0], truth, not) })
 	}
 	return r.listHeads(tag)
 }
 
-func (r *reader) caseHead() func([]Expr) (Expr, error) {
+func (r *decoder) caseHead() func([]Expr) (Expr, error) {
 	operand, t := r.byte() == 1, r.typ()
 	return func(k []Expr) (Expr, error) {
 		var first Expr
@@ -183,30 +183,30 @@ func (r *reader) caseHead() func([]Expr) (Expr, error) {
 		whens := make([]When, len(k)/2)
 		for i := range whens {
 			whens[i] = When{Cond: k[2*i], Then: k[2*i+1]}
-			if whens[i].Cond.Type() != datum.Bool || alike(t, whens[i].Then) != nil {
+			if whens[i].Cond.Type() != datum.Bool || checkSameKind(t, whens[i].Then) != nil {
 				return nil, malformed()
 			}
 		}
-		if err := alike(t, k[len(k)-1]); err != nil {
+		if err := checkSameKind(t, k[len(k)-1]); err != nil {
 			return nil, err
 		}
 		return makeCase(r.ctx, first, whens, k[len(k)-1], t)
 	}
 }
 
-func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
+func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 	switch tag {
 	case tagIn:
 		not, fn := r.byte() == 1, r.function()
-		return some(func(k []Expr) (Expr, error) {
+		return withSomeChildren(func(k []Expr) (Expr, error) {
 			for i, e := range k[1:] {
-				if err := lookAt(r.ctx, i); err != nil {
+				if err := pollInterrupt(r.ctx, i); err != nil {
 					return nil, err
 				}
 				if i > 0 && e.Type() == k[i].Type() {
 					continue
 				}
-				if err := pair(fn, k[0], e); err != nil {
+				if err := checkComparison(fn, k[0], e); err != nil {
 					return nil, err
 				}
 			}
@@ -215,12 +215,12 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 	case tagAnyAll:
 		all, fn := r.byte() == 1, r.function()
 		op := r.string()
-		return over(2, func(k []Expr) (Expr, error) {
+		return withChildCount(2, func(k []Expr) (Expr, error) {
 			elem, ok := k[1].Type().Elem()
 			if !ok {
 				return nil, malformed()
 			}
-			if err := pair(fn, k[0], newCaseTest(elem)); err != nil {
+			if err := checkComparison(fn, k[0], newCaseTest(elem)); err != nil {
 				return nil, err
 			}
 			return makeAnyAll(fn, op, k[0], k[1], all)
@@ -240,22 +240,22 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 					return nil, malformed()
 				}
 			}
-			if err := alike(elem, k...); err != nil {
+			if err := checkSameKind(elem, k...); err != nil {
 				return nil, err
 			}
 			return makeArray(r.ctx, k, t)
 		}
 	case tagSubscript:
 		t := r.typ()
-		return some(func(k []Expr) (Expr, error) {
-			if elem, ok := k[0].Type().Elem(); !ok || elem.OID != t.OID || len(k) == 1 || !integers(k[1:]) {
+		return withSomeChildren(func(k []Expr) (Expr, error) {
+			if elem, ok := k[0].Type().Elem(); !ok || elem.OID != t.OID || len(k) == 1 || !allInt4(k[1:]) {
 				return nil, malformed()
 			}
 			return makeSubscript(k[0], k[1:], t)
 		})
 	case tagSlice:
-		return some(func(k []Expr) (Expr, error) {
-			if !k[0].Type().IsArray() || len(k) == 1 || len(k)%2 == 0 || !integers(k[1:]) {
+		return withSomeChildren(func(k []Expr) (Expr, error) {
+			if !k[0].Type().IsArray() || len(k) == 1 || len(k)%2 == 0 || !allInt4(k[1:]) {
 				return nil, malformed()
 			}
 			return makeSlice(k[0], k[1:])
@@ -274,7 +274,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 	case tagField:
 		t, i := r.typ(), r.index()
 		name := r.string()
-		return over(1, func(k []Expr) (Expr, error) {
+		return withChildCount(1, func(k []Expr) (Expr, error) {
 			if k[0].Type().OID != datum.Record.OID {
 				return nil, malformed()
 			}
@@ -290,7 +290,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 		}
 	case tagBetween:
 		not, symmetric := r.byte() == 1, r.byte() == 1
-		return over(3, func(k []Expr) (Expr, error) { return makeBetween(k[0], k[1], k[2], not, symmetric) })
+		return withChildCount(3, func(k []Expr) (Expr, error) { return makeBetween(k[0], k[1], k[2], not, symmetric) })
 	case tagRowIn:
 		not, width := r.byte() == 1, r.index()
 		return func(k []Expr) (Expr, error) {
@@ -307,7 +307,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 func rowOperator(op string) bool { return op == "<" || op == "<=" || op == ">" || op == ">=" }
 
 // allInt4 reports whether all non-nil expressions in list have type integer.
-func integers(list []Expr) bool {
+func allInt4(list []Expr) bool {
 	for _, x := range list {
 		if x != nil && x.Type() != datum.Int4 {
 			return false

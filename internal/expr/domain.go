@@ -12,7 +12,7 @@ type Domain struct {
 	Arg    Expr
 	OID    uint32 // the domain, or its array type to check each element
 	Checks []DomainCheck
-	ext    extent
+	ext    treeExtent
 }
 
 // DomainValue is the name of the column that represents VALUE in a domain's constraints.
@@ -31,8 +31,8 @@ func NewDomain(arg Expr, oid uint32, checks []DomainCheck) (Expr, error) {
 	for _, c := range checks {
 		parts = append(parts, c.Cond)
 	}
-	d, err := below(parts...)
-	own, _ := below(arg)
+	d, err := extentOver(parts...)
+	own, _ := extentOver(arg)
 	d.traits = own.traits // the constraints are not children
 	return &Domain{Arg: arg, OID: oid, Checks: checks, ext: d}, err
 }
@@ -92,9 +92,11 @@ func (e *Domain) test(env *Env, domain datum.Type) error {
 	return nil
 }
 
-func (e *Domain) children() []Expr                           { return []Expr{e.Arg} }
-func (e *Domain) with(_ Interrupter, c []Expr) (Expr, error) { return NewDomain(c[0], e.OID, e.Checks) }
-func (e *Domain) extent() extent                             { return e.ext }
+func (e *Domain) children() []Expr { return []Expr{e.Arg} }
+func (e *Domain) withChildren(_ Interrupter, c []Expr) (Expr, error) {
+	return NewDomain(c[0], e.OID, e.Checks)
+}
+func (e *Domain) extent() treeExtent { return e.ext }
 func (e *Domain) format(p *printer) {
 	p.open()
 	p.operand(e.Arg, e)
@@ -111,7 +113,7 @@ func (e *Domain) appendHead(dst []byte) []byte {
 	return dst
 }
 
-func (r *reader) domainHead() func([]Expr) (Expr, error) {
+func (r *decoder) domainHead() func([]Expr) (Expr, error) {
 	oid, n := r.uint(), r.index()
 	if n > len(r.b) || oid > 1<<32-1 || r.inDomain {
 		r.fail(malformed())
@@ -128,5 +130,5 @@ func (r *reader) domainHead() func([]Expr) (Expr, error) {
 			return nil
 		}
 	}
-	return over(1, func(k []Expr) (Expr, error) { return NewDomain(k[0], uint32(oid), checks) })
+	return withChildCount(1, func(k []Expr) (Expr, error) { return NewDomain(k[0], uint32(oid), checks) })
 }

@@ -48,15 +48,15 @@ const MaxNodes = 1 << 20
 
 // Append appends the encoding of an expression to dst. The encoding is deterministic, so Equal expressions have
 // identical encodings. e may be nil.
-func Append(dst []byte, e Expr) []byte { return AppendWithin(context.Background(), dst, e) }
+func Append(dst []byte, e Expr) []byte { return AppendInterruptible(context.Background(), dst, e) }
 
 // AppendInterruptible is like Append, but stops early if ctx is done. The result is invalid in that case.
-func AppendWithin(ctx context.Context, dst []byte, e Expr) []byte {
+func AppendInterruptible(ctx context.Context, dst []byte, e Expr) []byte {
 	if e == nil {
 		return append(dst, 0)
 	}
 	if c, ok := e.(*Const); ok {
-		dst = c.appendWithin(ctx, dst)
+		dst = c.appendInterruptible(ctx, dst)
 	} else {
 		dst = e.appendHead(dst)
 	}
@@ -64,7 +64,7 @@ func AppendWithin(ctx context.Context, dst []byte, e Expr) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(kids)))
 	for _, c := range kids {
 		piece := len(dst) / pieceBytes
-		if dst = AppendWithin(ctx, dst, c); len(dst)/pieceBytes > piece && ctx.Err() != nil {
+		if dst = AppendInterruptible(ctx, dst, c); len(dst)/pieceBytes > piece && ctx.Err() != nil {
 			break
 		}
 	}
@@ -92,11 +92,11 @@ func equal(a, b Expr, heads *[]byte) bool {
 
 // Decode is the inverse of Append. b must contain exactly one expression. Decode fails with XX001 if b is not a
 // valid encoding. It never panics, and it enforces MaxDepth and MaxNodes.
-func Decode(b []byte) (Expr, error) { return DecodeWithin(context.Background(), b) }
+func Decode(b []byte) (Expr, error) { return DecodeInterruptible(context.Background(), b) }
 
 // DecodeInterruptible is like Decode, but fails with ctx's error soon after ctx is done.
-func DecodeWithin(ctx context.Context, b []byte) (Expr, error) {
-	r := &reader{b: b, ctx: ctx}
+func DecodeInterruptible(ctx context.Context, b []byte) (Expr, error) {
+	r := &decoder{b: b, ctx: ctx}
 	e := r.expr(0)
 	if len(r.b) > 0 {
 		r.fail(malformed())
@@ -110,7 +110,7 @@ func DecodeWithin(ctx context.Context, b []byte) (Expr, error) {
 func malformed() error { return pgerror.New(pgerror.DataCorrupted, "malformed expression") }
 
 // decoder reads an encoded expression. After the first error, all reads return zero values.
-type reader struct {
+type decoder struct {
 	b     []byte
 	err   error
 	nodes int
@@ -119,14 +119,14 @@ type reader struct {
 	inDomain bool // true while decoding a domain constraint
 }
 
-func (r *reader) fail(err error) {
+func (r *decoder) fail(err error) {
 	if r.err == nil {
 		r.err = err
 		r.b = nil
 	}
 }
 
-func (r *reader) byte() byte {
+func (r *decoder) byte() byte {
 	if len(r.b) == 0 {
 		r.fail(malformed())
 		return 0
@@ -136,7 +136,7 @@ func (r *reader) byte() byte {
 	return c
 }
 
-func (r *reader) uint() uint64 {
+func (r *decoder) uint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
 		r.fail(malformed())
@@ -146,7 +146,7 @@ func (r *reader) uint() uint64 {
 	return v
 }
 
-func (r *reader) index() int {
+func (r *decoder) index() int {
 	v := r.uint()
 	if v > 1<<24 {
 		r.fail(malformed())
@@ -155,7 +155,7 @@ func (r *reader) index() int {
 	return int(v)
 }
 
-func (r *reader) string() string {
+func (r *decoder) string() string {
 	n := r.uint()
 	if n > uint64(len(r.b)) {
 		r.fail(malformed())
@@ -166,7 +166,7 @@ func (r *reader) string() string {
 	return s
 }
 
-func (r *reader) typ() datum.Type {
+func (r *decoder) typ() datum.Type {
 	oid := r.uint()
 	mod, n := binary.Varint(r.b)
 	if n <= 0 || oid > 1<<32-1 || mod != int64(int32(mod)) {
@@ -181,7 +181,7 @@ func (r *reader) typ() datum.Type {
 	return t
 }
 
-func (r *reader) function() *Overload {
+func (r *decoder) function() *Overload {
 	id := r.uint()
 	if r.err != nil {
 		return nil
@@ -194,11 +194,11 @@ func (r *reader) function() *Overload {
 	return fn
 }
 
-func (r *reader) datum() datum.Datum {
+func (r *decoder) datum() datum.Datum {
 	if r.err != nil {
 		return datum.Datum{}
 	}
-	d, rest, err := datum.DecodeDatumLong(r.ctx, r.b)
+	d, rest, err := datum.DecodeDatumCancelable(r.ctx, r.b)
 	if err != nil {
 		r.fail(cmp.Or(r.ctx.Err(), malformed()))
 		return d
@@ -224,10 +224,12 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
-func (e *Const) appendHead(dst []byte) []byte { return e.appendWithin(context.Background(), dst) }
+func (e *Const) appendHead(dst []byte) []byte {
+	return e.appendInterruptible(context.Background(), dst)
+}
 
-func (e *Const) appendWithin(ctx context.Context, dst []byte) []byte {
-	dst, _ = datum.AppendValuesLong(ctx, appendType(append(dst, tagConst), e.Typ), []datum.Datum{e.Value})
+func (e *Const) appendInterruptible(ctx context.Context, dst []byte) []byte {
+	dst, _ = datum.AppendValuesCancelable(ctx, appendType(append(dst, tagConst), e.Typ), []datum.Datum{e.Value})
 	return dst
 }
 
@@ -284,7 +286,7 @@ func (e *RowCompare) appendHead(dst []byte) []byte {
 }
 
 // expr reads one node with its children.
-func (r *reader) expr(depth int) Expr {
+func (r *decoder) expr(depth int) Expr {
 	tag := r.byte()
 	if r.err != nil || tag == 0 {
 		return nil
@@ -320,11 +322,11 @@ func (r *reader) expr(depth int) Expr {
 
 // leaf returns the builder for a node without children.
 func leaf(e Expr) func([]Expr) (Expr, error) {
-	return over(0, func([]Expr) (Expr, error) { return e, nil })
+	return withChildCount(0, func([]Expr) (Expr, error) { return e, nil })
 }
 
 // withChildCount wraps a node builder with a check that there are exactly n children.
-func over(n int, make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
+func withChildCount(n int, make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
 	return func(kids []Expr) (Expr, error) {
 		if len(kids) != n {
 			return nil, malformed()
@@ -334,7 +336,7 @@ func over(n int, make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
 }
 
 // withSomeChildren wraps a node builder with a check that there is at least one child.
-func some(make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
+func withSomeChildren(make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
 	return func(kids []Expr) (Expr, error) {
 		if len(kids) == 0 {
 			return nil, malformed()

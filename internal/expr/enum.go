@@ -10,23 +10,23 @@ import (
 // enumFunctions returns the enum functions, with their OIDs, types and properties from PostgreSQL 15's pg_proc.
 // enum_labelled is specific to ssmr. It replaces a cast from text to an enum on partitions, which do not know the
 // enum type.
-func enumFunctions() []fun {
-	return []fun{
+func enumFunctions() []functionDef {
+	return []functionDef{
 		{3514, "enum_cmp", "anyenum,anyenum", "int4", "", fn2(enumCompare)},
 		{3508, "enum_eq", "anyenum,anyenum", "bool", "", opEq},
-		{3528, "enum_first", "anyenum", "anyenum", "snh", fnx(enumFirst)},
+		{3528, "enum_first", "anyenum", "anyenum", "snh", generalFn(enumFirst)},
 		{3513, "enum_ge", "anyenum,anyenum", "bool", "", opGe},
 		{3511, "enum_gt", "anyenum,anyenum", "bool", "", opGt},
 		{3525, "enum_larger", "anyenum,anyenum", "anyenum", "", fn2(enumLarger)},
-		{3529, "enum_last", "anyenum", "anyenum", "snh", fnx(enumLast)},
+		{3529, "enum_last", "anyenum", "anyenum", "snh", generalFn(enumLast)},
 		{3512, "enum_le", "anyenum,anyenum", "bool", "", opLe},
 		{3510, "enum_lt", "anyenum,anyenum", "bool", "", opLt},
 		{3509, "enum_ne", "anyenum,anyenum", "bool", "", opNe},
-		{3531, "enum_range", "anyenum", "anyarray", "snh", fnx(enumRange)},
-		{3530, "enum_range", "anyenum,anyenum", "anyarray", "snh", fnx(enumRange)},
+		{3531, "enum_range", "anyenum", "anyarray", "snh", generalFn(enumRange)},
+		{3530, "enum_range", "anyenum,anyenum", "anyarray", "snh", generalFn(enumRange)},
 		{3524, "enum_smaller", "anyenum,anyenum", "anyenum", "", fn2(enumSmaller)},
-		{90150, "enum_labelled", "text,anyarray,text", "anyelement", "", fnx(enumLabelled)},
-		{90151, "enum_labelled", "_text,anyarray,text", "anyarray", "", fnx(enumsLabelled)},
+		{90150, "enum_labelled", "text,anyarray,text", "anyelement", "", generalFn(enumLabelled)},
+		{90151, "enum_labelled", "_text,anyarray,text", "anyarray", "", generalFn(enumsLabelled)},
 	}
 }
 
@@ -96,13 +96,13 @@ func enumLabelled(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 			return v, nil
 		}
 	}
-	return datum.Null, datum.NoLabel(a[2].Text(), a[0].Text())
+	return datum.Null, datum.InvalidEnumLabel(a[2].Text(), a[0].Text())
 }
 
 // enumsLabelled applies enumLabelled to each element of an array of labels.
 func enumsLabelled(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	labels := a[0].Array()
-	list, err := env.elements(len(labels.Elems))
+	list, err := env.allocElements(len(labels.Elems))
 	if err != nil {
 		return datum.Null, err
 	}
@@ -115,13 +115,13 @@ func enumsLabelled(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		}
 		list = append(list, v)
 	}
-	return datum.NewArrayDims(element(c.Typ), labels.Dims, list), nil
+	return datum.NewArrayDims(elementType(c.Typ), labels.Dims, list), nil
 }
 
 // pushdownEnumCast builds a cast from text to an enum, or from a text array to an enum array, that a partition can
 // evaluate without knowing the type. param turns the enum's values and name into parameters that the session
 // computes.
-func labelled(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
+func pushdownEnumCast(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
 	labels := datum.Text
 	if to.IsArray() {
 		labels, _ = labels.Array()
@@ -130,7 +130,7 @@ func labelled(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, er
 	if err != nil {
 		return nil, err
 	}
-	to = element(to)
+	to = elementType(to)
 	values, err := NewFunction("enum_range", NewConst(datum.Null, to))
 	if err == nil {
 		values, err = param(values)

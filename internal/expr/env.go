@@ -38,30 +38,30 @@ type Env struct {
 	Reserve func(bytes int64) error
 	// Cache accounts for memory that is retained across rows, until LimitWork is called or the Env is discarded. If
 	// Cache is nil, that memory is not accounted for.
-	Cache Hold
+	Cache MemoryHold
 	// Subquery evaluates a Subquery node. args holds the values of its arguments and is valid only during the call.
 	// The function may use the Env, because Row and Params are restored afterwards. If Subquery is nil, evaluating
 	// a subquery fails.
 	Subquery func(e *Subquery, args []datum.Datum) (datum.Datum, error)
 	// TimeSlices makes a long evaluation run in time slices, so that it shares the processors with others. If it is
 	// nil, evaluation never waits. It is nil when a command is applied.
-	Turns *turns.Turns
+	TimeSlices *turns.Scheduler
 
-	caseValue datum.Datum   // operand value of the innermost CASE that has one
-	stack     []datum.Datum // arguments of the calls being evaluated
-	waiting   waiting
-	limited   bool       // true if LimitWork is in effect
-	work      int64      // remaining work budget, in addition to workUntilCheck
-	untilLook int64      // work allowed before the next call of checkLimits
-	looked    bool       // true if checkLimits has passed since LimitWork
-	turn      turns.Turn // current time slice from TimeSlices
-	sets      []arraySet // cached sets of arrays; see setOf
-	search    string     // cached LIKE pattern; see isSubstringPattern
+	caseValue        datum.Datum   // operand value of the innermost CASE that has one
+	stack            []datum.Datum // arguments of the calls being evaluated
+	pending          pendingMemory
+	limited          bool            // true if LimitWork is in effect
+	work             int64           // remaining work budget, in addition to workUntilCheck
+	workUntilCheck   int64           // work allowed before the next call of checkLimits
+	checkedOnce      bool            // true if checkLimits has passed since LimitWork
+	timeSlice        turns.TimeSlice // current time slice from TimeSlices
+	sets             []arraySet      // cached sets of arrays; see setOf
+	substringPattern string          // cached LIKE pattern; see isSubstringPattern
 }
 
-// MemoryHold accounts for memory, as a *memory.Hold does. Add reserves bytes, or releases them if bytes is
+// MemoryHold accounts for memory, as a *memory.Reservation does. Add reserves bytes, or releases them if bytes is
 // negative.
-type Hold interface {
+type MemoryHold interface {
 	Add(ctx context.Context, bytes int64) error
 }
 

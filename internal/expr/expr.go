@@ -20,9 +20,9 @@ type Expr interface {
 	Eval(env *Env) (datum.Datum, error)
 
 	children() []Expr
-	with(stop Interrupter, children []Expr) (Expr, error) // returns a copy of the node with other children
-	appendHead(dst []byte) []byte                         // encodes the tag and all fields except the children
-	extent() extent
+	withChildren(stop Interrupter, children []Expr) (Expr, error) // returns a copy of the node with other children
+	appendHead(dst []byte) []byte                                 // encodes the tag and all fields except the children
+	extent() treeExtent
 	format(p *printer)
 }
 
@@ -34,7 +34,7 @@ type Const struct {
 	Value datum.Datum
 	Typ   datum.Type
 
-	literals *Literals // parses the literal once its type is known; nil uses default settings
+	literals *LiteralParser // parses the literal once its type is known; nil uses default settings
 }
 
 // Column refers to a value of the current row by index.
@@ -43,7 +43,7 @@ type Column struct {
 	Typ   datum.Type
 	Name  string // for display only, in EXPLAIN and stored definitions
 	// Relation is the name of the column's relation, for EXPLAIN. It is empty if the query has only one relation.
-	Of string
+	Relation string
 
 	kind datum.Kind // expected kind of the values; KindNull disables the check
 }
@@ -150,27 +150,27 @@ func (*Const) children() []Expr  { return nil }
 func (*Column) children() []Expr { return nil }
 func (*Param) children() []Expr  { return nil }
 
-func (e *Const) with(Interrupter, []Expr) (Expr, error)  { return e, nil }
-func (e *Column) with(Interrupter, []Expr) (Expr, error) { return e, nil }
-func (e *Param) with(Interrupter, []Expr) (Expr, error)  { return e, nil }
+func (e *Const) withChildren(Interrupter, []Expr) (Expr, error)  { return e, nil }
+func (e *Column) withChildren(Interrupter, []Expr) (Expr, error) { return e, nil }
+func (e *Param) withChildren(Interrupter, []Expr) (Expr, error)  { return e, nil }
 
-func (e *Const) extent() extent {
-	return extent{depth: 1, nodes: 1, constants: e.Value.LeastBytes() / constantBytes}
+func (e *Const) extent() treeExtent {
+	return treeExtent{depth: 1, nodes: 1, constants: e.Value.MinOutputBytes() / constantBytes}
 }
 
-func (*Column) extent() extent { return leafExtent }
-func (*Param) extent() extent  { return leafExtent }
+func (*Column) extent() treeExtent { return leafExtent }
+func (*Param) extent() treeExtent  { return leafExtent }
 
 // treeExtent summarizes an expression tree: its depth, size and traits. A shared subexpression is counted once per
 // occurrence, because a walk visits it that many times.
-type extent struct {
+type treeExtent struct {
 	depth     int16
 	traits    traits // traits of the descendants, plus whether the node itself is foldable
 	nodes     int32
 	constants int64 // extra size of large constants, in nodes
 }
 
-var leafExtent = extent{depth: 1, nodes: 1}
+var leafExtent = treeExtent{depth: 1, nodes: 1}
 
 // constantBytes is the number of bytes of a constant that count as one node.
 const constantBytes = 64
@@ -187,15 +187,15 @@ func Size(e Expr) int {
 
 // extentOver returns the extent of a node with the given children. It fails if the node would exceed MaxDepth or
 // MaxNodes.
-func below(children ...Expr) (extent, error) { return belowList(nil, children) }
+func extentOver(children ...Expr) (treeExtent, error) { return extentOverList(nil, children) }
 
 // extentOverList is like extentOver, but can be interrupted. Use it if there may be many children.
-func belowList(stop Interrupter, children []Expr) (extent, error) {
+func extentOverList(stop Interrupter, children []Expr) (treeExtent, error) {
 	depth, nodes, constants := int16(0), 1, int64(0)
 	all, foldable := traits(0), hasFoldable
 	for i, c := range children {
-		if err := lookAt(stop, i); err != nil {
-			return extent{}, err
+		if err := pollInterrupt(stop, i); err != nil {
+			return treeExtent{}, err
 		}
 		if _, constant := c.(*Const); !constant {
 			all, foldable = all|traitsOf(c), 0
@@ -207,17 +207,17 @@ func belowList(stop Interrupter, children []Expr) (extent, error) {
 	}
 	switch {
 	case depth >= MaxDepth:
-		return extent{}, pgerror.New("54001", "stack depth limit exceeded").
+		return treeExtent{}, pgerror.New("54001", "stack depth limit exceeded").
 			WithHint("Expressions can be nested at most %d levels deep.", MaxDepth)
 	case nodes > MaxNodes:
-		return extent{}, pgerror.New("54001", "statement is too complex").WithHint("An expression can have at most %d nodes.", MaxNodes)
+		return treeExtent{}, pgerror.New("54001", "statement is too complex").WithHint("An expression can have at most %d nodes.", MaxNodes)
 	}
-	return extent{depth: depth + 1, traits: all | foldable, nodes: int32(nodes), constants: constants}, nil
+	return treeExtent{depth: depth + 1, traits: all | foldable, nodes: int32(nodes), constants: constants}, nil
 }
 
 // EvalFilter reports whether the current row passes a filter. For an AND, it stops at the first term that is false
 // or NULL.
-func Holds(filter Expr, env *Env) (bool, error) {
+func EvalFilter(filter Expr, env *Env) (bool, error) {
 	and, ok := filter.(*And)
 	if !ok {
 		isTrue, _, err := EvalBool(filter, env)
@@ -264,7 +264,7 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 			isTrue, err = e.inBloom(env)
 			return isTrue, false, err
 		}
-		if (e.op == opLike || e.op == opNotLike) && e.Args[1].extent().depth <= shallow {
+		if (e.op == opLike || e.op == opNotLike) && e.Args[1].extent().depth <= shallowDepth {
 			return e.matches(env)
 		}
 	}

@@ -19,31 +19,31 @@ import (
 
 // extensionFunctions returns the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
 // pg_stat_statements. They have no fixed OIDs in PostgreSQL.
-func extensionFunctions() []fun {
-	return []fun{
-		{90100, "uuid_generate_v4", "", "uuid", "v", fnx(genUUID)},
+func extensionFunctions() []functionDef {
+	return []functionDef{
+		{90100, "uuid_generate_v4", "", "uuid", "v", generalFn(genUUID)},
 		{90101, "uuid_generate_v1", "", "uuid", "vh", withSession(timeUUID)},
 		{90102, "uuid_generate_v1mc", "", "uuid", "vh", withSession(timeUUID)},
-		{90103, "uuid_generate_v3", "uuid,text", "uuid", "", fnx(nameUUID(md5.New, 3))},
-		{90104, "uuid_generate_v5", "uuid,text", "uuid", "", fnx(nameUUID(sha1.New, 5))},
-		{90105, "uuid_nil", "", "uuid", "", fnx(fixedUUID("00000000-0000-0000-0000-000000000000"))},
-		{90106, "uuid_ns_dns", "", "uuid", "", fnx(fixedUUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8"))},
-		{90107, "uuid_ns_url", "", "uuid", "", fnx(fixedUUID("6ba7b811-9dad-11d1-80b4-00c04fd430c8"))},
-		{90108, "uuid_ns_oid", "", "uuid", "", fnx(fixedUUID("6ba7b812-9dad-11d1-80b4-00c04fd430c8"))},
-		{90109, "uuid_ns_x500", "", "uuid", "", fnx(fixedUUID("6ba7b814-9dad-11d1-80b4-00c04fd430c8"))},
-		{90110, "digest", "text,text", "bytea", "", fnx(digest)},
-		{90111, "digest", "bytea,text", "bytea", "", fnx(digest)},
-		{90112, "hmac", "text,text,text", "bytea", "", fnx(keyedDigest)},
-		{90113, "hmac", "bytea,bytea,text", "bytea", "", fnx(keyedDigest)},
-		{90114, "gen_random_bytes", "int4", "bytea", "v", fnx(randomBytes)},
-		{90115, "gen_salt", "text", "text", "v", fnx(genSalt)},
-		{90116, "gen_salt", "text,int4", "text", "v", fnx(genSalt)},
-		{90117, "crypt", "text,text", "text", "", fnx(crypt)},
+		{90103, "uuid_generate_v3", "uuid,text", "uuid", "", generalFn(nameUUID(md5.New, 3))},
+		{90104, "uuid_generate_v5", "uuid,text", "uuid", "", generalFn(nameUUID(sha1.New, 5))},
+		{90105, "uuid_nil", "", "uuid", "", generalFn(fixedUUID("00000000-0000-0000-0000-000000000000"))},
+		{90106, "uuid_ns_dns", "", "uuid", "", generalFn(fixedUUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8"))},
+		{90107, "uuid_ns_url", "", "uuid", "", generalFn(fixedUUID("6ba7b811-9dad-11d1-80b4-00c04fd430c8"))},
+		{90108, "uuid_ns_oid", "", "uuid", "", generalFn(fixedUUID("6ba7b812-9dad-11d1-80b4-00c04fd430c8"))},
+		{90109, "uuid_ns_x500", "", "uuid", "", generalFn(fixedUUID("6ba7b814-9dad-11d1-80b4-00c04fd430c8"))},
+		{90110, "digest", "text,text", "bytea", "", generalFn(digest)},
+		{90111, "digest", "bytea,text", "bytea", "", generalFn(digest)},
+		{90112, "hmac", "text,text,text", "bytea", "", generalFn(keyedDigest)},
+		{90113, "hmac", "bytea,bytea,text", "bytea", "", generalFn(keyedDigest)},
+		{90114, "gen_random_bytes", "int4", "bytea", "v", generalFn(randomBytes)},
+		{90115, "gen_salt", "text", "text", "v", generalFn(genSalt)},
+		{90116, "gen_salt", "text,int4", "text", "v", generalFn(genSalt)},
+		{90117, "crypt", "text,text", "text", "", generalFn(crypt)},
 		{90118, "uuid_generate_v7", "", "uuid", "vh", withSession(orderedUUID)},
-		{90120, "show_trgm", "text", "_text", "", fnx(showTrigrams)},
-		{90121, "similarity", "text,text", "float4", "", fnx(similarity)},
-		{90122, "similarity_op", "text,text", "bool", "s", fnx(similar)},
-		{90123, "similarity_dist", "text,text", "float4", "", fnx(dissimilarity)},
+		{90120, "show_trgm", "text", "_text", "", generalFn(showTrigrams)},
+		{90121, "similarity", "text,text", "float4", "", generalFn(similarity)},
+		{90122, "similarity_op", "text,text", "bool", "s", generalFn(similar)},
+		{90123, "similarity_dist", "text,text", "float4", "", generalFn(dissimilarity)},
 		{90124, "pg_stat_statements_reset", "", "void", "vh", catalogFunction("pg_stat_statements_reset")},
 		{90125, "pg_stat_statements_reset", "oid", "void", "vh", catalogFunction("pg_stat_statements_reset")},
 		{90126, "pg_stat_statements_reset", "oid,oid", "void", "vh", catalogFunction("pg_stat_statements_reset")},
@@ -67,24 +67,24 @@ func ExtensionOf(function string) string {
 	return ""
 }
 
-func fixedUUID(s string) fnx {
+func fixedUUID(s string) generalFn {
 	return func(*Env, *Call, []datum.Datum) (datum.Datum, error) { return datum.ParseText(s, datum.UUID, nil) }
 }
 
 // nameUUID returns a function that derives a UUID from a namespace and a name (RFC 4122, 4.3).
-func nameUUID(h func() hash.Hash, version byte) fnx {
+func nameUUID(h func() hash.Hash, version byte) generalFn {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		space := a[0].UUID()
 		var u [16]byte
 		sum := h()
 		sum.Write(space[:])
 		copy(u[:], env.hash(sum, a[1].Text()))
-		return datum.NewUUID(marked(u, version)), nil
+		return datum.NewUUID(withUUIDVersion(u, version)), nil
 	}
 }
 
 // withUUIDVersion returns u with the version and variant bits set.
-func marked(u [16]byte, version byte) [16]byte {
+func withUUIDVersion(u [16]byte, version byte) [16]byte {
 	u[6], u[8] = u[6]&0x0f|version<<4, u[8]&0x3f|0x80
 	return u
 }
@@ -100,7 +100,7 @@ func timeUUID(env *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 		u[at] = byte(ticks >> (8 * i))
 	}
 	u[10] |= 1 // the multicast bit avoids collisions with real MAC addresses
-	return datum.NewUUID(marked(u, 1)), nil
+	return datum.NewUUID(withUUIDVersion(u, 1)), nil
 }
 
 // orderedUUID returns a version 7 UUID (RFC 9562, 5.7). It starts with the milliseconds since 1970, followed by 12
@@ -109,12 +109,12 @@ func orderedUUID(env *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 	u := env.Rand.UUID()
 	micros := uint64(clockTime(s) + unixEpoch*microSecond)
 	binary.BigEndian.PutUint64(u[:], micros/1000<<16|micros%1000<<12/1000)
-	return datum.NewUUID(marked(u, 7)), nil
+	return datum.NewUUID(withUUIDVersion(u, 7)), nil
 }
 
 // GeneratesUniqueValue reports whether every evaluation of x returns a globally unique value, which is the case for
 // a random UUID.
-func MakesNew(x Expr) bool {
+func GeneratesUniqueValue(x Expr) bool {
 	c, ok := x.(*Call)
 	return ok && slices.Contains([]string{"gen_random_uuid", "uuid_generate_v4", "uuid_generate_v7"}, c.Fn.Name)
 }
@@ -229,7 +229,7 @@ func showTrigrams(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Null, err
 	}
-	elems, err := env.elements(len(list))
+	elems, err := env.allocElements(len(list))
 	for i := 0; err == nil && i < len(list); i++ {
 		elems, err = append(elems, datum.NewText(list[i])), env.interruptedAt(i)
 	}
@@ -237,7 +237,7 @@ func showTrigrams(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 }
 
 // trigramSimilarity returns the fraction of their trigrams that two texts have in common.
-func likeness(env *Env, a, b string) (float32, error) {
+func trigramSimilarity(env *Env, a, b string) (float32, error) {
 	x, err := trigrams(env, a)
 	if err != nil {
 		return 0, err
@@ -264,12 +264,12 @@ func likeness(env *Env, a, b string) (float32, error) {
 }
 
 func similarity(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-	s, err := likeness(env, a[0].Text(), a[1].Text())
+	s, err := trigramSimilarity(env, a[0].Text(), a[1].Text())
 	return datum.NewFloat(float64(s)), err
 }
 
 func dissimilarity(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-	s, err := likeness(env, a[0].Text(), a[1].Text())
+	s, err := trigramSimilarity(env, a[0].Text(), a[1].Text())
 	return datum.NewFloat(float64(1 - s)), err
 }
 
@@ -277,6 +277,6 @@ func dissimilarity(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 const similarityThreshold = 0.3
 
 func similar(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-	s, err := likeness(env, a[0].Text(), a[1].Text())
+	s, err := trigramSimilarity(env, a[0].Text(), a[1].Text())
 	return datum.NewBool(s >= similarityThreshold), err
 }

@@ -23,7 +23,7 @@ func TestOrderedUUID(t *testing.T) {
 		}
 		last = v.Text()
 	}
-	if !expr.MakesNew(mustParse(t, "uuid_generate_v7()")) || !expr.MakesNew(mustParse(t, "gen_random_uuid()")) || expr.MakesNew(mustParse(t, "uuid_nil()")) {
+	if !expr.GeneratesUniqueValue(mustParse(t, "uuid_generate_v7()")) || !expr.GeneratesUniqueValue(mustParse(t, "gen_random_uuid()")) || expr.GeneratesUniqueValue(mustParse(t, "uuid_nil()")) {
 		t.Error("which functions make new values is not known")
 	}
 }

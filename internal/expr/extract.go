@@ -13,7 +13,7 @@ import (
 )
 
 // canonicalUnit returns the canonical name of an EXTRACT or date_trunc unit, or "" if name is not a unit.
-func unit(name string) string {
+func canonicalUnit(name string) string {
 	name = foldName(name)
 	for _, u := range [...][]string{
 		{"century", "c", "cent", "centuries"}, {"day", "d", "days"}, {"decade", "dec", "decades", "decs"},
@@ -44,7 +44,7 @@ func foldName(s string) string {
 }
 
 func badUnit(name string, t datum.Type) error {
-	if unit(name) == "" {
+	if canonicalUnit(name) == "" {
 		return pgerror.New(pgerror.InvalidParameterValue, "unit \"%s\" not recognized for type %s", foldName(name), t)
 	}
 	return pgerror.New(pgerror.FeatureNotSupported, "unit \"%s\" not supported for type %s", foldName(name), t)
@@ -52,7 +52,7 @@ func badUnit(name string, t datum.Type) error {
 
 // badTruncUnit is badUnit for date_trunc, which does not recognize units that are not durations, such as dow.
 func badTruncUnit(name string, t datum.Type) error {
-	switch unit(name) {
+	switch canonicalUnit(name) {
 	case "dow", "doy", "epoch", "isodow", "isoyear", "julian":
 		return pgerror.New(pgerror.InvalidParameterValue, "unit \"%s\" not recognized for type %s", foldName(name), t)
 	}
@@ -60,17 +60,17 @@ func badTruncUnit(name string, t datum.Type) error {
 }
 
 // extractedField is the result of EXTRACT or date_part. Its value is n / 10^scale.
-type part struct {
+type extractedField struct {
 	n     int64
 	scale int
 	value datum.Datum // used instead of n if it is not NULL
 	null  bool
 }
 
-func whole(n int64) part { return part{n: n} }
+func integerField(n int64) extractedField { return extractedField{n: n} }
 
 // numeric returns the field as a numeric, for EXTRACT.
-func (p part) numeric() (datum.Datum, error) {
+func (p extractedField) numeric() (datum.Datum, error) {
 	switch {
 	case p.null:
 		return datum.Datum{}, nil
@@ -81,7 +81,7 @@ func (p part) numeric() (datum.Datum, error) {
 }
 
 // float returns the field as a float, for date_part.
-func (p part) float() (datum.Datum, error) {
+func (p extractedField) float() (datum.Datum, error) {
 	switch {
 	case p.null:
 		return datum.Datum{}, nil
@@ -92,7 +92,7 @@ func (p part) float() (datum.Datum, error) {
 }
 
 // extract implements EXTRACT, or date_part if asFloat is true, for all date and time types.
-func extract(asFloat bool) fnx {
+func extract(asFloat bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		p, err := partOf(env, a[0].Text(), a[1])
 		switch {
@@ -105,22 +105,22 @@ func extract(asFloat bool) fnx {
 	}
 }
 
-func partOf(env *Env, name string, v datum.Datum) (part, error) {
-	u := unit(name)
+func partOf(env *Env, name string, v datum.Datum) (extractedField, error) {
+	u := canonicalUnit(name)
 	switch v.Kind() {
 	case datum.KindDate:
 		if strings.Contains(" hour minute second milliseconds microseconds timezone timezone_hour timezone_minute ", " "+u+" ") {
-			return part{}, badUnit(name, datum.Date)
+			return extractedField{}, badUnit(name, datum.Date)
 		}
 		ts := clampDate(v.Int())
 		if p, ok := infinitePart(u, ts); ok {
 			return p, nil
 		}
 		if u == "epoch" {
-			return whole(v.Int()*secondsPerDay + unixEpoch), nil
+			return integerField(v.Int()*secondsPerDay + unixEpoch), nil
 		}
 		if u == "julian" {
-			return whole(v.Int() + julianDay2000), nil
+			return integerField(v.Int() + julianDay2000), nil
 		}
 		return localPart(name, u, ts, datum.Date)
 	case datum.KindTime:
@@ -140,18 +140,18 @@ func partOf(env *Env, name string, v datum.Datum) (part, error) {
 
 // infinitePart returns the field u of an infinite timestamp. Fields that increase monotonically are infinite, and
 // the others are NULL. It returns false if ts is finite or the unit is unknown.
-func infinitePart(u string, ts int64) (part, bool) {
+func infinitePart(u string, ts int64) (extractedField, bool) {
 	if !infinite(ts) || u == "" {
-		return part{}, false
+		return extractedField{}, false
 	}
 	switch u {
 	case "year", "decade", "century", "millennium", "julian", "isoyear", "epoch":
-		return part{value: numericInf(ts < 0)}, true
+		return extractedField{value: numericInf(ts < 0)}, true
 	}
-	return part{null: true}, true
+	return extractedField{null: true}, true
 }
 
-func zonedPart(env *Env, name, u string, utc int64) (part, error) {
+func zonedPart(env *Env, name, u string, utc int64) (extractedField, error) {
 	if p, ok := infinitePart(u, utc); ok {
 		return p, nil
 	}
@@ -159,67 +159,67 @@ func zonedPart(env *Env, name, u string, utc int64) (part, error) {
 	offset := (local - utc) / microSecond
 	switch u {
 	case "timezone":
-		return whole(offset), nil
+		return integerField(offset), nil
 	case "timezone_hour":
-		return whole(offset / 3600), nil
+		return integerField(offset / 3600), nil
 	case "timezone_minute":
-		return whole(offset % 3600 / 60), nil
+		return integerField(offset % 3600 / 60), nil
 	case "epoch":
 		return epochPart(utc), nil
 	}
 	return localPart(name, u, local, datum.TimestampTZ)
 }
 
-func epochPart(ts int64) part {
+func epochPart(ts int64) extractedField {
 	n := new(big.Int).Add(big.NewInt(ts), big.NewInt(unixEpoch*microSecond))
 	if n.IsInt64() {
-		return part{n: n.Int64(), scale: 6}
+		return extractedField{n: n.Int64(), scale: 6}
 	}
-	v, _ := num{n, 6}.datum()
-	return part{value: v}
+	v, _ := scaledInt{n, 6}.datum()
+	return extractedField{value: v}
 }
 
-func localPart(name, u string, ts int64, t datum.Type) (part, error) {
+func localPart(name, u string, ts int64, t datum.Type) (extractedField, error) {
 	days, micros := floorDiv64(ts, microDay), floorMod64(ts, microDay)
 	year, month, day := datum.DateOf(days)
 	switch u {
 	case "hour", "minute", "second", "milliseconds", "microseconds":
 		return clockPart(u, micros), nil
 	case "day":
-		return whole(int64(day)), nil
+		return integerField(int64(day)), nil
 	case "month":
-		return whole(int64(month)), nil
+		return integerField(int64(month)), nil
 	case "quarter":
-		return whole(int64(month-1)/3 + 1), nil
+		return integerField(int64(month-1)/3 + 1), nil
 	case "year":
-		return whole(shownYear(int64(year))), nil
+		return integerField(shownYear(int64(year))), nil
 	case "decade":
 		if year >= 0 {
-			return whole(int64(year / 10)), nil
+			return integerField(int64(year / 10)), nil
 		}
-		return whole(-int64((8 - (year - 1)) / 10)), nil
+		return integerField(-int64((8 - (year - 1)) / 10)), nil
 	case "century":
-		return whole(era(int64(year), 100)), nil
+		return integerField(era(int64(year), 100)), nil
 	case "millennium":
-		return whole(era(int64(year), 1000)), nil
+		return integerField(era(int64(year), 1000)), nil
 	case "dow":
-		return whole(weekday(days)), nil
+		return integerField(weekday(days)), nil
 	case "isodow":
-		return whole((weekday(days)+6)%7 + 1), nil
+		return integerField((weekday(days)+6)%7 + 1), nil
 	case "doy":
-		return whole(days - datum.DaysOf(year, 1, 1) + 1), nil
+		return integerField(days - datum.DaysOf(year, 1, 1) + 1), nil
 	case "week", "isoyear":
 		y, w := isoWeek(days)
 		if u == "week" {
-			return whole(w), nil
+			return integerField(w), nil
 		}
-		return whole(shownYear(y)), nil
+		return integerField(shownYear(y)), nil
 	case "epoch":
 		return epochPart(ts), nil
 	case "julian":
 		return julianPart(days, micros)
 	}
-	return part{}, badUnit(name, t)
+	return extractedField{}, badUnit(name, t)
 }
 
 // shownYear converts an astronomical year to the numbering without a year 0, in which 1 BC is -1.
@@ -248,65 +248,65 @@ func isoWeek(days int64) (year, week int64) {
 	return int64(y), (thursday-datum.DaysOf(y, 1, 1))/7 + 1
 }
 
-func julianPart(days, micros int64) (part, error) {
+func julianPart(days, micros int64) (extractedField, error) {
 	d, err := numericDiv(datum.NewNumeric(apd.New(micros, 0)), datum.NewNumeric(apd.New(microDay, 0)))
 	if err != nil {
-		return part{}, err
+		return extractedField{}, err
 	}
 	v, err := numericAdd(datum.NewNumeric(apd.New(days+julianDay2000, 0)), d)
-	return part{value: v}, err
+	return extractedField{value: v}, err
 }
 
-func clockPart(u string, micros int64) part {
+func clockPart(u string, micros int64) extractedField {
 	switch u {
 	case "hour":
-		return whole(micros / microHour)
+		return integerField(micros / microHour)
 	case "minute":
-		return whole(micros / microMinute % 60)
+		return integerField(micros / microMinute % 60)
 	case "second":
-		return part{n: micros % microMinute, scale: 6}
+		return extractedField{n: micros % microMinute, scale: 6}
 	case "milliseconds":
-		return part{n: micros % microMinute, scale: 3}
+		return extractedField{n: micros % microMinute, scale: 3}
 	}
-	return whole(micros % microMinute)
+	return integerField(micros % microMinute)
 }
 
-func timePart(name, u string, micros int64) (part, error) {
+func timePart(name, u string, micros int64) (extractedField, error) {
 	switch u {
 	case "hour", "minute", "second", "milliseconds", "microseconds":
 		return clockPart(u, micros), nil
 	case "epoch":
-		return part{n: micros, scale: 6}, nil
+		return extractedField{n: micros, scale: 6}, nil
 	}
-	return part{}, badUnit(name, datum.Time)
+	return extractedField{}, badUnit(name, datum.Time)
 }
 
-func intervalPart(name, u string, v datum.IntervalValue) (part, error) {
+func intervalPart(name, u string, v datum.IntervalValue) (extractedField, error) {
 	years, months := int64(v.Months/12), int64(v.Months%12)
 	switch u {
 	case "hour", "minute", "second", "milliseconds", "microseconds":
 		return clockPart(u, v.Micros), nil
 	case "day":
-		return whole(int64(v.Days)), nil
+		return integerField(int64(v.Days)), nil
 	case "month":
-		return whole(months), nil
+		return integerField(months), nil
 	case "quarter":
-		return whole(months/3 + 1), nil
+		return integerField(months/3 + 1), nil
 	case "year":
-		return whole(years), nil
+		return integerField(years), nil
 	case "decade":
-		return whole(years / 10), nil
+		return integerField(years / 10), nil
 	case "century":
-		return whole(years / 100), nil
+		return integerField(years / 100), nil
 	case "millennium":
-		return whole(years / 1000), nil
+		return integerField(years / 1000), nil
 	case "epoch":
 		secs := (1461*years + 120*months + 4*int64(v.Days)) * (secondsPerDay / 4)
 		n := new(big.Int).Mul(big.NewInt(secs), big.NewInt(microSecond))
-		d, err := num{n.Add(n, big.NewInt(v.Micros)), 6}.datum()
-		return part{value: d}, err
+		d, err := scaledInt{n.Add(n, big.NewInt(v.Micros)), 6}.datum()
+		return extractedField{value: d}, err
 	}
-	return part{}, badUnit(name, datum.Interval)
+	return extractedField{}, badUnit(name, datum.Interval)
 }
 
 // truncTimestamp implements date_trunc(field, timestamp).
@@ -336,7 +336,7 @@ func truncZoned(field string, utc int64, loc *time.Location) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	switch unit(field) {
+	switch canonicalUnit(field) {
 	case "hour", "minute", "second", "milliseconds", "microseconds":
 		return t - (local - utc), nil // keep the original UTC offset
 	}
@@ -347,7 +347,7 @@ func truncLocal(field string, ts int64, t datum.Type) (int64, error) {
 	if infinite(ts) {
 		return ts, nil
 	}
-	u := unit(field)
+	u := canonicalUnit(field)
 	step := int64(0)
 	switch u {
 	case "microseconds":
@@ -406,7 +406,7 @@ func eraStart(y, span int) int {
 
 func truncInterval(a, b datum.Datum) (datum.Datum, error) {
 	v := b.Interval()
-	u := unit(a.Text())
+	u := canonicalUnit(a.Text())
 	switch u {
 	case "microseconds":
 	case "milliseconds":

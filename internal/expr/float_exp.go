@@ -7,30 +7,30 @@ import "math"
 
 // doubleDouble represents a number with twice the precision of a float64, as the unevaluated sum hi + lo. lo is
 // much smaller than hi.
-type twofold struct{ hi, lo float64 }
+type doubleDouble struct{ hi, lo float64 }
 
-func twoSum(a, b float64) twofold {
+func twoSum(a, b float64) doubleDouble {
 	s := a + b
 	t := s - a
-	return twofold{s, (a - (s - t)) + (b - t)}
+	return doubleDouble{s, (a - (s - t)) + (b - t)}
 }
 
-func twoProduct(a, b float64) twofold {
+func twoProduct(a, b float64) doubleDouble {
 	p := a * b
-	return twofold{p, math.FMA(a, b, -p)}
+	return doubleDouble{p, math.FMA(a, b, -p)}
 }
 
-func (a twofold) plus(b twofold) twofold {
+func (a doubleDouble) plus(b doubleDouble) doubleDouble {
 	s := twoSum(a.hi, b.hi)
 	return twoSum(s.hi, s.lo+(a.lo+b.lo))
 }
 
-func (a twofold) times(b twofold) twofold {
+func (a doubleDouble) times(b doubleDouble) doubleDouble {
 	p := twoProduct(a.hi, b.hi)
 	return twoSum(p.hi, p.lo+math.FMA(a.hi, b.lo, float64(a.lo*b.hi)))
 }
 
-func (a twofold) over(n float64) twofold {
+func (a doubleDouble) over(n float64) doubleDouble {
 	q := a.hi / n
 	return twoSum(q, (math.FMA(-q, n, a.hi)+a.lo)/n)
 }
@@ -43,9 +43,9 @@ const (
 )
 
 // expDoubleDouble returns t and k such that e^x = (1+t) * 2^k.
-func expTwofold(x twofold) (t twofold, k int) {
+func expDoubleDouble(x doubleDouble) (t doubleDouble, k int) {
 	n := math.Round(x.hi / math.Ln2)
-	r := twoSum(x.hi-n*ln2Head, x.lo).plus(twoProduct(-n, ln2Mid)).plus(twofold{-n * ln2Tail, 0})
+	r := twoSum(x.hi-n*ln2Head, x.lo).plus(twoProduct(-n, ln2Mid)).plus(doubleDouble{-n * ln2Tail, 0})
 	const halvings = 8
 	r.hi, r.lo = r.hi/(1<<halvings), r.lo/(1<<halvings)
 	t = r
@@ -53,7 +53,7 @@ func expTwofold(x twofold) (t twofold, k int) {
 		t = r.plus(r.times(t.over(i)))
 	}
 	for range halvings { // (1+t)^2 = 1 + 2t + t^2
-		t = twofold{2 * t.hi, 2 * t.lo}.plus(t.times(t))
+		t = doubleDouble{2 * t.hi, 2 * t.lo}.plus(t.times(t))
 	}
 	return t, int(n)
 }
@@ -62,25 +62,25 @@ func expTwofold(x twofold) (t twofold, k int) {
 func normal(x float64) bool { return math.Abs(x) >= 0x1p-1022 && math.Abs(x) <= math.MaxFloat64 }
 
 // expFloat returns e^x.
-func expFloat(x float64) float64 { return roundExp(twofold{x, 0}) }
+func expFloat(x float64) float64 { return roundExp(doubleDouble{x, 0}) }
 
 // roundExp returns e^x, rounded once.
-func roundExp(x twofold) float64 {
+func roundExp(x doubleDouble) float64 {
 	if !(math.Abs(x.hi) < 750) { // the result is 0, infinite or NaN
 		return math.Exp(x.hi)
 	}
-	t, k := expTwofold(x)
+	t, k := expDoubleDouble(x)
 	one := twoSum(1, t.hi)
 	return math.Ldexp(one.hi+(one.lo+t.lo), k)
 }
 
 // lnDoubleDouble returns the natural logarithm of a positive number. It adds a correction term to the estimate from
 // math.Log.
-func lnTwofold(x float64) twofold {
+func lnDoubleDouble(x float64) doubleDouble {
 	near := math.Log(x)
-	t, k := expTwofold(twofold{-near, 0})
+	t, k := expDoubleDouble(doubleDouble{-near, 0})
 	m := math.Ldexp(x, k) // x/e^near = m * (1+t), about 1
-	rest := twoSum(m, -1).plus(twofold{m, 0}.times(t))
+	rest := twoSum(m, -1).plus(doubleDouble{m, 0}.times(t))
 	return twoSum(near, rest.hi+rest.lo)
 }
 
@@ -92,7 +92,7 @@ func lnFloat(x float64) float64 {
 	if !normal(x) || x < 0 {
 		return math.Log(x)
 	}
-	l := lnTwofold(x)
+	l := lnDoubleDouble(x)
 	return l.hi + l.lo
 }
 
@@ -117,5 +117,5 @@ func powerFloat(x, y float64) float64 {
 	if math.IsNaN(near) || !normal(x) || !normal(y) || math.Abs(y) > 0x1p70 {
 		return near
 	}
-	return math.Copysign(roundExp(lnTwofold(math.Abs(x)).times(twofold{y, 0})), near)
+	return math.Copysign(roundExp(lnDoubleDouble(math.Abs(x)).times(doubleDouble{y, 0})), near)
 }

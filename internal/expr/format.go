@@ -29,15 +29,15 @@ func Excerpt(e Expr) string {
 // Definition returns the text of an expression in a table definition, as PostgreSQL 15's pg_get_expr does. If
 // pretty is true, it omits unnecessary parentheses, as psql's \d requests. names supplies the names of user-defined
 // types.
-func Definition(e Expr, pretty bool, names datum.Names) string {
+func Definition(e Expr, pretty bool, names datum.CatalogNames) string {
 	p := &printer{definition: true, pretty: pretty, names: names}
-	p.expr(written(e))
+	p.expr(stripImplicitCasts(e))
 	return p.b.String()
 }
 
 // DefinitionWithCasts is like Definition with pretty set, but it also prints the implicit casts around the
 // expression.
-func Argument(e Expr, names datum.Names) string {
+func DefinitionWithCasts(e Expr, names datum.CatalogNames) string {
 	p := &printer{definition: true, pretty: true, names: names}
 	p.expr(e)
 	return p.b.String()
@@ -45,27 +45,27 @@ func Argument(e Expr, names datum.Names) string {
 
 // VerbatimKind classifies preformatted SQL text, which determines when the text needs parentheses. It is stored in
 // Column.Relation, and no real relation can have the same name.
-type Verbatim string
+type VerbatimKind string
 
 // The kinds of preformatted text.
 const (
-	VerbatimColumn Verbatim = verbatim + "column" // never needs parentheses
-	VerbatimCall   Verbatim = verbatim + "call"   // needs parentheses before a subscript
-	VerbatimQuery  Verbatim = verbatim + "query"  // needs parentheses before a subscript and as an operand
+	VerbatimColumn VerbatimKind = verbatim + "column" // never needs parentheses
+	VerbatimCall   VerbatimKind = verbatim + "call"   // needs parentheses before a subscript
+	VerbatimQuery  VerbatimKind = verbatim + "query"  // needs parentheses before a subscript and as an operand
 
 	verbatim = "\x00"
 )
 
 // NewVerbatim returns a column reference that is printed as text, without quoting.
-func NewVerbatim(index int, t datum.Type, text string, kind Verbatim) Expr {
+func NewVerbatim(index int, t datum.Type, text string, kind VerbatimKind) Expr {
 	e := NewColumn(index, t, text)
-	e.Of = string(kind)
+	e.Relation = string(kind)
 	return e
 }
 
 // stripImplicitCasts removes the outermost casts that the user did not write, such as the cast to a target column's
 // type.
-func written(e Expr) Expr {
+func stripImplicitCasts(e Expr) Expr {
 	for {
 		c, ok := e.(*Cast)
 		if !ok || c.Context >= Explicit {
@@ -78,8 +78,8 @@ func written(e Expr) Expr {
 type printer struct {
 	b                  strings.Builder
 	definition, pretty bool
-	excerpt, cut       bool        // whether the text may be truncated, and whether it has been
-	names              datum.Names // if nil, user-defined types are printed as numbers
+	excerpt, cut       bool               // whether the text may be truncated, and whether it has been
+	names              datum.CatalogNames // if nil, user-defined types are printed as numbers
 }
 
 // open and close write the parentheses around an operation. They write nothing in pretty mode, in which the parent
@@ -139,7 +139,7 @@ func standsAlone(e, in Expr) bool {
 	case *IsNull, *BoolTest, *IsDistinct, *Between, *RowCompare:
 		return logic(in)
 	case *Column:
-		return Verbatim(e.Of) != VerbatimQuery || logic(in)
+		return VerbatimKind(e.Relation) != VerbatimQuery || logic(in)
 	case *In, *AnyAll:
 		return false
 	case *Call:
@@ -150,7 +150,7 @@ func standsAlone(e, in Expr) bool {
 		if !ok || parent.Op == "" {
 			return logic(in)
 		}
-		inner, outer := strength(e), strength(parent)
+		inner, outer := operatorPrecedence(e), operatorPrecedence(parent)
 		return inner > 0 && outer > 0 && (inner > outer || inner == outer && parent.Args[0] == Expr(e))
 	}
 	return true
@@ -159,7 +159,7 @@ func standsAlone(e, in Expr) bool {
 func isNot(e Expr) bool { _, not := e.(*Not); return not }
 
 // operatorPrecedence returns 1 for + and -, 2 for *, / and %, and 0 for other operators.
-func strength(c *Call) int {
+func operatorPrecedence(c *Call) int {
 	if len(c.Args) != 2 || len(c.Op) != 1 {
 		return 0
 	}
@@ -259,7 +259,7 @@ func (p *printer) literal(text string) string {
 
 // sqlType returns the name of a type in a form that parses back to the same type.
 func (p *printer) sqlType(t datum.Type) string {
-	if p.names != nil && t.OfUser() {
+	if p.names != nil && t.IsUserDefined() {
 		return p.names.NameOf(datum.RegType, t.OID)
 	}
 	switch t {
@@ -276,7 +276,7 @@ func (p *printer) sqlType(t datum.Type) string {
 }
 
 func (e *Column) format(p *printer) {
-	if strings.HasPrefix(e.Of, verbatim) {
+	if strings.HasPrefix(e.Relation, verbatim) {
 		p.put(e.Name)
 		return
 	}
@@ -292,8 +292,8 @@ func (e *Column) format(p *printer) {
 		p.put("VALUE")
 		return
 	}
-	if e.Of != "" {
-		p.put(QuoteIdent(e.Of), ".")
+	if e.Relation != "" {
+		p.put(QuoteIdent(e.Relation), ".")
 	}
 	p.put(QuoteIdent(e.Name))
 }
@@ -315,7 +315,7 @@ func (c *Call) format(p *printer) {
 		p.put(c.Op, " ")
 		p.operand(c.Args[0], c)
 		p.close()
-	case keyword(c.Fn.Name) && len(c.Args) == 0:
+	case isKeywordFunction(c.Fn.Name) && len(c.Args) == 0:
 		p.put(strings.ToUpper(c.Fn.Name))
 	case c.Fn.Name == "extract" && len(c.Args) == 2 && isConst(c.Args[0]):
 		p.put("EXTRACT(", QuoteIdent(c.Args[0].(*Const).Value.Text()), " FROM ")
@@ -330,7 +330,7 @@ func (c *Call) format(p *printer) {
 	}
 }
 
-// ExtensionNames is an optional interface of datum.Names. It qualifies the functions and operators of extensions
+// ExtensionNames is an optional interface of datum.CatalogNames. It qualifies the functions and operators of extensions
 // with their schemas.
 type ExtensionNames interface {
 	// FunctionName returns the name to print for a function. It is schema-qualified if the function would not be
@@ -365,7 +365,7 @@ func isConst(e Expr) bool {
 }
 
 // isKeywordFunction reports whether a function is written as a keyword, without parentheses.
-func keyword(name string) bool {
+func isKeywordFunction(name string) bool {
 	switch name {
 	case "current_date", "current_timestamp", "current_time", "localtime", "localtimestamp",
 		"current_user", "session_user", "user", "current_role", "current_catalog", "current_schema":
@@ -400,11 +400,11 @@ func (e *BoolTest) format(p *printer) { p.is(e, e.Arg, e.Not, e.Truth.String()) 
 func (p *printer) is(e, arg Expr, not bool, what string) {
 	p.open()
 	p.operand(arg, e)
-	p.put(" IS ", when(not, "NOT "), what)
+	p.put(" IS ", stringIf(not, "NOT "), what)
 	p.close()
 }
 
-func when(b bool, s string) string {
+func stringIf(b bool, s string) string {
 	if b {
 		return s
 	}
@@ -414,7 +414,7 @@ func when(b bool, s string) string {
 func (e *IsDistinct) format(p *printer) {
 	p.open()
 	p.operand(e.Left, e)
-	p.put(" IS ", when(e.Not, "NOT "), "DISTINCT FROM ")
+	p.put(" IS ", stringIf(e.Not, "NOT "), "DISTINCT FROM ")
 	p.operand(e.Right, e)
 	p.close()
 }
@@ -490,7 +490,7 @@ func (e *In) format(p *printer) {
 	}
 	p.put("(")
 	p.expr(e.Left)
-	p.put(" ", when(e.Not, "NOT "), "IN (")
+	p.put(" ", stringIf(e.Not, "NOT "), "IN (")
 	p.list(e.List, ", ")
 	p.put("))")
 }
@@ -498,7 +498,7 @@ func (e *In) format(p *printer) {
 // varchars returns the list with its literals retyped as varchar, which is how PostgreSQL reads them if the left
 // operand is a varchar. It returns nil if the left operand is not a varchar or an element is not a text literal.
 func (e *In) varchars() (list []Expr) {
-	if base(written(e.Left).Type()) != datum.Varchar {
+	if base(stripImplicitCasts(e.Left).Type()) != datum.Varchar {
 		return nil
 	}
 	for _, x := range e.List {
@@ -536,10 +536,10 @@ func (e *ArrayExpr) format(p *printer) {
 // subscripted writes the array expression that precedes a subscript.
 func (p *printer) subscripted(e Expr) {
 	c, bare := e.(*Column)
-	bare = bare && p.definition && Verbatim(c.Of) != VerbatimCall && Verbatim(c.Of) != VerbatimQuery
-	p.put(when(!bare, "("))
+	bare = bare && p.definition && VerbatimKind(c.Relation) != VerbatimCall && VerbatimKind(c.Relation) != VerbatimQuery
+	p.put(stringIf(!bare, "("))
 	p.expr(e)
-	p.put(when(!bare, ")"))
+	p.put(stringIf(!bare, ")"))
 }
 
 func (e *Subscript) format(p *printer) {

@@ -87,8 +87,8 @@ func TestFormats(t *testing.T) {
 func TestFormatOfFunctions(t *testing.T) {
 	g := formattest.Open(t, "functions")
 	var functions, aggregates []string
-	for _, id := range slices.Sorted(maps.Keys(catalog().byID)) {
-		if fn := catalog().byID[id]; fn.Supported {
+	for _, id := range slices.Sorted(maps.Keys(builtins().byID)) {
+		if fn := builtins().byID[id]; fn.Supported {
 			var args []uint32
 			for _, arg := range fn.Args {
 				args = append(args, arg.OID)

@@ -248,8 +248,8 @@ func (h *hostileCall) check(t *testing.T) {
 
 // forEveryFunction makes calls of all functions of the catalog; only: of that name alone.
 func forEveryFunction(t testing.TB, size hostileSize, only string, each func(h *hostileCall)) {
-	ids := make([]uint32, 0, len(catalog().byID))
-	for id, fn := range catalog().byID {
+	ids := make([]uint32, 0, len(builtins().byID))
+	for id, fn := range builtins().byID {
 		if fn.Supported && (only == "" || only == fn.Name) {
 			ids = append(ids, id)
 		}
@@ -257,7 +257,7 @@ func forEveryFunction(t testing.TB, size hostileSize, only string, each func(h *
 	slices.Sort(ids)
 	known := map[datum.Type][]datum.Datum{}
 	for _, id := range ids {
-		fn, rnd := catalog().byID[id], rand.New(rand.NewPCG(5, uint64(id)))
+		fn, rnd := builtins().byID[id], rand.New(rand.NewPCG(5, uint64(id)))
 		values := make([][]datum.Datum, len(fn.Args))
 		params := make([]Expr, len(fn.Args))
 		for i, a := range fn.Args {

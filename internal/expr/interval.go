@@ -171,7 +171,7 @@ func badField(what string) error {
 }
 
 func makeDate(a, b, c datum.Datum) (datum.Datum, error) {
-	days, err := calendar(a.Int(), b.Int(), c.Int())
+	days, err := daysFromYMD(a.Int(), b.Int(), c.Int())
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -179,7 +179,7 @@ func makeDate(a, b, c datum.Datum) (datum.Datum, error) {
 }
 
 // daysFromYMD returns the day number of a year, month and day. A negative year is BC.
-func calendar(y, m, d int64) (int64, error) {
+func daysFromYMD(y, m, d int64) (int64, error) {
 	bad := pgerror.New(pgerror.DatetimeFieldOverflow, "date field value out of range: %d-%02d-%02d", y, m, d)
 	if y == 0 || m < 1 || m > 12 || d < 1 || y > 5874897 || y < -4714 {
 		return 0, bad
@@ -213,7 +213,7 @@ func makeTimestamp(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 }
 
 func localOf(a []datum.Datum) (int64, error) {
-	days, err := calendar(a[0].Int(), a[1].Int(), a[2].Int())
+	days, err := daysFromYMD(a[0].Int(), a[1].Int(), a[2].Int())
 	if err != nil {
 		return 0, err
 	}

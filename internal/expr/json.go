@@ -10,7 +10,7 @@ import (
 )
 
 // json returns the written text, which must be valid JSON, as a json value, or as a jsonb value if binary is true.
-func (w *writer) json(binary bool) (datum.Datum, error) {
+func (w *textWriter) json(binary bool) (datum.Datum, error) {
 	s := w.string()
 	if w.err != nil {
 		return datum.Datum{}, w.err
@@ -25,7 +25,7 @@ func (w *writer) json(binary bool) (datum.Datum, error) {
 func (e *Env) viewJSON(d datum.Datum) datum.JSONValue { return datum.ViewJSON(d).Metered(e) }
 
 // jsonDatumLike converts v to a datum of the same type (json or jsonb) as like.
-func view(v datum.JSONValue, like datum.Datum) datum.Datum {
+func jsonDatumLike(v datum.JSONValue, like datum.Datum) datum.Datum {
 	if like.Kind() == datum.KindJSONB {
 		return datum.NewJSONB(v.Raw())
 	}
@@ -34,12 +34,12 @@ func view(v datum.JSONValue, like datum.Datum) datum.Datum {
 
 // jsonLookupResult returns the result of an extraction operator that looked up v in from. The result is NULL if ok
 // is false, text if asText is true, and otherwise has the type of from.
-func got(v datum.JSONValue, ok, asText bool, from datum.Datum) (datum.Datum, error) {
+func jsonLookupResult(v datum.JSONValue, ok, asText bool, from datum.Datum) (datum.Datum, error) {
 	if !ok {
 		return datum.Datum{}, nil
 	}
 	if !asText {
-		return view(v, from), nil
+		return jsonDatumLike(v, from), nil
 	}
 	s, ok, err := v.Text()
 	if err != nil || !ok {
@@ -49,38 +49,38 @@ func got(v datum.JSONValue, ok, asText bool, from datum.Datum) (datum.Datum, err
 }
 
 // jsonField implements -> and ->> with a field name.
-func jsonField(asText bool) costly2 {
+func jsonField(asText bool) meteredFn2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		v, ok := env.viewJSON(a).Field(b.Text())
-		return got(v, ok, asText, a)
+		return jsonLookupResult(v, ok, asText, a)
 	}
 }
 
 // jsonElement implements -> and ->> with an array index.
-func jsonElement(asText bool) costly2 {
+func jsonElement(asText bool) meteredFn2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		v, at := env.viewJSON(a), int(b.Int())
-		if a.Kind() == datum.KindJSONB && scalar(v) { // PostgreSQL treats a jsonb scalar as a one-element array
-			return got(v, at == 0 || at == -1, asText, a)
+		if a.Kind() == datum.KindJSONB && isJSONScalar(v) { // PostgreSQL treats a jsonb scalar as a one-element array
+			return jsonLookupResult(v, at == 0 || at == -1, asText, a)
 		}
 		v, ok := v.Element(at)
-		return got(v, ok, asText, a)
+		return jsonLookupResult(v, ok, asText, a)
 	}
 }
 
 // jsonExtractPath implements #> and #>>, and json_extract_path, which takes the path as separate arguments.
-func jsonExtractPath(asText bool) fnx {
+func jsonExtractPath(asText bool) generalFn {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		path := a[1:]
 		if len(path) == 1 && path[0].Kind() == datum.KindArray {
 			path = path[0].Array().Elems
 		}
-		v, ok := follow(env.viewJSON(a[0]), path)
-		return got(v, ok, asText, a[0])
+		v, ok := followJSONPath(env.viewJSON(a[0]), path)
+		return jsonLookupResult(v, ok, asText, a[0])
 	}
 }
 
-func follow(v datum.JSONValue, path []datum.Datum) (datum.JSONValue, bool) {
+func followJSONPath(v datum.JSONValue, path []datum.Datum) (datum.JSONValue, bool) {
 	for _, p := range path {
 		if p.IsNull() {
 			return v, false
@@ -135,7 +135,7 @@ func jsonArrayLength(env *Env, a datum.Datum) (datum.Datum, error) {
 }
 
 // isJSONScalar reports whether a value is neither an object nor an array.
-func scalar(v datum.JSONValue) bool {
+func isJSONScalar(v datum.JSONValue) bool {
 	return v.Kind() != datum.JSONObject && v.Kind() != datum.JSONArrayKind
 }
 
@@ -145,7 +145,7 @@ func sameScalar(a, b datum.JSONValue) bool {
 
 // jsonContains implements @>.
 func jsonContains(env *Env, a, b datum.Datum) (datum.Datum, error) {
-	c := containment{env}
+	c := containmentCheck{env}
 	found := c.containsTop(env.viewJSON(a), env.viewJSON(b))
 	return datum.NewBool(found), env.Spend(1)
 }
@@ -154,20 +154,20 @@ func jsonContained(env *Env, a, b datum.Datum) (datum.Datum, error) { return jso
 
 // containmentCheck holds the state of one evaluation of @>. The work is charged to env, because every element of
 // one array may be compared with every element of another.
-type containment struct{ env *Env }
+type containmentCheck struct{ env *Env }
 
 // containsTop is like contains for top-level values. Only at the top level can an array contain a bare scalar.
-func (c *containment) containsTop(a, b datum.JSONValue) bool {
-	if a.Kind() == datum.JSONArrayKind && scalar(b) {
+func (c *containmentCheck) containsTop(a, b datum.JSONValue) bool {
+	if a.Kind() == datum.JSONArrayKind && isJSONScalar(b) {
 		return c.hasElement(a, b)
 	}
-	if scalar(a) && scalar(b) {
+	if isJSONScalar(a) && isJSONScalar(b) {
 		return sameScalar(a, b)
 	}
 	return c.contains(a, b)
 }
 
-func (c *containment) contains(a, b datum.JSONValue) bool {
+func (c *containmentCheck) contains(a, b datum.JSONValue) bool {
 	if a.Kind() != b.Kind() {
 		return false
 	}
@@ -191,7 +191,7 @@ func (c *containment) contains(a, b datum.JSONValue) bool {
 	return sameScalar(a, b)
 }
 
-func (c *containment) hasElement(a, want datum.JSONValue) bool {
+func (c *containmentCheck) hasElement(a, want datum.JSONValue) bool {
 	for have := range a.Elements() {
 		if c.env.Spend(callWork+int64(len(have.Raw()))) != nil {
 			return false
@@ -253,7 +253,7 @@ func jsonExistsAll(env *Env, a, b datum.Datum) (datum.Datum, error) {
 }
 
 // jsonValue writes a value of type t as JSON.
-func (w *writer) jsonValue(v datum.Datum, t datum.Type) {
+func (w *textWriter) jsonValue(v datum.Datum, t datum.Type) {
 	if v.IsNull() {
 		w.write("null")
 		return
@@ -292,7 +292,7 @@ func numberText(v datum.Datum) bool {
 	case datum.KindFloat:
 		return !math.IsNaN(v.Float()) && !math.IsInf(v.Float(), 0)
 	case datum.KindNumeric:
-		return !special(v.Numeric())
+		return !isNonFinite(v.Numeric())
 	}
 	return true
 }
@@ -314,7 +314,7 @@ func isoText(env *Env, v datum.Datum, t datum.Type) string {
 	return s
 }
 
-func (w *writer) jsonArray(a *datum.Array, t datum.Type, newline string) {
+func (w *textWriter) jsonArray(a *datum.Array, t datum.Type, newline string) {
 	elem, ok := t.Elem()
 	if !ok {
 		elem = a.Elem
@@ -339,7 +339,7 @@ func (w *writer) jsonArray(a *datum.Array, t datum.Type, newline string) {
 
 // jsonDims writes a multidimensional array as nested JSON arrays. newline is written between the elements of the
 // outermost dimension.
-func (w *writer) jsonDims(elem datum.Type, dims []datum.Dim, elems []datum.Datum, newline string) {
+func (w *textWriter) jsonDims(elem datum.Type, dims []datum.Dim, elems []datum.Datum, newline string) {
 	w.byte('[')
 	n := int(dims[0].Len)
 	for i := 0; i < n && w.err == nil; i++ {
@@ -358,23 +358,23 @@ func (w *writer) jsonDims(elem datum.Type, dims []datum.Dim, elems []datum.Datum
 	w.byte(']')
 }
 
-func toJSON(binary bool) fnx {
+func toJSON(binary bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-		w := writer{env: env}
+		w := textWriter{env: env}
 		w.jsonValue(a[0], argType(c, 0))
 		return w.json(binary)
 	}
 }
 
 func arrayToJSON(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
-	w.jsonArray(a[0].Array(), argType(c, 0), when(len(a) > 1 && a[1].Bool(), "\n "))
+	w := textWriter{env: env}
+	w.jsonArray(a[0].Array(), argType(c, 0), stringIf(len(a) > 1 && a[1].Bool(), "\n "))
 	return w.json(false)
 }
 
-func jsonBuildArray(binary bool) fnx {
+func jsonBuildArray(binary bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-		w := writer{env: env}
+		w := textWriter{env: env}
 		w.byte('[')
 		for i, v := range a {
 			if i > 0 {
@@ -387,7 +387,7 @@ func jsonBuildArray(binary bool) fnx {
 	}
 }
 
-func jsonBuildObject(binary bool) fnx {
+func jsonBuildObject(binary bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		name := "json_build_object"
 		if binary {
@@ -397,7 +397,7 @@ func jsonBuildObject(binary bool) fnx {
 			return datum.Datum{}, jsonError("argument list must have even number of elements").
 				WithHint("The arguments of %s() must consist of alternating keys and values.", name)
 		}
-		w := writer{env: env}
+		w := textWriter{env: env}
 		w.byte('{')
 		for i := 0; i < len(a); i += 2 {
 			if a[i].IsNull() {
@@ -417,7 +417,7 @@ func jsonBuildObject(binary bool) fnx {
 }
 
 // jsonField writes a field of an object.
-func (w *writer) jsonField(name datum.Datum, nameType datum.Type, v datum.Datum, t datum.Type) {
+func (w *textWriter) jsonField(name datum.Datum, nameType datum.Type, v datum.Datum, t datum.Type) {
 	s, err := w.env.textOf(name, nameType)
 	switch name.Kind() {
 	case datum.KindDate, datum.KindTimestamp, datum.KindTimestampTZ:
@@ -438,7 +438,7 @@ func (w *writer) jsonField(name datum.Datum, nameType datum.Type, v datum.Datum,
 
 // jsonObject implements json_object, which takes either one array of key-value pairs or separate arrays of keys and
 // values.
-func jsonObject(binary bool) fnx {
+func jsonObject(binary bool) generalFn {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		keys := a[0].Array().Elems
 		var values []datum.Datum
@@ -457,7 +457,7 @@ func jsonObject(binary bool) fnx {
 			}
 			values, step = keys[min(1, len(keys)):], 2
 		}
-		w := writer{env: env}
+		w := textWriter{env: env}
 		w.byte('{')
 		for i := 0; i < len(keys); i += step {
 			k := keys[i]
@@ -491,19 +491,19 @@ func jsonObjectDims(a []datum.Datum) error {
 
 // jsonAgg is the accumulator for json_agg, json_object_agg and their jsonb versions.
 type jsonAgg struct {
-	w      writer
+	w      textWriter
 	types  [2]datum.Type
 	binary bool
 	object bool
 }
 
 func startJSONAgg(env *Env, a *Aggregate) Accumulator {
-	return &jsonAgg{w: writer{env: env}, types: [2]datum.Type{a.Args[0].Type()}, binary: a.Typ.OID == datum.JSONB.OID}
+	return &jsonAgg{w: textWriter{env: env}, types: [2]datum.Type{a.Args[0].Type()}, binary: a.Typ.OID == datum.JSONB.OID}
 }
 
 func startJSONObjectAgg(env *Env, a *Aggregate) Accumulator {
 	return &jsonAgg{
-		w:      writer{env: env},
+		w:      textWriter{env: env},
 		types:  [2]datum.Type{a.Args[0].Type(), a.Args[1].Type()},
 		binary: a.Typ.OID == datum.JSONB.OID, object: true,
 	}
@@ -542,4 +542,4 @@ func (s *jsonAgg) Final() (datum.Datum, error) {
 
 func (s *jsonAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
 func (s *jsonAgg) Merge([]datum.Datum) error                     { return noPartial() }
-func (s *jsonAgg) Size() int                                     { return 64 + s.w.held() }
+func (s *jsonAgg) Size() int                                     { return 64 + s.w.memoryBytes() }

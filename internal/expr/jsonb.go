@@ -11,11 +11,11 @@ import (
 
 // jsonWriter writes objects and arrays in the text format of jsonb.
 type jsonWriter struct {
-	writer
+	textWriter
 	first bool
 }
 
-func newJSONWriter(env *Env) *jsonWriter { return &jsonWriter{writer: writer{env: env}} }
+func newJSONWriter(env *Env) *jsonWriter { return &jsonWriter{textWriter: textWriter{env: env}} }
 
 func (w *jsonWriter) open(c byte) {
 	w.byte(c)
@@ -148,10 +148,10 @@ func jsonDeleteIndex(env *Env, a, b datum.Datum) (datum.Datum, error) {
 }
 
 // pathChangeMode is the change that jsonb_set and related functions make at the end of a path.
-type change uint8
+type pathChangeMode uint8
 
 const (
-	changeSet change = iota
+	changeSet pathChangeMode = iota
 	changeCreate
 	changeInsertBefore
 	changeInsertAfter
@@ -163,7 +163,7 @@ type pathChange struct {
 	w     *jsonWriter
 	path  []datum.Datum
 	value string
-	how   change
+	mode  pathChangeMode
 }
 
 func jsonSet(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
@@ -215,18 +215,18 @@ func jsonSetLax(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.Datum{}, jsonError("null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", or \"raise_exception\"")
 }
 
-func changePath(env *Env, target, path datum.Datum, value string, how change) (datum.Datum, error) {
+func changePath(env *Env, target, path datum.Datum, value string, how pathChangeMode) (datum.Datum, error) {
 	v := env.viewJSON(target)
 	if len(path.Array().Dims) > 1 {
 		return datum.Datum{}, errSubscripts()
 	}
-	if scalar(v) {
+	if isJSONScalar(v) {
 		if how == changeDelete {
 			return datum.Datum{}, jsonError("cannot delete path in scalar")
 		}
 		return datum.Datum{}, jsonError("cannot set path in scalar")
 	}
-	p := &pathChange{w: newJSONWriter(env), path: path.Array().Elems, value: value, how: how}
+	p := &pathChange{w: newJSONWriter(env), path: path.Array().Elems, value: value, mode: how}
 	if len(p.path) == 0 || v.Len() == 0 && (how == changeSet || how == changeDelete) {
 		return target, nil
 	}
@@ -247,11 +247,11 @@ func (p *pathChange) write(v datum.JSONValue, level int) error {
 	case datum.JSONArrayKind:
 		return p.array(v, level)
 	}
-	if p.how == changeAssign {
+	if p.mode == changeAssign {
 		return pgerror.New(pgerror.InvalidParameterValue, "cannot replace existing key").
 			WithDetail("The path assumes key is a composite object, but it is a scalar value.")
 	}
-	p.w.writer.write(v.Raw())
+	p.w.textWriter.write(v.Raw())
 	p.w.first = false
 	return nil
 }
@@ -271,19 +271,19 @@ func (p *pathChange) object(v datum.JSONValue, level int) error {
 			if err := p.write(f, level+1); err != nil {
 				return err
 			}
-		case p.how == changeInsertBefore || p.how == changeInsertAfter:
+		case p.mode == changeInsertBefore || p.mode == changeInsertAfter:
 			return jsonError("cannot replace existing key").
 				WithHint("Try using the function jsonb_set to replace key value.")
-		case p.how != changeDelete:
+		case p.mode != changeDelete:
 			p.w.field(k, p.value)
 		}
 	}
-	if !found && p.how == changeAssign {
+	if !found && p.mode == changeAssign {
 		p.w.key(name)
-		if err := p.w.missing(p.path[level+1:], p.value); err != nil {
+		if err := p.w.writeMissingPath(p.path[level+1:], p.value); err != nil {
 			return err
 		}
-	} else if last && !found && p.how != changeSet && p.how != changeDelete {
+	} else if last && !found && p.mode != changeSet && p.mode != changeDelete {
 		p.w.field(name, p.value)
 	}
 	p.w.close('}')
@@ -299,13 +299,13 @@ func (p *pathChange) array(v datum.JSONValue, level int) error {
 	n, last := int64(v.Len()), level == len(p.path)-1
 	if at < 0 {
 		if at += n; at < 0 {
-			if p.how == changeAssign {
+			if p.mode == changeAssign {
 				return pgerror.New(pgerror.InvalidParameterValue, "path element at position %d is out of range: %d", level+1, at-n)
 			}
 			at = math.MinInt64
 		}
 	}
-	adds := last && p.how != changeSet && p.how != changeDelete && p.how != changeAssign
+	adds := last && p.mode != changeSet && p.mode != changeDelete && p.mode != changeAssign
 	p.w.open('[')
 	if adds && at == math.MinInt64 {
 		p.w.element(p.value)
@@ -322,11 +322,11 @@ func (p *pathChange) array(v datum.JSONValue, level int) error {
 	if adds && at >= n {
 		p.w.element(p.value)
 	}
-	if p.how == changeAssign && at >= n {
-		if err := p.w.gap(at - n); err != nil {
+	if p.mode == changeAssign && at >= n {
+		if err := p.w.padWithNulls(at - n); err != nil {
 			return err
 		}
-		if err := p.w.missing(p.path[level+1:], p.value); err != nil {
+		if err := p.w.writeMissingPath(p.path[level+1:], p.value); err != nil {
 			return err
 		}
 	}
@@ -340,7 +340,7 @@ func (p *pathChange) element(e datum.JSONValue, level int, last bool) error {
 		p.w.separate()
 		return p.write(e, level+1)
 	}
-	switch p.how {
+	switch p.mode {
 	case changeInsertBefore:
 		p.w.element(p.value)
 		p.w.element(e.Raw())
@@ -355,12 +355,12 @@ func (p *pathChange) element(e datum.JSONValue, level int, last bool) error {
 
 // jsonStripNulls removes all object fields whose value is null.
 func jsonStripNulls(env *Env, a datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	w.stripNulls(env.viewJSON(a))
 	return w.json(a.Kind() == datum.KindJSONB)
 }
 
-func (w *writer) stripNulls(v datum.JSONValue) {
+func (w *textWriter) stripNulls(v datum.JSONValue) {
 	first := true
 	next := func() {
 		if !first {
@@ -394,12 +394,12 @@ func (w *writer) stripNulls(v datum.JSONValue) {
 }
 
 func jsonPretty(env *Env, a datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	w.pretty(env.viewJSON(a), 0)
 	return w.text()
 }
 
-func (w *writer) pretty(v datum.JSONValue, level int) {
+func (w *textWriter) pretty(v datum.JSONValue, level int) {
 	line := func(level int) {
 		w.byte('\n')
 		w.repeat("    ", int64(level))

@@ -21,7 +21,7 @@ type compiledPath struct {
 
 // pathFor returns the compiled jsonpath for source, using the call's cached pattern if it matches.
 func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
-	if p := c.kept(); p != nil && p.path != nil && p.path.source == source {
+	if p := c.cachedPattern(); p != nil && p.path != nil && p.path.source == source {
 		return p.path, nil
 	}
 	if err := env.Spend(regexCompileWork * int64(len(source))); err != nil {
@@ -31,7 +31,7 @@ func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.keep(&pattern{source: p.source, path: p})
+	c.cachePattern(&compiledPattern{source: p.source, path: p})
 	return p, nil
 }
 
@@ -65,7 +65,7 @@ func (p *compiledPath) compile(n *jsonpath.Node) error {
 }
 
 // pathEvaluator evaluates a jsonpath against one JSON value.
-type pathSearch struct {
+type pathEvaluator struct {
 	*compiledPath
 	env     *Env
 	vars    datum.JSONValue
@@ -100,18 +100,18 @@ const (
 )
 
 // errStopSearch stops the evaluation once enough items have been found.
-var errFound = errors.New("found")
+var errStopSearch = errors.New("found")
 
 // itemCallback receives each item that a path produces. Returning an error stops the evaluation.
-type found func(v datum.JSONValue) error
+type itemCallback func(v datum.JSONValue) error
 
 // pathCall creates an evaluator from the arguments of a jsonpath function: target, path, vars and silent.
-func pathCall(env *Env, c *Call, a []datum.Datum) (s *pathSearch, silent bool, err error) {
+func pathCall(env *Env, c *Call, a []datum.Datum) (s *pathEvaluator, silent bool, err error) {
 	p, err := pathFor(env, c, a[1].Text())
 	if err != nil {
 		return nil, false, err
 	}
-	s = &pathSearch{compiledPath: p, env: env, root: env.viewJSON(a[0]), lenient: !p.path.Strict}
+	s = &pathEvaluator{compiledPath: p, env: env, root: env.viewJSON(a[0]), lenient: !p.path.Strict}
 	s.current = s.root
 	if len(a) > 2 {
 		if s.vars = env.viewJSON(a[2]); s.vars.Kind() != datum.JSONObject {
@@ -123,21 +123,21 @@ func pathCall(env *Env, c *Call, a []datum.Datum) (s *pathSearch, silent bool, e
 }
 
 // all returns the items that the path produces, up to the given limit. A limit of 0 returns all items.
-func (s *pathSearch) all(most int) (list []datum.JSONValue, err error) {
+func (s *pathEvaluator) all(most int) (list []datum.JSONValue, err error) {
 	err = s.items(s.path.Root, s.root, func(v datum.JSONValue) error {
 		if list, err = s.add(list, v); err == nil && len(list) == most {
-			return errFound
+			return errStopSearch
 		}
 		return err
 	})
-	if err == errFound {
+	if err == errStopSearch {
 		err = nil
 	}
 	return list, err
 }
 
 // add appends v to list, reserving memory if the list has to grow.
-func (s *pathSearch) add(list []datum.JSONValue, v datum.JSONValue) ([]datum.JSONValue, error) {
+func (s *pathEvaluator) add(list []datum.JSONValue, v datum.JSONValue) ([]datum.JSONValue, error) {
 	if len(list) == cap(list) {
 		if len(list) > maxElements {
 			return list, tooManyElements()
@@ -151,7 +151,7 @@ func (s *pathSearch) add(list []datum.JSONValue, v datum.JSONValue) ([]datum.JSO
 
 // exists reports whether the path produces any item. In strict mode it evaluates the whole path, so that every
 // error is detected.
-func (s *pathSearch) exists() (bool, error) {
+func (s *pathEvaluator) exists() (bool, error) {
 	most := 1
 	if s.path.Strict {
 		most = 0
@@ -162,14 +162,14 @@ func (s *pathSearch) exists() (bool, error) {
 
 // suppressIfSilent returns nil instead of a pathError if silent is true. The items found before the error remain
 // valid.
-func hidden(err error, silent bool) error {
+func suppressIfSilent(err error, silent bool) error {
 	if _, ours := err.(pathError); ours && silent {
 		return nil
 	}
 	return err
 }
 
-func jsonPathExists(silently bool) fnx {
+func jsonPathExists(silently bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		s, silent, err := pathCall(env, c, a)
 		if err != nil {
@@ -177,13 +177,13 @@ func jsonPathExists(silently bool) fnx {
 		}
 		is, err := s.exists()
 		if err != nil {
-			return datum.Datum{}, hidden(err, silent || silently)
+			return datum.Datum{}, suppressIfSilent(err, silent || silently)
 		}
 		return datum.NewBool(is), nil
 	}
 }
 
-func jsonPathMatch(silently bool) fnx {
+func jsonPathMatch(silently bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		s, silent, err := pathCall(env, c, a)
 		if err != nil {
@@ -191,7 +191,7 @@ func jsonPathMatch(silently bool) fnx {
 		}
 		silent = silent || silently
 		list, err := s.all(0)
-		if err = hidden(err, silent); err != nil {
+		if err = suppressIfSilent(err, silent); err != nil {
 			return datum.Datum{}, err
 		}
 		switch {
@@ -200,7 +200,7 @@ func jsonPathMatch(silently bool) fnx {
 		case len(list) == 1 && list[0].Kind() == datum.JSONNull:
 			return datum.Datum{}, nil
 		}
-		return datum.Datum{}, hidden(pathErrorf(singletonRequired, "single boolean result is expected"), silent)
+		return datum.Datum{}, suppressIfSilent(pathErrorf(singletonRequired, "single boolean result is expected"), silent)
 	}
 }
 
@@ -211,10 +211,10 @@ func jsonPathList(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	list, err := s.all(0)
-	if err = hidden(err, silent); err != nil {
+	if err = suppressIfSilent(err, silent); err != nil {
 		return datum.Datum{}, err
 	}
-	elems, err := env.elements(len(list))
+	elems, err := env.allocElements(len(list))
 	for _, v := range list {
 		elems = append(elems, datum.NewJSONB(v.Raw()))
 	}
@@ -227,7 +227,7 @@ func jsonPathArray(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	list, err := s.all(0)
-	if err = hidden(err, silent); err != nil {
+	if err = suppressIfSilent(err, silent); err != nil {
 		return datum.Datum{}, err
 	}
 	w := newJSONWriter(env)
@@ -245,19 +245,21 @@ func jsonPathFirst(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	list, err := s.all(0)
-	if err = hidden(err, silent); err != nil || len(list) == 0 {
+	if err = suppressIfSilent(err, silent); err != nil || len(list) == 0 {
 		return datum.Datum{}, err
 	}
 	return datum.NewJSONB(list[0].Raw()), nil
 }
 
 // literal returns the JSON value for the JSON text raw.
-func (s *pathSearch) literal(raw string) datum.JSONValue { return s.env.viewJSON(datum.NewJSONB(raw)) }
+func (s *pathEvaluator) literal(raw string) datum.JSONValue {
+	return s.env.viewJSON(datum.NewJSONB(raw))
+}
 
-func (s *pathSearch) number(n int) datum.JSONValue { return s.literal(strconv.Itoa(n)) }
+func (s *pathEvaluator) number(n int) datum.JSONValue { return s.literal(strconv.Itoa(n)) }
 
 // next applies the remainder of the path after n to v, an item that n produced.
-func (s *pathSearch) next(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) next(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	if n.Next == nil {
 		return yield(v)
 	}
@@ -266,12 +268,12 @@ func (s *pathSearch) next(n *jsonpath.Node, v datum.JSONValue, yield found) erro
 
 // items applies the path that starts at n to v, and calls yield for each resulting item. In lax mode, accessors
 // that do not expect an array are applied to its elements.
-func (s *pathSearch) items(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) items(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	return s.unwrapped(n, v, !s.path.Strict, yield)
 }
 
 // operand calls yield for each value of an operand. In lax mode it unwraps arrays into their elements.
-func (s *pathSearch) operand(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) operand(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	return s.items(n, v, func(x datum.JSONValue) error {
 		if x.Kind() == datum.JSONArrayKind && !s.path.Strict {
 			for e := range x.Elements() {
@@ -286,7 +288,7 @@ func (s *pathSearch) operand(n *jsonpath.Node, v datum.JSONValue, yield found) e
 }
 
 // elements applies n to each element of an array. It does not unwrap nested arrays.
-func (s *pathSearch) elements(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) elements(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	for e := range v.Elements() {
 		if err := s.unwrapped(n, e, false, yield); err != nil {
 			return err
@@ -295,14 +297,14 @@ func (s *pathSearch) elements(n *jsonpath.Node, v datum.JSONValue, yield found) 
 	return nil
 }
 
-func (s *pathSearch) unwrapped(n *jsonpath.Node, v datum.JSONValue, unwrap bool, yield found) error {
+func (s *pathEvaluator) unwrapped(n *jsonpath.Node, v datum.JSONValue, unwrap bool, yield itemCallback) error {
 	if err := s.env.Spend(callWork); err != nil {
 		return err
 	}
 	kind := v.Kind()
 	switch n.Kind {
 	case jsonpath.Null, jsonpath.True, jsonpath.False:
-		return s.next(n, s.literal(map[jsonpath.Kind]string{jsonpath.Null: "null", jsonpath.True: "true", jsonpath.False: "false"}[n.Kind]), yield)
+		return s.next(n, s.literal(map[jsonpath.NodeKind]string{jsonpath.Null: "null", jsonpath.True: "true", jsonpath.False: "false"}[n.Kind]), yield)
 	case jsonpath.String:
 		return s.next(n, s.literal(datum.QuoteJSON(n.Text)), yield)
 	case jsonpath.Number:
@@ -353,7 +355,7 @@ func (s *pathSearch) unwrapped(n *jsonpath.Node, v datum.JSONValue, unwrap bool,
 }
 
 // member evaluates .name, .* and ?().
-func (s *pathSearch) member(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) member(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	object := v.Kind() == datum.JSONObject
 	switch {
 	case n.Kind == jsonpath.Filter:
@@ -390,13 +392,13 @@ func (s *pathSearch) member(n *jsonpath.Node, v datum.JSONValue, yield found) er
 }
 
 // descend evaluates .**, which produces a value and all values nested in it.
-func (s *pathSearch) descend(n *jsonpath.Node, v datum.JSONValue, level int, yield found) error {
+func (s *pathEvaluator) descend(n *jsonpath.Node, v datum.JSONValue, level int, yield itemCallback) error {
 	if err := s.env.Spend(callWork); err != nil {
 		return err
 	}
 	kind := v.Kind()
 	leaf := kind != datum.JSONObject && kind != datum.JSONArrayKind
-	if level >= n.First && (level <= n.Last) || n.First == jsonpath.Endless && leaf {
+	if level >= n.First && (level <= n.Last) || n.First == jsonpath.Unbounded && leaf {
 		if err := s.next(n, v, yield); err != nil {
 			return err
 		}
@@ -421,7 +423,7 @@ func (s *pathSearch) descend(n *jsonpath.Node, v datum.JSONValue, level int, yie
 }
 
 // wildcard evaluates [*].
-func (s *pathSearch) wildcard(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) wildcard(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	switch {
 	case v.Kind() == datum.JSONArrayKind:
 		for e := range v.Elements() {
@@ -440,7 +442,7 @@ func (s *pathSearch) wildcard(n *jsonpath.Node, v datum.JSONValue, yield found) 
 
 // subscripts evaluates an array accessor such as [1, 3 to last]. In lax mode, a value that is not an array is
 // treated as a one-element array.
-func (s *pathSearch) subscripts(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) subscripts(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	list := []datum.JSONValue{v}
 	if v.Kind() == datum.JSONArrayKind {
 		list = list[:0]
@@ -481,7 +483,7 @@ func (s *pathSearch) subscripts(n *jsonpath.Node, v datum.JSONValue, yield found
 	return nil
 }
 
-func (s *pathSearch) index(n *jsonpath.Node, v datum.JSONValue) (int, error) {
+func (s *pathEvaluator) index(n *jsonpath.Node, v datum.JSONValue) (int, error) {
 	x, err := s.single(n, v, "jsonpath array subscript is not a single numeric value", invalidSubscript, false)
 	if err == nil {
 		x, err = numericTrunc0(x)

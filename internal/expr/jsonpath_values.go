@@ -10,7 +10,7 @@ import (
 )
 
 // single evaluates an operand that must produce exactly one number.
-func (s *pathSearch) single(n *jsonpath.Node, v datum.JSONValue, wrong string, code string, unwrap bool) (datum.Datum, error) {
+func (s *pathEvaluator) single(n *jsonpath.Node, v datum.JSONValue, wrong string, code string, unwrap bool) (datum.Datum, error) {
 	evaluate := s.items
 	if unwrap {
 		evaluate = s.operand
@@ -18,12 +18,12 @@ func (s *pathSearch) single(n *jsonpath.Node, v datum.JSONValue, wrong string, c
 	var list []datum.JSONValue
 	err := evaluate(n, v, func(x datum.JSONValue) error {
 		if list = append(list, x); len(list) > 1 {
-			return errFound
+			return errStopSearch
 		}
 		return nil
 	})
 	switch {
-	case err != nil && err != errFound:
+	case err != nil && err != errStopSearch:
 		return datum.Datum{}, err
 	case len(list) != 1 || list[0].Kind() != datum.JSONNumber:
 		return datum.Datum{}, pathErrorf(code, "%s", wrong)
@@ -38,17 +38,17 @@ func numberOf(v datum.JSONValue) (datum.Datum, error) {
 func numericText(d datum.Datum) string { return string(datum.AppendText(nil, d, datum.Numeric, nil)) }
 
 // numericResult converts the result of a numeric function to a JSON value. It turns a SQL error into a pathError.
-func (s *pathSearch) computed(d datum.Datum, err error) (datum.JSONValue, error) {
+func (s *pathEvaluator) numericResult(d datum.Datum, err error) (datum.JSONValue, error) {
 	if e := pgerror.As(err); e != nil {
 		return datum.JSONValue{}, pathError{e}
 	}
 	return s.literal(numericText(d)), err
 }
 
-var pathOperators = map[jsonpath.Kind]fn2{jsonpath.Add: numericAdd, jsonpath.Subtract: numericSub, jsonpath.Multiply: numericMul,
+var pathOperators = map[jsonpath.NodeKind]fn2{jsonpath.Add: numericAdd, jsonpath.Subtract: numericSub, jsonpath.Multiply: numericMul,
 	jsonpath.Divide: numericDiv, jsonpath.Modulo: numericMod}
 
-func (s *pathSearch) arithmetic(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) arithmetic(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	op := n.Kind.Operator()
 	if len(n.Args) == 1 {
 		return s.operand(n.Args[0], v, func(x datum.JSONValue) error {
@@ -60,7 +60,7 @@ func (s *pathSearch) arithmetic(n *jsonpath.Node, v datum.JSONValue, yield found
 				if err != nil {
 					return err
 				}
-				if x, err = s.computed(numericNeg(d)); err != nil {
+				if x, err = s.numericResult(numericNeg(d)); err != nil {
 					return err
 				}
 			}
@@ -80,7 +80,7 @@ func (s *pathSearch) arithmetic(n *jsonpath.Node, v datum.JSONValue, yield found
 	if err := s.env.Spend(size); err != nil {
 		return err
 	}
-	x, err := s.computed(pathOperators[n.Kind](args[0], args[1]))
+	x, err := s.numericResult(pathOperators[n.Kind](args[0], args[1]))
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (s *pathSearch) arithmetic(n *jsonpath.Node, v datum.JSONValue, yield found
 }
 
 // method evaluates an item method such as .type().
-func (s *pathSearch) method(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) method(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	kind := v.Kind()
 	only := func(code string, what string) error {
 		return pathErrorf(code, "jsonpath item method .%s() can only be applied to %s", n.Text, what)
@@ -132,14 +132,14 @@ func (s *pathSearch) method(n *jsonpath.Node, v datum.JSONValue, yield found) er
 	if err != nil {
 		return err
 	}
-	x, err := s.computed(map[string]fn1{"abs": numericAbs, "floor": numericFloor, "ceiling": numericCeil}[n.Text](d))
+	x, err := s.numericResult(map[string]fn1{"abs": numericAbs, "floor": numericFloor, "ceiling": numericCeil}[n.Text](d))
 	if err != nil {
 		return err
 	}
 	return s.next(n, x, yield)
 }
 
-func (s *pathSearch) double(n *jsonpath.Node, v datum.JSONValue, yield found) error {
+func (s *pathEvaluator) double(n *jsonpath.Node, v datum.JSONValue, yield itemCallback) error {
 	text, what := v.Raw(), "numeric"
 	switch v.Kind() {
 	case datum.JSONString:
@@ -167,15 +167,15 @@ func (s *pathSearch) double(n *jsonpath.Node, v datum.JSONValue, yield found) er
 }
 
 // predicateResult is the three-valued result of a jsonpath predicate.
-type truth uint8
+type predicateResult uint8
 
 const (
-	isFalse truth = iota
+	isFalse predicateResult = iota
 	isTrue
 	isUnknown
 )
 
-func truthOf(is bool) truth {
+func truthOf(is bool) predicateResult {
 	if is {
 		return isTrue
 	}
@@ -183,7 +183,7 @@ func truthOf(is bool) truth {
 }
 
 // predicate evaluates a condition. A pathError makes the result unknown.
-func (s *pathSearch) predicate(n *jsonpath.Node, v datum.JSONValue) (truth, error) {
+func (s *pathEvaluator) predicate(n *jsonpath.Node, v datum.JSONValue) (predicateResult, error) {
 	switch n.Kind {
 	case jsonpath.And, jsonpath.Or:
 		decides := truthOf(n.Kind == jsonpath.Or)
@@ -209,36 +209,36 @@ func (s *pathSearch) predicate(n *jsonpath.Node, v datum.JSONValue) (truth, erro
 		any := false
 		err := s.items(n.Args[0], v, func(datum.JSONValue) error {
 			if any = true; !s.path.Strict {
-				return errFound
+				return errStopSearch
 			}
 			return nil
 		})
-		return s.known(truthOf(any), err)
+		return s.unknownOnPathError(truthOf(any), err)
 	}
-	return s.compared(n, v)
+	return s.compareOperands(n, v)
 }
 
 // unknownOnPathError returns isUnknown if err is a pathError. Otherwise it returns its arguments, ignoring
 // errStopSearch.
-func (s *pathSearch) known(is truth, err error) (truth, error) {
+func (s *pathEvaluator) unknownOnPathError(is predicateResult, err error) (predicateResult, error) {
 	if _, ours := err.(pathError); ours {
 		return isUnknown, nil
 	}
-	if err == errFound {
+	if err == errStopSearch {
 		err = nil
 	}
 	return is, err
 }
 
 // compareOperands applies a predicate to each pair of values of its two operands.
-func (s *pathSearch) compared(n *jsonpath.Node, v datum.JSONValue) (truth, error) {
+func (s *pathEvaluator) compareOperands(n *jsonpath.Node, v datum.JSONValue) (predicateResult, error) {
 	var right []datum.JSONValue
 	if len(n.Args) > 1 {
 		err := s.operand(n.Args[1], v, func(x datum.JSONValue) (err error) {
 			right, err = s.add(right, x)
 			return err
 		})
-		if is, err := s.known(isTrue, err); err != nil || is == isUnknown {
+		if is, err := s.unknownOnPathError(isTrue, err); err != nil || is == isUnknown {
 			return is, err
 		}
 	} else {
@@ -247,13 +247,13 @@ func (s *pathSearch) compared(n *jsonpath.Node, v datum.JSONValue) (truth, error
 	any, unknown := false, false
 	err := s.operand(n.Args[0], v, func(x datum.JSONValue) error {
 		for _, y := range right {
-			is, err := s.holds(n, x, y)
+			is, err := s.comparePair(n, x, y)
 			if err != nil {
 				return err
 			}
 			any, unknown = any || is == isTrue, unknown || is == isUnknown
 			if !s.path.Strict && is == isTrue || s.path.Strict && is == isUnknown {
-				return errFound
+				return errStopSearch
 			}
 		}
 		return nil
@@ -262,11 +262,11 @@ func (s *pathSearch) compared(n *jsonpath.Node, v datum.JSONValue) (truth, error
 	if unknown && (s.path.Strict || !any) {
 		is = isUnknown
 	}
-	return s.known(is, err)
+	return s.unknownOnPathError(is, err)
 }
 
 // comparePair applies a predicate to one pair of values.
-func (s *pathSearch) holds(n *jsonpath.Node, x, y datum.JSONValue) (truth, error) {
+func (s *pathEvaluator) comparePair(n *jsonpath.Node, x, y datum.JSONValue) (predicateResult, error) {
 	if err := s.env.Spend(callWork + int64(min(len(x.Raw()), len(y.Raw())))); err != nil {
 		return isUnknown, err
 	}
@@ -281,7 +281,7 @@ func (s *pathSearch) holds(n *jsonpath.Node, x, y datum.JSONValue) (truth, error
 			return isUnknown, err
 		}
 		if n.Kind == jsonpath.LikeRegex {
-			is, err := s.regexes[n].Matches(regexWork{s.env}, text)
+			is, err := s.regexes[n].Matches(regexMeter{s.env}, text)
 			return truthOf(is), err
 		}
 		prefix, _, err := y.Text()
@@ -316,6 +316,6 @@ func (s *pathSearch) holds(n *jsonpath.Node, x, y datum.JSONValue) (truth, error
 		}
 		order = datum.Compare(p, q)
 	}
-	return truthOf(map[jsonpath.Kind]bool{jsonpath.Equal: order == 0, jsonpath.NotEqual: order != 0, jsonpath.Less: order < 0,
+	return truthOf(map[jsonpath.NodeKind]bool{jsonpath.Equal: order == 0, jsonpath.NotEqual: order != 0, jsonpath.Less: order < 0,
 		jsonpath.Greater: order > 0, jsonpath.LessEqual: order <= 0, jsonpath.GreaterEqual: order >= 0}[n.Kind]), nil
 }

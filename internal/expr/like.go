@@ -10,35 +10,35 @@ import (
 
 // likeMatcher matches a text against a LIKE pattern. It splits the pattern into parts at each % and matches them in
 // order, so it never backtracks past the last %.
-type liker struct {
+type likeMatcher struct {
 	env   *Env
 	bytes bool // true for bytea, in which each byte is a character
 }
 
 // likePart is a section of a LIKE pattern between % wildcards.
 type likePart struct {
-	raw     string
-	ones    bool // true if the part contains the _ wildcard
-	escapes bool
-	stop    bool // true if the pattern ends with a dangling escape character
+	raw            string
+	hasUnderscore  bool // true if the part contains the _ wildcard
+	escapes        bool
+	trailingEscape bool // true if the pattern ends with a dangling escape character
 }
 
 // likeWork is the work charged for comparing one character.
 const likeWork = 4
 
 // cut splits the first part off a pattern. more reports whether a % follows the part.
-func (l *liker) cut(pattern string) (part likePart, rest string, more bool) {
+func (l *likeMatcher) cut(pattern string) (part likePart, rest string, more bool) {
 	for i, steps := 0, 1; i < len(pattern); i, steps = i+1, steps+1 {
 		switch pattern[i] {
 		case '%':
 			part.raw = pattern[:i]
 			return part, pattern[i+1:], true
 		case '_':
-			part.ones = true
+			part.hasUnderscore = true
 		case '\\':
 			part.escapes = true
 			if i++; i == len(pattern) {
-				part.raw, part.stop = pattern[:i-1], true
+				part.raw, part.trailingEscape = pattern[:i-1], true
 				return part, "", false
 			}
 		}
@@ -50,7 +50,7 @@ func (l *liker) cut(pattern string) (part likePart, rest string, more bool) {
 	return part, "", false
 }
 
-func (l *liker) match(s, pattern string) (bool, error) {
+func (l *likeMatcher) match(s, pattern string) (bool, error) {
 	part, rest, more := l.cut(pattern)
 	n := l.begins(s, &part)
 	if n < 0 {
@@ -58,17 +58,17 @@ func (l *liker) match(s, pattern string) (bool, error) {
 	}
 	s = s[n:]
 	if !more {
-		return s == "" && !part.stop, part.stopped(s)
+		return s == "" && !part.trailingEscape, part.checkTrailingEscape(s)
 	}
 	for {
-		if part, rest, more = l.cut(rest); !more && !part.stop {
+		if part, rest, more = l.cut(rest); !more && !part.trailingEscape {
 			return l.ends(s, &part), nil
 		}
 		if s, n = l.search(s, &part); n < 0 {
 			return false, nil
 		}
 		if !more {
-			return false, part.stopped(s)
+			return false, part.checkTrailingEscape(s)
 		}
 		if l.env.Spend(likeWork) != nil {
 			return false, nil
@@ -78,20 +78,20 @@ func (l *liker) match(s, pattern string) (bool, error) {
 
 // checkTrailingEscape returns an error if matching has reached a dangling escape character at the end of the
 // pattern. That happens only if some text remains.
-func (p *likePart) stopped(rest string) error {
-	if !p.stop || rest == "" {
+func (p *likePart) checkTrailingEscape(rest string) error {
+	if !p.trailingEscape || rest == "" {
 		return nil
 	}
 	return pgerror.New(pgerror.InvalidEscapeSequence, "LIKE pattern must not end with escape character")
 }
 
 // literal returns the unescaped text of a part that has no _ wildcard.
-func (l *liker) literal(p *likePart) string {
+func (l *likeMatcher) literal(p *likePart) string {
 	if !p.escapes {
 		return p.raw
 	}
-	w := writer{env: l.env}
-	w.room(len(p.raw))
+	w := textWriter{env: l.env}
+	w.ensureCapacity(len(p.raw))
 	for s := p.raw; s != "" && w.err == nil; {
 		i := strings.IndexByte(s, '\\')
 		if i < 0 || i+1 == len(s) {
@@ -107,7 +107,7 @@ func (l *liker) literal(p *likePart) string {
 }
 
 // first returns the first character of a non-empty text and its length in bytes.
-func (l *liker) first(s string) (rune, int) {
+func (l *likeMatcher) first(s string) (rune, int) {
 	if l.bytes {
 		return rune(s[0]), 1
 	}
@@ -115,8 +115,8 @@ func (l *liker) first(s string) (rune, int) {
 }
 
 // begins returns the length of the prefix of s that matches a part, or -1 if there is no match.
-func (l *liker) begins(s string, p *likePart) int {
-	if !p.ones {
+func (l *likeMatcher) begins(s string, p *likePart) int {
+	if !p.hasUnderscore {
 		if literal := l.literal(p); strings.HasPrefix(s, literal) {
 			return len(literal)
 		}
@@ -147,8 +147,8 @@ func (l *liker) begins(s string, p *likePart) int {
 }
 
 // ends reports whether a text ends with a part.
-func (l *liker) ends(s string, p *likePart) bool {
-	if !p.ones {
+func (l *likeMatcher) ends(s string, p *likePart) bool {
+	if !p.hasUnderscore {
 		return strings.HasSuffix(s, l.literal(p))
 	}
 	at := len(s)
@@ -172,8 +172,8 @@ func (l *liker) ends(s string, p *likePart) bool {
 
 // search finds the first match of a part in s and returns the text after it. n is -1 if there is no match. If the
 // part contains _, the search may take O(len(s) * len(part)) time.
-func (l *liker) search(s string, p *likePart) (rest string, n int) {
-	if !p.ones {
+func (l *likeMatcher) search(s string, p *likePart) (rest string, n int) {
+	if !p.hasUnderscore {
 		literal := l.literal(p)
 		i := l.env.find(s, literal)
 		if i < 0 {
@@ -194,7 +194,7 @@ func (l *liker) search(s string, p *likePart) (rest string, n int) {
 }
 
 // like implements LIKE, or ILIKE if fold is true. If not is true, the result is negated.
-func like(fold, not bool) fnx {
+func like(fold, not bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		s, err := env.padded(c, a[0])
 		if err != nil {
@@ -224,7 +224,7 @@ func (e *Env) like(s, pattern string, not bool) (datum.Datum, error) {
 }
 
 func (e *Env) match(s, pattern string) (bool, error) {
-	l := liker{env: e}
+	l := likeMatcher{env: e}
 	ok, err := l.match(s, pattern)
 	if err != nil {
 		if ended := e.Spend(1); ended != nil { // an interrupt or the work limit may have caused err
@@ -246,7 +246,7 @@ func (c *Call) matches(env *Env) (isTrue, isNull bool, err error) {
 		return false, err == nil, err
 	}
 	s, pattern := a.Text(), b.Text()
-	if env.searches(c, pattern) {
+	if env.isSubstringPattern(c, pattern) {
 		isTrue = env.find(s, pattern[1:len(pattern)-1]) >= 0
 	} else if isTrue, err = env.match(s, pattern); err != nil {
 		return false, false, err
@@ -256,19 +256,19 @@ func (c *Call) matches(env *Env) (isTrue, isNull bool, err error) {
 
 // isSubstringPattern reports whether a constant or parameter pattern has the form %text%, so that a plain substring
 // search suffices. The last pattern of that form is cached in e.
-func (e *Env) searches(c *Call, pattern string) bool {
+func (e *Env) isSubstringPattern(c *Call, pattern string) bool {
 	const most = 128
 	n := len(pattern)
 	if n < 2 || n > most || pattern[0] != '%' || pattern[n-1] != '%' {
 		return false
 	}
-	if pattern == e.search {
+	if pattern == e.substringPattern {
 		return true
 	}
 	switch c.Args[1].(type) {
 	case *Const, *Param:
 		if !strings.ContainsAny(pattern[1:n-1], `%_\`) {
-			e.search = strings.Clone(pattern)
+			e.substringPattern = strings.Clone(pattern)
 			return true
 		}
 	}
@@ -284,9 +284,9 @@ func (e *Env) padded(c *Call, v datum.Datum) (string, error) {
 }
 
 // byteLike implements LIKE for bytea, in which each byte is a character.
-func byteLike(not bool) costly2 {
+func byteLike(not bool) meteredFn2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
-		l := liker{env: env, bytes: true}
+		l := likeMatcher{env: env, bytes: true}
 		ok, err := l.match(a.ByteString(), b.ByteString())
 		return datum.NewBool(ok != not), err
 	}

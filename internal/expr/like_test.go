@@ -59,7 +59,7 @@ func TestLikeByDefinition(t *testing.T) {
 		if i%2 == 0 {
 			p = "%" + random("ab", 3) + "%"
 		}
-		l := liker{env: &Env{}}
+		l := likeMatcher{env: &Env{}}
 		got, err := l.match(s, p)
 		want, wantErr := matchLike([]rune(s), []rune(p))
 		if got != want || (err == nil) != (wantErr == nil) {

@@ -8,16 +8,16 @@ import (
 // LiteralParser creates the quoted literals of a statement. As in PostgreSQL, a literal is parsed as soon as its
 // context determines its type, using the session's settings (time zone, date order and interval style). The bound
 // expression therefore no longer depends on those settings.
-type Literals struct {
-	format   *datum.Format
-	timeless datum.Format // format without the current time and catalog access
-	readNow  bool
-	tell     func(datum.Datum, datum.Type) // called for each parsed literal; may be nil
+type LiteralParser struct {
+	format                 *datum.Format
+	timeless               datum.Format // format without the current time and catalog access
+	dependsOnTimeOrCatalog bool
+	observer               func(datum.Datum, datum.Type) // called for each parsed literal; may be nil
 }
 
 // NewLiteralParser returns a parser that uses the settings in format, which may be nil.
-func NewLiterals(format *datum.Format) *Literals {
-	l := &Literals{format: format}
+func NewLiteralParser(format *datum.Format) *LiteralParser {
+	l := &LiteralParser{format: format}
 	if format != nil {
 		l.timeless = *format
 		l.timeless.Now, l.timeless.Names = 0, nil
@@ -26,19 +26,19 @@ func NewLiterals(format *datum.Format) *Literals {
 }
 
 // String returns a quoted literal, whose type is determined by its context.
-func (l *Literals) String(text string) *Const {
+func (l *LiteralParser) String(text string) *Const {
 	return &Const{Value: datum.NewText(text), Typ: datum.Unknown, literals: l}
 }
 
 // WithObserver returns a copy of the parser that calls tell with the value and type of each literal that it parses.
-func (l Literals) Telling(tell func(datum.Datum, datum.Type)) *Literals {
-	l.tell = tell
+func (l LiteralParser) WithObserver(tell func(datum.Datum, datum.Type)) *LiteralParser {
+	l.observer = tell
 	return &l
 }
 
 // DependsOnTimeOrCatalog reports whether parsing a literal needed the current time, as 'now' and 'today' do, or the
 // catalog, as a regclass name does. The value of such a literal is valid only for the current execution.
-func (l *Literals) ReadNow() bool { return l.readNow }
+func (l *LiteralParser) DependsOnTimeOrCatalog() bool { return l.dependsOnTimeOrCatalog }
 
 // read parses an untyped literal as a value of type to.
 func (e *Const) read(to datum.Type, explicit bool) (Expr, error) {
@@ -52,19 +52,19 @@ func (e *Const) read(to datum.Type, explicit bool) (Expr, error) {
 	if to.Mod < 0 {
 		to = base(to)
 	}
-	if l := e.literals; l != nil && l.tell != nil {
-		l.tell(v, to)
+	if l := e.literals; l != nil && l.observer != nil {
+		l.observer(v, to)
 	}
 	return &Const{Value: v, Typ: to}, nil
 }
 
-func (l *Literals) read(text string, to datum.Type, explicit bool) (datum.Datum, error) {
+func (l *LiteralParser) read(text string, to datum.Type, explicit bool) (datum.Datum, error) {
 	if l == nil || l.format == nil {
 		return readLiteral(text, to, explicit, nil)
 	}
 	v, err := readLiteral(text, to, explicit, &l.timeless)
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported && (l.format.Now != 0 || l.format.Names != nil) {
-		l.readNow = true
+		l.dependsOnTimeOrCatalog = true
 		return readLiteral(text, to, explicit, l.format)
 	}
 	return v, err
@@ -86,5 +86,5 @@ func readLiteral(text string, to datum.Type, explicit bool, format *datum.Format
 	if err != nil || to.Mod < 0 {
 		return v, err
 	}
-	return datum.ApplyModLong(v, to, explicit, format)
+	return datum.ApplyModMetered(v, to, explicit, format)
 }

@@ -11,66 +11,66 @@ import (
 // one is NULL. Evaluation stops at the first false one.
 type And struct {
 	Args []Expr
-	ext  extent
+	ext  treeExtent
 }
 
 // Or is the disjunction of its arguments.
 type Or struct {
 	Args []Expr
-	ext  extent
+	ext  treeExtent
 }
 
 // Not is the negation of its argument.
 type Not struct {
 	Arg Expr
-	ext extent
+	ext treeExtent
 }
 
 // NewAnd builds the AND of boolean conditions. It flattens nested ANDs.
-func NewAnd(args ...Expr) (Expr, error) { return NewAndWithin(nil, args) }
+func NewAnd(args ...Expr) (Expr, error) { return NewAndInterruptible(nil, args) }
 
 // NewAndInterruptible is like NewAnd, but can be interrupted by stop. Use it if there may be many arguments.
-func NewAndWithin(stop Interrupter, args []Expr) (Expr, error) {
-	list, ext, err := conditions(stop, "AND", args, func(e Expr) []Expr {
+func NewAndInterruptible(stop Interrupter, args []Expr) (Expr, error) {
+	list, ext, err := flattenConditions(stop, "AND", args, func(e Expr) []Expr {
 		if and, ok := e.(*And); ok {
 			return and.Args
 		}
 		return nil
 	})
 	if err != nil || len(list) == 1 {
-		return only(list), err
+		return firstOrNil(list), err
 	}
 	return &And{Args: list, ext: ext}, nil
 }
 
 // NewOr builds the OR of boolean conditions. It flattens nested ORs.
-func NewOr(args ...Expr) (Expr, error) { return NewOrWithin(nil, args) }
+func NewOr(args ...Expr) (Expr, error) { return NewOrInterruptible(nil, args) }
 
 // NewOrInterruptible is like NewOr, but can be interrupted by stop. Use it if there may be many arguments.
-func NewOrWithin(stop Interrupter, args []Expr) (Expr, error) {
-	list, ext, err := conditions(stop, "OR", args, func(e Expr) []Expr {
+func NewOrInterruptible(stop Interrupter, args []Expr) (Expr, error) {
+	list, ext, err := flattenConditions(stop, "OR", args, func(e Expr) []Expr {
 		if or, ok := e.(*Or); ok {
 			return or.Args
 		}
 		return nil
 	})
 	if err != nil || len(list) == 1 {
-		return only(list), err
+		return firstOrNil(list), err
 	}
 	return &Or{Args: list, ext: ext}, nil
 }
 
 // flattenConditions coerces the arguments of an AND or OR to boolean, and replaces nested nodes of the same kind
 // with their arguments. It also returns the extent of the resulting node.
-func conditions(stop Interrupter, word string, args []Expr, nested func(Expr) []Expr) ([]Expr, extent, error) {
+func flattenConditions(stop Interrupter, word string, args []Expr, nested func(Expr) []Expr) ([]Expr, treeExtent, error) {
 	list := make([]Expr, 0, len(args))
 	for i, a := range args {
 		a, err := CoerceBool(a, word)
 		if err == nil {
-			err = lookAt(stop, i)
+			err = pollInterrupt(stop, i)
 		}
 		if err != nil {
-			return nil, extent{}, err
+			return nil, treeExtent{}, err
 		}
 		if inner := nested(a); inner != nil {
 			list = append(list, inner...)
@@ -79,11 +79,11 @@ func conditions(stop Interrupter, word string, args []Expr, nested func(Expr) []
 		}
 	}
 	if len(list) == 1 {
-		return list, extent{}, nil
+		return list, treeExtent{}, nil
 	}
-	ext, err := belowList(stop, list)
+	ext, err := extentOverList(stop, list)
 	if err != nil {
-		return nil, extent{}, err
+		return nil, treeExtent{}, err
 	}
 	if slices.ContainsFunc(list, isConst) { // see foldLogic
 		ext.traits |= hasFoldable
@@ -92,7 +92,7 @@ func conditions(stop Interrupter, word string, args []Expr, nested func(Expr) []
 }
 
 // firstOrNil returns the first expression of list, or nil if list is empty.
-func only(list []Expr) Expr {
+func firstOrNil(list []Expr) Expr {
 	if len(list) == 0 {
 		return nil
 	}
@@ -105,7 +105,7 @@ func NewNot(arg Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := below(arg)
+	d, err := extentOver(arg)
 	if err != nil {
 		return nil, err
 	}
@@ -195,10 +195,14 @@ func (e *And) children() []Expr { return e.Args }
 func (e *Or) children() []Expr  { return e.Args }
 func (e *Not) children() []Expr { return []Expr{e.Arg} }
 
-func (e *And) extent() extent { return e.ext }
-func (e *Or) extent() extent  { return e.ext }
-func (e *Not) extent() extent { return e.ext }
+func (e *And) extent() treeExtent { return e.ext }
+func (e *Or) extent() treeExtent  { return e.ext }
+func (e *Not) extent() treeExtent { return e.ext }
 
-func (e *And) with(stop Interrupter, c []Expr) (Expr, error) { return NewAndWithin(stop, c) }
-func (e *Or) with(stop Interrupter, c []Expr) (Expr, error)  { return NewOrWithin(stop, c) }
-func (e *Not) with(_ Interrupter, c []Expr) (Expr, error)    { return NewNot(c[0]) }
+func (e *And) withChildren(stop Interrupter, c []Expr) (Expr, error) {
+	return NewAndInterruptible(stop, c)
+}
+func (e *Or) withChildren(stop Interrupter, c []Expr) (Expr, error) {
+	return NewOrInterruptible(stop, c)
+}
+func (e *Not) withChildren(_ Interrupter, c []Expr) (Expr, error) { return NewNot(c[0]) }

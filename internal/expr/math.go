@@ -36,7 +36,7 @@ func absolute(n int64) int64 {
 	return n
 }
 
-func same(a datum.Datum) (datum.Datum, error) { return a, nil }
+func identityFn(a datum.Datum) (datum.Datum, error) { return a, nil }
 
 func intAnd(a, b datum.Datum) (datum.Datum, error) { return datum.NewInt(a.Int() & b.Int()), nil }
 func intOr(a, b datum.Datum) (datum.Datum, error)  { return datum.NewInt(a.Int() | b.Int()), nil }
@@ -155,13 +155,13 @@ func floatDiv(a, b datum.Datum) (datum.Datum, error) {
 }
 
 // uncheckedFloatFn adapts a float function that is defined for all inputs.
-func plain(f func(float64) float64) fn1 {
+func uncheckedFloatFn(f func(float64) float64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) { return datum.NewFloat(f(a.Float())), nil }
 }
 
 // checkedFloatFn adapts a float function so that it fails if the input is outside its domain or the result
 // overflows.
-func finite(inDomain func(float64) bool, f func(float64) float64) fn1 {
+func checkedFloatFn(inDomain func(float64) bool, f func(float64) float64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) {
 		x := a.Float()
 		if math.IsNaN(x) {
@@ -180,7 +180,7 @@ func finite(inDomain func(float64) bool, f func(float64) float64) fn1 {
 
 // floatFnWithPoles adapts a float function that may return infinity for a finite input, such as cot. It fails only
 // if the input is infinite.
-func pole(f func(float64) float64) fn1 {
+func floatFnWithPoles(f func(float64) float64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) {
 		if math.IsInf(a.Float(), 0) {
 			return datum.Datum{}, pgerror.New(pgerror.NumericValueOutOfRange, "input is out of range")
@@ -197,7 +197,7 @@ func floatAtanh(a datum.Datum) (datum.Datum, error) {
 	if x := a.Float(); math.Abs(x) == 1 {
 		return datum.NewFloat(math.Inf(int(x))), nil
 	}
-	return finite(inUnit, math.Atanh)(a)
+	return checkedFloatFn(inUnit, math.Atanh)(a)
 }
 
 func inUnit(x float64) bool  { return x >= -1 && x <= 1 }
@@ -414,7 +414,7 @@ func widthBucketNumeric(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, badBucket("count must be greater than zero")
 	case nan(x) || nan(low) || nan(high):
 		return datum.Datum{}, badBucket("operand, lower bound, and upper bound cannot be NaN")
-	case special(low) || special(high):
+	case isNonFinite(low) || isNonFinite(high):
 		return datum.Datum{}, badBucket("lower and upper bounds must be finite")
 	case low.Cmp(high) == 0:
 		return datum.Datum{}, badBucket("lower bound cannot equal upper bound")
@@ -428,8 +428,8 @@ func widthBucketNumeric(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	}
 	p, l := align(numOf(x), numOf(low))
 	h, l2 := align(numOf(high), numOf(low))
-	over := num{p.coef.Sub(p.coef, l.coef), p.scale}
-	span := num{h.coef.Sub(h.coef, l2.coef), h.scale}
+	over := scaledInt{p.coef.Sub(p.coef, l.coef), p.scale}
+	span := scaledInt{h.coef.Sub(h.coef, l2.coef), h.scale}
 	over, span = align(over, span)
 	over.coef.Mul(over.coef, big.NewInt(n))
 	return int4(over.coef.Quo(over.coef, span.coef).Int64() + 1)

@@ -13,8 +13,8 @@ import (
 
 // networkFunctions returns the network address functions, with their OIDs, types and properties from PostgreSQL
 // 15's pg_proc.
-func networkFunctions() []fun {
-	return []fun{
+func networkFunctions() []functionDef {
+	return []functionDef{
 		{598, "abbrev", "inet", "text", "", fn1(inetAbbrev)},
 		{599, "abbrev", "cidr", "text", "", fn1(cidrAbbrev)},
 		{698, "broadcast", "inet", "inet", "", fn1(inetBroadcast)},

@@ -23,21 +23,21 @@ const (
 var exact = apd.BaseContext.WithPrecision(0)
 
 // scaledInt represents the finite numeric coef / 10^scale.
-type num struct {
+type scaledInt struct {
 	coef  *big.Int
 	scale int
 }
 
-func numOf(d *apd.Decimal) num {
+func numOf(d *apd.Decimal) scaledInt {
 	c := new(big.Int).Set(d.Coeff.MathBigInt())
 	if d.Negative {
 		c.Neg(c)
 	}
 	if d.Exponent > 0 {
 		c.Mul(c, pow10(int(d.Exponent)))
-		return num{c, 0}
+		return scaledInt{c, 0}
 	}
-	return num{c, -int(d.Exponent)}
+	return scaledInt{c, -int(d.Exponent)}
 }
 
 // pow10 returns 10^n. The caller must not modify the result.
@@ -57,7 +57,7 @@ var smallPowers = sync.OnceValue(func() []*big.Int {
 })
 
 // datum converts n to a numeric datum. It fails if n has too many digits.
-func (n num) datum() (datum.Datum, error) {
+func (n scaledInt) datum() (datum.Datum, error) {
 	if n.coef.BitLen() > (maxWeight+maxScale)*4 || digitsOf(n.coef)-n.scale > maxWeight {
 		return datum.Datum{}, numericOverflow()
 	}
@@ -88,27 +88,27 @@ func digitsOf(c *big.Int) int {
 }
 
 // round rounds half away from zero to a scale, which may be negative.
-func (n num) round(scale int) num {
+func (n scaledInt) round(scale int) scaledInt {
 	if scale >= n.scale {
-		return num{new(big.Int).Mul(n.coef, pow10(scale-n.scale)), scale}
+		return scaledInt{new(big.Int).Mul(n.coef, pow10(scale-n.scale)), scale}
 	}
 	q := divRound(n.coef, pow10(n.scale-scale))
 	if scale < 0 {
-		return num{q.Mul(q, pow10(-scale)), 0}
+		return scaledInt{q.Mul(q, pow10(-scale)), 0}
 	}
-	return num{q, scale}
+	return scaledInt{q, scale}
 }
 
 // trunc truncates to a scale, which may be negative.
-func (n num) trunc(scale int) num {
+func (n scaledInt) trunc(scale int) scaledInt {
 	if scale >= n.scale {
 		return n.round(scale)
 	}
 	q := new(big.Int).Quo(n.coef, pow10(n.scale-scale))
 	if scale < 0 {
-		return num{q.Mul(q, pow10(-scale)), 0}
+		return scaledInt{q.Mul(q, pow10(-scale)), 0}
 	}
-	return num{q, scale}
+	return scaledInt{q, scale}
 }
 
 // divRound divides and rounds half away from zero.
@@ -123,7 +123,7 @@ func divRound(a, b *big.Int) *big.Int {
 
 // weight returns the position and the value of the first base-10000 digit. PostgreSQL stores numerics in that base
 // and uses these two numbers to estimate the size of results.
-func (n num) weight() (weight int, first int) {
+func (n scaledInt) weight() (weight int, first int) {
 	digits := digitsOf(n.coef)
 	if digits == 0 {
 		return 0, 0
@@ -155,7 +155,7 @@ func clampScale(scale int, atLeast ...int) int {
 }
 
 // isNonFinite reports whether a value is NaN or infinite.
-func special(d *apd.Decimal) bool { return d.Form != apd.Finite }
+func isNonFinite(d *apd.Decimal) bool { return d.Form != apd.Finite }
 
 func nan(d *apd.Decimal) bool { return d.Form == apd.NaN || d.Form == apd.NaNSignaling }
 
@@ -189,7 +189,7 @@ func numericSum(a, b datum.Datum, subtract bool) (datum.Datum, error) {
 		}
 	}
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		return specialSum(x, y, subtract), nil
 	}
 	var z apd.Decimal
@@ -217,12 +217,12 @@ func specialSum(x, y *apd.Decimal, subtract bool) datum.Datum {
 	switch {
 	case nan(x) || nan(y):
 		return numericNaN()
-	case special(x) && special(y):
+	case isNonFinite(x) && isNonFinite(y):
 		if x.Negative != (y.Negative != subtract) {
 			return numericNaN()
 		}
 		return numericInf(x.Negative)
-	case special(x):
+	case isNonFinite(x):
 		return numericInf(x.Negative)
 	}
 	return numericInf(y.Negative != subtract)
@@ -233,7 +233,7 @@ func numericMul(a, b datum.Datum) (datum.Datum, error) {
 		return v, nil
 	}
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		if nan(x) || nan(y) || signOf(x) == 0 || signOf(y) == 0 {
 			return numericNaN(), nil
 		}
@@ -265,7 +265,7 @@ func smallProduct(a, b *datum.Datum) (datum.Datum, bool) {
 
 func numericDiv(a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		return specialDiv(x, y)
 	}
 	if y.IsZero() {
@@ -276,7 +276,7 @@ func numericDiv(a, b datum.Datum) (datum.Datum, error) {
 }
 
 // divScale returns the scale of a quotient, like PostgreSQL's select_div_scale.
-func divScale(p, q num) int {
+func divScale(p, q scaledInt) int {
 	w1, f1 := p.weight()
 	w2, f2 := q.weight()
 	qw := w1 - w2
@@ -287,21 +287,21 @@ func divScale(p, q num) int {
 }
 
 // quotient returns p/q, rounded to scale.
-func quotient(p, q num, scale int) num {
+func quotient(p, q scaledInt, scale int) scaledInt {
 	a, b := new(big.Int).Set(p.coef), q.coef
 	if shift := scale + q.scale - p.scale; shift >= 0 {
 		a.Mul(a, pow10(shift))
 	} else {
 		b = new(big.Int).Mul(b, pow10(-shift))
 	}
-	return num{divRound(a, b), scale}
+	return scaledInt{divRound(a, b), scale}
 }
 
 func specialDiv(x, y *apd.Decimal) (datum.Datum, error) {
 	switch {
-	case nan(x) || nan(y) || special(x) && special(y):
+	case nan(x) || nan(y) || isNonFinite(x) && isNonFinite(y):
 		return numericNaN(), nil
-	case special(x):
+	case isNonFinite(x):
 		if y.IsZero() {
 			return datum.Datum{}, divisionByZero()
 		}
@@ -313,18 +313,18 @@ func specialDiv(x, y *apd.Decimal) (datum.Datum, error) {
 // numericDivTrunc implements div(), the quotient truncated to an integer.
 func numericDivTrunc(a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		return specialDiv(x, y)
 	}
 	if y.IsZero() {
 		return datum.Datum{}, divisionByZero()
 	}
 	p, q := align(numOf(x), numOf(y))
-	return num{new(big.Int).Quo(p.coef, q.coef), 0}.datum()
+	return scaledInt{new(big.Int).Quo(p.coef, q.coef), 0}.datum()
 }
 
 // align rescales two numbers to the greater of their scales.
-func align(p, q num) (num, num) {
+func align(p, q scaledInt) (scaledInt, scaledInt) {
 	s := max(p.scale, q.scale)
 	return p.round(s), q.round(s)
 }
@@ -334,18 +334,18 @@ func numericMod(a, b datum.Datum) (datum.Datum, error) {
 	switch {
 	case nan(x) || nan(y):
 		return numericNaN(), nil
-	case special(x):
-		if !special(y) && y.IsZero() {
+	case isNonFinite(x):
+		if !isNonFinite(y) && y.IsZero() {
 			return datum.Datum{}, divisionByZero()
 		}
 		return numericNaN(), nil
-	case special(y):
+	case isNonFinite(y):
 		return a, nil
 	case y.IsZero():
 		return datum.Datum{}, divisionByZero()
 	}
 	p, q := align(numOf(x), numOf(y))
-	return num{new(big.Int).Rem(p.coef, q.coef), p.scale}.datum()
+	return scaledInt{new(big.Int).Rem(p.coef, q.coef), p.scale}.datum()
 }
 
 func numericNeg(a datum.Datum) (datum.Datum, error) {
@@ -372,14 +372,14 @@ func numericSign(a datum.Datum) (datum.Datum, error) {
 }
 
 func numericRound(a, scale datum.Datum) (datum.Datum, error) {
-	if special(a.Numeric()) {
+	if isNonFinite(a.Numeric()) {
 		return a, nil
 	}
 	return numOf(a.Numeric()).round(boundScale(scale.Int())).datum()
 }
 
 func numericTrunc(a, scale datum.Datum) (datum.Datum, error) {
-	if special(a.Numeric()) {
+	if isNonFinite(a.Numeric()) {
 		return a, nil
 	}
 	return numOf(a.Numeric()).trunc(boundScale(scale.Int())).datum()
@@ -393,13 +393,13 @@ func numericRound0(a datum.Datum) (datum.Datum, error) { return numericRound(a, 
 
 func numericTrunc0(a datum.Datum) (datum.Datum, error) { return numericTrunc(a, datum.NewInt(0)) }
 
-func numericCeil(a datum.Datum) (datum.Datum, error) { return toward(a, 1) }
+func numericCeil(a datum.Datum) (datum.Datum, error) { return roundToward(a, 1) }
 
-func numericFloor(a datum.Datum) (datum.Datum, error) { return toward(a, -1) }
+func numericFloor(a datum.Datum) (datum.Datum, error) { return roundToward(a, -1) }
 
 // roundToward rounds to an integer, upward if sign is 1 and downward if sign is -1.
-func toward(a datum.Datum, sign int) (datum.Datum, error) {
-	if special(a.Numeric()) {
+func roundToward(a datum.Datum, sign int) (datum.Datum, error) {
+	if isNonFinite(a.Numeric()) {
 		return a, nil
 	}
 	n := numOf(a.Numeric())
@@ -411,21 +411,21 @@ func toward(a datum.Datum, sign int) (datum.Datum, error) {
 }
 
 func numericScale(a datum.Datum) (datum.Datum, error) {
-	if special(a.Numeric()) {
+	if isNonFinite(a.Numeric()) {
 		return datum.Datum{}, nil
 	}
 	return datum.NewInt(int64(numOf(a.Numeric()).scale)), nil
 }
 
 func numericMinScale(a datum.Datum) (datum.Datum, error) {
-	if special(a.Numeric()) {
+	if isNonFinite(a.Numeric()) {
 		return datum.Datum{}, nil
 	}
 	return datum.NewInt(int64(trimmed(numOf(a.Numeric())).scale)), nil
 }
 
 func numericTrimScale(a datum.Datum) (datum.Datum, error) {
-	if special(a.Numeric()) {
+	if isNonFinite(a.Numeric()) {
 		return a, nil
 	}
 	return trimmed(numOf(a.Numeric())).datum()
@@ -433,9 +433,9 @@ func numericTrimScale(a datum.Datum) (datum.Datum, error) {
 
 // trimmed removes trailing zeros from the fraction. It first tries to remove the maximum possible number at once,
 // then half as many, and so on.
-func trimmed(n num) num {
+func trimmed(n scaledInt) scaledInt {
 	if n.coef.Sign() == 0 {
-		return num{n.coef, 0}
+		return scaledInt{n.coef, 0}
 	}
 	r := new(big.Int)
 	for most := min(n.scale, int(n.coef.TrailingZeroBits())); most > 0; { // 10^k has k factors of 2
@@ -444,7 +444,7 @@ func trimmed(n num) num {
 			most /= 2
 			continue
 		}
-		n = num{q, n.scale - most}
+		n = scaledInt{q, n.scale - most}
 		most = min(most, n.scale, int(q.TrailingZeroBits()))
 	}
 	return n
@@ -452,25 +452,25 @@ func trimmed(n num) num {
 
 func numericGCD(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		return numericNaN(), nil
 	}
 	p, q := align(numOf(x), numOf(y))
-	return num{env.gcd(p.coef, q.coef), p.scale}.datum()
+	return scaledInt{env.gcd(p.coef, q.coef), p.scale}.datum()
 }
 
 func numericLCM(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		return numericNaN(), nil
 	}
 	p, q := align(numOf(x), numOf(y))
 	if p.coef.Sign() == 0 || q.coef.Sign() == 0 {
-		return num{new(big.Int), p.scale}.datum()
+		return scaledInt{new(big.Int), p.scale}.datum()
 	}
 	g := env.gcd(p.coef, q.coef)
 	l := g.Mul(g.Quo(p.coef, g), q.coef)
-	return num{l.Abs(l), p.scale}.datum()
+	return scaledInt{l.Abs(l), p.scale}.datum()
 }
 
 // gcd returns the greatest common divisor of numbers that may be very large. It runs interruptible steps of
@@ -518,7 +518,7 @@ func factorial(a datum.Datum) (datum.Datum, error) {
 	case n > maxFactorial:
 		return datum.Datum{}, numericOverflow()
 	}
-	return num{new(big.Int).MulRange(1, n), 0}.datum()
+	return scaledInt{new(big.Int).MulRange(1, n), 0}.datum()
 }
 
 // numericFloat returns the float that is nearest to a numeric.
@@ -526,9 +526,9 @@ func numericFloat(d *apd.Decimal) float64 {
 	switch {
 	case nan(d):
 		return math.NaN()
-	case special(d) && d.Negative:
+	case isNonFinite(d) && d.Negative:
 		return math.Inf(-1)
-	case special(d):
+	case isNonFinite(d):
 		return math.Inf(1)
 	case d.Coeff.BitLen()*3/10+int(d.Exponent) > 400: // avoid the slow conversion of all digits
 		return math.Inf(d.Sign())

@@ -16,7 +16,7 @@ const guardBits = 40
 func bitsFor(digits int) uint { return uint(float64(max(digits, 0))*3.3219281) + guardBits }
 
 // float converts n to a big.Float with the given precision in bits.
-func (n num) float(precision uint) *big.Float {
+func (n scaledInt) float(precision uint) *big.Float {
 	f := new(big.Float).SetPrec(precision).SetInt(n.coef)
 	if n.scale == 0 {
 		return f
@@ -25,7 +25,7 @@ func (n num) float(precision uint) *big.Float {
 }
 
 // roundFloat rounds half away from zero to a decimal scale.
-func roundFloat(f *big.Float, scale int) num {
+func roundFloat(f *big.Float, scale int) scaledInt {
 	bits := uint(max(f.MantExp(nil), 0)) + bitsFor(scale)
 	scaled := new(big.Float).SetPrec(bits).SetInt(pow10(scale))
 	scaled.Mul(scaled, f)
@@ -34,7 +34,7 @@ func roundFloat(f *big.Float, scale int) num {
 		half = -half
 	}
 	n, _ := scaled.Add(scaled, big.NewFloat(half)).Int(nil)
-	return num{n, scale}
+	return scaledInt{n, scale}
 }
 
 // productWork returns the work charged for multiplying two numbers of the given size in bits.

@@ -18,7 +18,7 @@ func numericSqrt(a datum.Datum) (datum.Datum, error) {
 		return a, nil
 	case signOf(x) < 0:
 		return datum.Datum{}, pgerror.New(pgerror.InvalidArgumentForPowerFunction, "cannot take square root of a negative number")
-	case special(x):
+	case isNonFinite(x):
 		return a, nil
 	}
 	n := numOf(x)
@@ -27,7 +27,7 @@ func numericSqrt(a datum.Datum) (datum.Datum, error) {
 }
 
 // sqrtTo returns the square root of a non-negative number, rounded to scale.
-func sqrtTo(n num, scale int) num {
+func sqrtTo(n scaledInt, scale int) scaledInt {
 	// sqrt(coef * 10^(2*(scale+1)-n.scale)) has one digit more than is needed.
 	c := new(big.Int).Set(n.coef)
 	if shift := 2*(scale+1) - n.scale; shift >= 0 {
@@ -35,7 +35,7 @@ func sqrtTo(n num, scale int) num {
 	} else {
 		c.Quo(c, pow10(-shift))
 	}
-	return num{squareRoot(c), scale + 1}.round(scale)
+	return scaledInt{squareRoot(c), scale + 1}.round(scale)
 }
 
 // squareRoot is like big.Int.Sqrt, but uses the floating-point root as the initial estimate.
@@ -63,9 +63,9 @@ func numericExp(env *Env, a datum.Datum) (datum.Datum, error) {
 	switch {
 	case nan(x):
 		return a, nil
-	case special(x) && x.Negative:
+	case isNonFinite(x) && x.Negative:
 		return datum.NewNumeric(apd.New(0, 0)), nil
-	case special(x):
+	case isNonFinite(x):
 		return a, nil
 	}
 	f := numericFloat(x)
@@ -75,7 +75,7 @@ func numericExp(env *Env, a datum.Datum) (datum.Datum, error) {
 	val := min(max(f*0.434294481903252, -2000), 2000)
 	scale := clampScale(minSigDigits-int(val), datum.Scale(x))
 	if f <= -maxExponent {
-		return num{new(big.Int), scale}.datum()
+		return scaledInt{new(big.Int), scale}.datum()
 	}
 	precision := bitsFor(int(f*0.4343) + 1 + scale)
 	return roundFloat(expOf(env, numOf(x).float(precision+16), precision), scale).datum()
@@ -97,7 +97,7 @@ func numericLn(env *Env, a datum.Datum) (datum.Datum, error) {
 	if nan(x) {
 		return a, nil
 	}
-	if err := checkLog(signOf(x)); err != nil || special(x) {
+	if err := checkLog(signOf(x)); err != nil || isNonFinite(x) {
 		return a, err
 	}
 	scale := clampScale(minSigDigits-lnWeight(numOf(x)), datum.Scale(x))
@@ -107,10 +107,10 @@ func numericLn(env *Env, a datum.Datum) (datum.Datum, error) {
 
 // lnWeight corresponds to PostgreSQL's estimate_ln_dweight. It returns roughly the number of digits in the integer
 // part of ln(n), minus one.
-func lnWeight(n num) int {
+func lnWeight(n scaledInt) int {
 	f := numericFloat(decimalOf(n))
 	if f >= 0.9 && f <= 1.1 {
-		x := num{new(big.Int).Sub(n.coef, pow10(n.scale)), n.scale}
+		x := scaledInt{new(big.Int).Sub(n.coef, pow10(n.scale)), n.scale}
 		if x.coef.Sign() == 0 {
 			return 0
 		}
@@ -124,14 +124,14 @@ func lnWeight(n num) int {
 }
 
 // nearLn returns an approximation of ln(|n|). n must not be zero, but it may be outside the range of a float.
-func (n num) nearLn() float64 {
+func (n scaledInt) nearLn() float64 {
 	m := new(big.Float)
 	e := new(big.Float).SetInt(n.coef).MantExp(m)
 	f, _ := m.Float64()
 	return math.Log(math.Abs(f)) + float64(e)*math.Ln2 - float64(n.scale)*math.Ln10
 }
 
-func decimalOf(n num) *apd.Decimal {
+func decimalOf(n scaledInt) *apd.Decimal {
 	d := &apd.Decimal{Negative: n.coef.Sign() < 0, Exponent: int32(-n.scale)}
 	d.Coeff.SetMathBigInt(new(big.Int).Abs(n.coef))
 	return d
@@ -153,11 +153,11 @@ func numericLog(env *Env, b, a datum.Datum) (datum.Datum, error) {
 		}
 	}
 	switch {
-	case special(base) && special(x):
+	case isNonFinite(base) && isNonFinite(x):
 		return numericNaN(), nil
-	case special(base):
+	case isNonFinite(base):
 		return datum.NewNumeric(apd.New(0, 0)), nil
-	case special(x):
+	case isNonFinite(x):
 		return a, nil
 	}
 	divisor := lnWeight(numOf(base))
@@ -175,7 +175,7 @@ func numericLog(env *Env, b, a datum.Datum) (datum.Datum, error) {
 
 func numericPower(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Numeric(), b.Numeric()
-	if special(x) || special(y) {
+	if isNonFinite(x) || isNonFinite(y) {
 		return specialPower(x, y)
 	}
 	e := numOf(y)
@@ -191,26 +191,26 @@ func numericPower(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		return integerPower(env, numOf(x), int(whole.coef.Int64()))
 	}
 	if x.Sign() == 0 {
-		return num{new(big.Int), minSigDigits}.datum()
+		return scaledInt{new(big.Int), minSigDigits}.datum()
 	}
 	return fractionPower(env, x, y)
 }
 
 // integerPower returns x^e. If the exact power is small enough, it computes it exactly and then rounds.
-func integerPower(env *Env, x num, e int) (datum.Datum, error) {
+func integerPower(env *Env, x scaledInt, e int) (datum.Datum, error) {
 	scale := clampScale(minSigDigits, x.scale)
 	if x.coef.Sign() == 0 {
 		if e == 0 {
-			return num{big.NewInt(1), 0}.round(scale).datum()
+			return scaledInt{big.NewInt(1), 0}.round(scale).datum()
 		}
-		return num{new(big.Int), scale}.datum()
+		return scaledInt{new(big.Int), scale}.datum()
 	}
 	lead := x.nearLn() * math.Log10E * float64(e)
 	switch {
 	case lead > maxWeight:
 		return datum.Datum{}, numericOverflow()
 	case lead < float64(-scale-1):
-		return num{new(big.Int), scale}.datum()
+		return scaledInt{new(big.Int), scale}.datum()
 	}
 	n := e
 	if n < 0 {
@@ -218,9 +218,9 @@ func integerPower(env *Env, x num, e int) (datum.Datum, error) {
 	}
 	if float64(digitsOf(x.coef))*float64(n) < 20000 {
 		c := new(big.Int).Exp(x.coef, big.NewInt(int64(n)), nil)
-		p := num{c, x.scale * n}
+		p := scaledInt{c, x.scale * n}
 		if e < 0 {
-			return quotient(num{big.NewInt(1), 0}, p, scale).datum()
+			return quotient(scaledInt{big.NewInt(1), 0}, p, scale).datum()
 		}
 		return p.round(scale).datum()
 	}
@@ -242,7 +242,7 @@ func fractionPower(env *Env, x, y *apd.Decimal) (datum.Datum, error) {
 		if lead > 0 {
 			return datum.Datum{}, numericOverflow()
 		}
-		return num{new(big.Int), maxDisplayScale}.datum()
+		return scaledInt{new(big.Int), maxDisplayScale}.datum()
 	}
 	val := lead * 0.434294481903252
 	scale := clampScale(minSigDigits-int(val), datum.Scale(x), datum.Scale(y))
@@ -259,7 +259,7 @@ func fractionPower(env *Env, x, y *apd.Decimal) (datum.Datum, error) {
 
 func specialPower(x, y *apd.Decimal) (datum.Datum, error) {
 	one := datum.NewNumeric(apd.New(1, 0))
-	if !nan(y) && !special(y) && y.IsZero() || !nan(x) && !special(x) && x.Cmp(apd.New(1, 0)) == 0 {
+	if !nan(y) && !isNonFinite(y) && y.IsZero() || !nan(x) && !isNonFinite(x) && x.Cmp(apd.New(1, 0)) == 0 {
 		return one, nil
 	}
 	if nan(x) || nan(y) {
@@ -269,7 +269,7 @@ func specialPower(x, y *apd.Decimal) (datum.Datum, error) {
 	switch {
 	case signOf(x) == 0 && signOf(y) < 0:
 		return datum.Datum{}, pgerror.New(pgerror.InvalidArgumentForPowerFunction, "zero raised to a negative power is undefined")
-	case math.IsNaN(f), signOf(x) < 0 && !special(y) && trimmed(numOf(y)).scale != 0:
+	case math.IsNaN(f), signOf(x) < 0 && !isNonFinite(y) && trimmed(numOf(y)).scale != 0:
 		return datum.Datum{}, pgerror.New(pgerror.InvalidArgumentForPowerFunction,
 			"a negative number raised to a non-integer power yields a complex result")
 	case math.IsInf(f, 0):

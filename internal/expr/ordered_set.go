@@ -13,7 +13,7 @@ import (
 
 // orderedTable lists the ordered-set aggregates that take one ORDER BY column, with their PostgreSQL OIDs. The
 // argument types are those of the direct arguments, followed by that of the column.
-var orderedTable = [...]aggregateRow{
+var orderedTable = [...]aggregateDef{
 	{3974, "percentile_cont", "float8,float8", "float8", "", nil},
 	{3976, "percentile_cont", "float8,interval", "interval", "", nil},
 	{3980, "percentile_cont", "float8[],float8", "float8[]", "", nil},
@@ -34,7 +34,7 @@ var hypotheticalTable = [...]struct {
 
 // IsOrderedSet reports whether name is an aggregate that can be called only with WITHIN GROUP.
 func IsOrderedSet(name string) bool {
-	return slices.ContainsFunc(orderedTable[:], func(r aggregateRow) bool { return r.name == name })
+	return slices.ContainsFunc(orderedTable[:], func(r aggregateDef) bool { return r.name == name })
 }
 
 // NewOrderedSet builds a call of an ordered-set aggregate. It fails with the same errors as NewFunction.
@@ -71,8 +71,8 @@ func (a *Aggregate) resolveOrdered(name string, args []Expr) ([]Expr, error) {
 	for i, x := range args {
 		types[i] = x.Type()
 	}
-	var list []candidate
-	rows := map[uint32]*aggregateRow{}
+	var list []overloadCandidate
+	rows := map[uint32]*aggregateDef{}
 	for i := range orderedTable {
 		r := &orderedTable[i]
 		if c := r.candidate(); r.name == name && len(c.args) == len(args) {
@@ -80,7 +80,7 @@ func (a *Aggregate) resolveOrdered(name string, args []Expr) ([]Expr, error) {
 			rows[r.id] = r
 		}
 	}
-	c, n := choose(list, types)
+	c, n := chooseOverload(list, types)
 	if n != 1 {
 		return nil, noOrderedSet(name, types)
 	}

@@ -8,9 +8,9 @@ import (
 // ParamTypes infers the types of a statement's parameters during binding. The first context that requires a type
 // for an undeclared parameter determines the type, and later uses see that type.
 type ParamTypes struct {
-	types  []datum.Type
-	places []datum.Type // type and modifier required by the deciding context; zero if none
-	domain []int        // indexes of the parameters whose context requires a domain
+	types        []datum.Type
+	contextTypes []datum.Type // type and modifier required by the deciding context; zero if none
+	domain       []int        // indexes of the parameters whose context requires a domain
 }
 
 // NewParamTypes returns a ParamTypes that starts with the types declared by the client. An undeclared parameter has
@@ -40,9 +40,9 @@ func (p *ParamTypes) Types() []datum.Type { return p.types }
 
 // TypesWithModifiers is like Types, but includes the type modifier of the context that determined each type. For
 // example, it returns numeric(6, 2) for a parameter of type numeric that is assigned to such a column.
-func (p *ParamTypes) Places() []datum.Type {
+func (p *ParamTypes) TypesWithModifiers() []datum.Type {
 	out := append([]datum.Type(nil), p.types...)
-	for i, t := range p.places {
+	for i, t := range p.contextTypes {
 		if t.OID != 0 {
 			out[i] = t
 		}
@@ -58,8 +58,8 @@ func (p *ParamTypes) Inputs() []datum.Type {
 	}
 	out := append([]datum.Type(nil), p.types...)
 	for _, i := range p.domain {
-		if p.places[i].OID != 0 {
-			out[i] = p.places[i]
+		if p.contextTypes[i].OID != 0 {
+			out[i] = p.contextTypes[i]
 		}
 	}
 	return out
@@ -67,7 +67,7 @@ func (p *ParamTypes) Inputs() []datum.Type {
 
 // MarkDomainParam must be called before x is coerced to a domain. If x is a parameter of unknown type, it records
 // that the parameter belongs to a domain.
-func WantDomain(x Expr) {
+func MarkDomainParam(x Expr) {
 	if e, ok := x.(*Param); ok && e.types != nil && e.types.types[e.Index] == datum.Unknown {
 		e.types.domain = append(e.types.domain, e.Index)
 	}
@@ -87,8 +87,8 @@ func (p *ParamTypes) grow(index int) {
 	for len(p.types) <= index {
 		p.types = append(p.types, datum.Unknown)
 	}
-	for len(p.places) < len(p.types) {
-		p.places = append(p.places, datum.Type{})
+	for len(p.contextTypes) < len(p.types) {
+		p.contextTypes = append(p.contextTypes, datum.Type{})
 	}
 	if p.types[index].OID == 0 {
 		p.types[index] = datum.Unknown
@@ -96,14 +96,14 @@ func (p *ParamTypes) grow(index int) {
 }
 
 // inferType gives a parameter of unknown type the type that its context requires.
-func (e *Param) decide(to datum.Type) (*Param, error) {
+func (e *Param) inferType(to datum.Type) (*Param, error) {
 	place := to
 	to.Mod = -1
 	if e.types != nil {
 		switch have := e.types.types[e.Index]; {
 		case have == datum.Unknown:
 			e.types.types[e.Index] = to
-			e.types.places[e.Index] = place
+			e.types.contextTypes[e.Index] = place
 		case have != to:
 			return nil, pgerror.New("42P08", "inconsistent types deduced for parameter $%d", e.Index+1).
 				WithDetail("%s versus %s", have, to)

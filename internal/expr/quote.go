@@ -55,19 +55,19 @@ func QuoteLiteral(s string) string {
 }
 
 func quoteIdent(env *Env, a datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	w.quotedIdent(a.Text())
 	return w.text()
 }
 
 func quoteLiteral(env *Env, a datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	w.quotedLiteral(a.Text())
 	return w.text()
 }
 
 // quotedIdent writes QuoteIdent(s), in pieces if s is long.
-func (w *writer) quotedIdent(s string) {
+func (w *textWriter) quotedIdent(s string) {
 	if len(s) <= pieceBytes {
 		w.write(QuoteIdent(s))
 		return
@@ -78,7 +78,7 @@ func (w *writer) quotedIdent(s string) {
 }
 
 // quotedLiteral writes QuoteLiteral(s), in pieces if s is long.
-func (w *writer) quotedLiteral(s string) {
+func (w *textWriter) quotedLiteral(s string) {
 	if len(s) <= pieceBytes {
 		w.write(QuoteLiteral(s))
 		return

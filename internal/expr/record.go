@@ -12,7 +12,7 @@ type RowExpr struct {
 	Fields []Expr
 	Row    *datum.RowType
 	Typ    datum.Type // record; the binder may use the modifier to identify the row type
-	ext    extent
+	ext    treeExtent
 }
 
 // Field is (Row).name, which selects a field of a row.
@@ -21,12 +21,12 @@ type Field struct {
 	Index int
 	Name  string // for display only
 	Typ   datum.Type
-	ext   extent
+	ext   treeExtent
 }
 
 // NewRow builds a row constructor. The types of all fields must already be known.
 func NewRow(names []string, fields []Expr, t datum.Type) (Expr, error) {
-	d, err := below(fields...)
+	d, err := extentOver(fields...)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func NewField(row Expr, index int, name string, t datum.Type) (Expr, error) {
 	if r, ok := row.(*RowExpr); ok && index < len(r.Fields) && r.Fields[index].Type() == t {
 		return r.Fields[index], nil
 	}
-	d, err := below(row)
+	d, err := extentOver(row)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (e *RowExpr) Eval(env *Env) (datum.Datum, error) {
 	if err := env.Spend(callWork + 16*int64(len(fields))); err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.reserve(SmallBytes(e.Fields, fields)); err != nil {
+	if err := env.reserve(UnreservedBytes(e.Fields, fields)); err != nil {
 		return datum.Datum{}, err
 	}
 	return datum.NewRecord(e.Row, fields)
@@ -98,7 +98,7 @@ func allNull(row datum.Datum, not bool) bool {
 
 // compareRows returns a record comparison that is decided by the first field that differs. NULL fields are compared
 // like other values.
-func compareRows(op opcode) fnx {
+func compareRows(op opcode) generalFn {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		lt, l := a[0].Record()
 		rt, r := a[1].Record()
@@ -123,12 +123,12 @@ func compareRows(op opcode) fnx {
 
 // rowToJSON implements row_to_json. In pretty mode it writes a line break between fields.
 func rowToJSON(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
-	w.jsonRow(a[0], when(len(a) > 1 && a[1].Bool(), "\n "))
+	w := textWriter{env: env}
+	w.jsonRow(a[0], stringIf(len(a) > 1 && a[1].Bool(), "\n "))
 	return w.json(false)
 }
 
-func (w *writer) jsonRow(row datum.Datum, newline string) {
+func (w *textWriter) jsonRow(row datum.Datum, newline string) {
 	t, fields := row.Record()
 	w.byte('{')
 	for i, v := range fields {
@@ -147,27 +147,29 @@ func (w *writer) jsonRow(row datum.Datum, newline string) {
 }
 
 // recordFunctions returns the functions of records, with their PostgreSQL OIDs.
-func recordFunctions() []fun {
-	return []fun{
+func recordFunctions() []functionDef {
+	return []functionDef{
 		{2981, "record_eq", "record,record", "bool", "", compareRows(opIntEq)},
 		{2986, "record_ge", "record,record", "bool", "", compareRows(opIntGe)},
 		{2984, "record_gt", "record,record", "bool", "", compareRows(opIntGt)},
 		{2985, "record_le", "record,record", "bool", "", compareRows(opIntLe)},
 		{2983, "record_lt", "record,record", "bool", "", compareRows(opIntLt)},
 		{2982, "record_ne", "record,record", "bool", "", compareRows(opIntNe)},
-		{3155, "row_to_json", "record", "json", "s", fnx(rowToJSON)},
-		{3156, "row_to_json", "record,bool", "json", "s", fnx(rowToJSON)},
+		{3155, "row_to_json", "record", "json", "s", generalFn(rowToJSON)},
+		{3156, "row_to_json", "record,bool", "json", "s", generalFn(rowToJSON)},
 	}
 }
 
 func (e *RowExpr) children() []Expr { return e.Fields }
 func (e *Field) children() []Expr   { return []Expr{e.Row} }
 
-func (e *RowExpr) extent() extent { return e.ext }
-func (e *Field) extent() extent   { return e.ext }
+func (e *RowExpr) extent() treeExtent { return e.ext }
+func (e *Field) extent() treeExtent   { return e.ext }
 
-func (e *RowExpr) with(_ Interrupter, c []Expr) (Expr, error) { return NewRow(e.Row.Names, c, e.Typ) }
-func (e *Field) with(_ Interrupter, c []Expr) (Expr, error) {
+func (e *RowExpr) withChildren(_ Interrupter, c []Expr) (Expr, error) {
+	return NewRow(e.Row.Names, c, e.Typ)
+}
+func (e *Field) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return NewField(c[0], e.Index, e.Name, e.Typ)
 }
 

@@ -14,16 +14,16 @@ import (
 const regexCompileWork = 256
 
 // regexMeter charges the work and memory of regular expression searches to an Env.
-type regexWork struct{ *Env }
+type regexMeter struct{ *Env }
 
-func (w regexWork) Reserve(bytes int64) error { return w.reserve(bytes) }
+func (w regexMeter) Reserve(bytes int64) error { return w.reserve(bytes) }
 
-func (w regexWork) Index(s, sub string) int { return w.find(s, sub) }
+func (w regexMeter) Index(s, sub string) int { return w.find(s, sub) }
 
 // regexFor returns the compiled regular expression for source and flags, using the call's cached pattern if it
 // matches.
 func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
-	if p := c.kept(); p != nil && p.regex != nil && p.source == source && p.flags == flags {
+	if p := c.cachedPattern(); p != nil && p.regex != nil && p.source == source && p.flags == flags {
 		return p.regex, nil
 	}
 	options := strings.Clone(flags)
@@ -34,12 +34,12 @@ func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
 	if err := env.Spend(regexCompileWork * int64(len(source)+re.Size())); err != nil {
 		return nil, err
 	}
-	c.keep(&pattern{source: strings.Clone(source), flags: options, regex: re})
+	c.cachePattern(&compiledPattern{source: strings.Clone(source), flags: options, regex: re})
 	return re, nil
 }
 
 // regexMatch implements ~, ~*, !~ and !~*.
-func regexMatch(flags string, not bool) fnx {
+func regexMatch(flags string, not bool) generalFn {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		re, err := regexFor(env, c, a[1].Text(), flags)
 		if err != nil {
@@ -49,13 +49,13 @@ func regexMatch(flags string, not bool) fnx {
 		if err != nil {
 			return datum.Datum{}, err
 		}
-		found, err := re.Matches(regexWork{env}, s)
+		found, err := re.Matches(regexMeter{env}, s)
 		return datum.NewBool(found != not), err
 	}
 }
 
 // rejectGlobalFlag returns an error if flags contains g. It is for functions that do not support that flag.
-func noGlobal(flags, function string) error {
+func rejectGlobalFlag(flags, function string) error {
 	if strings.Contains(flags, "g") {
 		e := pgerror.New(pgerror.InvalidParameterValue, "%s does not support the \"global\" option", function)
 		if function == "regexp_match()" {
@@ -76,14 +76,14 @@ func flagsArg(a []datum.Datum, i int) string {
 
 func regexpLike(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	flags := flagsArg(a, 2)
-	if err := noGlobal(flags, "regexp_like()"); err != nil {
+	if err := rejectGlobalFlag(flags, "regexp_like()"); err != nil {
 		return datum.Datum{}, err
 	}
 	re, err := regexFor(env, c, a[1].Text(), flags)
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	found, err := re.Matches(regexWork{env}, a[0].Text())
+	found, err := re.Matches(regexMeter{env}, a[0].Text())
 	return datum.NewBool(found), err
 }
 
@@ -91,7 +91,7 @@ func regexpLike(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 // pattern has none.
 func regexpMatch(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	flags := flagsArg(a, 2)
-	if err := noGlobal(flags, "regexp_match()"); err != nil {
+	if err := rejectGlobalFlag(flags, "regexp_match()"); err != nil {
 		return datum.Datum{}, err
 	}
 	re, err := regexFor(env, c, a[1].Text(), flags)
@@ -99,16 +99,16 @@ func regexpMatch(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	s := a[0].Text()
-	m, err := re.First(regexWork{env}, s)
+	m, err := re.First(regexMeter{env}, s)
 	if err != nil || m == nil {
 		return datum.Datum{}, err
 	}
-	return groups(re, s, m), nil
+	return captureGroups(re, s, m), nil
 }
 
 // captureGroups returns an array of the capture groups of a match, or of the whole match if the pattern has no
 // groups.
-func groups(re *regex.Regexp, s string, m []int) datum.Datum {
+func captureGroups(re *regex.Regexp, s string, m []int) datum.Datum {
 	if re.Groups > 0 {
 		m = m[2:]
 	}
@@ -131,16 +131,16 @@ func regexpAll(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	s := a[0].Text()
 	var matches [][]int
 	if strings.Contains(flags, "g") {
-		matches, err = re.All(regexWork{env}, s, 0)
-	} else if m, one := re.First(regexWork{env}, s); m != nil || one != nil {
+		matches, err = re.All(regexMeter{env}, s, 0)
+	} else if m, one := re.First(regexMeter{env}, s); m != nil || one != nil {
 		matches, err = [][]int{m}, one
 	}
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	list, err := env.elements(len(matches) * (re.Groups + 2))
+	list, err := env.allocElements(len(matches) * (re.Groups + 2))
 	for _, m := range matches {
-		list = append(list, groups(re, s, m))
+		list = append(list, captureGroups(re, s, m))
 	}
 	return datum.NewArray(datum.Text, list), err
 }
@@ -153,7 +153,7 @@ func regexSubstring(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	s := a[0].Text()
-	m, err := re.First(regexWork{env}, s)
+	m, err := re.First(regexMeter{env}, s)
 	if err != nil || m == nil {
 		return datum.Datum{}, err
 	}
@@ -199,10 +199,10 @@ func regexpReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 			nth = 0
 		}
 	}
-	if err := positive("start", start, 1); err != nil {
+	if err := checkAtLeast("start", start, 1); err != nil {
 		return datum.Datum{}, err
 	}
-	if err := positive("n", nth, 0); err != nil {
+	if err := checkAtLeast("n", nth, 0); err != nil {
 		return datum.Datum{}, err
 	}
 	re, err := regexFor(env, c, a[1].Text(), strings.ReplaceAll(flags, "g", ""))
@@ -212,7 +212,7 @@ func regexpReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return replaceMatches(env, re, a[0].Text(), a[2].Text(), start, nth)
 }
 
-func positive(name string, n, least int64) error {
+func checkAtLeast(name string, n, least int64) error {
 	if n < least {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"%s\": %d", name, n)
 	}
@@ -220,11 +220,11 @@ func positive(name string, n, least int64) error {
 }
 
 func replaceMatches(env *Env, re *regex.Regexp, s, by string, start, nth int64) (datum.Datum, error) {
-	list, err := re.All(regexWork{env}, s, env.runeOffset(s, start-1))
+	list, err := re.All(regexMeter{env}, s, env.runeOffset(s, start-1))
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	w := writer{env: env}
+	w := textWriter{env: env}
 	last, count := 0, int64(0)
 	for _, m := range list {
 		if count++; nth > 0 && count != nth {
@@ -243,7 +243,7 @@ func replaceMatches(env *Env, re *regex.Regexp, s, by string, start, nth int64) 
 
 // replacement writes the replacement text for a match. \1 to \9 insert capture groups, and \& inserts the whole
 // match.
-func (w *writer) replacement(s, by string, m []int) {
+func (w *textWriter) replacement(s, by string, m []int) {
 	for by != "" && w.err == nil {
 		i := w.env.find(by, `\`)
 		if i < 0 || i+1 == len(by) {
@@ -272,7 +272,7 @@ func (w *writer) replacement(s, by string, m []int) {
 
 // matchesFrom returns the matches that begin at or after the character position start, counted from 1.
 func matchesFrom(env *Env, re *regex.Regexp, s string, start int64) ([][]int, error) {
-	return re.All(regexWork{env}, s, env.runeOffset(s, start-1))
+	return re.All(regexMeter{env}, s, env.runeOffset(s, start-1))
 }
 
 func regexpCount(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
@@ -280,11 +280,11 @@ func regexpCount(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if len(a) > 2 {
 		start = a[2].Int()
 	}
-	if err := positive("start", start, 1); err != nil {
+	if err := checkAtLeast("start", start, 1); err != nil {
 		return datum.Datum{}, err
 	}
 	flags := flagsArg(a, 3)
-	if err := noGlobal(flags, "regexp_count()"); err != nil {
+	if err := rejectGlobalFlag(flags, "regexp_count()"); err != nil {
 		return datum.Datum{}, err
 	}
 	re, err := regexFor(env, c, a[1].Text(), flags)
@@ -314,17 +314,17 @@ func nthMatch(env *Env, c *Call, a []datum.Datum, function string, withEnd bool)
 		}
 	}
 	for i, name := range []string{"start", "n"} {
-		if err := positive(name, args[i], 1); err != nil {
+		if err := checkAtLeast(name, args[i], 1); err != nil {
 			return nil, false, err
 		}
 	}
 	if args[2] != 0 && args[2] != 1 {
 		return nil, false, pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"endoption\": %d", args[2])
 	}
-	if err := positive("subexpr", args[3], 0); err != nil {
+	if err := checkAtLeast("subexpr", args[3], 0); err != nil {
 		return nil, false, err
 	}
-	if err := noGlobal(flags, function); err != nil {
+	if err := rejectGlobalFlag(flags, function); err != nil {
 		return nil, false, err
 	}
 	re, err := regexFor(env, c, a[1].Text(), flags)
@@ -368,7 +368,7 @@ func regexpInstr(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 // regexpSplit implements regexp_split_to_array.
 func regexpSplit(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	flags := flagsArg(a, 2)
-	if err := noGlobal(flags, "regexp_split_to_array()"); err != nil {
+	if err := rejectGlobalFlag(flags, "regexp_split_to_array()"); err != nil {
 		return datum.Datum{}, err
 	}
 	re, err := regexFor(env, c, a[1].Text(), flags)
@@ -376,11 +376,11 @@ func regexpSplit(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	s := a[0].Text()
-	matches, err := re.All(regexWork{env}, s, 0)
+	matches, err := re.All(regexMeter{env}, s, 0)
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	list, err := env.elements(len(matches) + 1)
+	list, err := env.allocElements(len(matches) + 1)
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -404,7 +404,7 @@ func similarEscape(env *Env, a, esc datum.Datum) (datum.Datum, error) {
 			WithHint("Escape string must be empty or one character.")
 	}
 	escape, _ := utf8.DecodeRuneInString(e)
-	w := writer{env: env}
+	w := textWriter{env: env}
 	w.write("^(?:")
 	after, separators := false, 0
 	brackets, first := 0, 0 // bracket depth; first is 1 directly after [ and 2 directly after [^

@@ -9,20 +9,20 @@ import (
 )
 
 // overloadCandidate is an overload whose variadic argument has been expanded to the number of arguments in a call.
-type candidate struct {
+type overloadCandidate struct {
 	fn   *Overload
 	args []datum.Type
 }
 
 // expandVariadic returns the candidate for calling fn with n arguments. It returns false if fn does not accept n
 // arguments.
-func expand(fn *Overload, n int) (candidate, bool) {
+func expandVariadic(fn *Overload, n int) (overloadCandidate, bool) {
 	if !fn.Variadic {
-		return candidate{fn, fn.Args}, len(fn.Args) == n
+		return overloadCandidate{fn, fn.Args}, len(fn.Args) == n
 	}
 	fixed := len(fn.Args) - 1
 	if n < len(fn.Args) {
-		return candidate{}, false
+		return overloadCandidate{}, false
 	}
 	elem := fn.Args[fixed]
 	switch elem.OID {
@@ -40,7 +40,7 @@ func expand(fn *Overload, n int) (candidate, bool) {
 	for len(args) < n {
 		args = append(args, elem)
 	}
-	return candidate{fn, args}, true
+	return overloadCandidate{fn, args}, true
 }
 
 // ResolveFunction returns the overload that PostgreSQL would call for arguments of the given types. Pass
@@ -54,14 +54,14 @@ func ResolveFunction(name string, args []datum.Type) (*Overload, error) {
 	return c.fn, nil
 }
 
-func resolveFunction(name string, args []datum.Type) (candidate, error) {
-	var list []candidate
-	for _, fn := range catalog().byName[name] {
-		if c, ok := expand(fn, len(args)); ok {
+func resolveFunction(name string, args []datum.Type) (overloadCandidate, error) {
+	var list []overloadCandidate
+	for _, fn := range builtins().byName[name] {
+		if c, ok := expandVariadic(fn, len(args)); ok {
 			list = append(list, c)
 		}
 	}
-	c, n := choose(list, args)
+	c, n := chooseOverload(list, args)
 	switch {
 	case n == 1:
 		if !c.fn.Supported {
@@ -69,7 +69,7 @@ func resolveFunction(name string, args []datum.Type) (candidate, error) {
 		}
 		return c, nil
 	case n == 0:
-		if err := AbsentFunction(name); err != nil {
+		if err := UnsupportedFunctionError(name); err != nil {
 			return c, err
 		}
 		return c, pgerror.New(pgerror.UndefinedFunction, "function %s does not exist", signature(name, args)).
@@ -101,7 +101,7 @@ func ResolveOperator(op string, l, r datum.Type) (*Overload, error) {
 	return c.fn, nil
 }
 
-func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
+func operatorCandidate(op string, l, r datum.Type) (overloadCandidate, error) {
 	if op == "!=" {
 		op = "<>"
 	}
@@ -109,7 +109,7 @@ func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
 	if l.OID == 0 {
 		args = args[1:]
 	}
-	list := catalog().operators[operatorKey{op, len(args)}]
+	list := builtins().operators[operatorKey{op, len(args)}]
 	if len(args) == 2 {
 		// If one operand has an unknown type, first try the type of the other operand.
 		exact := []datum.Type{l, r}
@@ -122,7 +122,7 @@ func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
 			return supported(c, op)
 		}
 	}
-	c, n := choose(list, args)
+	c, n := chooseOverload(list, args)
 	if n == 1 {
 		return supported(c, op)
 	}
@@ -135,7 +135,7 @@ func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
 			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.")
 	}
 	if slices.Contains(wordOperators, op) {
-		return c, refuseAbsent("operator", op, wordSimilarity)
+		return c, unsupportedError("operator", op, wordSimilarity)
 	}
 	hint := "No operator matches the given name and argument types. You might need to add explicit type casts."
 	if len(args) == 1 {
@@ -144,7 +144,7 @@ func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
 	return c, pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s", text).WithHint("%s", hint)
 }
 
-func supported(c candidate, op string) (candidate, error) {
+func supported(c overloadCandidate, op string) (overloadCandidate, error) {
 	if c.fn.Supported {
 		return c, nil
 	}
@@ -158,7 +158,7 @@ func supported(c candidate, op string) (candidate, error) {
 	return c, pgerror.NotSupported("operator %s %s %s", names[0], op, names[1])
 }
 
-func exactMatch(list []candidate, args []datum.Type) (candidate, bool) {
+func exactMatch(list []overloadCandidate, args []datum.Type) (overloadCandidate, bool) {
 next:
 	for _, c := range list {
 		for i, t := range args {
@@ -168,16 +168,16 @@ next:
 		}
 		return c, true
 	}
-	return candidate{}, false
+	return overloadCandidate{}, false
 }
 
 // chooseOverload selects an overload like PostgreSQL's func_get_detail and func_select_candidate. n is 0 if no
 // candidate matches, 1 if c is the unique best match, and greater than 1 if the call is ambiguous.
-func choose(list []candidate, args []datum.Type) (c candidate, n int) {
+func chooseOverload(list []overloadCandidate, args []datum.Type) (c overloadCandidate, n int) {
 	if c, ok := exactMatch(list, args); ok {
 		return c, 1
 	}
-	var fit []candidate
+	var fit []overloadCandidate
 	for _, c := range list {
 		if coercible(args, c.args) {
 			fit = append(fit, c)
@@ -189,7 +189,7 @@ func choose(list []candidate, args []datum.Type) (c candidate, n int) {
 		}
 		return c, len(fit)
 	}
-	fit = best(fit, func(c candidate) (matches int) {
+	fit = highestScoring(fit, func(c overloadCandidate) (matches int) {
 		for i, t := range args {
 			if t != datum.Unknown && t.OID == c.args[i].OID {
 				matches++
@@ -200,7 +200,7 @@ func choose(list []candidate, args []datum.Type) (c candidate, n int) {
 	if len(fit) == 1 {
 		return fit[0], 1
 	}
-	fit = best(fit, func(c candidate) (matches int) {
+	fit = highestScoring(fit, func(c overloadCandidate) (matches int) {
 		for i, t := range args {
 			if t != datum.Unknown && (t.OID == c.args[i].OID || preferred(category(t), c.args[i])) {
 				matches++
@@ -216,13 +216,13 @@ func choose(list []candidate, args []datum.Type) (c candidate, n int) {
 			return fit[0], 1
 		}
 	}
-	return lastGasp(fit, args)
+	return chooseByKnownType(fit, args)
 }
 
 // highestScoring returns the candidates with the highest score.
-func best(list []candidate, score func(candidate) int) []candidate {
+func highestScoring(list []overloadCandidate, score func(overloadCandidate) int) []overloadCandidate {
 	top := -1
-	var kept []candidate
+	var kept []overloadCandidate
 	for _, c := range list {
 		switch s := score(c); {
 		case s > top:
@@ -236,7 +236,7 @@ func best(list []candidate, score func(candidate) int) []candidate {
 
 // chooseByCategory filters the candidates by the type categories that they accept for arguments of unknown type. It
 // returns nil if the categories conflict.
-func chooseByCategory(list []candidate, args []datum.Type) []candidate {
+func chooseByCategory(list []overloadCandidate, args []datum.Type) []overloadCandidate {
 	cats := make([]byte, len(args))
 	wantPreferred := make([]bool, len(args))
 	unknowns := false
@@ -267,7 +267,7 @@ func chooseByCategory(list []candidate, args []datum.Type) []candidate {
 	if !unknowns {
 		return nil
 	}
-	var kept []candidate
+	var kept []overloadCandidate
 next:
 	for _, c := range list {
 		for i, t := range args {
@@ -286,7 +286,7 @@ next:
 
 // chooseByKnownType is the last resort of overload resolution. If all known arguments have the same type, it
 // assumes that type for the unknown arguments as well.
-func lastGasp(list []candidate, args []datum.Type) (candidate, int) {
+func chooseByKnownType(list []overloadCandidate, args []datum.Type) (overloadCandidate, int) {
 	var known datum.Type
 	unknowns := false
 	for _, t := range args {
@@ -296,17 +296,17 @@ func lastGasp(list []candidate, args []datum.Type) (candidate, int) {
 		case known.OID == 0:
 			known = base(t)
 		case known.OID != t.OID:
-			return candidate{}, len(list)
+			return overloadCandidate{}, len(list)
 		}
 	}
 	if !unknowns || known.OID == 0 {
-		return candidate{}, len(list)
+		return overloadCandidate{}, len(list)
 	}
 	all := make([]datum.Type, len(args))
 	for i := range all {
 		all[i] = known
 	}
-	var fit []candidate
+	var fit []overloadCandidate
 	for _, c := range list {
 		if coercible(all, c.args) {
 			fit = append(fit, c)
@@ -315,7 +315,7 @@ func lastGasp(list []candidate, args []datum.Type) (candidate, int) {
 	if len(fit) == 1 {
 		return fit[0], 1
 	}
-	return candidate{}, len(list)
+	return overloadCandidate{}, len(list)
 }
 
 // coercible reports whether the argument types can be implicitly coerced to the declared types.
@@ -329,16 +329,16 @@ func coercible(args, declared []datum.Type) bool {
 			generic = true
 		case t == datum.Unknown:
 		default:
-			if _, ok := pathway(t, d, Implicit); !ok {
+			if _, ok := findConversion(t, d, Implicit); !ok {
 				return false
 			}
 		}
 	}
-	return !generic || genericFits(args, declared)
+	return !generic || polymorphicArgsFit(args, declared)
 }
 
 // polymorphicArgsFit corresponds to PostgreSQL's check_generic_type_consistency.
-func genericFits(args, declared []datum.Type) bool {
-	_, _, err := bindGenerics(args, declared)
+func polymorphicArgsFit(args, declared []datum.Type) bool {
+	_, _, err := resolvePolymorphic(args, declared)
 	return err == nil
 }

@@ -37,14 +37,14 @@ const (
 // Signatures returns all supported functions, operators and aggregates in a deterministic order.
 func Signatures() []Signature {
 	var list []Signature
-	for _, overloads := range catalog().byName {
+	for _, overloads := range builtins().byName {
 		for _, fn := range overloads {
 			if fn.Supported {
 				list = append(list, Signature{fn.ID, fn.Name, FunctionSignature, fn.Args, fn.Variadic, fn.Result, fn.Volatility, fn.Strict})
 			}
 		}
 	}
-	for key, candidates := range catalog().operators {
+	for key, candidates := range builtins().operators {
 		for _, c := range candidates {
 			if c.fn.Supported {
 				list = append(list, Signature{c.fn.ID, key.op, OperatorSignature, c.args, false, c.fn.Result, c.fn.Volatility, c.fn.Strict})

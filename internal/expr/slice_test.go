@@ -16,7 +16,7 @@ func TestOpenSlices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x, err = HideSession(nil, x, func(part Expr) (Expr, error) { return part, nil })
+	x, err = ParameterizeSession(nil, x, func(part Expr) (Expr, error) { return part, nil })
 	if err == nil {
 		x, err = Fold(x)
 	}
@@ -29,7 +29,7 @@ func TestOpenSlices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _ = Bounded(x); VolatilityOf(x) != Immutable || NeedsSession(x) || HasSubquery(x) || !Same(x, x) {
+	if _, _ = BoundedCost(x); VolatilityOf(x) != Immutable || NeedsSession(x) || HasSubquery(x) || !Same(x, x) {
 		t.Error("a slice is immutable")
 	}
 	got, err := x.Eval(&Env{Row: []datum.Datum{{}, array}})

@@ -7,19 +7,19 @@ import (
 )
 
 // sortBatchSize is the number of values that are sorted or merged between two polls of Env.Interrupt.
-const sortedAtOnce = 4096
+const sortBatchSize = 4096
 
 // Sort sorts list and returns the result, which may be a different slice. If Env.Interrupt fails, Sort returns its
 // error and leaves the elements of list in an unspecified order. Sorting does not count against LimitWork.
 func Sort[T any](env *Env, list []T, compare func(a, b T) int) ([]T, error) {
-	for run := range slices.Chunk(list, sortedAtOnce) {
+	for run := range slices.Chunk(list, sortBatchSize) {
 		slices.SortFunc(run, compare)
 		if err := env.interrupted(); err != nil {
 			return nil, err
 		}
 	}
 	var merged []T
-	for width := sortedAtOnce; width < len(list); width *= 2 {
+	for width := sortBatchSize; width < len(list); width *= 2 {
 		var err error
 		if merged, err = turns.Grow(env.Interrupt, merged[:0], len(list)); err != nil {
 			return nil, err
@@ -33,7 +33,7 @@ func Sort[T any](env *Env, list []T, compare func(a, b T) int) ([]T, error) {
 				} else {
 					merged, b = append(merged, b[0]), b[1:]
 				}
-				if len(merged)%sortedAtOnce == 0 {
+				if len(merged)%sortBatchSize == 0 {
 					if err := env.interrupted(); err != nil {
 						return nil, err
 					}

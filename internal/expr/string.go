@@ -81,10 +81,10 @@ func bpcharOctets(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 // columnSize implements pg_column_size. It returns the size of the value in ssmr's row encoding, before the store
 // compresses it.
 func columnSize(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-	if err := env.Copies(1, datum.TupleBytes(a)); err != nil {
+	if err := env.ChargeCopies(1, datum.TupleBytes(a)); err != nil {
 		return datum.Datum{}, err
 	}
-	stored, err := datum.AppendValuesLong(env.Stopper(), nil, a)
+	stored, err := datum.AppendValuesCancelable(env.Stopper(), nil, a)
 	return datum.NewInt(int64(len(stored))), err
 }
 
@@ -205,7 +205,7 @@ func runeOffset(s string, n int64) int {
 
 // substringRange converts SQL's one-based start and optional length to a zero-based range [from, to). ok is false
 // if the length is negative.
-func window(start int64, length *int64) (from, to int64, ok bool) {
+func substringRange(start int64, length *int64) (from, to int64, ok bool) {
 	from, to = max(start, 1)-1, 1<<40
 	if length != nil {
 		if *length < 0 {
@@ -222,7 +222,7 @@ func negativeSubstring() error {
 
 func substr(env *Env, a, start, length datum.Datum) (datum.Datum, error) {
 	n := length.Int()
-	from, to, ok := window(start.Int(), &n)
+	from, to, ok := substringRange(start.Int(), &n)
 	if !ok {
 		return datum.Datum{}, negativeSubstring()
 	}
@@ -230,7 +230,7 @@ func substr(env *Env, a, start, length datum.Datum) (datum.Datum, error) {
 }
 
 func substrFrom(env *Env, a, start datum.Datum) (datum.Datum, error) {
-	from, to, _ := window(start.Int(), nil)
+	from, to, _ := substringRange(start.Int(), nil)
 	return text(env.runes(a.Text(), from, to))
 }
 
@@ -245,7 +245,7 @@ func (e *Env) runes(s string, from, to int64) string {
 
 func byteSubstr(a, start, length datum.Datum) (datum.Datum, error) {
 	n := length.Int()
-	from, to, ok := window(start.Int(), &n)
+	from, to, ok := substringRange(start.Int(), &n)
 	if !ok {
 		return datum.Datum{}, negativeSubstring()
 	}
@@ -253,7 +253,7 @@ func byteSubstr(a, start, length datum.Datum) (datum.Datum, error) {
 }
 
 func byteSubstrFrom(a, start datum.Datum) (datum.Datum, error) {
-	from, to, _ := window(start.Int(), nil)
+	from, to, _ := substringRange(start.Int(), nil)
 	return byteWindow(a.ByteString(), from, to), nil
 }
 
@@ -346,7 +346,7 @@ func (e *Env) trim(s, set string, left, right bool) string {
 	return s
 }
 
-func byteTrim(left, right bool) costly2 {
+func byteTrim(left, right bool) meteredFn2 {
 	return func(env *Env, a, set datum.Datum) (datum.Datum, error) {
 		var has [256]bool
 		for piece := range env.pieces(set.ByteString(), 1) {
@@ -393,8 +393,8 @@ func (e *Env) pad(s string, n int64, fill string, left bool) (datum.Datum, error
 	if times > int64(MaxValueBytes/len(fill)) {
 		return datum.Datum{}, tooLarge()
 	}
-	w := writer{env: e}
-	w.room(len(s) + int(times)*len(fill) + len(rest))
+	w := textWriter{env: e}
+	w.ensureCapacity(len(s) + int(times)*len(fill) + len(rest))
 	if !left {
 		w.write(s)
 	}
@@ -416,8 +416,8 @@ func replace(env *Env, a, from, to datum.Datum) (datum.Datum, error) {
 	if count == 0 {
 		return a, nil
 	}
-	w := writer{env: env}
-	w.room(len(s) + count*(len(t)-len(f)))
+	w := textWriter{env: env}
+	w.ensureCapacity(len(s) + count*(len(t)-len(f)))
 	for w.err == nil {
 		i := env.find(s, f)
 		if i < 0 {
@@ -502,15 +502,15 @@ func splitPart(env *Env, a, sep, n datum.Datum) (datum.Datum, error) {
 }
 
 func repeat(env *Env, a, n datum.Datum) (datum.Datum, error) {
-	w := writer{env: env}
+	w := textWriter{env: env}
 	w.repeat(a.Text(), n.Int())
 	return w.text()
 }
 
 func reverse(env *Env, a datum.Datum) (datum.Datum, error) {
 	s := a.Text()
-	w := writer{env: env}
-	w.room(len(s))
+	w := textWriter{env: env}
+	w.ensureCapacity(len(s))
 	for count := 0; s != "" && w.err == nil; count++ {
 		_, n := utf8.DecodeLastRuneInString(s)
 		w.b.WriteString(s[len(s)-n:])

@@ -13,7 +13,7 @@ import (
 // unistr replaces the escapes \XXXX, \+XXXXXX, \uXXXX and \UXXXXXXXX with the characters that they denote.
 func unistr(env *Env, a datum.Datum) (datum.Datum, error) {
 	s := a.Text()
-	w := writer{env: env}
+	w := textWriter{env: env}
 	for s != "" && w.err == nil {
 		i := env.find(s, `\`)
 		if i < 0 {

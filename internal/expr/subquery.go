@@ -18,12 +18,12 @@ type Subquery struct {
 	Args []Expr
 	Typ  datum.Type
 
-	ext extent
+	ext treeExtent
 }
 
 // NewSubquery builds a reference to the subquery with the given number.
 func NewSubquery(number int, t datum.Type, args ...Expr) (*Subquery, error) {
-	d, err := below(args...)
+	d, err := extentOver(args...)
 	return &Subquery{Number: number, Args: args, Typ: t, ext: d}, err
 }
 
@@ -36,7 +36,7 @@ func (e *Subquery) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.NotSupported("a subquery in this context")
 	}
 	base := len(env.stack)
-	defer env.pop(base, env.waiting)
+	defer env.pop(base, env.pending)
 	if err := env.push(e.Args); err != nil {
 		return datum.Datum{}, err
 	}
@@ -49,7 +49,7 @@ func (e *Subquery) Eval(env *Env) (datum.Datum, error) {
 
 func (e *Subquery) children() []Expr { return e.Args }
 
-func (e *Subquery) with(_ Interrupter, args []Expr) (Expr, error) {
+func (e *Subquery) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 	return NewSubquery(e.Number, e.Typ, args...)
 }
 
@@ -57,7 +57,7 @@ func (e *Subquery) appendHead(dst []byte) []byte {
 	return appendType(binary.AppendUvarint(append(dst, tagSubquery), uint64(e.Number)), e.Typ)
 }
 
-func (e *Subquery) extent() extent { return e.ext }
+func (e *Subquery) extent() treeExtent { return e.ext }
 
 func (e *Subquery) format(p *printer) {
 	p.put("(SubPlan ", strconv.Itoa(e.Number+1), ")")

@@ -12,14 +12,14 @@ type Subscript struct {
 	Array   Expr
 	Indexes []Expr     // one for each dimension
 	Typ     datum.Type // the element's type
-	ext     extent
+	ext     treeExtent
 }
 
 // Slice is Array[lower:upper]..., which selects a part of an array. The lower bounds of the result are 1.
 type Slice struct {
 	Array  Expr
 	Bounds []Expr // lower and upper bound for each dimension; nil if omitted
-	ext    extent
+	ext    treeExtent
 }
 
 // NewSubscript builds array[i][j].... For a jsonb operand it builds the equivalent json #> '{i,j}'.
@@ -119,7 +119,7 @@ func makeSubscript(array Expr, indexes []Expr, t datum.Type) (Expr, error) {
 	if err := checkDims(len(indexes)); err != nil {
 		return nil, err
 	}
-	d, err := below(append([]Expr{array}, indexes...)...)
+	d, err := extentOver(append([]Expr{array}, indexes...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func makeSlice(array Expr, bounds []Expr) (Expr, error) {
 	if err := checkDims(len(bounds) / 2); err != nil {
 		return nil, err
 	}
-	d, err := below(append([]Expr{array}, bounds...)...)
+	d, err := extentOver(append([]Expr{array}, bounds...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -252,16 +252,16 @@ func slice(env *Env, a datum.Datum, elem datum.Type, bounds []datum.Datum) (datu
 	}
 	take(0, 0)
 	out := datum.NewArrayDims(elem, dims, elems)
-	return out, cmp.Or(out.Measure((*looker)(env)), env.Spend(1))
+	return out, cmp.Or(out.CacheSize((*interruptMeter)(env)), env.Spend(1))
 }
 
 func (e *Subscript) children() []Expr { return append([]Expr{e.Array}, e.Indexes...) }
 func (e *Slice) children() []Expr     { return append([]Expr{e.Array}, e.Bounds...) }
 
-func (e *Subscript) extent() extent { return e.ext }
-func (e *Slice) extent() extent     { return e.ext }
+func (e *Subscript) extent() treeExtent { return e.ext }
+func (e *Slice) extent() treeExtent     { return e.ext }
 
-func (e *Subscript) with(_ Interrupter, c []Expr) (Expr, error) {
+func (e *Subscript) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeSubscript(c[0], c[1:], e.Typ)
 }
-func (e *Slice) with(_ Interrupter, c []Expr) (Expr, error) { return makeSlice(c[0], c[1:]) }
+func (e *Slice) withChildren(_ Interrupter, c []Expr) (Expr, error) { return makeSlice(c[0], c[1:]) }

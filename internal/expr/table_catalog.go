@@ -2,8 +2,8 @@ package expr
 
 // catalogFunctions returns the catalog information functions and the operator functions of the catalog's types,
 // with their OIDs, types and properties from PostgreSQL 15's pg_proc.
-func catalogFunctions() []fun {
-	return []fun{
+func catalogFunctions() []functionDef {
+	return []functionDef{
 		{90330, "_pg_char_max_length", "oid,int4", "int4", "sh", catalogFunction("_pg_char_max_length")},
 		{90331, "_pg_char_octet_length", "oid,int4", "int4", "sh", catalogFunction("_pg_char_octet_length")},
 		{90332, "_pg_datetime_precision", "oid,int4", "int4", "sh", catalogFunction("_pg_datetime_precision")},
@@ -28,8 +28,8 @@ func catalogFunctions() []fun {
 		{70, "charne", "char,char", "bool", "", opTextNe},
 		{69, "cideq", "cid,cid", "bool", "", opIntEq},
 		{1216, "col_description", "oid,int4", "text", "sh", catalogFunction("col_description")},
-		{1081, "format_type", "oid,int4", "text", "sn", fnx(formatType)},
-		{1039, "getdatabaseencoding", "", "name", "s", fnx(encodingName)},
+		{1081, "format_type", "oid,int4", "text", "sn", generalFn(formatType)},
+		{1039, "getdatabaseencoding", "", "name", "s", generalFn(encodingName)},
 		{3024, "has_any_column_privilege", "name,text,text", "bool", "sh", privileges("has_any_column_privilege")},
 		{3025, "has_any_column_privilege", "name,oid,text", "bool", "sh", privileges("has_any_column_privilege")},
 		{3026, "has_any_column_privilege", "oid,text,text", "bool", "sh", privileges("has_any_column_privilege")},
@@ -112,7 +112,7 @@ func catalogFunctions() []fun {
 		{1349, "oidvectortypes", "oidvector", "text", "sh", catalogFunction("oidvectortypes")},
 		{2561, "pg_blocking_pids", "int4", "_int4", "vh", catalogFunction("pg_blocking_pids")},
 		{1264, "pg_char_to_encoding", "name", "int4", "sh", catalogFunction("pg_char_to_encoding")},
-		{810, "pg_client_encoding", "", "name", "s", fnx(encodingName)},
+		{810, "pg_client_encoding", "", "name", "s", generalFn(encodingName)},
 		{3815, "pg_collation_is_visible", "oid", "bool", "sh", catalogFunction("pg_collation_is_visible")},
 		{3843, "pg_column_is_updatable", "regclass,int2,bool", "bool", "sh", catalogFunction("pg_column_is_updatable")},
 		{2034, "pg_conf_load_time", "", "timestamptz", "sh", catalogFunction("pg_conf_load_time")},
@@ -166,7 +166,7 @@ func catalogFunctions() []fun {
 		{636, "pg_indexam_has_property", "oid,text", "bool", "sh", catalogFunction("pg_indexam_has_property")},
 		{2998, "pg_indexes_size", "regclass", "int8", "vh", catalogFunction("pg_indexes_size")},
 		{2855, "pg_is_other_temp_schema", "oid", "bool", "sh", catalogFunction("pg_is_other_temp_schema")},
-		{315, "pg_jit_available", "", "bool", "v", fnx(no)},
+		{315, "pg_jit_available", "", "bool", "v", generalFn(alwaysFalse)},
 		{2854, "pg_my_temp_schema", "", "oid", "sh", catalogFunction("pg_my_temp_schema")},
 		{2083, "pg_opclass_is_visible", "oid", "bool", "sh", catalogFunction("pg_opclass_is_visible")},
 		{2082, "pg_operator_is_visible", "oid", "bool", "sh", catalogFunction("pg_operator_is_visible")},
@@ -181,8 +181,8 @@ func catalogFunctions() []fun {
 		{2332, "pg_relation_size", "regclass,text", "int8", "vh", catalogFunction("pg_relation_size")},
 		{4032, "pg_sequence_last_value", "regclass", "int8", "vh", catalogFunction("pg_sequence_last_value")},
 		{3334, "pg_size_bytes", "text", "int8", "", fn1(sizeBytes)},
-		{2288, "pg_size_pretty", "int8", "text", "", fnx(sizePretty)},
-		{3166, "pg_size_pretty", "numeric", "text", "", fnx(numericSizePretty)},
+		{2288, "pg_size_pretty", "int8", "text", "", generalFn(sizePretty)},
+		{3166, "pg_size_pretty", "numeric", "text", "", generalFn(numericSizePretty)},
 		{2230, "pg_stat_clear_snapshot", "", "void", "vnh", catalogFunction("pg_stat_clear_snapshot")},
 		{1934, "pg_stat_get_blocks_fetched", "oid", "int8", "sh", catalogFunction("pg_stat_get_blocks_fetched")},
 		{1935, "pg_stat_get_blocks_hit", "oid", "int8", "sh", catalogFunction("pg_stat_get_blocks_hit")},
@@ -202,7 +202,7 @@ func catalogFunctions() []fun {
 		{3756, "pg_ts_parser_is_visible", "oid", "bool", "sh", catalogFunction("pg_ts_parser_is_visible")},
 		{3768, "pg_ts_template_is_visible", "oid", "bool", "sh", catalogFunction("pg_ts_template_is_visible")},
 		{2080, "pg_type_is_visible", "oid", "bool", "sh", catalogFunction("pg_type_is_visible")},
-		{1619, "pg_typeof", "any", "regtype", "sn", fnx(pgTypeof)},
+		{1619, "pg_typeof", "any", "regtype", "sn", generalFn(pgTypeof)},
 		{3298, "row_security_active", "oid", "bool", "sh", catalogFunction("row_security_active")},
 		{3299, "row_security_active", "text", "bool", "sh", catalogFunction("row_security_active")},
 		{1993, "shobj_description", "oid,name", "text", "sh", catalogFunction("shobj_description")},

@@ -1,8 +1,8 @@
 package expr
 
 // functionTables returns the tables of functions, one for each topic.
-func functionTables() [][]fun {
-	return [][]fun{numberFunctions(), textFunctions(), dateFunctions(), jsonFunctions(), jsonLists(), arrayFunctions(), sessionFunctions(),
+func functionTables() [][]functionDef {
+	return [][]functionDef{numberFunctions(), textFunctions(), dateFunctions(), jsonFunctions(), jsonLists(), arrayFunctions(), sessionFunctions(),
 		catalogFunctions(), enumFunctions(), recordFunctions(), networkFunctions(), bitFunctions(), timeTZFunctions(), extensionFunctions(), citextFunctions(), rowFunctions(),
 		bloomFunctions()}
 }

@@ -2,8 +2,8 @@ package expr
 
 // sessionFunctions returns the functions that depend on the session, with their OIDs, types and properties from
 // PostgreSQL 15's pg_proc.
-func sessionFunctions() []fun {
-	return append(advisoryFunctions(), []fun{
+func sessionFunctions() []functionDef {
+	return append(advisoryFunctions(), []functionDef{
 		{90010, "current_catalog", "", "name", "sh", sessionName(databaseOf)},
 		{861, "current_database", "", "name", "sh", sessionName(databaseOf)},
 		{90001, "current_date", "", "date", "sh", withSession(currentDate)},
@@ -34,8 +34,8 @@ func sessionFunctions() []fun {
 		{2171, "pg_cancel_backend", "int4", "bool", "vh", signal(false)},
 		{2096, "pg_terminate_backend", "int4,int8", "bool", "vh", signal(true)},
 		{90040, "pg_terminate_backend", "int4", "bool", "vh", signal(true)},
-		{3296, "pg_notification_queue_usage", "", "float8", "vh", withSession(noQueue)},
-		{90039, "pg_listening_channels.all", "", "_text", "vh", withSession(listening)},
+		{3296, "pg_notification_queue_usage", "", "float8", "vh", withSession(notificationQueueUsage)},
+		{90039, "pg_listening_channels.all", "", "_text", "vh", withSession(listeningChannels)},
 		{90041, "ssmr.check_table", "regclass", "_text", "vh", withSession(checkTable)},
 		{3036, "pg_notify", "text,text", "void", "vnh", withSession(notify)},
 		{2626, "pg_sleep", "float8", "void", "vh", withSession(sleep)},
@@ -50,8 +50,8 @@ func sessionFunctions() []fun {
 	}...)
 }
 
-func advisoryFunctions() []fun {
-	list := []fun{{2892, "pg_advisory_unlock_all", "", "void", "vh", advisoryLock("pg_advisory_unlock_all")}}
+func advisoryFunctions() []functionDef {
+	list := []functionDef{{2892, "pg_advisory_unlock_all", "", "void", "vh", advisoryLock("pg_advisory_unlock_all")}}
 	for _, f := range []struct {
 		name       string
 		result     string
@@ -66,8 +66,8 @@ func advisoryFunctions() []fun {
 	} {
 		shared := f.name + "_shared"
 		list = append(list,
-			fun{f.one, f.name, "int8", f.result, "vh", advisoryLock(f.name)}, fun{f.two, f.name, "int4,int4", f.result, "vh", advisoryLock(f.name)},
-			fun{f.oneS, shared, "int8", f.result, "vh", advisoryLock(shared)}, fun{f.twoS, shared, "int4,int4", f.result, "vh", advisoryLock(shared)})
+			functionDef{f.one, f.name, "int8", f.result, "vh", advisoryLock(f.name)}, functionDef{f.two, f.name, "int4,int4", f.result, "vh", advisoryLock(f.name)},
+			functionDef{f.oneS, shared, "int8", f.result, "vh", advisoryLock(shared)}, functionDef{f.twoS, shared, "int4,int4", f.result, "vh", advisoryLock(shared)})
 	}
 	return list
 }

@@ -81,14 +81,14 @@ func samples(t *testing.T) map[uint32][]datum.Datum {
 func TestFunctionsNeverPanic(t *testing.T) {
 	const seed = 5
 	pool := samples(t)
-	ids := make([]uint32, 0, len(catalog().byID))
-	for id := range catalog().byID {
+	ids := make([]uint32, 0, len(builtins().byID))
+	for id := range builtins().byID {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
 	rnd := rand.New(rand.NewPCG(seed, seed))
 	for _, id := range ids {
-		fn := catalog().byID[id]
+		fn := builtins().byID[id]
 		if !fn.Supported || fn.Name == "pg_sleep" {
 			continue
 		}
@@ -103,7 +103,7 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 	if fn.Variadic {
 		n += rnd.IntN(3)
 	}
-	c, ok := expand(fn, n)
+	c, ok := expandVariadic(fn, n)
 	if !ok {
 		return
 	}
@@ -165,7 +165,7 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 // TestSessionsAreAsked: what only a session can answer is hidden from partitions, which immutable
 // functions are not.
 func TestSessionsAreAsked(t *testing.T) {
-	for name, overloads := range catalog().byName {
+	for name, overloads := range builtins().byName {
 		for _, fn := range overloads {
 			if fn.Session && fn.Volatility == Immutable {
 				t.Errorf("%s depends on the session, and is immutable", name)
@@ -179,7 +179,7 @@ func TestSessionsAreAsked(t *testing.T) {
 func TestTablesAreWhole(t *testing.T) {
 	for line := range strings.Lines(operatorTable) {
 		f := strings.Fields(line)
-		if len(f) == 4 && catalog().byID[tableNumber(f[3])] == nil {
+		if len(f) == 4 && builtins().byID[tableNumber(f[3])] == nil {
 			t.Errorf("operator %s: function %s is not in the tables", f[0], f[3])
 		}
 	}

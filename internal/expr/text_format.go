@@ -14,14 +14,14 @@ func textFormat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[0].IsNull() {
 		return datum.Datum{}, nil
 	}
-	f := &formatter{writer: writer{env: env}, call: c, args: a, src: a[0].Text()}
+	f := &formatter{textWriter: textWriter{env: env}, call: c, args: a, src: a[0].Text()}
 	for len(f.src) > 0 && f.err == nil {
 		i := env.find(f.src, "%")
 		if i < 0 {
-			f.writer.write(f.src)
+			f.textWriter.write(f.src)
 			break
 		}
-		f.writer.write(f.src[:i])
+		f.textWriter.write(f.src[:i])
 		f.src = f.src[i+1:]
 		if err := f.convert(); err != nil {
 			return datum.Datum{}, err
@@ -32,7 +32,7 @@ func textFormat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 }
 
 type formatter struct {
-	writer
+	textWriter
 	call *Call
 	args []datum.Datum
 	src  string
@@ -56,7 +56,7 @@ func (f *formatter) number() (n int, ok bool, err error) {
 }
 
 // formatSpecifier is a parsed specifier of format(): %[position$][-][width]verb.
-type directive struct {
+type formatSpecifier struct {
 	verb     byte
 	left     bool
 	position int // position of the argument; 0 means the next one
@@ -67,7 +67,7 @@ type directive struct {
 }
 
 // specifier parses the specifier after a %.
-func (f *formatter) specifier() (c directive, err error) {
+func (f *formatter) specifier() (c formatSpecifier, err error) {
 	n, ok, err := f.number()
 	switch {
 	case err != nil:
@@ -183,7 +183,7 @@ func (f *formatter) argumentAs(verb byte, i, width int, left bool) error {
 	if verb == 'I' && v.IsNull() {
 		return pgerror.New(pgerror.NullValueNotAllowed, "null values cannot be formatted as an SQL identifier")
 	}
-	s, err := f.env.shown(v, t, verb)
+	s, err := f.env.formatArgument(v, t, verb)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (f *formatter) argumentAs(verb byte, i, width int, left bool) error {
 	if !left {
 		f.repeat(" ", fill)
 	}
-	f.writer.write(s)
+	f.textWriter.write(s)
 	if left {
 		f.repeat(" ", fill)
 	}
@@ -202,15 +202,15 @@ func (f *formatter) argumentAs(verb byte, i, width int, left bool) error {
 }
 
 // formatArgument returns the text of an argument of format(), quoted as verb requires.
-func (e *Env) shown(v datum.Datum, t datum.Type, verb byte) (string, error) {
+func (e *Env) formatArgument(v datum.Datum, t datum.Type, verb byte) (string, error) {
 	if v.IsNull() {
-		return when(verb == 'L', "NULL"), nil
+		return stringIf(verb == 'L', "NULL"), nil
 	}
 	s, err := e.textOf(v, t)
 	if err != nil || verb == 's' {
 		return s, err
 	}
-	w := writer{env: e}
+	w := textWriter{env: e}
 	if verb == 'I' {
 		w.quotedIdent(s)
 	} else {

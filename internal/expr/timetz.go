@@ -7,14 +7,14 @@ import (
 
 // timeTZFunctions returns the functions of time with time zone, with their OIDs, types and properties from
 // PostgreSQL 15's pg_proc.
-func timeTZFunctions() []fun {
-	return []fun{
+func timeTZFunctions() []functionDef {
+	return []functionDef{
 		{90015, "current_time", "", "timetz", "sh", withSession(currentTime)},
 		{1273, "date_part", "text,timetz", "float8", "", extract(true)},
 		{1297, "datetimetz_pl", "date,timetz", "timestamptz", "", fn2(dateAddTimeTZ)},
 		{6201, "extract", "text,timetz", "numeric", "", extract(false)},
 		{2547, "interval_pl_timetz", "interval,timetz", "timetz", "", swap(timeTZAdd)},
-		{1271, "overlaps", "timetz,timetz,timetz,timetz", "bool", "in", fnx(overlaps)},
+		{1271, "overlaps", "timetz,timetz,timetz,timetz", "bool", "in", generalFn(overlaps)},
 		{2046, "time", "timetz", "time", "", castFn(timeTZToTime)},
 		{1359, "timestamptz", "date,timetz", "timestamptz", "", fn2(dateAddTimeTZ)},
 		{1388, "timetz", "timestamptz", "timetz", "s", castFn(tzToTimeTZ)},
@@ -99,17 +99,17 @@ func timeTZAtZone(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewTimeTZ(floorMod64(micros+int64(to-offset)*microSecond, microDay), to), nil
 }
 
-func timeTZPart(name, u string, v datum.Datum) (part, error) {
+func timeTZPart(name, u string, v datum.Datum) (extractedField, error) {
 	micros, offset := v.TimeTZ()
 	switch u {
 	case "timezone":
-		return whole(int64(offset)), nil
+		return integerField(int64(offset)), nil
 	case "timezone_hour":
-		return whole(int64(offset / 3600)), nil
+		return integerField(int64(offset / 3600)), nil
 	case "timezone_minute":
-		return whole(int64(offset / 60 % 60)), nil
+		return integerField(int64(offset / 60 % 60)), nil
 	case "epoch":
-		return part{n: micros - int64(offset)*microSecond, scale: 6}, nil
+		return extractedField{n: micros - int64(offset)*microSecond, scale: 6}, nil
 	}
 	p, err := timePart(name, u, micros)
 	if err != nil {

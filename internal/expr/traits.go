@@ -18,7 +18,7 @@ const (
 )
 
 // hasTraits reports whether e, which may be nil, has any of the given traits.
-func has(e Expr, some traits) bool { return traitsOf(e)&some != 0 }
+func hasTraits(e Expr, some traits) bool { return traitsOf(e)&some != 0 }
 
 // traitsOf returns the combined traits of a node and its descendants.
 func traitsOf(e Expr) traits {
@@ -43,8 +43,8 @@ func traitsOf(e Expr) traits {
 			t = hasFoldable
 		}
 	case *Cast:
-		if ofCatalog(e.Arg.Type(), e.Typ) {
-			t, ofSession = hasSession, !element(e.Typ).IsEnum() // enum casts can be pushed down; see pushdownEnumCast
+		if castNeedsCatalog(e.Arg.Type(), e.Typ) {
+			t, ofSession = hasSession, !elementType(e.Typ).IsEnum() // enum casts can be pushed down; see pushdownEnumCast
 		}
 	case *Call:
 		if ofSession = e.Fn.Session; ofSession {
@@ -72,26 +72,26 @@ func traitsOf(e Expr) traits {
 }
 
 // HasColumns reports whether an expression reads the row.
-func HasColumns(e Expr) bool { return has(e, hasColumn) }
+func HasColumns(e Expr) bool { return hasTraits(e, hasColumn) }
 
 // HasParams reports whether an expression reads parameters.
-func HasParams(e Expr) bool { return has(e, hasParam) }
+func HasParams(e Expr) bool { return hasTraits(e, hasParam) }
 
 // HasSubquery reports whether an expression contains a subquery, in which case only the coordinator can evaluate
 // it.
-func HasSubquery(e Expr) bool { return has(e, hasSubquery) }
+func HasSubquery(e Expr) bool { return hasTraits(e, hasSubquery) }
 
 // NeedsSession reports whether an expression calls a function that requires Env.Session, or looks up names in the
 // catalog.
-func NeedsSession(e Expr) bool { return has(e, hasSession) }
+func NeedsSession(e Expr) bool { return hasTraits(e, hasSession) }
 
 // HasVolatileSessionCall reports whether an expression calls a session function whose result may differ for each
 // row, such as nextval.
-func AsksSession(e Expr) bool { return has(e, hasSessionCall) }
+func HasVolatileSessionCall(e Expr) bool { return hasTraits(e, hasSessionCall) }
 
 // NeedsSessionByRow reports whether the session must evaluate part of an expression for each row.
 // ParameterizeSession rejects such expressions.
-func NeedsSessionByRow(e Expr) bool { return has(e, hasSessionByRow) }
+func NeedsSessionByRow(e Expr) bool { return hasTraits(e, hasSessionByRow) }
 
 // VolatilityOf returns the highest volatility of the functions and casts in an expression.
 func VolatilityOf(e Expr) Volatility {

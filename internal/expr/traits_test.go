@@ -29,8 +29,8 @@ func TestQuestionsNeedNoWalk(t *testing.T) {
 	walks := 0
 	leaf := visited{NewColumn(0, datum.Bool, "b"), &walks}
 	x := must(NewNot(must(NewOr(leaf, leaf))))
-	if HasColumns(x) || HasParams(x) || HasSubquery(x) || NeedsSession(x) || AsksSession(x) || NeedsSessionByRow(x) ||
-		VolatilityOf(x) != Immutable || must(Fold(x)) != x || must(HideSession(nil, x, nil)) != x || walks > 0 {
+	if HasColumns(x) || HasParams(x) || HasSubquery(x) || NeedsSession(x) || HasVolatileSessionCall(x) || NeedsSessionByRow(x) ||
+		VolatilityOf(x) != Immutable || must(Fold(x)) != x || must(ParameterizeSession(nil, x, nil)) != x || walks > 0 {
 		t.Errorf("%d walks", walks)
 	}
 }
@@ -43,16 +43,16 @@ func TestLongExpressionsCanBeEnded(t *testing.T) {
 	n, one := NewColumn(0, datum.Int4, "n"), NewConst(datum.NewInt(1), datum.Int4)
 	list := slices.Repeat([]Expr{one}, many)
 	in := must(NewIn(t.Context(), n, list, false))
-	if part, all := len(AppendWithin(ended, nil, in)), len(Append(nil, in)); part > all/2 {
+	if part, all := len(AppendInterruptible(ended, nil, in)), len(Append(nil, in)); part > all/2 {
 		t.Errorf("%d of %d bytes were encoded", part, all)
 	}
-	if _, err := NewCaseWithin(ended, n, []When{{one, one}}, nil); err == nil {
+	if _, err := NewCaseInterruptible(ended, n, []When{{one, one}}, nil); err == nil {
 		t.Error("CASE was made")
 	}
 	if _, _, err := DecodeAggregate(ended, AppendAggregate(t.Context(), nil, must(NewAggregate("bool_or", false, []Expr{in}, nil, false, nil)))); err == nil {
 		t.Error("an aggregate was decoded")
 	}
-	if _, err := (&Folder{Interrupt: ended}).Fold(must(NewOperator("+", one, one))); err == nil {
+	if _, err := (&ConstantFolder{Interrupt: ended}).Fold(must(NewOperator("+", one, one))); err == nil {
 		t.Error("a sum was folded")
 	}
 	for _, x := range []Expr{in, NewString(strings.Repeat("x", 2*excerptBytes))} {

@@ -9,18 +9,18 @@ import (
 
 // Walk visits an expression and its descendants, parents first. If visit returns false, Walk skips the children of
 // that node.
-func Walk(e Expr, visit func(Expr) bool) { _ = WalkWithin(nil, e, visit) }
+func Walk(e Expr, visit func(Expr) bool) { _ = WalkInterruptible(nil, e, visit) }
 
 // WalkInterruptible is like Walk, but stops early and returns the error if stop fails.
-func WalkWithin(stop Interrupter, e Expr, visit func(Expr) bool) error {
+func WalkInterruptible(stop Interrupter, e Expr, visit func(Expr) bool) error {
 	if e == nil || !visit(e) {
 		return nil
 	}
 	for i, c := range e.children() {
-		if err := lookBefore(stop, i, c); err != nil {
+		if err := pollBeforeChild(stop, i, c); err != nil {
 			return err
 		}
-		if err := WalkWithin(stop, c, visit); err != nil {
+		if err := WalkInterruptible(stop, c, visit); err != nil {
 			return err
 		}
 	}
@@ -34,19 +34,19 @@ func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) {
 }
 
 // RewriteInterruptible is like Rewrite, but can be interrupted by stop.
-func RewriteWithin(stop Interrupter, e Expr, change func(Expr) (Expr, error)) (Expr, error) {
+func RewriteInterruptible(stop Interrupter, e Expr, change func(Expr) (Expr, error)) (Expr, error) {
 	return rewrite(stop, e, 0, change)
 }
 
 // rewrite implements Rewrite. If only is not 0, it skips subtrees that have none of those traits.
 func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
-	if e == nil || only != 0 && !has(e, only) {
+	if e == nil || only != 0 && !hasTraits(e, only) {
 		return e, nil
 	}
 	kids := e.children()
 	var fresh []Expr
 	for i, c := range kids {
-		if err := lookBefore(stop, i, c); err != nil {
+		if err := pollBeforeChild(stop, i, c); err != nil {
 			return nil, err
 		}
 		n, err := rewrite(stop, c, only, change)
@@ -62,7 +62,7 @@ func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, err
 	}
 	if fresh != nil {
 		var err error
-		if e, err = e.with(stop, fresh); err != nil {
+		if e, err = e.withChildren(stop, fresh); err != nil {
 			return nil, err
 		}
 	}
@@ -114,10 +114,12 @@ func ColumnLabel(e Expr) string {
 }
 
 // MapColumns returns e with each column index i replaced by index(i).
-func MapColumns(e Expr, index func(int) int) (Expr, error) { return MapColumnsWithin(nil, e, index) }
+func MapColumns(e Expr, index func(int) int) (Expr, error) {
+	return MapColumnsInterruptible(nil, e, index)
+}
 
 // MapColumnsInterruptible is like MapColumns, but can be interrupted by stop.
-func MapColumnsWithin(stop Interrupter, e Expr, index func(int) int) (Expr, error) {
+func MapColumnsInterruptible(stop Interrupter, e Expr, index func(int) int) (Expr, error) {
 	return rewrite(stop, e, hasColumn, func(e Expr) (Expr, error) {
 		if c, ok := e.(*Column); ok {
 			return c.At(index(c.Index)), nil
@@ -161,14 +163,14 @@ const (
 // castVolatility returns Stable for casts that depend on the catalog or on session settings such as the time zone,
 // date style or interval style. Other casts are Immutable.
 func castVolatility(from, to datum.Type) Volatility {
-	from, to = element(from), element(to)
+	from, to = elementType(from), elementType(to)
 	if from.OID == to.OID {
 		return Immutable
 	}
 	zoned := from.OID == datum.TimestampTZ.OID || to.OID == datum.TimestampTZ.OID || to.OID == datum.TimeTZ.OID
 	text := category(from) == 'S' && to.IsDateTime() ||
 		category(to) == 'S' && (from.IsDateTime() || from.IsFloat() || from.OID == datum.Bytea.OID)
-	if zoned || text || ofCatalog(from, to) {
+	if zoned || text || castNeedsCatalog(from, to) {
 		return Stable
 	}
 	return Immutable
@@ -176,13 +178,13 @@ func castVolatility(from, to datum.Type) Volatility {
 
 // castNeedsCatalog reports whether a cast looks up names in the catalog. That is true for casts between text and an
 // OID alias type such as regclass, for casts from text to an enum, and for the corresponding array casts.
-func ofCatalog(from, to datum.Type) bool {
-	from, to = element(from), element(to)
+func castNeedsCatalog(from, to datum.Type) bool {
+	from, to = elementType(from), elementType(to)
 	return from.IsOIDAlias() && category(to) == 'S' || category(from) == 'S' && (to.IsOIDAlias() || to.IsEnum())
 }
 
 // elementType returns the element type of an array type, or t itself if it is not an array.
-func element(t datum.Type) datum.Type {
+func elementType(t datum.Type) datum.Type {
 	if e, ok := t.Elem(); ok {
 		return e
 	}
@@ -191,16 +193,16 @@ func element(t datum.Type) datum.Type {
 
 // Fold performs constant folding: it evaluates the immutable subexpressions that read neither columns nor
 // parameters. A subexpression that fails is left unchanged, so that it fails only if execution reaches it.
-func Fold(e Expr) (Expr, error) { return new(Folder).Fold(e) }
+func Fold(e Expr) (Expr, error) { return new(ConstantFolder).Fold(e) }
 
 // ConstantFolder folds the expressions of one statement, which share a work budget of about one millisecond.
 // Subexpressions that exceed the budget are left for execution, which can be cancelled. The zero value is ready for
 // use.
-type Folder struct {
+type ConstantFolder struct {
 	// Interrupt cancels folding, which then returns the error from Err. It may be nil.
 	Interrupt Interrupter
 	// AllocatedBytes is the approximate memory of the constants that folding has created.
-	Made int64
+	AllocatedBytes int64
 
 	env Env
 }
@@ -216,7 +218,7 @@ func constEnv() *Env {
 }
 
 // Fold is like the function Fold, but uses f's shared budget.
-func (f *Folder) Fold(e Expr) (Expr, error) {
+func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 	env := &f.env
 	if !env.limited {
 		env.LimitWork(foldWork)
@@ -244,7 +246,7 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 		if err != nil {
 			return e, env.interrupted()
 		}
-		f.Made += v.MemoryBytes()
+		f.AllocatedBytes += v.MemoryBytes()
 		return &Const{Value: v, Typ: e.Type()}, nil
 	})
 }
@@ -277,7 +279,7 @@ func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 	case len(kept) == 0:
 		return NewBool(neutral), nil
 	}
-	return e.with(stop, kept)
+	return e.withChildren(stop, kept)
 }
 
 // ParameterizeSession prepares an expression for pushdown. It finds the subexpressions that depend on the session
@@ -285,7 +287,7 @@ func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 // returns for it. The session evaluates those subexpressions once per statement, with Env.Session set, so they must
 // not read columns. ParameterizeSession fails with 0A000 if a session function reads columns or must be called for
 // each row, as nextval must.
-func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
+func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 	switch t := traitsOf(e); {
 	case t&(hasStable|hasVolatile) == 0:
 		return e, nil
@@ -296,22 +298,22 @@ func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) 
 		return nil, pgerror.NotSupported("function %s in an expression that is evaluated for each row",
 			signature(c.Fn.Name, c.Fn.Args))
 	}
-	if c, ok := e.(*Cast); ok && element(c.Typ).IsEnum() && ofCatalog(c.Arg.Type(), c.Typ) {
-		arg, err := HideSession(stop, c.Arg, param)
+	if c, ok := e.(*Cast); ok && elementType(c.Typ).IsEnum() && castNeedsCatalog(c.Arg.Type(), c.Typ) {
+		arg, err := ParameterizeSession(stop, c.Arg, param)
 		if err != nil {
 			return nil, err
 		}
-		return labelled(arg, c.Typ, param)
+		return pushdownEnumCast(arg, c.Typ, param)
 	}
-	if c, ok := e.(*Cast); ok && ofCatalog(c.Arg.Type(), c.Typ) {
+	if c, ok := e.(*Cast); ok && castNeedsCatalog(c.Arg.Type(), c.Typ) {
 		return nil, pgerror.NotSupported("a cast from %s to %s in an expression that is evaluated for each row", c.Arg.Type(), c.Typ)
 	}
 	kids := e.children()
 	fresh := make([]Expr, len(kids))
 	for i, c := range kids {
-		err := lookBefore(stop, i, c)
+		err := pollBeforeChild(stop, i, c)
 		if err == nil {
-			fresh[i], err = HideSession(stop, c, param)
+			fresh[i], err = ParameterizeSession(stop, c, param)
 		}
 		if err != nil {
 			return nil, err
@@ -320,5 +322,5 @@ func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) 
 	if len(kids) == 0 {
 		return e, nil
 	}
-	return e.with(stop, fresh)
+	return e.withChildren(stop, fresh)
 }

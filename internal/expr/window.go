@@ -51,18 +51,18 @@ func NewWindowCall(name string, args []Expr) (*WindowCall, error) {
 	for i, a := range args {
 		types[i] = a.Type()
 	}
-	var list []candidate
+	var list []overloadCandidate
 	for i := range windowTable {
 		w := &windowTable[i]
 		if w.name != name {
 			continue
 		}
-		row := aggregateRow{id: w.id, name: w.name, args: w.args, ret: w.ret}
+		row := aggregateDef{id: w.id, name: w.name, args: w.args, ret: w.ret}
 		if c := row.candidate(); len(c.args) == len(args) {
 			list = append(list, c)
 		}
 	}
-	c, n := choose(list, types)
+	c, n := chooseOverload(list, types)
 	if n != 1 {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function %s does not exist", signature(name, types)).
 			WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
@@ -86,7 +86,7 @@ func FormatWindowCall(c *WindowCall) string {
 // condition reads three columns: the ORDER BY value of the tested row, the ORDER BY value of the current row, and
 // the offset. The bound is the current value plus the offset, or minus the offset if subtract is true, computed in
 // the type value. The tested value must be <= the bound if less is true, and >= the bound otherwise.
-func NewWithin(column, offset, value datum.Type, subtract, less bool) (Expr, error) {
+func NewRangeFrameCheck(column, offset, value datum.Type, subtract, less bool) (Expr, error) {
 	cast := func(i int, from, to datum.Type) (Expr, error) { return NewCast(NewColumn(i, from, ""), to) }
 	v, err := cast(0, column, value)
 	if err != nil {

@@ -43,30 +43,30 @@ const (
 // Index computes the entries of one local index. It is immutable.
 type Index struct {
 	OID     object.OID
-	Columns datum.Columns // columns that the index reads
+	Columns datum.ColumnSet // columns that the index reads
 	include []int
 	Nodes   int // cost of its expressions, in expression nodes
-	keys    []key
+	keys    []keyExpr
 	where   expr.Expr // predicate of a partial index; nil for a full index
 }
 
 // keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(). citext keys are stored
 // in lower case. Unicode case mappings differ between versions, so only ASCII text is folded, and other text gets
 // an Unknown entry.
-type key struct {
+type keyExpr struct {
 	expr.Expr
-	fold func(byte) byte // converts the case of a byte; nil for no conversion
-	in   *expr.Column    // jsonb column that the key is extracted from; usually nil
+	fold     func(byte) byte // converts the case of a byte; nil for no conversion
+	document *expr.Column    // jsonb column that the key is extracted from; usually nil
 }
 
 // New returns the Index for x, or nil if x has no local entries. That is the case if x is only global, if its
 // method is neither btree nor hash, if a key type has no order, or if the cost of its expressions is unbounded or
 // too high.
 func New(t *catalog.Table, x *catalog.Index) *Index {
-	if x.Global() && !x.Ordered || x.Costly || x.Method != "btree" && x.Method != "hash" {
+	if x.Global() && !x.Ordered || x.TooCostly || x.Method != "btree" && x.Method != "hash" {
 		return nil
 	}
-	n := &Index{OID: x.OID, Columns: datum.Columns{}, include: x.Include, keys: make([]key, len(x.Keys))}
+	n := &Index{OID: x.OID, Columns: datum.ColumnSet{}, include: x.Include, keys: make([]keyExpr, len(x.Keys))}
 	for _, c := range slices.Concat(x.Reads, x.Include) {
 		if c >= len(t.Columns) {
 			return nil
@@ -82,7 +82,7 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 			if k.Type.Is(datum.CIText) {
 				n.keys[i].fold = lower
 			}
-		} else if n.keys[i] = n.computed(k.Value); n.keys[i].Expr == nil {
+		} else if n.keys[i] = n.expressionKey(k.Value); n.keys[i].Expr == nil {
 			return nil
 		}
 	}
@@ -105,10 +105,10 @@ func ordered(t datum.Type) bool {
 
 // expressionKey prepares an index key that is an expression. The result has a nil Expr if the expression's cost has
 // no known bound.
-func (n *Index) computed(c *catalog.Condition) key {
+func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 	x, err := expr.Decode(c.Expr)
 	if err != nil {
-		return key{}
+		return keyExpr{}
 	}
 	if call, ok := x.(*expr.Call); ok && len(call.Args) == 1 && call.Args[0].Type().Kind() == datum.KindText {
 		switch call.Fn.Name {
@@ -121,17 +121,17 @@ func (n *Index) computed(c *catalog.Condition) key {
 	return n.key(x, nil)
 }
 
-func (n *Index) key(x expr.Expr, fold func(byte) byte) key {
-	if document, steps := partOf(x); steps > 0 {
+func (n *Index) key(x expr.Expr, fold func(byte) byte) keyExpr {
+	if document, steps := jsonPathSteps(x); steps > 0 {
 		n.Nodes += steps * stepNodes
-		return key{x, fold, document}
+		return keyExpr{x, fold, document}
 	}
-	return key{Expr: n.bounded(x), fold: fold}
+	return keyExpr{Expr: n.bounded(x), fold: fold}
 }
 
 // jsonPathSteps matches an expression that extracts a value from a jsonb column by a constant path (->, ->>, #>,
 // #>>). It returns the column and the number of path steps, or nil and 0 for any other expression.
-func partOf(x expr.Expr) (document *expr.Column, steps int) {
+func jsonPathSteps(x expr.Expr) (document *expr.Column, steps int) {
 	for {
 		if c, ok := x.(*expr.Column); ok && c.Typ.Is(datum.JSONB) {
 			return c, steps
@@ -157,7 +157,7 @@ func partOf(x expr.Expr) (document *expr.Column, steps int) {
 
 // bounded returns x and adds its cost to n.Nodes if that cost has a static bound. Otherwise it returns nil.
 func (n *Index) bounded(x expr.Expr) expr.Expr {
-	nodes, ok := expr.Bounded(x)
+	nodes, ok := expr.BoundedCost(x)
 	if !ok {
 		return nil
 	}
@@ -207,8 +207,8 @@ func (n *Index) AppendIncluded(dst []byte, env *expr.Env) []byte {
 
 // value computes the key's value, which may be truncated. known is false if evaluation fails or would be too
 // expensive.
-func (k *key) value(env *expr.Env) (v datum.Datum, known bool) {
-	if k.in != nil && len(env.Row[k.in.Index].Text()) > maxDocument {
+func (k *keyExpr) value(env *expr.Env) (v datum.Datum, known bool) {
+	if k.document != nil && len(env.Row[k.document.Index].Text()) > maxDocument {
 		return v, false
 	}
 	v, err := k.Eval(env)
@@ -218,9 +218,9 @@ func (k *key) value(env *expr.Env) (v datum.Datum, known bool) {
 	case v.Kind() == datum.KindNumeric:
 		return v, v.Numeric().Coeff.BitLen() <= maxNumericBits
 	case k.fold == nil || v.IsNull():
-		return cut(v), true
+		return truncateValue(v), true
 	}
-	short := cut(v)
+	short := truncateValue(v)
 	b := []byte(short.Text())
 	for i, c := range b {
 		if c >= utf8.RuneSelf {
@@ -246,7 +246,7 @@ func upper(c byte) byte {
 }
 
 // truncateValue shortens a text or bytea value to MaxBytes.
-func cut(v datum.Datum) datum.Datum {
+func truncateValue(v datum.Datum) datum.Datum {
 	switch v.Kind() {
 	case datum.KindText, datum.KindCIText:
 		if s := v.Text(); len(s) > MaxBytes {

@@ -28,7 +28,7 @@ func column(i int) expr.Expr {
 }
 
 func on(x expr.Expr) *catalog.Index {
-	d := &catalog.Index{Method: "btree", Keys: []catalog.IndexKey{{Column: -1, Type: x.Type(), Value: &catalog.Condition{Expr: expr.Append(nil, x)}}}}
+	d := &catalog.Index{Method: "btree", Keys: []catalog.IndexKey{{Column: -1, Type: x.Type(), Value: &catalog.StoredExpr{Expr: expr.Append(nil, x)}}}}
 	if c, ok := x.(*expr.Column); ok {
 		d.Keys[0].Column, d.Reads = c.Index, []int{c.Index}
 	}

@@ -9,31 +9,31 @@ import (
 
 // RowDecoder reconstructs rows from index entries, for index-only scans. An entry contains the index keys, the
 // primary key and the INCLUDE columns. A RowDecoder is not safe for concurrent use.
-type Rows struct {
-	keys, primary []part
+type RowDecoder struct {
+	keys, primary []entryField
 	included      []int // INCLUDE columns; nil if none of them is needed
 	row           []datum.Datum
 	out           []byte
 }
 
 // entryField describes one value in the key of an index entry.
-type part struct {
+type entryField struct {
 	typ    datum.Type
 	column int // -1 for an expression key
 }
 
 // NewRowDecoder returns a decoder for the needed columns of t. It returns nil if the entries of x lack one of these
 // columns or do not preserve its exact value. For example, the numerics 1.0 and 1.00 have the same key.
-func NewRows(t *catalog.Table, x *catalog.Index, needed datum.Columns) *Rows {
+func NewRowDecoder(t *catalog.Table, x *catalog.Index, needed datum.ColumnSet) *RowDecoder {
 	if !Covers(t, x, needed) {
 		return nil
 	}
-	r := &Rows{row: make([]datum.Datum, len(t.Columns)), keys: make([]part, len(x.Keys)), primary: make([]part, len(t.PrimaryKey))}
+	r := &RowDecoder{row: make([]datum.Datum, len(t.Columns)), keys: make([]entryField, len(x.Keys)), primary: make([]entryField, len(t.PrimaryKey))}
 	for i, k := range x.Keys {
-		r.keys[i] = part{k.Type, k.Column}
+		r.keys[i] = entryField{k.Type, k.Column}
 	}
 	for i, c := range t.PrimaryKey {
-		r.primary[i] = part{t.Columns[c].Type, c}
+		r.primary[i] = entryField{t.Columns[c].Type, c}
 	}
 	if slices.ContainsFunc(x.Include, needed.Has) {
 		r.included = x.Include
@@ -42,7 +42,7 @@ func NewRows(t *catalog.Table, x *catalog.Index, needed datum.Columns) *Rows {
 }
 
 // Covers reports whether the entries of x contain the exact values of all needed columns.
-func Covers(t *catalog.Table, x *catalog.Index, needed datum.Columns) bool {
+func Covers(t *catalog.Table, x *catalog.Index, needed datum.ColumnSet) bool {
 	if needed == nil {
 		return false
 	}
@@ -70,7 +70,7 @@ func Exact(t datum.Type) bool {
 
 // Row returns the row for an index entry, encoded by datum.AppendRow in newly allocated memory. Columns that are
 // not needed may be NULL. Row returns nil if the entry is truncated or otherwise incomplete.
-func (r *Rows) Row(keys, primary, included []byte) []byte {
+func (r *RowDecoder) Row(keys, primary, included []byte) []byte {
 	if len(keys) == 0 || len(keys) >= MaxBytes || keys[0] == Unknown || !r.decode(r.keys, keys) || !r.decode(r.primary, primary) {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (r *Rows) Row(keys, primary, included []byte) []byte {
 	return slices.Clone(r.out)
 }
 
-func (r *Rows) decode(parts []part, b []byte) bool {
+func (r *RowDecoder) decode(parts []entryField, b []byte) bool {
 	for _, p := range parts {
 		v, rest, err := datum.DecodeKeyPart(b, p.typ)
 		if err != nil {

@@ -19,19 +19,19 @@ func TestRowsAreThoseOfObjects(t *testing.T) {
 	for _, c := range []int{1, 3, 2} {
 		x.Keys = append(x.Keys, catalog.IndexKey{Column: c, Type: table.Columns[c].Type})
 	}
-	set := func(columns ...int) datum.Columns {
-		s := datum.Columns{}
+	set := func(columns ...int) datum.ColumnSet {
+		s := datum.ColumnSet{}
 		for _, c := range columns {
 			s = s.With(c)
 		}
 		return s
 	}
-	for _, missing := range []datum.Columns{nil, set(3), set(4), set(0, 5), set(300)} {
-		if NewRows(table, x, missing) != nil {
+	for _, missing := range []datum.ColumnSet{nil, set(3), set(4), set(0, 5), set(300)} {
+		if NewRowDecoder(table, x, missing) != nil {
 			t.Errorf("an index has columns %b", missing)
 		}
 	}
-	rows, n := NewRows(table, x, set(0, 1, 2)), New(table, x)
+	rows, n := NewRowDecoder(table, x, set(0, 1, 2)), New(table, x)
 	price, err := datum.ParseText("1.50", datum.Numeric, &datum.Format{})
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestRowsHaveIncludedColumns(t *testing.T) {
 	table := &catalog.Table{ID: 1, PrimaryKey: []int{0}, Columns: []catalog.Column{
 		{Name: "id", Type: datum.Int8}, {Name: "price", Type: datum.Numeric}, {Name: "note", Type: datum.Text}}}
 	x := &catalog.Index{OID: 9, Method: "btree", Keys: []catalog.IndexKey{{Column: 1, Type: datum.Numeric}}, Reads: []int{1}, Include: []int{1, 2}}
-	rows, n := NewRows(table, x, datum.Columns{}.With(0).With(1).With(2)), New(table, x)
+	rows, n := NewRowDecoder(table, x, datum.ColumnSet{}.With(0).With(1).With(2)), New(table, x)
 	price, err := datum.ParseText("1.50", datum.Numeric, &datum.Format{})
 	if err != nil {
 		t.Fatal(err)

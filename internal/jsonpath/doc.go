@@ -15,7 +15,7 @@ type Path struct {
 
 // Node is one item of a path. The item in Next is applied to each value that this one produces.
 type Node struct {
-	Kind Kind
+	Kind NodeKind
 	// Text holds the string, number, variable name, member name, method name or regular expression. Flags holds the
 	// flags of a regular expression.
 	Text, Flags string
@@ -28,13 +28,13 @@ type Node struct {
 }
 
 // Unbounded is the level "last" in the .** accessor.
-const Endless = 1<<31 - 1
+const Unbounded = 1<<31 - 1
 
 // NodeKind identifies the type of a Node.
-type Kind uint8
+type NodeKind uint8
 
 const (
-	Null Kind = iota
+	Null NodeKind = iota
 	True
 	False
 	String
@@ -73,14 +73,14 @@ const (
 )
 
 // operators maps each operator kind to its spelling.
-var operators = map[Kind]string{Or: "||", And: "&&", Equal: "==", NotEqual: "!=", Less: "<", Greater: ">", LessEqual: "<=",
+var operators = map[NodeKind]string{Or: "||", And: "&&", Equal: "==", NotEqual: "!=", Less: "<", Greater: ">", LessEqual: "<=",
 	GreaterEqual: ">=", Add: "+", Subtract: "-", Multiply: "*", Divide: "/", Modulo: "%", Plus: "+", Minus: "-", StartsWith: "starts with"}
 
 // Operator returns the spelling of an operator, or "" if k is not an operator.
-func (k Kind) Operator() string { return operators[k] }
+func (k NodeKind) Operator() string { return operators[k] }
 
 // precedence returns the precedence of an operator. A higher one binds more tightly.
-func (k Kind) priority() int {
+func (k NodeKind) precedence() int {
 	switch k {
 	case Or:
 		return 0

@@ -47,7 +47,7 @@ func number(s string) string {
 // write prints n and the accessors that follow it. inside means that n follows another node. enclosed means that an
 // operator must be parenthesized.
 func write(b *strings.Builder, n *Node, inside, enclosed bool) {
-	operand := func(x *Node) { write(b, x, false, x.Kind.priority() <= n.Kind.priority()) }
+	operand := func(x *Node) { write(b, x, false, x.Kind.precedence() <= n.Kind.precedence()) }
 	if op := n.Kind.Operator(); op != "" || n.Kind == LikeRegex {
 		if enclosed {
 			b.WriteByte('(')
@@ -85,7 +85,7 @@ func item(b *strings.Builder, n *Node, inside bool) {
 	}
 	switch n.Kind {
 	case Null, True, False, Root, Current, Last, Members, Elements:
-		b.WriteString(map[Kind]string{Null: "null", True: "true", False: "false", Root: "$", Current: "@", Last: "last", Members: "*", Elements: "[*]"}[n.Kind])
+		b.WriteString(map[NodeKind]string{Null: "null", True: "true", False: "false", Root: "$", Current: "@", Last: "last", Members: "*", Elements: "[*]"}[n.Kind])
 	case String, Member:
 		quote(b, n.Text)
 	case Number:
@@ -111,7 +111,7 @@ func item(b *strings.Builder, n *Node, inside bool) {
 		}
 		b.WriteByte(']')
 	default:
-		around := map[Kind][2]string{Filter: {"?(", ")"}, Not: {"!(", ")"}, IsUnknown: {"(", ") is unknown"}, Exists: {"exists (", ")"}}[n.Kind]
+		around := map[NodeKind][2]string{Filter: {"?(", ")"}, Not: {"!(", ")"}, IsUnknown: {"(", ") is unknown"}, Exists: {"exists (", ")"}}[n.Kind]
 		b.WriteString(around[0])
 		write(b, n.Args[0], false, false)
 		b.WriteString(around[1])
@@ -120,13 +120,13 @@ func item(b *strings.Builder, n *Node, inside bool) {
 
 func levels(n *Node) string {
 	level := func(i int) string {
-		if i == Endless {
+		if i == Unbounded {
 			return "last"
 		}
 		return strconv.Itoa(i)
 	}
 	switch {
-	case n.First == 0 && n.Last == Endless:
+	case n.First == 0 && n.Last == Unbounded:
 		return ""
 	case n.First == n.Last:
 		return "{" + level(n.First) + "}"

@@ -21,12 +21,12 @@ type lexer struct {
 	pos int
 	tok token
 	// prevEnd is the end offset of the previous token.
-	behind int
+	prevEnd int
 	// tokens and digits are running totals, checked against maxTokens and maxDigits.
 	tokens, digits int
 }
 
-func (l *lexer) wrong(why string) error {
+func (l *lexer) syntaxError(why string) error {
 	if l.tok.kind == 0 && l.pos >= len(l.src) {
 		return pgerror.New(pgerror.SyntaxError, "%s at end of jsonpath input", why)
 	}
@@ -38,7 +38,7 @@ const special = "?%$.[]{}()|&!=<>@#,*:-+/\\\" \t\n\r\f"
 
 // next reads the next token into l.tok.
 func (l *lexer) next() error {
-	l.behind = l.pos
+	l.prevEnd = l.pos
 	if l.tokens++; l.tokens > maxTokens {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "jsonpath cannot have more than %d tokens", maxTokens)
 	}
@@ -51,7 +51,7 @@ func (l *lexer) next() error {
 		end := strings.Index(rest[2:], "*/")
 		if end < 0 {
 			l.tok, l.pos = token{}, len(l.src)
-			return l.wrong("unexpected end of comment")
+			return l.syntaxError("unexpected end of comment")
 		}
 		l.pos += end + 4
 	}
@@ -110,7 +110,7 @@ func (l *lexer) number() error {
 		}
 		if digits(rest[e:]) == 0 {
 			l.pos += e
-			return l.wrong("trailing junk after numeric literal")
+			return l.syntaxError("trailing junk after numeric literal")
 		}
 		n = e + digits(rest[e:])
 		if exponent, err := strconv.Atoi(rest[e:n]); err == nil && exponent <= maxDigits { // a larger exponent is printed without being expanded
@@ -124,7 +124,7 @@ func (l *lexer) number() error {
 	l.pos += n
 	if n < len(rest) && strings.IndexByte(special, rest[n]) < 0 || whole > 1 && rest[0] == '0' {
 		l.pos = min(l.pos+1, len(l.src))
-		return l.wrong("trailing junk after numeric literal")
+		return l.syntaxError("trailing junk after numeric literal")
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (l *lexer) word(quoted bool) error {
 	l.tok.text = b.String()
 	if quoted {
 		l.tok.kind = 0
-		return l.wrong("unterminated quoted string")
+		return l.syntaxError("unterminated quoted string")
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (l *lexer) word(quoted bool) error {
 func (l *lexer) escape(b *strings.Builder) error {
 	if l.pos+1 >= len(l.src) {
 		l.pos = len(l.src)
-		return l.wrong("unexpected end after backslash")
+		return l.syntaxError("unexpected end after backslash")
 	}
 	c := l.src[l.pos+1]
 	l.pos += 2
@@ -219,7 +219,7 @@ func (l *lexer) character(b *strings.Builder, width int, wrong string) error {
 	}
 	switch {
 	case !ok || r > utf8.MaxRune:
-		return l.wrong(wrong)
+		return l.syntaxError(wrong)
 	case r == 0:
 		return pgerror.New("22P05", "unsupported Unicode escape sequence").WithDetail("\\u0000 cannot be converted to text.")
 	}

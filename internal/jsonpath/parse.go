@@ -51,7 +51,7 @@ func Parse(text string) (*Path, error) {
 	}
 	root, err := p.or()
 	if err == nil && p.tok.kind != 0 {
-		err = p.wrong("syntax error")
+		err = p.syntaxError("syntax error")
 	}
 	path.Root = root
 	return path, err
@@ -64,23 +64,23 @@ func (p *parser) isWord(word string) bool {
 func (p *parser) is(op string) bool { return p.tok.kind == 'o' && p.tok.text == op }
 
 // expect consumes the operator op, or returns a syntax error if it does not come next.
-func (p *parser) take(op string) error {
+func (p *parser) expect(op string) error {
 	if !p.is(op) {
-		return p.wrong("syntax error")
+		return p.syntaxError("syntax error")
 	}
 	return p.next()
 }
 
-func (p *parser) takeWord(word string) error {
+func (p *parser) expectWord(word string) error {
 	if !p.isWord(word) {
-		return p.wrong("syntax error")
+		return p.syntaxError("syntax error")
 	}
 	return p.next()
 }
 
 // isPredicate reports whether n is a predicate, as opposed to a value expression. The grammar does not allow one in
 // place of the other.
-func predicate(n *Node) bool {
+func isPredicate(n *Node) bool {
 	switch n.Kind {
 	case Or, And, Not, Exists, IsUnknown, StartsWith, LikeRegex, Equal, NotEqual, Less, Greater, LessEqual, GreaterEqual:
 		return n.Next == nil
@@ -88,23 +88,23 @@ func predicate(n *Node) bool {
 	return false
 }
 
-func (p *parser) both(a, b *Node, predicates bool) error {
+func (p *parser) checkOperands(a, b *Node, predicates bool) error {
 	for _, n := range []*Node{a, b} {
-		if n != nil && predicate(n) != predicates {
-			return p.wrong("syntax error")
+		if n != nil && isPredicate(n) != predicates {
+			return p.syntaxError("syntax error")
 		}
 	}
 	return nil
 }
 
 func (p *parser) or() (*Node, error) {
-	return p.chain(map[string]Kind{"||": Or}, true, func() (*Node, error) {
-		return p.chain(map[string]Kind{"&&": And}, true, p.comparison)
+	return p.chain(map[string]NodeKind{"||": Or}, true, func() (*Node, error) {
+		return p.chain(map[string]NodeKind{"&&": And}, true, p.comparison)
 	})
 }
 
 // chain parses a left-associative sequence of operands and operators of equal precedence.
-func (p *parser) chain(ops map[string]Kind, predicates bool, operand func() (*Node, error)) (*Node, error) {
+func (p *parser) chain(ops map[string]NodeKind, predicates bool, operand func() (*Node, error)) (*Node, error) {
 	left, err := operand()
 	for err == nil && p.tok.kind == 'o' {
 		kind, ok := ops[p.tok.text]
@@ -116,14 +116,14 @@ func (p *parser) chain(ops map[string]Kind, predicates bool, operand func() (*No
 		}
 		var right *Node
 		if right, err = operand(); err == nil {
-			err = p.both(left, right, predicates)
+			err = p.checkOperands(left, right, predicates)
 			left = &Node{Kind: kind, Args: []*Node{left, right}}
 		}
 	}
 	return left, err
 }
 
-var comparisons = map[string]Kind{"==": Equal, "=": Equal, "!=": NotEqual, "<>": NotEqual, "<": Less, ">": Greater, "<=": LessEqual, ">=": GreaterEqual}
+var comparisons = map[string]NodeKind{"==": Equal, "=": Equal, "!=": NotEqual, "<>": NotEqual, "<": Less, ">": Greater, "<=": LessEqual, ">=": GreaterEqual}
 
 func (p *parser) comparison() (*Node, error) {
 	if p.is("!") {
@@ -131,11 +131,11 @@ func (p *parser) comparison() (*Node, error) {
 			return nil, err
 		}
 		if !p.is("(") && !p.isWord("exists") {
-			return nil, p.wrong("syntax error")
+			return nil, p.syntaxError("syntax error")
 		}
 		n, err := p.primary()
-		if err == nil && !predicate(n) {
-			err = p.wrong("syntax error")
+		if err == nil && !isPredicate(n) {
+			err = p.syntaxError("syntax error")
 		}
 		return &Node{Kind: Not, Args: []*Node{n}}, err
 	}
@@ -155,13 +155,13 @@ func (p *parser) comparison() (*Node, error) {
 	case p.isWord("starts"):
 		n.Kind = StartsWith
 		if err = p.next(); err == nil {
-			err = p.takeWord("with")
+			err = p.expectWord("with")
 		}
 		if err == nil && p.tok.kind != 's' && p.tok.kind != 'v' {
-			err = p.wrong("syntax error")
+			err = p.syntaxError("syntax error")
 		}
 		if err == nil {
-			n.Args = append(n.Args, &Node{Kind: map[byte]Kind{'s': String, 'v': Variable}[p.tok.kind], Text: p.tok.text})
+			n.Args = append(n.Args, &Node{Kind: map[byte]NodeKind{'s': String, 'v': Variable}[p.tok.kind], Text: p.tok.text})
 			err = p.next()
 		}
 	case p.isWord("like_regex"):
@@ -171,7 +171,7 @@ func (p *parser) comparison() (*Node, error) {
 		return left, nil
 	}
 	if err == nil {
-		err = p.both(n.Args[0], n.Args[len(n.Args)-1], false)
+		err = p.checkOperands(n.Args[0], n.Args[len(n.Args)-1], false)
 	}
 	return n, err
 }
@@ -182,7 +182,7 @@ func (p *parser) pattern(n *Node) error {
 		return err
 	}
 	if p.tok.kind != 's' {
-		return p.wrong("syntax error")
+		return p.syntaxError("syntax error")
 	}
 	n.Text = p.tok.text
 	if err := p.next(); err != nil {
@@ -193,7 +193,7 @@ func (p *parser) pattern(n *Node) error {
 			return err
 		}
 		if p.tok.kind != 's' {
-			return p.wrong("syntax error")
+			return p.syntaxError("syntax error")
 		}
 		for _, c := range p.tok.text {
 			if !strings.ContainsRune("ismxq", c) {
@@ -245,8 +245,8 @@ func RegexFlags(flags string) (string, error) {
 }
 
 func (p *parser) sum() (*Node, error) {
-	return p.chain(map[string]Kind{"+": Add, "-": Subtract}, false, func() (*Node, error) {
-		return p.chain(map[string]Kind{"*": Multiply, "/": Divide, "%": Modulo}, false, p.signed)
+	return p.chain(map[string]NodeKind{"+": Add, "-": Subtract}, false, func() (*Node, error) {
+		return p.chain(map[string]NodeKind{"*": Multiply, "/": Divide, "%": Modulo}, false, p.signed)
 	})
 }
 
@@ -254,7 +254,7 @@ func (p *parser) signed() (*Node, error) {
 	if !p.is("+") && !p.is("-") {
 		return p.primary()
 	}
-	kind := map[string]Kind{"+": Plus, "-": Minus}[p.tok.text]
+	kind := map[string]NodeKind{"+": Plus, "-": Minus}[p.tok.text]
 	if p.depth++; p.depth > maxDepth {
 		return nil, pgerror.New("54001", "jsonpath is too complex")
 	}
@@ -272,7 +272,7 @@ func (p *parser) signed() (*Node, error) {
 		}
 		return n, nil
 	}
-	return &Node{Kind: kind, Args: []*Node{n}}, p.both(n, nil, false)
+	return &Node{Kind: kind, Args: []*Node{n}}, p.checkOperands(n, nil, false)
 }
 
 // primary parses a primary expression and its accessors.
@@ -300,13 +300,13 @@ func (p *parser) primary() (*Node, error) {
 			return nil, pgerror.New(pgerror.SyntaxError, "LAST is allowed only in array subscripts")
 		}
 	case p.tok.kind == 'w' && (p.tok.text == "null" || p.tok.text == "true" || p.tok.text == "false"):
-		n.Kind = map[string]Kind{"null": Null, "true": True, "false": False}[p.tok.text]
+		n.Kind = map[string]NodeKind{"null": Null, "true": True, "false": False}[p.tok.text]
 	case p.isWord("exists"):
 		return p.exists()
 	case p.is("("):
 		return p.parentheses()
 	default:
-		return nil, p.wrong("syntax error")
+		return nil, p.syntaxError("syntax error")
 	}
 	if n.Kind != String && n.Kind != Variable && n.Kind != Number {
 		n.Text = ""
@@ -321,15 +321,15 @@ func (p *parser) exists() (*Node, error) {
 	if err := p.next(); err != nil {
 		return nil, err
 	}
-	if err := p.take("("); err != nil {
+	if err := p.expect("("); err != nil {
 		return nil, err
 	}
 	n, err := p.sum()
 	if err == nil {
-		err = p.both(n, nil, false)
+		err = p.checkOperands(n, nil, false)
 	}
 	if err == nil {
-		err = p.take(")")
+		err = p.expect(")")
 	}
 	return &Node{Kind: Exists, Args: []*Node{n}}, err
 }
@@ -340,16 +340,16 @@ func (p *parser) parentheses() (*Node, error) {
 	}
 	n, err := p.or()
 	if err == nil {
-		err = p.take(")")
+		err = p.expect(")")
 	}
 	if err != nil {
 		return nil, err
 	}
-	if p.isWord("is") && predicate(n) {
+	if p.isWord("is") && isPredicate(n) {
 		if err := p.next(); err != nil {
 			return nil, err
 		}
-		return &Node{Kind: IsUnknown, Args: []*Node{n}}, p.takeWord("unknown")
+		return &Node{Kind: IsUnknown, Args: []*Node{n}}, p.expectWord("unknown")
 	}
 	end := n
 	for end.Next != nil {
@@ -384,17 +384,17 @@ func (p *parser) filter() (*Node, error) {
 	if err := p.next(); err != nil {
 		return nil, err
 	}
-	if err := p.take("("); err != nil {
+	if err := p.expect("("); err != nil {
 		return nil, err
 	}
 	p.filters++
 	defer func() { p.filters-- }()
 	n, err := p.or()
 	if err == nil {
-		err = p.both(n, nil, true)
+		err = p.checkOperands(n, nil, true)
 	}
 	if err == nil {
-		err = p.take(")")
+		err = p.expect(")")
 	}
 	return &Node{Kind: Filter, Args: []*Node{n}}, err
 }
@@ -415,7 +415,7 @@ func (p *parser) member() (*Node, error) {
 	case p.tok.kind == 's':
 		return &Node{Kind: Member, Text: name}, p.next()
 	case p.tok.kind != 'w':
-		return nil, p.wrong("syntax error")
+		return nil, p.syntaxError("syntax error")
 	}
 	if err := p.next(); err != nil {
 		return nil, err
@@ -434,12 +434,12 @@ func (p *parser) member() (*Node, error) {
 			return nil, err
 		}
 	}
-	return n, p.take(")")
+	return n, p.expect(")")
 }
 
 // descend parses the .** accessor and its optional range of levels.
 func (p *parser) descend() (*Node, error) {
-	n := &Node{Kind: Descend, Last: Endless}
+	n := &Node{Kind: Descend, Last: Unbounded}
 	if err := p.next(); err != nil || !p.is("{") {
 		return n, err
 	}
@@ -447,10 +447,10 @@ func (p *parser) descend() (*Node, error) {
 		if err := p.next(); err != nil {
 			return err
 		}
-		if *to = Endless; !p.isWord("last") {
+		if *to = Unbounded; !p.isWord("last") {
 			v, err := strconv.ParseUint(p.tok.text, 10, 31)
 			if p.tok.kind != 'n' || err != nil {
-				return p.wrong("syntax error")
+				return p.syntaxError("syntax error")
 			}
 			*to = int(v)
 		}
@@ -464,7 +464,7 @@ func (p *parser) descend() (*Node, error) {
 			return nil, err
 		}
 	}
-	return n, p.take("}")
+	return n, p.expect("}")
 }
 
 func (p *parser) subscript() (*Node, error) {
@@ -475,7 +475,7 @@ func (p *parser) subscript() (*Node, error) {
 		if err := p.next(); err != nil {
 			return nil, err
 		}
-		return &Node{Kind: Elements}, p.take("]")
+		return &Node{Kind: Elements}, p.expect("]")
 	}
 	p.subscripts++
 	defer func() { p.subscripts-- }()
@@ -489,13 +489,13 @@ func (p *parser) subscript() (*Node, error) {
 			}
 		}
 		if err == nil {
-			err = p.both(from, to, false)
+			err = p.checkOperands(from, to, false)
 		}
 		if err != nil {
 			return nil, err
 		}
 		if n.Args = append(n.Args, from, to); !p.is(",") {
-			return n, p.take("]")
+			return n, p.expect("]")
 		}
 		if err := p.next(); err != nil {
 			return nil, err

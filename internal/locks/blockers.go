@@ -9,14 +9,14 @@ import (
 
 // blocker is a lock holder or an earlier waiter that prevents a request from being granted.
 type blocker struct {
-	by      *owner   // the holding transaction; nil for a command in flight or a waiter
-	waiting *Request // the earlier waiter; nil for a holder
+	by      *lockOwner // the holding transaction; nil for a command in flight or a waiter
+	waiting *Request   // the earlier waiter; nil for a holder
 }
 
 // conflict reports whether a's request in mode am conflicts with b's lock in mode bm. An owner does not conflict
 // with itself or with an owner that has been released.
-func conflict(a *owner, am command.RowLock, b *owner, bm command.RowLock) bool {
-	return a != b && am.Conflicts(bm) && (b == nil || !b.gone) // all commands have the same nil owner
+func conflict(a *lockOwner, am command.RowLockMode, b *lockOwner, bm command.RowLockMode) bool {
+	return a != b && am.Conflicts(bm) && (b == nil || !b.released) // all commands have the same nil owner
 }
 
 func (t *Table) blocked(r *Request) (blocked bool) {
@@ -32,8 +32,8 @@ func (t *Table) blocked(r *Request) (blocked bool) {
 
 // blockers calls each for every blocker of r, until each returns false.
 func (t *Table) blockers(r *Request, each func(blocker) bool) {
-	if t.holders(r, each) && !r.overtakes {
-		t.before(r, each)
+	if t.holders(r, each) && !r.skipsQueue {
+		t.earlierWaiters(r, each)
 	}
 }
 
@@ -70,7 +70,7 @@ func (l *tableLocks) holders(r *Request, each func(blocker) bool) bool {
 		}
 	}
 	for _, s := range l.ranges {
-		if conflict(r.by, r.Mode, s.by, s.Mode) && r.crosses(s) && !each(blocker{by: s.by}) {
+		if conflict(r.by, r.Mode, s.by, s.Mode) && r.rangesOverlap(s) && !each(blocker{by: s.by}) {
 			return false
 		}
 	}
@@ -87,7 +87,7 @@ func (l *objectLock) holders(r *Request, each func(blocker) bool) bool {
 		return true
 	}
 	for mode, n := range l.commands {
-		if n > 0 && r.Mode.Conflicts(command.RowLock(mode)) && !each(blocker{}) {
+		if n > 0 && r.Mode.Conflicts(command.RowLockMode(mode)) && !each(blocker{}) {
 			return false
 		}
 	}
@@ -96,13 +96,13 @@ func (l *objectLock) holders(r *Request, each func(blocker) bool) bool {
 
 // earlierWaiters calls each for the conflicting requests that were queued before r. It skips those that are
 // yielding, that wait for r's own transaction, or that wait for a Drain to end.
-func (t *Table) before(r *Request, each func(blocker) bool) {
+func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 	ask := func(w *Request) (going bool) {
-		return w.aside || !conflict(r.by, r.Mode, w.by, w.Mode) || t.shutOut(w) || t.waitsFor(w, r.by) || each(blocker{waiting: w})
+		return w.yielding || !conflict(r.by, r.Mode, w.by, w.Mode) || t.blockedByDrain(w) || t.waitsFor(w, r.by) || each(blocker{waiting: w})
 	}
 	if len(r.Spans) > 0 {
 		for _, w := range t.waiting {
-			if w.ticket >= r.ticket || w.meets(r) && !ask(w) {
+			if w.ticket >= r.ticket || w.overlapsByRange(r) && !ask(w) {
 				return
 			}
 		}
@@ -119,7 +119,7 @@ func (t *Table) before(r *Request, each func(blocker) bool) {
 				}
 			}
 		}
-		for _, w := range t.wide {
+		for _, w := range t.rangeWaiters {
 			if w.ticket >= r.ticket {
 				break
 			}
@@ -131,7 +131,7 @@ func (t *Table) before(r *Request, each func(blocker) bool) {
 }
 
 // waitsFor reports whether the request w conflicts with a lock that o holds.
-func (t *Table) waitsFor(w *Request, o *owner) (waits bool) {
+func (t *Table) waitsFor(w *Request, o *lockOwner) (waits bool) {
 	if o == nil || !o.holds() {
 		return false
 	}
@@ -146,7 +146,7 @@ func (t *Table) waitsFor(w *Request, o *owner) (waits bool) {
 func (r *Request) covers(id object.ID) bool { return r.ranges.Has(id) }
 
 // rangesOverlap reports whether any key ranges of the two requests overlap.
-func (r *Request) crosses(o *Request) bool {
+func (r *Request) rangesOverlap(o *Request) bool {
 	if len(r.ranges) > len(o.ranges) {
 		r, o = o, r
 	}
@@ -154,7 +154,7 @@ func (r *Request) crosses(o *Request) bool {
 }
 
 // overlapsByRange reports whether an object or key range of either request overlaps a key range of the other.
-func (r *Request) meets(o *Request) bool {
+func (r *Request) overlapsByRange(o *Request) bool {
 	for _, id := range r.IDs {
 		if o.covers(id) {
 			return true
@@ -165,5 +165,5 @@ func (r *Request) meets(o *Request) bool {
 			return true
 		}
 	}
-	return r.crosses(o)
+	return r.rangesOverlap(o)
 }

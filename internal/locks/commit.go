@@ -17,7 +17,7 @@ func (t *Table) BeginCommit(r *Request) bool {
 		return false
 	}
 	o.commits++
-	o.relies, r.commitOf = true, o
+	o.lockDependent, r.commitOf = true, o
 	return true
 }
 
@@ -35,7 +35,7 @@ func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.owners[id]
-	if o != nil && (o.commits > 0 || o.relies && undecided()) {
+	if o != nil && (o.commits > 0 || o.lockDependent && undecided()) {
 		return false
 	}
 	t.release(o)
@@ -54,7 +54,7 @@ func (t *Table) inherit(requests []*Request) {
 	for _, r := range requests {
 		t.enter(r)
 		t.grant(r)
-		r.by.relies = true
+		r.by.lockDependent = true
 		t.forget(r.by)
 	}
 }
@@ -75,11 +75,11 @@ func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
 	if o == nil {
 		return nil
 	}
-	if !o.holdsLittle() {
+	if !o.hasFewLocks() {
 		return []command.RowLocks{{Mode: command.ForUpdate, Spans: o.tableSpans()}}
 	}
 	var list []command.RowLocks
-	of := func(mode command.RowLock) *command.RowLocks {
+	of := func(mode command.RowLockMode) *command.RowLocks {
 		i := slices.IndexFunc(list, func(l command.RowLocks) bool { return l.Mode == mode })
 		if i < 0 {
 			i, list = len(list), append(list, command.RowLocks{Mode: mode})
@@ -88,7 +88,7 @@ func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
 	}
 	for _, id := range o.objects {
 		holds := t.object(id).holds
-		l := of(holds[slices.IndexFunc(holds, func(h hold) bool { return h.by == o })].mode)
+		l := of(holds[slices.IndexFunc(holds, func(h lockHolder) bool { return h.by == o })].mode)
 		l.IDs = append(l.IDs, id)
 	}
 	for _, r := range o.ranges {
@@ -98,7 +98,7 @@ func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
 	return list
 }
 
-func (o *owner) holdsLittle() bool {
+func (o *lockOwner) hasFewLocks() bool {
 	count, bytes := len(o.objects), 0
 	for _, r := range o.ranges {
 		count += len(r.Spans)
@@ -118,7 +118,7 @@ func (o *owner) holdsLittle() bool {
 }
 
 // tableSpans returns the whole key range of each table in which o holds a lock.
-func (o *owner) tableSpans() (spans []command.Span) {
+func (o *lockOwner) tableSpans() (spans []command.Span) {
 	seen := make(map[object.TableID]bool)
 	add := func(table object.TableID) {
 		if !seen[table] {

@@ -10,35 +10,35 @@ import (
 // Wait records that one transaction waits for another.
 type Wait struct {
 	Waiter object.TransactionID
-	Mode   command.RowLock // the mode that Waiter requested
-	For    object.TransactionID
+	Mode   command.RowLockMode // the mode that Waiter requested
+	Holder object.TransactionID
 }
 
 // waitEdge is an edge in the wait-for graph. The request from waits either for a lock held by the transaction by,
 // whose own request to is waiting, or directly behind to in a queue.
-type edge struct {
+type waitEdge struct {
 	from *Request
-	by   *owner // nil if the edge is only due to queue order
+	by   *lockOwner // nil if the edge is only due to queue order
 	to   *Request
 }
 
 // DetectDeadlock checks whether the waiting request r is part of a wait cycle. It first tries to break the cycle by
 // letting a request skip ahead of earlier waiters. If that is impossible, it cancels r and returns the cycle.
 // Otherwise it returns nil.
-func (t *Table) Deadlock(r *Request) []Wait {
+func (t *Table) DetectDeadlock(r *Request) []Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for r.state == isWaiting && t.mayCircle(r) {
-		circle := t.circle(r)
+	for r.state == isWaiting && t.mayHaveCycle(r) {
+		circle := t.findCycle(r)
 		if circle == nil {
 			return nil
 		}
-		if t.passBy(circle) {
+		if t.breakCycleByReordering(circle) {
 			continue
 		}
 		out := make([]Wait, len(circle))
 		for i, e := range circle {
-			out[i] = Wait{Waiter: e.from.Owner, Mode: e.from.Mode, For: e.by.id}
+			out[i] = Wait{Waiter: e.from.Owner, Mode: e.from.Mode, Holder: e.by.id}
 		}
 		t.cancel(r)
 		return out
@@ -48,12 +48,12 @@ func (t *Table) Deadlock(r *Request) []Wait {
 
 // breakCycleByReordering finds the first request in the cycle that only waits behind another waiter, and lets it
 // skip the queue. It returns false if there is no such request.
-func (t *Table) passBy(circle []edge) bool {
+func (t *Table) breakCycleByReordering(circle []waitEdge) bool {
 	for _, e := range circle {
 		if e.by != nil {
 			continue
 		}
-		e.from.overtakes = true
+		e.from.skipsQueue = true
 		if !t.blocked(e.from) {
 			t.dequeue(e.from)
 			t.grant(e.from)
@@ -65,16 +65,16 @@ func (t *Table) passBy(circle []edge) bool {
 }
 
 // findCycle returns a path in the wait-for graph from r back to r, or nil if there is none.
-func (t *Table) circle(r *Request) []edge {
+func (t *Table) findCycle(r *Request) []waitEdge {
 	seen := make(map[*Request]bool)
-	var way []edge
+	var way []waitEdge
 	var search func(from *Request) bool
 	search = func(from *Request) (found bool) {
 		if seen[from] {
 			return false
 		}
 		seen[from] = true
-		follow := func(e edge) bool {
+		follow := func(e waitEdge) bool {
 			way = append(way, e)
 			if e.to == r || search(e.to) {
 				return true
@@ -85,10 +85,10 @@ func (t *Table) circle(r *Request) []edge {
 		t.blockers(from, func(b blocker) bool {
 			switch {
 			case b.waiting != nil:
-				found = follow(edge{from: from, to: b.waiting})
+				found = follow(waitEdge{from: from, to: b.waiting})
 			case b.by != nil:
 				for _, next := range b.by.waiting {
-					if found = follow(edge{from: from, by: b.by, to: next}); found {
+					if found = follow(waitEdge{from: from, by: b.by, to: next}); found {
 						break
 					}
 				}
@@ -114,7 +114,7 @@ func (t *Table) Waits() []Wait {
 			continue
 		}
 		for _, id := range t.waitsOf(r) {
-			out = append(out, Wait{Waiter: r.Owner, Mode: r.Mode, For: id})
+			out = append(out, Wait{Waiter: r.Owner, Mode: r.Mode, Holder: id})
 		}
 	}
 	return out
@@ -127,7 +127,7 @@ const maxWaitsFor = 64
 // waitsOf lists the transactions that a request waits for.
 func (t *Table) waitsOf(r *Request) (out []object.TransactionID) {
 	seen := map[*Request]bool{r: true}
-	listed := make(map[*owner]bool)
+	listed := make(map[*lockOwner]bool)
 	var visit func(*Request)
 	visit = func(r *Request) {
 		t.blockers(r, func(b blocker) bool {
@@ -151,21 +151,21 @@ func (t *Table) waitsOf(r *Request) (out []object.TransactionID) {
 }
 
 // LockInfo describes a lock that is held or waited for.
-type Held struct {
+type LockInfo struct {
 	Owner     object.TransactionID // zero for a waiting command
 	Partition object.PartitionID
 	ID        object.ID    // empty for a range lock
 	Span      command.Span // only set if ID is empty
-	Mode      command.RowLock
+	Mode      command.RowLockMode
 	Waiting   bool
 }
 
 // List returns the waiting requests and the locks that transactions hold, up to limit elements in total.
-func (t *Table) List(limit int) []Held {
+func (t *Table) List(limit int) []LockInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var out []Held
-	add := func(h Held) {
+	var out []LockInfo
+	add := func(h LockInfo) {
 		if len(out) < limit {
 			out = append(out, h)
 		}
@@ -173,11 +173,11 @@ func (t *Table) List(limit int) []Held {
 	request := func(r *Request, waiting bool) {
 		if waiting {
 			for _, id := range r.IDs {
-				add(Held{Owner: r.Owner, Partition: r.Partition, ID: id, Mode: r.Mode, Waiting: true})
+				add(LockInfo{Owner: r.Owner, Partition: r.Partition, ID: id, Mode: r.Mode, Waiting: true})
 			}
 		}
 		for _, s := range r.Spans {
-			add(Held{Owner: r.Owner, Partition: r.Partition, Span: s, Mode: r.Mode, Waiting: waiting})
+			add(LockInfo{Owner: r.Owner, Partition: r.Partition, Span: s, Mode: r.Mode, Waiting: waiting})
 		}
 	}
 	for _, r := range t.waiting {
@@ -193,7 +193,7 @@ func (t *Table) List(limit int) []Held {
 			}
 			for _, h := range t.object(id).holds {
 				if h.by == o {
-					add(Held{Owner: o.id, Partition: h.in, ID: id, Mode: h.mode})
+					add(LockInfo{Owner: o.id, Partition: h.in, ID: id, Mode: h.mode})
 				}
 			}
 		}
@@ -202,21 +202,21 @@ func (t *Table) List(limit int) []Held {
 }
 
 // OwnerInfo describes a transaction that holds or waits for locks.
-type Owner struct {
+type OwnerInfo struct {
 	ID      object.TransactionID
 	Waiting bool // it waits for a lock in the partition passed to Owners
 }
 
 // Owners returns the transactions that currently hold or wait for locks and that have requested a lock in the given
 // partition. Unlike List, it has no limit, so a transaction with many locks cannot crowd out the others.
-func (t *Table) Owners(in object.PartitionID) []Owner {
+func (t *Table) Owners(in object.PartitionID) []OwnerInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var out []Owner
+	var out []OwnerInfo
 	for _, o := range t.owners {
 		if slices.Contains(o.asked, in) {
 			waits := slices.ContainsFunc(o.waiting, func(r *Request) bool { return r.Partition == in })
-			out = append(out, Owner{o.id, waits})
+			out = append(out, OwnerInfo{o.id, waits})
 		}
 	}
 	return out

@@ -43,7 +43,7 @@ func (t *Table) noteDrained() {
 }
 
 // blockedByDrain reports whether r must wait until the current Drain ends.
-func (t *Table) shutOut(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
+func (t *Table) blockedByDrain(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
 
 // Seize grants a command's request immediately, whether it is new or already waiting. Transactions lose their
 // conflicting locks on the objects, and their lock grants become invalid. A committing transaction keeps the locks
@@ -60,25 +60,25 @@ func (t *Table) Seize(r *Request) {
 	default:
 		t.enter(r)
 	}
-	lost := make(map[*owner][]object.ID)
+	lost := make(map[*lockOwner][]object.ID)
 	for _, id := range slices.Concat(r.IDs, t.lockedIn(r.Spans)) {
 		l := t.object(id)
 		if l == nil {
 			continue
 		}
-		l.holds = slices.DeleteFunc(l.holds, func(h hold) bool {
-			if !h.mode.Conflicts(r.Mode) || h.by.id == r.Spared {
+		l.holds = slices.DeleteFunc(l.holds, func(h lockHolder) bool {
+			if !h.mode.Conflicts(r.Mode) || h.by.id == r.Exempt {
 				return false
 			}
 			lost[h.by] = append(lost[h.by], id)
-			return !h.by.relies
+			return !h.by.lockDependent
 		})
 	}
 	for o, ids := range lost {
 		t.tickets++
 		o.number = t.tickets
-		if !o.relies {
-			o.lose(ids, len(o.objects))
+		if !o.lockDependent {
+			o.removeObjects(ids, len(o.objects))
 		}
 	}
 	t.noteDrained()

@@ -20,7 +20,7 @@ func (r *Request) tables() (list []object.TableID) {
 // already holds, so repeated requests use no extra memory.
 func (t *Table) grantRanges(r *Request) {
 	if r.by != nil && slices.ContainsFunc(t.table(r.Spans[0].Start.Table()).ranges, func(o *Request) bool {
-		return o.by == r.by && o.Partition == r.Partition && o.Mode.And(r.Mode) == o.Mode && slices.Equal(o.Spans, r.Spans)
+		return o.by == r.by && o.Partition == r.Partition && o.Mode.Stronger(r.Mode) == o.Mode && slices.Equal(o.Spans, r.Spans)
 	}) {
 		return
 	}
@@ -38,7 +38,7 @@ func (t *Table) dropRanges(r *Request) {
 	for _, table := range r.tables() {
 		if l := t.tables[table]; l != nil {
 			l.ranges = slices.DeleteFunc(l.ranges, func(o *Request) bool { return o == r })
-			t.tidyTable(table, l)
+			t.dropTableIfUnused(table, l)
 		}
 	}
 }

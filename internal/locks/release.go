@@ -16,15 +16,15 @@ func (t *Table) Release(id object.TransactionID) {
 
 // releaseBatchSize is the number of object locks that are released while holding the mutex once. Other callers can
 // use the table between batches.
-const pieceObjects = 512
+const releaseBatchSize = 512
 
-func (t *Table) release(o *owner) {
+func (t *Table) release(o *lockOwner) {
 	if o == nil {
 		return
 	}
 	t.tickets++
 	o.number = t.tickets // invalidates the transaction's lock grant
-	o.gone = true
+	o.released = true
 	delete(t.owners, o.id)
 	for len(o.waiting) > 0 {
 		t.cancel(o.waiting[0])
@@ -33,9 +33,9 @@ func (t *Table) release(o *owner) {
 		t.dropRanges(r)
 	}
 	t.noteDrained()
-	if len(o.objects) > pieceObjects {
+	if len(o.objects) > releaseBatchSize {
 		t.wake(nil, true)
-		go t.dropRest(o, t.term)
+		go t.dropInBatches(o, t.term)
 		return
 	}
 	t.drop(o, o.objects)
@@ -44,12 +44,12 @@ func (t *Table) release(o *owner) {
 
 // dropInBatches removes the object locks of an already released owner, in the background. These locks no longer
 // conflict with anything, so no waiter needs to be woken.
-func (t *Table) dropRest(o *owner, term uint64) {
+func (t *Table) dropInBatches(o *lockOwner, term uint64) {
 	for more := true; more; {
-		leave := t.queue(pieceObjects)
+		leave := t.throttleBulk(releaseBatchSize)
 		t.mu.Lock()
 		if more = t.term == term && len(o.objects) > 0; more {
-			first := max(0, len(o.objects)-pieceObjects)
+			first := max(0, len(o.objects)-releaseBatchSize)
 			t.drop(o, o.objects[first:])
 			o.objects = o.objects[:first:first]
 		}
@@ -59,18 +59,18 @@ func (t *Table) dropRest(o *owner, term uint64) {
 }
 
 // drop removes o's locks on the given objects.
-func (t *Table) drop(o *owner, ids []object.ID) {
+func (t *Table) drop(o *lockOwner, ids []object.ID) {
 	for _, id := range ids {
 		if l := t.object(id); l != nil {
-			l.holds = slices.DeleteFunc(l.holds, func(h hold) bool { return h.by == o })
-			t.tidy(id, l)
+			l.holds = slices.DeleteFunc(l.holds, func(h lockHolder) bool { return h.by == o })
+			t.dropIfUnused(id, l)
 		}
 	}
 }
 
 // removeObjects removes ids from o.objects. It searches backwards from index end, because they are usually just
 // before it. It returns the index of the first removed element.
-func (o *owner) lose(ids []object.ID, end int) (first int) {
+func (o *lockOwner) removeObjects(ids []object.ID, end int) (first int) {
 	gone := make(map[object.ID]bool, len(ids))
 	for _, id := range ids {
 		gone[id] = true
@@ -93,8 +93,8 @@ func (o *owner) lose(ids []object.ID, end int) (first int) {
 // ReleaseObjects releases a transaction's locks on the given objects.
 func (t *Table) ReleaseObjects(id object.TransactionID, ids []object.ID) {
 	end := math.MaxInt // each batch resumes where the previous one stopped, so the list is scanned once
-	for len(ids) > pieceObjects {
-		first := len(ids) - pieceObjects
+	for len(ids) > releaseBatchSize {
+		first := len(ids) - releaseBatchSize
 		end = t.releaseObjects(id, ids[first:], end)
 		ids = ids[:first]
 	}
@@ -102,14 +102,14 @@ func (t *Table) ReleaseObjects(id object.TransactionID, ids []object.ID) {
 }
 
 func (t *Table) releaseObjects(id object.TransactionID, ids []object.ID, end int) (first int) {
-	defer t.queue(len(ids))()
+	defer t.throttleBulk(len(ids))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.owners[id]
 	if o == nil {
 		return 0
 	}
-	first = o.lose(ids, end)
+	first = o.removeObjects(ids, end)
 	t.drop(o, ids)
 	t.forget(o)
 	t.noteDrained()

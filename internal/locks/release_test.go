@@ -11,7 +11,7 @@ import (
 
 // TestManyObjectsAreGivenUp: more than one piece of them, by whoever gives them up or takes them away.
 func TestManyObjectsAreGivenUp(t *testing.T) {
-	const n = 3*pieceObjects + 7
+	const n = 3*releaseBatchSize + 7
 	var table Table
 	all := make([]int, n)
 	var odd []object.ID
@@ -50,7 +50,7 @@ func TestManyObjectsAreGivenUp(t *testing.T) {
 
 // TestManyObjectsAreFreeAtOnce: nobody waits until the locks of a transaction that is gone are taken off its objects.
 func TestManyObjectsAreFreeAtOnce(t *testing.T) {
-	const n = 3 * pieceObjects
+	const n = 3 * releaseBatchSize
 	var table Table
 	all := make([]int, n)
 	for i := range all {
@@ -58,13 +58,13 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 	}
 	expect(t, &table, "1", ask(&table, want(1, command.ForUpdate, all...))...)
 	waits := ask(&table, want(2, command.ForUpdate, 0, n-1))
-	table.crowd.Lock() // somebody looks at many objects
+	table.bulkMu.Lock() // somebody looks at many objects
 	table.Release(tx(1))
 	expect(t, &table, "1", waits...)
 	if taken := table.Try(want(3, command.ForUpdate, 1, n-2), false); len(taken) > 0 {
 		t.Errorf("%v are taken", taken)
 	}
-	table.crowd.Unlock()
+	table.bulkMu.Unlock()
 	table.Release(tx(2))
 	table.Release(tx(3))
 	for left := 1; left > 0; {
@@ -77,7 +77,7 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 
 // Objects are given up in any order, and others may have been locked since.
 func TestObjectsAreGivenUpInAnyOrder(t *testing.T) {
-	const n = 4 * pieceObjects
+	const n = 4 * releaseBatchSize
 	all := make([]int, n)
 	var ids, kept []object.ID
 	for i := range all {

@@ -10,10 +10,10 @@ import (
 // SkipHeld grants a command's request immediately, after removing from it the objects and ranges that transactions
 // have locked. It marks these transactions as slow for SkipSlow. The request must not be waiting.
 func (t *Table) SkipHeld(r *Request) {
-	defer t.queue(len(r.IDs))()
+	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.skip(r, func(o *owner) bool {
+	t.skip(r, func(o *lockOwner) bool {
 		o.slow = true
 		return true
 	})
@@ -25,15 +25,15 @@ func (t *Table) SkipHeld(r *Request) {
 // before Acquire. That way each slow transaction blocks a command, and the requests queued behind that command,
 // only once.
 func (t *Table) SkipSlow(r *Request) {
-	defer t.queue(len(r.IDs))()
+	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.skip(r, func(o *owner) bool { return o.slow })
+	t.skip(r, func(o *lockOwner) bool { return o.slow })
 }
 
 // skip removes from r the objects and ranges that have a conflicting holder for which counts returns true. It calls
 // counts for every conflicting holder.
-func (t *Table) skip(r *Request, counts func(*owner) bool) {
+func (t *Table) skip(r *Request, counts func(*lockOwner) bool) {
 	held := func(id object.ID) (held bool) {
 		t.holders(&Request{Mode: r.Mode, IDs: []object.ID{id}}, func(b blocker) bool {
 			held = counts(b.by) || held
@@ -52,7 +52,7 @@ func (t *Table) skip(r *Request, counts func(*owner) bool) {
 	for _, id := range r.tables() {
 		if table := t.tables[id]; table != nil {
 			for _, s := range table.ranges {
-				if conflict(nil, r.Mode, s.by, s.Mode) && r.crosses(s) && counts(s.by) {
+				if conflict(nil, r.Mode, s.by, s.Mode) && r.rangesOverlap(s) && counts(s.by) {
 					taken = append(taken, s.Spans...)
 				}
 			}

@@ -16,18 +16,18 @@ type Table struct {
 
 	// bulkMu is acquired before mu by operations on many objects. Small operations therefore wait for at most one
 	// large one.
-	crowd sync.Mutex
+	bulkMu sync.Mutex
 
-	mu      sync.Mutex // guards the fields below and the unexported fields of all requests
-	tables  map[object.TableID]*tableLocks
-	owners  map[object.TransactionID]*owner
-	waiting []*Request // all waiting requests, sorted by ticket (arrival order)
-	wide    []*Request // the waiting requests that have key ranges
-	tickets uint64
-	term    uint64
-	begun   atomic.Uint64 // copy of term that Begin can read without mu
-	spare   []*objectLock // free list
-	unused  []*tableLocks // free list
+	mu              sync.Mutex // guards the fields below and the unexported fields of all requests
+	tables          map[object.TableID]*tableLocks
+	owners          map[object.TransactionID]*lockOwner
+	waiting         []*Request // all waiting requests, sorted by ticket (arrival order)
+	rangeWaiters    []*Request // the waiting requests that have key ranges
+	tickets         uint64
+	term            uint64
+	atomicTerm      atomic.Uint64 // copy of term that Begin can read without mu
+	freeObjectLocks []*objectLock // free list
+	freeTableLocks  []*tableLocks // free list
 
 	draining bool          // true between Drain and Resume
 	drained  chan struct{} // the channel that Drain returned; nil once it is closed
@@ -44,39 +44,39 @@ type tableLocks struct {
 // objectLock is the lock state of one object: the transactions that hold it, the commands in flight that use it,
 // and its waiters.
 type objectLock struct {
-	holds    []hold
+	holds    []lockHolder
 	commands [command.ForUpdate + 1]int // number of commands in flight, by mode
 	waiting  []*Request                 // sorted by ticket
 }
 
-type hold struct {
-	by   *owner
-	mode command.RowLock
+type lockHolder struct {
+	by   *lockOwner
+	mode command.RowLockMode
 	in   object.PartitionID
 }
 
 // lockOwner is a transaction that holds or waits for locks.
-type owner struct {
-	id      object.TransactionID
-	number  uint64
-	objects []object.ID
-	ranges  []*Request // its granted range requests, which are also in tableLocks.ranges
-	waiting []*Request
-	commits int                   // number of BeginCommit calls without an EndCommit
-	relies  bool                  // a commit depends or has depended on its locks
-	asked   []object.PartitionID  // partitions in which it has requested locks
-	first   [1]object.PartitionID // backing array of asked, which usually has one element
-	gone    bool                  // all its locks are released, although objects may still list it
-	slow    bool                  // a command gave up waiting for it; see SkipHeld
+type lockOwner struct {
+	id            object.TransactionID
+	number        uint64
+	objects       []object.ID
+	ranges        []*Request // its granted range requests, which are also in tableLocks.ranges
+	waiting       []*Request
+	commits       int                   // number of BeginCommit calls without an EndCommit
+	lockDependent bool                  // a commit depends or has depended on its locks
+	asked         []object.PartitionID  // partitions in which it has requested locks
+	first         [1]object.PartitionID // backing array of asked, which usually has one element
+	released      bool                  // all its locks are released, although objects may still list it
+	slow          bool                  // a command gave up waiting for it; see SkipHeld
 }
 
 // holds reports whether the transaction holds any lock.
-func (o *owner) holds() bool { return len(o.objects)+len(o.ranges) > 0 }
+func (o *lockOwner) holds() bool { return len(o.objects)+len(o.ranges) > 0 }
 
 // Request is a set of locks that a transaction or a command acquires at once.
 type Request struct {
 	Owner object.TransactionID // zero for a command
-	Mode  command.RowLock
+	Mode  command.RowLockMode
 	IDs   []object.ID
 	Spans []command.Span // each span must lie within the table of its Start
 	// Partition is the partition in which the locks are requested. It is used to list locks by partition.
@@ -84,26 +84,26 @@ type Request struct {
 	// Grant, if not zero, identifies locks that Owner must still hold. See BeginCommit.
 	Grant command.LockGrant
 	// Exempt is a transaction that keeps its locks when the request is passed to Seize.
-	Spared object.TransactionID
+	Exempt object.TransactionID
 
-	by       *owner          // nil for a command
-	commitOf *owner          // set by BeginCommit for EndCommit
+	by       *lockOwner      // nil for a command
+	commitOf *lockOwner      // set by BeginCommit for EndCommit
 	ranges   command.SpanSet // Spans, sorted and merged
-	state    state
+	state    requestState
 	ticket   uint64
 	term     uint64
 	// skipsQueue lets this request pass queued waiters, to break a wait cycle.
-	overtakes bool
+	skipsQueue bool
 	// yielding lets later requests pass this one while it waits. See SetYielding.
-	aside bool
-	given command.LockGrant
-	ready chan struct{} // closed when the request stops waiting
+	yielding    bool
+	issuedGrant command.LockGrant
+	ready       chan struct{} // closed when the request stops waiting
 }
 
-type state uint8
+type requestState uint8
 
 const (
-	isNew state = iota
+	isNew requestState = iota
 	isWaiting
 	isGranted
 	isOver // released, cancelled, or lost in a leader change
@@ -114,12 +114,12 @@ const maxSpare = 1024
 
 // throttleBulk acquires bulkMu if the operation involves more than fewObjects objects. The caller must call the
 // returned function when it has finished.
-func (t *Table) queue(objects int) (leave func()) {
+func (t *Table) throttleBulk(objects int) (leave func()) {
 	if objects <= fewObjects {
 		return func() {}
 	}
-	t.crowd.Lock()
-	return t.crowd.Unlock
+	t.bulkMu.Lock()
+	return t.bulkMu.Unlock
 }
 
 // fewObjects is the number of objects that can be processed in a few microseconds.
@@ -129,7 +129,7 @@ const fewObjects = 16
 // table. If the term is new, all locks and waiting requests are discarded, and the requests that inherited returns
 // are granted (see Inherit).
 func (t *Table) Begin(term uint64, inherited func() []*Request) {
-	if t.begun.Load() >= term {
+	if t.atomicTerm.Load() >= term {
 		return
 	}
 	t.mu.Lock()
@@ -137,12 +137,12 @@ func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	if t.term >= term {
 		return
 	}
-	defer t.begun.Store(term)
+	defer t.atomicTerm.Store(term)
 	t.term = term
 	for _, r := range t.waiting {
 		r.end(isOver)
 	}
-	t.tables, t.owners, t.waiting, t.wide = nil, nil, nil, nil
+	t.tables, t.owners, t.waiting, t.rangeWaiters = nil, nil, nil, nil
 	t.inherit(inherited())
 	t.noteDrained()
 }
@@ -150,11 +150,11 @@ func (t *Table) Begin(term uint64, inherited func() []*Request) {
 // Acquire grants r and returns true if nothing blocks it. Otherwise it queues r and returns false, and the caller
 // must wait for r.Ready or call Cancel.
 func (t *Table) Acquire(r *Request) (granted bool) {
-	defer t.queue(len(r.IDs))()
+	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.enter(r)
-	if t.shutOut(r) || t.blocked(r) {
+	if t.blockedByDrain(r) || t.blocked(r) {
 		t.enqueue(r)
 		return false
 	}
@@ -165,7 +165,7 @@ func (t *Table) Acquire(r *Request) (granted bool) {
 // Try grants r without waiting, if none of its objects is blocked. Otherwise it returns the indexes of the blocked
 // objects in r.IDs. In that case it locks the remaining objects if skip is set, and nothing if not.
 func (t *Table) Try(r *Request, skip bool) (taken []int) {
-	defer t.queue(len(r.IDs))()
+	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.enter(r)
@@ -195,9 +195,9 @@ func (t *Table) enter(r *Request) {
 		return
 	}
 	if r.by = t.owners[r.Owner]; r.by == nil {
-		r.by = &owner{id: r.Owner, number: t.tickets}
+		r.by = &lockOwner{id: r.Owner, number: t.tickets}
 		if t.owners == nil {
-			t.owners = make(map[object.TransactionID]*owner)
+			t.owners = make(map[object.TransactionID]*lockOwner)
 		}
 		t.owners[r.Owner] = r.by
 		r.by.asked = r.by.first[:0]
@@ -208,7 +208,7 @@ func (t *Table) enter(r *Request) {
 }
 
 // forget removes o from the table if it neither holds nor waits for a lock.
-func (t *Table) forget(o *owner) {
+func (t *Table) forget(o *lockOwner) {
 	if o != nil && !o.holds() && len(o.waiting) == 0 {
 		delete(t.owners, o.id)
 	}
@@ -220,8 +220,8 @@ func (t *Table) table(id object.TableID) *tableLocks {
 	if l != nil {
 		return l
 	}
-	if n := len(t.unused); n > 0 {
-		l, t.unused = t.unused[n-1], t.unused[:n-1]
+	if n := len(t.freeTableLocks); n > 0 {
+		l, t.freeTableLocks = t.freeTableLocks[n-1], t.freeTableLocks[:n-1]
 	} else {
 		l = &tableLocks{objects: make(map[object.ID]*objectLock)}
 	}
@@ -233,13 +233,13 @@ func (t *Table) table(id object.TableID) *tableLocks {
 }
 
 // dropTableIfUnused removes the lock state of a SQL table if it has no locks left.
-func (t *Table) tidyTable(id object.TableID, l *tableLocks) {
+func (t *Table) dropTableIfUnused(id object.TableID, l *tableLocks) {
 	if len(l.objects)+len(l.ranges) > 0 {
 		return
 	}
 	delete(t.tables, id)
-	if len(t.unused) < maxSpare && !l.large {
-		t.unused = append(t.unused, l)
+	if len(t.freeTableLocks) < maxSpare && !l.large {
+		t.freeTableLocks = append(t.freeTableLocks, l)
 	}
 }
 
@@ -258,8 +258,8 @@ func (t *Table) lock(id object.ID) *objectLock {
 	if l != nil {
 		return l
 	}
-	if n := len(t.spare); n > 0 {
-		l, t.spare = t.spare[n-1], t.spare[:n-1]
+	if n := len(t.freeObjectLocks); n > 0 {
+		l, t.freeObjectLocks = t.freeObjectLocks[n-1], t.freeObjectLocks[:n-1]
 	} else {
 		l = new(objectLock)
 	}
@@ -269,16 +269,16 @@ func (t *Table) lock(id object.ID) *objectLock {
 }
 
 // dropIfUnused removes the lock state of an object if it has no holders or waiters left.
-func (t *Table) tidy(id object.ID, l *objectLock) {
+func (t *Table) dropIfUnused(id object.ID, l *objectLock) {
 	if len(l.holds)+len(l.waiting) > 0 || l.commands != [len(l.commands)]int{} {
 		return
 	}
 	if table := t.tables[id.Table()]; table != nil {
 		delete(table.objects, id)
-		t.tidyTable(id.Table(), table)
+		t.dropTableIfUnused(id.Table(), table)
 	}
-	if len(t.spare) < maxSpare && cap(l.holds)+cap(l.waiting) < 64 {
-		t.spare = append(t.spare, l)
+	if len(t.freeObjectLocks) < maxSpare && cap(l.holds)+cap(l.waiting) < 64 {
+		t.freeObjectLocks = append(t.freeObjectLocks, l)
 	}
 }
 
@@ -290,17 +290,17 @@ func (t *Table) grant(r *Request) {
 			l.commands[r.Mode]++
 			continue
 		}
-		if i := slices.IndexFunc(l.holds, func(h hold) bool { return h.by == r.by }); i >= 0 {
-			l.holds[i].mode = l.holds[i].mode.And(r.Mode)
+		if i := slices.IndexFunc(l.holds, func(h lockHolder) bool { return h.by == r.by }); i >= 0 {
+			l.holds[i].mode = l.holds[i].mode.Stronger(r.Mode)
 			continue
 		}
-		l.holds = append(l.holds, hold{r.by, r.Mode, r.Partition})
+		l.holds = append(l.holds, lockHolder{r.by, r.Mode, r.Partition})
 		r.by.objects = append(r.by.objects, id)
 	}
 	if len(r.Spans) > 0 {
 		t.grantRanges(r)
 	}
-	r.given = t.grantOf(r.by)
+	r.issuedGrant = t.grantOf(r.by)
 }
 
 // enqueue adds r to the wait queues.
@@ -308,7 +308,7 @@ func (t *Table) enqueue(r *Request) {
 	r.state, r.ready = isWaiting, make(chan struct{})
 	t.waiting = append(t.waiting, r)
 	if len(r.Spans) > 0 {
-		t.wide = append(t.wide, r)
+		t.rangeWaiters = append(t.rangeWaiters, r)
 	}
 	if r.by != nil {
 		r.by.waiting = append(r.by.waiting, r)
@@ -325,7 +325,7 @@ func (t *Table) enqueue(r *Request) {
 func (t *Table) dequeue(r *Request) {
 	t.waiting = without(t.waiting, r)
 	if len(r.Spans) > 0 {
-		t.wide = without(t.wide, r)
+		t.rangeWaiters = without(t.rangeWaiters, r)
 	}
 	if r.by != nil {
 		r.by.waiting = slices.DeleteFunc(r.by.waiting, func(o *Request) bool { return o == r })
@@ -333,7 +333,7 @@ func (t *Table) dequeue(r *Request) {
 	for _, id := range r.IDs {
 		if l := t.object(id); l != nil {
 			l.waiting = without(l.waiting, r)
-			t.tidy(id, l)
+			t.dropIfUnused(id, l)
 		}
 	}
 }
@@ -358,7 +358,7 @@ func byTicket(a, b *Request) int {
 }
 
 // end sets the final state of a waiting request and wakes its caller.
-func (r *Request) end(s state) {
+func (r *Request) end(s requestState) {
 	r.state = s
 	close(r.ready)
 }
@@ -368,7 +368,7 @@ func (r *Request) end(s state) {
 func (r *Request) Ready() <-chan struct{} { return r.ready }
 
 // IssuedGrant returns the lock grant that the transaction had when the request was granted.
-func (r *Request) Given() command.LockGrant { return r.given }
+func (r *Request) IssuedGrant() command.LockGrant { return r.issuedGrant }
 
 // Granted reports whether r was granted and has not been lost in a change of term.
 func (t *Table) Granted(r *Request) bool {
@@ -396,17 +396,17 @@ func (t *Table) cancel(r *Request) {
 }
 
 // SetYielding controls whether later requests may pass the waiting request r. r keeps its position in the queue.
-func (t *Table) StandAside(r *Request, aside bool) {
+func (t *Table) SetYielding(r *Request, aside bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.aside = aside; aside && r.state == isWaiting {
+	if r.yielding = aside; aside && r.state == isWaiting {
 		t.wake(r.IDs, len(r.Spans) > 0)
 	}
 }
 
 // Done releases the locks of a command, after it was applied or is known to have failed.
 func (t *Table) Done(r *Request) {
-	defer t.queue(len(r.IDs))()
+	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r.state != isGranted || r.term != t.term {
@@ -416,7 +416,7 @@ func (t *Table) Done(r *Request) {
 	for _, id := range r.IDs {
 		l := t.object(id)
 		l.commands[r.Mode]--
-		t.tidy(id, l)
+		t.dropIfUnused(id, l)
 	}
 	t.dropRanges(r)
 	if len(t.waiting) > 0 {
@@ -434,18 +434,18 @@ func (t *Table) wake(ids []object.ID, ranges bool) {
 	if ranges {
 		list = slices.Clone(t.waiting)
 	} else {
-		list = append(list, t.wide...)
+		list = append(list, t.rangeWaiters...)
 		for _, id := range ids {
 			if l := t.object(id); l != nil {
 				list = append(list, l.waiting...)
 			}
 		}
-		if len(t.wide) > 0 || len(ids) > 1 {
+		if len(t.rangeWaiters) > 0 || len(ids) > 1 {
 			slices.SortFunc(list, byTicket)
 		}
 	}
 	for _, r := range list {
-		if r.state == isWaiting && !t.shutOut(r) && !t.blocked(r) {
+		if r.state == isWaiting && !t.blockedByDrain(r) && !t.blocked(r) {
 			t.dequeue(r)
 			t.grant(r)
 			r.end(isGranted)
@@ -460,7 +460,7 @@ func (t *Table) GrantOf(id object.TransactionID) command.LockGrant {
 	return t.grantOf(t.owners[id])
 }
 
-func (t *Table) grantOf(o *owner) command.LockGrant {
+func (t *Table) grantOf(o *lockOwner) command.LockGrant {
 	if o == nil || !o.holds() {
 		return command.LockGrant{}
 	}

@@ -27,7 +27,7 @@ func ids(list ...int) (out []object.ID) {
 }
 
 // want makes a request of a transaction; owner 0 is a command.
-func want(owner int, mode command.RowLock, list ...int) *Request {
+func want(owner int, mode command.RowLockMode, list ...int) *Request {
 	r := &Request{Mode: mode, IDs: ids(list...)}
 	if owner != 0 {
 		r.Owner = tx(owner)
@@ -35,7 +35,7 @@ func want(owner int, mode command.RowLock, list ...int) *Request {
 	return r
 }
 
-func spans(owner int, mode command.RowLock, from, to int) *Request {
+func spans(owner int, mode command.RowLockMode, from, to int) *Request {
 	r := want(owner, mode)
 	r.Spans = []command.Span{{Start: id(from), End: id(to)}}
 	return r
@@ -66,13 +66,13 @@ func ask(table *Table, list ...*Request) []*Request {
 }
 
 func TestModesAreThoseOfPostgreSQL(t *testing.T) {
-	conflicts := map[command.RowLock]string{ // with FOR KEY SHARE, SHARE, NO KEY UPDATE, UPDATE
+	conflicts := map[command.RowLockMode]string{ // with FOR KEY SHARE, SHARE, NO KEY UPDATE, UPDATE
 		command.ForKeyShare: "0001", command.ForShare: "0011", command.ForNoKeyUpdate: "0111", command.ForUpdate: "1111",
 	}
 	for held, row := range conflicts {
 		for i := range row {
 			var table Table
-			list := ask(&table, want(1, held, 1), want(2, command.RowLock(i+1), 1))
+			list := ask(&table, want(1, held, 1), want(2, command.RowLockMode(i+1), 1))
 			expect(t, &table, map[byte]string{'0': "11", '1': "10"}[row[i]], list...)
 		}
 	}
@@ -132,14 +132,14 @@ func TestDeadlockCostsOne(t *testing.T) {
 	var table Table
 	list := ask(&table, want(1, command.ForUpdate, 1), want(2, command.ForUpdate, 2), want(3, command.ForUpdate, 3),
 		want(1, command.ForUpdate, 2), want(2, command.ForUpdate, 3))
-	if circle := table.Deadlock(list[4]); circle != nil {
+	if circle := table.DetectDeadlock(list[4]); circle != nil {
 		t.Fatalf("a circle where there is none: %v", circle)
 	}
 	last := ask(&table, want(3, command.ForUpdate, 1))[0]
-	if circle := table.Deadlock(last); len(circle) != 3 || circle[0].Waiter != tx(3) || circle[0].For != tx(1) {
+	if circle := table.DetectDeadlock(last); len(circle) != 3 || circle[0].Waiter != tx(3) || circle[0].Holder != tx(1) {
 		t.Fatalf("the circle is %v", circle)
 	}
-	if circle := table.Deadlock(list[3]); circle != nil {
+	if circle := table.DetectDeadlock(list[3]); circle != nil {
 		t.Fatalf("the circle is there still: %v", circle)
 	}
 	table.Release(tx(3))
@@ -152,7 +152,7 @@ func TestCircleOfThoseWhoOnlyWaitHarmsNobody(t *testing.T) {
 	list := ask(&table, want(1, command.ForUpdate, 1), want(3, command.ForUpdate, 3), want(0, command.ForUpdate, 1, 2),
 		want(3, command.ForUpdate, 2), want(1, command.ForUpdate, 3))
 	expect(t, &table, "11000", list...)
-	if circle := table.Deadlock(list[4]); circle != nil {
+	if circle := table.DetectDeadlock(list[4]); circle != nil {
 		t.Fatalf("somebody is harmed: %v", circle)
 	}
 	expect(t, &table, "11010", list...)
@@ -181,7 +181,7 @@ func TestMayCircle(t *testing.T) {
 		var table Table
 		var waiting []*Request
 		for range 12 {
-			r := want(rnd.IntN(6), command.RowLock(1+rnd.IntN(4)), rnd.IntN(5))
+			r := want(rnd.IntN(6), command.RowLockMode(1+rnd.IntN(4)), rnd.IntN(5))
 			if r.Owner.IsZero() {
 				r.Mode = command.ForNoKeyUpdate
 			}
@@ -197,9 +197,9 @@ func TestMayCircle(t *testing.T) {
 			}
 		}
 		for _, r := range waiting {
-			if r.state == isWaiting && table.circle(r) != nil {
-				if circles++; !table.mayCircle(r) {
-					t.Fatalf("a circle is not seen: %v", table.circle(r))
+			if r.state == isWaiting && table.findCycle(r) != nil {
+				if circles++; !table.mayHaveCycle(r) {
+					t.Fatalf("a circle is not seen: %v", table.findCycle(r))
 				}
 			}
 		}
@@ -216,10 +216,10 @@ func TestCrowdIsNoCircle(t *testing.T) {
 	for n := range 500 {
 		ask(&table, want(2+n, command.ForUpdate, 100+n), want(2+n, command.ForUpdate, 1))
 	}
-	if table.mayCircle(table.waiting[499]) {
+	if table.mayHaveCycle(table.waiting[499]) {
 		t.Error("it is taken for a deadlock")
 	}
-	if waits := table.Waits(); len(waits) > 500*maxWaitsFor || waits[499].For != tx(1) && waits[0].For != tx(1) {
+	if waits := table.Waits(); len(waits) > 500*maxWaitsFor || waits[499].Holder != tx(1) && waits[0].Holder != tx(1) {
 		t.Errorf("%d waits are listed, first %v", len(waits), waits[0])
 	}
 }
@@ -245,13 +245,13 @@ func TestRandomTraffic(t *testing.T) {
 	const seed = 1 // the same in every run, so that one fails by what was changed alone
 	var table Table
 	var mu sync.Mutex // guards what follows
-	held := make(map[object.ID]map[int]command.RowLock)
+	held := make(map[object.ID]map[int]command.RowLockMode)
 	note := func(who int, r *Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, id := range r.IDs {
 			if held[id] == nil {
-				held[id] = make(map[int]command.RowLock)
+				held[id] = make(map[int]command.RowLockMode)
 			}
 			for other, mode := range held[id] {
 				if other != who && (other > 0 || who > 0) && mode.Conflicts(r.Mode) {
@@ -277,7 +277,7 @@ func TestRandomTraffic(t *testing.T) {
 			case <-r.Ready():
 				return table.Granted(r)
 			case <-time.After(time.Millisecond):
-				if table.Deadlock(r) != nil {
+				if table.DetectDeadlock(r) != nil {
 					return false
 				}
 			}
@@ -290,7 +290,7 @@ func TestRandomTraffic(t *testing.T) {
 			for n := range 300 {
 				who := n*100 + worker
 				if worker%3 == 0 { // a command
-					r := want(0, command.ForNoKeyUpdate+command.RowLock(rnd.IntN(2)), rnd.IntN(5), rnd.IntN(5))
+					r := want(0, command.ForNoKeyUpdate+command.RowLockMode(rnd.IntN(2)), rnd.IntN(5), rnd.IntN(5))
 					if rnd.IntN(10) == 0 {
 						r = spans(0, r.Mode, rnd.IntN(3), 3+rnd.IntN(3))
 					}
@@ -303,7 +303,7 @@ func TestRandomTraffic(t *testing.T) {
 					continue
 				}
 				for range 1 + rnd.IntN(3) {
-					r := want(who, command.RowLock(1+rnd.IntN(4)), rnd.IntN(5), rnd.IntN(5))
+					r := want(who, command.RowLockMode(1+rnd.IntN(4)), rnd.IntN(5), rnd.IntN(5))
 					if !wait(r) {
 						break
 					}
@@ -315,7 +315,7 @@ func TestRandomTraffic(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if len(table.tables)+len(table.owners)+len(table.waiting)+len(table.wide) > 0 {
+	if len(table.tables)+len(table.owners)+len(table.waiting)+len(table.rangeWaiters) > 0 {
 		t.Errorf("left behind: locks in %d tables, %d transactions, %d who wait", len(table.tables), len(table.owners), len(table.waiting))
 	}
 }
@@ -329,9 +329,9 @@ func TestStandAside(t *testing.T) {
 		table.Acquire(r)
 	}
 	expect(t, &table, "100", holder, whole, other)
-	table.StandAside(whole, true)
+	table.SetYielding(whole, true)
 	expect(t, &table, "101", holder, whole, other)
-	table.StandAside(whole, false)
+	table.SetYielding(whole, false)
 	table.Acquire(third)
 	table.Release(tx(1))
 	table.Release(tx(3))
@@ -348,11 +348,11 @@ func TestManyLocksHideNobody(t *testing.T) {
 	elsewhere.Partition = 7
 	expect(t, &table, "1101", ask(&table, many, want(2, command.ForUpdate, 5000), want(2, command.ForUpdate, 1), elsewhere)...)
 	got := table.Owners(0)
-	slices.SortFunc(got, func(a, b Owner) int { return int(a.ID.Sequence) - int(b.ID.Sequence) })
-	if want := []Owner{{tx(1), false}, {tx(2), true}}; !slices.Equal(got, want) {
+	slices.SortFunc(got, func(a, b OwnerInfo) int { return int(a.ID.Sequence) - int(b.ID.Sequence) })
+	if want := []OwnerInfo{{tx(1), false}, {tx(2), true}}; !slices.Equal(got, want) {
 		t.Errorf("in one partition: %v, want %v", got, want)
 	}
-	if got, want := table.Owners(7), []Owner{{tx(3), false}}; !slices.Equal(got, want) {
+	if got, want := table.Owners(7), []OwnerInfo{{tx(3), false}}; !slices.Equal(got, want) {
 		t.Errorf("in the other: %v, want %v", got, want)
 	}
 }

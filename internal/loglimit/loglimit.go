@@ -13,18 +13,18 @@ import (
 // the interval it logs how many it suppressed. Records below a configured level are never suppressed.
 type Handler struct {
 	next   slog.Handler
-	limits *limits // shared with the handlers derived by WithAttrs and WithGroup
+	limits *rateLimiter // shared with the handlers derived by WithAttrs and WithGroup
 }
 
 // maxMessages limits the number of distinct messages that are tracked. Additional messages share one counter per
 // level.
 const maxMessages = 1000
 
-type limits struct {
-	from  slog.Level
-	most  int
-	every time.Duration
-	root  slog.Handler // logs the summaries, without any record's attributes
+type rateLimiter struct {
+	minLevel   slog.Level
+	maxRecords int
+	interval   time.Duration
+	root       slog.Handler // logs the summaries, without any record's attributes
 
 	mu   sync.Mutex // guards seen
 	seen map[message]int
@@ -38,7 +38,7 @@ type message struct {
 // New returns a Handler that writes to next. For each message at level from or above, it passes on up to most
 // records per interval of length every.
 func New(next slog.Handler, from slog.Level, most int, every time.Duration) *Handler {
-	return &Handler{next, &limits{from: from, most: most, every: every, root: next, seen: make(map[message]int)}}
+	return &Handler{next, &rateLimiter{minLevel: from, maxRecords: most, interval: every, root: next, seen: make(map[message]int)}}
 }
 
 // Unlimited returns the underlying handler if h was created by New, and h itself otherwise.
@@ -56,7 +56,7 @@ func (h *Handler) Enabled(ctx context.Context, level slog.Level) bool {
 
 // Handle implements slog.Handler.
 func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= h.limits.from && !h.limits.admit(message{r.Level, r.Message}) {
+	if r.Level >= h.limits.minLevel && !h.limits.admit(message{r.Level, r.Message}) {
 		return nil
 	}
 	return h.next.Handle(ctx, r)
@@ -74,28 +74,28 @@ func (h *Handler) WithGroup(name string) slog.Handler {
 
 // admit counts a record and reports whether it is within the limit. The first record of a message starts that
 // message's interval.
-func (l *limits) admit(m message) bool {
+func (l *rateLimiter) admit(m message) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.seen[m]; !known && len(l.seen) >= maxMessages {
 		m.text = "messages of many kinds"
 	}
 	if l.seen[m]++; l.seen[m] == 1 {
-		time.AfterFunc(l.every, func() { l.finish(m) })
+		time.AfterFunc(l.interval, func() { l.finish(m) })
 	}
-	return l.seen[m] <= l.most
+	return l.seen[m] <= l.maxRecords
 }
 
 // finish ends a message's interval and logs the number of suppressed records, if there are any.
-func (l *limits) finish(m message) {
+func (l *rateLimiter) finish(m message) {
 	l.mu.Lock()
-	more := l.seen[m] - l.most
+	more := l.seen[m] - l.maxRecords
 	delete(l.seen, m)
 	l.mu.Unlock()
 	if more <= 0 {
 		return
 	}
 	r := slog.NewRecord(time.Now(), m.level, m.text, 0)
-	r.AddAttrs(slog.Int("more", more), slog.Duration("within", l.every))
+	r.AddAttrs(slog.Int("more", more), slog.Duration("within", l.interval))
 	_ = l.root.Handle(context.Background(), r)
 }

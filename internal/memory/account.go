@@ -20,7 +20,7 @@ func (b *Budget) Open() *Account {
 }
 
 // OpenSibling returns a new account with the same budget and owner, for use by another goroutine.
-func (a *Account) Beside() *Account {
+func (a *Account) OpenSibling() *Account {
 	if a == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (a *Account) Beside() *Account {
 }
 
 // SetOwner transfers the account, with the memory that it holds, to owner.
-func (a *Account) BelongsTo(owner Owner) {
+func (a *Account) SetOwner(owner Owner) {
 	if a == nil {
 		return
 	}
@@ -49,14 +49,14 @@ func (a *Account) Held() int64 {
 
 // reserve adds bytes to the account before they are allocated, waiting if necessary. If it fails, the account is
 // unchanged.
-func (a *Account) take(ctx context.Context, bytes int64) error {
+func (a *Account) reserve(ctx context.Context, bytes int64) error {
 	if wants := a.held + bytes - a.taken; wants > 0 {
 		wants = (wants + chunkBytes - 1) / chunkBytes * chunkBytes
 		if err := a.budget.take(ctx, a.owner, a.taken, wants); err != nil {
 			return err
 		}
 		if a.taken += wants; a.taken > SmallBytes {
-			a.budget.garbage.await(ctx, wants)
+			a.budget.throttle.await(ctx, wants)
 		}
 	}
 	a.held += bytes
@@ -64,67 +64,67 @@ func (a *Account) take(ctx context.Context, bytes int64) error {
 }
 
 // forceReserve adds bytes to the account even if that exceeds the budget.
-func (a *Account) count(bytes int64) {
+func (a *Account) forceReserve(bytes int64) {
 	a.held += bytes
 	if wants := a.held - a.taken; wants > 0 {
-		a.budget.give(a.owner, -wants)
+		a.budget.release(a.owner, -wants)
 		a.taken += wants
 	}
 }
 
 // release subtracts bytes from the account. The account keeps up to two spare chunks and returns the rest to the
 // budget.
-func (a *Account) give(bytes int64) {
+func (a *Account) release(bytes int64) {
 	a.held -= bytes
 	if spare := a.taken - a.held; spare > 2*chunkBytes {
 		spare = (spare - chunkBytes) / chunkBytes * chunkBytes
 		a.taken -= spare
-		a.budget.give(a.owner, spare)
+		a.budget.release(a.owner, spare)
 	}
 }
 
 // Close returns all of the account's memory to the budget. It is safe to release its Reservations afterwards.
 func (a *Account) Close() {
 	if a != nil && a.taken > 0 {
-		a.budget.give(a.owner, a.taken)
+		a.budget.release(a.owner, a.taken)
 		a.taken = 0
 	}
 }
 
 // Reservation is the part of an account's memory that is used for one purpose, such as a sort, a message or a
 // transaction. The caller must release it when that memory is no longer used. A nil Reservation has no limit.
-type Hold struct {
+type Reservation struct {
 	Account *Account
 	bytes   int64
 }
 
 // Add grows the reservation, or shrinks it if bytes is negative. It may wait for memory until ctx is done, and
 // fails with 53200 if there is not enough. If it fails, the reservation is unchanged.
-func (h *Hold) Add(ctx context.Context, bytes int64) error {
+func (h *Reservation) Add(ctx context.Context, bytes int64) error {
 	if h == nil || h.Account == nil {
 		return nil
 	}
 	if bytes > 0 {
-		if err := h.Account.take(ctx, bytes); err != nil {
+		if err := h.Account.reserve(ctx, bytes); err != nil {
 			return err
 		}
 	} else {
-		h.Account.give(-bytes)
+		h.Account.release(-bytes)
 	}
 	h.bytes += bytes
 	return nil
 }
 
 // Try is like Add, but does not wait. It reports whether it succeeded.
-func (h *Hold) Try(bytes int64) bool {
+func (h *Reservation) Try(bytes int64) bool {
 	if h == nil || h.Account == nil {
 		return true
 	}
-	return h.Add(ended, bytes) == nil
+	return h.Add(cancelledContext, bytes) == nil
 }
 
 // cancelledContext is already cancelled, so calls that use it never wait.
-var ended = func() context.Context {
+var cancelledContext = func() context.Context {
 	ctx, end := context.WithCancel(context.Background())
 	end()
 	return ctx
@@ -133,14 +133,14 @@ var ended = func() context.Context {
 // TrySpillable grows the reservation for data that could be stored elsewhere, such as on disk. It does not wait,
 // and it leaves a quarter of the session's limit free for data that must be in memory. It reports whether it
 // succeeded.
-func (h *Hold) Offer(bytes int64) bool {
+func (h *Reservation) TrySpillable(bytes int64) bool {
 	if h == nil || h.Account == nil {
 		return true
 	}
 	a := h.Account
 	if wants := a.held + bytes - a.taken; wants > 0 {
 		wants = (wants + chunkBytes - 1) / chunkBytes * chunkBytes
-		if !a.budget.offer(a.owner, a.taken, wants) {
+		if !a.budget.takeSpillable(a.owner, a.taken, wants) {
 			return false
 		}
 		a.taken += wants
@@ -152,29 +152,29 @@ func (h *Hold) Offer(bytes int64) bool {
 
 // ForceAdd grows the reservation for memory that is already allocated. It cannot fail. It may exceed the budget,
 // which makes other accounts wait longer.
-func (h *Hold) Count(bytes int64) {
+func (h *Reservation) ForceAdd(bytes int64) {
 	if h != nil && h.Account != nil {
-		h.Account.count(bytes)
+		h.Account.forceReserve(bytes)
 		h.bytes += bytes
 	}
 }
 
 // Set resizes the reservation to bytes. It waits and fails like Add.
-func (h *Hold) Set(ctx context.Context, bytes int64) error { return h.Add(ctx, bytes-h.bytes) }
+func (h *Reservation) Set(ctx context.Context, bytes int64) error { return h.Add(ctx, bytes-h.bytes) }
 
 // TakeOver moves all bytes of from into h. Both must belong to the same account.
-func (h *Hold) TakeOver(from *Hold) {
+func (h *Reservation) TakeOver(from *Reservation) {
 	h.bytes += from.bytes
 	from.bytes = 0
 }
 
 // Bytes returns the size of the reservation.
-func (h *Hold) Bytes() int64 { return h.bytes }
+func (h *Reservation) Bytes() int64 { return h.bytes }
 
 // Release returns the whole reservation to the account. It is idempotent.
-func (h *Hold) Release() {
+func (h *Reservation) Release() {
 	if h != nil && h.bytes != 0 {
-		h.Account.give(h.bytes)
+		h.Account.release(h.bytes)
 		h.bytes = 0
 	}
 }

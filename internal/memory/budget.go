@@ -18,7 +18,7 @@ type Config struct {
 	// limit.
 	HeapBytes int64
 	// Timeout is how long an account waits for other accounts to release memory. The default is 10 s.
-	Patience time.Duration
+	Timeout time.Duration
 }
 
 const (
@@ -26,16 +26,16 @@ const (
 	// accounts.
 	SmallBytes = 1 << 20
 
-	chunkBytes      = 64 << 10
-	defaultPatience = 10 * time.Second
+	chunkBytes     = 64 << 10
+	defaultTimeout = 10 * time.Second
 )
 
 // Budget is the pool of memory that all accounts share. It is safe for concurrent use. A nil Budget has no limit.
 type Budget struct {
 	bytes, reserve int64
 	heapBytes      int64
-	patience       time.Duration
-	garbage        garbage
+	timeout        time.Duration
+	throttle       gcThrottle
 
 	mu      sync.Mutex // guards the fields below
 	taken   int64
@@ -56,10 +56,10 @@ type waiter struct {
 
 // New returns a Budget.
 func New(cfg Config) *Budget {
-	if cfg.Patience == 0 {
-		cfg.Patience = defaultPatience
+	if cfg.Timeout == 0 {
+		cfg.Timeout = defaultTimeout
 	}
-	return &Budget{bytes: cfg.Bytes, reserve: cfg.Bytes / 8, heapBytes: cfg.HeapBytes, patience: cfg.Patience, owned: make(map[Owner]int64)}
+	return &Budget{bytes: cfg.Bytes, reserve: cfg.Bytes / 8, heapBytes: cfg.HeapBytes, timeout: cfg.Timeout, owned: make(map[Owner]int64)}
 }
 
 // Bytes returns the size of the budget.
@@ -86,7 +86,7 @@ func (b *Budget) fits(holds, wants, taken int64) bool {
 }
 
 // withinOwnerQuota reports whether an owner whose accounts already have taken bytes can get wants more.
-func (b *Budget) leaves(of Owner, taken, wants int64) bool {
+func (b *Budget) withinOwnerQuota(of Owner, taken, wants int64) bool {
 	return of == 0 || taken+wants <= b.bytes/4*3
 }
 
@@ -104,14 +104,14 @@ func (b *Budget) add(of Owner, bytes int64) {
 // take charges wants more bytes to an account that already has holds bytes, waiting if necessary.
 func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 	b.mu.Lock()
-	if b.leaves(of, b.owned[of], wants) && b.fits(holds, wants, b.taken) {
+	if b.withinOwnerQuota(of, b.owned[of], wants) && b.fits(holds, wants, b.taken) {
 		b.add(of, wants)
 		b.mu.Unlock()
 		return nil
 	}
 	if !b.fits(holds, wants, holds) {
 		b.mu.Unlock()
-		return b.errShare(holds + wants)
+		return b.errSessionLimit(holds + wants)
 	}
 	stuck, own := holds, holds
 	for _, w := range b.waiting {
@@ -119,7 +119,7 @@ func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 			own += w.holds
 		}
 	}
-	if !b.fits(holds, wants, stuck) || !b.leaves(of, own, wants) {
+	if !b.fits(holds, wants, stuck) || !b.withinOwnerQuota(of, own, wants) {
 		b.mu.Unlock()
 		return b.errFull(wants)
 	}
@@ -131,11 +131,11 @@ func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 
 // takeSpillable charges wants more bytes to an account without waiting. It only succeeds if no account is waiting
 // and this account could then still grow by another third.
-func (b *Budget) offer(of Owner, holds, wants int64) bool {
+func (b *Budget) takeSpillable(of Owner, holds, wants int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	more := wants + (holds+wants)/3
-	fits := len(b.waiting) == 0 && b.leaves(of, b.owned[of], more) && b.fits(holds, more, b.taken)
+	fits := len(b.waiting) == 0 && b.withinOwnerQuota(of, b.owned[of], more) && b.fits(holds, more, b.taken)
 	if fits {
 		b.add(of, wants)
 	}
@@ -143,7 +143,7 @@ func (b *Budget) offer(of Owner, holds, wants int64) bool {
 }
 
 func (b *Budget) wait(ctx context.Context, w *waiter) error {
-	patience := time.NewTimer(b.patience)
+	patience := time.NewTimer(b.timeout)
 	defer patience.Stop()
 	err := error(nil)
 	select {
@@ -164,12 +164,12 @@ func (b *Budget) wait(ctx context.Context, w *waiter) error {
 }
 
 // release returns bytes to the budget and grants memory to the waiters that now fit.
-func (b *Budget) give(of Owner, bytes int64) {
+func (b *Budget) release(of Owner, bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.add(of, -bytes)
 	b.waiting = slices.DeleteFunc(b.waiting, func(w *waiter) bool {
-		fits := b.leaves(w.owner, b.owned[w.owner], w.wants) && b.fits(w.holds, w.wants, b.taken)
+		fits := b.withinOwnerQuota(w.owner, b.owned[w.owner], w.wants) && b.fits(w.holds, w.wants, b.taken)
 		if fits {
 			b.add(w.owner, w.wants)
 			close(w.granted)
@@ -178,20 +178,20 @@ func (b *Budget) give(of Owner, bytes int64) {
 	})
 }
 
-func (b *Budget) errShare(bytes int64) error {
+func (b *Budget) errSessionLimit(bytes int64) error {
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").
-		WithDetail("The session would hold %s; one session can have at most %s.", size(bytes), size((b.bytes-b.reserve)/2)).
+		WithDetail("The session would hold %s; one session can have at most %s.", formatBytes(bytes), formatBytes((b.bytes-b.reserve)/2)).
 		WithHint("Reduce the amount of data in the statement or transaction, or raise limits.memory in the server's configuration.")
 }
 
 func (b *Budget) errFull(bytes int64) error {
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").
-		WithDetail("The session needs %s more, but other sessions are using the available memory.", size(bytes)).
+		WithDetail("The session needs %s more, but other sessions are using the available memory.", formatBytes(bytes)).
 		WithHint("Try again later, or raise limits.memory in the server's configuration.")
 }
 
 // formatBytes formats a size for error messages.
-func size(bytes int64) string {
+func formatBytes(bytes int64) string {
 	if bytes >= 10<<20 {
 		return fmt.Sprintf("%d MB", bytes>>20)
 	}

@@ -15,9 +15,9 @@ import (
 const mega = 1 << 20
 
 // holding opens an account that holds some bytes.
-func holding(t *testing.T, b *Budget, bytes int64) *Hold {
+func holding(t *testing.T, b *Budget, bytes int64) *Reservation {
 	t.Helper()
-	h := &Hold{Account: b.Open()}
+	h := &Reservation{Account: b.Open()}
 	if err := h.Add(context.Background(), bytes); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func wantOutOfMemory(t *testing.T, err error, detail string) {
 func TestAccountsGiveBackEverything(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega})
 	a := b.Open()
-	first, second := Hold{Account: a}, Hold{Account: a}
+	first, second := Reservation{Account: a}, Reservation{Account: a}
 	ctx := context.Background()
 	for _, step := range []struct {
 		do    func() error
@@ -59,20 +59,20 @@ func TestAccountsGiveBackEverything(t *testing.T) {
 
 // TestOwnersLeaveRoom has many accounts of one owner take what they can. Others are served.
 func TestOwnersLeaveRoom(t *testing.T) {
-	b := New(Config{Bytes: 80 * mega, Patience: time.Millisecond})
+	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
-	var crowd []*Hold
+	var crowd []*Reservation
 	for range 200 {
-		h := &Hold{Account: b.Open()}
-		h.Account.BelongsTo(7)
+		h := &Reservation{Account: b.Open()}
+		h.Account.SetOwner(7)
 		crowd = append(crowd, h)
 		_ = h.Add(ctx, mega)
 	}
 	if taken := b.Taken(); taken != 60*mega {
 		t.Errorf("they have taken %d MB, not 60", taken/mega)
 	}
-	other := &Hold{Account: b.Open()}
-	other.Account.BelongsTo(8)
+	other := &Reservation{Account: b.Open()}
+	other.Account.SetOwner(8)
 	if err := other.Add(ctx, 4*mega); err != nil {
 		t.Errorf("another owner gets nothing: %v", err)
 	}
@@ -111,7 +111,7 @@ func TestNoBudgetIsNoBound(t *testing.T) {
 // TestShares: one account gets half at most, several get less, and small ones are served
 // whatever others hold.
 func TestShares(t *testing.T) {
-	b := New(Config{Bytes: 80 * mega, Patience: time.Millisecond})
+	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
 	first := holding(t, b, 35*mega)
 	wantOutOfMemory(t, first.Add(ctx, mega), "one session can have at most 35 MB")
@@ -123,10 +123,10 @@ func TestShares(t *testing.T) {
 }
 
 func TestWhatIsThereIsCounted(t *testing.T) {
-	b := New(Config{Bytes: 80 * mega, Patience: time.Millisecond})
+	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	h := holding(t, b, mega)
-	h.Count(100 * mega)
-	wantOutOfMemory(t, (&Hold{Account: b.Open()}).Add(context.Background(), 1), "other sessions are using")
+	h.ForceAdd(100 * mega)
+	wantOutOfMemory(t, (&Reservation{Account: b.Open()}).Add(context.Background(), 1), "other sessions are using")
 	h.Release()
 	h.Account.Close()
 	if b.Taken() != 0 {
@@ -135,11 +135,11 @@ func TestWhatIsThereIsCounted(t *testing.T) {
 }
 
 func TestWaitingEnds(t *testing.T) {
-	b := New(Config{Bytes: 80 * mega, Patience: time.Hour})
+	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	large := holding(t, b, 35*mega)
 	waits := func(ctx context.Context) <-chan error {
 		done := make(chan error, 1)
-		go func() { done <- (&Hold{Account: b.Open()}).Add(ctx, 20*mega) }()
+		go func() { done <- (&Reservation{Account: b.Open()}).Add(ctx, 20*mega) }()
 		for {
 			b.mu.Lock()
 			n := len(b.waiting)
@@ -166,18 +166,18 @@ func TestWaitingEnds(t *testing.T) {
 	if got, want := b.Taken(), before-35*mega+chunkBytes+20*mega; got > want {
 		t.Errorf("%d are taken, want %d at most", got, want)
 	}
-	b.patience = time.Millisecond
-	wantOutOfMemory(t, (&Hold{Account: b.Open()}).Add(context.Background(), 30*mega), "other sessions are using")
+	b.timeout = time.Millisecond
+	wantOutOfMemory(t, (&Reservation{Account: b.Open()}).Add(context.Background(), 30*mega), "other sessions are using")
 }
 
 // TestNobodyWaitsInACircle: two that hold something and want more than there is cannot both
 // wait. The one that comes second fails, and the first gets what it gives back.
 func TestNobodyWaitsInACircle(t *testing.T) {
-	b := New(Config{Bytes: 80 * mega, Patience: time.Hour})
+	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	var all sync.WaitGroup
 	served := make(chan bool, 2)
 	one, two := holding(t, b, 15*mega), holding(t, b, 15*mega)
-	for _, h := range []*Hold{one, two} {
+	for _, h := range []*Reservation{one, two} {
 		all.Go(func() {
 			served <- h.Add(context.Background(), 15*mega) == nil
 			h.Release()
@@ -191,7 +191,7 @@ func TestNobodyWaitsInACircle(t *testing.T) {
 
 // TestHungryAccounts: whatever many accounts do, each ends, and nothing is left.
 func TestHungryAccounts(t *testing.T) {
-	b := New(Config{Bytes: 40 * mega, Patience: 50 * time.Millisecond})
+	b := New(Config{Bytes: 40 * mega, Timeout: 50 * time.Millisecond})
 	var all sync.WaitGroup
 	for i := range 16 {
 		rand := rand.New(rand.NewPCG(uint64(i), 7))
@@ -199,7 +199,7 @@ func TestHungryAccounts(t *testing.T) {
 			a := b.Open()
 			defer a.Close()
 			for range 50 {
-				h := Hold{Account: a}
+				h := Reservation{Account: a}
 				for range 5 {
 					if h.Add(context.Background(), rand.Int64N(6*mega)) != nil {
 						break
@@ -220,9 +220,9 @@ func TestHungryAccounts(t *testing.T) {
 
 // TestOffersLeaveRoom: what could be on disk does not take what has to be in memory.
 func TestOffersLeaveRoom(t *testing.T) {
-	b := New(Config{Bytes: 80 * mega, Patience: time.Millisecond})
-	h := Hold{Account: b.Open()}
-	for h.Offer(mega) {
+	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
+	h := Reservation{Account: b.Open()}
+	for h.TrySpillable(mega) {
 	}
 	if got := h.Bytes() / mega; got < 20 || got > 28 {
 		t.Errorf("%d MB were taken, of 35", got)

@@ -14,7 +14,7 @@ import (
 // the limits of the process's cgroup and its ancestors (versions 1 and 2), and the address space limit (ulimit -v).
 // root is the file system rooted at "/". The result is 0 if no limit can be determined, for example on systems
 // other than Linux.
-func Machine(root fs.FS) int64 {
+func SystemLimit(root fs.FS) int64 {
 	least := int64(math.MaxInt64)
 	for _, bytes := range append(cgroupLimits(root),
 		field(root, "proc/meminfo", "MemTotal:")*1024, field(root, "proc/self/limits", "Max address space")) {

@@ -38,7 +38,7 @@ func TestMachine(t *testing.T) {
 		for name, text := range c.files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := Machine(root); got != c.want {
+		if got := SystemLimit(root); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}

@@ -9,18 +9,18 @@ import (
 )
 
 // EventKind distinguishes NOTIFY, LISTEN and UNLISTEN.
-type Kind uint8
+type EventKind uint8
 
 // The kinds of events.
 const (
-	Notifies Kind = iota
+	Notifies EventKind = iota
 	Listens
 	Unlistens // Event.Channel is empty for all channels
 )
 
 // Event is a NOTIFY, LISTEN or UNLISTEN command, which takes effect when its transaction commits.
 type Event struct {
-	Kind             Kind
+	Kind             EventKind
 	Channel, Payload string
 }
 
@@ -33,15 +33,15 @@ const (
 
 // EventBuffer collects the events of one transaction. The zero value is ready to use. Memory may be set before the
 // first use.
-type Events struct {
-	Memory     memory.Hold
+type EventBuffer struct {
+	Memory     memory.Reservation
 	list       []Event
 	bytes      int
 	savepoints []int // length of list at each savepoint
 }
 
 // Add buffers an event until the transaction commits.
-func (e *Events) Add(ctx context.Context, event Event) error {
+func (e *EventBuffer) Add(ctx context.Context, event Event) error {
 	size := eventBytes + len(event.Channel) + len(event.Payload)
 	if len(e.list) >= maxEvents || e.bytes+size > maxEventBytes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many notifications in the NOTIFY queue").
@@ -56,25 +56,25 @@ func (e *Events) Add(ctx context.Context, event Event) error {
 }
 
 // Savepoint marks a position that RollbackTo can return to.
-func (e *Events) Savepoint() { e.savepoints = append(e.savepoints, len(e.list)) }
+func (e *EventBuffer) Savepoint() { e.savepoints = append(e.savepoints, len(e.list)) }
 
 // Release discards all but the first left savepoints.
-func (e *Events) Release(left int) { e.savepoints = e.savepoints[:left] }
+func (e *EventBuffer) Release(left int) { e.savepoints = e.savepoints[:left] }
 
 // RollbackTo keeps the first left savepoints and discards the events that were added after the last of them.
-func (e *Events) RollbackTo(left int) {
+func (e *EventBuffer) RollbackTo(left int) {
 	e.Release(left)
 	e.list = e.list[:e.savepoints[left-1]]
 }
 
 // Len returns the number of events.
-func (e *Events) Len() int { return len(e.list) }
+func (e *EventBuffer) Len() int { return len(e.list) }
 
 // Truncate discards all but the first n events. No savepoint may have been created since the buffer had n events.
-func (e *Events) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
+func (e *EventBuffer) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
 
 // Take returns all events, omitting duplicate notifications, and empties the buffer.
-func (e *Events) Take() []Event {
+func (e *EventBuffer) Take() []Event {
 	list := e.list[:0]
 	seen := make(map[Event]bool)
 	for _, event := range e.list {

@@ -8,7 +8,7 @@ import (
 
 // An event does not keep the statement in memory that its texts are parts of.
 func TestEventsOwnTheirTexts(t *testing.T) {
-	var events Events
+	var events EventBuffer
 	text := strings.Repeat("x", 1000)
 	if err := events.Add(t.Context(), Event{Channel: text[:1], Payload: text[:2]}); err != nil {
 		t.Fatal(err)

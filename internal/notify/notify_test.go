@@ -51,12 +51,12 @@ func (t transport) Call(ctx context.Context, to object.NodeID, _ uint16, req []b
 	return answer, err
 }
 
-func start(t *testing.T, nodes ...object.NodeID) (*network, map[object.NodeID]*Channels) {
+func start(t *testing.T, nodes ...object.NodeID) (*network, map[object.NodeID]*Broker) {
 	t.Helper()
 	n := &network{handlers: make(map[object.NodeID]handler), cut: make(map[object.NodeID]bool), ended: make(map[uint32]bool)}
-	all := make(map[object.NodeID]*Channels)
+	all := make(map[object.NodeID]*Broker)
 	for _, node := range nodes {
-		c, err := New(Config{Transport: transport{n, node}, Incarnation: 1, Nodes: nodes, End: func(pid uint32, _ *pgerror.Error) {
+		c, err := New(Config{Transport: transport{n, node}, Incarnation: 1, Nodes: nodes, Terminate: func(pid uint32, _ *pgerror.Error) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.ended[pid] = true
@@ -128,8 +128,8 @@ func TestOutOfReach(t *testing.T) {
 	}
 	cut(true)
 	large := Notification{Channel: "c", Payload: strings.Repeat("x", 8000)}
-	all["n1"].queued = 1 << 20
-	for range all["n1"].queued/8000 + 2 {
+	all["n1"].queueLimit = 1 << 20
+	for range all["n1"].queueLimit/8000 + 2 {
 		all["n1"].Send([]Notification{large})
 	}
 	cut(false)
@@ -151,7 +151,7 @@ func TestOutOfReach(t *testing.T) {
 // anything because of them.
 func TestManySendMuch(t *testing.T) {
 	n, all := start(t, "n1", "n2")
-	all["n1"].queued = 1 << 20
+	all["n1"].queueLimit = 1 << 20
 	l := all["n2"].Open(2, 0, nil, func() {})
 	defer l.Close()
 	l.Listen("c")
@@ -211,7 +211,7 @@ func TestChannelsTakeMemory(t *testing.T) {
 
 // TestEvents holds what a transaction says at its end.
 func TestEvents(t *testing.T) {
-	var e Events
+	var e EventBuffer
 	add := func(payloads ...string) {
 		for _, p := range payloads {
 			if err := e.Add(t.Context(), Event{Channel: "c", Payload: p}); err != nil {

@@ -23,10 +23,10 @@ type delivery struct {
 const (
 	// maxDeliveryBytes limits the size of one delivery. maxQueued limits the bytes that are queued for one node. It
 	// fits the largest possible transaction plus concurrent small sends.
-	deliverAtOnce  = 1 << 20
-	maxQueued      = 16 << 20
-	deliverTimeout = 2 * time.Second
-	deliverAgain   = 200 * time.Millisecond
+	maxDeliveryBytes  = 1 << 20
+	maxQueued         = 16 << 20
+	deliverTimeout    = 2 * time.Second
+	deliverRetryDelay = 200 * time.Millisecond
 )
 
 // peer holds the queue of outgoing notifications for another node.
@@ -38,7 +38,7 @@ type peer struct {
 	bytes        int
 	last         uint64        // sequence number of the last queued notification
 	acknowledged chan struct{} // closed and replaced after each delivery attempt
-	silent       bool
+	unreachable  bool
 	running      bool
 }
 
@@ -46,14 +46,14 @@ func size(n *Notification) int { return eventBytes + len(n.Channel) + len(n.Payl
 
 // add queues notifications and returns the sequence number of the last one. If the queue overflows, add drops all
 // of it. The receiver detects that from the gap in the sequence numbers.
-func (p *peer) add(c *Channels, list []Notification) uint64 {
+func (p *peer) add(c *Broker, list []Notification) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range list {
 		p.bytes += size(&list[i])
 	}
 	p.queue, p.last = append(p.queue, list...), p.last+uint64(len(list))
-	if p.bytes > c.queued {
+	if p.bytes > c.queueLimit {
 		p.queue, p.bytes = nil, 0
 	}
 	if !p.running && c.ctx.Err() == nil {
@@ -64,7 +64,7 @@ func (p *peer) add(c *Channels, list []Notification) uint64 {
 }
 
 // run sends the queued notifications until the queue is empty.
-func (p *peer) run(c *Channels) {
+func (p *peer) run(c *Broker) {
 	for {
 		p.mu.Lock()
 		if len(p.queue) == 0 || c.ctx.Err() != nil {
@@ -73,7 +73,7 @@ func (p *peer) run(c *Channels) {
 			return
 		}
 		n, bytes := 0, 0
-		for n < len(p.queue) && (n == 0 || bytes < deliverAtOnce) {
+		for n < len(p.queue) && (n == 0 || bytes < maxDeliveryBytes) {
 			bytes += size(&p.queue[n])
 			n++
 		}
@@ -82,7 +82,7 @@ func (p *peer) run(c *Channels) {
 
 		err := p.deliver(c, &d)
 		p.mu.Lock()
-		p.silent = err != nil
+		p.unreachable = err != nil
 		if first := p.last - uint64(len(p.queue)) + 1; err == nil && first == d.First { // otherwise the queue has overflowed in the meantime
 			p.queue, p.bytes = p.queue[n:], p.bytes-bytes
 		}
@@ -91,14 +91,14 @@ func (p *peer) run(c *Channels) {
 		p.mu.Unlock()
 		if err != nil {
 			select {
-			case <-time.After(deliverAgain):
+			case <-time.After(deliverRetryDelay):
 			case <-c.ctx.Done():
 			}
 		}
 	}
 }
 
-func (p *peer) deliver(c *Channels, d *delivery) error {
+func (p *peer) deliver(c *Broker, d *delivery) error {
 	req, err := json.Marshal(d)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (p *peer) deliver(c *Channels, d *delivery) error {
 func (p *peer) wait(ctx context.Context, number uint64) {
 	for {
 		p.mu.Lock()
-		done := p.silent || p.last-uint64(len(p.queue)) >= number
+		done := p.unreachable || p.last-uint64(len(p.queue)) >= number
 		next := p.acknowledged
 		p.mu.Unlock()
 		if done {

@@ -58,10 +58,10 @@ type NodeID string
 
 // HashSlot is a hash bucket for static placement. An object's key hashes to a slot, and the slot maps to the
 // object's home partition.
-type Slot uint16
+type HashSlot uint16
 
 // NumHashSlots is the number of hash slots. It is part of the on-disk format.
-const Slots = 4096
+const NumHashSlots = 4096
 
 // LocationVersion orders the successive locations of an object. It is the index of the oracle log entry that
 // assigned the location, or 0 if unknown.
@@ -104,20 +104,20 @@ func (l Location) String() string { return fmt.Sprintf("p%d@%d", l.Partition, l.
 
 // RaftGroupID identifies a Raft group. A Raft group has one log, which orders the commands of one or more state
 // machines.
-type GroupID uint32
+type RaftGroupID uint32
 
 // OracleRaftGroup is the Raft group that orders the oracle's commands.
-const OracleGroup GroupID = 0
+const OracleRaftGroup RaftGroupID = 0
 
 // StateMachineID identifies a replicated state machine independently of its Raft group. ID 0 is the oracle, which
 // owns the location directory and the catalog. A partition's state machine uses the partition's ID.
-type MachineID uint32
+type StateMachineID uint32
 
 // OracleMachine is the ID of the oracle's state machine.
-const OracleMachine MachineID = 0
+const OracleMachine StateMachineID = 0
 
 // Machine returns the ID of the partition's state machine.
-func (p PartitionID) Machine() MachineID { return MachineID(p) }
+func (p PartitionID) Machine() StateMachineID { return StateMachineID(p) }
 
 // CommandID identifies one attempt of a command, so that a Raft group executes it at most once, however often it is
 // resent. Sequence is counted per sending node and Raft group. Incarnation increases each time the node starts.

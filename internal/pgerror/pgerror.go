@@ -36,35 +36,35 @@ func New(code, format string, args ...any) *Error {
 	if len(args) == 0 {
 		return &Error{Code: code, Message: format}
 	}
-	quote(args)
+	prepareArgs(args)
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
 // maxArgBytes limits the length of a string argument in a message. Clients can send arbitrarily large values, and
 // errors are copied and retained without being charged to a memory account.
-const maxQuoted = 4 << 10
+const maxArgBytes = 4 << 10
 
 // prepareArgs truncates long strings among the format arguments and converts all strings to pgQuotedString.
-func quote(args []any) {
+func prepareArgs(args []any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
-			if len(s) > maxQuoted {
-				end := maxQuoted
-				for !utf8.RuneStart(s[end]) && end > maxQuoted-utf8.UTFMax {
+			if len(s) > maxArgBytes {
+				end := maxArgBytes
+				for !utf8.RuneStart(s[end]) && end > maxArgBytes-utf8.UTFMax {
 					end--
 				}
 				s = s[:end] + "..."
 			}
-			args[i] = quoted(s)
+			args[i] = pgQuotedString(s)
 		}
 	}
 }
 
 // pgQuotedString is a string that %q wraps in double quotes without escaping it, as PostgreSQL does.
-type quoted string
+type pgQuotedString string
 
 // Format implements fmt.Formatter.
-func (q quoted) Format(f fmt.State, verb rune) {
+func (q pgQuotedString) Format(f fmt.State, verb rune) {
 	if verb == 'q' {
 		_, _ = io.WriteString(f, `"`+string(q)+`"`)
 		return
@@ -74,7 +74,9 @@ func (q quoted) Format(f fmt.State, verb rune) {
 
 // OpaqueInternal returns the error that a client receives for an internal failure. The details may be sensitive, so
 // they appear only in the server log.
-func Logged() *Error { return New(InternalError, "internal error; see the server log for details") }
+func OpaqueInternal() *Error {
+	return New(InternalError, "internal error; see the server log for details")
+}
 
 // Error returns the message with its SQLSTATE.
 func (e *Error) Error() string { return fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.Code) }
@@ -84,14 +86,14 @@ func (e *Error) SQLState() string { return e.Code }
 
 // WithDetail sets the detail and returns the error.
 func (e *Error) WithDetail(format string, args ...any) *Error {
-	quote(args)
+	prepareArgs(args)
 	e.Detail = fmt.Sprintf(format, args...)
 	return e
 }
 
 // WithHint sets the hint and returns the error.
 func (e *Error) WithHint(format string, args ...any) *Error {
-	quote(args)
+	prepareArgs(args)
 	e.Hint = fmt.Sprintf(format, args...)
 	return e
 }
@@ -117,21 +119,21 @@ func As(err error) *Error {
 }
 
 // NoLeaderDetail is the detail message of errors that are caused by a missing Raft leader.
-const NoLeader = "No leader is available: a majority of the nodes that hold its replicas are down or unreachable."
+const NoLeaderDetail = "No leader is available: a majority of the nodes that hold its replicas are down or unreachable."
 
 // Unavailable returns the error (SQLSTATE 57P03) for a statement that had no effect because no Raft leader could be
 // reached. Callers first wait out a brief election, so this error means that a majority of the replicas is down or
 // cut off from this node.
 func Unavailable(what string) *Error {
 	return New(CannotConnectNow, "%s is not available", what).
-		WithDetail(NoLeader + " The statement took no effect.").
+		WithDetail(NoLeaderDetail + " The statement took no effect.").
 		WithHint("Run SELECT * FROM ssmr.nodes to see which nodes are reachable from this one.")
 }
 
 // NotSupported returns the error for a PostgreSQL feature that ssmr lacks: SQLSTATE 0A000, "<feature> is not
 // supported".
 func NotSupported(format string, args ...any) *Error {
-	quote(args)
+	prepareArgs(args)
 	return New(FeatureNotSupported, "%s is not supported", fmt.Sprintf(format, args...))
 }
 

@@ -10,7 +10,7 @@ func TestLongValuesAreCut(t *testing.T) {
 	long := "x" + strings.Repeat("é", 1<<20)
 	e := New(InvalidTextRepresentation, "invalid input syntax for type %s: \"%s\"", "real", long).WithDetail("%q", long).WithHint("%d", 5)
 	for _, s := range []string{e.Message, e.Detail} {
-		if len(s) > 2*maxQuoted || !utf8.ValidString(s) || !strings.HasSuffix(s, "é...\"") {
+		if len(s) > 2*maxArgBytes || !utf8.ValidString(s) || !strings.HasSuffix(s, "é...\"") {
 			t.Errorf("%d bytes, ending in %q", len(s), s[len(s)-20:])
 		}
 	}

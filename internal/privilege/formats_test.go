@@ -8,7 +8,7 @@ import (
 
 func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "privilege")
-	formattest.JSON[Item](g, "privilege item")
+	formattest.JSON[ACLItem](g, "privilege item")
 	g.Constants("privileges", formattest.Names{
 		"insert": Insert, "select": Select, "update": Update, "delete": Delete, "truncate": Truncate,
 		"references": References, "trigger": Trigger, "execute": Execute, "usage": Usage, "create": Create,

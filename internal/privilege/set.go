@@ -26,7 +26,7 @@ const (
 )
 
 // privilegeNames lists each privilege's ACL letter and SQL keyword, in the order in which PostgreSQL prints them.
-var described = []struct {
+var privilegeNames = []struct {
 	set    Set
 	letter byte
 	name   string
@@ -40,7 +40,7 @@ var described = []struct {
 // String returns the SQL keywords of the privileges, separated by commas.
 func (s Set) String() string {
 	var words []string
-	for _, d := range described {
+	for _, d := range privilegeNames {
 		if s&d.set != 0 {
 			words = append(words, d.name)
 		}
@@ -50,7 +50,7 @@ func (s Set) String() string {
 
 // Parse returns the privilege for an upper-case SQL keyword, or 0 if there is none.
 func Parse(word string) Set {
-	for _, d := range described {
+	for _, d := range privilegeNames {
 		if d.name == word {
 			return d.set
 		}
@@ -60,7 +60,7 @@ func Parse(word string) Set {
 
 // Each returns the individual privileges in the set.
 func (s Set) Each() (list []Set) {
-	for _, d := range described {
+	for _, d := range privilegeNames {
 		if s&d.set != 0 {
 			list = append(list, d.set)
 		}

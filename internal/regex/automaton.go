@@ -12,10 +12,10 @@ import (
 // when it is first reached, and caches its transitions. Most characters therefore cost one lookup, however large
 // the pattern is. The set of states depends only on the pattern and the input.
 type automaton struct {
-	search   *search
-	prog     *program
+	search   *searcher
+	prog     *compiledProgram
 	anywhere bool // a match may start at any position
-	known    map[string]*state
+	states   map[string]*dfaState
 	key      []byte // scratch buffer for a key of states
 	size     int    // memory used by the cached states, in bytes
 
@@ -25,24 +25,24 @@ type automaton struct {
 	list    []uint32 // character-consuming instructions reached in the current step
 }
 
-type state struct {
+type dfaState struct {
 	matched bool     // a match ends just before the last consumed character
-	at      []uint32 // instructions from which matching continues
+	pcs     []uint32 // instructions from which matching continues
 	before  rune     // representative of the previous character's class, for assertions
-	ascii   [utf8.RuneSelf]*state
-	others  map[rune]*state
+	ascii   [utf8.RuneSelf]*dfaState
+	others  map[rune]*dfaState
 }
 
 const (
 	// maxStateCacheBytes limits the memory of an automaton's cached states. Beyond it, the cache is cleared and
 	// states are rebuilt on demand.
-	maxStates = 4 << 20
+	maxStateCacheBytes = 4 << 20
 	// stateBytes is the approximate size of a state, excluding its instruction list.
 	stateBytes = 8*utf8.RuneSelf + 256
 )
 
 // automaton returns the anchored automaton for p, creating it if necessary.
-func (m *search) automaton(p *program) *automaton {
+func (m *searcher) automaton(p *compiledProgram) *automaton {
 	a := m.automata[p]
 	if a == nil {
 		a = m.newAutomaton(p)
@@ -51,19 +51,19 @@ func (m *search) automaton(p *program) *automaton {
 	return a
 }
 
-func (m *search) unanchored(p *program) *automaton {
+func (m *searcher) unanchored(p *compiledProgram) *automaton {
 	a := m.newAutomaton(p)
 	a.anywhere = true
 	return a
 }
 
-func (m *search) newAutomaton(p *program) *automaton {
-	_ = m.reserve(min(maxStates, len(m.text)*stateBytes))
-	return &automaton{search: m, prog: p, known: map[string]*state{}, seen: make([]uint32, len(p.Inst))}
+func (m *searcher) newAutomaton(p *compiledProgram) *automaton {
+	_ = m.reserve(min(maxStateCacheBytes, len(m.text)*stateBytes))
+	return &automaton{search: m, prog: p, states: map[string]*dfaState{}, seen: make([]uint32, len(p.Inst))}
 }
 
 // startState returns the initial state for matching at offset at.
-func (a *automaton) begin(at int) *state {
+func (a *automaton) startState(at int) *dfaState {
 	before := rune(-1)
 	if at > 0 {
 		before, _ = utf8.DecodeLastRuneInString(a.search.text[:at])
@@ -76,17 +76,17 @@ func (a *automaton) begin(at int) *state {
 
 // matchEnd returns the end of a match that starts at begin and ends between least and most, or -1 if there is none.
 // It returns the shortest match if first is set, and otherwise the longest.
-func (a *automaton) end(begin, least, most int, first bool) int {
+func (a *automaton) matchEnd(begin, least, most int, first bool) int {
 	found := -1
-	s := a.begin(begin)
+	s := a.startState(begin)
 	for i := begin; a.search.spend(4); {
-		r, width := a.search.at(i)
+		r, width := a.search.runeAt(i)
 		if s = a.step(s, r, i); s.matched && i >= least && i <= most {
 			if found = i; first {
 				break
 			}
 		}
-		if i >= most || len(s.at) == 0 {
+		if i >= most || len(s.pcs) == 0 {
 			break
 		}
 		i += width
@@ -95,18 +95,18 @@ func (a *automaton) end(begin, least, most int, first bool) int {
 }
 
 // nextMatchEnd returns the next candidate after last in matchEnd's order of preference, or -1 if there is none.
-func (a *automaton) again(begin, last, most int, first bool) int {
+func (a *automaton) nextMatchEnd(begin, last, most int, first bool) int {
 	switch {
 	case first && last < most:
-		return a.end(begin, last+1, most, true)
+		return a.matchEnd(begin, last+1, most, true)
 	case !first && last > begin:
-		return a.end(begin, begin, last-1, false)
+		return a.matchEnd(begin, begin, last-1, false)
 	}
 	return -1
 }
 
 // step returns the state after consuming r at offset at. r is -1 at the end of the input.
-func (a *automaton) step(from *state, r rune, at int) *state {
+func (a *automaton) step(from *dfaState, r rune, at int) *dfaState {
 	if r >= 0 && r < utf8.RuneSelf {
 		if next := from.ascii[r]; next != nil {
 			return next
@@ -117,20 +117,20 @@ func (a *automaton) step(from *state, r rune, at int) *state {
 	a.round++
 	a.visited, a.list = 0, a.list[:0]
 	matched := a.anywhere && a.follow(uint32(a.prog.Start), from.before, r, at)
-	for _, pc := range from.at {
+	for _, pc := range from.pcs {
 		matched = a.follow(pc, from.before, r, at) || matched
 	}
 	a.search.spend(stateBytes + 16*a.visited)
 	a.round++
 	next := a.list[:0]
 	for _, pc := range a.list {
-		if i := &a.prog.Inst[pc]; r >= 0 && i.MatchRune(r) && a.first(i.Out) {
+		if i := &a.prog.Inst[pc]; r >= 0 && i.MatchRune(r) && a.firstVisit(i.Out) {
 			next = append(next, i.Out)
 		}
 	}
 	slices.Sort(next)
 	to := a.state(next, r, matched)
-	if a.prog.around {
+	if a.prog.hasLookaround {
 		return to // not cached: with lookaround, the transition depends on the position
 	}
 	if r >= 0 && r < utf8.RuneSelf {
@@ -138,7 +138,7 @@ func (a *automaton) step(from *state, r rune, at int) *state {
 		return to
 	}
 	if from.others == nil {
-		from.others = map[rune]*state{}
+		from.others = map[rune]*dfaState{}
 	}
 	from.others[r] = to
 	a.size += 64
@@ -146,7 +146,7 @@ func (a *automaton) step(from *state, r rune, at int) *state {
 }
 
 // firstVisit marks an instruction as visited, and reports whether this is its first visit in the current round.
-func (a *automaton) first(pc uint32) bool {
+func (a *automaton) firstVisit(pc uint32) bool {
 	a.visited++
 	seen := a.seen[pc] == a.round
 	a.seen[pc] = a.round
@@ -156,7 +156,7 @@ func (a *automaton) first(pc uint32) bool {
 // follow follows the empty transitions from pc and adds the character-consuming instructions that it reaches to
 // a.list. It reports whether a match ends at offset at, which lies between the characters before and after.
 func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
-	for a.first(pc) {
+	for a.firstVisit(pc) {
 		i := &a.prog.Inst[pc]
 		switch i.Op {
 		case syntax.InstMatch:
@@ -172,7 +172,7 @@ func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
 			}
 			pc = i.Out
 		case syntax.InstCapture: // an empty capture group is a placeholder for an assertion
-			if i.Arg >= 2 && i.Arg%2 == 0 && !a.search.holds(&a.prog.conditions[i.Arg/2-1], before, after, at) {
+			if i.Arg >= 2 && i.Arg%2 == 0 && !a.search.holds(&a.prog.assertions[i.Arg/2-1], before, after, at) {
 				return match
 			}
 			pc = i.Out
@@ -189,7 +189,7 @@ func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
 func wordRune(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) }
 
 // state returns the cached state for a set of instructions and the preceding character, creating it if necessary.
-func (a *automaton) state(at []uint32, before rune, matched bool) *state {
+func (a *automaton) state(at []uint32, before rune, matched bool) *dfaState {
 	switch {
 	case before < 0 || before == '\n':
 	case wordRune(before):
@@ -197,8 +197,8 @@ func (a *automaton) state(at []uint32, before rune, matched bool) *state {
 	default:
 		before = ' '
 	}
-	if a.size > maxStates {
-		clear(a.known)
+	if a.size > maxStateCacheBytes {
+		clear(a.states)
 		a.size = 0
 	}
 	a.key = append(a.key[:0], 0)
@@ -209,10 +209,10 @@ func (a *automaton) state(at []uint32, before rune, matched bool) *state {
 	for _, pc := range at {
 		a.key = binary.LittleEndian.AppendUint32(a.key, pc)
 	}
-	s := a.known[string(a.key)]
+	s := a.states[string(a.key)]
 	if s == nil {
-		s = &state{at: slices.Clone(at), before: before, matched: matched}
-		a.known[string(a.key)] = s
+		s = &dfaState{pcs: slices.Clone(at), before: before, matched: matched}
+		a.states[string(a.key)] = s
 		a.size += stateBytes + 2*len(a.key)
 	}
 	return s

@@ -7,11 +7,11 @@ import (
 )
 
 // bracket translates a bracket expression.
-func (p *parser) bracket() (*node, error) {
+func (p *parser) bracket() (*syntaxNode, error) {
 	for begins, word := range map[string]byte{"[[:<:]]": 'm', "[[:>:]]": 'M'} {
 		if rest, ok := strings.CutPrefix(p.src, begins); ok {
 			p.src = rest
-			return p.constraint("()", condition{word: word})
+			return p.constraint("()", assertion{word: word})
 		}
 	}
 	p.src = p.src[1:]

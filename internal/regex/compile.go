@@ -28,7 +28,7 @@ func Compile(source, flags string) (*Regexp, error) {
 	if err := p.prefix(); err != nil {
 		return nil, err
 	}
-	var root *node
+	var root *syntaxNode
 	var err error
 	if p.literal {
 		root, err = p.plain(regexp.QuoteMeta(p.src))
@@ -72,17 +72,17 @@ type compiler struct {
 
 // node compiles n. It also compiles the children if they are needed to check back-references, or to locate capture
 // groups when dissected is set.
-func (c *compiler) node(n *node, dissected bool) error {
+func (c *compiler) node(n *syntaxNode, dissected bool) error {
 	if n.prog == nil {
 		var err error
 		if n.prog, err = c.program(n); err != nil {
 			return err
 		}
 	}
-	if !dissected && n.flags&refers == 0 || n.flags&(captures|refers) == 0 {
+	if !dissected && n.flags&hasBackrefs == 0 || n.flags&(hasCaptures|hasBackrefs) == 0 {
 		return nil
 	}
-	for _, k := range n.kids {
+	for _, k := range n.children {
 		if err := c.node(k, true); err != nil {
 			return err
 		}
@@ -91,13 +91,13 @@ func (c *compiler) node(n *node, dissected bool) error {
 }
 
 // compiledProgram is the compiled form of a node, which an automaton executes.
-type program struct {
+type compiledProgram struct {
 	*syntax.Prog
-	conditions []condition
-	around     bool // true if any assertion is a lookahead or lookbehind
+	assertions    []assertion
+	hasLookaround bool // true if any assertion is a lookahead or lookbehind
 }
 
-func (c *compiler) program(n *node) (*program, error) {
+func (c *compiler) program(n *syntaxNode) (*compiledProgram, error) {
 	tooComplex := invalid("regular expression is too complex")
 	parsed, err := syntax.Parse(c.mode+n.text+")", syntax.Perl)
 	if err != nil || c.size+instructions(parsed) > maxInstructions {
@@ -108,10 +108,10 @@ func (c *compiler) program(n *node) (*program, error) {
 		return nil, tooComplex
 	}
 	c.size += len(compiled.Inst)
-	p := &program{Prog: compiled, conditions: n.conditions}
-	for i := range n.conditions {
-		if around := n.conditions[i].around; around != nil {
-			p.around = true
+	p := &compiledProgram{Prog: compiled, assertions: n.assertions}
+	for i := range n.assertions {
+		if around := n.assertions[i].lookaround; around != nil {
+			p.hasLookaround = true
 			if err := c.node(around, false); err != nil {
 				return nil, err
 			}

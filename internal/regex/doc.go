@@ -10,7 +10,7 @@
 package regex
 
 // Budget limits the work and memory of a search. If Spend or Reserve fails, the search ends with that error.
-type Work interface {
+type Budget interface {
 	// Spend charges for work that is about to be done. One unit is roughly the cost of reading one byte.
 	Spend(units int64) error
 	// Reserve reserves memory before it is allocated.

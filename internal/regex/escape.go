@@ -25,7 +25,7 @@ func classOf(c byte) string {
 }
 
 // escape parses a backslash escape.
-func (p *parser) escape() (*node, error) {
+func (p *parser) escape() (*syntaxNode, error) {
 	if len(p.src) < 2 {
 		return nil, invalid("invalid escape \\ sequence")
 	}
@@ -42,7 +42,7 @@ func (p *parser) escape() (*node, error) {
 		return p.constraint(map[byte]string{'A': `\A`, 'Z': `\z`}[c])
 	case 'm', 'M', 'y', 'Y':
 		p.src = p.src[2:]
-		return p.constraint("()", condition{word: c})
+		return p.constraint("()", assertion{word: c})
 	}
 	if c >= '1' && c <= '9' {
 		digits := 1

@@ -8,56 +8,56 @@ import (
 
 // syntaxNode is a subexpression of a pattern. Its text is an equivalent pattern in the syntax of regexp/syntax. If
 // the node has back-references, text matches a superset.
-type node struct {
-	kind kind
-	kids []*node
-	text string
+type syntaxNode struct {
+	kind     nodeKind
+	children []*syntaxNode
+	text     string
 	// assertions lists, in order, the assertions that the empty groups in text stand for.
-	conditions  []condition
-	flags       flags
-	leads       flags // greediness that this node imposes on a branch that starts with it
-	apart       bool  // was in parentheses, so it is not merged with its neighbors
-	least, most int   // repetition bounds; maxRepeat is -1 if unbounded
-	group       int
+	assertions           []assertion
+	flags                nodeFlags
+	leadingPreference    nodeFlags // greediness that this node imposes on a branch that starts with it
+	parenthesized        bool      // was in parentheses, so it is not merged with its neighbors
+	minRepeat, maxRepeat int       // repetition bounds; maxRepeat is -1 if unbounded
+	group                int
 	// The capture groups inside this node have the numbers [firstGroup, endGroup).
-	low, high int
-	prog      *program // set only if a search needs it
+	firstGroup, endGroup int
+	prog                 *compiledProgram // set only if a search needs it
 }
 
-type kind uint8
+type nodeKind uint8
 
 const (
-	plain kind = iota // a leaf whose inner structure does not matter for captures
-	concatenated
-	alternative
-	repeated
-	captured
-	referred
+	nodePlain nodeKind = iota // a leaf whose inner structure does not matter for captures
+	nodeConcat
+	nodeAlternation
+	nodeRepeat
+	nodeCapture
+	nodeBackref
 )
 
 // assertion is a zero-width constraint: a word boundary, a lookahead or a lookbehind.
-type condition struct {
-	word   byte // letter of the word boundary escape: m, M, y or Y
-	around *node
-	behind bool
-	not    bool
+type assertion struct {
+	word       byte // letter of the word boundary escape: m, M, y or Y
+	lookaround *syntaxNode
+	behind     bool
+	negated    bool
 }
 
 // nodeFlags records a node's greediness and whether it contains captures or back-references.
-type flags uint8
+type nodeFlags uint8
 
 const (
-	longest  flags = 1 << iota // greedy: prefers the longest match
-	shortest                   // non-greedy: prefers the shortest match
-	mixed                      // contains both greedy and non-greedy parts
-	captures
-	refers
+	longest  nodeFlags = 1 << iota // greedy: prefers the longest match
+	shortest                       // non-greedy: prefers the shortest match
+	mixed                          // contains both greedy and non-greedy parts
+	hasCaptures
+	hasBackrefs
 )
 
 const preference = longest | shortest
 
 // propagated returns the flags that a node passes up to its parent.
-func (f flags) within() flags {
+func (f nodeFlags) propagated() nodeFlags {
 	if f&preference == preference {
 		f |= mixed
 	}
@@ -66,62 +66,62 @@ func (f flags) within() flags {
 
 // with combines the flags of two adjacent nodes. The first node that has a greediness determines that of the
 // result.
-func (f flags) with(next flags) flags {
+func (f nodeFlags) with(next nodeFlags) nodeFlags {
 	prefer := f & preference
 	if prefer == 0 {
 		prefer = next & preference
 	}
-	return (f | next).within() | prefer
+	return (f | next).propagated() | prefer
 }
 
 // simple reports whether a node can be matched as a unit, without dividing the match among its parts.
-func (f flags) simple() bool { return f&(mixed|captures|refers) == 0 }
+func (f nodeFlags) simple() bool { return f&(mixed|hasCaptures|hasBackrefs) == 0 }
 
 // maxText limits the total length of the text of all nodes in a pattern.
 const maxText = 1 << 20
 
-func (p *parser) node(n *node) (*node, error) {
+func (p *parser) node(n *syntaxNode) (*syntaxNode, error) {
 	if p.size += len(n.text); p.size > maxText {
 		return nil, invalid("regular expression is too complex")
 	}
-	for _, k := range n.kids {
-		if k.low < k.high {
-			if n.low == n.high {
-				n.low = k.low
+	for _, k := range n.children {
+		if k.firstGroup < k.endGroup {
+			if n.firstGroup == n.endGroup {
+				n.firstGroup = k.firstGroup
 			}
-			n.high = k.high
+			n.endGroup = k.endGroup
 		}
 	}
-	if n.kind == captured {
-		n.low, n.high = n.group, max(n.high, n.group+1)
+	if n.kind == nodeCapture {
+		n.firstGroup, n.endGroup = n.group, max(n.endGroup, n.group+1)
 	}
 	return n, nil
 }
 
-func (p *parser) plain(text string) (*node, error) { return p.node(&node{text: text}) }
+func (p *parser) plain(text string) (*syntaxNode, error) { return p.node(&syntaxNode{text: text}) }
 
 // join merges adjacent nodes into one plain node.
-func (p *parser) join(list []*node, f flags) (*node, error) {
-	n := &node{flags: f}
+func (p *parser) join(list []*syntaxNode, f nodeFlags) (*syntaxNode, error) {
+	n := &syntaxNode{flags: f}
 	var text strings.Builder
 	for _, k := range list {
 		text.WriteString(k.text)
-		n.conditions = append(n.conditions, k.conditions...)
+		n.assertions = append(n.assertions, k.assertions...)
 	}
 	n.text = text.String()
 	return p.node(n)
 }
 
 // pair concatenates two nodes. The first matches according to its greediness, and the second matches the rest.
-func (p *parser) pair(first, second *node, f flags) (*node, error) {
-	return p.node(&node{kind: concatenated, kids: []*node{first, second}, text: first.text + second.text,
-		conditions: append(slices.Clip(first.conditions), second.conditions...), flags: f})
+func (p *parser) pair(first, second *syntaxNode, f nodeFlags) (*syntaxNode, error) {
+	return p.node(&syntaxNode{kind: nodeConcat, children: []*syntaxNode{first, second}, text: first.text + second.text,
+		assertions: append(slices.Clip(first.assertions), second.assertions...), flags: f})
 }
 
 // concatenation builds a branch. It merges adjacent simple atoms that have the same greediness.
-func (p *parser) concatenation(list []*node) (*node, error) {
-	run, f := 0, flags(0)
-	for run < len(list) && list[run].kind == plain && !list[run].apart && (f | list[run].flags).within().simple() {
+func (p *parser) concatenation(list []*syntaxNode) (*syntaxNode, error) {
+	run, f := 0, nodeFlags(0)
+	for run < len(list) && list[run].kind == nodePlain && !list[run].parenthesized && (f | list[run].flags).propagated().simple() {
 		f |= list[run].flags
 		run++
 	}
@@ -135,10 +135,10 @@ func (p *parser) concatenation(list []*node) (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if run > 0 && n.kind == plain && rest.kind == plain && (n.flags | rest.flags).within().simple() {
-			n, err = p.join([]*node{n, rest}, n.flags|rest.flags)
+		if run > 0 && n.kind == nodePlain && rest.kind == nodePlain && (n.flags | rest.flags).propagated().simple() {
+			n, err = p.join([]*syntaxNode{n, rest}, n.flags|rest.flags)
 		} else {
-			n, err = p.pair(n, rest, n.leads.with(n.flags).with(rest.flags))
+			n, err = p.pair(n, rest, n.leadingPreference.with(n.flags).with(rest.flags))
 		}
 		if err != nil {
 			return nil, err
@@ -150,83 +150,83 @@ func (p *parser) concatenation(list []*node) (*node, error) {
 	return p.pair(begins, n, f.with(n.flags))
 }
 
-func (p *parser) alternation(list []*node) (*node, error) {
+func (p *parser) alternation(list []*syntaxNode) (*syntaxNode, error) {
 	if len(list) == 1 {
 		return list[0], nil
 	}
-	n := &node{kind: alternative, kids: list, flags: longest}
+	n := &syntaxNode{kind: nodeAlternation, children: list, flags: longest}
 	texts := make([]string, len(list))
 	for i, k := range list {
 		texts[i] = k.text
-		n.conditions = append(n.conditions, k.conditions...)
-		n.flags |= (n.flags | k.flags).within()
+		n.assertions = append(n.assertions, k.assertions...)
+		n.flags |= (n.flags | k.flags).propagated()
 	}
 	if n.text = "(?:" + strings.Join(texts, "|") + ")"; n.flags.simple() {
-		n.kind, n.kids = plain, nil
+		n.kind, n.children = nodePlain, nil
 	}
 	return p.node(n)
 }
 
 // repetition builds a node that repeats n from least to most times. most is -1 if unbounded.
-func (p *parser) repetition(n *node, least, most int, prefer flags) (*node, error) {
+func (p *parser) repetition(n *syntaxNode, least, most int, prefer nodeFlags) (*syntaxNode, error) {
 	if most == 0 {
 		return nil, nil
 	}
 	f := prefer.with(n.flags)
-	if n.kind == referred && !n.apart {
+	if n.kind == nodeBackref && !n.parenthesized {
 		again := *n
-		again.text, again.flags, again.least, again.most = repeat(n.text, least, most), f, least, most
+		again.text, again.flags, again.minRepeat, again.maxRepeat = repeat(n.text, least, most), f, least, most
 		return p.node(&again)
 	}
 	switch own := n.flags & (preference | mixed); {
 	case least == 1 && most == 1 && (prefer == 0 || own == 0 || own == prefer):
 		once := *n
-		if n.flags&(captures|refers) == 0 {
+		if n.flags&(hasCaptures|hasBackrefs) == 0 {
 			once.flags |= prefer
 		} else {
-			once.leads = prefer
+			once.leadingPreference = prefer
 		}
 		return &once, nil
-	case n.flags&(captures|refers) == 0:
-		return p.node(&node{text: repeat(n.text, least, most), conditions: n.conditions, flags: f, apart: n.apart})
-	case least > 0 && n.flags&refers == 0: // only the last iteration's captures are reported
+	case n.flags&(hasCaptures|hasBackrefs) == 0:
+		return p.node(&syntaxNode{text: repeat(n.text, least, most), assertions: n.assertions, flags: f, parenthesized: n.parenthesized})
+	case least > 0 && n.flags&hasBackrefs == 0: // only the last iteration's captures are reported
 		if most > 0 {
 			most--
 		}
-		before := &node{text: repeat(n.text, least-1, most), flags: f & preference}
+		before := &syntaxNode{text: repeat(n.text, least-1, most), flags: f & preference}
 		if before.text != "" {
-			before.conditions = n.conditions
+			before.assertions = n.assertions
 		}
 		if before, err := p.node(before); err != nil {
 			return before, err
 		}
 		return p.pair(before, n, f)
 	}
-	return p.node(&node{kind: repeated, kids: []*node{n}, text: repeat(n.text, least, most), conditions: n.conditions,
-		flags: f, least: least, most: most})
+	return p.node(&syntaxNode{kind: nodeRepeat, children: []*syntaxNode{n}, text: repeat(n.text, least, most), assertions: n.assertions,
+		flags: f, minRepeat: least, maxRepeat: most})
 }
 
 // reference builds a back-reference. Its text is the referenced group's pattern without assertions, because they
 // need not hold at the reference.
-func (p *parser) reference(group int) (*node, error) {
-	if group > len(p.groups) || p.groups[group-1] == nil || p.inside > 0 {
+func (p *parser) reference(group int) (*syntaxNode, error) {
+	if group > len(p.groups) || p.groups[group-1] == nil || p.lookaroundDepth > 0 {
 		return nil, invalid("invalid backreference number")
 	}
 	parsed, err := syntax.Parse(p.mode()+p.groups[group-1].text+")", syntax.Perl)
 	if err != nil {
 		return nil, invalid("regular expression is too complex")
 	}
-	unconditional(parsed)
-	return p.node(&node{kind: referred, text: "(?:" + parsed.String() + ")", flags: refers, group: group, least: 1, most: 1})
+	stripAssertions(parsed)
+	return p.node(&syntaxNode{kind: nodeBackref, text: "(?:" + parsed.String() + ")", flags: hasBackrefs, group: group, minRepeat: 1, maxRepeat: 1})
 }
 
 // stripAssertions removes the anchors and assertion placeholders from re.
-func unconditional(re *syntax.Regexp) {
+func stripAssertions(re *syntax.Regexp) {
 	switch re.Op {
 	case syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText, syntax.OpCapture:
 		*re = syntax.Regexp{Op: syntax.OpEmptyMatch}
 	}
 	for _, sub := range re.Sub {
-		unconditional(sub)
+		stripAssertions(sub)
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 // parser parses a PostgreSQL regular expression.
 type parser struct {
-	src    string
-	open   int     // number of open parentheses
-	groups []*node // capture groups opened so far; nil until the group is closed
-	inside int     // number of open lookarounds, inside which parentheses do not capture
-	size   int     // total length of the text of all nodes
+	src             string
+	open            int           // number of open parentheses
+	groups          []*syntaxNode // capture groups opened so far; nil until the group is closed
+	lookaroundDepth int           // number of open lookarounds, inside which parentheses do not capture
+	size            int           // total length of the text of all nodes
 
 	fold, newlineDot, newlineAnchor, expanded, literal bool
 }
@@ -83,8 +83,8 @@ func (p *parser) prefix() error {
 }
 
 // alternatives parses branches separated by |.
-func (p *parser) alternatives() (*node, error) {
-	var list []*node
+func (p *parser) alternatives() (*syntaxNode, error) {
+	var list []*syntaxNode
 	for {
 		n, err := p.branch()
 		if err != nil {
@@ -100,8 +100,8 @@ func (p *parser) alternatives() (*node, error) {
 }
 
 // branch parses quantified atoms up to a | or a closing parenthesis.
-func (p *parser) branch() (*node, error) {
-	var list []*node
+func (p *parser) branch() (*syntaxNode, error) {
+	var list []*syntaxNode
 	for {
 		p.skip()
 		if p.src == "" || p.src[0] == '|' {
@@ -143,7 +143,7 @@ func (p *parser) skip() {
 }
 
 // atom parses an atom or a constraint.
-func (p *parser) atom() (*node, error) {
+func (p *parser) atom() (*syntaxNode, error) {
 	switch c := p.src[0]; c {
 	case '*', '+', '?':
 		return nil, invalid("quantifier operand invalid")
@@ -172,21 +172,21 @@ func (p *parser) atom() (*node, error) {
 
 // constraint builds a zero-width node from an anchor in Go syntax or from an assertion. It must not be followed by
 // a quantifier.
-func (p *parser) constraint(text string, conditions ...condition) (*node, error) {
-	if p.skip(); p.quantifies() {
+func (p *parser) constraint(text string, conditions ...assertion) (*syntaxNode, error) {
+	if p.skip(); p.atQuantifier() {
 		return nil, invalid("quantifier operand invalid")
 	}
-	return p.node(&node{text: text, conditions: conditions})
+	return p.node(&syntaxNode{text: text, assertions: conditions})
 }
 
 // atQuantifier reports whether a quantifier comes next.
-func (p *parser) quantifies() bool {
+func (p *parser) atQuantifier() bool {
 	return p.src != "" && (strings.IndexByte("*+?", p.src[0]) >= 0 || len(p.src) > 1 && p.src[0] == '{' && p.src[1] >= '0' && p.src[1] <= '9')
 }
 
 // quantified parses the optional quantifier after the atom n.
-func (p *parser) quantified(n *node) (*node, error) {
-	if p.skip(); !p.quantifies() {
+func (p *parser) quantified(n *syntaxNode) (*syntaxNode, error) {
+	if p.skip(); !p.atQuantifier() {
 		return n, nil
 	}
 	least, most, prefer := 0, -1, longest
@@ -221,14 +221,14 @@ func (p *parser) quantified(n *node) (*node, error) {
 			prefer = shortest
 		}
 	}
-	if p.skip(); p.quantifies() {
+	if p.skip(); p.atQuantifier() {
 		return nil, invalid("quantifier operand invalid")
 	}
 	return p.repetition(n, least, most, prefer)
 }
 
 // group parses a parenthesized subexpression or a lookaround.
-func (p *parser) group() (*node, error) {
+func (p *parser) group() (*syntaxNode, error) {
 	for _, c := range []struct {
 		begins string
 		behind bool
@@ -239,15 +239,15 @@ func (p *parser) group() (*node, error) {
 			continue
 		}
 		p.src = rest
-		p.inside++
+		p.lookaroundDepth++
 		n, err := p.enclosed()
-		p.inside--
+		p.lookaroundDepth--
 		if err != nil {
 			return nil, err
 		}
-		return p.constraint("()", condition{around: n, behind: c.behind, not: c.not})
+		return p.constraint("()", assertion{lookaround: n, behind: c.behind, negated: c.not})
 	}
-	if rest, ok := strings.CutPrefix(p.src, "(?:"); ok || p.inside > 0 && !strings.HasPrefix(p.src, "(?") {
+	if rest, ok := strings.CutPrefix(p.src, "(?:"); ok || p.lookaroundDepth > 0 && !strings.HasPrefix(p.src, "(?") {
 		if p.src = p.src[1:]; ok {
 			p.src = rest
 		}
@@ -255,7 +255,7 @@ func (p *parser) group() (*node, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.apart = true
+		n.parenthesized = true
 		return n, nil
 	}
 	if strings.HasPrefix(p.src, "(?#") {
@@ -272,10 +272,10 @@ func (p *parser) group() (*node, error) {
 		return nil, err
 	}
 	p.groups[at] = n
-	return p.node(&node{kind: captured, kids: []*node{n}, text: n.text, conditions: n.conditions, flags: n.flags | captures, group: at + 1})
+	return p.node(&syntaxNode{kind: nodeCapture, children: []*syntaxNode{n}, text: n.text, assertions: n.assertions, flags: n.flags | hasCaptures, group: at + 1})
 }
 
-func (p *parser) enclosed() (*node, error) {
+func (p *parser) enclosed() (*syntaxNode, error) {
 	p.open++
 	if p.open > maxDepth {
 		return nil, invalid("regular expression is too complex")

@@ -12,7 +12,7 @@ type Regexp struct {
 	// Groups is the number of capture groups.
 	Groups int
 
-	root   *node
+	root   *syntaxNode
 	size   int
 	fold   bool
 	prefix string    // literal prefix of every match
@@ -22,7 +22,7 @@ type Regexp struct {
 }
 
 // maxTotalCaptures limits the number of matches that All returns, multiplied by the number of spans per match.
-const maxGroups = 1 << 20
+const maxTotalCaptures = 1 << 20
 
 // Size returns the number of instructions in the compiled pattern.
 func (re *Regexp) Size() int { return re.size }
@@ -34,36 +34,36 @@ const instructionBytes = 64
 func (re *Regexp) Bytes() int64 { return instructionBytes*int64(re.size) + re.idleBytes.Load() }
 
 // Matches reports whether s contains a match.
-func (re *Regexp) Matches(work Work, s string) (bool, error) {
+func (re *Regexp) Matches(work Budget, s string) (bool, error) {
 	m := re.search(work, s)
-	defer m.end()
-	if re.root.flags&refers != 0 {
+	defer m.release()
+	if re.root.flags&hasBackrefs != 0 {
 		return m.match(0) != nil, m.err
 	}
-	_, end := m.ahead(0)
+	_, end := m.findEarliestEnd(0)
 	return end >= 0, m.err
 }
 
 // First returns the start and end offsets of the first match, followed by those of each capture group. The offsets
 // are -1 for a group that did not participate. It returns nil if there is no match.
-func (re *Regexp) First(work Work, s string) ([]int, error) {
+func (re *Regexp) First(work Budget, s string) ([]int, error) {
 	m := re.search(work, s)
-	defer m.end()
+	defer m.release()
 	return m.match(0), m.err
 }
 
 // All returns all non-overlapping matches that start at or after offset from, in the format of First. An empty
 // match may directly follow the previous match.
-func (re *Regexp) All(work Work, s string, from int) ([][]int, error) {
+func (re *Regexp) All(work Budget, s string, from int) ([][]int, error) {
 	var list [][]int
 	m := re.search(work, s)
-	defer m.end()
+	defer m.release()
 	for from <= len(s) {
 		found := m.match(from)
 		if found == nil {
 			break
 		}
-		if len(list) == maxGroups/(re.Groups+1) {
+		if len(list) == maxTotalCaptures/(re.Groups+1) {
 			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "regular expression has more than %d matches", len(list))
 		}
 		if len(list)&1023 == 0 && m.reserve(1024*(re.Groups+3)*16) != nil {
@@ -71,7 +71,7 @@ func (re *Regexp) All(work Work, s string, from int) ([][]int, error) {
 		}
 		list = append(list, found)
 		if from = found[1]; found[0] == found[1] {
-			_, width := m.at(from)
+			_, width := m.runeAt(from)
 			from += max(width, 1)
 		}
 	}

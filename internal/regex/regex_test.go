@@ -71,7 +71,7 @@ func TestLongTexts(t *testing.T) {
 			t.Fatal(err)
 		}
 		units := 16 * int64(len(c.text))
-		if re.root.prog.around {
+		if re.root.prog.hasLookaround {
 			units *= 200
 		}
 		if got, err := re.Matches(&allowance{left: units}, c.text); got != c.want || err != nil {
@@ -87,11 +87,11 @@ func TestLongTexts(t *testing.T) {
 		text.WriteByte("ab"[i*i/7%11%2])
 	}
 	m := re.search(&allowance{left: 1 << 40}, text.String())
-	if _, last := m.ahead(0); last >= 0 || m.err != nil {
+	if _, last := m.findEarliestEnd(0); last >= 0 || m.err != nil {
 		t.Error("a match", last, m.err)
 	}
-	if a := m.anywhere; a.size > maxStates+2*stateBytes || len(a.known) > maxStates/stateBytes {
-		t.Errorf("%d states of %d bytes are kept", len(a.known), a.size)
+	if a := m.anywhere; a.size > maxStateCacheBytes+2*stateBytes || len(a.states) > maxStateCacheBytes/stateBytes {
+		t.Errorf("%d states of %d bytes are kept", len(a.states), a.size)
 	}
 }
 

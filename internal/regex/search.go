@@ -8,24 +8,24 @@ import (
 // searcher finds matches in one input string. It first finds the extent of a match with a DFA. It then locates the
 // capture groups by dividing the match among the subexpressions. Earlier subexpressions get their preferred length,
 // provided that the later ones can match the rest. This is Henry Spencer's algorithm, which PostgreSQL uses.
-type search struct {
+type searcher struct {
 	re       *Regexp
-	work     Work
+	work     Budget
 	text     string
 	spans    []int // start and end offsets of the match and of each capture group
-	automata map[*program]*automaton
+	automata map[*compiledProgram]*automaton
 	anywhere *automaton // unanchored automaton for the whole pattern
-	cursors  map[*node]*cursor
+	cursors  map[*syntaxNode]*lookbehindCursor
 	err      error
 }
 
 // maxIdle is the largest DFA cache, in bytes, that is kept for the next search.
 const maxIdle = 256 << 10
 
-func (re *Regexp) search(work Work, text string) *search {
-	m, _ := re.idle.Get().(*search)
+func (re *Regexp) search(work Budget, text string) *searcher {
+	m, _ := re.idle.Get().(*searcher)
 	if m == nil {
-		m = &search{re: re, automata: map[*program]*automaton{}}
+		m = &searcher{re: re, automata: map[*compiledProgram]*automaton{}}
 	}
 	m.work, m.text = work, text
 	return m
@@ -33,7 +33,7 @@ func (re *Regexp) search(work Work, text string) *search {
 
 // release returns the searcher to its pool so that its DFA states are reused, unless they are too large or the
 // search failed.
-func (m *search) end() {
+func (m *searcher) release() {
 	size := 0
 	if m.anywhere != nil {
 		size = m.anywhere.size
@@ -50,14 +50,14 @@ func (m *search) end() {
 	}
 }
 
-func (m *search) spend(units int64) bool {
+func (m *searcher) spend(units int64) bool {
 	if m.err == nil {
 		m.err = m.work.Spend(units)
 	}
 	return m.err == nil
 }
 
-func (m *search) reserve(bytes int) error {
+func (m *searcher) reserve(bytes int) error {
 	if m.err == nil {
 		m.err = m.work.Reserve(int64(bytes))
 	}
@@ -65,7 +65,7 @@ func (m *search) reserve(bytes int) error {
 }
 
 // runeAt returns the character at offset i, or -1 at the end of the input.
-func (m *search) at(i int) (r rune, width int) {
+func (m *searcher) runeAt(i int) (r rune, width int) {
 	if i == len(m.text) {
 		return -1, 0
 	}
@@ -76,11 +76,11 @@ func (m *search) at(i int) (r rune, width int) {
 }
 
 // match returns the first match that starts at or after from, or nil if there is none.
-func (m *search) match(from int) []int {
+func (m *searcher) match(from int) []int {
 	re := m.re
 	a, first := m.automaton(re.root.prog), re.root.flags&shortest != 0
 	for {
-		begin, last := m.ahead(from)
+		begin, last := m.findEarliestEnd(from)
 		if last < 0 {
 			return nil
 		}
@@ -88,8 +88,8 @@ func (m *search) match(from int) []int {
 			if begin > from && begin < len(m.text) && !utf8.RuneStart(m.text[begin]) {
 				continue
 			}
-			for end := a.end(begin, begin, len(m.text), first); end >= 0; end = a.again(begin, end, len(m.text), first) {
-				if m.spans = make([]int, 2*(re.Groups+1)); m.divide(begin, end) {
+			for end := a.matchEnd(begin, begin, len(m.text), first); end >= 0; end = a.nextMatchEnd(begin, end, len(m.text), first) {
+				if m.spans = make([]int, 2*(re.Groups+1)); m.findCaptures(begin, end) {
 					return m.spans
 				}
 				if m.err != nil {
@@ -109,7 +109,7 @@ func (m *search) match(from int) []int {
 }
 
 // findCaptures fills m.spans for a candidate match. It returns false if a back-reference does not match.
-func (m *search) divide(begin, end int) bool {
+func (m *searcher) findCaptures(begin, end int) bool {
 	m.spans[0], m.spans[1] = begin, end
 	for i := 2; i < len(m.spans); i++ {
 		m.spans[i] = -1
@@ -119,15 +119,15 @@ func (m *search) divide(begin, end int) bool {
 
 // findEarliestEnd scans for a match at or after from. last is the earliest offset at which any match ends, or -1 if
 // there is no match. No match starts before first.
-func (m *search) ahead(from int) (first, last int) {
+func (m *searcher) findEarliestEnd(from int) (first, last int) {
 	a := m.anywhere
 	if a == nil {
 		a = m.unanchored(m.re.root.prog)
 		m.anywhere = a
 	}
-	s, first := a.begin(from), from
+	s, first := a.startState(from), from
 	for i := from; m.spend(4); {
-		if len(s.at) == 0 {
+		if len(s.pcs) == 0 {
 			if prefix := m.re.prefix; prefix != "" { // no partial match is active, so skip to the next possible start
 				next := m.work.Index(m.text[i:], prefix)
 				if next < 0 {
@@ -135,12 +135,12 @@ func (m *search) ahead(from int) (first, last int) {
 				}
 				if next > 0 {
 					i += next
-					s = a.begin(i)
+					s = a.startState(i)
 				}
 			}
 			first = i
 		}
-		r, width := m.at(i)
+		r, width := m.runeAt(i)
 		if s = a.step(s, r, i); s.matched {
 			return first, i
 		}
@@ -154,70 +154,70 @@ func (m *search) ahead(from int) (first, last int) {
 
 // dissect divides the text that n matched among its children, and records the captures. It returns false if no
 // division satisfies the back-references.
-func (m *search) dissect(n *node, begin, end int) bool {
-	if n.flags&(captures|refers) == 0 {
+func (m *searcher) dissect(n *syntaxNode, begin, end int) bool {
+	if n.flags&(hasCaptures|hasBackrefs) == 0 {
 		return true
 	}
 	if !m.spend(32) {
 		return false
 	}
 	switch n.kind {
-	case captured:
-		if !m.dissect(n.kids[0], begin, end) {
+	case nodeCapture:
+		if !m.dissect(n.children[0], begin, end) {
 			return false
 		}
 		m.spans[2*n.group], m.spans[2*n.group+1] = begin, end
 		return true
-	case alternative:
-		for _, k := range n.kids {
-			if m.fits(k, begin, end) {
+	case nodeAlternation:
+		for _, k := range n.children {
+			if m.matchesExactly(k, begin, end) {
 				if m.dissect(k, begin, end) {
 					return true
 				}
-				m.forget(k)
+				m.clearCaptures(k)
 			}
 		}
 		return false
-	case concatenated:
-		left, right := n.kids[0], n.kids[1]
+	case nodeConcat:
+		left, right := n.children[0], n.children[1]
 		a, first := m.automaton(left.prog), left.flags&shortest != 0
-		for i := a.end(begin, begin, end, first); i >= 0; i = a.again(begin, i, end, first) {
-			if m.fits(right, i, end) {
+		for i := a.matchEnd(begin, begin, end, first); i >= 0; i = a.nextMatchEnd(begin, i, end, first) {
+			if m.matchesExactly(right, i, end) {
 				if m.dissect(left, begin, i) && m.dissect(right, i, end) {
 					return true
 				}
-				m.forget(n)
+				m.clearCaptures(n)
 			}
 		}
 		return false
-	case referred:
-		return m.repeats(n, begin, end)
+	case nodeBackref:
+		return m.matchBackref(n, begin, end)
 	}
-	return m.iterate(n, begin, end)
+	return m.dissectRepeat(n, begin, end)
 }
 
 // matchesExactly reports whether n matches all of text[begin:end].
-func (m *search) fits(n *node, begin, end int) bool {
-	return m.automaton(n.prog).end(begin, end, end, true) >= 0
+func (m *searcher) matchesExactly(n *syntaxNode, begin, end int) bool {
+	return m.automaton(n.prog).matchEnd(begin, end, end, true) >= 0
 }
 
 // clearCaptures resets the capture groups inside n.
-func (m *search) forget(n *node) {
-	for i := 2 * n.low; i < 2*n.high; i++ {
+func (m *searcher) clearCaptures(n *syntaxNode) {
+	for i := 2 * n.firstGroup; i < 2*n.endGroup; i++ {
 		m.spans[i] = -1
 	}
 }
 
 // matchBackref reports whether text[begin:end] consists of an allowed number of copies of the referenced group's
 // capture.
-func (m *search) repeats(n *node, begin, end int) bool {
+func (m *searcher) matchBackref(n *syntaxNode, begin, end int) bool {
 	from, to := m.spans[2*n.group], m.spans[2*n.group+1]
 	if from < 0 {
 		return false
 	}
 	group, text := m.text[from:to], m.text[begin:end]
 	if group == "" || text == "" {
-		return text == "" && (group == "" || n.least == 0)
+		return text == "" && (group == "" || n.minRepeat == 0)
 	}
 	count := 0
 	for ; len(text) >= len(group) && m.spend(int64(len(group))); count++ {
@@ -226,14 +226,14 @@ func (m *search) repeats(n *node, begin, end int) bool {
 		}
 		text = text[len(group):]
 	}
-	return text == "" && count >= n.least && (n.most < 0 || count <= n.most)
+	return text == "" && count >= n.minRepeat && (n.maxRepeat < 0 || count <= n.maxRepeat)
 }
 
 // dissectRepeat divides text[begin:end] among the iterations of a repetition, with backtracking.
-func (m *search) iterate(n *node, begin, end int) bool {
-	x, least := n.kids[0], max(n.least, 1)
+func (m *searcher) dissectRepeat(n *syntaxNode, begin, end int) bool {
+	x, least := n.children[0], max(n.minRepeat, 1)
 	a, first := m.automaton(x.prog), x.flags&shortest != 0
-	if first && n.least == 0 && begin == end {
+	if first && n.minRepeat == 0 && begin == end {
 		return true
 	}
 	if m.reserve(8*(end-begin+least)) != nil {
@@ -241,28 +241,28 @@ func (m *search) iterate(n *node, begin, end int) bool {
 	}
 	ends := []int{begin} // boundaries of the iterations so far
 	known := 0           // number of iterations that were dissected successfully
-	next, shortened := a.end(begin, begin, end, first), false
+	next, shortened := a.matchEnd(begin, begin, end, first), false
 	for m.err == nil {
 		k, at := len(ends), ends[len(ends)-1]
 		needed := k < least && least-k >= end-at // an empty iteration is needed to reach the minimum count
 		switch {
 		case next < 0 && k == 1: // zero iterations are tried last
-			m.forget(x)
-			return n.least == 0 && begin == end
+			m.clearCaptures(x)
+			return n.minRepeat == 0 && begin == end
 		case next < 0: // backtrack: the previous iteration must end elsewhere
 			ends, known = ends[:k-1], min(known, k-2)
-			next, shortened = a.again(ends[k-2], at, end, first), true
+			next, shortened = a.nextMatchEnd(ends[k-2], at, end, first), true
 			continue
-		case next == at && !needed && (shortened || next < end), next < end && n.most > 0 && k >= n.most, next == end && k < least:
-			next, shortened = a.again(at, next, end, first), true
+		case next == at && !needed && (shortened || next < end), next < end && n.maxRepeat > 0 && k >= n.maxRepeat, next == end && k < least:
+			next, shortened = a.nextMatchEnd(at, next, end, first), true
 			continue
 		}
 		if ends = append(ends, next); next < end {
-			next, shortened = a.end(next, next, end, first), false
+			next, shortened = a.matchEnd(next, next, end, first), false
 			continue
 		}
 		for known < k {
-			if m.forget(x); !m.dissect(x, ends[known], ends[known+1]) {
+			if m.clearCaptures(x); !m.dissect(x, ends[known], ends[known+1]) {
 				break
 			}
 			known++
@@ -272,7 +272,7 @@ func (m *search) iterate(n *node, begin, end int) bool {
 		}
 		at, next = ends[known], ends[known+1]
 		ends = ends[:known+1]
-		next, shortened = a.again(at, next, end, first), true
+		next, shortened = a.nextMatchEnd(at, next, end, first), true
 	}
 	return false
 }

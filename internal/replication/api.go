@@ -35,7 +35,7 @@ type StateMachine interface {
 }
 
 // CommitListener is an optional interface of a StateMachine.
-type Committer interface {
+type CommitListener interface {
 	// Committed is called when all entries up to index are readable from the space, and before their results are
 	// delivered. It is also called after Open. The state machine should now publish the in-memory changes of Apply
 	// to readers.
@@ -43,14 +43,14 @@ type Committer interface {
 }
 
 // CostEstimator is an optional interface of a StateMachine.
-type Estimator interface {
+type CostEstimator interface {
 	// Estimate returns the approximate CPU time needed to execute a command passed to Machine.Propose, in addition
 	// to the cost that is derived from its size. It may be called at any time.
 	Estimate(command []byte) time.Duration
 }
 
 // CommandDescriber is an optional interface of a StateMachine.
-type Describer interface {
+type CommandDescriber interface {
 	// Describe returns a short description of a command for log messages. It is called on the goroutine that calls
 	// Apply.
 	Describe(command []byte) string
@@ -62,7 +62,7 @@ type Describer interface {
 //
 // Apply is not called on such a state machine. Its commands are executed one at a time, between BeginEntry and
 // FinishEntry. The rules of Apply hold for all of these methods.
-type Joint interface {
+type SingleEntryParticipant interface {
 	// BeginEntry starts a log entry. entry.Commands is nil. The commands that follow stay valid until FinishEntry.
 	BeginEntry(entry Entry, batch *storage.Batch)
 	// Execute executes a command that is not part of a single-entry commit.
@@ -80,8 +80,8 @@ type Joint interface {
 }
 
 // AddressedCommand is a command together with the ID of the state machine that executes it.
-type Addressed struct {
-	To      object.MachineID
+type AddressedCommand struct {
+	To      object.StateMachineID
 	Command []byte
 }
 
@@ -96,9 +96,9 @@ type Entry struct {
 type Network interface {
 	Node() object.NodeID
 	// HandleCritical registers a handler whose requests are never rejected for lack of memory.
-	HandleVital(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
+	HandleCritical(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
 	// HandleInline registers a handler that never blocks and returns quickly.
-	HandleQuick(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
+	HandleInline(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
 	HandleStream(name string, h func(ctx context.Context, from object.NodeID, conn net.Conn))
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
 	DialStream(ctx context.Context, to object.NodeID, name string) (net.Conn, error)
@@ -120,7 +120,7 @@ type Config struct {
 	Timing Timing
 	Limits Limits
 	// Attempts records log entries that crash the process. If it is nil, no entry is quarantined.
-	Attempts *Attempts
+	Attempts *ApplyAttempts
 	// Admit, if not nil, is called for each Raft message to or from a node. If it returns an error, the message is dropped.
 	Admit func(object.NodeID) error
 	// ReplicaFailed, if not nil, receives the error that stops a replica, such as a *ConflictError. It must not block.
@@ -171,8 +171,8 @@ type Limits struct {
 }
 
 // RaftGroupConfig describes the Raft group of a replica.
-type GroupConfig struct {
-	ID object.GroupID
+type RaftGroupConfig struct {
+	ID object.RaftGroupID
 	// Peers lists the initial members of a new Raft group, including this node. It must be the same on all of them.
 	// An existing Raft group uses the configuration in its log instead.
 	Peers []object.NodeID
@@ -181,7 +181,7 @@ type GroupConfig struct {
 	// Machine creates a state machine. It is called on first use, either by RaftGroup.Machine or when a log entry
 	// contains a command for the state machine. In the second case an error stops the replica. It is never called
 	// concurrently.
-	Machine func(object.MachineID) (StateMachine, error)
+	Machine func(object.StateMachineID) (StateMachine, error)
 }
 
 // Role describes a replica's view of leadership in the current term.
@@ -201,15 +201,15 @@ type Replica struct {
 	// LastContact is the send time of the last message that the member acknowledged. Match is the highest log index
 	// that the member is known to have. Both are zero if this replica is not the leader or has received no
 	// response.
-	Contact time.Time
-	Match   uint64
+	LastContact time.Time
+	Match       uint64
 	// Conflict is set if this replica, as the leader, found that it lacks entries that the member has committed.
 	Conflict *ConflictError
 }
 
 // Status is a snapshot of a replica's state and counters.
 type Status struct {
-	ID            object.GroupID
+	ID            object.RaftGroupID
 	Role          Role
 	Replicas      []Replica
 	AppliedIndex  uint64
@@ -218,7 +218,7 @@ type Status struct {
 	LastIndex     uint64
 	SnapshotIndex uint64
 	LogBytes      int64
-	Contact       time.Time // when this follower last heard from its leader
+	LastContact   time.Time // when this follower last heard from its leader
 	Lease         time.Duration
 	Queued        int    // commands waiting for a log entry
 	Proposed      uint64 // commands accepted since startup

@@ -19,7 +19,7 @@ import (
 )
 
 // maxApplyBatchBytes is the size at which the storage batch that consecutive log entries share is committed.
-const commitBytes = 4 << 20
+const maxApplyBatchBytes = 4 << 20
 
 var keyApplied = []byte("applied") // a key of Space.Meta: index (8), term (8)
 
@@ -28,7 +28,7 @@ var keyApplied = []byte("applied") // a key of Space.Meta: index (8), term (8)
 var keyReceived = []byte("received")
 
 // applyResult is the response of a log entry's Raft future. It has one result for each proposal in the entry.
-type applied struct {
+type applyResult struct {
 	results []any
 	err     error
 }
@@ -36,25 +36,25 @@ type applied struct {
 // applier implements raft.FSM and runs the Raft group's state machines. All methods except machine are called only
 // on Raft's FSM goroutine.
 type applier struct {
-	g     *Group
-	space *storage.Space
-	make  func(object.MachineID) (StateMachine, error)
+	g          *RaftGroup
+	space      *storage.Space
+	newMachine func(object.StateMachineID) (StateMachine, error)
 
-	mu       sync.Mutex // held while entries are applied; guards the fields below
-	machines map[object.MachineID]*Machine
-	index    uint64 // last entry applied to the batch or committed
-	term     uint64
-	terms    []byte // the value of keyTerms
-	commands []Addressed
-	sizes    []int      // number of commands in each proposal
-	touched  []*Machine // state machines that the current entry addresses
-	batch    *storage.Batch
-	entries  uint64 // log entries in the batch
-	count    uint64 // commands in the batch
-	attempt  slot
-	left     int // unexecuted commands of the entry, including the current one
-	slow     slowLog
-	stopped  error
+	mu                sync.Mutex // held while entries are applied; guards the fields below
+	machines          map[object.StateMachineID]*Machine
+	index             uint64 // last entry applied to the batch or committed
+	term              uint64
+	terms             []byte // the value of keyTerms
+	commands          []AddressedCommand
+	sizes             []int      // number of commands in each proposal
+	touched           []*Machine // state machines that the current entry addresses
+	batch             *storage.Batch
+	entries           uint64 // log entries in the batch
+	count             uint64 // commands in the batch
+	attempt           attemptSlot
+	remainingCommands int // unexecuted commands of the entry, including the current one
+	slow              slowEntryLog
+	stopped           error
 }
 
 var _ raft.BatchingFSM = (*applier)(nil)
@@ -84,9 +84,9 @@ func (a *applier) open() (err error) {
 		if err := m.open(); err != nil {
 			return err
 		}
-		m.committed(a.index)
+		m.notifyCommitted(a.index)
 	}
-	a.g.shown.Store(a.index)
+	a.g.publishedIndex.Store(a.index)
 	a.g.setApplied(a.index)
 	return nil
 }
@@ -100,20 +100,20 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var own *flight // the entry that this replica proposed, if it is in logs
+	var own *inFlightEntry // the entry that this replica proposed, if it is in logs
 	var at int
 	if a.stopped == nil {
-		a.guard(func() error {
-			if err := a.g.logs.awaitDisk(logs[len(logs)-1].Index); err != nil {
+		a.runGuarded(func() error {
+			if err := a.g.logs.waitDurable(logs[len(logs)-1].Index); err != nil {
 				return err
 			}
-			own, at = a.g.landing(logs)
+			own, at = a.g.resolveOwnEntry(logs)
 			return a.applyAll(logs, results)
 		})
 	}
 	if a.stopped != nil {
 		for i := range results {
-			results[i] = &applied{err: a.stopped}
+			results[i] = &applyResult{err: a.stopped}
 		}
 	}
 	if own != nil {
@@ -123,20 +123,20 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 }
 
 // runGuarded runs f, and stops the replica if f returns an error, panics or exits its goroutine.
-func (a *applier) guard(f func() error) {
+func (a *applier) runGuarded(f func() error) {
 	ended := errors.New("storage failed during apply")
 	err := ended
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // writing the mapped attempts file can fault on a full disk
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("state machine panicked: %v\n%s", p, debug.Stack())
-			if a.left > 0 {
-				err = fmt.Errorf("%s: %w", a.describe(a.commands[len(a.commands)-a.left:][:1]), err)
+			if a.remainingCommands > 0 {
+				err = fmt.Errorf("%s: %w", a.describe(a.commands[len(a.commands)-a.remainingCommands:][:1]), err)
 			}
 		} else if err != nil {
 			a.attempt.end() // only crashes count toward quarantine, not ordinary errors
 		}
-		a.drop()
+		a.discardBatch()
 		if err != nil {
 			a.stopped = fmt.Errorf("could not apply log entry %d: %w", a.index, err)
 			a.g.fail(a.stopped)
@@ -145,7 +145,7 @@ func (a *applier) guard(f func() error) {
 	err = f()
 }
 
-func (a *applier) drop() {
+func (a *applier) discardBatch() {
 	if a.batch == nil {
 		return
 	}
@@ -165,8 +165,8 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 		if err != nil {
 			return err
 		}
-		results[i] = &applied{results: out}
-		if a.batch.Bytes() >= commitBytes {
+		results[i] = &applyResult{results: out}
+		if a.batch.Bytes() >= maxApplyBatchBytes {
 			if err := a.commit(); err != nil {
 				return err
 			}
@@ -179,7 +179,7 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	sum := l.Type == raft.LogCommand && len(l.Data) > 0 && (l.Data[0] == entryChecksum || l.Data[0] == entryBackgroundChecksum)
 	if sum { // before the index advances, so that its waiters find the checksum job
-		if out, err = a.checksum(l); err != nil {
+		if out, err = a.startChecksum(l); err != nil {
 			return nil, err
 		}
 	}
@@ -209,9 +209,9 @@ func (a *applier) execute(l *raft.Log) (out []any, err error) {
 	if planted.Is(planted.DeadlyEntry) && bytes.Contains(l.Data, []byte(planted.DeadlyEntry)) {
 		_ = syscall.Kill(syscall.Getpid(), syscall.SIGKILL)
 	}
-	out, err = a.slow.watch(a, l, a.executeAll)
+	out, err = a.slow.measure(a, l, a.executeAll)
 	a.attempt.end()
-	a.left = 0
+	a.remainingCommands = 0
 	clear(a.commands)
 	return out, err
 }
@@ -221,11 +221,11 @@ func (a *applier) executeAll(l *raft.Log) ([]any, error) {
 	out := make([]any, len(a.sizes))
 	commands := a.commands
 	for i, n := range a.sizes {
-		a.left = len(commands)
+		a.remainingCommands = len(commands)
 		if n == 1 {
 			err = a.executeOne(l, commands[0], i, out)
 		} else {
-			out[i], err = a.executeJointly(l, commands[:n])
+			out[i], err = a.executeSingleEntry(l, commands[:n])
 		}
 		if err != nil {
 			return nil, err
@@ -242,8 +242,8 @@ func (a *applier) executeAll(l *raft.Log) ([]any, error) {
 	return out, nil
 }
 
-func (a *applier) executeOne(l *raft.Log, c Addressed, at int, out []any) error {
-	m, err := a.begun(l, c.To)
+func (a *applier) executeOne(l *raft.Log, c AddressedCommand, at int, out []any) error {
+	m, err := a.machineForEntry(l, c.To)
 	if err != nil {
 		return err
 	}
@@ -252,18 +252,18 @@ func (a *applier) executeOne(l *raft.Log, c Addressed, at int, out []any) error 
 
 // executeSingleEntry runs a single-entry commit. Every state machine evaluates its command, and the commands are
 // applied only if all agree. The result is an []any with one element for each command.
-func (a *applier) executeJointly(l *raft.Log, commands []Addressed) (any, error) {
+func (a *applier) executeSingleEntry(l *raft.Log, commands []AddressedCommand) (any, error) {
 	results, all := make([]any, len(commands)), true
 	machines := make([]*Machine, len(commands))
 	for i, c := range commands {
-		m, err := a.begun(l, c.To)
+		m, err := a.machineForEntry(l, c.To)
 		if err != nil {
 			return nil, err
 		}
-		if m.joint == nil || slices.Contains(machines, m) {
+		if m.participant == nil || slices.Contains(machines, m) {
 			return nil, fmt.Errorf("%w: state machine %d cannot take part in this single-entry commit", errEntry, c.To)
 		}
-		result, agreed, err := m.joint.Consider(c.Command, results[:i])
+		result, agreed, err := m.participant.Consider(c.Command, results[:i])
 		if err != nil {
 			return nil, err
 		}
@@ -271,7 +271,7 @@ func (a *applier) executeJointly(l *raft.Log, commands []Addressed) (any, error)
 	}
 	for i, m := range machines {
 		var err error
-		if results[i], err = m.joint.Decide(all, results[:i]); err != nil {
+		if results[i], err = m.participant.Decide(all, results[:i]); err != nil {
 			return nil, err
 		}
 	}
@@ -279,7 +279,7 @@ func (a *applier) executeJointly(l *raft.Log, commands []Addressed) (any, error)
 }
 
 // machineForEntry returns a state machine, and begins the log entry on it if it has not yet been begun.
-func (a *applier) begun(l *raft.Log, id object.MachineID) (*Machine, error) {
+func (a *applier) machineForEntry(l *raft.Log, id object.StateMachineID) (*Machine, error) {
 	m, err := a.machine(id)
 	if err == nil && !m.touched {
 		m.begin(l, a.batch)
@@ -289,7 +289,7 @@ func (a *applier) begun(l *raft.Log, id object.MachineID) (*Machine, error) {
 }
 
 // startChecksum starts a checksum of the state as of just before the log entry.
-func (a *applier) checksum(l *raft.Log) ([]any, error) {
+func (a *applier) startChecksum(l *raft.Log) ([]any, error) {
 	id, err := decodeChecksum(l.Data)
 	if err != nil {
 		return nil, err
@@ -302,22 +302,22 @@ func (a *applier) checksum(l *raft.Log) ([]any, error) {
 
 // machine returns a state machine, creating and opening it on first use. A state machine that has never received a
 // command is empty. The caller holds mu.
-func (a *applier) machine(id object.MachineID) (*Machine, error) {
+func (a *applier) machine(id object.StateMachineID) (*Machine, error) {
 	if m := a.machines[id]; m != nil {
 		return m, nil
 	}
-	sm, err := a.make(id)
+	sm, err := a.newMachine(id)
 	if err != nil {
 		return nil, fmt.Errorf("state machine %d: %w", id, err)
 	}
-	m := &Machine{Group: a.g, id: id, sm: sm, space: a.space.Part(uint32(id))}
-	m.committer, _ = sm.(Committer)
-	m.joint, _ = sm.(Joint)
+	m := &Machine{RaftGroup: a.g, id: id, sm: sm, space: a.space.Part(uint32(id))}
+	m.committer, _ = sm.(CommitListener)
+	m.participant, _ = sm.(SingleEntryParticipant)
 	if err := m.open(); err != nil {
 		return nil, err
 	}
 	if a.batch == nil {
-		m.committed(a.index)
+		m.notifyCommitted(a.index)
 	}
 	a.machines[id] = m
 	return m, nil
@@ -329,21 +329,21 @@ func (a *applier) commit() error {
 		return nil
 	}
 	a.batch.SetMeta(keyApplied, appendU64(make([]byte, 0, 16), a.index, a.term))
-	a.g.gate.begin()
-	a.g.shown.Store(a.index) // before the writes become readable
+	a.g.gate.beginCommit()
+	a.g.publishedIndex.Store(a.index) // before the writes become readable
 	if err := a.batch.Commit(storage.NoSync); err != nil {
 		return err
 	}
-	a.drop()
+	a.discardBatch()
 	a.attempt.setApplied(a.index)
 	for _, m := range a.machines {
-		m.committed(a.index)
+		m.notifyCommitted(a.index)
 	}
 	a.g.entriesApplied.Add(a.entries)
 	a.g.commandsApplied.Add(a.count)
 	a.entries, a.count = 0, 0
 	a.g.setApplied(a.index)
-	a.g.gate.end()
+	a.g.gate.endCommit()
 	return nil
 }
 
@@ -354,17 +354,17 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	if a.stopped != nil {
 		return nil, a.stopped
 	}
-	return snapshot{a.g, a.index}, nil
+	return fsmSnapshot{a.g, a.index}, nil
 }
 
-type snapshot struct {
-	g     *Group
+type fsmSnapshot struct {
+	g     *RaftGroup
 	index uint64 // applied index
 }
 
 // Persist syncs the state store. It writes nothing to the sink: see
 // snapshotStore.
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
+func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	own, ok := sink.(*snapshotSink)
 	if !ok {
 		return fmt.Errorf("unexpected snapshot sink type %T", sink)
@@ -374,7 +374,7 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release does nothing.
-func (s snapshot) Release() {}
+func (s fsmSnapshot) Release() {}
 
 // Restore replaces the content of the space with the state of the replica named in the snapshot token. After a
 // failure the old content remains, and Raft retries.
@@ -399,11 +399,11 @@ func (a *applier) Restore(r io.ReadCloser) error {
 			return err
 		}
 	}
-	return a.g.snapshots.adopt(text, t.index)
+	return a.g.snapshots.commitReceived(text, t.index)
 }
 
 // fetch receives the state from another replica and switches to it.
-func (a *applier) fetch(t token) error {
+func (a *applier) fetch(t snapshotToken) error {
 	replacement, err := a.space.Replace()
 	if err != nil {
 		return err
@@ -414,9 +414,9 @@ func (a *applier) fetch(t token) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.guard(func() error {
-		a.g.changeover.Lock() // reads must not combine new content with old in-memory state
-		defer a.g.changeover.Unlock()
+	a.runGuarded(func() error {
+		a.g.stateSwap.Lock() // reads must not combine new content with old in-memory state
+		defer a.g.stateSwap.Unlock()
 		a.g.gate.breakHolds()
 		if err := replacement.Finish(); err != nil {
 			return err

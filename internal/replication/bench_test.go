@@ -65,7 +65,7 @@ func realNodes(b *testing.B, nodes, groups int, config func(*Config)) []*Host {
 		}
 		b.Cleanup(func() { h.Close(); t.Close(); state.Close(); log.Close() })
 		for g := range groups {
-			if _, err := start(h, GroupConfig{ID: object.GroupID(g), Peers: ids}, sink{}, nil); err != nil {
+			if _, err := start(h, RaftGroupConfig{ID: object.RaftGroupID(g), Peers: ids}, sink{}, nil); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -82,7 +82,7 @@ func leaders(b *testing.B, hosts []*Host, groups int) []*Machine {
 				b.Fatal("no leader")
 			}
 			for _, h := range hosts {
-				if r := h.Machine(object.MachineID(g)); r.IsLeader() {
+				if r := h.Machine(object.StateMachineID(g)); r.IsLeader() {
 					out = append(out, r)
 					break
 				}

@@ -15,7 +15,7 @@ import (
 )
 
 // maxChecksumJobs is the number of recent checksums that a replica retains.
-const keptChecksums = 64
+const maxChecksumJobs = 64
 
 // A background checksum pauses for backgroundPause after each backgroundStepBytes, which limits it to 8 MiB per second.
 // Each key counts as backgroundKeyBytes more than its size, for the work of finding it.
@@ -28,8 +28,8 @@ const (
 // checksumJobs holds a replica's recent checksum computations. A checksum is requested through a log entry, so all
 // replicas hash the state at the same index. Applying that entry takes a storage snapshot, which is hashed in the
 // background while later entries are applied.
-type checksums struct {
-	g *Group
+type checksumJobs struct {
+	g *RaftGroup
 
 	mu   sync.Mutex // guards the fields below
 	list []*checksumJob
@@ -45,7 +45,7 @@ type checksumJob struct {
 }
 
 // start takes a snapshot of the space and hashes it in the background.
-func (c *checksums) start(space *storage.Space, index uint64, background bool) *checksumJob {
+func (c *checksumJobs) start(space *storage.Space, index uint64, background bool) *checksumJob {
 	job := &checksumJob{index: index, done: make(chan struct{})}
 	ctx := c.g.ctx
 	c.mu.Lock()
@@ -56,7 +56,7 @@ func (c *checksums) start(space *storage.Space, index uint64, background bool) *
 		ctx, c.cancelBackground = context.WithCancel(ctx)
 	}
 	c.list = append(c.list, job)
-	if len(c.list) > keptChecksums {
+	if len(c.list) > maxChecksumJobs {
 		c.list = append([]*checksumJob(nil), c.list[1:]...)
 	}
 	c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *checksums) start(space *storage.Space, index uint64, background bool) *
 	return job
 }
 
-func (c *checksums) find(index uint64) *checksumJob {
+func (c *checksumJobs) find(index uint64) *checksumJob {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, job := range c.list {
@@ -145,7 +145,7 @@ func (m *Machine) TakeBackgroundChecksum(ctx context.Context) (Checksum, error) 
 }
 
 func (m *Machine) takeChecksum(ctx context.Context, kind byte) (Checksum, error) {
-	result, err := m.propose(ctx, Addressed{To: m.id}, kind)
+	result, err := m.propose(ctx, AddressedCommand{To: m.id}, kind)
 	if err != nil {
 		return Checksum{}, err
 	}
@@ -159,7 +159,7 @@ func (m *Machine) takeChecksum(ctx context.Context, kind byte) (Checksum, error)
 // Checksum returns the checksum that a node's replica computed for TakeChecksum at index. It waits until that
 // replica has applied the index. It returns ErrNoChecksum if the replica does not have the checksum, for example
 // after a restart.
-func (g *Group) Checksum(ctx context.Context, node object.NodeID, index uint64) (Checksum, error) {
+func (g *RaftGroup) Checksum(ctx context.Context, node object.NodeID, index uint64) (Checksum, error) {
 	if node == g.host.self {
 		return g.ownChecksum(ctx, index)
 	}
@@ -167,7 +167,7 @@ func (g *Group) Checksum(ctx context.Context, node object.NodeID, index uint64) 
 	if err != nil {
 		return Checksum{}, err
 	}
-	r := reader{b: answer}
+	r := messageReader{b: answer}
 	if r.u8() == 0 {
 		return Checksum{}, fmt.Errorf("%w: node %s, Raft group %d, index %d", ErrNoChecksum, node, g.id, index)
 	}
@@ -175,7 +175,7 @@ func (g *Group) Checksum(ctx context.Context, node object.NodeID, index uint64) 
 	return sum, r.done()
 }
 
-func (g *Group) ownChecksum(ctx context.Context, index uint64) (Checksum, error) {
+func (g *RaftGroup) ownChecksum(ctx context.Context, index uint64) (Checksum, error) {
 	if err := g.WaitApplied(ctx, index); err != nil {
 		return Checksum{}, err
 	}
@@ -186,8 +186,8 @@ func (g *Group) ownChecksum(ctx context.Context, index uint64) (Checksum, error)
 	return job.wait(ctx)
 }
 
-func (g *Group) handleChecksum(ctx context.Context, b []byte) ([]byte, error) {
-	r := reader{b: b}
+func (g *RaftGroup) handleChecksum(ctx context.Context, b []byte) ([]byte, error) {
+	r := messageReader{b: b}
 	index := r.u64()
 	if err := r.done(); err != nil {
 		return nil, err

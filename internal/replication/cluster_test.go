@@ -109,14 +109,14 @@ type replica struct {
 	host    *Host
 	group   *Machine
 	machine *counters
-	others  sync.Map // object.MachineID -> *counters; of the same group
+	others  sync.Map // object.StateMachineID -> *counters; of the same group
 }
 
 // start starts a group and opens the machine that has its number. What other machines
 // there are comes from others.
-func start(h *Host, cfg GroupConfig, sm StateMachine, others *sync.Map) (*Machine, error) {
-	cfg.Machine = func(id object.MachineID) (StateMachine, error) {
-		if id == object.MachineID(cfg.ID) {
+func start(h *Host, cfg RaftGroupConfig, sm StateMachine, others *sync.Map) (*Machine, error) {
+	cfg.Machine = func(id object.StateMachineID) (StateMachine, error) {
+		if id == object.StateMachineID(cfg.ID) {
 			return sm, nil
 		}
 		if others == nil {
@@ -130,7 +130,7 @@ func start(h *Host, cfg GroupConfig, sm StateMachine, others *sync.Map) (*Machin
 	if err != nil {
 		return nil, err
 	}
-	return g.Machine(object.MachineID(cfg.ID))
+	return g.Machine(object.StateMachineID(cfg.ID))
 }
 
 // trio is a cluster, of three nodes by default.
@@ -177,14 +177,14 @@ func newLastingTrio(t testing.TB, config func(object.NodeID, *Config)) *trio {
 			config(id, cfg)
 		}
 	})
-	elect(t, c.replicas["a"].group.Group)
+	elect(t, c.replicas["a"].group.RaftGroup)
 	return c
 }
 
 // elect has a replica stand for election at once.
-func elect(t testing.TB, g *Group) {
+func elect(t testing.TB, g *RaftGroup) {
 	t.Helper()
-	if _, err := g.transport.handle(t.Context(), &raft.TimeoutNowRequest{RPCHeader: header(g.host.member)}, nil); err != nil {
+	if _, err := g.transport.handle(t.Context(), &raft.TimeoutNowRequest{RPCHeader: rpcHeader(g.host.member)}, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -219,7 +219,7 @@ func (c *trio) start(id object.NodeID) *replica {
 	}
 	r.machine = new(counters)
 	r.others.Clear()
-	if r.group, err = start(r.host, GroupConfig{ID: 7, Peers: c.peers, Join: r.member != ""}, r.machine, &r.others); err != nil {
+	if r.group, err = start(r.host, RaftGroupConfig{ID: 7, Peers: c.peers, Join: r.member != ""}, r.machine, &r.others); err != nil {
 		c.t.Fatal(err)
 	}
 	return r

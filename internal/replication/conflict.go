@@ -23,7 +23,7 @@ import (
 // ConflictError stops a replica that has a committed entry which the current leader lacks. The replica's data is
 // unchanged, and may be the only copy of acknowledged writes.
 type ConflictError struct {
-	Group  object.GroupID
+	Group  object.RaftGroupID
 	Index  uint64 // the replica's newest committed entry
 	Leader object.NodeID
 }
@@ -72,7 +72,7 @@ func (a *applier) endTerm() {
 }
 
 // newestCommitted returns the newest entry that this replica knows to be committed.
-func (g *Group) newestCommitted() (entryID, error) {
+func (g *RaftGroup) newestCommitted() (entryID, error) {
 	index, term, err := readApplied(g.space)
 	if err != nil || index <= g.committedAtStart.index {
 		return g.committedAtStart, err
@@ -87,7 +87,7 @@ func (g *Group) newestCommitted() (entryID, error) {
 
 // contains reports whether this replica's log has, or had before it was truncated, the given entry. It also returns
 // true if the entry is older than the term history.
-func (g *Group) contains(id entryID) (bool, error) {
+func (g *RaftGroup) contains(id entryID) (bool, error) {
 	if id.index == 0 {
 		return true, nil
 	}
@@ -107,7 +107,7 @@ func (g *Group) contains(id entryID) (bool, error) {
 		return false, fmt.Errorf("%w: term history of %d bytes", storage.ErrCorrupt, len(history))
 	}
 	truncated := len(history) == maxTermHistoryBytes
-	for r := (reader{b: appendU64(history, index, term)}); len(r.b) > 0; truncated = false {
+	for r := (messageReader{b: appendU64(history, index, term)}); len(r.b) > 0; truncated = false {
 		if last, term := r.u64(), r.u64(); term == id.term && id.index <= last || truncated && id.term < term {
 			return true, nil
 		}
@@ -146,11 +146,11 @@ func (h *historyChecks) set(member MemberID, check historyCheck) (changed bool) 
 }
 
 // checkHistory returns nil if this replica, the leader of the given term, has all entries that a member has committed.
-func (g *Group) checkHistory(member MemberID, term uint64) error {
+func (g *RaftGroup) checkHistory(member MemberID, term uint64) error {
 	if last := g.histories.get(member); last.term == term && last.passed {
 		return nil
 	}
-	timeout := appendHeartbeats * g.host.cfg.Timing.Heartbeat
+	timeout := appendTimeoutFactor * g.host.cfg.Timing.Heartbeat
 	answer, err := g.transport.call(raft.ServerID(member), methodCommitted, g.host.cfg.Timing.Heartbeat, startMessage(g.id, 0))
 	if err != nil {
 		return err
@@ -184,15 +184,15 @@ func (g *Group) checkHistory(member MemberID, term uint64) error {
 	return conflict
 }
 
-func (g *Group) handleCommitted(_ context.Context, _ MemberID, b []byte) ([]byte, error) {
+func (g *RaftGroup) handleCommitted(_ context.Context, _ MemberID, b []byte) ([]byte, error) {
 	if len(b) > 0 {
-		return nil, errMessage
+		return nil, errMalformedMessage
 	}
 	id, err := g.newestCommitted()
 	return appendEntryID(nil, id), err
 }
 
-func (g *Group) handleConflict(_ context.Context, leader MemberID, b []byte) ([]byte, error) {
+func (g *RaftGroup) handleConflict(_ context.Context, leader MemberID, b []byte) ([]byte, error) {
 	id, err := decodeEntryID(b)
 	if err == nil {
 		g.fail(&ConflictError{Group: g.id, Index: id.index, Leader: leader.Node()})
@@ -205,7 +205,7 @@ func appendEntryID(dst []byte, id entryID) []byte {
 }
 
 func decodeEntryID(b []byte) (entryID, error) {
-	r := reader{b: b}
+	r := messageReader{b: b}
 	id := entryID{index: r.u64(), term: r.u64(), appended: r.u64()}
 	return id, r.done()
 }

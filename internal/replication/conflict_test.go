@@ -82,7 +82,7 @@ func TestConflictAfterLogTruncation(t *testing.T) {
 // After a kill, the state lacks the write, and only the attempts file shows that it was committed.
 func TestConflictAfterKill(t *testing.T) {
 	t.Parallel()
-	attempts, err := OpenAttempts(t.TempDir() + "/attempts")
+	attempts, err := OpenApplyAttempts(t.TempDir() + "/attempts")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func startOn(t *testing.T, c *trio, stateDisk, logDisk *storagetest.Disk) error 
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = start(h, GroupConfig{ID: 7, Peers: c.peers}, new(counters), nil)
+	_, err = start(h, RaftGroupConfig{ID: 7, Peers: c.peers}, new(counters), nil)
 	if err := errors.Join(h.Close(), state.Close(), log.Close()); err != nil {
 		t.Error(err)
 	}

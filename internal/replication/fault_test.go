@@ -178,7 +178,7 @@ func TestUnreachableFollowerIsTriedAgain(t *testing.T) {
 	send := func() <-chan error {
 		term := leader.group.Role().Term
 		request := &raft.AppendEntriesRequest{
-			RPCHeader: header(MemberID(leader.id)), Term: term, PrevLogEntry: last - 1, PrevLogTerm: term, Entries: []*raft.Log{&entry},
+			RPCHeader: rpcHeader(MemberID(leader.id)), Term: term, PrevLogEntry: last - 1, PrevLogTerm: term, Entries: []*raft.Log{&entry},
 		}
 		done := make(chan error, 1)
 		go func() {
@@ -244,24 +244,24 @@ func TestHostRefusesNonsense(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := func(cfg GroupConfig) error { _, err := start(h, cfg, new(counters), nil); return err }
-	if err := found(GroupConfig{ID: 1, Peers: []object.NodeID{"b"}}); err == nil {
+	found := func(cfg RaftGroupConfig) error { _, err := start(h, cfg, new(counters), nil); return err }
+	if err := found(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"b"}}); err == nil {
 		t.Error("a group without this node was founded")
 	}
-	if _, err := h.Start(GroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err == nil {
+	if _, err := h.Start(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err == nil {
 		t.Error("a group without state machines was started")
 	}
-	if err := found(GroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err != nil {
+	if err := found(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := found(GroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err == nil {
+	if err := found(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err == nil {
 		t.Error("a group was started twice")
 	}
 	g := h.Machine(1)
 	if err := h.Close(); err != nil {
 		t.Error(err)
 	}
-	if err := found(GroupConfig{ID: 2, Peers: []object.NodeID{"a"}}); !errors.Is(err, ErrStopped) {
+	if err := found(RaftGroupConfig{ID: 2, Peers: []object.NodeID{"a"}}); !errors.Is(err, ErrStopped) {
 		t.Errorf("after Close: %v", err)
 	}
 	var notLeader *cluster.NotLeader

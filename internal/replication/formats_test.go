@@ -24,7 +24,7 @@ func TestFormatOfTheLog(t *testing.T) {
 		"commands": entryCommands, "checksum": entryChecksum, "compressed": entryCompressed, "background checksum": entryBackgroundChecksum,
 	})
 	g.Constants("key prefixes of the log", formattest.Names{"entry": keyLog, "stable": keyStable, "snapshot": keySnapshot})
-	g.Constants("Raft group and machine of the oracle", formattest.Names{"group": object.OracleGroup, "machine": object.OracleMachine})
+	g.Constants("Raft group and machine of the oracle", formattest.Names{"group": object.OracleRaftGroup, "machine": object.OracleMachine})
 	g.Bytes("key of a log entry", logKey(0x0102))
 	g.Bytes("key of the applied index", keyApplied)
 	g.Bytes("key of the term history", keyTerms)
@@ -38,14 +38,16 @@ func TestFormatOfTheLog(t *testing.T) {
 		l.AppendedAt = l.AppendedAt.UTC()
 		return l, err
 	})
-	encode := func(commands []Addressed) []byte { return appendProposal(appendCommandsHeader(nil, 1), commands) }
-	decode := func(b []byte) ([]Addressed, error) {
+	encode := func(commands []AddressedCommand) []byte {
+		return appendProposal(appendCommandsHeader(nil, 1), commands)
+	}
+	decode := func(b []byte) ([]AddressedCommand, error) {
 		commands, _, err := decodeCommands(nil, nil, b)
 		return commands, err
 	}
-	formattest.Binary(g, "commands of a log entry", formattest.Fill[[]Addressed](g), encode, decode)
-	formattest.Binary(g, "checksum entry", object.MachineID(300),
-		func(id object.MachineID) []byte { return appendChecksumEntry(nil, entryChecksum, id) }, decodeChecksum)
+	formattest.Binary(g, "commands of a log entry", formattest.Fill[[]AddressedCommand](g), encode, decode)
+	formattest.Binary(g, "checksum entry", object.StateMachineID(300),
+		func(id object.StateMachineID) []byte { return appendChecksumEntry(nil, entryChecksum, id) }, decodeChecksum)
 	// A compressor may choose other bytes for the same input, so only decoding is fixed.
 	if got, err := decode([]byte("\x03\x0d\x14\x01\x01\x01\x07\x08a\x0d\x01")); err != nil || len(got) != 1 || string(got[0].Command) != "aaaaaaaa" {
 		t.Errorf("a compressed entry decodes to %v, %v", got, err)
@@ -60,7 +62,7 @@ func TestFormatOfTheLog(t *testing.T) {
 	g.Bytes("members of a Raft group", raft.EncodeConfiguration(formattest.Fill[raft.Configuration](g)))
 
 	path := filepath.Join(t.TempDir(), "attempts")
-	attempts, err := OpenAttempts(path)
+	attempts, err := OpenApplyAttempts(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,12 +84,12 @@ func TestFormatOfRaftMessages(t *testing.T) {
 	g := formattest.Open(t, "raft-messages")
 	g.Constants("Raft methods", formattest.Names{
 		"append": methodAppend, "vote": methodVote, "pre vote": methodPreVote, "install": methodInstall,
-		"timeout now": methodTimeoutNow, "checksum": methodChecksum, "indexes": methodIndexes,
+		"timeout now": methodTimeoutNow, "checksum": methodChecksum, "indexes": methodReadIndex,
 		"committed": methodCommitted, "conflict": methodConflict,
 	})
-	g.Constants("Raft streams and flags", formattest.Names{"state stream": streamState, "follower lease bit": uint64(grantBit)})
+	g.Constants("Raft streams and flags", formattest.Names{"state stream": streamState, "follower lease bit": uint64(followerLeaseBit)})
 	const group = 0x01020304
-	formattest.Use(g, func(int) raft.RPCHeader { return header("a") })
+	formattest.Use(g, func(int) raft.RPCHeader { return rpcHeader("a") })
 	//lint:ignore SA1019 the deprecated field is not sent
 	formattest.Skip(g, func(r *raft.AppendEntriesRequest) []any { return []any{&r.Leader} })
 	//lint:ignore SA1019 the deprecated field is not sent
@@ -145,15 +147,15 @@ func TestFormatOfRaftMessages(t *testing.T) {
 		})
 	formattest.Binary(g, "newest committed entry", formattest.Fill[entryID](g), formattest.Appender(appendEntryID), decodeEntryID)
 	g.Bytes("request with a term or an index", encodeNumber(group, 0x0506))
-	g.Bytes("request for the leader's indexes", encodeIndexesRequest([]object.GroupID{group, 5}, true))
+	g.Bytes("request for the leader's indexes", encodeReadIndexRequest([]object.RaftGroupID{group, 5}, true))
 	g.Bytes("checksum reply", encodeChecksumReply(formattest.Fill[Checksum](g)))
-	formattest.Binary(g, "snapshot token", formattest.Fill[token](g), token.encode, decodeToken)
-	g.Bytes("message between replaced members", address(appendU64(startMessage(group, 8), 5), "a@2.A", "b@3.B"))
+	formattest.Binary(g, "snapshot token", formattest.Fill[snapshotToken](g), snapshotToken.encode, decodeToken)
+	g.Bytes("message between replaced members", addMemberIDs(appendU64(startMessage(group, 8), 5), "a@2.A", "b@3.B"))
 }
 
 func TestFormatOfStateTransfer(t *testing.T) {
 	g := formattest.Open(t, "raft-state")
-	g.Constants("frames of a state transfer", formattest.Names{"state": frameState, "keys": frameKeys, "end": frameEnd, "rejected": frameRefused})
+	g.Constants("frames of a state transfer", formattest.Names{"state": frameState, "keys": frameKeys, "end": frameEnd, "rejected": frameRejected})
 	store, err := storage.Open("state", storage.Options{FS: storage.NewMemFS()})
 	if err != nil {
 		t.Fatal(err)

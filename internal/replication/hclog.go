@@ -20,38 +20,38 @@ func newRaftLogger(log *slog.Logger) hclog.Logger {
 }
 
 // Trace logs at debug level.
-func (l raftLogger) Trace(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
+func (l raftLogger) Trace(msg string, args ...any) { l.log.Debug("raft: "+msg, formatLogArgs(args)...) }
 
 // Debug logs at debug level.
-func (l raftLogger) Debug(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
+func (l raftLogger) Debug(msg string, args ...any) { l.log.Debug("raft: "+msg, formatLogArgs(args)...) }
 
 // Info logs at debug level.
-func (l raftLogger) Info(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
+func (l raftLogger) Info(msg string, args ...any) { l.log.Debug("raft: "+msg, formatLogArgs(args)...) }
 
 // Warn logs at debug level.
-func (l raftLogger) Warn(msg string, args ...any) { l.log.Debug("raft: "+msg, values(args)...) }
+func (l raftLogger) Warn(msg string, args ...any) { l.log.Debug("raft: "+msg, formatLogArgs(args)...) }
 
 // Error logs a warning. Routine errors, such as an unreachable peer, are logged at debug level.
 func (l raftLogger) Error(msg string, args ...any) {
 	for _, s := range []string{"failed to heartbeat", "failed to appendEntries", "failed to make requestVote", "peer has newer term"} {
 		if strings.HasPrefix(msg, s) {
-			l.log.Debug("raft: "+msg, values(args)...)
+			l.log.Debug("raft: "+msg, formatLogArgs(args)...)
 			return
 		}
 	}
-	l.log.Warn("raft: "+msg, values(args)...)
+	l.log.Warn("raft: "+msg, formatLogArgs(args)...)
 }
 
 // With returns a logger that adds these values.
 func (l raftLogger) With(args ...any) hclog.Logger {
-	return raftLogger{Logger: l.Logger, log: l.log.With(values(args)...)}
+	return raftLogger{Logger: l.Logger, log: l.log.With(formatLogArgs(args)...)}
 }
 
 // Named returns the same logger.
 func (l raftLogger) Named(string) hclog.Logger { return l }
 
 // formatLogArgs converts hclog.Format arguments to strings.
-func values(args []any) []any {
+func formatLogArgs(args []any) []any {
 	out := make([]any, len(args))
 	for i, a := range args {
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {

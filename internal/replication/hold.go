@@ -8,15 +8,15 @@ import (
 
 const (
 	// MaxHoldDuration is the longest time for which RaftGroup.Hold may delay writes.
-	HoldMost = 100 * time.Millisecond
+	MaxHoldDuration = 100 * time.Millisecond
 	// holdStarvationLimit is how long overlapping holds may delay a batch. After that, new holds wait until the
 	// batch is visible.
-	holdRow = 25 * time.Millisecond
+	holdStarvationLimit = 25 * time.Millisecond
 )
 
 // VisibilityHold keeps new writes on a leader invisible until it is released. See RaftGroup.Hold.
-type Hold struct {
-	group *Group
+type VisibilityHold struct {
+	group *RaftGroup
 	term  uint64
 	epoch uint64
 
@@ -38,18 +38,18 @@ type Hold struct {
 // only briefly for more, and then release them all and retry.
 //
 // Hold returns *cluster.NotLeader, the context's error or fn's error. After an error there is no hold to release.
-func (g *Group) Hold(ctx context.Context, limit time.Duration, fn func() error) (*Hold, error) {
+func (g *RaftGroup) Hold(ctx context.Context, limit time.Duration, fn func() error) (*VisibilityHold, error) {
 	for {
 		role := g.role.Load()
 		if !role.Leading {
 			var err error
-			if role, err = g.awaitRole(ctx); err != nil {
+			if role, err = g.waitUntilLeading(ctx); err != nil {
 				return nil, err
 			}
 		}
-		epoch, wait := g.gate.hold(min(limit, HoldMost))
+		epoch, wait := g.gate.acquireHold(min(limit, MaxHoldDuration))
 		if wait == nil {
-			h := &Hold{group: g, term: role.Term, epoch: epoch}
+			h := &VisibilityHold{group: g, term: role.Term, epoch: epoch}
 			if err := fn(); err != nil {
 				h.once.Do(h.end)
 				return nil, err
@@ -71,41 +71,41 @@ func (g *Group) Hold(ctx context.Context, limit time.Duration, fn func() error) 
 //
 // Without a valid leader lease, as with Timing.NoLease, confirming leadership takes a round of heartbeats. Writes
 // are not delayed by that round. Release returns false if ctx ends first. Repeated calls return the same result.
-func (h *Hold) Release(ctx context.Context) bool {
+func (h *VisibilityHold) Release(ctx context.Context) bool {
 	h.once.Do(func() {
 		g := h.group
 		called := g.host.cfg.Clock.Now()
 		h.end()
-		if !h.valid || g.lease.holds(h.term) {
+		if !h.valid || g.lease.isValid(h.term) {
 			return
 		}
-		led, err := g.lease.confirmed(ctx, h.term, called, g.prod.trigger)
+		led, err := g.lease.waitForQuorum(ctx, h.term, called, g.heartbeats.trigger)
 		h.valid = led && err == nil
 	})
 	return h.valid
 }
 
 // end ends the hold and records whether it was still in effect.
-func (h *Hold) end() { h.valid = h.group.gate.release(h.epoch) }
+func (h *VisibilityHold) end() { h.valid = h.group.gate.releaseHold(h.epoch) }
 
 // acquireHold starts a hold and returns its epoch. If a hold cannot start now, it returns a channel to wait on
 // before retrying.
-func (g *gate) hold(limit time.Duration) (epoch uint64, wait <-chan struct{}) {
+func (g *visibilityGate) acquireHold(limit time.Duration) (epoch uint64, wait <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock.Now()
-	if g.passing || g.showing && now.Sub(g.arrived) >= holdRow {
-		return 0, g.change()
+	if g.committing || g.batchPending && now.Sub(g.batchArrived) >= holdStarvationLimit {
+		return 0, g.changeSignal()
 	}
-	if expires := now.Add(limit); g.holds == 0 || expires.After(g.expires) {
-		g.expires = expires
+	if expires := now.Add(limit); g.holds == 0 || expires.After(g.holdsExpire) {
+		g.holdsExpire = expires
 	}
 	g.holds++
 	return g.epoch, nil
 }
 
 // releaseHold ends a hold that started in epoch, and reports whether the hold was still in effect.
-func (g *gate) release(epoch uint64) bool {
+func (g *visibilityGate) releaseHold(epoch uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.epoch != epoch {
@@ -118,7 +118,7 @@ func (g *gate) release(epoch uint64) bool {
 }
 
 // breakHolds invalidates all active holds, so that their Release returns false.
-func (g *gate) breakHolds() {
+func (g *visibilityGate) breakHolds() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.holds = 0

@@ -13,15 +13,15 @@ import (
 )
 
 // arrive begins to show something; the channel says when it may be shown.
-func arrive(g *gate) <-chan struct{} {
+func arrive(g *visibilityGate) <-chan struct{} {
 	passed := make(chan struct{})
 	go func() {
-		g.begin()
+		g.beginCommit()
 		close(passed)
 	}()
 	for arrived := false; !arrived; time.Sleep(time.Millisecond) {
 		g.mu.Lock()
-		arrived = g.showing
+		arrived = g.batchPending
 		g.mu.Unlock()
 	}
 	return passed
@@ -36,9 +36,9 @@ func open(passed <-chan struct{}) bool {
 	}
 }
 
-func mustHold(t *testing.T, g *gate, limit time.Duration) uint64 {
+func mustHold(t *testing.T, g *visibilityGate, limit time.Duration) uint64 {
 	t.Helper()
-	epoch, wait := g.hold(limit)
+	epoch, wait := g.acquireHold(limit)
 	if wait != nil {
 		t.Fatal("no hold can be had")
 	}
@@ -47,7 +47,7 @@ func mustHold(t *testing.T, g *gate, limit time.Duration) uint64 {
 
 // What is newer waits for the last of the holds that overlap.
 func TestGateWaitsForTheLastHold(t *testing.T) {
-	g := &gate{clock: newManualClock()}
+	g := &visibilityGate{clock: newManualClock()}
 	first := mustHold(t, g, time.Second)
 	second := mustHold(t, g, time.Millisecond)
 	passed := arrive(g)
@@ -56,19 +56,19 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 		if open(passed) {
 			t.Fatalf("something is shown before hold %d is released", i)
 		}
-		if !g.release(epoch) {
+		if !g.releaseHold(epoch) {
 			t.Errorf("hold %d had a gap", i)
 		}
 	}
 	<-passed
 	// Nothing begins while it is being shown.
-	if _, wait := g.hold(time.Second); wait == nil {
+	if _, wait := g.acquireHold(time.Second); wait == nil {
 		t.Error("a hold begins while something is shown")
 	} else {
-		g.end()
+		g.endCommit()
 		<-wait
 	}
-	if epoch := mustHold(t, g, time.Second); !g.release(epoch) {
+	if epoch := mustHold(t, g, time.Second); !g.releaseHold(epoch) {
 		t.Error("a hold after that is broken")
 	}
 }
@@ -76,21 +76,21 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 // A hold is at an end when its time has passed and something was shown.
 func TestGateHoldExpires(t *testing.T) {
 	clock := newManualClock()
-	g := &gate{clock: clock}
+	g := &visibilityGate{clock: clock}
 	lost := mustHold(t, g, 20*time.Millisecond)
 	clock.advance(time.Hour)
-	if kept := mustHold(t, g, 20*time.Millisecond); !g.release(kept) {
+	if kept := mustHold(t, g, 20*time.Millisecond); !g.releaseHold(kept) {
 		t.Error("a hold is broken though nothing was shown")
 	}
 	clock.advance(20 * time.Millisecond) // there may have been as many as have begun
 	<-arrive(g)
-	if g.release(lost) {
+	if g.releaseHold(lost) {
 		t.Error("a hold is said to be in force though something was shown")
 	}
-	g.end()
+	g.endCommit()
 	// That it was released late does not count against holds that came after.
 	kept := mustHold(t, g, 20*time.Millisecond)
-	if g.release(lost) {
+	if g.releaseHold(lost) {
 		t.Error("a hold that was broken comes back")
 	}
 	passed := arrive(g)
@@ -99,7 +99,7 @@ func TestGateHoldExpires(t *testing.T) {
 	}
 	g.breakHolds()
 	<-passed
-	if g.release(kept) {
+	if g.releaseHold(kept) {
 		t.Error("a broken hold is said to be in force")
 	}
 }
@@ -107,27 +107,27 @@ func TestGateHoldExpires(t *testing.T) {
 // Holds that come one after the other do not keep a batch waiting for ever.
 func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 	clock := newManualClock()
-	g := &gate{clock: clock}
+	g := &visibilityGate{clock: clock}
 	last := mustHold(t, g, time.Second)
 	passed := arrive(g)
-	for waited := time.Duration(0); waited < holdRow; waited += time.Millisecond {
+	for waited := time.Duration(0); waited < holdStarvationLimit; waited += time.Millisecond {
 		next := mustHold(t, g, time.Second)
-		if !g.release(last) {
+		if !g.releaseHold(last) {
 			t.Fatal("a hold had a gap")
 		}
 		last = next
 		clock.advance(time.Millisecond)
 	}
-	_, wait := g.hold(time.Second)
+	_, wait := g.acquireHold(time.Second)
 	if wait == nil {
 		t.Fatal("one more hold begins while a batch has waited for long")
 	}
 	if open(passed) {
 		t.Error("something is shown while a hold is in force")
 	}
-	g.release(last)
+	g.releaseHold(last)
 	<-passed
-	g.end()
+	g.endCommit()
 	<-wait
 	mustHold(t, g, time.Second)
 }
@@ -135,34 +135,34 @@ func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 // Something newer waits for grants and for holds, whichever is longer.
 func TestGateHoldsAndGrants(t *testing.T) {
 	clock := newManualClock()
-	g := &gate{clock: clock}
-	if !g.grant() {
+	g := &visibilityGate{clock: clock}
+	if !g.grantFollowerLease() {
 		t.Fatal("no grant")
 	}
 	held := mustHold(t, g, time.Second)
-	clock.advance(grantHold / 2)
-	if !g.grant() {
+	clock.advance(followerLeaseOnLeader / 2)
+	if !g.grantFollowerLease() {
 		t.Error("no grant because of a hold, which changes nothing for it")
 	}
 	passed := arrive(g)
-	g.release(held)
+	g.releaseHold(held)
 	if open(passed) {
 		t.Error("something is shown in spite of a grant")
 	}
 	held = mustHold(t, g, time.Second)
-	clock.advance(grantHold)
+	clock.advance(followerLeaseOnLeader)
 	if open(passed) {
 		t.Error("something is shown in spite of a hold")
 	}
-	if g.grant() {
+	if g.grantFollowerLease() {
 		t.Error("a grant is made while something waits")
 	}
-	g.release(held)
+	g.releaseHold(held)
 	<-passed
 }
 
 // hold holds on the leader and reads x.
-func (c *trio) hold(r *replica, limit time.Duration) (h *Hold, value int64) {
+func (c *trio) hold(r *replica, limit time.Duration) (h *VisibilityHold, value int64) {
 	c.t.Helper()
 	h, err := r.group.Hold(context.Background(), limit, func() (err error) {
 		value, err = r.machine.read("x")
@@ -236,8 +236,8 @@ func TestHold(t *testing.T) {
 	c.add("x 1")
 	before := leader.lastIndex()
 	clock[leader.id].stop() // the machine may be slow, the holds do not expire
-	h, value := c.hold(leader, HoldMost)
-	other, again := c.hold(leader, HoldMost)
+	h, value := c.hold(leader, MaxHoldDuration)
+	other, again := c.hold(leader, MaxHoldDuration)
 	if value != 1 || again != 1 {
 		t.Errorf("holds see %d and %d, want 1", value, again)
 	}
@@ -271,7 +271,7 @@ func TestHold(t *testing.T) {
 	}
 	<-done
 	clock[leader.id].start(0)
-	if h, value := c.hold(leader, HoldMost); value != 2 || !h.Release(t.Context()) {
+	if h, value := c.hold(leader, MaxHoldDuration); value != 2 || !h.Release(t.Context()) {
 		t.Errorf("after a write a hold sees %d", value)
 	}
 }
@@ -283,7 +283,7 @@ func TestHoldOfALeaderThatStoodStill(t *testing.T) {
 	c.add("x 1")
 	old := c.leader()
 	clock[old.id].stop()
-	h, _ := c.hold(old, HoldMost)
+	h, _ := c.hold(old, MaxHoldDuration)
 	c.net.block(func(from, to object.NodeID, _ uint16) bool { return from == old.id || to == old.id })
 	other := c.leader(old.id)
 	if _, err := other.group.Propose(t.Context(), []byte("x 1")); err != nil {
@@ -305,7 +305,7 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 	c.add("x 1")
 	old, f := c.leader(), c.follower()
 	clock[old.id].stop()
-	h, _ := c.hold(old, HoldMost)
+	h, _ := c.hold(old, MaxHoldDuration)
 	c.wait("another leader", func() bool {
 		_ = old.group.TransferLeadership(t.Context(), f.id)
 		return f.group.IsLeader()
@@ -315,7 +315,7 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 	if h.Release(t.Context()) {
 		t.Error("a hold has outlived its leader")
 	}
-	_, err := old.group.Hold(t.Context(), HoldMost, func() error { t.Error("it pins"); return nil })
+	_, err := old.group.Hold(t.Context(), MaxHoldDuration, func() error { t.Error("it pins"); return nil })
 	if notLeader := new(cluster.NotLeader); !errors.As(err, &notLeader) {
 		t.Errorf("a hold on a follower: %v", err)
 	}
@@ -327,11 +327,11 @@ func TestHoldWithoutLease(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	c.add("x 1")
 	c.wait("a hold", func() bool {
-		h, err := c.leader().group.Hold(t.Context(), HoldMost, func() error { return nil })
+		h, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return nil })
 		return err == nil && h.Release(t.Context())
 	})
 	leader := c.leader()
-	h, _ := c.hold(leader, HoldMost)
+	h, _ := c.hold(leader, MaxHoldDuration)
 	c.net.split(leader.id, true)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -346,7 +346,7 @@ func TestHoldThatFails(t *testing.T) {
 	c := newTrio(t, 1, nil)
 	c.add("x 1")
 	failure := errors.New("failure")
-	if _, err := c.leader().group.Hold(t.Context(), HoldMost, func() error { return failure }); !errors.Is(err, failure) {
+	if _, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return failure }); !errors.Is(err, failure) {
 		t.Errorf("Hold returns %v", err)
 	}
 	g := &c.leader().group.gate
@@ -360,12 +360,12 @@ func TestHoldThatFails(t *testing.T) {
 // pair reads x of two groups, whose leaders were held until both were read. It
 // reports false where that is not certain.
 func (c *trio) pair(ctx context.Context, groups [2]map[object.NodeID]*replica) (values [2]int64, ok bool) {
-	var holds [2]*Hold
+	var holds [2]*VisibilityHold
 	var wg sync.WaitGroup
 	for i, replicas := range groups {
 		wg.Go(func() {
 			for _, r := range replicas {
-				h, err := r.group.Hold(ctx, HoldMost/4, func() (err error) {
+				h, err := r.group.Hold(ctx, MaxHoldDuration/4, func() (err error) {
 					values[i], err = r.machine.read("x")
 					return err
 				})
@@ -394,7 +394,7 @@ func TestHoldsOfTwoGroupsAreOfOneMoment(t *testing.T) {
 	for id, r := range c.replicas {
 		other := &replica{id: id, host: r.host, machine: new(counters)}
 		var err error
-		if other.group, err = start(r.host, GroupConfig{ID: 8, Peers: c.peers}, other.machine, nil); err != nil {
+		if other.group, err = start(r.host, RaftGroupConfig{ID: 8, Peers: c.peers}, other.machine, nil); err != nil {
 			t.Fatal(err)
 		}
 		groups[1][id] = other

@@ -15,19 +15,19 @@ import (
 
 // Host manages a node's replicas of all Raft groups. It is safe for concurrent use.
 type Host struct {
-	cfg     Config
-	self    object.NodeID
-	member  MemberID // this node's ID in all of its Raft groups
-	log     *slog.Logger
-	ctx     context.Context // canceled by Close
-	stop    context.CancelFunc
-	streams chan struct{} // semaphore for outgoing state transfers
-	askers  sync.Map      // object.NodeID -> *readIndexClient
+	cfg              Config
+	self             object.NodeID
+	member           MemberID // this node's ID in all of its Raft groups
+	log              *slog.Logger
+	ctx              context.Context // canceled by Close
+	stop             context.CancelFunc
+	transferSlots    chan struct{} // semaphore for outgoing state transfers
+	readIndexClients sync.Map      // object.NodeID -> *readIndexClient
 
 	mu       sync.RWMutex // guards the fields below
-	groups   map[object.GroupID]*Group
-	machines map[object.MachineID]*Machine // open state machines of all Raft groups
-	starting map[object.GroupID]bool
+	groups   map[object.RaftGroupID]*RaftGroup
+	machines map[object.StateMachineID]*Machine // open state machines of all Raft groups
+	starting map[object.RaftGroupID]bool
 	closed   bool
 	err      error
 
@@ -73,12 +73,12 @@ func NewHost(cfg Config) (*Host, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	h := &Host{
 		cfg: cfg, self: cfg.Network.Node(), member: cfg.Member, log: cfg.Logger, ctx: ctx, stop: stop,
-		streams: make(chan struct{}, maxStreams),
-		groups:  make(map[object.GroupID]*Group), starting: make(map[object.GroupID]bool),
-		machines: make(map[object.MachineID]*Machine),
+		transferSlots: make(chan struct{}, maxStateTransfers),
+		groups:        make(map[object.RaftGroupID]*RaftGroup), starting: make(map[object.RaftGroupID]bool),
+		machines: make(map[object.StateMachineID]*Machine),
 		failed:   make(chan struct{}),
 	}
-	h.register()
+	h.registerHandlers()
 	h.running.Go(h.watchStores)
 	return h, nil
 }
@@ -133,45 +133,45 @@ func (c Config) validate() error {
 }
 
 // registerHandlers registers the network handlers for messages between replicas.
-func (h *Host) register() {
-	handleInGroup := func(method uint16, f func(g *Group, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
-		h.cfg.Network.HandleVital(method, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
-			id, sender, b, err := addresseeOf(from, h.member, req)
+func (h *Host) registerHandlers() {
+	handleInGroup := func(method uint16, f func(g *RaftGroup, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
+		h.cfg.Network.HandleCritical(method, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
+			id, sender, b, err := parseMessageHeader(from, h.member, req)
 			if err != nil {
 				return nil, err
 			}
 			if err := h.cfg.Admit(from); err != nil {
 				return nil, err
 			}
-			return h.with(id, func(g *Group) ([]byte, error) { return f(g, ctx, sender, b) })
+			return h.withRaftGroup(id, func(g *RaftGroup) ([]byte, error) { return f(g, ctx, sender, b) })
 		})
 	}
 	handle := func(method uint16, f func(t *transport, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
-		handleInGroup(method, func(g *Group, ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+		handleInGroup(method, func(g *RaftGroup, ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 			return f(g.transport, ctx, from, b)
 		})
 	}
-	handleInGroup(methodCommitted, (*Group).handleCommitted)
-	handleInGroup(methodConflict, (*Group).handleConflict)
+	handleInGroup(methodCommitted, (*RaftGroup).handleCommitted)
+	handleInGroup(methodConflict, (*RaftGroup).handleConflict)
 	handle(methodAppend, (*transport).handleAppend)
 	handle(methodVote, (*transport).handleVote)
 	handle(methodPreVote, (*transport).handlePreVote)
 	handle(methodInstall, (*transport).handleInstall)
 	handle(methodTimeoutNow, (*transport).handleTimeoutNow)
-	h.cfg.Network.HandleVital(methodChecksum, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	h.cfg.Network.HandleCritical(methodChecksum, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 		id, b, err := groupOf(req)
 		if err != nil {
 			return nil, err
 		}
-		return h.with(id, func(g *Group) ([]byte, error) { return g.handleChecksum(ctx, b) })
+		return h.withRaftGroup(id, func(g *RaftGroup) ([]byte, error) { return g.handleChecksum(ctx, b) })
 	})
-	h.cfg.Network.HandleQuick(methodIndexes, h.handleIndexes)
+	h.cfg.Network.HandleInline(methodReadIndex, h.handleReadIndex)
 	h.cfg.Network.HandleStream(streamState, h.serveState)
 }
 
 // withRaftGroup calls f with the local replica of a Raft group. Stopping the replica waits for f to return.
-func (h *Host) with(id object.GroupID, f func(*Group) ([]byte, error)) ([]byte, error) {
-	g := h.Group(id)
+func (h *Host) withRaftGroup(id object.RaftGroupID, f func(*RaftGroup) ([]byte, error)) ([]byte, error) {
+	g := h.RaftGroup(id)
 	if g == nil {
 		return nil, fmt.Errorf("Raft group %d has no replica on node %s", id, h.self)
 	}
@@ -209,13 +209,13 @@ func (h *Host) watchStores() {
 	h.err = err
 	h.mu.Unlock()
 	close(h.failed)
-	for _, g := range h.Groups() {
+	for _, g := range h.RaftGroups() {
 		g.fail(err)
 	}
 }
 
 // Start starts this node's replica of a Raft group. Open its state machines with RaftGroup.Machine.
-func (h *Host) Start(cfg GroupConfig) (*Group, error) {
+func (h *Host) Start(cfg RaftGroupConfig) (*RaftGroup, error) {
 	if !h.enter() {
 		return nil, ErrStopped
 	}
@@ -249,7 +249,7 @@ func (h *Host) Start(cfg GroupConfig) (*Group, error) {
 }
 
 // reserve marks a Raft group as starting, so that it cannot be started twice.
-func (h *Host) reserve(id object.GroupID) error {
+func (h *Host) reserve(id object.RaftGroupID) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -265,28 +265,28 @@ func (h *Host) reserve(id object.GroupID) error {
 }
 
 // RaftGroup returns a started Raft group, or nil if there is none with that ID.
-func (h *Host) Group(id object.GroupID) *Group {
+func (h *Host) RaftGroup(id object.RaftGroupID) *RaftGroup {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.groups[id]
 }
 
 // Machine returns a state machine that RaftGroup.Machine has opened, or nil if there is none with that ID.
-func (h *Host) Machine(id object.MachineID) *Machine {
+func (h *Host) Machine(id object.StateMachineID) *Machine {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.machines[id]
 }
 
 // RaftGroups returns the started Raft groups, ordered by ID.
-func (h *Host) Groups() []*Group {
+func (h *Host) RaftGroups() []*RaftGroup {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	groups := make([]*Group, 0, len(h.groups))
+	groups := make([]*RaftGroup, 0, len(h.groups))
 	for _, g := range h.groups {
 		groups = append(groups, g)
 	}
-	slices.SortFunc(groups, func(a, b *Group) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(groups, func(a, b *RaftGroup) int { return cmp.Compare(a.id, b.id) })
 	return groups
 }
 
@@ -307,7 +307,7 @@ func (h *Host) Drain(ctx context.Context) error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var all []error
-	for _, g := range h.Groups() {
+	for _, g := range h.RaftGroups() {
 		wg.Go(func() {
 			if err := g.drain(ctx); err != nil {
 				mu.Lock()
@@ -330,8 +330,8 @@ func (h *Host) Close() error {
 	var err error
 	if !again {
 		var wg sync.WaitGroup
-		errs := make([]error, len(h.Groups()))
-		for i, g := range h.Groups() {
+		errs := make([]error, len(h.RaftGroups()))
+		for i, g := range h.RaftGroups() {
 			wg.Go(func() { errs[i] = g.stop() })
 		}
 		wg.Wait()

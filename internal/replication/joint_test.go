@@ -86,9 +86,9 @@ func (l *ledger) FinishEntry() {
 func TestJointCommands(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	const machines, accounts, money = 3, 4, 10
-	groups := make(map[object.NodeID]*Group)
+	groups := make(map[object.NodeID]*RaftGroup)
 	for id, r := range c.replicas {
-		g, err := r.host.Start(GroupConfig{ID: 9, Peers: c.peers, Machine: func(object.MachineID) (StateMachine, error) {
+		g, err := r.host.Start(RaftGroupConfig{ID: 9, Peers: c.peers, Machine: func(object.StateMachineID) (StateMachine, error) {
 			return new(ledger), nil
 		}})
 		if err != nil {
@@ -97,7 +97,7 @@ func TestJointCommands(t *testing.T) {
 		groups[id] = g
 	}
 	elect(t, groups["a"])
-	var leader *Group
+	var leader *RaftGroup
 	c.wait("a leader", func() bool {
 		for _, g := range groups {
 			if g.IsLeader() {
@@ -106,8 +106,8 @@ func TestJointCommands(t *testing.T) {
 		}
 		return leader != nil
 	})
-	of := func(g *Group, id int) *Machine {
-		m, err := g.Machine(object.MachineID(id + 50))
+	of := func(g *RaftGroup, id int) *Machine {
+		m, err := g.Machine(object.StateMachineID(id + 50))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -130,9 +130,9 @@ func TestJointCommands(t *testing.T) {
 				from := random.IntN(machines)
 				to := (from + 1 + random.IntN(machines-1)) % machines
 				n := 1 + random.IntN(money)
-				results, err := leader.ProposeJointly(t.Context(), []Addressed{
-					{object.MachineID(from + 50), fmt.Appendf(nil, "a%d %d", random.IntN(accounts), -n)},
-					{object.MachineID(to + 50), fmt.Appendf(nil, "a%d %d", random.IntN(accounts), n)},
+				results, err := leader.ProposeSingleEntry(t.Context(), []AddressedCommand{
+					{object.StateMachineID(from + 50), fmt.Appendf(nil, "a%d %d", random.IntN(accounts), -n)},
+					{object.StateMachineID(to + 50), fmt.Appendf(nil, "a%d %d", random.IntN(accounts), n)},
 				})
 				if err != nil || len(results) != 2 {
 					t.Errorf("got %v, %v", results, err)
@@ -178,7 +178,7 @@ func TestJointCommands(t *testing.T) {
 			t.Errorf("%s has %d in all, want %d", id, sum, machines*accounts*money)
 		}
 	}
-	if _, err := leader.ProposeJointly(t.Context(), []Addressed{{50, nil}, {51, nil}, {50, nil}}); err == nil {
+	if _, err := leader.ProposeSingleEntry(t.Context(), []AddressedCommand{{50, nil}, {51, nil}, {50, nil}}); err == nil {
 		t.Error("two commands for one machine were taken")
 	}
 }

@@ -10,28 +10,28 @@ import (
 
 // leaseFraction is the fraction of a follower's vote promise that the leader relies on. The rest is a margin for
 // clock drift.
-const leaseShare = 0.9
+const leaseFraction = 0.9
 
 // leaderLease tracks the leader lease. For each follower it records the send time of the last acknowledged message
 // of the term, and until when the follower has promised not to vote for another node.
-type lease struct {
-	clock Clock
-	off   bool // leases are off, so reads wait for heartbeats
+type leaderLease struct {
+	clock    Clock
+	disabled bool // leases are off, so reads wait for heartbeats
 
 	state atomic.Pointer[leaseState] // replaced under mu
 
-	mu      sync.Mutex // guards the fields below
-	self    MemberID
-	voters  []MemberID
-	contact map[MemberID]contact
-	term    uint64         // the term that this replica leads; 0 after it ends
-	voting  map[uint64]int // number of votes in progress on this replica, by term
-	revoked uint64         // this replica's vote has ended the leases of lower terms
-	yielded uint64         // the last term in which a leadership transfer began
-	changed chan struct{}
+	mu              sync.Mutex // guards the fields below
+	self            MemberID
+	voters          []MemberID
+	contact         map[MemberID]followerAck
+	term            uint64         // the term that this replica leads; 0 after it ends
+	voting          map[uint64]int // number of votes in progress on this replica, by term
+	revokedBelow    uint64         // this replica's vote has ended the leases of lower terms
+	transferredTerm uint64         // the last term in which a leadership transfer began
+	changed         chan struct{}
 }
 
-type contact struct {
+type followerAck struct {
 	sent  time.Time // send time of the last acknowledged message
 	until time.Time // end of the vote promise, measured from the send time
 	match uint64    // last acknowledged log index
@@ -39,25 +39,25 @@ type contact struct {
 
 // leaseState is an immutable summary of the lease, which readers load without locking.
 type leaseState struct {
-	term   uint64    // 0 if this replica is not the leader
-	sent   time.Time // a quorum has acknowledged messages sent at or after this time
-	until  time.Time // a quorum has promised not to vote before this time
-	alone  bool      // this replica is the only voter
-	voting bool      // this replica may be about to vote in a later term
+	term      uint64    // 0 if this replica is not the leader
+	sent      time.Time // a quorum has acknowledged messages sent at or after this time
+	until     time.Time // a quorum has promised not to vote before this time
+	soleVoter bool      // this replica is the only voter
+	voting    bool      // this replica may be about to vote in a later term
 }
 
-func newLease(clock Clock, self MemberID, off bool) *lease {
-	l := &lease{clock: clock, self: self, off: off, voting: make(map[uint64]int), changed: make(chan struct{})}
+func newLease(clock Clock, self MemberID, off bool) *leaderLease {
+	l := &leaderLease{clock: clock, self: self, disabled: off, voting: make(map[uint64]int), changed: make(chan struct{})}
 	l.state.Store(new(leaseState))
 	return l
 }
 
 // begin starts tracking a term in which this replica is the leader.
-func (l *lease) begin(term uint64, voters []MemberID) {
+func (l *leaderLease) begin(term uint64, voters []MemberID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.term != term {
-		l.contact = make(map[MemberID]contact)
+		l.contact = make(map[MemberID]followerAck)
 	}
 	l.term = term
 	l.voters = slices.Clone(voters)
@@ -65,7 +65,7 @@ func (l *lease) begin(term uint64, voters []MemberID) {
 }
 
 // setVoters updates the voters of a term after a membership change.
-func (l *lease) change(term uint64, voters []MemberID) {
+func (l *leaderLease) setVoters(term uint64, voters []MemberID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.term == term {
@@ -75,14 +75,14 @@ func (l *lease) change(term uint64, voters []MemberID) {
 }
 
 // currentVoters returns the voters of the term. The caller must not modify the slice.
-func (l *lease) electorate() []MemberID {
+func (l *leaderLease) currentVoters() []MemberID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.voters
 }
 
 // end stops tracking a term.
-func (l *lease) end(term uint64) {
+func (l *leaderLease) end(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.term == term {
@@ -93,7 +93,7 @@ func (l *lease) end(term uint64) {
 
 // beginVote suspends the leases of all earlier terms, because this replica may be about to vote in term. The caller
 // must call endVote.
-func (l *lease) beginVote(term uint64) {
+func (l *leaderLease) beginVote(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.voting[term]++
@@ -102,30 +102,30 @@ func (l *lease) beginVote(term uint64) {
 
 // endVote ends the suspension that beginVote started. If the replica voted, the leases of earlier terms are revoked
 // permanently.
-func (l *lease) endVote(term uint64, voted bool) {
+func (l *leaderLease) endVote(term uint64, voted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.voting[term]--; l.voting[term] == 0 {
 		delete(l.voting, term)
 	}
 	if voted {
-		l.revoked = max(l.revoked, term)
+		l.revokedBelow = max(l.revokedBelow, term)
 	}
 	l.update()
 }
 
 // beginTransfer gives up the lease for the rest of a term, before a leadership transfer. Reads then wait for
 // heartbeats.
-func (l *lease) yield(term uint64) {
+func (l *leaderLease) beginTransfer(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.yielded = max(l.yielded, term)
+	l.transferredTerm = max(l.transferredTerm, term)
 	l.update()
 }
 
 // recordAck records a follower's acknowledgement of a message that was sent at the given time. promise is the
 // duration of the follower's vote promise. match is the last log index in the message, or 0 if it had no entries.
-func (l *lease) acknowledged(member MemberID, term uint64, sent time.Time, promise time.Duration, match uint64) {
+func (l *leaderLease) recordAck(member MemberID, term uint64, sent time.Time, promise time.Duration, match uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.term != term {
@@ -135,7 +135,7 @@ func (l *lease) acknowledged(member MemberID, term uint64, sent time.Time, promi
 	if sent.After(c.sent) {
 		c.sent = sent
 	}
-	if until := sent.Add(time.Duration(float64(promise) * leaseShare)); promise > 0 && until.After(c.until) {
+	if until := sent.Add(time.Duration(float64(promise) * leaseFraction)); promise > 0 && until.After(c.until) {
 		c.until = until
 	}
 	c.match = max(c.match, match)
@@ -144,9 +144,9 @@ func (l *lease) acknowledged(member MemberID, term uint64, sent time.Time, promi
 }
 
 // update recomputes the lease state from the followers' acknowledgements. The caller holds mu.
-func (l *lease) update() {
+func (l *leaderLease) update() {
 	defer l.wake()
-	if l.term == 0 || l.term < l.revoked {
+	if l.term == 0 || l.term < l.revokedBelow {
 		l.state.Store(new(leaseState))
 		return
 	}
@@ -168,33 +168,33 @@ func (l *lease) update() {
 	switch {
 	case others > len(sent):
 	case others == 0:
-		s.alone = true
+		s.soleVoter = true
 	default:
 		latest := func(a, b time.Time) int { return b.Compare(a) }
 		slices.SortFunc(sent, latest)
 		slices.SortFunc(until, latest)
 		s.sent, s.until = sent[others-1], until[others-1]
 	}
-	if l.off || l.yielded >= l.term {
+	if l.disabled || l.transferredTerm >= l.term {
 		s.until = time.Time{}
 	}
 	l.state.Store(s)
 }
 
 // wake wakes the goroutines that are blocked in waitForQuorum. The caller holds mu.
-func (l *lease) wake() {
+func (l *leaderLease) wake() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
 // isValid reports whether the lease for term is valid now, which guarantees that there is no other leader.
-func (l *lease) holds(term uint64) bool {
+func (l *leaderLease) isValid(term uint64) bool {
 	s := l.state.Load()
-	return s.term == term && !s.voting && (s.alone || (!s.until.IsZero() && l.clock.Now().Before(s.until)))
+	return s.term == term && !s.voting && (s.soleVoter || (!s.until.IsZero() && l.clock.Now().Before(s.until)))
 }
 
 // remaining returns how long the lease will last without further acknowledgements.
-func (l *lease) remaining() time.Duration {
+func (l *leaderLease) remaining() time.Duration {
 	s := l.state.Load()
 	if s.term == 0 || s.until.IsZero() {
 		return 0
@@ -205,7 +205,7 @@ func (l *lease) remaining() time.Duration {
 // waitForQuorum waits until a quorum has acknowledged a message sent after the given time, which proves that there
 // was no other leader at that time. It calls ask to trigger heartbeats. It returns false if this replica no longer
 // leads the term.
-func (l *lease) confirmed(ctx context.Context, term uint64, after time.Time, ask func()) (bool, error) {
+func (l *leaderLease) waitForQuorum(ctx context.Context, term uint64, after time.Time, ask func()) (bool, error) {
 	for {
 		l.mu.Lock()
 		s, changed := l.state.Load(), l.changed
@@ -214,7 +214,7 @@ func (l *lease) confirmed(ctx context.Context, term uint64, after time.Time, ask
 		case s.term != term:
 			return false, nil
 		case s.voting: // wait for the vote to finish
-		case s.alone || s.sent.After(after):
+		case s.soleVoter || s.sent.After(after):
 			return true, nil
 		default:
 			ask()
@@ -228,11 +228,11 @@ func (l *lease) confirmed(ctx context.Context, term uint64, after time.Time, ask
 }
 
 // lastAck returns a member's latest acknowledgement, or the zero value if this replica is not the leader.
-func (l *lease) contactOf(member MemberID) contact {
+func (l *leaderLease) lastAck(member MemberID) followerAck {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.term == 0 {
-		return contact{}
+		return followerAck{}
 	}
 	return l.contact[member]
 }

@@ -40,27 +40,27 @@ func TestLeaseCountsFromSending(t *testing.T) {
 	clock := newManualClock()
 	l := newLease(clock, "a", false)
 	l.begin(5, []MemberID{"a", "b", "c"})
-	if l.holds(5) {
+	if l.isValid(5) {
 		t.Error("a lease without promises holds")
 	}
 	sent := clock.Now()
 	clock.advance(800 * time.Millisecond) // the answer took long, or the process stood still
-	l.acknowledged("b", 5, sent, time.Second, 0)
-	if !l.holds(5) {
+	l.recordAck("b", 5, sent, time.Second, 0)
+	if !l.isValid(5) {
 		t.Error("0.8 s after it was sent a promise of 1 s does not hold")
 	}
 	clock.advance(100 * time.Millisecond)
-	if l.holds(5) {
+	if l.isValid(5) {
 		t.Error("a promise of 1 s holds 0.9 s after it was asked for")
 	}
-	l.acknowledged("c", 5, sent, time.Second, 0)
-	l.acknowledged("b", 4, clock.Now(), time.Second, 0)
-	l.acknowledged("b", 6, clock.Now(), time.Second, 0)
-	if l.holds(5) || l.holds(4) || l.holds(6) {
+	l.recordAck("c", 5, sent, time.Second, 0)
+	l.recordAck("b", 4, clock.Now(), time.Second, 0)
+	l.recordAck("b", 6, clock.Now(), time.Second, 0)
+	if l.isValid(5) || l.isValid(4) || l.isValid(6) {
 		t.Error("old answers, or those of other terms, give a lease")
 	}
-	l.acknowledged("c", 5, clock.Now(), 0, 0)
-	if l.holds(5) {
+	l.recordAck("c", 5, clock.Now(), 0, 0)
+	if l.isValid(5) {
 		t.Error("an answer without a promise gives a lease")
 	}
 }
@@ -69,22 +69,22 @@ func TestLeaseNeedsAQuorum(t *testing.T) {
 	clock := newManualClock()
 	l := newLease(clock, "a", false)
 	l.begin(1, []MemberID{"a", "b", "c", "d", "e"})
-	l.acknowledged("b", 1, clock.Now(), time.Second, 0)
-	if l.holds(1) {
+	l.recordAck("b", 1, clock.Now(), time.Second, 0)
+	if l.isValid(1) {
 		t.Error("two of five are no quorum")
 	}
 	clock.advance(500 * time.Millisecond)
-	l.acknowledged("e", 1, clock.Now(), time.Second, 0)
-	if !l.holds(1) || l.remaining() != 400*time.Millisecond {
+	l.recordAck("e", 1, clock.Now(), time.Second, 0)
+	if !l.isValid(1) || l.remaining() != 400*time.Millisecond {
 		t.Errorf("lease of the quorum's oldest promise is %s, want 400ms", l.remaining())
 	}
 	l.begin(2, []MemberID{"a", "b", "c", "d", "e"})
-	if l.holds(1) || l.holds(2) {
+	if l.isValid(1) || l.isValid(2) {
 		t.Error("promises of an earlier term count")
 	}
 	l.begin(3, []MemberID{"a"})
 	clock.advance(time.Hour)
-	if !l.holds(3) {
+	if !l.isValid(3) {
 		t.Error("the only voter has no lease")
 	}
 }
@@ -92,49 +92,49 @@ func TestLeaseNeedsAQuorum(t *testing.T) {
 func TestLeaseEnds(t *testing.T) {
 	clock := newManualClock()
 	voters := []MemberID{"a", "b", "c"}
-	lead := func() *lease {
+	lead := func() *leaderLease {
 		l := newLease(clock, "a", false)
 		l.begin(5, voters)
-		l.acknowledged("b", 5, clock.Now(), time.Second, 0)
+		l.recordAck("b", 5, clock.Now(), time.Second, 0)
 		return l
 	}
 	l := lead()
-	l.yield(5)
-	l.acknowledged("b", 5, clock.Now(), time.Second, 0)
-	if l.holds(5) {
+	l.beginTransfer(5)
+	l.recordAck("b", 5, clock.Now(), time.Second, 0)
+	if l.isValid(5) {
 		t.Error("it holds while leadership is handed over")
 	}
-	if ok, err := l.confirmed(t.Context(), 5, clock.Now().Add(-1), func() {}); !ok || err != nil {
+	if ok, err := l.waitForQuorum(t.Context(), 5, clock.Now().Add(-1), func() {}); !ok || err != nil {
 		t.Errorf("a read that was confirmed after it came is refused: %v, %v", ok, err)
 	}
 	l = lead()
 	l.beginVote(6)
-	if l.holds(5) {
+	if l.isValid(5) {
 		t.Error("it holds while the replica may vote for another")
 	}
 	l.endVote(6, false)
-	if !l.holds(5) {
+	if !l.isValid(5) {
 		t.Error("it does not hold after a vote was refused")
 	}
 	l.beginVote(6)
 	l.endVote(6, true)
-	l.acknowledged("b", 5, clock.Now(), time.Second, 0)
-	if l.holds(5) {
+	l.recordAck("b", 5, clock.Now(), time.Second, 0)
+	if l.isValid(5) {
 		t.Error("it holds after a vote for another")
 	}
-	if ok, _ := l.confirmed(t.Context(), 5, clock.Now().Add(-1), func() {}); ok {
+	if ok, _ := l.waitForQuorum(t.Context(), 5, clock.Now().Add(-1), func() {}); ok {
 		t.Error("a read is confirmed after a vote for another")
 	}
 	l = lead()
 	l.end(5)
-	if l.holds(5) {
+	if l.isValid(5) {
 		t.Error("it holds after the end of the term")
 	}
 }
 
 func TestPromises(t *testing.T) {
 	clock := newManualClock()
-	fresh := func() *promises { return newPromises(clock, time.Second, true, newLease(clock, "x", false)) }
+	fresh := func() *votePromises { return newVotePromises(clock, time.Second, true, newLease(clock, "x", false)) }
 	p := fresh()
 	if p.acknowledge("a", 3) != time.Second {
 		t.Error("no promise is made")
@@ -142,7 +142,7 @@ func TestPromises(t *testing.T) {
 	if p.beginVote("b", 4, false) || p.mayPreVote("b", 4) {
 		t.Error("a promise is broken by a vote")
 	}
-	if ok, _ := p.campaign("x", 4); ok {
+	if ok, _ := p.tryCampaign("x", 4); ok {
 		t.Error("a promise is broken by a campaign")
 	}
 	if !p.beginVote("a", 4, false) {
@@ -167,14 +167,14 @@ func TestPromises(t *testing.T) {
 
 	p = fresh()
 	p.acknowledge("a", 3)
-	if ok, transfer := p.campaign("x", 4); ok || transfer {
+	if ok, transfer := p.tryCampaign("x", 4); ok || transfer {
 		t.Error("a replica that was not told to take over does")
 	}
-	p.yield(3)
-	if ok, transfer := p.campaign("x", 5); ok || transfer {
+	p.recordTransfer(3)
+	if ok, transfer := p.tryCampaign("x", 5); ok || transfer {
 		t.Error("a hand-over of term 3 is used in term 5")
 	}
-	if ok, transfer := p.campaign("x", 4); !ok || !transfer {
+	if ok, transfer := p.tryCampaign("x", 4); !ok || !transfer {
 		t.Error("a hand-over is refused")
 	}
 	if p.acknowledge("a", 3) != 0 {
@@ -192,20 +192,20 @@ func TestPromises(t *testing.T) {
 // waits.
 func TestNoVoteAfterStart(t *testing.T) {
 	clock := newManualClock()
-	p := newPromises(clock, time.Second, false, newLease(clock, "x", false))
+	p := newVotePromises(clock, time.Second, false, newLease(clock, "x", false))
 	if p.beginVote("b", 4, false) || p.mayPreVote("b", 4) {
 		t.Error("a vote is given right after the start")
 	}
-	if ok, _ := p.campaign("x", 4); ok {
+	if ok, _ := p.tryCampaign("x", 4); ok {
 		t.Error("it campaigns right after the start")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := p.wait(ctx); !errors.Is(err, context.Canceled) {
+	if err := p.waitStartupGrace(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("waiting gave %v", err)
 	}
 	clock.advance(time.Second)
-	if err := p.wait(t.Context()); err != nil {
+	if err := p.waitStartupGrace(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if !p.beginVote("b", 4, false) {
@@ -364,7 +364,7 @@ func TestLeaseOutlastsFailedHandOver(t *testing.T) {
 	if err := g.TransferLeadership(t.Context(), absent.id); err == nil {
 		t.Fatal("the leadership went to a follower that is cut off")
 	}
-	c.wait("the lease", func() bool { return g.lease.holds(term) })
+	c.wait("the lease", func() bool { return g.lease.isValid(term) })
 }
 
 // A replica is fresh under a new leader, too, before that has been given anything to write.
@@ -377,10 +377,10 @@ func TestReadStaleAfterAnElection(t *testing.T) {
 	})
 	c.get("x") // the leader's barrier is behind
 	for _, id := range []object.NodeID{"a", "c"} {
-		g := c.replicas[id].group.Group
+		g := c.replicas[id].group.RaftGroup
 		c.wait("its barrier", func() bool { return g.raft.CommitIndex() == c.replicas["b"].group.raft.CommitIndex() })
 		now := time.Now()
-		c.wait("a fresh replica", func() bool { return g.currentAt().After(now) })
+		c.wait("a fresh replica", func() bool { return g.currentAsOf().After(now) })
 	}
 }
 
@@ -391,7 +391,7 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 	c.get("x") // the leader's barrier is behind
 	c.add("x 1")
 	leader, follower := c.leader(), c.follower()
-	g := follower.group.Group
+	g := follower.group.RaftGroup
 	c.wait("a fresh replica", func() bool { return g.ReadStale(time.Second, func() error { return nil }) == nil })
 	c.net.split(follower.id, true)
 	c.wait("staleness", func() bool {
@@ -402,7 +402,7 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	term := g.raft.CurrentTerm()
-	b, err := encodeAppend(g.id, &raft.AppendEntriesRequest{Term: term, PrevLogEntry: last, PrevLogTerm: term}, appendLimit)
+	b, err := encodeAppend(g.id, &raft.AppendEntriesRequest{Term: term, PrevLogEntry: last, PrevLogTerm: term}, maxAppendBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -413,7 +413,7 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 	if _, err := g.transport.handleAppend(t.Context(), leader.group.host.member, b); err != nil {
 		t.Fatal(err)
 	}
-	if g.currentAt().After(before) {
+	if g.currentAsOf().After(before) {
 		t.Error("the state counts as new")
 	}
 	c.net.split(follower.id, false)
@@ -446,7 +446,7 @@ func TestReadsSeeWritesThroughFailures(t *testing.T) {
 				n--
 			}
 			if v, ok := v.(int64); ok && v%8 == 0 {
-				time.Sleep(2 * grantQuiet) // for followers
+				time.Sleep(2 * followerLeaseIdleTime) // for followers
 			}
 		}
 	})
@@ -459,10 +459,10 @@ func TestReadsSeeWritesThroughFailures(t *testing.T) {
 				var v int64
 				limited, stop := context.WithTimeout(ctx, 500*time.Millisecond)
 				read := func() (err error) { v, err = r.machine.read("x"); return err }
-				err := r.group.ReadFollowing(limited, read)
+				err := r.group.ReadOnFollower(limited, read)
 				if err == nil {
 					followed.Add(1)
-					if g := r.group.granted.Load(); g != nil && time.Now().Before(g.until) {
+					if g := r.group.readLease.Load(); g != nil && time.Now().Before(g.until) {
 						granted.Add(1)
 					}
 				} else {

@@ -24,9 +24,9 @@ const (
 
 // Limits of the cache of decoded recent entries. Entries are sent and applied right after they are stored.
 const (
-	recentBytes   = 4 << 20
-	recentEntries = 512
-	recentAlways  = 2
+	recentBytes      = 4 << 20
+	recentEntries    = 512
+	minRecentEntries = 2
 )
 
 // errNotFound reports a missing key. Raft recognizes the error by its text.
@@ -41,37 +41,37 @@ type logStore struct {
 	limits Limits
 	fatal  func(error)
 	ready  atomic.Bool // the replica is running
-	full   func()      // called when the log has grown enough for a snapshot
+	onFull func()      // called when the log has grown enough for a snapshot
 	// canSyncAsync reports whether this replica is a leader with other voters. Its own sync of a command entry may
 	// then overlap with replication. See log_sync.go.
-	overlap func() bool
+	canSyncAsync func() bool
 
 	// configurations contains the indexes of the configuration entries that the log had when it was opened, in
 	// ascending order.
 	configurations []uint64
 
-	mu          sync.Mutex // guards the fields below; never held during a write
-	first, last uint64     // both 0 if the log is empty
-	sizes       []uint32   // uncompressed size of each entry, which also reflects its apply cost
-	bytes       int64      // sum of sizes
-	since       int64      // bytes appended since the last snapshot
-	sinceCount  uint64
-	recent      []*raft.Log // cache of the newest entries, contiguous
-	recentBytes int64
-	ahead       readAhead
-	holds       map[*logHold]struct{}
-	closed      bool
+	mu                   sync.Mutex // guards the fields below; never held during a write
+	first, last          uint64     // both 0 if the log is empty
+	sizes                []uint32   // uncompressed size of each entry, which also reflects its apply cost
+	bytes                int64      // sum of sizes
+	bytesSinceSnapshot   int64      // bytes appended since the last snapshot
+	entriesSinceSnapshot uint64
+	recent               []*raft.Log // cache of the newest entries, contiguous
+	recentBytes          int64
+	ahead                readAheadCache
+	retentions           map[*logRetention]struct{}
+	closed               bool
 
 	// durable is the last index that is known to be on disk. It is less than last only while a leader's command
 	// entries are being synced.
 	durable   uint64
-	syncing   []*logSync            // pending writes without a waiter, oldest first
-	finishing map[*logSync]struct{} // pending writes that a goroutine has claimed
-	synced    chan struct{}         // closed to wake waitDurable; nil if there is no waiter
+	syncing   []*pendingSync            // pending writes without a waiter, oldest first
+	finishing map[*pendingSync]struct{} // pending writes that a goroutine has claimed
+	synced    chan struct{}             // closed to wake waitDurable; nil if there is no waiter
 }
 
 // logRetention protects the entries from an index onward against truncation, up to a size limit.
-type logHold struct{ from uint64 }
+type logRetention struct{ from uint64 }
 
 var (
 	_ raft.LogStore          = (*logStore)(nil)
@@ -80,7 +80,7 @@ var (
 )
 
 func openLog(space *storage.Space, limits Limits, fatal func(error), full func()) (*logStore, error) {
-	s := &logStore{space: space, limits: limits, fatal: fatal, full: full, holds: make(map[*logHold]struct{}), finishing: make(map[*logSync]struct{})}
+	s := &logStore{space: space, limits: limits, fatal: fatal, onFull: full, retentions: make(map[*logRetention]struct{}), finishing: make(map[*pendingSync]struct{})}
 	it, err := space.NewIterator([]byte{keyLog}, []byte{keyLog + 1})
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func openLog(space *storage.Space, limits Limits, fatal func(error), full func()
 		value := it.Value()
 		size := len(value)
 		if l := (raft.Log{}); decodeLog(&l, index, value) == nil {
-			size += savedBytes(&l)
+			size += compressionSavings(&l)
 		}
 		if size > 0 && raft.LogType(value[0]) == raft.LogConfiguration {
 			s.configurations = append(s.configurations, index)
@@ -138,7 +138,7 @@ func logKey(index uint64) []byte {
 
 // failReplica stops the replica after an error on which Raft would panic. It returns only if the replica is not yet
 // running.
-func (s *logStore) die(what string, err error) error {
+func (s *logStore) failReplica(what string, err error) error {
 	err = fmt.Errorf("%s: %w", what, err)
 	if !s.ready.Load() {
 		return err
@@ -191,7 +191,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 		s.mu.Unlock()
 		return nil
 	}
-	inOrder, cuts := s.ahead.note(index), s.ahead.cuts
+	inOrder, cuts := s.ahead.recordAccess(index), s.ahead.invalidations
 	s.mu.Unlock()
 	if inOrder && s.readAhead(index, cuts, l) {
 		return nil
@@ -211,7 +211,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 		err = decodeLog(l, index, value)
 	}
 	if err != nil {
-		return s.die(fmt.Sprintf("could not read log entry %d", index), err)
+		return s.failReplica(fmt.Sprintf("could not read log entry %d", index), err)
 	}
 	return nil
 }
@@ -263,7 +263,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		return ErrStopped
 	}
 	b := s.space.NewWriteBatch()
-	early := s.ready.Load() && s.overlap != nil && s.overlap()
+	early := s.ready.Load() && s.canSyncAsync != nil && s.canSyncAsync()
 	sizes := make([]uint32, len(logs))
 	var buf []byte
 	for i, l := range logs {
@@ -274,10 +274,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		}
 		last = l.Index
 		buf = appendLog(buf[:0], l)
-		sizes[i] = uint32(len(buf) + savedBytes(l))
+		sizes[i] = uint32(len(buf) + compressionSavings(l))
 		b.Set(logKey(l.Index), buf)
 	}
-	commit := b.Begin
+	commit := b.CommitAsync
 	if !early {
 		commit = func() error { return b.Commit(storage.Sync) }
 	}
@@ -287,17 +287,17 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	if early {
-		s.stored(logs, sizes, b)
+		s.recordStored(logs, sizes, b)
 		return nil
 	}
-	s.stored(logs, sizes, nil)
+	s.recordStored(logs, sizes, nil)
 	b.Close()
 	return nil
 }
 
 // recordStored updates the in-memory state after a write. early is the write's batch if its sync is still pending,
 // and nil otherwise.
-func (s *logStore) stored(logs []*raft.Log, sizes []uint32, early *storage.Batch) {
+func (s *logStore) recordStored(logs []*raft.Log, sizes []uint32, early *storage.Batch) {
 	s.mu.Lock()
 	if s.last == 0 {
 		s.first = logs[0].Index
@@ -305,31 +305,31 @@ func (s *logStore) stored(logs []*raft.Log, sizes []uint32, early *storage.Batch
 	}
 	s.last = logs[len(logs)-1].Index
 	if early == nil {
-		s.moveDurable(s.last) // the sync also covered all earlier writes
+		s.advanceDurable(s.last) // the sync also covered all earlier writes
 		s.finishAll()
 	} else {
-		s.syncing = append(s.syncing, &logSync{s.last, early})
+		s.syncing = append(s.syncing, &pendingSync{s.last, early})
 	}
 	for i, l := range logs {
 		c := *l
 		s.recent = append(s.recent, &c)
 		s.recentBytes += int64(sizes[i])
 		s.bytes += int64(sizes[i])
-		s.since += int64(sizes[i])
+		s.bytesSinceSnapshot += int64(sizes[i])
 	}
 	s.sizes = append(s.sizes, sizes...)
-	s.sinceCount += uint64(len(logs))
+	s.entriesSinceSnapshot += uint64(len(logs))
 	drop := 0
-	for left := len(s.recent); left > recentAlways && (s.recentBytes > recentBytes || left > recentEntries); left-- {
+	for left := len(s.recent); left > minRecentEntries && (s.recentBytes > recentBytes || left > recentEntries); left-- {
 		s.recentBytes -= int64(s.sizes[s.recent[drop].Index-s.first])
 		s.recent[drop] = nil
 		drop++
 	}
 	s.recent = s.recent[drop:]
-	full := s.since >= s.limits.SnapshotBytes || s.sinceCount >= s.limits.SnapshotEntries
+	full := s.bytesSinceSnapshot >= s.limits.SnapshotBytes || s.entriesSinceSnapshot >= s.limits.SnapshotEntries
 	s.mu.Unlock()
 	if full {
-		s.full()
+		s.onFull()
 	}
 }
 
@@ -337,30 +337,30 @@ func (s *logStore) stored(logs []*raft.Log, sizes []uint32, early *storage.Batch
 func (s *logStore) snapshotTaken(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.since, s.sinceCount = s.sizeBetween(index, s.last), 0
+	s.bytesSinceSnapshot, s.entriesSinceSnapshot = s.sizeBetween(index, s.last), 0
 	if s.last > index {
-		s.sinceCount = s.last - index
+		s.entriesSinceSnapshot = s.last - index
 	}
 }
 
 // retainFrom keeps the entries from the given index onward for a follower that is receiving a state transfer, until
 // release is called.
-func (s *logStore) hold(from uint64) (release func()) {
-	h := &logHold{from: from}
+func (s *logStore) retainFrom(from uint64) (release func()) {
+	h := &logRetention{from: from}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.holds[h] = struct{}{}
+	s.retentions[h] = struct{}{}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.holds, h)
+		delete(s.retentions, h)
 	}
 }
 
 // finishAll completes all unclaimed pending writes in the background. The caller holds mu.
 func (s *logStore) finishAll() {
 	if writes := s.takeSyncs(math.MaxUint64); len(writes) > 0 {
-		go s.finish(writes)
+		go s.finishSyncs(writes)
 	}
 }
 

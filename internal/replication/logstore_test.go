@@ -122,7 +122,7 @@ func TestLogStore(t *testing.T) {
 	f.check(948, 950)
 	f.append(951, 960, 10)
 	// Held for a follower.
-	release := f.log.hold(955)
+	release := f.log.retainFrom(955)
 	if err := f.log.DeleteRange(948, 959); err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +241,7 @@ func TestLogEntryCodec(t *testing.T) {
 }
 
 func TestToken(t *testing.T) {
-	want := token{group: 5, index: 1 << 40, term: 3, node: "node-a"}
+	want := snapshotToken{group: 5, index: 1 << 40, term: 3, node: "node-a"}
 	b := want.encode()
 	if len(b) != tokenBytes {
 		t.Errorf("token has %d bytes, want %d", len(b), tokenBytes)
@@ -256,7 +256,7 @@ func TestToken(t *testing.T) {
 }
 
 func TestCommandsCodec(t *testing.T) {
-	commands := []Addressed{{0, []byte("a")}, {1<<32 - 1, []byte{}}, {300, bytes.Repeat([]byte("b"), 1000)}}
+	commands := []AddressedCommand{{0, []byte("a")}, {1<<32 - 1, []byte{}}, {300, bytes.Repeat([]byte("b"), 1000)}}
 	data := appendCommandsHeader(nil, 2)
 	data = appendProposal(appendProposal(data, commands[:2]), commands[2:])
 	got, sizes, err := decodeCommands(nil, nil, data)
@@ -272,26 +272,26 @@ func TestCommandsCodec(t *testing.T) {
 
 // TestEntriesAreCompressed holds that large entries are, where that pays, and that none expands beyond the bound.
 func TestEntriesAreCompressed(t *testing.T) {
-	noise := make([]byte, 2*leastCompressed)
+	noise := make([]byte, 2*minCompressBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	for i, c := range []struct {
 		command    []byte
 		compressed bool
-	}{{make([]byte, 100), false}, {make([]byte, leastCompressed), true}, {noise, false}, {make([]byte, mostCompressed), false}} {
-		commands := []Addressed{{7, c.command}}
+	}{{make([]byte, 100), false}, {make([]byte, minCompressBytes), true}, {noise, false}, {make([]byte, maxCompressBytes), false}} {
+		commands := []AddressedCommand{{7, c.command}}
 		data := encodeEntry([]*proposal{{commands: commands}})
 		got, _, err := decodeCommands(nil, nil, data)
 		if err != nil || !reflect.DeepEqual(got, commands) || (len(data) < len(c.command)) != c.compressed {
 			t.Errorf("command %d: %d bytes for %d, %v", i, len(data), len(c.command), err)
 		}
-		if size := len(data) + savedBytes(&raft.Log{Data: data}); size < len(c.command) || size > len(c.command)+16 {
+		if size := len(data) + compressionSavings(&raft.Log{Data: data}); size < len(c.command) || size > len(c.command)+16 {
 			t.Errorf("command %d counts as %d bytes", i, size)
 		}
 		if _, _, err := decodeCommands(nil, nil, data[:len(data)-1]); err == nil {
 			t.Errorf("command %d was taken without its end", i)
 		}
 	}
-	large := appendProposal(appendCommandsHeader(nil, 1), []Addressed{{7, make([]byte, mostCompressed)}})
+	large := appendProposal(appendCommandsHeader(nil, 1), []AddressedCommand{{7, make([]byte, maxCompressBytes)}})
 	if _, _, err := decodeCommands(nil, nil, append([]byte{entryCompressed}, s2.Encode(nil, large)...)); err == nil {
 		t.Error("an entry expanded beyond the bound")
 	}
@@ -301,12 +301,12 @@ func FuzzDecoders(f *testing.F) {
 	req := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, Entries: []*raft.Log{{Index: 5, Data: []byte("x")}}}
 	b, _ := encodeAppend(1, req, 100)
 	f.Add(b[4:])
-	f.Add(appendProposal(appendCommandsHeader(nil, 1), []Addressed{{3, []byte("c")}, {4, nil}}))
+	f.Add(appendProposal(appendCommandsHeader(nil, 1), []AddressedCommand{{3, []byte("c")}, {4, nil}}))
 	f.Add(appendChecksumEntry(nil, entryChecksum, 300))
-	f.Add(encodeEntry([]*proposal{{commands: []Addressed{{3, make([]byte, leastCompressed)}}}}))
+	f.Add(encodeEntry([]*proposal{{commands: []AddressedCommand{{3, make([]byte, minCompressBytes)}}}}))
 	f.Add(encodeVote(1, 2, 3, 4, true)[4:])
-	f.Add(encodeInstall(1, &raft.InstallSnapshotRequest{}, token{}.encode())[4:])
-	f.Add(token{node: "a"}.encode())
+	f.Add(encodeInstall(1, &raft.InstallSnapshotRequest{}, snapshotToken{}.encode())[4:])
+	f.Add(snapshotToken{node: "a"}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if req, err := decodeAppend("n", b); err == nil {
 			again, err := encodeAppend(0, req, 1<<30)
@@ -346,7 +346,7 @@ func TestAppendMessage(t *testing.T) {
 	}
 	group, b, err := groupOf(b)
 	got, err2 := decodeAppend("from", b)
-	if err != nil || err2 != nil || group != object.GroupID(9) {
+	if err != nil || err2 != nil || group != object.RaftGroupID(9) {
 		t.Fatal(group, err, err2)
 	}
 	if got.Term != 4 || got.PrevLogEntry != 10 || got.PrevLogTerm != 3 || got.LeaderCommitIndex != 8 ||

@@ -15,22 +15,22 @@ import (
 // Machine is this node's replica of one state machine. The log, leader, lease and applied index belong to the
 // embedded RaftGroup, and are shared with its other state machines. A Machine is safe for concurrent use.
 type Machine struct {
-	*Group
-	id        object.MachineID
-	sm        StateMachine
-	committer Committer // nil unless sm implements it
-	joint     Joint     // nil unless sm implements it
-	space     *storage.Space
+	*RaftGroup
+	id          object.StateMachineID
+	sm          StateMachine
+	committer   CommitListener         // nil unless sm implements it
+	participant SingleEntryParticipant // nil unless sm implements it
+	space       *storage.Space
 
 	// State for the log entry that is being applied, guarded by applier.mu.
-	batch    *storage.Batch // nil between batches
-	touched  bool           // the entry has commands for this state machine
-	commands [][]byte       // commands collected for Apply
-	at       []int          // position of each command among the entry's proposals
+	batch           *storage.Batch // nil between batches
+	touched         bool           // the entry has commands for this state machine
+	commands        [][]byte       // commands collected for Apply
+	resultPositions []int          // position of each command among the entry's proposals
 }
 
 // Machine returns the replica of one of the Raft group's state machines, and opens it on first use.
-func (g *Group) Machine(id object.MachineID) (*Machine, error) {
+func (g *RaftGroup) Machine(id object.StateMachineID) (*Machine, error) {
 	g.applier.mu.Lock()
 	m, err := g.applier.machine(id)
 	g.applier.mu.Unlock()
@@ -40,7 +40,7 @@ func (g *Group) Machine(id object.MachineID) (*Machine, error) {
 	g.host.mu.Lock()
 	defer g.host.mu.Unlock()
 	if other := g.host.machines[id]; other != nil && other != m {
-		return nil, fmt.Errorf("state machine %d already belongs to Raft group %d", id, other.Group.id)
+		return nil, fmt.Errorf("state machine %d already belongs to Raft group %d", id, other.RaftGroup.id)
 	}
 	g.host.machines[id] = m
 	return m, nil
@@ -53,7 +53,7 @@ func (m *Machine) Space() *storage.Space { return m.space }
 // command afterwards, even after an error. See the package comment for the errors.
 func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 	cost := time.Duration(len(command)) * byteCost
-	if e, ok := m.sm.(Estimator); ok {
+	if e, ok := m.sm.(CostEstimator); ok {
 		cost += e.Estimate(command)
 	}
 	p, err := m.Enqueue(command, cost)
@@ -69,7 +69,7 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 //
 // cost is the estimated CPU time to execute the command, or 0 if that is negligible. See Limits.BatchCost.
 func (m *Machine) Enqueue(command []byte, cost time.Duration) (Proposal, error) {
-	return m.enqueueOne(Addressed{m.id, command}, cost, 0)
+	return m.enqueueOne(AddressedCommand{m.id, command}, cost, 0)
 }
 
 // open loads the state machine.
@@ -86,7 +86,7 @@ func (m *Machine) open() (err error) {
 }
 
 // notifyCommitted reports to the state machine that its space is readable up to index.
-func (m *Machine) committed(index uint64) {
+func (m *Machine) notifyCommitted(index uint64) {
 	if m.committer != nil {
 		m.committer.Committed(index)
 	}
@@ -98,27 +98,27 @@ func (m *Machine) begin(l *raft.Log, batch *storage.Batch) {
 		m.batch = batch.Part(m.space)
 	}
 	m.touched = true
-	if m.joint != nil {
-		m.joint.BeginEntry(Entry{Index: l.Index, Term: l.Term}, m.batch)
+	if m.participant != nil {
+		m.participant.BeginEntry(Entry{Index: l.Index, Term: l.Term}, m.batch)
 	}
 }
 
 // execute executes a command immediately if the state machine is a SingleEntryParticipant, and otherwise collects
 // it for finish. at is the position of the command's result in out.
 func (m *Machine) execute(command []byte, at int, out []any) (err error) {
-	if m.joint != nil {
-		out[at], err = m.joint.Execute(command)
+	if m.participant != nil {
+		out[at], err = m.participant.Execute(command)
 		return err
 	}
-	m.commands, m.at = append(m.commands, command), append(m.at, at)
+	m.commands, m.resultPositions = append(m.commands, command), append(m.resultPositions, at)
 	return nil
 }
 
 // finish applies the collected commands and ends the log entry.
 func (m *Machine) finish(l *raft.Log, out []any) error {
 	m.touched = false
-	if m.joint != nil {
-		m.joint.FinishEntry()
+	if m.participant != nil {
+		m.participant.FinishEntry()
 		return nil
 	}
 	results, err := m.sm.Apply(Entry{Index: l.Index, Term: l.Term, Commands: m.commands}, m.batch)
@@ -129,9 +129,9 @@ func (m *Machine) finish(l *raft.Log, out []any) error {
 		return fmt.Errorf("state machine %d returned %d results for %d commands", m.id, len(results), len(m.commands))
 	}
 	for i, r := range results {
-		out[m.at[i]] = r
+		out[m.resultPositions[i]] = r
 	}
 	clear(m.commands)
-	m.commands, m.at = m.commands[:0], m.at[:0]
+	m.commands, m.resultPositions = m.commands[:0], m.resultPositions[:0]
 	return nil
 }

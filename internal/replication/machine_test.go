@@ -14,7 +14,7 @@ import (
 )
 
 // machineOf returns a node's replica of one of the other machines of the group.
-func (r *replica) machineOf(t testing.TB, id object.MachineID) (*Machine, *counters) {
+func (r *replica) machineOf(t testing.TB, id object.StateMachineID) (*Machine, *counters) {
 	t.Helper()
 	m, err := r.group.Machine(id)
 	if err != nil {
@@ -32,7 +32,7 @@ func (c *counters) totals() (total, shown int64) {
 }
 
 // addTo is add for another machine than the first.
-func (c *trio) addTo(id object.MachineID, command string) int64 {
+func (c *trio) addTo(id object.StateMachineID, command string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -51,7 +51,7 @@ func (c *trio) addTo(id object.MachineID, command string) int64 {
 
 // equalMachines checks that all replicas hold the same of some machines, and that this
 // is what was added (invariant 5).
-func (c *trio) equalMachines(want map[object.MachineID]int64) {
+func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -83,10 +83,10 @@ func TestMachinesShareALog(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	leader := c.leader()
 	const machines, each = 5, 200
-	want := make(map[object.MachineID]int64)
+	want := make(map[object.StateMachineID]int64)
 	var wg sync.WaitGroup
 	for i := range machines {
-		id := object.MachineID(100 + i)
+		id := object.StateMachineID(100 + i)
 		want[id] = each * int64(i+1)
 		m, _ := leader.machineOf(t, id)
 		for range 4 { // several at once, so that entries are shared
@@ -107,7 +107,7 @@ func TestMachinesShareALog(t *testing.T) {
 		t.Error("no entry had several commands; the test tests little")
 	}
 	c.equalMachines(want)
-	if leader.host.Machine(102).Group != leader.group.Group || leader.host.Machine(99) != nil {
+	if leader.host.Machine(102).RaftGroup != leader.group.RaftGroup || leader.host.Machine(99) != nil {
 		t.Error("the host does not know which machines there are")
 	}
 
@@ -152,7 +152,7 @@ func TestLaggingFollowerGetsAllMachines(t *testing.T) {
 	behind = c.start(behind.id)
 	behind.machineOf(t, 20) // it is open when its content is replaced; 21 is not
 	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
-	c.equalMachines(map[object.MachineID]int64{20: 1 + 150*1000, 21: 150 * 1000})
+	c.equalMachines(map[object.StateMachineID]int64{20: 1 + 150*1000, 21: 150 * 1000})
 }
 
 // Holds of machines that share a log are of one moment: a write to one that was made
@@ -176,11 +176,11 @@ func TestHoldsOfMachinesThatShareALog(t *testing.T) {
 	valid := 0
 	for range 200 {
 		var x, y int64
-		hold, err := second.Hold(ctx, HoldMost, func() (err error) { y, err = b.read("x"); return err })
+		hold, err := second.Hold(ctx, MaxHoldDuration, func() (err error) { y, err = b.read("x"); return err })
 		if err != nil {
 			t.Fatal(err)
 		}
-		other, err := first.Hold(ctx, HoldMost, func() (err error) { x, err = a.read("x"); return err })
+		other, err := first.Hold(ctx, MaxHoldDuration, func() (err error) { x, err = a.read("x"); return err })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -205,12 +205,12 @@ func TestUnknownMachineStopsTheReplica(t *testing.T) {
 	c := newTrio(t, 1, nil)
 	g := c.leader().group
 	g.applier.mu.Lock()
-	g.applier.make = func(object.MachineID) (StateMachine, error) { return nil, errors.New("there is none") }
+	g.applier.newMachine = func(object.StateMachineID) (StateMachine, error) { return nil, errors.New("there is none") }
 	g.applier.mu.Unlock()
 	if _, err := g.Machine(40); err == nil {
 		t.Error("a machine that cannot be made was opened")
 	}
-	if _, err := g.propose(t.Context(), Addressed{40, []byte("x 1")}, 0); !errors.Is(err, cluster.ErrInterrupted) {
+	if _, err := g.propose(t.Context(), AddressedCommand{40, []byte("x 1")}, 0); !errors.Is(err, cluster.ErrInterrupted) {
 		t.Errorf("the command gave %v", err)
 	}
 	<-g.Done()

@@ -40,25 +40,25 @@ func (m MemberID) Generation() uint64 {
 }
 
 // DataDirID returns the ID of the member's data directory. It is empty for a founding member.
-func (m MemberID) Folder() string {
+func (m MemberID) DataDirID() string {
 	_, rest, _ := strings.Cut(string(m), "@")
 	_, folder, _ := strings.Cut(rest, ".")
 	return folder
 }
 
-func (m MemberID) founder() bool { return !strings.Contains(string(m), "@") }
+func (m MemberID) isFounder() bool { return !strings.Contains(string(m), "@") }
 
 // memberIDsBit is set in a message's Raft group ID if the member IDs of the sender and recipient follow. Messages
 // between founding members omit them, because the node names are sufficient.
-const addressed = 1 << 31
+const memberIDsBit = 1 << 31
 
 // addMemberIDs inserts the member IDs of the sender and recipient into a message, unless both are founding members.
-func address(b []byte, from, to MemberID) []byte {
-	if from.founder() && to.founder() {
+func addMemberIDs(b []byte, from, to MemberID) []byte {
+	if from.isFounder() && to.isFounder() {
 		return b
 	}
 	out := make([]byte, 0, len(b)+len(from)+len(to)+8)
-	out = binary.BigEndian.AppendUint32(out, binary.BigEndian.Uint32(b)|addressed)
+	out = binary.BigEndian.AppendUint32(out, binary.BigEndian.Uint32(b)|memberIDsBit)
 	out = appendBytes(appendBytes(out, []byte(from)), []byte(to))
 	return append(out, b[4:]...)
 }
@@ -67,18 +67,18 @@ func address(b []byte, from, to MemberID) []byte {
 var errOtherMember = errors.New("message is for another member")
 
 // parseMessageHeader decodes the header of a message from node, and verifies that it is addressed to self.
-func addresseeOf(node object.NodeID, self MemberID, b []byte) (group object.GroupID, from MemberID, rest []byte, err error) {
-	r := reader{b: b}
+func parseMessageHeader(node object.NodeID, self MemberID, b []byte) (group object.RaftGroupID, from MemberID, rest []byte, err error) {
+	r := messageReader{b: b}
 	number := r.u32()
 	from, to := MemberID(node), MemberID(self.Node())
-	if number&addressed != 0 {
+	if number&memberIDsBit != 0 {
 		from, to = MemberID(r.bytes()), MemberID(r.bytes())
 	}
 	switch {
 	case r.bad || from.Node() != node:
-		return 0, "", nil, errMessage
+		return 0, "", nil, errMalformedMessage
 	case to != self:
 		return 0, "", nil, fmt.Errorf("%w, %q: this is %q", errOtherMember, to, self)
 	}
-	return object.GroupID(number &^ addressed), from, r.b, nil
+	return object.RaftGroupID(number &^ memberIDsBit), from, r.b, nil
 }

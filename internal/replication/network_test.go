@@ -105,14 +105,14 @@ func (n *testNetwork) thawed(id object.NodeID) {
 
 func (n *testNode) Node() object.NodeID { return n.id }
 
-func (n *testNode) HandleVital(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
+func (n *testNode) HandleCritical(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.handlers[method] = h
 }
 
-func (n *testNode) HandleQuick(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
-	n.HandleVital(method, h)
+func (n *testNode) HandleInline(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
+	n.HandleCritical(method, h)
 }
 
 func (n *testNode) HandleStream(name string, h func(context.Context, object.NodeID, net.Conn)) {

@@ -15,11 +15,11 @@ func TestImplausibleMessagesAreRefused(t *testing.T) {
 	f := c.follower()
 	id := f.group.ID()
 	other := c.leader().node
-	appended, err := encodeAppend(id, &raft.AppendEntriesRequest{Term: math.MaxUint64}, appendLimit)
+	appended, err := encodeAppend(id, &raft.AppendEntriesRequest{Term: math.MaxUint64}, maxAppendBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	late, err := encodeAppend(id, &raft.AppendEntriesRequest{Term: 5, Entries: []*raft.Log{{Index: 1, Term: 6}}}, appendLimit)
+	late, err := encodeAppend(id, &raft.AppendEntriesRequest{Term: 5, Entries: []*raft.Log{{Index: 1, Term: 6}}}, maxAppendBytes)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,55 +16,55 @@ import (
 
 // proposal is a command, or the commands of a single-entry commit, waiting to be replicated.
 type proposal struct {
-	commands []Addressed
-	single   [1]Addressed // backing array that avoids an allocation for one command
+	commands []AddressedCommand
+	single   [1]AddressedCommand // backing array that avoids an allocation for one command
 	bytes    int
 	cost     time.Duration
 	checksum byte // if not zero, there is no command, and this is the kind of checksum entry
-	done     chan outcome
+	done     chan proposalResult
 
 	// These fields are guarded by the queue's mutex. Once a proposal is taken, it may be executed.
 	taken     bool
 	abandoned bool
 }
 
-type outcome struct {
+type proposalResult struct {
 	result any
 	err    error
 }
 
-var proposals = sync.Pool{New: func() any { return &proposal{done: make(chan outcome, 1)} }}
+var proposalPool = sync.Pool{New: func() any { return &proposal{done: make(chan proposalResult, 1)} }}
 
 // free returns p to the pool. No other goroutine may refer to p.
 func (p *proposal) free() {
 	*p = proposal{done: p.done}
-	proposals.Put(p)
+	proposalPool.Put(p)
 }
 
 // proposalQueue collects proposals while a log entry is in flight. If no entry is in flight, the goroutine that
 // adds a proposal submits the next entry itself. Otherwise proposeLoop submits the queued proposals once the
 // in-flight entry is resolved.
-type queue struct {
+type proposalQueue struct {
 	limits Limits
 
-	mu     sync.Mutex // guards the fields below
-	list   []*proposal
-	bytes  int
-	flying bool // an entry is in flight or about to be submitted
-	due    bool // proposeLoop should submit the next entry
-	closed bool
-	wake   sync.Cond
+	mu        sync.Mutex // guards the fields below
+	list      []*proposal
+	bytes     int
+	inFlight  bool // an entry is in flight or about to be submitted
+	workerDue bool // proposeLoop should submit the next entry
+	closed    bool
+	wake      sync.Cond
 }
 
-func newQueue(limits Limits) *queue {
-	q := &queue{limits: limits}
+func newProposalQueue(limits Limits) *proposalQueue {
+	q := &proposalQueue{limits: limits}
 	q.wake.L = &q.mu
 	return q
 }
 
 // add queues a proposal. If no entry is in flight, it returns the proposals for the next entry, which the caller
 // must submit. After an error the proposal is not queued.
-func (q *queue) add(p *proposal) (next []*proposal, err error) {
+func (q *proposalQueue) add(p *proposal) (next []*proposal, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
@@ -76,26 +76,26 @@ func (q *queue) add(p *proposal) (next []*proposal, err error) {
 	}
 	q.list = append(q.list, p)
 	q.bytes += p.bytes
-	if q.flying {
+	if q.inFlight {
 		return nil, nil
 	}
-	q.flying = true
-	return q.takeSome(), nil
+	q.inFlight = true
+	return q.takeBatch(), nil
 }
 
 // entryResolved records that the in-flight entry was committed or has failed.
-func (q *queue) landed() {
+func (q *proposalQueue) entryResolved() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.due = len(q.list) > 0; q.due {
+	if q.workerDue = len(q.list) > 0; q.workerDue {
 		q.wake.Signal()
 	} else {
-		q.flying = false
+		q.inFlight = false
 	}
 }
 
 // abandon cancels a queued proposal. It returns false if the proposal was already taken for a log entry.
-func (q *queue) abandon(p *proposal) bool {
+func (q *proposalQueue) abandon(p *proposal) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	p.abandoned = !p.taken
@@ -104,28 +104,28 @@ func (q *queue) abandon(p *proposal) bool {
 
 // take waits until proposeLoop should submit an entry, and returns the proposals for it. It returns nil if the
 // queue is closed.
-func (q *queue) take() []*proposal {
+func (q *proposalQueue) take() []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for {
-		for !q.due && !q.closed {
+		for !q.workerDue && !q.closed {
 			q.wake.Wait()
 		}
 		if q.closed {
 			return nil
 		}
-		q.due = false
+		q.workerDue = false
 		q.mu.Unlock()
 		runtime.Gosched() // let runnable goroutines add their proposals first
 		q.mu.Lock()
-		if batch := q.takeSome(); len(batch) > 0 {
+		if batch := q.takeBatch(); len(batch) > 0 {
 			return batch
 		}
-		q.flying = false // all queued proposals were abandoned
+		q.inFlight = false // all queued proposals were abandoned
 	}
 }
 
-func (q *queue) takeSome() []*proposal {
+func (q *proposalQueue) takeBatch() []*proposal {
 	batch := make([]*proposal, 0, min(len(q.list), q.limits.BatchCommands))
 	size, cost, n := 0, time.Duration(0), 0
 	for _, p := range q.list {
@@ -151,21 +151,21 @@ func (q *queue) takeSome() []*proposal {
 }
 
 // close fails all queued and future proposals.
-func (q *queue) close() {
+func (q *proposalQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
 	for _, p := range q.list {
 		if !p.abandoned {
 			p.taken = true
-			p.done <- outcome{err: ErrStopped}
+			p.done <- proposalResult{err: ErrStopped}
 		}
 	}
 	q.list, q.bytes = nil, 0
 	q.wake.Broadcast()
 }
 
-func (q *queue) length() int {
+func (q *proposalQueue) length() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.list)
@@ -174,17 +174,17 @@ func (q *queue) length() int {
 // Proposal is a handle for a queued command or single-entry commit. It is not safe for concurrent use.
 type Proposal struct {
 	p *proposal
-	g *Group
+	g *RaftGroup
 }
 
 // ProposeSingleEntry executes commands for several state machines of the Raft group atomically, in one log entry.
 // The commands are applied only if all state machines agree (see SingleEntryParticipant). Each command must address
 // a different state machine. The results are in the order of the commands. The errors are those of Machine.Propose.
-func (g *Group) ProposeJointly(ctx context.Context, commands []Addressed) ([]any, error) {
+func (g *RaftGroup) ProposeSingleEntry(ctx context.Context, commands []AddressedCommand) ([]any, error) {
 	if len(commands) == 0 {
 		return nil, nil
 	}
-	p, err := g.EnqueueJointly(commands, 0)
+	p, err := g.EnqueueSingleEntry(commands, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (g *Group) ProposeJointly(ctx context.Context, commands []Addressed) ([]any
 
 // EnqueueSingleEntry is the asynchronous form of ProposeSingleEntry, like Machine.Enqueue. If there are several
 // commands, Proposal.Result returns an []any. cost is the total for all commands.
-func (g *Group) EnqueueJointly(commands []Addressed, cost time.Duration) (Proposal, error) {
+func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Duration) (Proposal, error) {
 	for i := range commands {
 		for _, other := range commands[:i] {
 			if other.To == commands[i].To {
@@ -208,13 +208,13 @@ func (g *Group) EnqueueJointly(commands []Addressed, cost time.Duration) (Propos
 			}
 		}
 	}
-	p := proposals.Get().(*proposal)
+	p := proposalPool.Get().(*proposal)
 	p.commands, p.cost = commands, cost
 	return g.enqueue(p)
 }
 
 // propose replicates a command or a checksum request, and returns the result.
-func (g *Group) propose(ctx context.Context, c Addressed, checksum byte) (any, error) {
+func (g *RaftGroup) propose(ctx context.Context, c AddressedCommand, checksum byte) (any, error) {
 	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, checksum)
 	if err != nil {
 		return nil, err
@@ -222,8 +222,8 @@ func (g *Group) propose(ctx context.Context, c Addressed, checksum byte) (any, e
 	return p.Result(ctx)
 }
 
-func (g *Group) enqueueOne(c Addressed, cost time.Duration, checksum byte) (Proposal, error) {
-	p := proposals.Get().(*proposal)
+func (g *RaftGroup) enqueueOne(c AddressedCommand, cost time.Duration, checksum byte) (Proposal, error) {
+	p := proposalPool.Get().(*proposal)
 	p.single[0], p.cost, p.checksum = c, cost, checksum
 	p.commands = p.single[:]
 	return g.enqueue(p)
@@ -233,7 +233,7 @@ func (g *Group) enqueueOne(c Addressed, cost time.Duration, checksum byte) (Prop
 const byteCost = 40 * time.Nanosecond
 
 // enqueue adds a new proposal to the queue. After an error the proposal is not queued, and has been freed.
-func (g *Group) enqueue(p *proposal) (Proposal, error) {
+func (g *RaftGroup) enqueue(p *proposal) (Proposal, error) {
 	for _, c := range p.commands {
 		p.bytes += len(c.Command)
 	}
@@ -256,7 +256,7 @@ func (g *Group) enqueue(p *proposal) (Proposal, error) {
 	}
 	g.commandsProposed.Add(1)
 	if next != nil {
-		g.fly(next)
+		g.proposeBatch(next)
 	}
 	return Proposal{p, g}, nil
 }
@@ -286,90 +286,90 @@ func (r Proposal) Result(ctx context.Context) (any, error) {
 }
 
 // inFlightEntry is a log entry that this replica has submitted to Raft.
-type flight struct {
-	g         *Group
+type inFlightEntry struct {
+	g         *RaftGroup
 	data      []byte
 	batch     []*proposal
 	future    atomic.Pointer[raft.ApplyFuture] // nil until Raft has accepted the entry
-	landed    atomic.Bool                      // committed or failed, so the next entry may be submitted
+	resolved  atomic.Bool                      // committed or failed, so the next entry may be submitted
 	delivered atomic.Bool                      // set by the one goroutine that delivers the results
 }
 
 // resolve marks the entry as committed or failed, which allows the next entry to be submitted.
-func (f *flight) land() {
-	if !f.landed.Swap(true) {
-		f.g.queue.landed()
+func (f *inFlightEntry) resolve() {
+	if !f.resolved.Swap(true) {
+		f.g.queue.entryResolved()
 	}
 }
 
 // proposeBatch submits proposals to Raft as one log entry. The next entry is submitted as soon as this one is
 // committed, so its replication overlaps with applying this one.
-func (g *Group) fly(batch []*proposal) {
-	f := &flight{g: g, data: encodeEntry(batch), batch: batch}
-	g.flight.Store(f)
+func (g *RaftGroup) proposeBatch(batch []*proposal) {
+	f := &inFlightEntry{g: g, data: encodeEntry(batch), batch: batch}
+	g.lastProposed.Store(f)
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
 	f.future.Store(&future)
-	if !g.lookout.Swap(true) {
-		g.lookAfter(f)
+	if !g.watchdogArmed.Swap(true) {
+		g.armWatchdog(f)
 	}
 }
 
 // watchdogInterval is how long an entry may be in flight before a goroutine starts to wait for its Raft future.
-const overdue = 5 * time.Millisecond
+const watchdogInterval = 5 * time.Millisecond
 
 // armWatchdog ensures that proposers receive an error if their entry is not committed. Almost all entries commit
 // quickly, and a goroutine that waits for each Raft future would cost an extra wakeup. A single timer therefore
 // checks the in-flight entry every few milliseconds.
-func (g *Group) lookAfter(f *flight) {
-	time.AfterFunc(overdue, func() {
+func (g *RaftGroup) armWatchdog(f *inFlightEntry) {
+	time.AfterFunc(watchdogInterval, func() {
 		future := f.future.Load()
 		if future == nil {
-			g.lookAfter(f)
+			g.armWatchdog(f)
 			return
 		}
-		if !f.landed.Load() {
+		if !f.resolved.Load() {
 			go f.await(*future) // leaks if Raft drops the entry during shutdown
 		}
-		newest := g.flight.Load()
+		newest := g.lastProposed.Load()
 		if newest == f {
-			g.lookout.Store(false)
-			if newest = g.flight.Load(); newest == f || g.lookout.Swap(true) {
+			g.watchdogArmed.Store(false)
+			if newest = g.lastProposed.Load(); newest == f || g.watchdogArmed.Swap(true) {
 				return
 			}
 		}
-		g.lookAfter(newest)
+		g.armWatchdog(newest)
 	})
 }
 
 // await waits for the entry's Raft future, and fails the proposals if it reports an error.
-func (f *flight) await(future raft.ApplyFuture) {
+func (f *inFlightEntry) await(future raft.ApplyFuture) {
 	if err := future.Error(); err != nil {
 		f.fail(f.g.proposalError(err))
 	}
-	f.land()
+	f.resolve()
 }
 
 // proposeLoop submits queued proposals until the queue is closed.
-func (g *Group) work() {
+func (g *RaftGroup) proposeLoop() {
 	for {
 		batch := g.queue.take()
 		if len(batch) == 0 {
 			return
 		}
-		g.fly(batch)
+		g.proposeBatch(batch)
 	}
 }
 
 // resolveOwnEntry searches committed entries for the one that this replica proposed last, and resolves it. It
 // returns that entry and its position in logs, or nil. The entry is recognized by the address of its data.
-func (g *Group) landing(logs []*raft.Log) (*flight, int) {
-	f := g.flight.Load()
+func (g *RaftGroup) resolveOwnEntry(logs []*raft.Log) (*inFlightEntry, int) {
+	f := g.lastProposed.Load()
 	if f == nil {
 		return nil, 0
 	}
 	for i, l := range logs {
 		if len(l.Data) > 0 && &l.Data[0] == &f.data[0] {
-			f.land()
+			f.resolve()
 			return f, i
 		}
 	}
@@ -393,21 +393,21 @@ func encodeEntry(batch []*proposal) []byte {
 
 // maxInlineDeliveries is the largest number of results that the apply goroutine delivers itself. For so few, waking
 // another goroutine is not worthwhile.
-const few = 4
+const maxInlineDeliveries = 4
 
 // deliver sends the entry's results to the waiting proposers.
-func (f *flight) deliver(result any) {
-	if len(f.batch) > few {
-		go f.tell(result)
+func (f *inFlightEntry) deliver(result any) {
+	if len(f.batch) > maxInlineDeliveries {
+		go f.sendResults(result)
 		return
 	}
-	f.tell(result)
+	f.sendResults(result)
 }
 
-func (f *flight) tell(result any) {
-	done, ok := result.(*applied)
+func (f *inFlightEntry) sendResults(result any) {
+	done, ok := result.(*applyResult)
 	if !ok {
-		done = &applied{err: fmt.Errorf("unexpected log entry result type %T", result)}
+		done = &applyResult{err: fmt.Errorf("unexpected log entry result type %T", result)}
 	}
 	if done.err == nil && len(done.results) != len(f.batch) {
 		done.err = fmt.Errorf("log entry with %d proposals returned %d results", len(f.batch), len(done.results))
@@ -420,22 +420,22 @@ func (f *flight) tell(result any) {
 		return
 	}
 	for i, p := range f.batch {
-		p.done <- outcome{result: done.results[i]}
+		p.done <- proposalResult{result: done.results[i]}
 	}
 }
 
 // fail sends an error to all of the entry's proposers, unless results were already delivered.
-func (f *flight) fail(err error) {
+func (f *inFlightEntry) fail(err error) {
 	if f.delivered.Swap(true) {
 		return
 	}
 	for _, p := range f.batch {
-		p.done <- outcome{err: err}
+		p.done <- proposalResult{err: err}
 	}
 }
 
 // proposalError converts a Raft error to the error that proposers receive.
-func (g *Group) proposalError(err error) error {
+func (g *RaftGroup) proposalError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress),
 		errors.Is(err, raft.ErrEnqueueTimeout):
@@ -446,7 +446,7 @@ func (g *Group) proposalError(err error) error {
 
 // notLeader returns a NotLeader error that names the known leader. It never names this node, which is either about
 // to become the leader or has just stepped down.
-func (g *Group) notLeader() error {
+func (g *RaftGroup) notLeader() error {
 	if g.ctx.Err() != nil {
 		return g.stoppedError()
 	}
@@ -457,7 +457,7 @@ func (g *Group) notLeader() error {
 	return &cluster.NotLeader{Leader: leader}
 }
 
-func (g *Group) stoppedError() error {
+func (g *RaftGroup) stoppedError() error {
 	if err := g.Err(); err != nil {
 		return fmt.Errorf("%w: %w: %w", ErrStopped, err, &cluster.NotLeader{})
 	}

@@ -14,11 +14,11 @@ import (
 func TestOutcomesAreTakenOnce(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()
-	g := &Group{queue: newQueue(Limits{}), dead: make(chan struct{})}
+	g := &RaftGroup{queue: newProposalQueue(Limits{}), dead: make(chan struct{})}
 	undecided := 0
 	for range 1000 {
-		p := &proposal{done: make(chan outcome, 1), taken: true}
-		p.done <- outcome{err: cluster.ErrInterrupted}
+		p := &proposal{done: make(chan proposalResult, 1), taken: true}
+		p.done <- proposalResult{err: cluster.ErrInterrupted}
 		_, err := Proposal{p, g}.Result(ended)
 		if !errors.Is(err, cluster.ErrInterrupted) {
 			t.Fatal(err)

@@ -12,17 +12,17 @@ import (
 // Read runs fn, which reads the state machine, and confirms that fn saw every write that was acknowledged before
 // the call. fn may run before this is confirmed. If the confirmation succeeds, Read returns fn's error. Otherwise
 // it returns *cluster.NotLeader or the context's error.
-func (g *Group) Read(ctx context.Context, fn func() error) error {
+func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 	role := g.role.Load()
 	if !role.Leading {
 		var err error
-		if role, err = g.awaitRole(ctx); err != nil {
+		if role, err = g.waitUntilLeading(ctx); err != nil {
 			return err
 		}
 	}
 	arrived := g.host.cfg.Clock.Now()
 	fnErr := fn()
-	if g.lease.holds(role.Term) {
+	if g.lease.isValid(role.Term) {
 		return fnErr
 	}
 	if err := g.confirmSince(ctx, role.Term, arrived); err != nil {
@@ -33,8 +33,8 @@ func (g *Group) Read(ctx context.Context, fn func() error) error {
 
 // ConfirmMajority returns nil if this replica is the leader and a majority has answered it after the call began. Unlike Read,
 // it does not rely on the lease, which outlasts the members that granted it. Its errors are those of Read.
-func (g *Group) ConfirmMajority(ctx context.Context) error {
-	role, err := g.awaitRole(ctx)
+func (g *RaftGroup) ConfirmMajority(ctx context.Context) error {
+	role, err := g.waitUntilLeading(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,8 +42,8 @@ func (g *Group) ConfirmMajority(ctx context.Context) error {
 }
 
 // confirmSince waits until a majority has acknowledged a message that the leader of the term sent after the given time.
-func (g *Group) confirmSince(ctx context.Context, term uint64, since time.Time) error {
-	ok, err := g.lease.confirmed(ctx, term, since, g.prod.trigger)
+func (g *RaftGroup) confirmSince(ctx context.Context, term uint64, since time.Time) error {
+	ok, err := g.lease.waitForQuorum(ctx, term, since, g.heartbeats.trigger)
 	if err == nil && !ok {
 		return g.notLeader()
 	}
@@ -52,7 +52,7 @@ func (g *Group) confirmSince(ctx context.Context, term uint64, since time.Time) 
 
 // waitUntilLeading waits until a newly elected leader has applied all entries that earlier leaders acknowledged. It
 // fails if this replica is not the leader.
-func (g *Group) awaitRole(ctx context.Context) (*Role, error) {
+func (g *RaftGroup) waitUntilLeading(ctx context.Context) (*Role, error) {
 	if g.raft.State() != raft.Leader {
 		return nil, g.notLeader()
 	}
@@ -77,13 +77,13 @@ func (g *Group) awaitRole(ctx context.Context) (*Role, error) {
 
 // ReadStale runs fn on this replica's applied state if that state is at most maxStaleness old, and returns ErrStale
 // otherwise. The age is measured on the local clock, from the arrival of the leader's commit index.
-func (g *Group) ReadStale(maxStaleness time.Duration, fn func() error) error {
-	g.changeover.RLock()
-	defer g.changeover.RUnlock()
+func (g *RaftGroup) ReadStale(maxStaleness time.Duration, fn func() error) error {
+	g.stateSwap.RLock()
+	defer g.stateSwap.RUnlock()
 	if g.ctx.Err() != nil {
 		return g.stoppedError()
 	}
-	current := g.currentAt()
+	current := g.currentAsOf()
 	if current.IsZero() {
 		return fmt.Errorf("%w: it has not heard from a leader", ErrStale)
 	}
@@ -94,16 +94,16 @@ func (g *Group) ReadStale(maxStaleness time.Duration, fn func() error) error {
 }
 
 // HasCaughtUp reports whether this replica has, at some time since it started, applied everything that a leader had committed.
-func (g *Group) HasCaughtUp() bool { return !g.currentAt().IsZero() }
+func (g *RaftGroup) HasCaughtUp() bool { return !g.currentAsOf().IsZero() }
 
 // currentAsOf returns a time at which this replica's applied state was current, or zero if none is known.
-func (g *Group) currentAt() time.Time {
-	current := g.transport.fresh.at(g.AppliedIndex())
+func (g *RaftGroup) currentAsOf() time.Time {
+	current := g.transport.staleness.currentAsOf(g.AppliedIndex())
 	if role := g.role.Load(); role.Leading {
 		s := g.lease.state.Load()
 		switch {
 		case s.term != role.Term:
-		case g.lease.holds(role.Term):
+		case g.lease.isValid(role.Term):
 			return g.host.cfg.Clock.Now()
 		case s.sent.After(current):
 			return s.sent
@@ -113,19 +113,19 @@ func (g *Group) currentAt() time.Time {
 }
 
 // heartbeatTrigger makes the leader send heartbeats immediately. Concurrent calls share one round.
-type prod struct {
-	g *Group
+type heartbeatTrigger struct {
+	g *RaftGroup
 
 	mu      sync.Mutex // guards the fields below
 	running bool
-	again   bool
+	pending bool
 }
 
-func (p *prod) trigger() {
+func (p *heartbeatTrigger) trigger() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.running {
-		p.again = true
+		p.pending = true
 		return
 	}
 	if !p.g.enter() {
@@ -135,7 +135,7 @@ func (p *prod) trigger() {
 	go p.run()
 }
 
-func (p *prod) run() {
+func (p *heartbeatTrigger) run() {
 	defer p.g.running.Done()
 	for {
 		p.g.lease.mu.Lock()
@@ -149,12 +149,12 @@ func (p *prod) run() {
 		case <-p.g.ctx.Done():
 		}
 		p.mu.Lock()
-		if !p.again || p.g.ctx.Err() != nil {
+		if !p.pending || p.g.ctx.Err() != nil {
 			p.running = false
 			p.mu.Unlock()
 			return
 		}
-		p.again = false
+		p.pending = false
 		p.mu.Unlock()
 	}
 }

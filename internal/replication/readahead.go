@@ -9,20 +9,20 @@ import (
 
 // Limits of one read-ahead.
 const (
-	aheadBytes   = 256 << 10
-	aheadEntries = 256
+	readAheadBytes   = 256 << 10
+	readAheadEntries = 256
 )
 
 // readAheadCache holds prefetched log entries. Raft reads entries one at a time and in order when a replica starts
 // and when a follower lags. The cache is guarded by logStore.mu.
-type readAhead struct {
-	logs []*raft.Log // contiguous entries
-	last uint64      // the most recently requested index
-	cuts uint64      // number of times that the end of the log was removed
+type readAheadCache struct {
+	logs          []*raft.Log // contiguous entries
+	last          uint64      // the most recently requested index
+	invalidations uint64      // number of times that the end of the log was removed
 }
 
 // get copies a prefetched entry to l, and reports whether it was cached.
-func (r *readAhead) get(index uint64, l *raft.Log) bool {
+func (r *readAheadCache) get(index uint64, l *raft.Log) bool {
 	if len(r.logs) == 0 || index < r.logs[0].Index || index > r.logs[len(r.logs)-1].Index {
 		return false
 	}
@@ -32,16 +32,16 @@ func (r *readAhead) get(index uint64, l *raft.Log) bool {
 }
 
 // recordAccess records a read of index, and reports whether it directly follows the previous read.
-func (r *readAhead) note(index uint64) (inOrder bool) {
+func (r *readAheadCache) recordAccess(index uint64) (inOrder bool) {
 	inOrder = index == r.last+1
 	r.last = index
 	return inOrder
 }
 
 // invalidate empties the cache, because the cached entries may be overwritten.
-func (r *readAhead) cut() {
+func (r *readAheadCache) invalidate() {
 	r.logs = nil
-	r.cuts++
+	r.invalidations++
 }
 
 // readAhead reads the entry at index into l and prefetches the following entries. If it returns false, the caller
@@ -54,7 +54,7 @@ func (s *logStore) readAhead(index, cuts uint64, l *raft.Log) bool {
 	defer it.Close()
 	var logs []*raft.Log
 	size := 0
-	for ok := it.First(); ok && size < aheadBytes && len(logs) < aheadEntries; ok = it.Next() {
+	for ok := it.First(); ok && size < readAheadBytes && len(logs) < readAheadEntries; ok = it.Next() {
 		value, next := slices.Clone(it.Value()), new(raft.Log)
 		at := index + uint64(len(logs))
 		if key := it.Key(); len(key) != 9 || binary.BigEndian.Uint64(key[1:]) != at || decodeLog(next, at, value) != nil {
@@ -65,7 +65,7 @@ func (s *logStore) readAhead(index, cuts uint64, l *raft.Log) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(logs) == 0 || it.Err() != nil || s.ahead.cuts != cuts {
+	if len(logs) == 0 || it.Err() != nil || s.ahead.invalidations != cuts {
 		return false
 	}
 	s.ahead.logs = logs

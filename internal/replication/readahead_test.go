@@ -10,7 +10,7 @@ import (
 // TestStartReadsAhead has a replica start: raft asks for all entries of the log, one by one, and the
 // disk is read once for hundreds of them. What replaces the end of the log is read instead of it.
 func TestStartReadsAhead(t *testing.T) {
-	const entries = 4 * aheadEntries
+	const entries = 4 * readAheadEntries
 	f := newLogFixture(t, Limits{})
 	f.append(1, entries, 100)
 	if err := f.store.Close(); err != nil {
@@ -35,11 +35,11 @@ func TestStartReadsAhead(t *testing.T) {
 		}
 		return reads
 	}
-	if reads := read(1, entries, 100); reads > entries/aheadEntries {
+	if reads := read(1, entries, 100); reads > entries/readAheadEntries {
 		t.Errorf("%d entries take %d reads", entries, reads)
 	}
 
-	const kept = entries - aheadEntries/2
+	const kept = entries - readAheadEntries/2
 	if err := f.log.DeleteRange(kept+1, entries); err != nil {
 		t.Fatal(err)
 	}

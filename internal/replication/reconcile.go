@@ -23,8 +23,8 @@ type ReconcileConfig struct {
 }
 
 // ReconcileResult describes the data that remains of a Raft group after Reconcile.
-type Reconciled struct {
-	Group object.GroupID
+type ReconcileResult struct {
+	Group object.RaftGroupID
 	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost. It is zero if
 	// nothing is left, and the replica depends on its peers.
 	LastIndex uint64
@@ -36,13 +36,13 @@ type Reconciled struct {
 
 // Reconcile makes each group's log continue its state, so that the replica can start after either store has lost data.
 // It discards the log entries that cannot be applied. The replica may afterwards lack writes that it has acknowledged.
-func Reconcile(cfg ReconcileConfig) ([]Reconciled, error) {
-	inState, stateErr := cfg.State.Groups()
-	inLog, logErr := cfg.Log.Groups()
+func Reconcile(cfg ReconcileConfig) ([]ReconcileResult, error) {
+	inState, stateErr := cfg.State.RaftGroups()
+	inLog, logErr := cfg.Log.RaftGroups()
 	if err := errors.Join(stateErr, logErr); err != nil {
 		return nil, err
 	}
-	var all []Reconciled
+	var all []ReconcileResult
 	for _, group := range slices.Compact(slices.Sorted(slices.Values(append(inState, inLog...)))) {
 		result, err := reconcileGroup(cfg, group)
 		if err != nil {
@@ -53,7 +53,7 @@ func Reconcile(cfg ReconcileConfig) ([]Reconciled, error) {
 	return all, nil
 }
 
-func reconcileGroup(cfg ReconcileConfig, group object.GroupID) (result Reconciled, err error) {
+func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result ReconcileResult, err error) {
 	result.Group = group
 	state, stateErr := cfg.State.Space(group)
 	logSpace, logErr := cfg.Log.Space(group)

@@ -15,7 +15,7 @@ import (
 
 // roleWatch holds the subscribers to role changes.
 type roleWatch struct {
-	g *Group
+	g *RaftGroup
 
 	mu       sync.Mutex // guards the fields below and writes to g.role
 	watchers map[chan Role]struct{}
@@ -33,12 +33,12 @@ func (w *roleWatch) set(role Role) {
 		w.g.log.Debug("role changed", "leading", role.Leading, "leader", role.Leader, "term", role.Term)
 	}
 	for c := range w.watchers {
-		replace(c, role)
+		sendLatestRole(c, role)
 	}
 }
 
 // sendLatestRole sends role on a channel of capacity one, and discards any unread role.
-func replace(c chan Role, role Role) {
+func sendLatestRole(c chan Role, role Role) {
 	for {
 		select {
 		case c <- role:
@@ -53,11 +53,11 @@ func replace(c chan Role, role Role) {
 }
 
 // Role returns the replica's current role.
-func (g *Group) Role() Role { return *g.role.Load() }
+func (g *RaftGroup) Role() Role { return *g.role.Load() }
 
 // Roles returns a channel that delivers the current role and then each change. A slow receiver may miss
 // intermediate roles, but never the latest. Call stop to unsubscribe.
-func (g *Group) Roles() (roles <-chan Role, stop func()) {
+func (g *RaftGroup) Roles() (roles <-chan Role, stop func()) {
 	c := make(chan Role, 1)
 	w := &g.roles
 	w.mu.Lock()
@@ -75,30 +75,30 @@ func (g *Group) Roles() (roles <-chan Role, stop func()) {
 }
 
 // watchLeadership tracks Raft's leadership changes until the replica stops.
-func (g *Group) watch() {
+func (g *RaftGroup) watchLeadership() {
 	refresh := time.NewTicker(g.host.cfg.Timing.Heartbeat) // Raft drops observations if the channel is full
 	defer refresh.Stop()
 	for {
 		select {
 		case <-refresh.C:
-			g.heardOfLeader()
+			g.refreshLeader()
 		case leads := <-g.notify:
 			if leads {
-				g.lead()
+				g.becomeLeader()
 			} else {
-				g.follow()
+				g.becomeFollower()
 			}
 		case <-g.events:
-			g.heardOfLeader()
+			g.refreshLeader()
 		case <-g.ctx.Done():
-			g.follow()
+			g.becomeFollower()
 			return
 		}
 	}
 }
 
 // becomeLeader starts a term as the leader. Reads are served only after catchUp has finished.
-func (g *Group) lead() {
+func (g *RaftGroup) becomeLeader() {
 	term := g.raft.CurrentTerm()
 	g.lease.begin(term, g.voters())
 	w := &g.roles
@@ -115,9 +115,9 @@ func (g *Group) lead() {
 }
 
 // catchUp waits until all entries committed before term are applied, and then enables reads.
-func (g *Group) catchUp(term uint64) {
+func (g *RaftGroup) catchUp(term uint64) {
 	for {
-		err := g.await(g.ctx, g.raft.Barrier(0))
+		err := g.awaitFuture(g.ctx, g.raft.Barrier(0))
 		current := g.raft.CurrentTerm() == term && g.raft.State() == raft.Leader
 		if err == nil && current {
 			break
@@ -131,7 +131,7 @@ func (g *Group) catchUp(term uint64) {
 			return
 		}
 	}
-	g.gate.outlast() // earlier leaders may have granted some
+	g.gate.waitForFollowerLeases() // earlier leaders may have granted some
 	w := &g.roles
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -141,7 +141,7 @@ func (g *Group) catchUp(term uint64) {
 }
 
 // becomeFollower ends this replica's term as the leader.
-func (g *Group) follow() {
+func (g *RaftGroup) becomeFollower() {
 	w := &g.roles
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -152,7 +152,7 @@ func (g *Group) follow() {
 }
 
 // refreshLeader updates the known leader while this replica is not the leader.
-func (g *Group) heardOfLeader() {
+func (g *RaftGroup) refreshLeader() {
 	w := &g.roles
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -161,12 +161,12 @@ func (g *Group) heardOfLeader() {
 	}
 }
 
-func (g *Group) raftLeader() object.NodeID {
+func (g *RaftGroup) raftLeader() object.NodeID {
 	_, id := g.raft.LeaderWithID()
 	return MemberID(id).Node()
 }
 
-func (g *Group) voters() []MemberID { return votersOf(g.raft.GetConfiguration().Configuration()) }
+func (g *RaftGroup) voters() []MemberID { return votersOf(g.raft.GetConfiguration().Configuration()) }
 
 func votersOf(c raft.Configuration) []MemberID {
 	var voters []MemberID
@@ -179,32 +179,32 @@ func votersOf(c raft.Configuration) []MemberID {
 }
 
 // Leader returns the last known leader, or an empty ID if none is known.
-func (g *Group) Leader() object.NodeID { return g.raftLeader() }
+func (g *RaftGroup) Leader() object.NodeID { return g.raftLeader() }
 
 // IsLeader reports whether this replica is the leader and can serve reads. The result is only a hint. Propose and
 // Read check leadership authoritatively.
-func (g *Group) IsLeader() bool { return g.role.Load().Leading && g.raft.State() == raft.Leader }
+func (g *RaftGroup) IsLeader() bool { return g.role.Load().Leading && g.raft.State() == raft.Leader }
 
 // TransferLeadership transfers leadership to the given node, or to the most up-to-date voter if to is empty. It
 // does nothing if this replica is not the leader. The leader lease stays valid until the target has all entries and
 // TimeoutNow is sent.
-func (g *Group) TransferLeadership(ctx context.Context, to object.NodeID) error {
+func (g *RaftGroup) TransferLeadership(ctx context.Context, to object.NodeID) error {
 	if g.raft.State() != raft.Leader {
 		return nil
 	}
 	if to == "" {
-		return g.await(ctx, g.raft.LeadershipTransfer())
+		return g.awaitFuture(ctx, g.raft.LeadershipTransfer())
 	}
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if MemberID(s.ID).Node() == to && s.Suffrage == raft.Voter {
-			return g.await(ctx, g.raft.LeadershipTransferToServer(s.ID, s.Address))
+			return g.awaitFuture(ctx, g.raft.LeadershipTransferToServer(s.ID, s.Address))
 		}
 	}
 	return fmt.Errorf("node %s has no voting replica of Raft group %d", to, g.id)
 }
 
 // drain transfers leadership to another voter, and retries until ctx ends.
-func (g *Group) drain(ctx context.Context) error {
+func (g *RaftGroup) drain(ctx context.Context) error {
 	for g.raft.State() == raft.Leader && len(g.voters()) > 1 {
 		err := g.TransferLeadership(ctx, "")
 		if err == nil {
@@ -230,7 +230,7 @@ type appliedWatch struct {
 	changed chan struct{}
 }
 
-func (g *Group) setApplied(index uint64) {
+func (g *RaftGroup) setApplied(index uint64) {
 	w := &g.applied
 	w.index.Store(index)
 	if w.waiters.Load() == 0 {
@@ -245,10 +245,10 @@ func (g *Group) setApplied(index uint64) {
 }
 
 // AppliedIndex returns the index of the last entry whose effects can be read.
-func (g *Group) AppliedIndex() uint64 { return g.applied.index.Load() }
+func (g *RaftGroup) AppliedIndex() uint64 { return g.applied.index.Load() }
 
 // WaitApplied waits until the replica has applied the index.
-func (g *Group) WaitApplied(ctx context.Context, index uint64) error {
+func (g *RaftGroup) WaitApplied(ctx context.Context, index uint64) error {
 	w := &g.applied
 	if w.index.Load() >= index {
 		return nil
@@ -276,12 +276,12 @@ func (g *Group) WaitApplied(ctx context.Context, index uint64) error {
 }
 
 // Status returns the replica's current state and counters.
-func (g *Group) Status() Status {
+func (g *RaftGroup) Status() Status {
 	first, last, bytes := g.logs.extent()
 	s := Status{
 		ID: g.id, Role: g.Role(), AppliedIndex: g.AppliedIndex(), CommitIndex: g.raft.CommitIndex(),
 		FirstIndex: first, LastIndex: last, SnapshotIndex: g.snapshots.index(), LogBytes: bytes,
-		Contact: g.raft.LastContact(), Lease: g.lease.remaining(), Queued: g.queue.length(),
+		LastContact: g.raft.LastContact(), Lease: g.lease.remaining(), Queued: g.queue.length(),
 		Proposed: g.commandsProposed.Load(), Applied: g.commandsApplied.Load(),
 		Entries: g.entriesApplied.Load(), Err: g.Err(), Replicas: g.Members(),
 	}
@@ -289,13 +289,13 @@ func (g *Group) Status() Status {
 }
 
 // Members returns the members of the Raft group according to this replica's newest configuration.
-func (g *Group) Members() []Replica {
+func (g *RaftGroup) Members() []Replica {
 	var out []Replica
 	for _, server := range g.raft.GetConfiguration().Configuration().Servers {
 		member := MemberID(server.ID)
-		contact := g.lease.contactOf(member)
+		contact := g.lease.lastAck(member)
 		out = append(out, Replica{
-			Member: member, Node: member.Node(), Voter: server.Suffrage == raft.Voter, Contact: contact.sent, Match: contact.match,
+			Member: member, Node: member.Node(), Voter: server.Suffrage == raft.Voter, LastContact: contact.sent, Match: contact.match,
 			Conflict: g.histories.get(member).conflict,
 		})
 	}

@@ -21,7 +21,7 @@ import (
 // The record of a received snapshot stays in memory until the state has arrived, and commitReceived then writes it.
 // A crash in between leaves a replica that lags, but has no gap.
 type snapshotStore struct {
-	group object.GroupID
+	group object.RaftGroupID
 	node  object.NodeID
 	log   *logStore
 
@@ -39,7 +39,7 @@ type snapshotRecord struct {
 	State uint64
 }
 
-func openSnapshots(group object.GroupID, node object.NodeID, log *logStore) (*snapshotStore, error) {
+func openSnapshots(group object.RaftGroupID, node object.NodeID, log *logStore) (*snapshotStore, error) {
 	s := &snapshotStore{group: group, node: node, log: log, pending: make(map[string]*snapshotSink)}
 	value, found, err := log.space.Get(nil, []byte{keySnapshot})
 	if err != nil || !found {
@@ -130,7 +130,7 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		return nil, nil, fmt.Errorf("snapshot %s does not exist", id)
 	}
 	meta := s.current.SnapshotMeta
-	t := token{group: s.group, index: s.current.State, term: meta.Term, node: s.node}
+	t := snapshotToken{group: s.group, index: s.current.State, term: meta.Term, node: s.node}
 	return &meta, io.NopCloser(bytes.NewReader(t.encode())), nil
 }
 
@@ -178,7 +178,7 @@ func (s *snapshotSink) Close() error {
 
 // commitReceived persists the received snapshot that has the given token, and deletes the log, which ends before
 // it. The caller has already replaced the state durably.
-func (s *snapshotStore) adopt(token []byte, state uint64) error {
+func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	s.mu.Lock()
 	var found *snapshotSink
 	for _, sink := range s.pending {
@@ -205,7 +205,7 @@ func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
 	if truncate {
 		b.DeleteRange([]byte{keyLog}, []byte{keyLog + 1})
 		s.log.mu.Lock()
-		s.log.forget()
+		s.log.resetEntries()
 		s.log.mu.Unlock()
 	}
 	if err := b.Commit(storage.Sync); err != nil {
@@ -219,8 +219,8 @@ func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
 }
 
 // snapshotToken identifies the state of a snapshot and the node that can send it.
-type token struct {
-	group object.GroupID
+type snapshotToken struct {
+	group object.RaftGroupID
 	index uint64
 	term  uint64
 	node  object.NodeID
@@ -232,7 +232,7 @@ const (
 	tokenMagic = "SSMRSNP1"
 )
 
-func (t token) encode() []byte {
+func (t snapshotToken) encode() []byte {
 	b := append(make([]byte, 0, tokenBytes), tokenMagic...)
 	b = binary.BigEndian.AppendUint32(b, uint32(t.group))
 	b = binary.BigEndian.AppendUint64(b, t.index)
@@ -243,13 +243,13 @@ func (t token) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-func decodeToken(b []byte) (token, error) {
+func decodeToken(b []byte) (snapshotToken, error) {
 	if len(b) != tokenBytes || string(b[:8]) != tokenMagic ||
 		crc32.Checksum(b[:tokenBytes-4], castagnoli) != binary.BigEndian.Uint32(b[tokenBytes-4:]) {
-		return token{}, errors.New("snapshot token is damaged")
+		return snapshotToken{}, errors.New("snapshot token is damaged")
 	}
-	return token{
-		group: object.GroupID(binary.BigEndian.Uint32(b[8:])),
+	return snapshotToken{
+		group: object.RaftGroupID(binary.BigEndian.Uint32(b[8:])),
 		index: binary.BigEndian.Uint64(b[12:]),
 		term:  binary.BigEndian.Uint64(b[20:]),
 		node:  object.NodeID(b[29 : 29+int(b[28])]),

@@ -24,7 +24,7 @@ func (s *logStore) Set(key, value []byte) error {
 		err = b.Commit(storage.Sync)
 	}
 	if err != nil {
-		return s.die(fmt.Sprintf("could not store %s", key), err)
+		return s.failReplica(fmt.Sprintf("could not store %s", key), err)
 	}
 	return nil
 }

@@ -19,39 +19,39 @@ import (
 
 const (
 	// maxAppendBytes limits the size of an AppendEntries message. The first entry is always included.
-	appendLimit = 4 << 20
+	maxAppendBytes = 4 << 20
 	// appendTimeoutFactor is the timeout of a message with entries, in heartbeat timeouts. It allows for a follower
 	// with a slow disk.
-	appendHeartbeats = 5
+	appendTimeoutFactor = 5
 	// initialAppendBackoff is the first delay before a message to an unreachable node is retried. The delay doubles
 	// up to half a heartbeat timeout.
-	appendPause = 10 * time.Millisecond
+	initialAppendBackoff = 10 * time.Millisecond
 	// installTimeout limits the total duration of a state transfer. The stream's own deadlines detect a transfer
 	// that stalls.
 	installTimeout = 24 * time.Hour
 	// retentionAfterInstall is how long the log entries that follow a transferred state are retained after the
 	// transfer.
-	holdAfterInstall = 30 * time.Second
+	retentionAfterInstall = 30 * time.Second
 )
 
 // transport implements raft.Transport for one Raft group. All Raft groups share the Network's connections. The
 // transport also maintains the leaderLease and enforces the votePromises.
 type transport struct {
-	group    object.GroupID
-	self     MemberID
-	network  Network
-	clock    Clock
-	timing   Timing
-	lease    *lease
-	gate     *gate
-	promises *promises
-	pace     *pace
-	notices  *notices
-	log      *logStore
-	logger   *slog.Logger
-	fresh    *freshness
-	room     func(context.Context) error // blocks while too many entries are unapplied
-	admit    func(object.NodeID) error   // Config.Admit
+	group          object.RaftGroupID
+	self           MemberID
+	network        Network
+	clock          Clock
+	timing         Timing
+	lease          *leaderLease
+	gate           *visibilityGate
+	promises       *votePromises
+	pace           *followerPacer
+	notices        *commitNotices
+	log            *logStore
+	logger         *slog.Logger
+	staleness      *stalenessTracker
+	waitForBacklog func(context.Context) error // blocks while too many entries are unapplied
+	admit          func(object.NodeID) error   // Config.Admit
 	// checkHistory must return nil before a leader sends entries, heartbeats or snapshots to a member.
 	checkHistory func(member MemberID, term uint64) error
 
@@ -93,16 +93,16 @@ func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration,
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	return t.network.Call(ctx, MemberID(to).Node(), method, address(req, t.self, MemberID(to)))
+	return t.network.Call(ctx, MemberID(to).Node(), method, addMemberIDs(req, t.self, MemberID(to)))
 }
 
 // AppendEntries sends entries or a heartbeat, and records the acknowledgement. If the node is unreachable, it
 // retries everything except heartbeats for as long as this replica still replicates to the node. Raft's own backoff
 // is up to ten seconds, which would leave a recovered node lagging for that long.
 func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	for pause := appendPause; ; pause = min(2*pause, t.timing.Heartbeat/2) {
+	for pause := initialAppendBackoff; ; pause = min(2*pause, t.timing.Heartbeat/2) {
 		err := t.sendAppend(id, req, resp)
-		if err == nil || isHeartbeat(req) || !errors.Is(err, cluster.ErrUnreachable) || !t.replicates(id, req.Term) {
+		if err == nil || isHeartbeat(req) || !errors.Is(err, cluster.ErrUnreachable) || !t.stillReplicatesTo(id, req.Term) {
 			return err
 		}
 		select {
@@ -114,7 +114,7 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *r
 }
 
 // stillReplicatesTo reports whether this replica is still the leader of term and id is still a member.
-func (t *transport) replicates(id raft.ServerID, term uint64) bool {
+func (t *transport) stillReplicatesTo(id raft.ServerID, term uint64) bool {
 	r := t.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term &&
 		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
@@ -124,22 +124,22 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
 		return err
 	}
-	if t.notices.known(MemberID(id), req) {
-		*resp = raft.AppendEntriesResponse{RPCHeader: header(MemberID(id)), Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
+	if t.notices.isRedundant(MemberID(id), req) {
+		*resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(MemberID(id)), Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
 		return nil
 	}
-	t.hold(MemberID(id), req)
-	req.LeaderCommitIndex = min(req.LeaderCommitIndex, t.log.onDisk())
-	if len(req.Entries) > 0 && !t.pace.tells(MemberID(id)) {
+	t.paceEntries(MemberID(id), req)
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, t.log.durableIndex())
+	if len(req.Entries) > 0 && !t.pace.shouldSendCommit(MemberID(id)) {
 		req.LeaderCommitIndex = 0 // the follower ignores a zero commit index
 	}
-	b, err := encodeAppend(t.group, req, appendLimit)
+	b, err := encodeAppend(t.group, req, maxAppendBytes)
 	if err != nil {
 		return err
 	}
 	timeout := t.timing.Heartbeat
 	if !isHeartbeat(req) {
-		timeout = appendHeartbeats * t.timing.Heartbeat
+		timeout = appendTimeoutFactor * t.timing.Heartbeat
 	}
 	n := len(req.Entries)
 	sent := t.clock.Now() // before sending, because the lease counts from this time
@@ -150,7 +150,7 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 	if n > 0 {
 		t.pace.end(MemberID(id), sent, err)
 	} else if err != nil {
-		t.pace.lost(MemberID(id))
+		t.pace.recordFailure(MemberID(id))
 	}
 	if err != nil {
 		return err
@@ -164,15 +164,15 @@ func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 		if n > 0 {
 			match = req.Entries[n-1].Index
 		}
-		t.lease.acknowledged(MemberID(id), req.Term, sent, promise, match)
-		t.notices.acknowledged(MemberID(id), req, sent)
+		t.lease.recordAck(MemberID(id), req.Term, sent, promise, match)
+		t.notices.recordAck(MemberID(id), req, sent)
 	}
 	return nil
 }
 
 // paceEntries delays a request for a follower that is not needed for the quorum (see followerPacer). After the
 // delay, it adds the newer entries and the newer commit index to the request.
-func (t *transport) hold(to MemberID, req *raft.AppendEntriesRequest) {
+func (t *transport) paceEntries(to MemberID, req *raft.AppendEntriesRequest) {
 	r, n := t.raft.Load(), len(req.Entries)
 	if r == nil || n == 0 || n >= paceEntries {
 		return
@@ -181,7 +181,7 @@ func (t *transport) hold(to MemberID, req *raft.AppendEntriesRequest) {
 	if t.log.bytesBetween(req.PrevLogEntry, last) >= paceBytes {
 		return
 	}
-	if !t.pace.hold(t.ctx, to, t.self, t.lease.electorate(), func() bool { return r.CommitIndex() >= last }) {
+	if !t.pace.delay(t.ctx, to, t.self, t.lease.currentVoters(), func() bool { return r.CommitIndex() >= last }) {
 		return
 	}
 	req.Entries = t.log.appendNewer(req.Entries, req.Term)
@@ -196,7 +196,7 @@ func (t *transport) hold(to MemberID, req *raft.AppendEntriesRequest) {
 
 // RequestVote requests a vote, unless campaigning would break a vote promise.
 func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	ok, transfer := t.promises.campaign(t.self, req.Term)
+	ok, transfer := t.promises.tryCampaign(t.self, req.Term)
 	if !ok {
 		return errors.New("this replica has promised its leader not to campaign")
 	}
@@ -205,10 +205,10 @@ func (t *transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raf
 	if err != nil {
 		return err
 	}
-	resp.RPCHeader = header(MemberID(id))
+	resp.RPCHeader = rpcHeader(MemberID(id))
 	resp.Term, resp.Granted, err = decodeVoteAnswer(answer)
 	if resp.Granted {
-		t.gate.respect() // if this replica wins, it must honor the old leader's follower leases
+		t.gate.assumeFollowerLease() // if this replica wins, it must honor the old leader's follower leases
 	}
 	return err
 }
@@ -220,7 +220,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *
 	if err != nil {
 		return err
 	}
-	resp.RPCHeader = header(MemberID(id))
+	resp.RPCHeader = rpcHeader(MemberID(id))
 	resp.Term, resp.Granted, err = decodeVoteAnswer(answer)
 	return err
 }
@@ -234,13 +234,13 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req 
 	if err != nil {
 		return err
 	}
-	release := t.log.hold(req.LastLogIndex + 1)
-	defer time.AfterFunc(holdAfterInstall, release)
+	release := t.log.retainFrom(req.LastLogIndex + 1)
+	defer time.AfterFunc(retentionAfterInstall, release)
 	answer, err := t.call(id, methodInstall, installTimeout, encodeInstall(t.group, req, token))
 	if err != nil {
 		return err
 	}
-	resp.RPCHeader = header(MemberID(id))
+	resp.RPCHeader = rpcHeader(MemberID(id))
 	resp.Term, resp.Success, err = decodeVoteAnswer(answer)
 	return err
 }
@@ -252,11 +252,11 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 		return ErrStopped
 	}
 	term := r.CurrentTerm()
-	t.lease.yield(term)
+	t.lease.beginTransfer(term)
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
 		return raft.ErrNotLeader
 	}
-	resp.RPCHeader = header(MemberID(id))
+	resp.RPCHeader = rpcHeader(MemberID(id))
 	_, err := t.call(id, methodTimeoutNow, t.timing.Election, encodeNumber(t.group, term))
 	return err
 }
@@ -276,10 +276,10 @@ func (t *transport) handle(ctx context.Context, command any, data io.Reader) (an
 	case <-t.ctx.Done():
 		return nil, ErrStopped
 	}
-	return t.answer(ctx, answers)
+	return t.awaitResponse(ctx, answers)
 }
 
-func (t *transport) answer(ctx context.Context, answers <-chan raft.RPCResponse) (any, error) {
+func (t *transport) awaitResponse(ctx context.Context, answers <-chan raft.RPCResponse) (any, error) {
 	select {
 	case a := <-answers:
 		return a.Response, a.Error
@@ -302,7 +302,7 @@ func (t *transport) handleHeartbeat(ctx context.Context, from MemberID, req *raf
 	}
 	answers := make(chan raft.RPCResponse, 1)
 	(*h)(raft.RPC{Command: req, RespChan: answers})
-	return t.answer(ctx, answers)
+	return t.awaitResponse(ctx, answers)
 }
 
 func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
@@ -311,7 +311,7 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 		return nil, err
 	}
 	if len(req.Entries) > 0 && t.raft.Load() != nil {
-		if err := t.room(ctx); err != nil {
+		if err := t.waitForBacklog(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -323,7 +323,7 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 		t.logger.Error("rejected an implausible Raft message", "from", from, "term", req.Term, "entry's term", newest)
 		return nil, fmt.Errorf("entry of term %d in a message of term %d: %w", newest, req.Term, errImplausible)
 	}
-	if err := t.plausible(from, req.Term, max(req.PrevLogEntry, req.LeaderCommitIndex)); err != nil {
+	if err := t.checkPlausible(from, req.Term, max(req.PrevLogEntry, req.LeaderCommitIndex)); err != nil {
 		return nil, err
 	}
 	received := t.clock.Now()
@@ -342,14 +342,14 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 	}
 	var promise time.Duration
 	if n := len(req.Entries); n > 0 && resp.Success {
-		if err := t.log.awaitDisk(req.Entries[n-1].Index); err != nil {
+		if err := t.log.waitDurable(req.Entries[n-1].Index); err != nil {
 			return nil, err
 		}
 	}
 	if resp.Success && resp.Term == req.Term {
 		promise = t.promises.acknowledge(from, req.Term)
 		if req.LeaderCommitIndex > 0 {
-			t.fresh.heard(t.log.lastApplied(req.LeaderCommitIndex), received)
+			t.staleness.recordCommit(t.log.lastApplied(req.LeaderCommitIndex), received)
 		}
 	}
 	return encodeAppendAnswer(resp, promise), nil
@@ -361,8 +361,8 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 // promotion would reject that member, even if the two are the only possible majority and only the new member can
 // win. The header therefore carries the ID of a known voter. The term and log checks still decide the vote, and
 // they keep out removed members.
-func (t *transport) candidate(from MemberID) raft.RPCHeader {
-	h := header(from)
+func (t *transport) candidateHeader(from MemberID) raft.RPCHeader {
+	h := rpcHeader(from)
 	if r := t.raft.Load(); r != nil {
 		if voters := votersOf(r.GetConfiguration().Configuration()); len(voters) > 0 {
 			h.ID = []byte(voters[0])
@@ -374,13 +374,13 @@ func (t *transport) candidate(from MemberID) raft.RPCHeader {
 func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	term, lastIndex, lastTerm, transfer, err := decodeVote(b)
 	if err == nil {
-		err = t.plausible(from, max(term, lastTerm), lastIndex)
+		err = t.checkPlausible(from, max(term, lastTerm), lastIndex)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !transfer {
-		if err := t.promises.wait(ctx); err != nil {
+		if err := t.promises.waitStartupGrace(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -391,7 +391,7 @@ func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]
 	defer func() { t.promises.endVote(term, granted) }()
 	// Raft may grant the vote once it has the request, so wait for its response even if the caller cancels.
 	answer, err := t.handle(context.WithoutCancel(ctx), &raft.RequestVoteRequest{
-		RPCHeader: t.candidate(from), Term: term,
+		RPCHeader: t.candidateHeader(from), Term: term,
 		LastLogIndex: lastIndex, LastLogTerm: lastTerm, LeadershipTransfer: transfer,
 	}, nil)
 	if err != nil {
@@ -408,19 +408,19 @@ func (t *transport) handleVote(ctx context.Context, from MemberID, b []byte) ([]
 func (t *transport) handlePreVote(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	term, lastIndex, lastTerm, _, err := decodeVote(b)
 	if err == nil {
-		err = t.plausible(from, max(term, lastTerm), lastIndex)
+		err = t.checkPlausible(from, max(term, lastTerm), lastIndex)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := t.promises.wait(ctx); err != nil {
+	if err := t.promises.waitStartupGrace(ctx); err != nil {
 		return nil, err
 	}
 	if !t.promises.mayPreVote(from, term) {
 		return encodeVoteAnswer(t.currentTerm(), false), nil
 	}
 	answer, err := t.handle(ctx, &raft.RequestPreVoteRequest{
-		RPCHeader: t.candidate(from), Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
+		RPCHeader: t.candidateHeader(from), Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
 	}, nil)
 	if err != nil {
 		return nil, err
@@ -435,7 +435,7 @@ func (t *transport) handlePreVote(ctx context.Context, from MemberID, b []byte) 
 func (t *transport) handleInstall(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
 	req, token, err := decodeInstall(from, b)
 	if err == nil {
-		err = t.plausible(from, req.Term, req.LastLogIndex)
+		err = t.checkPlausible(from, req.Term, req.LastLogIndex)
 	}
 	if err != nil {
 		return nil, err
@@ -454,7 +454,7 @@ func (t *transport) handleInstall(ctx context.Context, from MemberID, b []byte) 
 // handleTimeoutNow accepts a leadership transfer only if its term is still current, because the message may have
 // been delayed.
 func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
-	r := reader{b: b}
+	r := messageReader{b: b}
 	term := r.u64()
 	if err := r.done(); err != nil {
 		return nil, err
@@ -462,8 +462,8 @@ func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byt
 	if now := t.currentTerm(); now != term {
 		return nil, fmt.Errorf("leadership transfer of term %d arrived in term %d", term, now)
 	}
-	t.promises.yield(term)
-	_, err := t.handle(ctx, &raft.TimeoutNowRequest{RPCHeader: header(from)}, nil)
+	t.promises.recordTransfer(term)
+	_, err := t.handle(ctx, &raft.TimeoutNowRequest{RPCHeader: rpcHeader(from)}, nil)
 	return nil, err
 }
 
@@ -476,7 +476,7 @@ const (
 )
 
 // checkPlausible rejects a term or index that a correct peer could not have sent.
-func (t *transport) plausible(from MemberID, term, index uint64) error {
+func (t *transport) checkPlausible(from MemberID, term, index uint64) error {
 	own, err := t.log.LastIndex()
 	if err != nil {
 		return err

@@ -62,7 +62,7 @@ func (s *logStore) truncatable(to uint64) uint64 {
 		trailing -= int64(s.sizes[index-s.first])
 		last = index
 	}
-	for h := range s.holds {
+	for h := range s.retentions {
 		if h.from <= last && s.bytes < 16*(s.limits.SnapshotBytes+s.limits.TrailingBytes) {
 			last = h.from - 1
 		}
@@ -86,13 +86,13 @@ func (s *logStore) dropBefore(index uint64) {
 	}
 	s.sizes = append([]uint32(nil), s.sizes...)
 	if s.first > s.last {
-		s.forget()
+		s.resetEntries()
 	}
 }
 
 // dropFrom removes the entries at and after index from the in-memory state. The caller holds mu.
 func (s *logStore) dropFrom(index uint64) {
-	s.ahead.cut()
+	s.ahead.invalidate()
 	s.durable = min(s.durable, index-1)
 	for _, w := range s.syncing {
 		w.last = min(w.last, index-1)
@@ -112,12 +112,12 @@ func (s *logStore) dropFrom(index uint64) {
 		s.last--
 	}
 	if s.last < s.first {
-		s.forget()
+		s.resetEntries()
 	}
 }
 
-func (s *logStore) forget() {
-	s.ahead.cut()
+func (s *logStore) resetEntries() {
+	s.ahead.invalidate()
 	s.first, s.last, s.bytes, s.recentBytes = 0, 0, 0, 0
 	s.sizes, s.recent = nil, nil
 }

@@ -19,7 +19,7 @@ const (
 	methodInstall     uint16 = 0x0404
 	methodTimeoutNow  uint16 = 0x0405
 	methodChecksum    uint16 = 0x0406
-	methodIndexes     uint16 = 0x0407
+	methodReadIndex   uint16 = 0x0407
 	methodCommitted   uint16 = 0x0408
 	methodConflict    uint16 = 0x0409
 	streamState              = "ssmr.state"
@@ -30,15 +30,15 @@ const (
 // A message consists of the Raft group ID followed by fixed-size big-endian numbers. The connection identifies the
 // sending node.
 
-var errMessage = errors.New("malformed replication message")
+var errMalformedMessage = errors.New("malformed replication message")
 
 // messageReader decodes a message. After an error, all reads return zero values.
-type reader struct {
+type messageReader struct {
 	b   []byte
 	bad bool
 }
 
-func (r *reader) take(n int) []byte {
+func (r *messageReader) take(n int) []byte {
 	if r.bad || n < 0 || n > len(r.b) {
 		r.bad = true
 		return nil
@@ -48,32 +48,32 @@ func (r *reader) take(n int) []byte {
 	return b
 }
 
-func (r *reader) u8() byte {
+func (r *messageReader) u8() byte {
 	if b := r.take(1); b != nil {
 		return b[0]
 	}
 	return 0
 }
 
-func (r *reader) u32() uint32 {
+func (r *messageReader) u32() uint32 {
 	if b := r.take(4); b != nil {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (r *reader) u64() uint64 {
+func (r *messageReader) u64() uint64 {
 	if b := r.take(8); b != nil {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0
 }
 
-func (r *reader) bytes() []byte { return r.take(int(r.u32())) }
+func (r *messageReader) bytes() []byte { return r.take(int(r.u32())) }
 
-func (r *reader) done() error {
+func (r *messageReader) done() error {
 	if r.bad || len(r.b) > 0 {
-		return errMessage
+		return errMalformedMessage
 	}
 	return nil
 }
@@ -89,36 +89,38 @@ func appendU64(dst []byte, values ...uint64) []byte {
 	return dst
 }
 
-func flag(b bool, bit byte) byte {
+func bitIf(b bool, bit byte) byte {
 	if b {
 		return bit
 	}
 	return 0
 }
 
-func header(from MemberID) raft.RPCHeader {
+func rpcHeader(from MemberID) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raftProtocol, ID: []byte(from), Addr: []byte(from)}
 }
 
 // groupOf returns the Raft group ID at the start of a message, and the rest of the message.
-func groupOf(b []byte) (object.GroupID, []byte, error) {
+func groupOf(b []byte) (object.RaftGroupID, []byte, error) {
 	if len(b) < 4 {
-		return 0, nil, errMessage
+		return 0, nil, errMalformedMessage
 	}
-	return object.GroupID(binary.BigEndian.Uint32(b)), b[4:], nil
+	return object.RaftGroupID(binary.BigEndian.Uint32(b)), b[4:], nil
 }
 
-func startMessage(group object.GroupID, size int) []byte {
+func startMessage(group object.RaftGroupID, size int) []byte {
 	return binary.BigEndian.AppendUint32(make([]byte, 0, 4+size), uint32(group))
 }
 
 // encodeNumber encodes a request that consists of one number: the term of TimeoutNow, or the index of a checksum or of a
 // state transfer.
-func encodeNumber(group object.GroupID, n uint64) []byte { return appendU64(startMessage(group, 8), n) }
+func encodeNumber(group object.RaftGroupID, n uint64) []byte {
+	return appendU64(startMessage(group, 8), n)
+}
 
 // encodeReadIndexRequest encodes the request of methodReadIndex. The reply has 8 bytes for each Raft group.
-func encodeIndexesRequest(groups []object.GroupID, granting bool) []byte {
-	b := append(make([]byte, 0, 1+4*len(groups)), flag(granting, 1))
+func encodeReadIndexRequest(groups []object.RaftGroupID, granting bool) []byte {
+	b := append(make([]byte, 0, 1+4*len(groups)), bitIf(granting, 1))
 	for _, g := range groups {
 		b = binary.BigEndian.AppendUint32(b, uint32(g))
 	}
@@ -132,7 +134,7 @@ func encodeChecksumReply(sum Checksum) []byte {
 
 // encodeAppend encodes an AppendEntries request with as many entries as fit in limit bytes, but at least one. It
 // truncates req.Entries accordingly, so that Raft continues after the last entry that was sent.
-func encodeAppend(group object.GroupID, req *raft.AppendEntriesRequest, limit int) ([]byte, error) {
+func encodeAppend(group object.RaftGroupID, req *raft.AppendEntriesRequest, limit int) ([]byte, error) {
 	size := 36
 	for i, l := range req.Entries {
 		n := len(l.Data) + len(l.Extensions) + 32
@@ -158,14 +160,14 @@ func encodeAppend(group object.GroupID, req *raft.AppendEntriesRequest, limit in
 }
 
 func decodeAppend(from MemberID, b []byte) (*raft.AppendEntriesRequest, error) {
-	r := reader{b: b}
+	r := messageReader{b: b}
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: header(from),
+		RPCHeader: rpcHeader(from),
 		Term:      r.u64(), PrevLogEntry: r.u64(), PrevLogTerm: r.u64(), LeaderCommitIndex: r.u64(),
 	}
 	count := r.u32()
 	if count > maxEntriesPerCall {
-		return nil, errMessage
+		return nil, errMalformedMessage
 	}
 	if count > 0 {
 		req.Entries = make([]*raft.Log, 0, min(int(count), len(b)/8+1))
@@ -174,10 +176,10 @@ func decodeAppend(from MemberID, b []byte) (*raft.AppendEntriesRequest, error) {
 		l := new(raft.Log)
 		text := r.bytes()
 		if r.bad {
-			return nil, errMessage
+			return nil, errMalformedMessage
 		}
 		if err := decodeLog(l, req.PrevLogEntry+1+uint64(i), text); err != nil {
-			return nil, fmt.Errorf("%w: %v", errMessage, err)
+			return nil, fmt.Errorf("%w: %v", errMalformedMessage, err)
 		}
 		req.Entries = append(req.Entries, l)
 	}
@@ -194,12 +196,12 @@ const (
 func encodeAppendAnswer(resp *raft.AppendEntriesResponse, promise time.Duration) []byte {
 	b := make([]byte, 0, 25)
 	b = appendU64(b, resp.Term, resp.LastLog, uint64(promise.Microseconds()))
-	return append(b, flag(resp.Success, flagSuccess)|flag(resp.NoRetryBackoff, flagNoBackoff))
+	return append(b, bitIf(resp.Success, flagSuccess)|bitIf(resp.NoRetryBackoff, flagNoBackoff))
 }
 
 func decodeAppendAnswer(from MemberID, b []byte, resp *raft.AppendEntriesResponse) (promise time.Duration, err error) {
-	r := reader{b: b}
-	resp.RPCHeader = header(from)
+	r := messageReader{b: b}
+	resp.RPCHeader = rpcHeader(from)
 	resp.Term, resp.LastLog = r.u64(), r.u64()
 	promise = time.Duration(r.u64()) * time.Microsecond
 	flags := r.u8()
@@ -209,30 +211,30 @@ func decodeAppendAnswer(from MemberID, b []byte, resp *raft.AppendEntriesRespons
 }
 
 // encodeVote encodes a RequestVote or RequestPreVote request.
-func encodeVote(group object.GroupID, term, lastIndex, lastTerm uint64, transfer bool) []byte {
+func encodeVote(group object.RaftGroupID, term, lastIndex, lastTerm uint64, transfer bool) []byte {
 	b := appendU64(startMessage(group, 25), term, lastIndex, lastTerm)
-	return append(b, flag(transfer, 1))
+	return append(b, bitIf(transfer, 1))
 }
 
 func decodeVote(b []byte) (term, lastIndex, lastTerm uint64, transfer bool, err error) {
-	r := reader{b: b}
+	r := messageReader{b: b}
 	term, lastIndex, lastTerm = r.u64(), r.u64(), r.u64()
 	transfer = r.u8() != 0
 	return term, lastIndex, lastTerm, transfer, r.done()
 }
 
 func encodeVoteAnswer(term uint64, granted bool) []byte {
-	return append(appendU64(make([]byte, 0, 9), term), flag(granted, 1))
+	return append(appendU64(make([]byte, 0, 9), term), bitIf(granted, 1))
 }
 
 func decodeVoteAnswer(b []byte) (term uint64, granted bool, err error) {
-	r := reader{b: b}
+	r := messageReader{b: b}
 	term = r.u64()
 	granted = r.u8() != 0
 	return term, granted, r.done()
 }
 
-func encodeInstall(group object.GroupID, req *raft.InstallSnapshotRequest, token []byte) []byte {
+func encodeInstall(group object.RaftGroupID, req *raft.InstallSnapshotRequest, token []byte) []byte {
 	b := startMessage(group, 64+len(req.Configuration)+len(token))
 	b = append(b, byte(req.SnapshotVersion))
 	b = appendU64(b, req.Term, req.LastLogIndex, req.LastLogTerm, req.ConfigurationIndex)
@@ -241,9 +243,9 @@ func encodeInstall(group object.GroupID, req *raft.InstallSnapshotRequest, token
 }
 
 func decodeInstall(from MemberID, b []byte) (req *raft.InstallSnapshotRequest, token []byte, err error) {
-	r := reader{b: b}
+	r := messageReader{b: b}
 	req = &raft.InstallSnapshotRequest{
-		RPCHeader: header(from), SnapshotVersion: raft.SnapshotVersion(r.u8()),
+		RPCHeader: rpcHeader(from), SnapshotVersion: raft.SnapshotVersion(r.u8()),
 		Term: r.u64(), LastLogIndex: r.u64(), LastLogTerm: r.u64(), ConfigurationIndex: r.u64(),
 	}
 	req.Configuration = r.bytes()

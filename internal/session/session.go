@@ -24,7 +24,7 @@ type Startup struct {
 	User, Database string
 	// Authenticated is true if the client proved that it is User, by password or certificate. A client admitted by
 	// a trust rule could have claimed any name.
-	Proved bool
+	Authenticated bool
 	// Options holds the run-time parameters of the startup packet, including those in its "options" string, by
 	// lower-case name.
 	Options map[string]string
@@ -54,9 +54,9 @@ type Client interface {
 	ParameterStatus(name, value string)
 }
 
-// Meter is an optional interface of the datum.Meter in Session.Format.
+// Meter is an optional interface of the datum.WorkMeter in Session.Format.
 type Meter interface {
-	datum.Meter
+	datum.WorkMeter
 	// Context returns a context that is done when writing the statement's rows should stop. It returns nil before
 	// the first row.
 	Context() context.Context
@@ -90,7 +90,7 @@ type Notice struct {
 }
 
 // StatementText is one statement of a query string.
-type Text struct {
+type StatementText struct {
 	SQL string
 	// Offset is the number of characters that precede SQL in the query string. Error positions are relative to the
 	// start of the whole string.
@@ -131,7 +131,7 @@ type Completion struct {
 
 // RowSink receives the rows of a result as they are produced. Row blocks while the client is slow. An error from
 // the sink aborts the statement, which returns that error.
-type Sink interface {
+type RowSink interface {
 	// Columns is called once before the first row of a statement that returns rows, even if the result is empty.
 	// Execute does not call it.
 	Columns(cols []Column) error
@@ -140,13 +140,13 @@ type Sink interface {
 }
 
 // TransactionStatus is the transaction status indicator of ReadyForQuery.
-type Status byte
+type TransactionStatus byte
 
 // The transaction statuses: not in a transaction block, in one, and in a failed one.
 const (
-	Idle   Status = 'I'
-	Active Status = 'T'
-	Failed Status = 'E'
+	Idle   TransactionStatus = 'I'
+	Active TransactionStatus = 'T'
+	Failed TransactionStatus = 'E'
 )
 
 // Session holds one client's state: settings, prepared statements, portals and the transaction. It is not safe for
@@ -159,10 +159,10 @@ type Session interface {
 	Parameters() map[string]string
 	// Split splits a simple query into statements, and returns none for an empty query. It also closes the unnamed
 	// statement and portal.
-	Split(ctx context.Context, query string) ([]Text, error)
+	Split(ctx context.Context, query string) ([]StatementText, error)
 	// Query executes statement number index (starting at 0) of a simple query with count statements. The statements
 	// form one implicit transaction, which is committed by the time the last one returns successfully.
-	Query(ctx context.Context, text Text, index, count int, sink Sink) (Completion, error)
+	Query(ctx context.Context, text StatementText, index, count int, sink RowSink) (Completion, error)
 
 	// Parse prepares a statement. paramTypes holds type OIDs; zero and missing types are inferred. A query with
 	// several statements fails with SQLSTATE 42601, and one with none prepares an empty statement.
@@ -176,7 +176,7 @@ type Session interface {
 	// Execute runs or resumes a portal and returns at most maxRows rows; 0 means no limit. All statements executed
 	// before the next Sync form one implicit transaction. last is true if that Sync is known to follow with no
 	// further statement in between.
-	Execute(ctx context.Context, portal string, maxRows int64, last bool, sink Sink) (Completion, error)
+	Execute(ctx context.Context, portal string, maxRows int64, last bool, sink RowSink) (Completion, error)
 	// CloseStatement and ClosePortal drop the named statement or portal. An unknown name is ignored.
 	CloseStatement(name string)
 	ClosePortal(name string)
@@ -185,7 +185,7 @@ type Session interface {
 	// returns an error if the commit fails. failed is true if any message since the previous Sync caused an error;
 	// the transaction, implicit or explicit, then fails. Sync is also called after each simple query.
 	Sync(ctx context.Context, failed bool) error
-	Status() Status
+	Status() TransactionStatus
 	// IdleLimit returns how long the client may stay idle after ReadyForQuery, or 0 for no limit. It also returns
 	// the error to send if that time expires.
 	IdleLimit() (time.Duration, *pgerror.Error)

@@ -9,20 +9,20 @@ import (
 )
 
 // fastConn is a TCP connection that uses raw system calls. It supports one reader and one writer at a time.
-type conn struct {
+type fastConn struct {
 	net.Conn
 	raw     syscall.RawConn
 	fd      uintptr // may refer to another file after Close
-	in, out transfer
+	in, out ioOperation
 	waited  bool // a read found no data since the last WaitedForInput
 
-	poller *Poller   // nil if busy polling is off
-	since  time.Time // when the current read found no data; set only if this is the sole active connection
-	prompt bool      // this was the sole active connection, and its last read was quick
+	poller     *Poller   // nil if busy polling is off
+	waitStart  time.Time // when the current read found no data; set only if this is the sole active connection
+	shouldPoll bool      // this was the sole active connection, and its last read was quick
 }
 
 // ioOperation is the state of a read or write in progress.
-type transfer struct {
+type ioOperation struct {
 	p   []byte
 	n   int // bytes transferred
 	err error
@@ -31,7 +31,7 @@ type transfer struct {
 
 // Wrap returns an equivalent connection with less scheduler overhead. The result supports one reader and one writer
 // at a time. A connection that is not a *net.TCPConn is returned unchanged.
-func Quick(c net.Conn) net.Conn {
+func Wrap(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
 		return c
@@ -40,12 +40,12 @@ func Quick(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	q := &conn{Conn: c, raw: raw}
+	q := &fastConn{Conn: c, raw: raw}
 	_ = raw.Control(func(fd uintptr) { q.fd = fd }) // it fails if the connection is closed
 	q.in.try = func(fd uintptr) bool {
 		q.in.n, q.in.err = Read(fd, q.in.p)
 		q.waited = q.waited || q.in.err == syscall.EAGAIN
-		return q.in.err != syscall.EAGAIN || q.poll(fd)
+		return q.in.err != syscall.EAGAIN || q.busyPoll(fd)
 	}
 	q.out.try = func(fd uintptr) bool {
 		for q.out.err = nil; q.out.n < len(q.out.p) && q.out.err == nil; {
@@ -59,12 +59,12 @@ func Quick(c net.Conn) net.Conn {
 }
 
 // Read reads the available data, and blocks if there is none.
-func (c *conn) Read(p []byte) (int, error) {
+func (c *fastConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
 	n, err := c.in.run(p, c.raw.Read, "read")
-	c.heard()
+	c.recordRead()
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -72,9 +72,9 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // Write writes all of p.
-func (c *conn) Write(p []byte) (int, error) { return c.out.run(p, c.raw.Write, "write") }
+func (c *fastConn) Write(p []byte) (int, error) { return c.out.run(p, c.raw.Write, "write") }
 
-func (t *transfer) run(p []byte, with func(func(uintptr) bool) error, what string) (int, error) {
+func (t *ioOperation) run(p []byte, with func(func(uintptr) bool) error, what string) (int, error) {
 	t.p, t.n, t.err = p, 0, nil
 	err := with(t.try)
 	if err == nil && t.err != nil {
@@ -86,8 +86,8 @@ func (t *transfer) run(p []byte, with func(func(uintptr) bool) error, what strin
 
 // WaitedForInput reports whether a read on c has found no data since the last call. Only the reading goroutine may
 // call it. It always returns true if c was not created by Wrap.
-func Waited(c net.Conn) bool {
-	q, ok := c.(*conn)
+func WaitedForInput(c net.Conn) bool {
+	q, ok := c.(*fastConn)
 	if !ok {
 		return true
 	}
@@ -99,7 +99,7 @@ func Waited(c net.Conn) bool {
 // HungUp reports whether the peer of a connection created by Wrap is known to have closed its end, even if unread
 // data remains. It may be called concurrently with reads and writes.
 func HungUp(c net.Conn) bool {
-	q, ok := c.(*conn)
+	q, ok := c.(*fastConn)
 	if !ok {
 		return false
 	}
@@ -112,7 +112,7 @@ func HungUp(c net.Conn) bool {
 func MayHaveHungUp(conns []net.Conn) bool {
 	fds := make([]uintptr, 0, len(conns))
 	for _, c := range conns {
-		if q, ok := c.(*conn); ok {
+		if q, ok := c.(*fastConn); ok {
 			fds = append(fds, q.fd)
 		}
 	}

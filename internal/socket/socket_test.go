@@ -27,7 +27,7 @@ func pair(t *testing.T) (quick, other net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close(); _ = other.Close() })
-	return Quick(c), other
+	return Wrap(c), other
 }
 
 // More than the sockets hold goes through, in both directions at once.
@@ -98,11 +98,11 @@ func TestHungUp(t *testing.T) {
 func TestWaited(t *testing.T) {
 	quick, other := pair(t)
 	one := make([]byte, 1)
-	if Waited(quick) {
+	if WaitedForInput(quick) {
 		t.Error("nothing was read")
 	}
 	_ = quick.SetReadDeadline(time.Now().Add(time.Millisecond))
-	if _, err := quick.Read(one); err == nil || !Waited(quick) || Waited(quick) {
+	if _, err := quick.Read(one); err == nil || !WaitedForInput(quick) || WaitedForInput(quick) {
 		t.Error("it has waited once")
 	}
 	_ = quick.SetReadDeadline(time.Time{})
@@ -112,8 +112,8 @@ func TestWaited(t *testing.T) {
 	if _, err := quick.Read(one); err != nil { // this may wait
 		t.Fatal(err)
 	}
-	Waited(quick)
-	if _, err := quick.Read(one); err != nil || Waited(quick) {
+	WaitedForInput(quick)
+	if _, err := quick.Read(one); err != nil || WaitedForInput(quick) {
 		t.Errorf("what was there was waited for: %v", err)
 	}
 }
@@ -121,15 +121,15 @@ func TestWaited(t *testing.T) {
 // A connection is polled while it is the only one in use and is answered at once; deadlines and its end are heeded all the same.
 func TestPolling(t *testing.T) {
 	var p Poller
-	open := func() (*conn, net.Conn) {
+	open := func() (*fastConn, net.Conn) {
 		quick, other := pair(t)
-		q := quick.(*conn)
+		q := quick.(*fastConn)
 		q.poller = &p
 		return q, other
 	}
 	one, toOne := open()
 	two, toTwo := open()
-	hear := func(c *conn, from net.Conn) {
+	hear := func(c *fastConn, from net.Conn) {
 		t.Helper()
 		if _, err := from.Write([]byte{7}); err != nil {
 			t.Fatal(err)
@@ -139,7 +139,7 @@ func TestPolling(t *testing.T) {
 			t.Fatalf("read %v, %v", b, err)
 		}
 	}
-	for tries := 0; !one.prompt; tries++ {
+	for tries := 0; !one.shouldPoll; tries++ {
 		if hear(one, toOne); tries == 1000 {
 			t.Fatal("a connection that is alone, and answered at once, is not polled")
 		}
@@ -148,13 +148,13 @@ func TestPolling(t *testing.T) {
 	if _, err := one.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("a read that gets nothing: %v", err)
 	}
-	if one.prompt {
+	if one.shouldPoll {
 		t.Error("it is polled after it has waited for long")
 	}
 	_ = one.SetReadDeadline(time.Time{})
 	for range 10 {
 		hear(two, toTwo)
-		if hear(one, toOne); one.prompt || two.prompt {
+		if hear(one, toOne); one.shouldPoll || two.shouldPoll {
 			t.Fatal("connections that take turns are polled")
 		}
 	}

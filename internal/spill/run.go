@@ -14,7 +14,7 @@ const BufferBytes = 32 << 10
 
 // Run is an append-only sequence of records in a TempFile. It can be read before it is finished.
 type Run struct {
-	space   *Space
+	space   *TempFile
 	blocks  []int64
 	tail    []byte // the last block, if it has not been written to disk
 	counted bool   // the buffer is charged to the memory reservation
@@ -22,7 +22,7 @@ type Run struct {
 }
 
 // Run returns a new, empty run.
-func (s *Space) Run() *Run { return &Run{space: s} }
+func (s *TempFile) Run() *Run { return &Run{space: s} }
 
 // Size returns the length of the run in bytes, which is also the offset of the next appended record.
 func (r *Run) Size() int64 { return r.size }
@@ -39,7 +39,7 @@ func (r *Run) Append(record []byte) error {
 func (r *Run) append(b []byte) error {
 	if !r.counted {
 		r.counted = true
-		r.space.held.Count(BufferBytes)
+		r.space.held.ForceAdd(BufferBytes)
 	}
 	r.size += int64(len(b))
 	for {
@@ -74,7 +74,7 @@ func (r *Run) Finish() error {
 }
 
 // dropBuffer subtracts one buffer from the memory reservation.
-func (s *Space) dropBuffer() {
+func (s *TempFile) dropBuffer() {
 	_ = s.held.Add(context.Background(), -BufferBytes) // releasing memory cannot fail
 }
 
@@ -106,7 +106,7 @@ type Reader struct {
 
 // Reader returns a reader that starts at the first record. The caller must close it.
 func (r *Run) Reader() *Reader {
-	r.space.held.Count(BufferBytes)
+	r.space.held.ForceAdd(BufferBytes)
 	return &Reader{run: r}
 }
 
@@ -138,7 +138,7 @@ func (r *Reader) Next() ([]byte, bool, error) {
 		return nil, false, err
 	}
 	if size > uint64(r.run.size-r.at) {
-		return nil, false, failed("read", errors.New("record length is corrupt"))
+		return nil, false, fileError("read", errors.New("record length is corrupt"))
 	}
 	part, err := r.part(int(size))
 	if err != nil || len(part) == int(size) {
@@ -193,7 +193,7 @@ func (r *Reader) load(number int) error {
 	r.loaded = 0
 	block := r.block[:min(BufferBytes, r.run.size-int64(number)*BufferBytes)]
 	if _, err := r.run.space.file.ReadAt(block, r.run.blocks[number]*BufferBytes); err != nil {
-		return failed("read", err)
+		return fileError("read", err)
 	}
 	r.loaded = number + 1
 	return nil

@@ -24,8 +24,8 @@ func open(t *testing.T, bytes int64) *Store {
 func TestRuns(t *testing.T) {
 	store := open(t, 1<<30)
 	account := memory.New(memory.Config{Bytes: 1 << 30}).Open()
-	held := memory.Hold{Account: account}
-	space := store.Account().Space(&held)
+	held := memory.Reservation{Account: account}
+	space := store.Account().NewTempFile(&held)
 	const seed = 7
 	random := rand.New(rand.NewPCG(seed, 0))
 	type written struct {
@@ -101,7 +101,7 @@ func TestRuns(t *testing.T) {
 // TestBounds: one session has half at most, all together have the whole, and what is closed counts no more.
 func TestBounds(t *testing.T) {
 	store := open(t, 8*BufferBytes)
-	fill := func(s *Space) (blocks int, err error) {
+	fill := func(s *TempFile) (blocks int, err error) {
 		run, block := s.Run(), make([]byte, BufferBytes)
 		for ; err == nil; blocks++ {
 			err = run.Append(block)
@@ -112,21 +112,21 @@ func TestBounds(t *testing.T) {
 		return blocks - 1, err
 	}
 	first, second, third := store.Account(), store.Account(), store.Account()
-	one, other := first.Space(nil), first.Space(nil)
+	one, other := first.NewTempFile(nil), first.NewTempFile(nil)
 	if n, _ := fill(one); n != 4 {
 		t.Errorf("one session had %d blocks", n)
 	}
 	if n, _ := fill(other); n != 0 {
 		t.Errorf("its other statement had %d blocks", n)
 	}
-	if n, _ := fill(second.Space(nil)); n != 4 {
+	if n, _ := fill(second.NewTempFile(nil)); n != 4 {
 		t.Errorf("another session had %d blocks", n)
 	}
-	if n, _ := fill(third.Space(nil)); n != 0 {
+	if n, _ := fill(third.NewTempFile(nil)); n != 0 {
 		t.Errorf("a third session had %d blocks", n)
 	}
 	one.Close()
-	if n, _ := fill(third.Space(nil)); n != 4 {
+	if n, _ := fill(third.NewTempFile(nil)); n != 4 {
 		t.Errorf("when another has closed, a session had %d blocks", n)
 	}
 }

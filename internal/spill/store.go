@@ -72,37 +72,37 @@ func (a *Account) take(bytes int64) error {
 }
 
 // TempFile is the temporary file of one statement. It is not safe for concurrent use.
-type Space struct {
+type TempFile struct {
 	// Interrupt, if not nil, is called before each block is read or written, and its error aborts the operation. It
 	// is checked per block because one record can span thousands of blocks.
 	Interrupt func() error
 
 	account *Account
-	held    *memory.Hold // the reservation that buffers are charged to
-	file    *os.File     // nil until the first write
-	blocks  int64        // size of the file in blocks
-	free    []int64      // blocks that belong to no run
+	held    *memory.Reservation // the reservation that buffers are charged to
+	file    *os.File            // nil until the first write
+	blocks  int64               // size of the file in blocks
+	free    []int64             // blocks that belong to no run
 }
 
 // NewTempFile returns an empty TempFile, or nil if a is nil. The memory of its buffers is charged to held, which
 // may be nil.
-func (a *Account) Space(held *memory.Hold) *Space {
+func (a *Account) NewTempFile(held *memory.Reservation) *TempFile {
 	if a == nil {
 		return nil
 	}
-	return &Space{account: a, held: held}
+	return &TempFile{account: a, held: held}
 }
 
 // asyncCloseBlocks is the file size from which Close closes the file in the background. The kernel needs one or two
 // milliseconds to free that many blocks.
-const manyBlocks = 256
+const asyncCloseBlocks = 256
 
 // Close deletes the file with all its runs. It is idempotent, and s may be nil.
-func (s *Space) Close() {
+func (s *TempFile) Close() {
 	if s == nil || s.file == nil {
 		return
 	}
-	if s.blocks < manyBlocks {
+	if s.blocks < asyncCloseBlocks {
 		_ = s.file.Close() // the contents are no longer needed
 	} else {
 		go s.file.Close()
@@ -112,7 +112,7 @@ func (s *Space) Close() {
 }
 
 // Err returns the result of Interrupt, or nil if Interrupt is not set.
-func (s *Space) Err() error {
+func (s *TempFile) Err() error {
 	if s.Interrupt == nil {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (s *Space) Err() error {
 }
 
 // write writes a block to a free position in the file and returns its block number.
-func (s *Space) write(block []byte) (int64, error) {
+func (s *TempFile) write(block []byte) (int64, error) {
 	if err := s.Err(); err != nil {
 		return 0, err
 	}
@@ -138,26 +138,26 @@ func (s *Space) write(block []byte) (int64, error) {
 	}
 	at := s.free[len(s.free)-1]
 	if _, err := s.file.WriteAt(block, at*BufferBytes); err != nil {
-		return 0, failed("write", err)
+		return 0, fileError("write", err)
 	}
 	s.free = s.free[:len(s.free)-1]
 	return at, nil
 }
 
-func (s *Space) open() error {
+func (s *TempFile) open() error {
 	file, err := os.CreateTemp(s.account.store.cfg.Dir, "run-")
 	if err != nil {
-		return failed("create", err)
+		return fileError("create", err)
 	}
 	if err := os.Remove(file.Name()); err != nil {
 		_ = file.Close()
-		return failed("unlink", err)
+		return fileError("unlink", err)
 	}
 	s.file = file
 	return nil
 }
 
-func failed(what string, err error) error {
+func fileError(what string, err error) error {
 	code, reason := pgerror.IOError, err
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		code, reason = pgerror.DiskFull, syscall.ENOSPC

@@ -22,11 +22,11 @@ type Watch struct {
 	thread  int
 	next    atomic.Int64 // calls before this Unix time (ns) are not sampled, to limit overhead
 	began   time.Duration
-	last    look
-	longest struct{ from, to look }
+	last    sample
+	longest struct{ from, to sample }
 }
 
-type look struct {
+type sample struct {
 	at    time.Duration
 	stack [6]uintptr
 }
@@ -56,7 +56,7 @@ func (w *Watch) Err() error {
 	return nil
 }
 
-// Spend implements datum.Meter by calling Err.
+// Spend implements datum.WorkMeter by calling Err.
 func (w *Watch) Spend(int64) error { return w.Err() }
 
 // Pause ends the current step. The next one starts when resume is called.
@@ -80,7 +80,7 @@ func (w *Watch) Elapsed() time.Duration { return w.last.at - w.began }
 
 func (w *Watch) note() {
 	w.next.Store(time.Now().Add(100 * time.Microsecond).UnixNano())
-	now := look{at: threadTime()}
+	now := sample{at: threadTime()}
 	runtime.Callers(3, now.stack[:])
 	if now.at-w.last.at > w.Longest() {
 		w.longest.from, w.longest.to = w.last, now
@@ -94,7 +94,7 @@ func threadTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-func (l look) String() string {
+func (l sample) String() string {
 	var names []string
 	for frames, more := runtime.CallersFrames(l.stack[:]), true; more; {
 		var f runtime.Frame

@@ -23,28 +23,28 @@ const (
 // Batch collects writes to one space and commits them atomically. Reads through the batch see its uncommitted
 // writes. A Batch is not safe for concurrent use. The first write error is saved and returned by Commit.
 type Batch struct {
-	*writes
+	*batchState
 	part []byte
 }
 
 // batchState is the state that a Batch shares with the views that Batch.Part returns. Writes are kept in the hash
 // table changes until an operation needs them in key order, and in the Pebble batch b after that. Both are nil once
 // the batch is closed.
-type writes struct {
-	space   *Space
-	content *content
-	changes *changes
-	ranges  []keyRange   // range deletions, which take effect before changes
-	runs    []*run       // keys added by Ingest; only while the writes are buffered
-	begins  []*Ingestion // ingestions whose first keys are in this batch
-	passed  int          // changes examined by range checks so far
-	b       *pebble.Batch
-	buf     []byte
-	err     error
-	reads   bool
+type batchState struct {
+	space          *Space
+	content        *bufferedContent
+	changes        *changeSet
+	deletedRanges  []keyRange   // range deletions, which take effect before changes
+	runs           []*sortedRun // keys added by Ingest; only while the writes are buffered
+	newIngestions  []*Ingestion // ingestions whose first keys are in this batch
+	scannedChanges int          // changes examined by range checks so far
+	b              *pebble.Batch
+	buf            []byte
+	err            error
+	allowReads     bool
 
-	probe  *pebble.Iterator // iterator that Probe reuses
-	probed uint64           // bufferedContent.drainCount at or before the creation of probe
+	probe           *pebble.Iterator // iterator that Probe reuses
+	probeDrainCount uint64           // bufferedContent.drainCount at or before the creation of probe
 }
 
 // NewBatch returns an empty batch that supports reads. The caller must close it.
@@ -54,16 +54,16 @@ func (sp *Space) NewBatch() *Batch { return sp.newBatch(true) }
 // written once and in order.
 func (sp *Space) NewWriteBatch() *Batch { return sp.newBatch(false) }
 
-var changesPool = sync.Pool{New: func() any { return new(changes) }}
+var changesPool = sync.Pool{New: func() any { return new(changeSet) }}
 
 func (sp *Space) newBatch(reads bool) *Batch {
-	b := &Batch{writes: &writes{space: sp, content: sp.current.Load(), reads: reads}, part: sp.part}
+	b := &Batch{batchState: &batchState{space: sp, content: sp.current.Load(), allowReads: reads}, part: sp.part}
 	if b.err = sp.store.enter(); b.err != nil {
 		return b
 	}
 	defer sp.store.leave()
 	if reads {
-		b.changes = changesPool.Get().(*changes)
+		b.changes = changesPool.Get().(*changeSet)
 	} else {
 		b.b = sp.store.db.NewBatch()
 	}
@@ -72,15 +72,15 @@ func (sp *Space) newBatch(reads bool) *Batch {
 }
 
 // Part returns a view of the batch whose keys belong to a part of its space (see Space.Part).
-func (b *Batch) Part(of *Space) *Batch { return &Batch{writes: b.writes, part: of.part} }
+func (b *Batch) Part(of *Space) *Batch { return &Batch{batchState: b.batchState, part: of.part} }
 
 // convertToPebble moves the writes into a Pebble batch, for operations that need them in order. The Pebble batch is
 // indexed only if toRead is true.
-func (b *writes) order(toRead bool) error {
+func (b *batchState) convertToPebble(toRead bool) error {
 	if b.b != nil {
 		return nil
 	}
-	b.dissolveRuns()
+	b.mergeRunsIntoChanges()
 	if err := b.endProbe(); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (b *writes) order(toRead bool) error {
 		b.b = b.space.store.db.NewBatch()
 	}
 	var err error
-	for _, r := range b.ranges {
+	for _, r := range b.deletedRanges {
 		err = errors.Join(err, b.b.DeleteRange(r.from, r.to, nil))
 	}
 	err = errors.Join(err, b.changes.write(b.b, b.changes.ordered(nil)))
@@ -98,15 +98,15 @@ func (b *writes) order(toRead bool) error {
 	return err
 }
 
-func (b *writes) dropChanges() {
+func (b *batchState) dropChanges() {
 	b.changes.reset()
 	changesPool.Put(b.changes)
-	b.changes, b.ranges, b.runs = nil, nil, nil
+	b.changes, b.deletedRanges, b.runs = nil, nil, nil
 }
 
 // isBuffered reports whether the batch has neither a Pebble batch nor range deletions, so that it can be committed
 // to the write buffer.
-func (b *writes) gathered() bool { return b.b == nil && len(b.ranges) == 0 }
+func (b *batchState) isBuffered() bool { return b.b == nil && len(b.deletedRanges) == 0 }
 
 // keyRange is a half-open range of full Pebble keys.
 type keyRange struct{ from, to []byte }
@@ -118,25 +118,25 @@ func (r keyRange) has(key []byte) bool {
 // An indexed Pebble batch makes every read and write more expensive. To avoid one, range operations scan the
 // unordered changes linearly, up to a total of maxScannedChanges changes and maxRanges range deletions.
 const (
-	maxPassed = 1 << 16
-	maxRanges = 16
+	maxScannedChanges = 1 << 16
+	maxRanges         = 16
 )
 
 // chargeScan reports whether the budget allows another linear scan of the changes, and charges the scan if so.
-func (b *writes) passes() bool {
-	if b.b != nil || len(b.ranges) >= maxRanges || b.passed+len(b.changes.list) > maxPassed {
+func (b *batchState) chargeScan() bool {
+	if b.b != nil || len(b.deletedRanges) >= maxRanges || b.scannedChanges+len(b.changes.list) > maxScannedChanges {
 		return false
 	}
-	b.passed += len(b.changes.list)
+	b.scannedChanges += len(b.changes.list)
 	return true
 }
 
 // mayOverlap reports whether the batch may have written a key in r.
-func (b *writes) touches(r keyRange) bool {
-	if !b.passes() {
+func (b *batchState) mayOverlap(r keyRange) bool {
+	if !b.chargeScan() {
 		return true
 	}
-	for _, o := range b.ranges {
+	for _, o := range b.deletedRanges {
 		if bytes.Compare(o.from, r.to) < 0 && bytes.Compare(r.from, o.to) < 0 {
 			return true
 		}
@@ -166,24 +166,24 @@ func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64)
 	defer store.leave()
 	b.buf = b.content.key(b.buf[:0], kindUser, b.part, key)
 	if b.b != nil {
-		if err := b.content.writeThrough(store); err != nil {
+		if err := b.content.drainForRead(store); err != nil {
 			return dst, false, err
 		}
 		return getFrom(b.b, dst, b.buf)
 	}
-	if slices.ContainsFunc(b.runs, func(r *run) bool { return r.mayHave(b.buf) }) {
-		b.dissolveRuns()
+	if slices.ContainsFunc(b.runs, func(r *sortedRun) bool { return r.mayHave(b.buf) }) {
+		b.mergeRunsIntoChanges()
 	}
 	if one := b.changes.find(hashOf(b.buf), b.buf); one != nil {
 		value, found = b.changes.get(dst, one)
 		return value, found, nil
 	}
-	for _, r := range b.ranges {
+	for _, r := range b.deletedRanges {
 		if r.has(b.buf) {
 			return dst, false, nil
 		}
 	}
-	return b.content.look(store, dst, b.buf, stored)
+	return b.content.lookup(store, dst, b.buf, stored)
 }
 
 // probeOptions enables the Bloom filters of all levels.
@@ -198,35 +198,35 @@ func (b *Batch) Probe(dst, key []byte) (value []byte, found bool, err error) {
 }
 
 func (b *Batch) probeStored(dst, key []byte, moves uint64) (value []byte, found bool, err error) {
-	if b.probe != nil && b.probed != moves {
+	if b.probe != nil && b.probeDrainCount != moves {
 		if err := b.endProbe(); err != nil {
 			return dst, false, err
 		}
 	}
 	if b.probe == nil {
 		if b.probe, err = b.space.store.db.NewIter(&probeOptions); err != nil {
-			return dst, false, classify(err)
+			return dst, false, translateError(err)
 		}
-		b.probed = moves
+		b.probeDrainCount = moves
 	}
 	if !b.probe.SeekPrefixGE(key) {
-		return dst, false, classify(b.probe.Error())
+		return dst, false, translateError(b.probe.Error())
 	}
 	v, err := b.probe.ValueAndErr()
 	if err != nil {
-		return dst, false, classify(err)
+		return dst, false, translateError(err)
 	}
 	return append(dst, v...), true, nil
 }
 
 // endProbe closes the iterator of Probe.
-func (b *writes) endProbe() error {
+func (b *batchState) endProbe() error {
 	if b.probe == nil {
 		return nil
 	}
 	err := b.probe.Close()
 	b.probe = nil
-	return classify(err)
+	return translateError(err)
 }
 
 // NewIterator returns an iterator over the committed data and the batch's writes so far. It does not see later
@@ -240,19 +240,19 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 		return nil, err
 	}
 	defer store.leave()
-	b.dissolveRuns()
+	b.mergeRunsIntoChanges()
 	r := keyRange{}
-	r.from, r.to = bounds(b.content.prefix, b.part, lower, upper)
-	if !b.touches(r) { // the iterator does not see later writes, so they can stay unordered
-		if err := b.content.writeThrough(store); err != nil {
+	r.from, r.to = iteratorBounds(b.content.generationPrefix, b.part, lower, upper)
+	if !b.mayOverlap(r) { // the iterator does not see later writes, so they can stay unordered
+		if err := b.content.drainForRead(store); err != nil {
 			return nil, err
 		}
-		return newIterator(store, store.db, b.content.prefix, b.part, lower, upper)
+		return newIterator(store, store.db, b.content.generationPrefix, b.part, lower, upper)
 	}
-	if err := b.direct(true); err != nil {
+	if err := b.bypassBuffer(true); err != nil {
 		return nil, err
 	}
-	return newIterator(store, b.b, b.content.prefix, b.part, lower, upper)
+	return newIterator(store, b.b, b.content.generationPrefix, b.part, lower, upper)
 }
 
 // NewScan is like NewIterator, for callers that read a range in chunks and write heavily elsewhere between the
@@ -265,7 +265,7 @@ func (b *Batch) NewScan(lower, upper []byte) (_ *Iterator, rest []byte, err erro
 	if err := b.readable(); err != nil {
 		return nil, nil, err
 	}
-	if len(b.runs) > 0 || !b.gathered() {
+	if len(b.runs) > 0 || !b.isBuffered() {
 		it, err := b.NewIterator(lower, upper)
 		return it, nil, err
 	}
@@ -274,7 +274,7 @@ func (b *Batch) NewScan(lower, upper []byte) (_ *Iterator, rest []byte, err erro
 		return nil, nil, err
 	}
 	defer store.leave()
-	from, to := bounds(b.content.prefix, b.part, lower, upper)
+	from, to := iteratorBounds(b.content.generationPrefix, b.part, lower, upper)
 	r := keyRange{from, to}
 	it, err := b.content.scan(store, b.changes, &r, b.part)
 	if err == nil && !bytes.Equal(r.to, to) {
@@ -289,13 +289,13 @@ func (b *Batch) readable() error {
 		return b.err
 	case b.closed():
 		return ErrClosed
-	case !b.reads:
+	case !b.allowReads:
 		return fmt.Errorf("storage: cannot read from a write-only batch")
 	}
 	return nil
 }
 
-func (b *writes) closed() bool { return b.b == nil && b.changes == nil }
+func (b *batchState) closed() bool { return b.b == nil && b.changes == nil }
 
 // Set writes a key. Key and value are copied.
 func (b *Batch) Set(key, value []byte) { b.set(kindUser, key, value, nil, false) }
@@ -323,11 +323,11 @@ func (b *Batch) set(kind byte, key, value, tail []byte, deleted bool) {
 	b.buf = b.content.key(b.buf[:0], kind, b.part, key)
 	switch {
 	case b.b != nil && deleted:
-		b.note(b.b.Delete(b.buf, nil))
+		b.recordError(b.b.Delete(b.buf, nil))
 	case b.b != nil:
-		b.note(setParts(b.b, b.buf, value, tail))
-	case !b.changes.hasRoom(len(b.buf) + len(value) + len(tail)):
-		b.note(errTooLarge)
+		b.recordError(setParts(b.b, b.buf, value, tail))
+	case !b.changes.hasCapacity(len(b.buf) + len(value) + len(tail)):
+		b.recordError(errTooLarge)
 	default:
 		b.changes.set(hashOf(b.buf), b.buf, value, tail, deleted)
 	}
@@ -343,22 +343,22 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	if upper != nil {
 		to = b.content.key(nil, kindUser, b.part, upper)
 	}
-	b.space.store.deletedRange()
-	b.dissolveRuns()
-	if b.passes() {
+	b.space.store.countRangeDeletion()
+	b.mergeRunsIntoChanges()
+	if b.chargeScan() {
 		r := keyRange{from, to}
 		b.changes.deleteIn(r)
-		b.ranges = append(b.ranges, r)
+		b.deletedRanges = append(b.deletedRanges, r)
 		return
 	}
-	if b.note(b.order(true)); b.err == nil {
-		b.note(b.b.DeleteRange(from, to, nil))
+	if b.recordError(b.convertToPebble(true)); b.err == nil {
+		b.recordError(b.b.DeleteRange(from, to, nil))
 	}
 }
 
-func (b *Batch) note(err error) {
+func (b *Batch) recordError(err error) {
 	if err != nil && b.err == nil {
-		b.err = classify(err)
+		b.err = translateError(err)
 	}
 }
 
@@ -367,7 +367,7 @@ func (b *Batch) Empty() bool {
 	if b.b != nil {
 		return b.b.Empty()
 	}
-	return b.changes == nil || len(b.changes.list)+len(b.ranges)+len(b.runs) == 0
+	return b.changes == nil || len(b.changes.list)+len(b.deletedRanges)+len(b.runs) == 0
 }
 
 // Bytes returns the size of the batch's writes.
@@ -384,7 +384,7 @@ func (b *Batch) Bytes() int {
 // Commit makes the writes visible atomically. If a Sync commit returns an error, the store has failed, and the
 // batch may or may not survive a restart.
 func (b *Batch) Commit(durability Durability) error {
-	if err := b.ready(); err != nil || b.Empty() {
+	if err := b.checkCommittable(); err != nil || b.Empty() {
 		return err
 	}
 	store := b.space.store
@@ -392,16 +392,16 @@ func (b *Batch) Commit(durability Durability) error {
 		return err
 	}
 	defer store.leave()
-	if b.gathered() && len(b.begins) == 0 && durability == NoSync {
+	if b.isBuffered() && len(b.newIngestions) == 0 && durability == NoSync {
 		runs := b.runs
 		b.runs = nil
 		return b.content.commit(store, b.changes, runs)
 	}
-	if err := b.direct(false); err != nil {
+	if err := b.bypassBuffer(false); err != nil {
 		return err
 	}
 	err := store.write(b.b, durability)
-	for _, in := range b.begins {
+	for _, in := range b.newIngestions {
 		in.begun = err == nil
 	}
 	return err
@@ -409,21 +409,21 @@ func (b *Batch) Commit(durability Durability) error {
 
 // bypassBuffer prepares for an operation that uses Pebble directly. It converts the writes to a Pebble batch and
 // drains the write buffer.
-func (b *Batch) direct(toRead bool) error {
-	if err := b.order(toRead); err != nil {
+func (b *Batch) bypassBuffer(toRead bool) error {
+	if err := b.convertToPebble(toRead); err != nil {
 		return err
 	}
-	if !toRead && len(b.begins) > 0 { // an ingestion's own first commit must not pause ingestion
-		return b.content.moveAll(b.space.store)
+	if !toRead && len(b.newIngestions) > 0 { // an ingestion's own first commit must not pause ingestion
+		return b.content.drainAll(b.space.store)
 	}
-	return b.content.writeThrough(b.space.store)
+	return b.content.drainForRead(b.space.store)
 }
 
 // CommitAsync is like Commit(Sync), but returns as soon as the writes are visible. They are durable when Wait
 // returns. Wait must be called before Close, on any goroutine. A batch becomes durable no later than the batches
 // that are committed after it.
-func (b *Batch) Begin() error {
-	if err := b.ready(); err != nil {
+func (b *Batch) CommitAsync() error {
+	if err := b.checkCommittable(); err != nil {
 		return err
 	}
 	store := b.space.store
@@ -431,17 +431,17 @@ func (b *Batch) Begin() error {
 		return err
 	}
 	defer store.leave()
-	if err := b.direct(false); err != nil {
+	if err := b.bypassBuffer(false); err != nil {
 		return err
 	}
 	return store.apply(b.b, pebble.Sync, store.db.ApplyNoSyncWait)
 }
 
 // Wait blocks until the writes of CommitAsync are durable. After an error, the store has failed.
-func (b *Batch) Wait() error { return b.space.store.await(b.b) }
+func (b *Batch) Wait() error { return b.space.store.waitForSync(b.b) }
 
 // checkCommittable returns an error if the batch cannot be committed.
-func (b *Batch) ready() error {
+func (b *Batch) checkCommittable() error {
 	switch {
 	case b.err != nil:
 		return b.err

@@ -85,7 +85,7 @@ func inspect(files FS, dir string, opts Options) (*inspection, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case manifest == "" && (opts.MustExist || slices.ContainsFunc(names, isLog)):
+	case manifest == "" && (opts.MustExist || slices.ContainsFunc(names, isWALFile)):
 		return nil, &DamageError{dir, -1, "the store, or the marker file that names its manifest, is missing"}
 	case manifest == "":
 		return in, nil

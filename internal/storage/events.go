@@ -12,25 +12,25 @@ import (
 
 // pebbleLogger forwards Pebble's log messages to slog. Infof logs at debug level, because Pebble reports every
 // flush and compaction through it.
-type logger struct{ s *Store }
+type pebbleLogger struct{ s *Store }
 
-func (l logger) Infof(format string, args ...any) {
+func (l pebbleLogger) Infof(format string, args ...any) {
 	l.s.opts.Logger.Debug("pebble", "message", fmt.Sprintf(format, args...))
 }
 
-func (l logger) Errorf(format string, args ...any) {
+func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.s.opts.Logger.Warn("pebble", "message", fmt.Sprintf(format, args...))
 }
 
 // Fatalf fails the store and never returns. After a failed commit or during Open, it ends the goroutine and runs
 // its deferred functions. In other cases those functions would release locks that are not held, so the goroutine
 // blocks forever instead.
-func (l logger) Fatalf(format string, args ...any) {
+func (l pebbleLogger) Fatalf(format string, args ...any) {
 	l.s.fail(fmt.Errorf(format, args...))
 	if !l.s.opened.Load() || strings.HasPrefix(format, "pebble: fatal commit error") {
 		runtime.Goexit()
 	}
-	park()
+	blockForever()
 }
 
 func (s *Store) eventListener() pebble.EventListener {
@@ -38,7 +38,7 @@ func (s *Store) eventListener() pebble.EventListener {
 	return pebble.EventListener{
 		BackgroundError: func(err error) {
 			if pebble.IsCorruptionError(err) {
-				s.fail(classify(err))
+				s.fail(translateError(err))
 				time.Sleep(time.Second) // Pebble retries without a pause until the process ends
 				return
 			}

@@ -44,10 +44,10 @@ type faultFS struct {
 	// writing is read-locked during writes and syncs. A simulated power failure locks it permanently.
 	writing sync.RWMutex
 
-	mu    sync.Mutex // guards the fields below
-	asked time.Time
-	mode  string
-	files map[*faultFile]bool
+	mu         sync.Mutex // guards the fields below
+	lastPolled time.Time
+	mode       string
+	files      map[*faultFile]bool
 }
 
 func newFaultFS(under vfs.FS, control string) *faultFS {
@@ -57,12 +57,12 @@ func newFaultFS(under vfs.FS, control string) *faultFS {
 }
 
 // currentFault returns the fault that the control file currently selects.
-func (f *faultFS) wrong() (mode, argument string) {
+func (f *faultFS) currentFault() (mode, argument string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.asked) > faultRefresh {
+	if time.Since(f.lastPolled) > faultRefresh {
 		text, _ := os.ReadFile(f.control)
-		f.asked, f.mode = time.Now(), strings.TrimSpace(string(text))
+		f.lastPolled, f.mode = time.Now(), strings.TrimSpace(string(text))
 	}
 	mode, argument, _ = strings.Cut(f.mode, " ")
 	return mode, argument
@@ -71,7 +71,7 @@ func (f *faultFS) wrong() (mode, argument string) {
 // watchPower polls for the "power" fault and then simulates a power failure.
 func (f *faultFS) watchPower() {
 	for {
-		if mode, _ := f.wrong(); mode == "power" {
+		if mode, _ := f.currentFault(); mode == "power" {
 			break
 		}
 		time.Sleep(2 * faultRefresh)
@@ -79,15 +79,15 @@ func (f *faultFS) watchPower() {
 	f.writing.Lock() // never unlocked, so that nothing more is written
 	f.mu.Lock()
 	for file := range f.files {
-		file.forget()
+		file.discardUnsynced()
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	select {}
 }
 
 // checkFull returns ENOSPC if the "full" fault is active.
-func (f *faultFS) full(op, name string) error {
-	if mode, _ := f.wrong(); mode == "full" {
+func (f *faultFS) checkFull(op, name string) error {
+	if mode, _ := f.currentFault(); mode == "full" {
 		return &fs.PathError{Op: op, Path: name, Err: syscall.ENOSPC}
 	}
 	return nil
@@ -95,7 +95,7 @@ func (f *faultFS) full(op, name string) error {
 
 // Create creates a file.
 func (f *faultFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if err := f.full("create", name); err != nil {
+	if err := f.checkFull("create", name); err != nil {
 		return nil, err
 	}
 	file, err := f.FS.Create(name, category)
@@ -134,7 +134,7 @@ type faultFile struct {
 }
 
 // discardUnsynced truncates the file to its synced length.
-func (f *faultFile) forget() {
+func (f *faultFile) discardUnsynced() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.synced < f.written {
@@ -146,7 +146,7 @@ func (f *faultFile) forget() {
 func (f *faultFile) Write(p []byte) (int, error) {
 	f.fs.writing.RLock()
 	defer f.fs.writing.RUnlock()
-	full := f.fs.full("write", f.name)
+	full := f.fs.checkFull("write", f.name)
 	if full != nil {
 		p = p[:len(p)/2]
 	}
@@ -162,7 +162,7 @@ func (f *faultFile) Write(p []byte) (int, error) {
 
 // Preallocate reserves disk space, unless the disk is full.
 func (f *faultFile) Preallocate(offset, length int64) error {
-	if err := f.fs.full("allocate", f.name); err != nil {
+	if err := f.fs.checkFull("allocate", f.name); err != nil {
 		return err
 	}
 	return f.File.Preallocate(offset, length)
@@ -172,9 +172,9 @@ func (f *faultFile) Preallocate(offset, length int64) error {
 func (f *faultFile) sync(do func() error) error {
 	f.fs.writing.RLock()
 	defer f.fs.writing.RUnlock()
-	switch mode, argument := f.fs.wrong(); mode {
+	switch mode, argument := f.fs.currentFault(); mode {
 	case "fsync":
-		f.forget()
+		f.discardUnsynced()
 		return &fs.PathError{Op: "fsync", Path: f.name, Err: syscall.EIO}
 	case "slow":
 		d, _ := time.ParseDuration(argument)

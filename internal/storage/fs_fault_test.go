@@ -29,7 +29,7 @@ func TestFailuresOfTheDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		fs.mu.Lock()
-		fs.asked = time.Time{}
+		fs.lastPolled = time.Time{}
 		fs.mu.Unlock()
 	}
 	must := func(_ any, err error) {

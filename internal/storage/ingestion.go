@@ -33,23 +33,23 @@ func (b *Batch) Ingest(in *Ingestion, key, value, tail []byte) {
 	if ascends {
 		in.last = append(in.last[:0], b.buf...)
 	}
-	if !in.begun && !slices.Contains(b.begins, in) {
-		b.begins = append(b.begins, in)
+	if !in.begun && !slices.Contains(b.newIngestions, in) {
+		b.newIngestions = append(b.newIngestions, in)
 	}
-	if !ascends || !in.begun || !b.gathered() || len(tail) >= LargeValue || b.content.yields(len(key)+len(value)+len(tail)) {
+	if !ascends || !in.begun || !b.isBuffered() || len(tail) >= LargeValue || b.content.shouldPauseIngest(len(key)+len(value)+len(tail)) {
 		b.SetParts(key, value, tail)
 		return
 	}
-	at := slices.IndexFunc(b.runs, func(r *run) bool { return r.of == in })
+	at := slices.IndexFunc(b.runs, func(r *sortedRun) bool { return r.ingestion == in })
 	if at < 0 {
-		at, b.runs = len(b.runs), append(b.runs, newRun(in))
+		at, b.runs = len(b.runs), append(b.runs, newSortedRun(in))
 	}
 	b.runs[at].add(b.buf, value, tail)
 }
 
 // mergeRunsIntoChanges converts ingested keys to ordinary changes, for operations that need all writes in one
 // place. An ordinary write of the same key is newer, and takes precedence.
-func (b *writes) dissolveRuns() {
+func (b *batchState) mergeRunsIntoChanges() {
 	for _, r := range b.runs {
 		for key, value := range r.all() {
 			if hash := hashOf(key); b.changes.find(hash, key) == nil {
@@ -62,28 +62,28 @@ func (b *writes) dissolveRuns() {
 }
 
 // sortedRun holds the ascending keys and values that one batch has added to an Ingestion.
-type run struct {
-	of    *Ingestion
-	bytes []byte // repeated: key length (4), value length (4), key, value
-	last  int    // offset of the last record
+type sortedRun struct {
+	ingestion *Ingestion
+	bytes     []byte // repeated: key length (4), value length (4), key, value
+	last      int    // offset of the last record
 }
 
-var runs = sync.Pool{New: func() any { return new(run) }}
+var sortedRunPool = sync.Pool{New: func() any { return new(sortedRun) }}
 
-func newRun(of *Ingestion) *run {
-	r := runs.Get().(*run)
-	r.of = of
+func newSortedRun(of *Ingestion) *sortedRun {
+	r := sortedRunPool.Get().(*sortedRun)
+	r.ingestion = of
 	return r
 }
 
-func (r *run) free() {
-	if cap(r.bytes) <= keptBytes {
-		*r = run{bytes: r.bytes[:0]}
-		runs.Put(r)
+func (r *sortedRun) free() {
+	if cap(r.bytes) <= maxReusedBytes {
+		*r = sortedRun{bytes: r.bytes[:0]}
+		sortedRunPool.Put(r)
 	}
 }
 
-func (r *run) add(key, value, tail []byte) {
+func (r *sortedRun) add(key, value, tail []byte) {
 	r.last = len(r.bytes)
 	b := binary.LittleEndian.AppendUint32(r.bytes, uint32(len(key)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(value)+len(tail)))
@@ -91,13 +91,13 @@ func (r *run) add(key, value, tail []byte) {
 }
 
 // at decodes the record at offset, and also returns the offset of the next record.
-func (r *run) at(offset int) (key, value []byte, next int) {
+func (r *sortedRun) at(offset int) (key, value []byte, next int) {
 	keyEnd := offset + 8 + int(binary.LittleEndian.Uint32(r.bytes[offset:]))
 	next = keyEnd + int(binary.LittleEndian.Uint32(r.bytes[offset+4:]))
 	return r.bytes[offset+8 : keyEnd], r.bytes[keyEnd:next], next
 }
 
-func (r *run) all() iter.Seq2[[]byte, []byte] {
+func (r *sortedRun) all() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		for offset := 0; offset < len(r.bytes); {
 			key, value, next := r.at(offset)
@@ -109,23 +109,23 @@ func (r *run) all() iter.Seq2[[]byte, []byte] {
 }
 
 // bounds returns the first and last keys.
-func (r *run) bounds() (first, last []byte) {
+func (r *sortedRun) bounds() (first, last []byte) {
 	first, _, _ = r.at(0)
 	last, _, _ = r.at(r.last)
 	return first, last
 }
 
-func (r *run) mayHave(key []byte) bool {
+func (r *sortedRun) mayHave(key []byte) bool {
 	first, last := r.bounds()
 	return bytes.Compare(first, key) <= 0 && bytes.Compare(key, last) <= 0
 }
 
 // pendingIngestion holds the committed keys of one Ingestion that have not yet reached Pebble.
-type ingested struct {
-	of       *Ingestion
-	keyRange            // guarded by bufferedContent.mu
-	runs     []*run     // not yet written to file; guarded by bufferedContent.mu
-	file     *tableFile // nil until needed; guarded by bufferedContent.drainMu
+type pendingIngestion struct {
+	ingestion *Ingestion
+	keyRange               // guarded by bufferedContent.mu
+	runs      []*sortedRun // not yet written to file; guarded by bufferedContent.mu
+	file      *tableFile   // nil until needed; guarded by bufferedContent.drainMu
 }
 
 // maxIngestedFiles limits the number of ingestion files that one Raft group writes at a time.
@@ -134,16 +134,16 @@ const maxIngestedFiles = 32
 // ingestedFileBytes returns the minimum amount of data that justifies a table file, and the size at which the file
 // is full.
 func (o *Options) ingestedFileBytes() (least, most int) {
-	return o.recentBytes() / maxIngestedFiles, o.MemTableBytes / 2
+	return o.writeBufferBytes() / maxIngestedFiles, o.MemTableBytes / 2
 }
 
 // addRuns takes ownership of a batch's runs. The caller holds mu.
-func (c *content) addRuns(runs []*run) {
+func (c *bufferedContent) addRuns(runs []*sortedRun) {
 	for _, r := range runs {
 		first, last := r.bounds()
-		at := slices.IndexFunc(c.recent.ingested, func(t *ingested) bool { return t.of == r.of })
+		at := slices.IndexFunc(c.recent.ingested, func(t *pendingIngestion) bool { return t.ingestion == r.ingestion })
 		if at < 0 {
-			at, c.recent.ingested = len(c.recent.ingested), append(c.recent.ingested, &ingested{of: r.of, keyRange: keyRange{from: bytes.Clone(first)}})
+			at, c.recent.ingested = len(c.recent.ingested), append(c.recent.ingested, &pendingIngestion{ingestion: r.ingestion, keyRange: keyRange{from: bytes.Clone(first)}})
 		}
 		t := c.recent.ingested[at]
 		t.to, t.runs = append(append(t.to[:0], last...), 0), append(t.runs, r)
@@ -153,22 +153,22 @@ func (c *content) addRuns(runs []*run) {
 
 // writeRuns appends the buffered runs to their table files, and reports whether that freed enough memory. If it did
 // not, the caller must drain the whole buffer.
-func (c *content) writeRuns(s *Store) (room bool, err error) {
+func (c *bufferedContent) writeRuns(s *Store) (room bool, err error) {
 	least, most := s.opts.ingestedFileBytes()
 	c.mu.Lock()
 	list := slices.Clone(c.recent.ingested)
-	if c.dropped || len(list) > maxIngestedFiles || c.recent.changes.size() >= s.opts.recentBytes() {
+	if c.dropped || len(list) > maxIngestedFiles || c.recent.changes.size() >= s.opts.writeBufferBytes() {
 		c.mu.Unlock()
 		return false, nil
 	}
-	taken := make([][]*run, len(list))
+	taken := make([][]*sortedRun, len(list))
 	for i, t := range list {
 		if size := bytesOf(t.runs); size >= least || t.file != nil {
 			taken[i], t.runs = t.runs, nil
 			c.recent.runBytes -= size
 		}
 	}
-	room = c.recent.size() < s.opts.recentBytes()/2
+	room = c.recent.size() < s.opts.writeBufferBytes()/2
 	c.mu.Unlock()
 	for i, t := range list {
 		if err := t.write(s, taken[i]); err != nil {
@@ -179,7 +179,7 @@ func (c *content) writeRuns(s *Store) (room bool, err error) {
 	return room, nil
 }
 
-func bytesOf(runs []*run) (n int) {
+func bytesOf(runs []*sortedRun) (n int) {
 	for _, r := range runs {
 		n += len(r.bytes)
 	}
@@ -187,17 +187,17 @@ func bytesOf(runs []*run) (n int) {
 }
 
 // write adds runs to the file, and frees them.
-func (t *ingested) write(s *Store, runs []*run) (err error) {
+func (t *pendingIngestion) write(s *Store, runs []*sortedRun) (err error) {
 	if t.file == nil && len(runs) > 0 {
 		if t.file, err = s.newTableFile(); err != nil {
 			return err
 		}
 	}
-	return drain(runs, t.file.add)
+	return consumeRuns(runs, t.file.add)
 }
 
 // consumeRuns calls set for each key in runs, and frees the runs.
-func drain(runs []*run, set func(key, value []byte) error) error {
+func consumeRuns(runs []*sortedRun, set func(key, value []byte) error) error {
 	for _, r := range runs {
 		for key, value := range r.all() {
 			if err := set(key, value); err != nil {
@@ -211,11 +211,11 @@ func drain(runs []*run, set func(key, value []byte) error) error {
 
 // finishIngested completes the open table files and ingests them into Pebble. The keys of ingestions that have no
 // file are added to b.
-func (s *Store) finishIngested(list []*ingested, b *pebble.Batch) (err error) {
+func (s *Store) finishIngested(list []*pendingIngestion, b *pebble.Batch) (err error) {
 	var files []*tableFile
 	for _, t := range list {
 		if t.file == nil {
-			err = drain(t.runs, func(key, value []byte) error { return b.Set(key, value, nil) })
+			err = consumeRuns(t.runs, func(key, value []byte) error { return b.Set(key, value, nil) })
 		} else {
 			err, files = t.write(s, t.runs), append(files, t.file)
 		}
@@ -234,10 +234,10 @@ func (s *Store) finishIngested(list []*ingested, b *pebble.Batch) (err error) {
 
 // ingestPauseLength returns how many bytes of ingested keys are written normally after a reader has had to wait for
 // table files to be finished, which requires disk syncs. Each further reader renews the pause.
-func (o *Options) yieldedBytes() int64 { return int64(o.MemTableBytes) }
+func (o *Options) ingestPauseLength() int64 { return int64(o.MemTableBytes) }
 
 // shouldPauseIngest reports whether the next bytes of an Ingestion must be written normally, and deducts them from
 // the pause.
-func (c *content) yields(bytes int) bool {
-	return c.yielding.Load() > 0 && c.yielding.Add(-int64(bytes)) > 0
+func (c *bufferedContent) shouldPauseIngest(bytes int) bool {
+	return c.ingestPauseBytes.Load() > 0 && c.ingestPauseBytes.Add(-int64(bytes)) > 0
 }

@@ -9,36 +9,36 @@ import (
 // an error from the end of the range.
 type Iterator struct {
 	store   *Store
-	it      *cursor
-	prefix  *prefix
+	it      *meteredCursor
+	prefix  *generationPrefix
 	part    []byte
 	shared  *sharedSnapshot // if not nil, reuses the Pebble iterator after Close
 	copied  *pebble.Batch   // if not nil, a copy of buffered writes that Close frees
 	buf     []byte
 	err     error
-	refused bool // a Meter interrupted a positioning call
+	aborted bool // a Meter interrupted a positioning call
 }
 
 // newIterator makes an iterator; the caller has entered the store.
-func newIterator(s *Store, r pebble.Reader, p *prefix, part, lower, upper []byte) (*Iterator, error) {
-	from, to := bounds(p, part, lower, upper)
+func newIterator(s *Store, r pebble.Reader, p *generationPrefix, part, lower, upper []byte) (*Iterator, error) {
+	from, to := iteratorBounds(p, part, lower, upper)
 	return iterate(s, r, p, part, keyRange{from, to})
 }
 
 // iterate is like newIterator, but takes full Pebble keys as bounds.
-func iterate(s *Store, r pebble.Reader, p *prefix, part []byte, keys keyRange) (*Iterator, error) {
-	it := new(cursor)
-	opts := &pebble.IterOptions{SkipPoint: it.pass, LowerBound: keys.from, UpperBound: keys.to, UseL6Filters: true}
+func iterate(s *Store, r pebble.Reader, p *generationPrefix, part []byte, keys keyRange) (*Iterator, error) {
+	it := new(meteredCursor)
+	opts := &pebble.IterOptions{SkipPoint: it.countKey, LowerBound: keys.from, UpperBound: keys.to, UseL6Filters: true}
 	var err error
 	if it.Iterator, err = r.NewIter(opts); err != nil {
-		return nil, classify(err)
+		return nil, translateError(err)
 	}
 	s.handles.Add(1)
 	return &Iterator{store: s, it: it, prefix: p, part: part}, nil
 }
 
 // iteratorBounds converts an iterator's bounds to full Pebble keys.
-func bounds(p *prefix, part, lower, upper []byte) (from, to []byte) {
+func iteratorBounds(p *generationPrefix, part, lower, upper []byte) (from, to []byte) {
 	from = p.key(make([]byte, 0, maxKeyPrefixLen+len(part)+len(lower)), kindUser, part, lower)
 	if upper == nil {
 		return from, p.end(kindUser, part)
@@ -77,7 +77,7 @@ func (i *Iterator) SeekLT(key []byte) bool {
 }
 
 // Valid reports whether the iterator is at a key.
-func (i *Iterator) Valid() bool { return !i.refused && i.it.Valid() }
+func (i *Iterator) Valid() bool { return !i.aborted && i.it.Valid() }
 
 // Key returns the key. It is valid until the iterator moves.
 func (i *Iterator) Key() []byte { return i.it.Key()[maxKeyPrefixLen+len(i.part):] }
@@ -88,7 +88,7 @@ func (i *Iterator) Value() []byte {
 	v, err := i.it.ValueAndErr()
 	if err != nil {
 		if i.err == nil {
-			i.err = classify(err)
+			i.err = translateError(err)
 		}
 		return nil
 	}
@@ -100,7 +100,7 @@ func (i *Iterator) Err() error {
 	if i.err != nil {
 		return i.err
 	}
-	return classify(i.it.Error())
+	return translateError(i.it.Error())
 }
 
 // Close ends the iteration and returns its error. It is idempotent.
@@ -108,8 +108,8 @@ func (i *Iterator) Close() error {
 	if i.it == nil {
 		return i.err
 	}
-	if i.it.meter = nil; i.shared == nil || i.refused || !i.shared.keep(i.it) {
-		if err := classify(i.it.Close()); i.err == nil {
+	if i.it.meter = nil; i.shared == nil || i.aborted || !i.shared.cacheIterator(i.it) {
+		if err := translateError(i.it.Close()); i.err == nil {
 			i.err = err
 		}
 	}

@@ -7,13 +7,13 @@ type Meter interface{ Spend(units int64) error }
 
 // MeteredReader is a Reader whose iterators can be interrupted within a single step. One step may skip millions of
 // tombstones that have not been compacted yet. An error from the Meter becomes the iterator's error.
-type Metered struct {
+type MeteredReader struct {
 	Reader
 	Meter Meter
 }
 
 // NewIterator implements Reader.
-func (m *Metered) NewIterator(lower, upper []byte) (*Iterator, error) {
+func (m *MeteredReader) NewIterator(lower, upper []byte) (*Iterator, error) {
 	i, err := m.Reader.NewIterator(lower, upper)
 	if err == nil {
 		i.it.meter = m.Meter
@@ -22,23 +22,23 @@ func (m *Metered) NewIterator(lower, upper []byte) (*Iterator, error) {
 }
 
 // meteredCursor is a Pebble iterator that charges a Meter for the keys that it visits.
-type cursor struct {
+type meteredCursor struct {
 	*pebble.Iterator
 	meter  Meter // may be nil
 	passed int
 }
 
 // The meter is charged once every keysPerCharge keys, at unitsPerKey for each key.
-const passedKeys, keyWork = 1 << 10, 64
+const keysPerCharge, unitsPerKey = 1 << 10, 64
 
 // meterAbort is the panic value that interrupts an iterator step. Pebble offers no other way to abort one.
-type refused struct{ err error }
+type meterAbort struct{ err error }
 
 // countKey implements pebble.IterOptions.SkipPoint, which Pebble also calls for deleted keys. It never skips a key.
-func (c *cursor) pass([]byte) bool {
-	if c.passed++; c.passed%passedKeys == 0 && c.meter != nil {
-		if err := c.meter.Spend(passedKeys * keyWork); err != nil {
-			panic(refused{err})
+func (c *meteredCursor) countKey([]byte) bool {
+	if c.passed++; c.passed%keysPerCharge == 0 && c.meter != nil {
+		if err := c.meter.Spend(keysPerCharge * unitsPerKey); err != nil {
+			panic(meterAbort{err})
 		}
 	}
 	return false
@@ -46,7 +46,7 @@ func (c *cursor) pass([]byte) bool {
 
 // move moves the iterator, unless it has failed.
 func (i *Iterator) move(how func(*pebble.Iterator) bool) bool {
-	if i.refused {
+	if i.aborted {
 		return false
 	}
 	returned := false
@@ -56,8 +56,8 @@ func (i *Iterator) move(how func(*pebble.Iterator) bool) bool {
 		}
 		switch p := recover().(type) {
 		case nil: // runtime.Goexit after a store failure
-		case refused:
-			i.err, i.refused = p.err, true
+		case meterAbort:
+			i.err, i.aborted = p.err, true
 		default:
 			panic(p)
 		}

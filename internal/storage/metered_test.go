@@ -31,7 +31,7 @@ func TestMeteredIterator(t *testing.T) {
 	}
 	b := space.NewBatch()
 	defer b.Close()
-	for i := range 10 * passedKeys {
+	for i := range 10 * keysPerCharge {
 		b.Delete(fmt.Appendf(nil, "b%06d", i))
 	}
 	b.Set([]byte("a"), nil)
@@ -56,7 +56,7 @@ func TestMeteredIterator(t *testing.T) {
 			if allowed > 10 {
 				want = nil
 			}
-			it, err := (&Metered{snaps[0], &allowed}).NewIterator(nil, nil)
+			it, err := (&MeteredReader{snaps[0], &allowed}).NewIterator(nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

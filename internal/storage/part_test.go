@@ -143,7 +143,7 @@ func TestReplacedContentIsDropped(t *testing.T) {
 	if err := r.Finish(); err != nil {
 		t.Fatal(err)
 	}
-	if err := old.writeThrough(s); err != nil {
+	if err := old.drainForRead(s); err != nil {
 		t.Fatal(err)
 	}
 	if empty, err := s.spanIsEmpty(old.key(nil, kindUser, nil, nil), old.end(kindUser, nil)); err != nil || !empty {

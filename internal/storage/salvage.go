@@ -13,7 +13,7 @@ import (
 )
 
 // SalvageResult describes the result of Salvage.
-type Salvaged struct {
+type SalvageResult struct {
 	// Damage lists the damage that was found. If it is empty, the copy is complete.
 	Damage []error
 	// Gaps is true if keys may be missing from the copy. If it is false, the copy is the store as it was at
@@ -26,7 +26,7 @@ type Salvaged struct {
 //
 // A write-ahead log is replayed up to its first invalid record, and later logs are ignored. Key ranges in damaged table
 // blocks are skipped.
-func Salvage(damagedDir, newDir string, opts Options) (result Salvaged, err error) {
+func Salvage(damagedDir, newDir string, opts Options) (result SalvageResult, err error) {
 	if opts, err = opts.withDefaults(); err != nil {
 		return result, err
 	}
@@ -54,11 +54,11 @@ func Salvage(damagedDir, newDir string, opts Options) (result Salvaged, err erro
 	}
 	view.walBytes = checked.intact
 	db, err := pebble.Open(damagedDir, &pebble.Options{
-		FS: view, ReadOnly: true, DisableConsistencyCheck: true, Logger: logger{into},
+		FS: view, ReadOnly: true, DisableConsistencyCheck: true, Logger: pebbleLogger{into},
 		EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, BackgroundError: func(error) {}},
 	})
 	if err != nil {
-		return result, fmt.Errorf("storage: open %s: %w", damagedDir, classify(err))
+		return result, fmt.Errorf("storage: open %s: %w", damagedDir, translateError(err))
 	}
 	defer db.Close()
 	return result, copyReadable(db, into, &result)
@@ -68,7 +68,7 @@ func Salvage(damagedDir, newDir string, opts Options) (result Salvaged, err erro
 const salvageBatchBytes = 4 << 20
 
 // copyReadable copies all keys of db that can be read, and adds the damage that it skips to the result.
-func copyReadable(db *pebble.DB, into *Store, result *Salvaged) error {
+func copyReadable(db *pebble.DB, into *Store, result *SalvageResult) error {
 	for from := []byte{}; from != nil; {
 		last, err := copyFrom(db, into, from)
 		if !errors.Is(err, ErrCorrupt) {
@@ -100,7 +100,7 @@ func copyFrom(db *pebble.DB, into *Store, from []byte) (last []byte, err error) 
 			return nil, err
 		}
 	}
-	return last, classify(it.Error())
+	return last, translateError(it.Error())
 }
 
 // seekPastDamage returns the smallest key after the given one at which a seek succeeds, or nil if there is none. The
@@ -176,7 +176,7 @@ func (s *salvageFS) List(dir string) ([]string, error) {
 // Open opens a file, and cuts a write-ahead log off where its valid records end.
 func (s *salvageFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := openChecked(s.FS, name, opts...)
-	if err != nil || s.walBytes == nil || !isLog(name) {
+	if err != nil || s.walBytes == nil || !isWALFile(name) {
 		return f, err
 	}
 	return &limitedFile{File: f, reader: io.LimitReader(f, s.walBytes[s.PathBase(name)])}, nil

@@ -11,7 +11,7 @@ import (
 type sharedSnapshot struct {
 	snap  *pebble.Snapshot
 	users atomic.Int32
-	idle  atomic.Pointer[cursor]
+	idle  atomic.Pointer[meteredCursor]
 }
 
 // Snapshots takes a snapshot of each space. Spaces that are parts of the same whole as spaces[0] are captured at
@@ -21,7 +21,7 @@ func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 	for i, sp := range spaces {
 		var err error
 		if i > 0 && sp.current == spaces[0].current {
-			out[i] = out[0].beside(sp)
+			out[i] = out[0].shareWith(sp)
 		} else if out[i], err = sp.Snapshot(); err != nil {
 			for _, s := range out[:i] {
 				_ = s.Close()
@@ -34,7 +34,7 @@ func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 
 // shareWith returns a snapshot of another part of the same space, backed by the same Pebble snapshot. s must not
 // have been read yet.
-func (s *Snapshot) beside(part *Space) *Snapshot {
+func (s *Snapshot) shareWith(part *Space) *Snapshot {
 	if s.shared == nil {
 		s.shared = &sharedSnapshot{snap: s.snap}
 		s.shared.users.Store(1)
@@ -53,18 +53,18 @@ func (h *sharedSnapshot) newIterator(s *Snapshot, lower, upper []byte) (*Iterato
 		}
 		return i, err
 	}
-	it.SetBounds(bounds(s.prefix, s.space.part, lower, upper))
+	it.SetBounds(iteratorBounds(s.prefix, s.space.part, lower, upper))
 	s.space.store.handles.Add(1)
 	return &Iterator{store: s.space.store, it: it, prefix: s.prefix, part: s.space.part, shared: h}, nil
 }
 
 // cacheIterator keeps an iterator for reuse, and reports whether it did.
-func (h *sharedSnapshot) keep(it *cursor) bool {
+func (h *sharedSnapshot) cacheIterator(it *meteredCursor) bool {
 	return it.Error() == nil && h.idle.CompareAndSwap(nil, it)
 }
 
 // closeIdleIterator closes the cached iterator, if there is one.
-func (h *sharedSnapshot) rest() error {
+func (h *sharedSnapshot) closeIdleIterator() error {
 	if it := h.idle.Swap(nil); it != nil {
 		return it.Close()
 	}
@@ -75,7 +75,7 @@ func (h *sharedSnapshot) release() error {
 	if h.users.Add(-1) > 0 {
 		return nil
 	}
-	err := h.rest()
+	err := h.closeIdleIterator()
 	if closeErr := h.snap.Close(); err == nil {
 		err = closeErr
 	}
@@ -84,8 +84,8 @@ func (h *sharedSnapshot) release() error {
 
 // ReleaseIdleIterator closes the snapshot's cached iterator, which speeds up the next read but pins memory. Call it
 // if the snapshot will not be read for a while.
-func (s *Snapshot) Rest() {
+func (s *Snapshot) ReleaseIdleIterator() {
 	if s.shared != nil {
-		_ = s.shared.rest() // its reads have already succeeded
+		_ = s.shared.closeIdleIterator() // its reads have already succeeded
 	}
 }

@@ -44,7 +44,7 @@ func TestSnapshotsOfParts(t *testing.T) {
 				t.Error(err)
 			}
 			if round == 1 {
-				snap.Rest()
+				snap.ReleaseIdleIterator()
 			}
 		}
 	}

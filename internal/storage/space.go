@@ -18,7 +18,7 @@ const (
 	prefixLen            = 4 + 2
 	kindMeta        byte = 0
 	kindUser        byte = 1
-	firstReserved        = object.GroupID(0xffff0000)
+	firstReserved        = object.RaftGroupID(0xffff0000)
 	reservedStore        = 0xffffffff
 	maxKeyPrefixLen      = prefixLen + 1
 )
@@ -26,22 +26,22 @@ const (
 var keyFormat = []byte{0xff, 0xff, 0xff, 0xff, 'v'}
 
 // keyGeneration returns the key that stores the current generation of a Raft group.
-func keyGeneration(group object.GroupID) []byte {
+func keyGeneration(group object.RaftGroupID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{0xff, 0xff, 0xff, 0xff, 'g'}, uint32(group))
 }
 
-type prefix [prefixLen]byte
+type generationPrefix [prefixLen]byte
 
-func makePrefix(group object.GroupID, generation uint16) *prefix {
-	p := new(prefix)
+func makePrefix(group object.RaftGroupID, generation uint16) *generationPrefix {
+	p := new(generationPrefix)
 	binary.BigEndian.PutUint32(p[:4], uint32(group))
 	binary.BigEndian.PutUint16(p[4:], generation)
 	return p
 }
 
-func (p *prefix) generation() uint16 { return binary.BigEndian.Uint16(p[4:]) }
+func (p *generationPrefix) generation() uint16 { return binary.BigEndian.Uint16(p[4:]) }
 
-func (p *prefix) key(dst []byte, kind byte, part, key []byte) []byte {
+func (p *generationPrefix) key(dst []byte, kind byte, part, key []byte) []byte {
 	dst = append(dst, p[:]...)
 	dst = append(dst, kind)
 	dst = append(dst, part...)
@@ -50,7 +50,7 @@ func (p *prefix) key(dst []byte, kind byte, part, key []byte) []byte {
 
 // end returns the first key after all keys of a kind and part. Incrementing the last byte is enough, because no
 // encoded part number is a prefix of another or ends with 0xff.
-func (p *prefix) end(kind byte, part []byte) []byte {
+func (p *generationPrefix) end(kind byte, part []byte) []byte {
 	end := p.key(make([]byte, 0, maxKeyPrefixLen+len(part)), kind, part, nil)
 	end[len(end)-1]++
 	return end
@@ -70,15 +70,15 @@ type Reader interface {
 // concurrent use.
 type Space struct {
 	store   *Store
-	group   object.GroupID
-	current *atomic.Pointer[content] // shared by the whole space and its parts
-	part    []byte                   // encoded part number; nil for the whole space
+	group   object.RaftGroupID
+	current *atomic.Pointer[bufferedContent] // shared by the whole space and its parts
+	part    []byte                           // encoded part number; nil for the whole space
 }
 
 var keyBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 256); return &b }}
 
 // Space returns the key space of a Raft group. Repeated calls for one Raft group return the same Space.
-func (s *Store) Space(group object.GroupID) (*Space, error) {
+func (s *Store) Space(group object.RaftGroupID) (*Space, error) {
 	if group >= firstReserved {
 		return nil, fmt.Errorf("storage: Raft group ID %d is reserved", group)
 	}
@@ -98,8 +98,8 @@ func (s *Store) Space(group object.GroupID) (*Space, error) {
 		}
 		generation = binary.BigEndian.Uint16(value)
 	}
-	sp := &Space{store: s, group: group, current: new(atomic.Pointer[content])}
-	sp.current.Store(newContent(makePrefix(group, generation)))
+	sp := &Space{store: s, group: group, current: new(atomic.Pointer[bufferedContent])}
+	sp.current.Store(newBufferedContent(makePrefix(group, generation)))
 	if err := sp.dropOtherGenerations(); err != nil {
 		return nil, err
 	}
@@ -134,24 +134,24 @@ func (s *Store) SetNodeRecord(name string, value []byte) error {
 }
 
 // RaftGroups lists, in ascending order, the Raft groups for which the store has keys on disk.
-func (s *Store) Groups() ([]object.GroupID, error) {
+func (s *Store) RaftGroups() ([]object.RaftGroupID, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
 	defer s.leave()
 	it, err := s.db.NewIter(&pebble.IterOptions{UpperBound: makePrefix(firstReserved, 0)[:]})
 	if err != nil {
-		return nil, classify(err)
+		return nil, translateError(err)
 	}
-	var groups []object.GroupID
+	var groups []object.RaftGroupID
 	for ok := it.First(); ok; ok = it.SeekGE(makePrefix(groups[len(groups)-1]+1, 0)[:]) {
-		groups = append(groups, object.GroupID(binary.BigEndian.Uint32(it.Key())))
+		groups = append(groups, object.RaftGroupID(binary.BigEndian.Uint32(it.Key())))
 	}
-	return groups, classify(it.Close())
+	return groups, translateError(it.Close())
 }
 
 // Group returns the ID of the Raft group that owns the space.
-func (sp *Space) Group() object.GroupID { return sp.group }
+func (sp *Space) Group() object.RaftGroupID { return sp.group }
 
 // Part returns a subspace with its own keys. In the whole space, those keys are prefixed with the part number. A
 // caller that uses parts must not write to the whole space directly.
@@ -180,7 +180,7 @@ func (sp *Space) get(dst []byte, kind byte, key []byte) (value []byte, found boo
 	for {
 		c := sp.current.Load()
 		*buf = c.key((*buf)[:0], kind, sp.part, key)
-		value, found, err = c.look(sp.store, dst, *buf, sp.store.getStored)
+		value, found, err = c.lookup(sp.store, dst, *buf, sp.store.getStored)
 		if sp.current.Load() == c {
 			return value, found, err
 		}
@@ -196,10 +196,10 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 	defer sp.store.leave()
 	for {
 		c := sp.current.Load()
-		if err := c.writeThrough(sp.store); err != nil {
+		if err := c.drainForRead(sp.store); err != nil {
 			return nil, err
 		}
-		it, err := newIterator(sp.store, sp.store.db, c.prefix, sp.part, lower, upper)
+		it, err := newIterator(sp.store, sp.store.db, c.generationPrefix, sp.part, lower, upper)
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +214,7 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 // prevents old data from being reclaimed.
 type Snapshot struct {
 	space  *Space
-	prefix *prefix
+	prefix *generationPrefix
 	snap   *pebble.Snapshot
 	shared *sharedSnapshot // nil if snap is not shared
 	close  sync.Once
@@ -228,16 +228,16 @@ func (sp *Space) Snapshot() (*Snapshot, error) {
 	defer sp.store.leave()
 	for {
 		c := sp.current.Load()
-		if err := c.writeThrough(sp.store); err != nil {
+		if err := c.drainForRead(sp.store); err != nil {
 			return nil, err
 		}
 		snap := sp.store.db.NewSnapshot()
 		if sp.current.Load() == c {
 			sp.store.handles.Add(1)
-			return &Snapshot{space: sp, prefix: c.prefix, snap: snap}, nil
+			return &Snapshot{space: sp, prefix: c.generationPrefix, snap: snap}, nil
 		}
 		if err := snap.Close(); err != nil {
-			return nil, classify(err)
+			return nil, translateError(err)
 		}
 	}
 }

@@ -38,8 +38,8 @@ const (
 	formatMajor   = pebble.FormatValueSeparation
 )
 
-// closeWait bounds how long Close waits for open iterators and snapshots.
-const closeWait = 10 * time.Second
+// closeTimeout bounds how long Close waits for open iterators and snapshots.
+const closeTimeout = 10 * time.Second
 
 // Store is one Pebble database, divided into Spaces.
 type Store struct {
@@ -49,7 +49,7 @@ type Store struct {
 	dir  string
 
 	// closeMu is read-locked by every operation and write-locked by Close.
-	gate    sync.RWMutex
+	closeMu sync.RWMutex
 	closed  bool // guarded by closeMu
 	handles atomic.Int64
 
@@ -58,14 +58,14 @@ type Store struct {
 	failure  error // written before failed is closed
 
 	mu     sync.Mutex // guards spaces
-	spaces map[object.GroupID]*Space
+	spaces map[object.RaftGroupID]*Space
 
-	opened  atomic.Bool // Open has succeeded
-	stalled atomic.Bool
-	spare   *spare // nil unless ForLog is set
-	syncs   syncQueue
-	points  *syncPoints
-	ranges  atomic.Int64 // see countRangeDeletion
+	opened         atomic.Bool // Open has succeeded
+	stalled        atomic.Bool
+	spare          *spareWAL // nil unless ForLog is set
+	syncs          syncQueue
+	points         *syncPoints
+	rangeDeletions atomic.Int64 // see countRangeDeletion
 }
 
 // Open opens or creates the store in a directory. Callers can test the error for ErrLocked, *format.VersionError,
@@ -75,10 +75,10 @@ func Open(dir string, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), spaces: make(map[object.GroupID]*Space)}
+	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
 	s.syncs.sync = s.syncNow
 	if opts.ForLog {
-		s.spare = newSpare(opts.FS, dir, int64(opts.MemTableBytes))
+		s.spare = newSpareWAL(opts.FS, dir, int64(opts.MemTableBytes))
 	}
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("storage: %w", err)
@@ -94,10 +94,10 @@ func Open(dir string, opts Options) (*Store, error) {
 		if errors.As(err, new(*DamageError)) {
 			return nil, err
 		}
-		return nil, fmt.Errorf("storage: could not open %s: %w", dir, classify(err))
+		return nil, fmt.Errorf("storage: could not open %s: %w", dir, translateError(err))
 	}
 	s.opened.Store(true)
-	if err := s.prepare(); err != nil {
+	if err := s.checkFormatVersion(); err != nil {
 		_ = s.Close()
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func (s *Store) pebbleOptions() *pebble.Options {
 		LBaseMaxBytes:               64 << 20,
 		FlushSplitBytes:             4 << 20,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, s.opts.Compactions },
-		Logger:                      logger{s},
+		Logger:                      pebbleLogger{s},
 	}
 	listener := s.eventListener()
 	o.EventListener = &listener
@@ -188,12 +188,12 @@ func (s *Store) pebbleOptions() *pebble.Options {
 	// Without this, a whole write-ahead log is written back at once on rotation, which stalls commits and the syncs
 	// of the Raft log.
 	o.WALBytesPerSync = 512 << 10
-	o.Experimental.SpanPolicyFunc = newRegions(s.opts.MemTableBytes).policy
+	o.Experimental.SpanPolicyFunc = newFileSplitter(s.opts.MemTableBytes).spanPolicy
 	return o
 }
 
 // translateError maps a Pebble error to one of this package's errors, if one applies.
-func classify(err error) error {
+func translateError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -212,7 +212,7 @@ func classify(err error) error {
 }
 
 // checkFormatVersion verifies the version of the key layout, or records it in a new store.
-func (s *Store) prepare() error {
+func (s *Store) checkFormatVersion() error {
 	value, found, err := s.get(nil, keyFormat)
 	if err != nil {
 		return err
@@ -271,19 +271,19 @@ func (s *Store) fail(err error) {
 // enter begins an operation, and keeps the store from closing until leave is called. The caller must call leave
 // unless enter returns an error.
 func (s *Store) enter() error {
-	s.gate.RLock()
+	s.closeMu.RLock()
 	if s.closed {
-		s.gate.RUnlock()
+		s.closeMu.RUnlock()
 		return ErrClosed
 	}
 	if err := s.Err(); err != nil {
-		s.gate.RUnlock()
+		s.closeMu.RUnlock()
 		return err
 	}
 	return nil
 }
 
-func (s *Store) leave() { s.gate.RUnlock() }
+func (s *Store) leave() { s.closeMu.RUnlock() }
 
 // Close waits for running operations and for open iterators, snapshots and batches. It then drains the write
 // buffers and closes Pebble, without flushing the memtables. If handles stay open for longer than closeTimeout, it
@@ -296,11 +296,11 @@ func (s *Store) Close() error {
 	}
 	closed := make(chan error, 1)
 	go func() {
-		if !s.shut() { // this can also block on a stuck operation
+		if !s.markClosed() { // this can also block on a stuck operation
 			closed <- nil
 			return
 		}
-		closed <- s.finish()
+		closed <- s.finishClose()
 	}()
 	select {
 	case err := <-closed:
@@ -311,18 +311,18 @@ func (s *Store) Close() error {
 }
 
 // finishClose waits for in-flight work and closes the database. It may never return if the store fails.
-func (s *Store) finish() error {
+func (s *Store) finishClose() error {
 	s.syncs.close()
 	if err := s.Err(); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(closeWait); s.handles.Load() > 0; {
+	for deadline := time.Now().Add(closeTimeout); s.handles.Load() > 0; {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("storage: %s: %d iterators, snapshots or batches are still open", s.dir, s.handles.Load())
 		}
 		time.Sleep(time.Millisecond)
 	}
-	if err := s.writeThrough(); err != nil {
+	if err := s.drainBuffers(); err != nil {
 		return err
 	}
 	err := errors.Join(s.db.Close(), s.points.close())
@@ -336,9 +336,9 @@ func (s *Store) finish() error {
 }
 
 // markClosed rejects new operations. It returns false if the store was already marked closed.
-func (s *Store) shut() bool {
-	s.gate.Lock()
-	defer s.gate.Unlock()
+func (s *Store) markClosed() bool {
+	s.closeMu.Lock()
+	defer s.closeMu.Unlock()
 	was := s.closed
 	s.closed = true
 	return !was
@@ -352,7 +352,7 @@ func (s *Store) syncNow() error {
 		return err
 	}
 	defer s.leave()
-	if err := s.writeThrough(); err != nil {
+	if err := s.drainBuffers(); err != nil {
 		return err
 	}
 	return s.syncLog()
@@ -375,12 +375,12 @@ func (s *Store) Flush(ctx context.Context) error {
 		return err
 	}
 	defer s.leave()
-	if err := s.writeThrough(); err != nil {
+	if err := s.drainBuffers(); err != nil {
 		return err
 	}
 	done, err := s.db.AsyncFlush()
 	if err != nil {
-		return classify(err)
+		return translateError(err)
 	}
 	select {
 	case <-done:
@@ -401,24 +401,24 @@ const (
 )
 
 // countRangeDeletion counts a range deletion, and schedules a flush when the count reaches manyRanges.
-func (s *Store) deletedRange() {
-	if s.opts.ForLog || s.ranges.Add(1) != manyRanges {
+func (s *Store) countRangeDeletion() {
+	if s.opts.ForLog || s.rangeDeletions.Add(1) != manyRanges {
 		return
 	}
 	time.AfterFunc(manyRangesDelay, func() {
-		s.ranges.Store(0)
+		s.rangeDeletions.Store(0)
 		_ = s.Flush(context.Background()) // fails only if the store has failed or is closed
 	})
 }
 
 // drainBuffers writes the buffered commits of all spaces to Pebble. The caller has entered the store or marked it
 // closed.
-func (s *Store) writeThrough() error {
+func (s *Store) drainBuffers() error {
 	s.mu.Lock()
 	spaces := slices.Collect(maps.Values(s.spaces))
 	s.mu.Unlock()
 	for _, sp := range spaces {
-		if err := sp.current.Load().moveAll(s); err != nil {
+		if err := sp.current.Load().drainAll(s); err != nil {
 			return err
 		}
 	}
@@ -460,7 +460,7 @@ func (s *Store) write(b *pebble.Batch, durability Durability) error {
 	if err := s.apply(b, pebble.Sync, s.db.ApplyNoSyncWait); err != nil {
 		return err
 	}
-	return s.await(b)
+	return s.waitForSync(b)
 }
 
 // apply passes a batch to Pebble. If a write-ahead log write failed on another goroutine, Pebble notices here and
@@ -479,11 +479,11 @@ func (s *Store) apply(b *pebble.Batch, o *pebble.WriteOptions, commit func(*pebb
 			panic(cause)
 		}
 	}()
-	return classify(commit(b, o))
+	return translateError(commit(b, o))
 }
 
 // waitForSync blocks until a batch is durable.
-func (s *Store) await(b *pebble.Batch) error {
+func (s *Store) waitForSync(b *pebble.Batch) error {
 	if err := b.SyncWait(); err != nil {
 		s.fail(fmt.Errorf("write-ahead log: %w", err))
 		return s.Err()
@@ -503,7 +503,7 @@ func getFrom(r pebble.Reader, dst, key []byte) (value []byte, found bool, err er
 		if errors.Is(err, pebble.ErrNotFound) {
 			return dst, false, nil
 		}
-		return dst, false, classify(err)
+		return dst, false, translateError(err)
 	}
 	dst = append(dst, v...)
 	return dst, true, closer.Close()
@@ -518,7 +518,7 @@ func (s *Store) deleteSpan(from, to []byte) error {
 	b := s.db.NewBatch()
 	defer b.Close()
 	if err := b.DeleteRange(from, to, nil); err != nil {
-		return classify(err)
+		return translateError(err)
 	}
 	return s.commit(b, Sync)
 }
@@ -530,8 +530,8 @@ func (s *Store) spanIsEmpty(from, to []byte) (bool, error) {
 	defer s.leave()
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
-		return false, classify(err)
+		return false, translateError(err)
 	}
 	empty := !it.First()
-	return empty, classify(it.Close())
+	return empty, translateError(it.Close())
 }

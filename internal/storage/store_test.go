@@ -27,7 +27,7 @@ func open(t testing.TB, disk *storagetest.Disk) *storage.Store {
 	return s
 }
 
-func space(t testing.TB, s *storage.Store, group object.GroupID) *storage.Space {
+func space(t testing.TB, s *storage.Store, group object.RaftGroupID) *storage.Space {
 	t.Helper()
 	sp, err := s.Space(group)
 	if err != nil {

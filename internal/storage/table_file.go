@@ -90,7 +90,7 @@ func (s *Store) ingest(files ...*tableFile) error {
 		paths[i] = f.path
 	}
 	if err := s.db.Ingest(context.Background(), paths); err != nil {
-		return fmt.Errorf("storage: could not ingest table files: %w", classify(err))
+		return fmt.Errorf("storage: could not ingest table files: %w", translateError(err))
 	}
 	return nil
 }

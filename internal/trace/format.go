@@ -10,11 +10,11 @@ const Version = 1
 
 // Line is one line of a trace. Exactly one of the first five fields is set.
 type Line struct {
-	Trace      *Header     `json:"trace,omitempty"`
-	Partitions []Partition `json:"partitions,omitempty"`
-	Table      *Table      `json:"table,omitempty"`
-	Touches    []Touched   `json:"touches,omitempty"`
-	Dropped    int64       `json:"dropped,omitempty"` // number of commands that were not recorded
+	Trace      *Header        `json:"trace,omitempty"`
+	Partitions []Partition    `json:"partitions,omitempty"`
+	Table      *Table         `json:"table,omitempty"`
+	Touches    []AccessRecord `json:"touches,omitempty"`
+	Dropped    int64          `json:"dropped,omitempty"` // number of commands that were not recorded
 
 	// At and More are set only together with Touches. At is the time of the command.
 	At   time.Time `json:"at,omitzero"`
@@ -68,9 +68,9 @@ type Placement struct {
 }
 
 // AccessRecord is the stored form of an Access: an object or key range that a command read or wrote.
-type Touched struct {
-	Table uint32 `json:"table"`
-	Kind  Kind   `json:"kind"`
+type AccessRecord struct {
+	Table uint32     `json:"table"`
+	Kind  AccessKind `json:"kind"`
 	// Key holds the primary key values of a single object. It is nil for a range access, in which case Range holds
 	// the key prefix.
 	Key    []string           `json:"key,omitempty"`
@@ -81,11 +81,11 @@ type Touched struct {
 }
 
 // AccessKind is the operation that an access performed.
-type Kind uint8
+type AccessKind uint8
 
 // The kinds of access.
 const (
-	Read Kind = iota
+	Read AccessKind = iota
 	Create
 	Update
 	Delete
@@ -94,7 +94,7 @@ const (
 var kinds = [...]string{Read: "read", Create: "create", Update: "update", Delete: "delete"}
 
 // String returns the kind's name.
-func (k Kind) String() string {
+func (k AccessKind) String() string {
 	if int(k) < len(kinds) {
 		return kinds[k]
 	}
@@ -102,7 +102,7 @@ func (k Kind) String() string {
 }
 
 // MarshalText encodes the kind as its name.
-func (k Kind) MarshalText() ([]byte, error) {
+func (k AccessKind) MarshalText() ([]byte, error) {
 	if int(k) >= len(kinds) {
 		return nil, fmt.Errorf("trace: invalid access kind %d", k)
 	}
@@ -110,10 +110,10 @@ func (k Kind) MarshalText() ([]byte, error) {
 }
 
 // UnmarshalText parses a kind's name.
-func (k *Kind) UnmarshalText(text []byte) error {
+func (k *AccessKind) UnmarshalText(text []byte) error {
 	for i, name := range kinds {
 		if name == string(text) {
-			*k = Kind(i)
+			*k = AccessKind(i)
 			return nil
 		}
 	}

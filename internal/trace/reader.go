@@ -9,7 +9,7 @@ import (
 )
 
 // maxReadLineBytes is the longest line that a Reader accepts. A Recorder writes shorter lines.
-const readLine = 64 << 20
+const maxReadLineBytes = 64 << 20
 
 // Reader reads a trace.
 type Reader struct {
@@ -20,7 +20,7 @@ type Reader struct {
 // NewReader returns a Reader that reads a trace from r.
 func NewReader(r io.Reader) *Reader {
 	s := bufio.NewScanner(r)
-	s.Buffer(make([]byte, 0, 64<<10), readLine)
+	s.Buffer(make([]byte, 0, 64<<10), maxReadLineBytes)
 	return &Reader{lines: s}
 }
 

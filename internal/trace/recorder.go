@@ -63,10 +63,10 @@ func (c Config) withDefaults() (Config, error) {
 
 // Recorder writes a trace. Record is safe for concurrent use.
 type Recorder struct {
-	cfg     Config
-	queue   chan command
-	waiting atomic.Int64 // total size of the queued lines
-	dropped atomic.Int64 // number of commands that were not recorded
+	cfg         Config
+	queue       chan queuedCommand
+	queuedBytes atomic.Int64 // total size of the queued lines
+	dropped     atomic.Int64 // number of commands that were not recorded
 
 	mu     sync.RWMutex // read-locked while sending to queue, so that Close cannot close it then
 	closed bool
@@ -75,7 +75,7 @@ type Recorder struct {
 }
 
 // queuedCommand is an encoded line that waits to be written, with the tables that it refers to.
-type command struct {
+type queuedCommand struct {
 	tables []*catalog.Table
 	line   []byte
 }
@@ -86,18 +86,18 @@ func NewRecorder(cfg Config) (*Recorder, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{cfg: cfg}
+	w := &fileWriter{cfg: cfg}
 	if err := w.open(); err != nil {
 		return nil, err
 	}
-	r := &Recorder{cfg: cfg, queue: make(chan command, cfg.Queue), done: make(chan struct{})}
-	go r.write(w)
+	r := &Recorder{cfg: cfg, queue: make(chan queuedCommand, cfg.Queue), done: make(chan struct{})}
+	go r.writeLoop(w)
 	return r, nil
 }
 
 // Record records a command with n accesses, which it obtains by calling touch. It never blocks: if the writer
 // cannot keep up, the command is dropped and counted. touch is not called after Record returns.
-func (r *Recorder) Record(n int, touch func(i int) Touch) {
+func (r *Recorder) Record(n int, touch func(i int) Access) {
 	if n == 0 {
 		return
 	}
@@ -113,24 +113,24 @@ func (r *Recorder) Record(n int, touch func(i int) Touch) {
 		return
 	}
 	size := int64(len(c.line))
-	if r.waiting.Add(size) <= r.cfg.QueueBytes {
+	if r.queuedBytes.Add(size) <= r.cfg.QueueBytes {
 		select {
 		case r.queue <- c:
 			return
 		default:
 		}
 	}
-	r.waiting.Add(-size)
+	r.queuedBytes.Add(-size)
 	r.dropped.Add(1)
 }
 
-func (r *Recorder) encode(n int, touch func(i int) Touch) (command, error) {
-	var c command
+func (r *Recorder) encode(n int, touch func(i int) Access) (queuedCommand, error) {
+	var c queuedCommand
 	l := Line{At: r.cfg.Clock().UTC()}
 	size := 0
 	for i := range n {
 		t := touch(i)
-		touched, err := describe(&t)
+		touched, err := recordOf(&t)
 		if err != nil {
 			return c, err
 		}
@@ -149,7 +149,7 @@ func (r *Recorder) encode(n int, touch func(i int) Touch) (command, error) {
 }
 
 // size estimates the record's length as JSON.
-func (t *Touched) size() int {
+func (t *AccessRecord) size() int {
 	size := 40
 	for _, k := range t.Key {
 		size += len(k) + 3
@@ -184,18 +184,18 @@ func (r *Recorder) Close() error {
 }
 
 // writeLoop runs in the goroutine that owns the file. It writes queued commands until the queue is closed.
-func (r *Recorder) write(w *writer) {
+func (r *Recorder) writeLoop(w *fileWriter) {
 	defer close(r.done)
 	var told int64 // dropped commands already reported in the trace
 	for c := range r.queue {
-		r.waiting.Add(-int64(len(c.line)))
+		r.queuedBytes.Add(-int64(len(c.line)))
 		if r.err != nil {
 			r.dropped.Add(1)
 			continue
 		}
-		r.err = w.command(c)
+		r.err = w.writeCommand(c)
 		if dropped := r.dropped.Load(); r.err == nil && dropped > told && len(r.queue) == 0 {
-			r.err = w.line(Line{Dropped: dropped - told})
+			r.err = w.writeLine(Line{Dropped: dropped - told})
 			told = dropped
 		}
 		if r.err == nil && len(r.queue) == 0 {
@@ -206,13 +206,13 @@ func (r *Recorder) write(w *writer) {
 		}
 	}
 	if dropped := r.dropped.Load(); r.err == nil && dropped > told {
-		r.err = w.line(Line{Dropped: dropped - told})
+		r.err = w.writeLine(Line{Dropped: dropped - told})
 	}
 	r.err = errors.Join(r.err, w.close())
 }
 
 // rotatedName returns the name that a trace file gets when it is rotated.
-func previous(file string) string { return file + ".1" }
+func rotatedName(file string) string { return file + ".1" }
 
 // openFile opens a file for appending and returns its current size.
 func openFile(name string) (*os.File, int64, error) {

@@ -25,7 +25,7 @@ var orders = &catalog.Table{
 	},
 	PrimaryKey: []int{0, 1},
 	Placement:  catalog.Placement{Policy: "column", Options: map[string]string{"placement.columns": "tenant"}, Static: true, Columns: []int{0}},
-	Rules:      catalog.Rules{Require: map[string]string{"region": "eu"}},
+	Rules:      catalog.PlacementRules{Require: map[string]string{"region": "eu"}},
 }
 
 func snapshot() *catalog.Snapshot {
@@ -47,7 +47,7 @@ func id(t *testing.T, parts ...datum.Datum) object.ID {
 	return object.NewID(orders.ID, key)
 }
 
-func record(t *testing.T, cfg Config, commands ...[]Touch) *Recorder {
+func record(t *testing.T, cfg Config, commands ...[]Access) *Recorder {
 	t.Helper()
 	snap := snapshot()
 	cfg.Catalog, cfg.Clock = func() *catalog.Snapshot { return snap }, func() time.Time { return noon }
@@ -56,7 +56,7 @@ func record(t *testing.T, cfg Config, commands ...[]Touch) *Recorder {
 		t.Fatal(err)
 	}
 	for _, touches := range commands {
-		r.Record(len(touches), func(i int) Touch { return touches[i] })
+		r.Record(len(touches), func(i int) Access { return touches[i] })
 	}
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
@@ -93,8 +93,8 @@ func TestRecordedIsRead(t *testing.T) {
 	prefix := id(t, acme)
 	long := strings.Repeat("é", 1000)
 	record(t, Config{File: file, Node: "n1"},
-		[]Touch{{Table: orders, ID: first, Kind: Create, Values: []datum.Datum{acme, datum.NewInt(1), {}, {}}}},
-		[]Touch{
+		[]Access{{Table: orders, ID: first, Kind: Create, Values: []datum.Datum{acme, datum.NewInt(1), {}, {}}}},
+		[]Access{
 			{Table: orders},
 			{Table: orders, Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))},
 			{Table: orders, Start: prefix, End: object.NewID(orders.ID+1, nil)},
@@ -111,8 +111,8 @@ func TestRecordedIsRead(t *testing.T) {
 		{Trace: &Header{Version: 1, Node: "n1", At: noon}},
 		{Partitions: []Partition{{ID: 1, Labels: map[string]string{"region": "eu"}}, {ID: 2, Closed: true}}},
 		{Table: table},
-		{At: noon, Touches: []Touched{{Table: 7, Kind: Create, Key: key, Values: []*string{ptr("acme"), ptr("1"), nil, nil}, Bytes: 69}}},
-		{At: noon, Touches: []Touched{
+		{At: noon, Touches: []AccessRecord{{Table: 7, Kind: Create, Key: key, Values: []*string{ptr("acme"), ptr("1"), nil, nil}, Bytes: 69}}},
+		{At: noon, Touches: []AccessRecord{
 			{Table: 7}, {Table: 7, Range: []string{"acme"}}, {Table: 7},
 			{Table: 7, Kind: Update, Key: key, Set: map[string]*string{"tenant": ptr(long[:1024])}}, {Table: 7, Kind: Delete, Key: key},
 		}},
@@ -148,7 +148,7 @@ func slowDisk(t *testing.T, cfg Config) {
 		t.Fatal(err)
 	}
 	for range 100 {
-		r.Record(1, func(int) Touch { return Touch{Table: orders} })
+		r.Record(1, func(int) Access { return Access{Table: orders} })
 	}
 	dropped := r.Dropped()
 	if dropped < 90 {
@@ -171,15 +171,15 @@ func slowDisk(t *testing.T, cfg Config) {
 
 func TestSizeIsBounded(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.trace")
-	touches := []Touch{{Table: orders, ID: id(t, datum.NewText("acme"), datum.NewInt(1))}}
-	commands := make([][]Touch, 1000)
+	touches := []Access{{Table: orders, ID: id(t, datum.NewText("acme"), datum.NewInt(1))}}
+	commands := make([][]Access, 1000)
 	for i := range commands {
 		commands[i] = touches
 	}
 	const size = 20_000
 	record(t, Config{File: file, Size: size, Queue: len(commands)}, commands...)
 	total := int64(0)
-	for _, name := range []string{file, previous(file)} {
+	for _, name := range []string{file, rotatedName(file)} {
 		info, err := os.Stat(name)
 		if err != nil {
 			t.Fatal(err)
@@ -197,9 +197,9 @@ func TestSizeIsBounded(t *testing.T) {
 
 func TestLineIsBounded(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.trace")
-	touches := make([]Touch, 1000)
+	touches := make([]Access, 1000)
 	for i := range touches {
-		touches[i] = Touch{Table: orders, ID: id(t, datum.NewText("acme"), datum.NewInt(int64(i)))}
+		touches[i] = Access{Table: orders, ID: id(t, datum.NewText("acme"), datum.NewInt(int64(i)))}
 	}
 	record(t, Config{File: file, LineBytes: 2000}, touches)
 	lines := read(t, file)
@@ -213,7 +213,7 @@ func TestLineIsBounded(t *testing.T) {
 // any other line that is none is told.
 func TestTornLine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.trace")
-	record(t, Config{File: file}, []Touch{{Table: orders}})
+	record(t, Config{File: file}, []Access{{Table: orders}})
 	whole, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -224,7 +224,7 @@ func TestTornLine(t *testing.T) {
 	if n := len(read(t, file)); n != 3 {
 		t.Errorf("%d lines, want 3", n)
 	}
-	record(t, Config{File: file}, []Touch{{Table: orders}})
+	record(t, Config{File: file}, []Access{{Table: orders}})
 	if n := len(read(t, file)); n != 7 {
 		t.Errorf("%d lines, want 7", n)
 	}
@@ -247,7 +247,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 // stops.
 func TestClosedRecorderIsHarmless(t *testing.T) {
 	r := record(t, Config{File: filepath.Join(t.TempDir(), "a.trace")})
-	r.Record(1, func(int) Touch { return Touch{Table: orders} })
+	r.Record(1, func(int) Access { return Access{Table: orders} })
 	if err := r.Close(); err != nil {
 		t.Error(err)
 	}

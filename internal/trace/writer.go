@@ -12,7 +12,7 @@ import (
 
 // fileWriter writes commands to the trace file, each preceded by any table and partition lines that it needs. It is
 // not safe for concurrent use.
-type writer struct {
+type fileWriter struct {
 	cfg  Config
 	file *os.File
 	out  *bufio.Writer
@@ -24,7 +24,7 @@ type writer struct {
 }
 
 // open opens the file and appends the header of a new recording.
-func (w *writer) open() error {
+func (w *fileWriter) open() error {
 	f, size, err := openFile(w.cfg.File)
 	if err != nil {
 		return err
@@ -32,14 +32,14 @@ func (w *writer) open() error {
 	w.file, w.out, w.size = f, bufio.NewWriterSize(f, 64<<10), size
 	w.tables, w.snapshot, w.partitions = make(map[object.TableID]*catalog.Table), nil, nil
 	if size > 0 { // terminate a last line that a crash may have truncated
-		if err := w.bytes(nil); err != nil {
+		if err := w.writeRawLine(nil); err != nil {
 			return err
 		}
 	}
-	return w.line(Line{Trace: &Header{Version: Version, Node: string(w.cfg.Node), At: w.cfg.Clock().UTC()}})
+	return w.writeLine(Line{Trace: &Header{Version: Version, Node: string(w.cfg.Node), At: w.cfg.Clock().UTC()}})
 }
 
-func (w *writer) close() error {
+func (w *fileWriter) close() error {
 	err := w.out.Flush()
 	if closing := w.file.Close(); err == nil {
 		err = closing
@@ -49,9 +49,9 @@ func (w *writer) close() error {
 
 // writeCommand writes a command's line. Before that it rotates the file if necessary and writes any changed
 // partition and table definitions.
-func (w *writer) command(c command) error {
+func (w *fileWriter) writeCommand(c queuedCommand) error {
 	if w.size > w.cfg.Size/2 {
-		if err := w.change(); err != nil {
+		if err := w.rotate(); err != nil {
 			return err
 		}
 	}
@@ -63,7 +63,7 @@ func (w *writer) command(c command) error {
 		}
 		if len(snap.Partitions) > 0 && !bytes.Equal(line, w.partitions) {
 			w.partitions = line
-			if err := w.bytes(line); err != nil {
+			if err := w.writeRawLine(line); err != nil {
 				return err
 			}
 		}
@@ -73,33 +73,33 @@ func (w *writer) command(c command) error {
 			continue
 		}
 		w.tables[t.ID] = t
-		if err := w.line(Line{Table: describeTable(w.snapshot, t)}); err != nil {
+		if err := w.writeLine(Line{Table: describeTable(w.snapshot, t)}); err != nil {
 			return err
 		}
 	}
-	return w.bytes(c.line)
+	return w.writeRawLine(c.line)
 }
 
 // rotate renames the current file and starts a new one.
-func (w *writer) change() error {
+func (w *fileWriter) rotate() error {
 	if err := w.close(); err != nil {
 		return err
 	}
-	if err := os.Rename(w.cfg.File, previous(w.cfg.File)); err != nil {
+	if err := os.Rename(w.cfg.File, rotatedName(w.cfg.File)); err != nil {
 		return err
 	}
 	return w.open()
 }
 
-func (w *writer) line(l Line) error {
+func (w *fileWriter) writeLine(l Line) error {
 	text, err := json.Marshal(l)
 	if err != nil {
 		return err
 	}
-	return w.bytes(text)
+	return w.writeRawLine(text)
 }
 
-func (w *writer) bytes(line []byte) error {
+func (w *fileWriter) writeRawLine(line []byte) error {
 	w.size += int64(len(line)) + 1
 	if _, err := w.out.Write(line); err != nil {
 		return err

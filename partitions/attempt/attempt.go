@@ -8,12 +8,12 @@ import (
 )
 
 // StepKind identifies the action of a Step.
-type Kind uint8
+type StepKind uint8
 
 // The kinds of steps. Each comment names the Attempt method that reports the step's result.
 const (
 	// Prepare sends the participant its part of the transaction. Report the result with Voted or Lost.
-	Prepare Kind = iota + 1
+	Prepare StepKind = iota + 1
 	// Resolve asks the participant for the transaction's state. Retry until it responds, and report the result with
 	// Resolved. The response to an in-flight Prepare may still arrive and may also be reported.
 	Resolve
@@ -27,7 +27,7 @@ const (
 
 // Step is an action that the caller must perform on one participant.
 type Step struct {
-	Kind      Kind
+	Kind      StepKind
 	Partition object.PartitionID
 	// Wait makes a Prepare wait for locks in the participant's lock queue.
 	Wait bool
@@ -43,7 +43,7 @@ const (
 	// No means that the participant holds no locks and will never be prepared, or that the command was not sent.
 	No
 	// NoWithLocks means that the participant will never be prepared, but may hold locks from earlier commands.
-	NoHolding
+	NoWithLocks
 )
 
 // Decision is the outcome of the transaction.
@@ -57,25 +57,25 @@ const (
 )
 
 // participantState is the coordinator's view of one participant's progress.
-type standing uint8
+type participantState uint8
 
 const (
-	idle      standing = iota // nothing has been sent yet
-	asked                     // a Prepare is in flight
-	lost                      // the outcome of Prepare is unknown and must be resolved
-	resolving                 // a Resolve is in flight, and possibly a Prepare
+	idle      participantState = iota // nothing has been sent yet
+	preparing                         // a Prepare is in flight
+	lost                              // the outcome of Prepare is unknown and must be resolved
+	resolving                         // a Resolve is in flight, and possibly a Prepare
 	prepared
-	refused    // will never be prepared, and holds no locks
-	held       // will never be prepared, but may hold locks
-	concluding // a Commit or Abort is in flight
-	concluded
+	rejected          // will never be prepared, and holds no locks
+	rejectedWithLocks // will never be prepared, but may hold locks
+	finalizing        // a Commit or Abort is in flight
+	finalized
 	forgetting // a Forget is in flight
 	forgotten
 )
 
 type participant struct {
-	id       object.PartitionID
-	standing standing
+	id    object.PartitionID
+	state participantState
 }
 
 // Attempt is the state of one two-phase commit attempt. It is not safe for concurrent use.
@@ -102,7 +102,7 @@ func New(participants []object.PartitionID, ordered bool) *Attempt {
 func Recover(participants []object.PartitionID) *Attempt {
 	a := New(participants, false)
 	for i := range a.parts {
-		a.parts[i].standing = lost
+		a.parts[i].state = lost
 	}
 	return a
 }
@@ -112,7 +112,7 @@ func Recover(participants []object.PartitionID) *Attempt {
 func Finish(participants []object.PartitionID) *Attempt {
 	a := New(participants, false)
 	for i := range a.parts {
-		a.parts[i].standing = prepared
+		a.parts[i].state = prepared
 	}
 	a.decide()
 	return a
@@ -125,13 +125,13 @@ func (a *Attempt) Decision() Decision { return a.decision }
 // Finished reports whether all steps have completed and no more will follow.
 func (a *Attempt) Finished() bool {
 	for i := range a.parts {
-		switch a.parts[i].standing {
-		case refused, forgotten:
+		switch a.parts[i].state {
+		case rejected, forgotten:
 		case idle:
 			if a.decision != NotCommitted {
 				return false
 			}
-		case concluded:
+		case finalized:
 			if a.decision != NotCommitted {
 				return false
 			}
@@ -152,28 +152,28 @@ func (a *Attempt) Steps() []Step { return a.AppendSteps(nil) }
 // AppendSteps is like Steps, but appends the steps to dst.
 func (a *Attempt) AppendSteps(dst []Step) []Step {
 	if a.decision == Undecided {
-		dst = a.prepares(dst)
+		dst = a.appendPrepares(dst)
 	}
 	for i := range a.parts {
 		p := &a.parts[i]
 		switch {
-		case p.standing == lost:
-			p.standing = resolving
+		case p.state == lost:
+			p.state = resolving
 			dst = append(dst, Step{Kind: Resolve, Partition: p.id})
-		case p.standing == prepared && a.decision == Committed:
-			p.standing = concluding
+		case p.state == prepared && a.decision == Committed:
+			p.state = finalizing
 			dst = append(dst, Step{Kind: Commit, Partition: p.id})
-		case a.decision == NotCommitted && (p.standing == prepared || p.standing == held):
-			p.standing = concluding
+		case a.decision == NotCommitted && (p.state == prepared || p.state == rejectedWithLocks):
+			p.state = finalizing
 			dst = append(dst, Step{Kind: Abort, Partition: p.id})
 		}
 	}
-	if a.decision != Committed || !a.all(concluded, forgetting, forgotten) {
+	if a.decision != Committed || !a.all(finalized, forgetting, forgotten) {
 		return dst
 	}
 	for i := range a.parts {
-		if p := &a.parts[i]; p.standing == concluded {
-			p.standing = forgetting
+		if p := &a.parts[i]; p.state == finalized {
+			p.state = forgetting
 			dst = append(dst, Step{Kind: Forget, Partition: p.id})
 		}
 	}
@@ -181,17 +181,17 @@ func (a *Attempt) AppendSteps(dst []Step) []Step {
 }
 
 // appendPrepares appends the Prepare steps that are due.
-func (a *Attempt) prepares(dst []Step) []Step {
+func (a *Attempt) appendPrepares(dst []Step) []Step {
 	if a.givenUp {
 		return dst
 	}
 	for i := range a.parts {
 		p := &a.parts[i]
-		if p.standing == idle {
-			p.standing = asked
+		if p.state == idle {
+			p.state = preparing
 			dst = append(dst, Step{Kind: Prepare, Partition: p.id, Wait: a.ordered})
 		}
-		if a.ordered && p.standing != prepared {
+		if a.ordered && p.state != prepared {
 			break
 		}
 	}
@@ -201,24 +201,24 @@ func (a *Attempt) prepares(dst []Step) []Step {
 // Voted records the response to a Prepare. It has no effect if the participant was already resolved.
 func (a *Attempt) Voted(id object.PartitionID, v Vote) {
 	p := a.part(id)
-	if p.standing != asked && p.standing != lost && p.standing != resolving {
+	if p.state != preparing && p.state != lost && p.state != resolving {
 		return
 	}
 	switch v {
 	case Yes:
-		p.standing = prepared
-	case NoHolding:
-		p.standing = held
+		p.state = prepared
+	case NoWithLocks:
+		p.state = rejectedWithLocks
 	default:
-		p.standing = refused
+		p.state = rejected
 	}
 	a.decide()
 }
 
 // Lost records that a Prepare got no response. It may have been executed, or may still be executed.
 func (a *Attempt) Lost(id object.PartitionID) {
-	if p := a.part(id); p.standing == asked {
-		p.standing = lost
+	if p := a.part(id); p.state == preparing {
+		p.state = lost
 	}
 }
 
@@ -230,11 +230,11 @@ func (a *Attempt) GiveUp() {
 	}
 	a.givenUp = true
 	for i := range a.parts {
-		switch p := &a.parts[i]; p.standing {
+		switch p := &a.parts[i]; p.state {
 		case idle:
-			p.standing = refused
-		case asked:
-			p.standing = lost
+			p.state = rejected
+		case preparing:
+			p.state = lost
 		}
 	}
 	a.decide()
@@ -243,23 +243,23 @@ func (a *Attempt) GiveUp() {
 // Resolved records the response to a Resolve.
 func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState) {
 	p := a.part(id)
-	known := p.standing != resolving
+	known := p.state != resolving
 	switch state {
 	case command.TransactionCommitted:
 		// Another coordinator saw all participants prepared. This participant has committed, and must remember the
 		// transaction until all the others have committed as well.
-		p.standing = concluded
+		p.state = finalized
 		if a.decision == Undecided {
 			a.commit()
 		}
 		return
 	case command.TransactionPrepared:
 		if !known {
-			p.standing = prepared
+			p.state = prepared
 		}
 	default:
 		if !known {
-			p.standing = refused
+			p.state = rejected
 		}
 	}
 	a.decide()
@@ -270,23 +270,23 @@ func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState
 func (a *Attempt) commit() {
 	a.decision = Committed
 	for i := range a.parts {
-		if p := &a.parts[i]; p.standing != concluded {
-			p.standing = prepared
+		if p := &a.parts[i]; p.state != finalized {
+			p.state = prepared
 		}
 	}
 }
 
 // Finalized records that a participant has executed a Commit or Abort.
-func (a *Attempt) Concluded(id object.PartitionID) {
-	if p := a.part(id); p.standing == concluding {
-		p.standing = concluded
+func (a *Attempt) Finalized(id object.PartitionID) {
+	if p := a.part(id); p.state == finalizing {
+		p.state = finalized
 	}
 }
 
 // Forgotten records that a Forget was executed or skipped.
 func (a *Attempt) Forgotten(id object.PartitionID) {
-	if p := a.part(id); p.standing == forgetting {
-		p.standing = forgotten
+	if p := a.part(id); p.state == forgetting {
+		p.state = forgotten
 	}
 }
 
@@ -300,19 +300,19 @@ func (a *Attempt) decide() {
 		return
 	}
 	for i := range a.parts {
-		switch a.parts[i].standing {
-		case refused, held:
+		switch a.parts[i].state {
+		case rejected, rejectedWithLocks:
 			a.decision = NotCommitted
 			return
 		}
 	}
 }
 
-func (a *Attempt) all(of ...standing) bool {
+func (a *Attempt) all(of ...participantState) bool {
 	for i := range a.parts {
 		is := false
 		for _, s := range of {
-			is = is || a.parts[i].standing == s
+			is = is || a.parts[i].state == s
 		}
 		if !is {
 			return false
@@ -332,7 +332,7 @@ func (a *Attempt) part(id object.PartitionID) *participant {
 }
 
 // String returns the name of the step kind.
-func (k Kind) String() string {
+func (k StepKind) String() string {
 	return nameOf(int(k), "none", "prepare", "resolve", "commit", "abort", "forget")
 }
 

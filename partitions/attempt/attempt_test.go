@@ -91,7 +91,7 @@ func (w *world) key() string {
 			continue
 		}
 		for _, p := range d.attempt.parts {
-			b = append(b, byte(p.standing))
+			b = append(b, byte(p.state))
 		}
 		b = append(b, byte(d.attempt.decision))
 		slices.SortFunc(d.steps, func(a, b Step) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Partition, b.Partition)) })
@@ -244,7 +244,7 @@ func (e *explorer) perform(w *world, d, s int) {
 	case Resolve:
 		after(func(c *world, a *Attempt) { a.Resolved(p, c.resolve(i)) })
 	case Commit, Abort:
-		after(func(c *world, a *Attempt) { c.conclude(i, step.Kind == Commit); a.Concluded(p) })
+		after(func(c *world, a *Attempt) { c.conclude(i, step.Kind == Commit); a.Finalized(p) })
 	case Forget:
 		after(func(c *world, a *Attempt) {
 			if c.stores[i] == isCommitted && (d == 0 || !e.gated || !c.undecided()) {
@@ -347,15 +347,15 @@ func TestOrdered(t *testing.T) {
 	if got := a.Steps(); !slices.Equal(got, []Step{{Prepare, 5, true}}) {
 		t.Fatalf("%v", got)
 	}
-	a.Voted(5, NoHolding)
+	a.Voted(5, NoWithLocks)
 	if got := a.Steps(); !slices.Equal(got, []Step{{Kind: Abort, Partition: 2}, {Kind: Abort, Partition: 5}}) || a.Decision() != NotCommitted {
 		t.Fatalf("%v", got)
 	}
-	a.Concluded(2)
+	a.Finalized(2)
 	if a.Released() {
 		t.Fatal("partition 5 holds locks")
 	}
-	if a.Concluded(5); !a.Released() {
+	if a.Finalized(5); !a.Released() {
 		t.Fatal("nothing is held any more")
 	}
 }

@@ -48,7 +48,7 @@ func newApplyBench(b *testing.B) *applyBench {
 		if err != nil {
 			b.Fatal(err)
 		}
-		f.m.Cache.Keep(idOf(staticTable, i), r)
+		f.m.Cache.Fill(idOf(staticTable, i), r)
 	}
 	return &applyBench{f: f, random: rand.New(rand.NewPCG(1, 2))}
 }
@@ -110,14 +110,14 @@ func (a *applyBench) run(b *testing.B, make func(add func(command.Body))) {
 func checkBenchResult(b *testing.B, r any) {
 	switch o := r.(type) {
 	case *command.Result:
-		if o.Refusal != nil || o.Err != nil || o.Affected != 1 {
+		if o.Rejection != nil || o.Err != nil || o.Affected != 1 {
 			b.Fatalf("%+v", o)
 		}
 	case *command.Vote:
 		if !o.Yes() {
 			b.Fatalf("%+v", o)
 		}
-	case *command.Concluded:
+	case *command.FinalizeResult:
 		if len(o.Rest) > 0 {
 			b.Fatalf("%+v", o)
 		}
@@ -128,20 +128,20 @@ func checkBenchResult(b *testing.B, r any) {
 
 // addParam is SET n = (n + $1) % 500, as pgbench's updates are.
 func addParam() []byte {
-	return command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+	return command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 		Value: must(expr.NewOperator("%", must(expr.NewOperator("+", columnN, expr.NewParam(0, datum.Int4))),
 			expr.NewConst(datum.NewInt(500), datum.Int4)))}}})
 }
 
 func (a *applyBench) update(program []byte) *command.Write {
-	return &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, Program: program,
+	return &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, PushdownExpr: program,
 		Targets: []command.Target{{ID: a.spread()}},
-		Context: command.Context{Params: []datum.Datum{datum.NewInt(int64(a.random.IntN(100)))}, Format: "UTC", Seed: a.random.Uint64()}}
+		Context: command.EvalContext{Params: []datum.Datum{datum.NewInt(int64(a.random.IntN(100)))}, Format: "UTC", Seed: a.random.Uint64()}}
 }
 
 // transfer is what a transaction does: two updates.
-func (a *applyBench) transfer(program []byte, n int) command.Part {
-	var part command.Part
+func (a *applyBench) transfer(program []byte, n int) command.TransactionPart {
+	var part command.TransactionPart
 	for range n {
 		part.Writes = append(part.Writes, a.update(program))
 	}
@@ -215,8 +215,8 @@ func BenchmarkApplyTransaction(b *testing.B) {
 
 // effects are two updates as they were computed before; revisions are those that the
 // objects will have.
-func (a *applyBench) effects(revisions map[object.ID]object.Revision, text string) command.Part {
-	part := command.Part{Tables: []command.TableVersion{{Table: staticTable, Schema: schemaVersion}}}
+func (a *applyBench) effects(revisions map[object.ID]object.Revision, text string) command.TransactionPart {
+	part := command.TransactionPart{Tables: []command.TableVersion{{Table: staticTable, Schema: schemaVersion}}}
 	for range 2 {
 		n := a.random.IntN(benchObjects)
 		id := idOf(staticTable, n)
@@ -247,7 +247,7 @@ func BenchmarkApplyPart(b *testing.B) {
 	var last, over []object.TransactionID
 	next := 0
 	a.run(b, func(add func(command.Body)) {
-		add(&command.Conclude{Commit: last, Forget: over})
+		add(&command.Finalize{Commit: last, Forget: over})
 		last, over = nil, last
 		for range benchPerEntry {
 			id := object.TransactionID{Node: "node-1", Incarnation: 1, Sequence: a.f.next}

@@ -29,7 +29,7 @@ func BenchmarkApply(b *testing.B) {
 			const perEntry = 128
 			acknowledged := uint64(0)
 			// n = (n + 1) % 500, so that the table's check holds.
-			plus := command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+			plus := command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 				Value: must(expr.NewOperator("%", must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4))),
 					expr.NewConst(datum.NewInt(500), datum.Int4)))}}})
 			b.ReportAllocs()
@@ -47,7 +47,7 @@ func BenchmarkApply(b *testing.B) {
 					e.Commands[i] = command.AppendCommand(make([]byte, 0, 128), &command.Command{
 						ID:           object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next},
 						Acknowledged: acknowledged,
-						Body: &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, Program: plus,
+						Body: &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, PushdownExpr: plus,
 							Targets: []command.Target{{ID: id}}},
 					})
 				}
@@ -74,7 +74,7 @@ func BenchmarkTransactions(b *testing.B) {
 	for _, participants := range [][]object.PartitionID{{1}, {1, 2}} {
 		b.Run(fmt.Sprintf("participants=%d", len(participants)), func(b *testing.B) {
 			f := loaded(b, objects)
-			plus := command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+			plus := command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 				Value: must(expr.NewOperator("%", must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4))),
 					expr.NewConst(datum.NewInt(500), datum.Int4)))}}})
 			const perEntry = 64
@@ -96,15 +96,15 @@ func BenchmarkTransactions(b *testing.B) {
 					}))
 				}
 				if len(participants) > 1 {
-					add(&command.Conclude{Commit: last, Forget: over})
+					add(&command.Finalize{Commit: last, Forget: over})
 					last, over = nil, last
 				}
 				for range perEntry {
 					id := object.TransactionID{Node: "a", Incarnation: 1, Sequence: f.next}
-					part := command.Part{}
+					part := command.TransactionPart{}
 					for range 3 - len(participants) {
 						next++
-						part.Writes = append(part.Writes, &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, Program: plus,
+						part.Writes = append(part.Writes, &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, PushdownExpr: plus,
 							Targets: []command.Target{{ID: idOf(staticTable, next%objects)}}})
 					}
 					add(&command.Prepare{Transaction: id, Participants: participants, Part: part})

@@ -35,7 +35,7 @@ func TestPanicsEndStatements(t *testing.T) {
 		}
 	}
 
-	read := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1})
+	read := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1})
 	defer read.Close()
 	if err := read.Pin(); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestPanicsEndStatements(t *testing.T) {
 
 	w := increment(staticTable, 1, 0)
 	w.Schema = schemaVersion
-	write := f.m.Evaluate(&command.Evaluate{Write: w}, nil)
+	write := f.m.Evaluate(&command.EvaluateRequest{Write: w}, nil)
 	defer write.Close()
 	if err := write.Pin(); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 // changesSince tells what a transaction hears that has read at an entry.
 func (f *fixture) changesSince(entry uint64, most int) string {
 	f.t.Helper()
-	q := f.m.Validate(&command.Validate{Since: command.Since{Index: entry, Most: most}})
+	q := f.m.Validate(&command.ValidateRequest{Since: command.ChangeQuery{Index: entry, MaxObjects: most}})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		f.t.Fatal(err)
@@ -86,26 +86,26 @@ func TestChanges(t *testing.T) {
 // is. Only the state that it sees is not to be asked about later: the object may be elsewhere then.
 func TestChangesBesideAMove(t *testing.T) {
 	f := newPair(t)
-	since := command.Since{Index: f.index, Most: 9} // a transaction has read everything
+	since := command.ChangeQuery{Index: f.index, MaxObjects: 9} // a transaction has read everything
 	f.do(departs(100, 2, idOf(directoryTable, 3)))
 	f.says("a write beside it", increment(directoryTable, 1, 10), "1")
 	pinned := must(f.m.Pin())
 	defer pinned.Close()
 	for _, outgoing := range [][]object.LocationVersion{nil, {100}} {
-		view := command.View{Track: true, Since: since, Outgoing: outgoing}
-		q := must(pinned.Begin(&command.Read{Table: directoryTable, Schema: schemaVersion, Program: projectAll(), Limit: -1,
+		view := command.StateView{Track: true, Since: since, Outgoing: outgoing}
+		q := must(pinned.Begin(&command.Read{Table: directoryTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1,
 			Spans: wholeTable(directoryTable), View: view}))
 		read := must(q.Next(t.Context()))
 		q.Close()
-		e := must(pinned.Evaluate(&command.Evaluate{View: view, Write: &command.Write{Kind: command.Delete, Table: directoryTable,
+		e := must(pinned.Evaluate(&command.EvaluateRequest{View: view, Write: &command.Write{Kind: command.Delete, Table: directoryTable,
 			Schema: schemaVersion, Spans: wholeTable(directoryTable)}}, nil))
 		evaluated := must(e.Run(t.Context()))
 		e.Close()
-		want := command.Changes{Index: f.index, Objects: []object.ID{idOf(directoryTable, 1), idOf(directoryTable, 3)}}
+		want := command.ChangeList{Index: f.index, Objects: []object.ID{idOf(directoryTable, 1), idOf(directoryTable, 3)}}
 		if outgoing != nil {
 			want.Index = 0
 		}
-		for what, told := range map[string]command.Changes{"a read": read.Changes, "an evaluation": evaluated.Changes} {
+		for what, told := range map[string]command.ChangeList{"a read": read.Changes, "an evaluation": evaluated.Changes} {
 			slices.Sort(told.Objects)
 			told.Objects = slices.Compact(told.Objects)
 			if !reflect.DeepEqual(told, want) {

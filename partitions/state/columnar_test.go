@@ -26,21 +26,21 @@ func TestColumnsAreTheTable(t *testing.T) {
 	several := must(expr.NewAnd(op(">=", number(4500), columnI), op("<", columnN, columnI), op("<>", columnN, number(3)),
 		op("=", op("%", columnI, number(3)), number(1)), op(">", op("+", columnN, columnI), number(99))))
 	programs := []struct {
-		command.Program
+		command.PushdownExpr
 		limit int64
 	}{
-		{command.Program{Filter: above, Aggregates: []*expr.Aggregate{aggregate("sum", columnN)}}, -1},
-		{command.Program{GroupBy: []expr.Expr{columnS}, Aggregates: []*expr.Aggregate{aggregate("count"), aggregate("min", columnI)}}, -1},
-		{command.Program{Filter: above, Project: []expr.Expr{columnI, columnN, columnS}, OrderBy: []command.Order{{Column: 1, Descending: true, NullsFirst: true}, {Column: 0}}}, 7},
-		{command.Program{Filter: above, Project: []expr.Expr{columnN}}, -1},
-		{command.Program{Filter: above, Project: []expr.Expr{columnS, columnN}}, -1},
-		{command.Program{Filter: several, Aggregates: []*expr.Aggregate{aggregate("sum", columnI)}}, -1},
+		{command.PushdownExpr{Filter: above, Aggregates: []*expr.Aggregate{aggregate("sum", columnN)}}, -1},
+		{command.PushdownExpr{GroupBy: []expr.Expr{columnS}, Aggregates: []*expr.Aggregate{aggregate("count"), aggregate("min", columnI)}}, -1},
+		{command.PushdownExpr{Filter: above, Project: []expr.Expr{columnI, columnN, columnS}, OrderBy: []command.SortKey{{Column: 1, Descending: true, NullsFirst: true}, {Column: 0}}}, 7},
+		{command.PushdownExpr{Filter: above, Project: []expr.Expr{columnN}}, -1},
+		{command.PushdownExpr{Filter: above, Project: []expr.Expr{columnS, columnN}}, -1},
+		{command.PushdownExpr{Filter: several, Aggregates: []*expr.Aggregate{aggregate("sum", columnI)}}, -1},
 	}
 	compare := func(begin func(*command.Read) *reads.Query) (byColumns int) {
 		for _, p := range programs {
 			var got [2]string
 			for i := range got {
-				r := &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: command.EncodeProgram(&p.Program), Limit: p.limit, ChunkBytes: 1000}
+				r := &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(&p.PushdownExpr), Limit: p.limit, ChunkBytes: 1000}
 				r.View.Track = i == 0 // has the objects read
 				q := begin(r)
 				defer q.Close()
@@ -53,7 +53,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					if got[i] += values(t, chunk.Rows); q.ByColumns() {
+					if got[i] += values(t, chunk.Rows); q.UsesColumnCache() {
 						byColumns++
 					}
 				}
@@ -120,17 +120,17 @@ func TestColumnsWithinMemory(t *testing.T) {
 	f := loaded(t, rows)
 	large := must(expr.NewFunction("repeat", columnS, expr.NewConst(datum.NewInt(50_000), datum.Int4)))
 	largest := must(expr.NewAggregate("max", false, []expr.Expr{large}, nil, false, nil))
-	read := func(p *command.Program, limit int64, room int) (got [][]datum.Datum) {
-		f.m.Config.GroupBytes = room
+	read := func(p *command.PushdownExpr, limit int64, room int) (got [][]datum.Datum) {
+		f.m.Config.WorkMemBytes = room
 		for range 2 { // columns are worth it from the second read on
 			got = nil
-			q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: command.EncodeProgram(p), Limit: limit, ChunkBytes: 1000})
+			q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(p), Limit: limit, ChunkBytes: 1000})
 			if err := q.Pin(); err != nil {
 				t.Fatal(err)
 			}
 			for !q.Done() {
 				chunk := must(q.Next(t.Context()))
-				if held := q.Held(); held > 16<<20 {
+				if held := q.MemoryBytes(); held > 16<<20 {
 					t.Fatalf("%d bytes are held", held)
 				}
 				for _, row := range chunk.Rows {
@@ -141,13 +141,13 @@ func TestColumnsWithinMemory(t *testing.T) {
 		}
 		return got
 	}
-	if got := read(&command.Program{Project: []expr.Expr{large}}, -1, 1<<20); len(got) != rows {
+	if got := read(&command.PushdownExpr{Project: []expr.Expr{large}}, -1, 1<<20); len(got) != rows {
 		t.Errorf("%d large rows", len(got))
 	}
-	if got := read(&command.Program{GroupBy: []expr.Expr{columnI}, Aggregates: []*expr.Aggregate{largest}}, -1, 1<<20); len(got) != rows {
+	if got := read(&command.PushdownExpr{GroupBy: []expr.Expr{columnI}, Aggregates: []*expr.Aggregate{largest}}, -1, 1<<20); len(got) != rows {
 		t.Errorf("%d groups with large values", len(got))
 	}
-	first := &command.Program{Project: []expr.Expr{columnN, columnI, columnS}, OrderBy: []command.Order{{Column: 0}}}
+	first := &command.PushdownExpr{Project: []expr.Expr{columnN, columnI, columnS}, OrderBy: []command.SortKey{{Column: 0}}}
 	seen := make(map[int64]bool)
 	for _, row := range read(first, 2000, 50_000) {
 		if n, id := row[0].Int(), row[1].Int(); id%10 != n || seen[id] {

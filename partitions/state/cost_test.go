@@ -46,31 +46,31 @@ func TestIndexesCost(t *testing.T) {
 		{"with indexes", indexed, []command.Body{many}, true},
 		{"fewer objects", indexed, []command.Body{few}, false},
 		{"part of a transaction", indexed, []command.Body{prep(tx(1), two, many)}, true},
-		{"a part that is staged", indexed, []command.Body{&command.Prepare{More: true, Part: command.Part{Writes: []*command.Write{many}}}}, false},
+		{"a part that is staged", indexed, []command.Body{&command.Prepare{More: true, Part: command.TransactionPart{Writes: []*command.Write{many}}}}, false},
 	} {
-		if got := c.f.m.Costly(c.bodies...); got != c.want {
+		if got := c.f.m.ExceedsEntryBudget(c.bodies...); got != c.want {
 			t.Errorf("%s: costly is %v", c.what, got)
 		}
 	}
-	if a, b := plain.m.AtOnce(staticTable), indexed.m.AtOnce(staticTable); b >= a || indexed.m.Costly(createMany(0, b)) || !indexed.m.Costly(createMany(0, b+1)) {
+	if a, b := plain.m.MaxObjectsPerEntry(staticTable), indexed.m.MaxObjectsPerEntry(staticTable); b >= a || indexed.m.ExceedsEntryBudget(createMany(0, b)) || !indexed.m.ExceedsEntryBudget(createMany(0, b+1)) {
 		t.Errorf("%d and %d objects at once", a, b)
 	}
 }
 
 // A Conclude carries out fewer objects where they have entries in indexes, and at least one.
 func TestConcludeCountsIndexes(t *testing.T) {
-	const rows = 2 * keptEffects
+	const rows = 2 * maxCachedEffects
 	for _, c := range []struct {
 		f    *fixture
 		want int
 	}{{newFixture(t, 1).allSlots(1), 100}, {newIndexed(t), 50}} {
 		c.f.says("prepare", prep(tx(1), two, createMany(0, rows)), "yes")
 		left := func() int { return c.f.m.transactions.byID[tx(1)].Staged }
-		c.f.says("conclude", &command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 100}, "rest 1")
+		c.f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 100}, "rest 1")
 		if done := rows - left(); done != c.want {
 			t.Errorf("%d objects were carried out, not %d", done, c.want)
 		}
-		c.f.says("conclude", &command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 1}, "rest 1")
+		c.f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 1}, "rest 1")
 		if done := rows - left(); done != c.want+1 {
 			t.Errorf("%d objects were carried out, not one more than %d", done, c.want)
 		}
@@ -81,7 +81,7 @@ func TestConcludeCountsIndexes(t *testing.T) {
 // What has no room in a departure is deferred.
 func TestDepartCountsIndexes(t *testing.T) {
 	f := newIndexed(t)
-	atOnce := f.m.AtOnce(staticTable)
+	atOnce := f.m.MaxObjectsPerEntry(staticTable)
 	rows := atOnce + 10
 	f.says("create", createMany(0, rows/2), fmt.Sprint(rows/2))
 	f.says("create", createMany(rows/2, rows), fmt.Sprint(rows-rows/2))
@@ -90,7 +90,7 @@ func TestDepartCountsIndexes(t *testing.T) {
 		b.Objects = append(b.Objects, idOf(staticTable, id))
 	}
 	gone, deferred := 0, 0
-	for _, d := range f.do(b).(*command.Departed).Objects {
+	for _, d := range f.do(b).(*command.DepartResult).Objects {
 		if d.Gone {
 			gone++
 		}
@@ -116,7 +116,7 @@ func TestLongEntriesCost(t *testing.T) {
 	for i := range long.Targets {
 		long.Targets[i].Row = rowOf(5*rows+i, i, strings.Repeat("x", 1000))
 	}
-	if short := createMany(6*rows, 7*rows); !f.m.Costly(long) || f.m.Costly(short) || f.m.Cost(long) < 2*f.m.Cost(short) {
+	if short := createMany(6*rows, 7*rows); !f.m.ExceedsEntryBudget(long) || f.m.ExceedsEntryBudget(short) || f.m.Cost(long) < 2*f.m.Cost(short) {
 		t.Errorf("to create them costs %v and %v", f.m.Cost(long), f.m.Cost(short))
 	}
 	f.write(long)
@@ -133,12 +133,12 @@ func TestLongEntriesCost(t *testing.T) {
 	}
 	short, shortEffects := removal(0)
 	all, allEffects := removal(5 * rows)
-	if !f.m.Costly(all) || f.m.Costly(short) || !f.m.Costly(allEffects) || f.m.Costly(shortEffects) {
+	if !f.m.ExceedsEntryBudget(all) || f.m.ExceedsEntryBudget(short) || !f.m.ExceedsEntryBudget(allEffects) || f.m.ExceedsEntryBudget(shortEffects) {
 		t.Errorf("to delete them costs %v and %v, in a transaction %v and %v", f.m.Cost(all), f.m.Cost(short), f.m.Cost(allEffects), f.m.Cost(shortEffects))
 	}
 
 	deleted := func(from int) int64 {
-		q := f.m.Evaluate(&command.Evaluate{Write: &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion,
+		q := f.m.Evaluate(&command.EvaluateRequest{Write: &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion,
 			Spans: []command.Span{{Start: idOf(staticTable, from), End: idOf(staticTable, from+rows)}}}}, nil)
 		defer q.Close()
 		if err := q.Pin(); err != nil {
@@ -153,11 +153,11 @@ func TestLongEntriesCost(t *testing.T) {
 
 // What a large transaction replaces costs more than what it creates, when it is staged and when it is carried out.
 func TestLargeReplacementsCost(t *testing.T) {
-	const rows = 2 * keptEffects
+	const rows = 2 * maxCachedEffects
 	f := newFixture(t, 1).allSlots(1)
 	commit := func(n int, w *command.Write) time.Duration {
 		f.says("prepare", prep(tx(n), two, w), "yes")
-		conclude := &command.Conclude{Commit: []object.TransactionID{tx(n)}}
+		conclude := &command.Finalize{Commit: []object.TransactionID{tx(n)}}
 		defer f.says("conclude", conclude, "rest 0")
 		return f.m.Cost(conclude)
 	}
@@ -171,7 +171,7 @@ func TestLargeReplacementsCost(t *testing.T) {
 	}
 	stage := func(revision object.Revision) time.Duration {
 		effect := command.Effect{Target: deletion.Targets[0], Kind: command.EffectDelete, Revision: revision}
-		return f.m.Cost(&command.Prepare{More: true, Part: command.Part{Effects: []command.Effect{effect}}})
+		return f.m.Cost(&command.Prepare{More: true, Part: command.TransactionPart{Effects: []command.Effect{effect}}})
 	}
 	if absent, present := stage(0), stage(1); present <= absent {
 		t.Errorf("staged: %s without an object, %s with one", absent, present)
@@ -181,7 +181,7 @@ func TestLargeReplacementsCost(t *testing.T) {
 // A descriptor costs by its conditions too, so that several large ones are not installed in one entry.
 func TestDescriptorsCost(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
-	large := &catalog.Table{Checks: []catalog.Check{{Expr: make([]byte, 100<<10)}}}
+	large := &catalog.Table{Checks: []catalog.CheckConstraint{{Expr: make([]byte, 100<<10)}}}
 	if cost := f.m.Cost(&command.InstallTable{Table: large}); cost < EntryCost/4 {
 		t.Errorf("it costs %v", cost)
 	}
@@ -200,16 +200,16 @@ func longKeys(n int) *command.Write {
 func TestLongKeysCost(t *testing.T) {
 	const rows = 100
 	f, w := newIndexed(t), longKeys(rows)
-	if !f.m.Costly(w) || newFixture(t, 1).allSlots(1).m.Costly(w) {
+	if !f.m.ExceedsEntryBudget(w) || newFixture(t, 1).allSlots(1).m.ExceedsEntryBudget(w) {
 		t.Errorf("they cost %v", f.m.Cost(w))
 	}
 	f.says("short keys", prep(tx(1), two, createMany(rows, 2*rows)), "yes")
-	if less := f.m.Lighten(&command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 512}); less != nil {
+	if less := f.m.LimitCost(&command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 512}); less != nil {
 		t.Errorf("short keys are carried out by %+v", less)
 	}
 	f.says("long keys", prep(tx(2), two, w), "yes")
-	conclude := &command.Conclude{Commit: []object.TransactionID{tx(2)}, Objects: 512}
-	f.says("some", f.m.Lighten(conclude), "rest 1")
+	conclude := &command.Finalize{Commit: []object.TransactionID{tx(2)}, Objects: 512}
+	f.says("some", f.m.LimitCost(conclude), "rest 1")
 	if done := rows - f.m.transactions.byID[tx(2)].Staged; done == 0 || done > 10 {
 		t.Errorf("%d were carried out", done)
 	}
@@ -218,13 +218,13 @@ func TestLongKeysCost(t *testing.T) {
 	for i := range w.Targets {
 		depart.Objects = append(depart.Objects, w.Targets[i].ID)
 	}
-	if gone := goneOf(f.do(f.m.Lighten(depart))); gone == 0 || gone > 20 {
+	if gone := goneOf(f.do(f.m.LimitCost(depart))); gone == 0 || gone > 20 {
 		t.Errorf("%d have left", gone)
 	}
 }
 
 func goneOf(departed any) (n int) {
-	for _, d := range departed.(*command.Departed).Objects {
+	for _, d := range departed.(*command.DepartResult).Objects {
 		if d.Gone {
 			n++
 		}
@@ -243,7 +243,7 @@ func TestLargeRowsLeaveOneByOne(t *testing.T) {
 		depart.Objects = append(depart.Objects, w.Targets[0].ID)
 	}
 	f.reopen()
-	if gone := goneOf(f.do(f.m.Lighten(depart))); gone != 1 {
+	if gone := goneOf(f.do(f.m.LimitCost(depart))); gone != 1 {
 		t.Errorf("%d have left", gone)
 	}
 }
@@ -257,7 +257,7 @@ func TestWideAndComparedRowsAreHeavy(t *testing.T) {
 	for i := range 1000 {
 		wide.Columns = append(wide.Columns, catalogColumn(fmt.Sprint("c", i), nil))
 	}
-	wide.Checks = slices.Repeat([]catalog.Check{{Expr: expr.Append(nil, same)}}, 4)
+	wide.Checks = slices.Repeat([]catalog.CheckConstraint{{Expr: expr.Append(nil, same)}}, 4)
 	f.do(&command.InstallTable{Table: wide})
 	long := createMany(0, 1)
 	long.Targets[0].Row = rowOf(0, 0, strings.Repeat("x", 1<<20))
@@ -265,7 +265,7 @@ func TestWideAndComparedRowsAreHeavy(t *testing.T) {
 		w    *command.Write
 		want bool
 	}{"few": {createMany(0, 100), true}, "many": {createMany(0, 500), false}, "a long one": {long, false}} {
-		if c.w.Schema = wide.Version; f.m.Bounded(c.w) != c.want {
+		if c.w.Schema = wide.Version; f.m.HasBoundedCost(c.w) != c.want {
 			t.Errorf("%s: evaluated in the log: %v", what, !c.want)
 		}
 	}

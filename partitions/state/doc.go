@@ -10,7 +10,7 @@
 // loss of leadership, and then resend the command with the same id to the new leader. Call Close when the machine
 // will apply no more entries; this completes all pending commands.
 //
-// A request that is rejected with command.Awaited should be retried after Events.Arrived fires.
+// A request that is rejected with command.NotArrived should be retried after Events.Arrived fires.
 //
 // To run several reads against the same state, call Machine.Pin while replication holds back newer entries. Queries
 // started with Begin or Evaluate on the pinned state never wait.

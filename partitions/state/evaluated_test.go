@@ -16,8 +16,8 @@ func TestEvaluatedCommands(t *testing.T) {
 	put := func(n int, r object.Revision, term uint64) *command.Prepare {
 		return &command.Prepare{
 			Participants: []object.PartitionID{1},
-			Part:         command.Part{Tables: bothTables, Effects: []command.Effect{effectOn(id, 0, command.EffectPut, r, rowOf(1, n, "x"))}},
-			Evaluated:    &command.Evaluated{Term: term, Single: true, Results: []*command.Result{{Affected: 1}}},
+			Part:         command.TransactionPart{Tables: bothTables, Effects: []command.Effect{effectOn(id, 0, command.EffectPut, r, rowOf(1, n, "x"))}},
+			Evaluated:    &command.LeaderEvaluation{Term: term, SingleWrite: true, Results: []*command.Result{{Affected: 1}}},
 		}
 	}
 	now := f.revisionOf(staticTable, 1)
@@ -27,7 +27,7 @@ func TestEvaluatedCommands(t *testing.T) {
 	if got := answer(f.inTerm(3, put(11, now+1, 3))); got != "outdated" {
 		t.Errorf("of another revision: %s", got)
 	}
-	if r, ok := f.inTerm(3, put(12, now, 3)).(*command.Result); !ok || r.Affected != 1 || r.Refusal != nil {
+	if r, ok := f.inTerm(3, put(12, now, 3)).(*command.Result); !ok || r.Affected != 1 || r.Rejection != nil {
 		t.Errorf("of the term: %+v", r)
 	}
 	f.do(prep(tx(1), two, increment(staticTable, 1, 0)))

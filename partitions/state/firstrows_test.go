@@ -23,15 +23,15 @@ type firstRows struct {
 
 func (o firstRows) read(lookup bool, project ...expr.Expr) command.Read {
 	r := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, Limit: int64(o.limit),
-		Program: command.EncodeProgram(&command.Program{
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
 			Filter:  must(expr.NewOperator("<>", columnS, expr.NewConst(datum.NewText("b"), datum.Text))),
 			Project: append([]expr.Expr{columnI, columnN}, project...),
-			OrderBy: []command.Order{{Column: 1, Descending: o.descending, NullsFirst: o.descending != o.apart}, {Column: 0}}})}
+			OrderBy: []command.SortKey{{Column: 1, Descending: o.descending, NullsFirst: o.descending != o.apart}, {Column: 0}}})}
 	if !lookup {
 		return r
 	}
 	index := object.TableID(indexN)
-	r.Lookup = &command.Lookup{Index: indexN, Order: 1, Reverse: o.descending,
+	r.Lookup = &command.IndexLookup{Index: indexN, Order: 1, Reverse: o.descending,
 		Spans: []command.Span{{Start: object.NewID(index, nil), End: object.NewID(index+1, nil)}}}
 	if o.apart {
 		r.Lookup.Nulls = object.NewID(index, must(datum.AppendKey(nil, datum.Null, datum.Int4)))
@@ -75,7 +75,7 @@ func (o firstRows) all(f *fixture) (rows [][]datum.Datum) {
 }
 
 // last is the rank up to which rows have to be looked at, where those of an overlay are not shown.
-func (o firstRows) last(f *fixture, own []command.Overlaid) int64 {
+func (o firstRows) last(f *fixture, own []command.OverlayObject) int64 {
 	left := o.limit
 	for _, row := range o.all(f) {
 		if !overlaid(own, int(row[0].Int())) {
@@ -103,23 +103,23 @@ func TestFirstRowsAreCompared(t *testing.T) {
 			o := firstRows{limit: 1 + rnd.IntN(25), descending: rnd.IntN(2) == 0, apart: rnd.IntN(2) == 0}
 			plain, read := o.read(false), o.read(true)
 			for id := rnd.IntN(100); id < 300; id += 1 + rnd.IntN(100) {
-				own := command.Overlaid{ID: idOf(staticTable, id), Row: rowOf(id, rnd.IntN(12), texts[rnd.IntN(3)])}
+				own := command.OverlayObject{ID: idOf(staticTable, id), Row: rowOf(id, rnd.IntN(12), texts[rnd.IntN(3)])}
 				if rnd.IntN(3) == 0 {
 					own.Row = nil
 				}
 				plain.View.Overlay = append(plain.View.Overlay, own)
 			}
-			read.View = command.View{Overlay: plain.View.Overlay, Track: true}
+			read.View = command.StateView{Overlay: plain.View.Overlay, Track: true}
 			chunk := f.readTracked(&read)
 			if got, want := values(t, chunk.Rows), values(t, f.read(&plain).Rows); got != want {
 				t.Fatalf("seed %d, %+v: %s, not %s", seed, o, got, want)
 			}
-			r := command.Range{Table: staticTable, Spans: read.Spans, Program: read.Program, Print: chunk.Print, Lookup: read.Lookup}
-			if len(chunk.Looked) > 0 {
-				r.Lookup = &command.Lookup{Index: indexN, Spans: chunk.Looked, Exact: true}
+			r := command.ReadRange{Table: staticTable, Spans: read.Spans, PushdownExpr: read.PushdownExpr, Fingerprint: chunk.Fingerprint, Lookup: read.Lookup}
+			if len(chunk.ScannedSpans) > 0 {
+				r.Lookup = &command.IndexLookup{Index: indexN, Spans: chunk.ScannedSpans, Exact: true}
 			}
-			part := &command.Part{Ranges: []command.Range{r}}
-			part.Ranges[0].Print.Index = 0 // so that it is compared
+			part := &command.TransactionPart{Ranges: []command.ReadRange{r}}
+			part.Ranges[0].Fingerprint.Index = 0 // so that it is compared
 			if got := f.validate(part); got != "yes" {
 				t.Fatalf("seed %d, %+v: it is different at once: %s", seed, o, got)
 			}

@@ -38,7 +38,7 @@ func testTable(t testing.TB, id object.TableID) *catalog.Table {
 			{Name: "s", Type: datum.Text},
 		},
 		PrimaryKey: []int{0}, KeyName: fmt.Sprintf("t%d_pkey", id),
-		Checks:    []catalog.Check{{Name: "small", Text: "n < 1000", Expr: expr.Append(nil, small)}},
+		Checks:    []catalog.CheckConstraint{{Name: "small", Text: "n < 1000", Expr: expr.Append(nil, small)}},
 		Placement: catalog.Placement{Static: id == staticTable}, Indexes: testIndexes(),
 	}
 }
@@ -77,7 +77,7 @@ func newFixture(t testing.TB, p object.PartitionID) *fixture {
 func fixtureOf(t testing.TB, p object.PartitionID, tables ...*catalog.Table) *fixture {
 	t.Helper()
 	store := openStore(t)
-	space, err := store.Space(object.GroupID(p))
+	space, err := store.Space(object.RaftGroupID(p))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,9 +103,9 @@ func (f *fixture) reopen() {
 
 // allSlots makes the partition the home of every static object.
 func (f *fixture) allSlots(version object.LocationVersion) *fixture {
-	slots := make([]object.Slot, object.Slots)
+	slots := make([]object.HashSlot, object.NumHashSlots)
 	for i := range slots {
-		slots[i] = object.Slot(i)
+		slots[i] = object.HashSlot(i)
 	}
 	f.do(&command.InstallSlots{Slots: slots, Version: version})
 	return f
@@ -164,13 +164,13 @@ func (f *fixture) write(w *command.Write) *command.Result {
 	return f.do(w).(*command.Result)
 }
 
-func (f *fixture) read(r *command.Read) *command.Chunk {
+func (f *fixture) read(r *command.Read) *command.ReadChunk {
 	f.t.Helper()
 	if r.Schema == 0 {
 		r.Schema = schemaVersion
 	}
-	if r.Program == nil {
-		r.Program = projectAll()
+	if r.PushdownExpr == nil {
+		r.PushdownExpr = projectAll()
 	}
 	if r.Limit == 0 {
 		r.Limit = -1
@@ -180,7 +180,7 @@ func (f *fixture) read(r *command.Read) *command.Chunk {
 	if err := q.Pin(); err != nil {
 		f.t.Fatal(err)
 	}
-	whole := &command.Chunk{}
+	whole := &command.ReadChunk{}
 	for {
 		chunk, err := q.Next(context.Background())
 		if err != nil {
@@ -189,8 +189,8 @@ func (f *fixture) read(r *command.Read) *command.Chunk {
 		whole.Rows = append(whole.Rows, chunk.Rows...)
 		whole.Absent = append(whole.Absent, chunk.Absent...)
 		whole.Scanned += chunk.Scanned
-		if chunk.Err != nil || chunk.Refusal != nil || q.Done() {
-			whole.Err, whole.Refusal = chunk.Err, chunk.Refusal
+		if chunk.Err != nil || chunk.Rejection != nil || q.Done() {
+			whole.Err, whole.Rejection = chunk.Err, chunk.Rejection
 			return whole
 		}
 	}
@@ -215,7 +215,7 @@ func create(table object.TableID, id, n int, version object.LocationVersion) *co
 
 // increment is UPDATE SET n = n + 1 RETURNING n.
 func increment(table object.TableID, id int, version object.LocationVersion) *command.Write {
-	return &command.Write{Kind: command.Update, Table: table, Program: incrementProgram(),
+	return &command.Write{Kind: command.Update, Table: table, PushdownExpr: incrementProgram(),
 		Targets: []command.Target{{ID: idOf(table, id), Version: version}}}
 }
 
@@ -233,19 +233,19 @@ func must[T any](v T, err error) T {
 var columnN = expr.NewColumn(1, datum.Int4, "n")
 
 func incrementProgram() []byte {
-	return command.EncodeProgram(&command.Program{
+	return command.EncodePushdownExpr(&command.PushdownExpr{
 		Set:     []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4)))}},
 		Project: []expr.Expr{columnN},
 	})
 }
 
 func projectAll() []byte {
-	return command.EncodeProgram(&command.Program{Project: []expr.Expr{
+	return command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{
 		expr.NewColumn(0, datum.Int4, "id"), columnN, expr.NewColumn(2, datum.Text, "s"),
 	}})
 }
 
-func (f *fixture) point(table object.TableID, id int, version object.LocationVersion) *command.Chunk {
+func (f *fixture) point(table object.TableID, id int, version object.LocationVersion) *command.ReadChunk {
 	f.t.Helper()
 	return f.read(&command.Read{Table: table, Targets: []command.Target{{ID: idOf(table, id), Version: version}}})
 }
@@ -282,8 +282,8 @@ func values(t testing.TB, rows [][]byte) string {
 // outcome describes a result in a few words.
 func outcome(r *command.Result) string {
 	switch {
-	case r.Refusal != nil:
-		return refusalText(r.Refusal)
+	case r.Rejection != nil:
+		return refusalText(r.Rejection)
 	case r.Err != nil:
 		return r.Err.Code
 	case len(r.Absent) > 0:
@@ -292,10 +292,10 @@ func outcome(r *command.Result) string {
 	return fmt.Sprint(r.Affected)
 }
 
-func chunkOutcome(t testing.TB, c *command.Chunk) string {
+func chunkOutcome(t testing.TB, c *command.ReadChunk) string {
 	switch {
-	case c.Refusal != nil:
-		return refusalText(c.Refusal)
+	case c.Rejection != nil:
+		return refusalText(c.Rejection)
 	case c.Err != nil:
 		return c.Err.Code
 	case len(c.Absent) > 0:
@@ -304,7 +304,7 @@ func chunkOutcome(t testing.TB, c *command.Chunk) string {
 	return values(t, c.Rows)
 }
 
-func refusalText(r *command.Refusal) string {
+func refusalText(r *command.Rejection) string {
 	s := r.Reason.String()
 	for _, o := range r.Objects {
 		if !o.Location.IsZero() {

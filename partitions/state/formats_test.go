@@ -42,39 +42,39 @@ func TestFormatOfTheState(t *testing.T) {
 	participants := []object.PartitionID{1, 2}
 
 	step("install", &command.InstallTable{Table: testTable(t, table)}, &command.InstallTable{Table: testTable(t, staticTable)},
-		&command.InstallSlots{Slots: []object.Slot{0, 65}, Version: 2})
+		&command.InstallSlots{Slots: []object.HashSlot{0, 65}, Version: 2})
 	step("build indexes", &command.BuildIndex{Table: table, Index: indexN}, &command.BuildIndex{Table: table, Index: indexLower})
 	step("create", create(table, 1, 10, 5), create(table, 2, 20, 5), create(table, 3, 30, 5))
 	large := create(table, 4, 40, 5)
-	large.Targets[0].Row = rowOf(4, 40, strings.Repeat("x", indexes.HeadedRow))
+	large.Targets[0].Row = rowOf(4, 40, strings.Repeat("x", indexes.MinSummarizedRowBytes))
 	step("create a large row", large)
 	step("update", increment(table, 1, 5))
 	step("delete", remove(table, 2, 5), remove(table, 4, 5))
 	step("depart", &command.Depart{Move: 10, To: 2, Objects: []object.ID{idOf(table, 3)}})
-	step("arrived elsewhere", &command.Settle{Moves: []object.LocationVersion{10}, Arrived: true})
-	step("settle", &command.Settle{Moves: []object.LocationVersion{10}})
-	step("arrive", &command.Arrive{Move: 11, Objects: []command.Arrival{{ID: idOf(table, 5), Row: rowOf(5, 50, "e"), Revision: 7}}})
+	step("arrived elsewhere", &command.CleanUpMove{Moves: []object.LocationVersion{10}, Arrived: true})
+	step("settle", &command.CleanUpMove{Moves: []object.LocationVersion{10}})
+	step("arrive", &command.Arrive{Move: 11, Objects: []command.ArrivingObject{{ID: idOf(table, 5), Row: rowOf(5, 50, "e"), Revision: 7}}})
 
 	first, second := prep(tx(1), participants, increment(table, 1, 5)), prep(tx(1), participants, increment(table, 5, 11))
 	first.More, second.Continues = true, true
 	step("prepare in two commands", first, second)
 	step("wait for a lock", waitingPrepare(prep(tx(2), participants, increment(table, 1, 5))))
 	step("commit", commits(tx(1)))
-	step("abort", aborts(tx(2)), &command.Resolve{Transaction: tx(3)}, &command.Conclude{Forget: []object.TransactionID{tx(1)}})
-	step("raise the floor", &command.RaiseFloor{Floor: 12})
+	step("abort", aborts(tx(2)), &command.Resolve{Transaction: tx(3)}, &command.Finalize{Forget: []object.TransactionID{tx(1)}})
+	step("raise the floor", &command.RaiseVersionFloor{Floor: 12})
 	step("drop the table", &command.DropTable{Table: table})
 
 	// The oldest aborted transactions are remembered by one number.
 	for n := range maxAborted {
 		f.do(&command.Resolve{Transaction: tx(10 + n)})
 	}
-	key := string(stored.AppendObjectKey(nil, stored.PrefixAborts, object.ID(tx(1).Node)))
+	key := string(stored.AppendObjectKey(nil, stored.PrefixAbortFloors, object.ID(tx(1).Node)))
 	floor, found := content(t, f.space)[key]
-	prefixes[stored.PrefixAborts] = found
+	prefixes[stored.PrefixAbortFloors] = found
 	g.Changes("partition state after: many aborts", nil, map[string]string{key: floor})
 
 	f, _ = grouped(t, false)
-	f.m.limits.GroupObjects = 1
+	f.m.limits.PlacementGroupObjects = 1
 	for n := range 4 {
 		f.createMember(groupTable, 7, n, 10)
 	}
@@ -93,5 +93,5 @@ func TestFormatOfTheState(t *testing.T) {
 
 	var sum conflicts.Fingerprint
 	sum.Add([]byte("id"), object.NewRevision(2, 300, true))
-	g.Lines("fingerprint of a range", fmt.Sprintf("%x", sum.Print(0).Sum))
+	g.Lines("fingerprint of a range", fmt.Sprintf("%x", sum.Summary(0).Sum))
 }

@@ -19,19 +19,19 @@ func FuzzApply(f *testing.F) {
 	write := func(w *command.Write) *command.Write { w.Schema = schemaVersion; return w }
 	for _, body := range []command.Body{
 		write(create(directoryTable, 1, 1, 10)), write(increment(directoryTable, 1, 10)), write(remove(directoryTable, 1, 10)),
-		write(&command.Write{Kind: command.Update, Table: directoryTable, Program: incrementProgram(), Spans: wholeTable(directoryTable)}),
-		departs(20, 2, x), departs(21, 0, x), &command.Arrive{Move: 22, Objects: []command.Arrival{{ID: x, Row: rowOf(1, 1, "")}, {ID: "x"}}},
-		&command.Settle{Moves: []object.LocationVersion{20}}, &command.RaiseFloor{Floor: 5},
-		&command.InstallSlots{Slots: []object.Slot{1}, Version: 9}, &command.DropTable{Table: 7},
+		write(&command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: wholeTable(directoryTable)}),
+		departs(20, 2, x), departs(21, 0, x), &command.Arrive{Move: 22, Objects: []command.ArrivingObject{{ID: x, Row: rowOf(1, 1, "")}, {ID: "x"}}},
+		&command.CleanUpMove{Moves: []object.LocationVersion{20}}, &command.RaiseVersionFloor{Floor: 5},
+		&command.InstallSlots{Slots: []object.HashSlot{1}, Version: 9}, &command.DropTable{Table: 7},
 		&command.InstallTable{Table: testTable(f, 5)},
 		prep(tx(1), two, increment(directoryTable, 1, 10), create(directoryTable, 2, 1, 10)),
 		waitingPrepare(prep(tx(2), two[:1], &command.Write{Kind: command.Delete, Table: directoryTable, Spans: wholeTable(directoryTable)})),
 		effects(tx(3), two, effectOn(x, 10, command.EffectPut, 5, rowOf(1, 2, "")), effectOn(idOf(directoryTable, 3), 10, command.EffectDelete, 0, nil)),
-		&command.Prepare{Transaction: tx(4), Participants: two, More: true, Part: command.Part{Tables: bothTables,
-			Ranges: []command.Range{{Table: directoryTable, Spans: wholeTable(directoryTable)}}}},
+		&command.Prepare{Transaction: tx(4), Participants: two, More: true, Part: command.TransactionPart{Tables: bothTables,
+			Ranges: []command.ReadRange{{Table: directoryTable, Spans: wholeTable(directoryTable)}}}},
 		&command.Prepare{Transaction: tx(4), Participants: two, Continues: true, Owner: tx(5)},
-		&command.Conclude{Commit: []object.TransactionID{tx(1), tx(4)}, Abort: []object.TransactionID{tx(2)}, Forget: []object.TransactionID{tx(1)}},
-		&command.Resolve{Transaction: tx(3)}, &command.Withdraw{Command: object.CommandID{Node: "a", Incarnation: 1, Sequence: 3}},
+		&command.Finalize{Commit: []object.TransactionID{tx(1), tx(4)}, Abort: []object.TransactionID{tx(2)}, Forget: []object.TransactionID{tx(1)}},
+		&command.Resolve{Transaction: tx(3)}, &command.CancelCommand{Command: object.CommandID{Node: "a", Incarnation: 1, Sequence: 3}},
 	} {
 		f.Add(command.AppendBody(nil, body), uint64(1), uint64(0))
 	}
@@ -52,8 +52,8 @@ func FuzzApply(f *testing.F) {
 }
 
 func FuzzQuery(f *testing.F) {
-	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1}))
-	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: 1,
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1}))
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: 1,
 		Targets: []command.Target{{ID: idOf(staticTable, 1)}, {ID: idOf(staticTable, 99), Version: 4}}}))
 	fx := loaded(f, 20)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -80,9 +80,9 @@ func FuzzStored(f *testing.F) {
 	held := stored.AppendLocks(nil, []locks.Object{{ID: idOf(directoryTable, 1), Mode: command.LockShared}},
 		[]locks.Range{{Span: spanOf(directoryTable, 1, 2), Mode: command.LockExclusive}})
 	f.Add(key, stored.AppendTransaction(nil, &stored.Transaction{State: command.TransactionPrepared, Since: 7, Participants: two, Owner: tx(2),
-		Chunks: 1, Staged: 2, Bytes: 3, Forgotten: true, Locks: held}))
-	f.Add(key, append(stored.AppendEffectHead(nil, &stored.Effect{Present: true, Unmark: true, Record: objects.Record{Version: 1, Revision: 2}}), rowOf(1, 2, "s")...))
-	f.Add(key, stored.AppendDeparture(nil, &command.Departure{Gone: true, Row: rowOf(1, 2, "s"), Revision: 9}))
+		LockChunks: 1, Staged: 2, Bytes: 3, Forgotten: true, Locks: held}))
+	f.Add(key, append(stored.AppendEffectHeader(nil, &stored.Effect{Present: true, Unmark: true, Record: objects.Record{Version: 1, Revision: 2}}), rowOf(1, 2, "s")...))
+	f.Add(key, stored.AppendDeparture(nil, &command.DepartedObject{Gone: true, Row: rowOf(1, 2, "s"), Revision: 9}))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if record, err := stored.DecodeTransaction(key, value); err == nil {
 			again, err := stored.DecodeTransaction(stored.AppendTransactionID(nil, record.ID), stored.AppendTransaction(nil, record))
@@ -96,7 +96,7 @@ func FuzzStored(f *testing.F) {
 			}
 		}
 		if e, err := stored.DecodeEffect(value); err == nil {
-			if again, err := stored.DecodeEffect(append(stored.AppendEffectHead(nil, &e), e.Record.Row...)); err != nil || !reflect.DeepEqual(e, again) {
+			if again, err := stored.DecodeEffect(append(stored.AppendEffectHeader(nil, &e), e.Record.Row...)); err != nil || !reflect.DeepEqual(e, again) {
 				t.Fatalf("%+v became %+v, %v", e, again, err)
 			}
 		}

@@ -14,10 +14,10 @@ import (
 func (f *fixture) spansAtHome(from, to int) bool {
 	f.t.Helper()
 	spans := []command.Span{{Start: idOf(staticTable, from), End: idOf(staticTable, to)}}
-	chunk := f.read(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: spans, Program: projectAll(), Limit: -1, Home: true})
+	chunk := f.read(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: spans, PushdownExpr: projectAll(), Limit: -1, Home: true})
 	w := increment(staticTable, 0, 0)
 	w.Schema, w.Targets, w.Spans, w.Home = schemaVersion, nil, spans, true
-	q := f.m.Evaluate(&command.Evaluate{Write: w}, nil)
+	q := f.m.Evaluate(&command.EvaluateRequest{Write: w}, nil)
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		f.t.Fatal(err)
@@ -26,15 +26,15 @@ func (f *fixture) spansAtHome(from, to int) bool {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	vote := f.do(&command.Prepare{Transaction: transitID(uint64(f.index + 1000)), Participants: []object.PartitionID{1}, Part: command.Part{Writes: []*command.Write{w}}}).(*command.Vote)
+	vote := f.do(&command.Prepare{Transaction: transitID(uint64(f.index + 1000)), Participants: []object.PartitionID{1}, Part: command.TransactionPart{Writes: []*command.Write{w}}}).(*command.Vote)
 	result := f.write(w)
-	refusals := []*command.Refusal{chunk.Refusal, evaluation.Refusal, vote.Refusal, result.Refusal}
+	refusals := []*command.Rejection{chunk.Rejection, evaluation.Rejection, vote.Rejection, result.Rejection}
 	for _, r := range refusals {
-		if (r == nil) != (chunk.Refusal == nil) || r != nil && r.Reason != command.Elsewhere {
+		if (r == nil) != (chunk.Rejection == nil) || r != nil && r.Reason != command.WrongPartition {
 			f.t.Fatalf("they do not agree: %s; %s; %s; %s", reasonText(refusals[0]), reasonText(refusals[1]), reasonText(refusals[2]), reasonText(refusals[3]))
 		}
 	}
-	if chunk.Refusal != nil {
+	if chunk.Rejection != nil {
 		if result.Affected != 0 || vote.Results != nil || chunk.Rows != nil {
 			f.t.Fatal("refused, and executed")
 		}
@@ -65,24 +65,24 @@ func TestHomeOfSpans(t *testing.T) {
 		f.write(create(staticTable, i, 1, 0))
 	}
 	expect("all at home", true)
-	d := f.do(departs(20, 2, idOf(staticTable, 7))).(*command.Departed)
+	d := f.do(departs(20, 2, idOf(staticTable, 7))).(*command.DepartResult)
 	expect("one has left", false)
 	if !f.spansAtHome(8, 20) || !f.spansAtHome(0, 7) {
 		t.Error("the object that has left is beside the spans")
 	}
 	f.reopen()
 	expect("after a restart", false)
-	f.do(&command.Settle{Moves: []object.LocationVersion{20}})
-	f.do(&command.RaiseFloor{Floor: 30})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
+	f.do(&command.RaiseVersionFloor{Floor: 30})
 	expect("long since", false)
 	f.do(arrives(31, d, idOf(staticTable, 7))) // from wherever it was
 	expect("it is back", true)
 	f.do(departs(32, 2, idOf(staticTable, 7)))
 	expect("it has left again", false)
-	f.do(&command.Settle{Moves: []object.LocationVersion{32}})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{32}})
 	f.do(departs(33, 0, idOf(staticTable, 7))) // it was deleted elsewhere, and its exception ends
 	expect("its exception has ended", true)
-	f.do(arrives(40, &command.Departed{Objects: []command.Departure{{Row: rowOf(8, 1, "s")}}}, idOf(staticTable, 8)))
+	f.do(arrives(40, &command.DepartResult{Objects: []command.DepartedObject{{Row: rowOf(8, 1, "s")}}}, idOf(staticTable, 8)))
 	f.write(remove(staticTable, 8, 40))
 	expect("one that was elsewhere once has been deleted at home", true)
 }
@@ -94,7 +94,7 @@ func TestHomeOfSpansAtOneMoment(t *testing.T) {
 		f.write(create(staticTable, i, 1, 0))
 	}
 	begin := func() *reads.Query {
-		q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1, Home: true})
+		q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1, Home: true})
 		t.Cleanup(q.Close)
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
@@ -102,7 +102,7 @@ func TestHomeOfSpansAtOneMoment(t *testing.T) {
 		return q
 	}
 	before := begin()
-	d := f.do(departs(20, 2, idOf(staticTable, 1))).(*command.Departed)
+	d := f.do(departs(20, 2, idOf(staticTable, 1))).(*command.DepartResult)
 	between := begin()
 	f.do(arrives(21, d, idOf(staticTable, 1)))
 	after := begin()
@@ -111,8 +111,8 @@ func TestHomeOfSpansAtOneMoment(t *testing.T) {
 		rows int
 	}{{before, 3}, {between, 0}, {after, 3}} {
 		chunk, err := c.q.Next(context.Background())
-		if err != nil || len(chunk.Rows) != c.rows || (chunk.Refusal != nil) != (c.rows == 0) {
-			t.Errorf("%d rows, %s, %v, want %d", len(chunk.Rows), reasonText(chunk.Refusal), err, c.rows)
+		if err != nil || len(chunk.Rows) != c.rows || (chunk.Rejection != nil) != (c.rows == 0) {
+			t.Errorf("%d rows, %s, %v, want %d", len(chunk.Rows), reasonText(chunk.Rejection), err, c.rows)
 		}
 	}
 }
@@ -126,26 +126,26 @@ func TestHomeOfSpansAndTransactions(t *testing.T) {
 	}
 	w := increment(staticTable, 4, 0)
 	w.Schema = schemaVersion
-	if v := f.do(&command.Prepare{Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.Part{Writes: []*command.Write{w}}}).(*command.Vote); !v.Yes() {
+	if v := f.do(&command.Prepare{Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{w}}}).(*command.Vote); !v.Yes() {
 		t.Fatalf("%+v", v)
 	}
-	read := func(from, to int) *command.Refusal {
-		return f.read(&command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, Home: true,
-			Spans: []command.Span{{Start: idOf(staticTable, from), End: idOf(staticTable, to)}}}).Refusal
+	read := func(from, to int) *command.Rejection {
+		return f.read(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1, Home: true,
+			Spans: []command.Span{{Start: idOf(staticTable, from), End: idOf(staticTable, to)}}}).Rejection
 	}
-	if r := read(0, 10); r == nil || r.Reason != command.Elsewhere {
+	if r := read(0, 10); r == nil || r.Reason != command.WrongPartition {
 		t.Errorf("a staged object: %s", reasonText(r))
 	}
 	if r := read(5, 10); r != nil {
 		t.Errorf("beside a staged object: %s", reasonText(r))
 	}
-	f.do(&command.Conclude{Commit: []object.TransactionID{transitID(1)}})
+	f.do(&command.Finalize{Commit: []object.TransactionID{transitID(1)}})
 	if r := read(0, 10); r != nil {
 		t.Errorf("afterwards: %s", reasonText(r))
 	}
 }
 
-func reasonText(r *command.Refusal) string {
+func reasonText(r *command.Rejection) string {
 	if r == nil {
 		return "executed"
 	}

@@ -18,39 +18,39 @@ import (
 
 // indexEntriesOf returns the encoded index entries for the object's current row; see indexes.Writer. The result is
 // valid until the next call.
-func (x *entry) entriesOf(c *writes.Cell) []byte {
+func (x *applyContext) indexEntriesOf(c *writes.BufferedObject) []byte {
 	t := x.m.live.Tables[c.ID.Table()]
 	if t == nil || len(t.Indexes) == 0 || !c.Present {
 		return nil
 	}
-	return x.entries.Of(t, c.Record.Row)
+	return x.indexWriter.EntriesOf(t, c.Record.Row)
 }
 
 // writeIndexEntries updates the index entries of a written object in the batch. It returns the new entries, as
 // indexEntriesOf does.
-func (x *entry) writeEntries(c *writes.Cell) []byte {
-	old, all := c.Entries, x.entriesOf(c)
+func (x *applyContext) writeIndexEntries(c *writes.BufferedObject) []byte {
+	old, all := c.OldIndexEntries, x.indexEntriesOf(c)
 	if !bytes.Equal(old, all) {
-		x.entries.Replace(x.batch, x.m.live.Tables[c.ID.Table()], c.ID, old, all)
+		x.indexWriter.Replace(x.batch, x.m.live.Tables[c.ID.Table()], c.ID, old, all)
 	}
 	return all
 }
 
 // writeRowSummary writes the summary of a large row. entries must cover all indexes that the table maintains.
-func (x *entry) writeHead(t *schema.Table, id object.ID, r objects.Record, entries []byte) {
-	x.batch.Set(stored.AppendObjectKey(nil, stored.PrefixHeads, id), indexes.EncodeHead(t, r, entries))
-	x.m.headed[id.Table()] = true
+func (x *applyContext) writeRowSummary(t *schema.Table, id object.ID, r objects.Record, entries []byte) {
+	x.batch.Set(stored.AppendObjectKey(nil, stored.PrefixRowSummaries, id), indexes.EncodeRowSummary(t, r, entries))
+	x.m.hasRowSummaries[id.Table()] = true
 }
 
 // readRowSummary looks up the summary of an object's row. Only large rows have one.
-func (x *entry) head(id object.ID) (h indexes.Head, found bool, err error) {
-	if !x.m.headed[id.Table()] {
+func (x *applyContext) readRowSummary(id object.ID) (h indexes.RowSummary, found bool, err error) {
+	if !x.m.hasRowSummaries[id.Table()] {
 		return h, false, nil
 	}
-	x.key = stored.AppendObjectKey(x.key[:0], stored.PrefixHeads, id)
+	x.key = stored.AppendObjectKey(x.key[:0], stored.PrefixRowSummaries, id)
 	b, found, err := x.batch.Probe(nil, x.key)
 	if err == nil && found {
-		h, err = indexes.DecodeHead(b)
+		h, err = indexes.DecodeRowSummary(b)
 	}
 	return h, found && err == nil, err
 }
@@ -58,8 +58,8 @@ func (x *entry) head(id object.ID) (h indexes.Head, found bool, err error) {
 // PendingIndexBuilds returns the commands that continue building the partition's local indexes, or nil if all are
 // built. The local part of a unique index is postponed until its global part is built, because a client is waiting
 // for the global part and a duplicate key may abort the build.
-func (m *Machine) Unbuilt() (list []command.BuildIndex) {
-	v := m.Published.Load()
+func (m *Machine) PendingIndexBuilds() (list []command.BuildIndex) {
+	v := m.PublishedSchema.Load()
 	if v == nil || v.Unbuilt == 0 {
 		return nil
 	}
@@ -81,7 +81,7 @@ const (
 )
 
 // buildIndex backfills a local index with entries for objects that existed before the index.
-func (x *entry) buildIndex(b *command.BuildIndex) (*command.Result, error) {
+func (x *applyContext) buildIndex(b *command.BuildIndex) (*command.Result, error) {
 	t := x.m.live.Tables[b.Table]
 	if t == nil {
 		return &command.Result{}, nil
@@ -96,7 +96,7 @@ func (x *entry) buildIndex(b *command.BuildIndex) (*command.Result, error) {
 	switch {
 	case !found:
 		next.Indexes, next.Indexed = slices.Clip(t.Indexes), slices.Clone(t.Indexed)
-		if !next.Maintain(b.Index) {
+		if !next.MaintainIndex(b.Index) {
 			return &command.Result{}, nil
 		}
 	case len(v) == 0 || v[0] < stored.IndexBuilt || v[0] > stored.IndexBuilding:
@@ -107,13 +107,13 @@ func (x *entry) buildIndex(b *command.BuildIndex) (*command.Result, error) {
 		left.Start = object.ID(v[1:])
 	}
 	result := &command.Result{}
-	if x.m.sizes.of[b.Table].Objects == 0 {
+	if x.m.sizes.byTable[b.Table].Objects == 0 {
 		left.Start = left.End
 	} else if left.Start, result.Affected, err = x.buildFrom(&next, b.Index, left); err != nil {
 		return nil, err
 	}
 	if left.Start == left.End {
-		next.Built(b.Index)
+		next.MarkIndexBuilt(b.Index)
 		x.value = append(x.value[:0], stored.IndexBuilt)
 	} else {
 		result.Rest = []command.Span{left}
@@ -121,28 +121,28 @@ func (x *entry) buildIndex(b *command.BuildIndex) (*command.Result, error) {
 	}
 	x.batch.Set(state, x.value)
 	if !found || result.Rest == nil {
-		x.m.changeTables().SetTable(b.Table, &next)
+		x.m.mutableSchemaMaps().SetTable(b.Table, &next)
 	}
 	return result, nil
 }
 
 // buildFrom runs one backfill step. It returns the id of the next object to index, or the end of the span.
-func (x *entry) buildFrom(t *schema.Table, id object.OID, s command.Span) (rest object.ID, objects int64, err error) {
+func (x *applyContext) buildFrom(t *schema.Table, id object.OID, s command.Span) (rest object.ID, objects int64, err error) {
 	at := slices.IndexFunc(t.Indexes, func(n *index.Index) bool { return n.OID == id })
 	one := *t
 	one.Indexes = t.Indexes[at : at+1]
 	bytes, next := 0, s.End
 	var ids []object.ID
 	var entries []byte
-	err = x.scanInPieces(s, func(c *writes.Cell, size int) (bool, error) {
+	err = x.scanInPieces(s, func(c *writes.BufferedObject, size int) (bool, error) {
 		if len(ids) == maxBuildObjects || bytes >= maxBuildBytes {
 			next = c.ID
 			return false, nil
 		}
 		bytes += size
-		ids, entries = append(ids, c.ID), x.entries.AppendEntries(entries, &one, c.Record.Row)
-		if len(c.Record.Row) >= indexes.HeadedRow {
-			x.writeHead(t, c.ID, c.Record, x.entries.AppendEntries(nil, t, c.Record.Row))
+		ids, entries = append(ids, c.ID), x.indexWriter.AppendEntries(entries, &one, c.Record.Row)
+		if len(c.Record.Row) >= indexes.MinSummarizedRowBytes {
+			x.writeRowSummary(t, c.ID, c.Record, x.indexWriter.AppendEntries(nil, t, c.Record.Row))
 		}
 		return true, nil
 	})
@@ -150,7 +150,7 @@ func (x *entry) buildFrom(t *schema.Table, id object.OID, s command.Span) (rest 
 		return next, 0, err
 	}
 	for _, object := range ids {
-		entries = x.entries.Replace(x.batch, &one, object, nil, entries)
+		entries = x.indexWriter.Replace(x.batch, &one, object, nil, entries)
 	}
 	return next, int64(len(ids)), nil
 }

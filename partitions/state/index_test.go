@@ -33,7 +33,7 @@ var columnS = expr.NewColumn(2, datum.Text, "s")
 func number(n int) expr.Expr { return expr.NewConst(datum.NewInt(int64(n)), datum.Int4) }
 
 func testIndexes() []catalog.Index {
-	condition := func(x expr.Expr) *catalog.Condition { return &catalog.Condition{Expr: expr.Append(nil, x)} }
+	condition := func(x expr.Expr) *catalog.StoredExpr { return &catalog.StoredExpr{Expr: expr.Append(nil, x)} }
 	n, s := catalog.IndexKey{Column: 1, Type: datum.Int4}, catalog.IndexKey{Column: 2, Type: datum.Text}
 	return []catalog.Index{
 		{OID: indexN, Name: "n", Method: "btree", Keys: []catalog.IndexKey{n}, Reads: []int{1}},
@@ -59,7 +59,7 @@ func (f *fixture) checkIndexes() {
 }
 
 // lookupOf is a look-up of what begins with the values of start, or with an end, which it does not reach, from start on.
-func lookupOf(index object.OID, start, end []datum.Datum) *command.Lookup {
+func lookupOf(index object.OID, start, end []datum.Datum) *command.IndexLookup {
 	key := func(values []datum.Datum) []byte {
 		var b []byte
 		for _, v := range values {
@@ -71,11 +71,11 @@ func lookupOf(index object.OID, start, end []datum.Datum) *command.Lookup {
 	if end == nil {
 		s.End = object.ID(datum.PrefixEnd([]byte(s.Start)))
 	}
-	return &command.Lookup{Index: index, Spans: []command.Span{s}}
+	return &command.IndexLookup{Index: index, Spans: []command.Span{s}}
 }
 
 func filtered(x expr.Expr) []byte {
-	return command.EncodeProgram(&command.Program{Filter: x, Project: []expr.Expr{expr.NewColumn(0, datum.Int4, "id"), columnN, columnS}})
+	return command.EncodePushdownExpr(&command.PushdownExpr{Filter: x, Project: []expr.Expr{expr.NewColumn(0, datum.Int4, "id"), columnN, columnS}})
 }
 
 // TestIndexedReads writes at random while indexes are built, and compares what is found by them with what is found without.
@@ -112,7 +112,7 @@ func TestUpdatesOfOtherColumns(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	f.build(staticTable, indexN)
 	for range 10 {
-		f.randomWrites(rnd, []string{"a", "b", "c", strings.Repeat("x", indexes.HeadedRow)}, 500)
+		f.randomWrites(rnd, []string{"a", "b", "c", strings.Repeat("x", indexes.MinSummarizedRowBytes)}, 500)
 		f.checkIndexes()
 		f.reopen() // without the cache, heads are read
 	}
@@ -139,7 +139,7 @@ func (f *fixture) randomWrites(rnd *rand.Rand, texts []string, count int) {
 				w.Conflict, w.Targets = command.ConflictFails, append(w.Targets, command.Target{ID: idOf(staticTable, id), Row: rowOf(id, n, "twice")})
 			case 3:
 				w = increment(staticTable, id, 0)
-				w.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 2, Value: expr.NewConst(datum.NewText(s), datum.Text)}}})
+				w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 2, Value: expr.NewConst(datum.NewText(s), datum.Text)}}})
 			}
 			w.Schema = schemaVersion
 			entry = append(entry, f.command(w))
@@ -156,7 +156,7 @@ func (f *fixture) compareReads(rnd *rand.Rand, texts []string) {
 	number, word := datum.NewInt(int64(n)), datum.NewText(s)
 	for _, c := range []struct {
 		filter expr.Expr
-		lookup *command.Lookup
+		lookup *command.IndexLookup
 	}{
 		{is(columnN, "=", expr.NewConst(number, datum.Int4)), lookupOf(indexN, []datum.Datum{number}, nil)},
 		{is(columnN, "<", expr.NewConst(number, datum.Int4)), lookupOf(indexN, nil, []datum.Datum{number})},
@@ -165,9 +165,9 @@ func (f *fixture) compareReads(rnd *rand.Rand, texts []string) {
 		{must(expr.NewAnd(is(must(expr.NewFunction("lower", columnS)), "=", text), is(columnN, ">", expr.NewConst(datum.NewInt(5), datum.Int4)))),
 			lookupOf(indexLower, []datum.Datum{word}, nil)},
 		{must(expr.NewOr(is(columnS, "=", text), is(columnN, "=", expr.NewConst(number, datum.Int4)))), // by two indexes
-			&command.Lookup{Index: indexSN, Spans: append(lookupOf(indexN, []datum.Datum{number}, nil).Spans, lookupOf(indexSN, []datum.Datum{word}, nil).Spans...)}},
+			&command.IndexLookup{Index: indexSN, Spans: append(lookupOf(indexN, []datum.Datum{number}, nil).Spans, lookupOf(indexSN, []datum.Datum{word}, nil).Spans...)}},
 	} {
-		read := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, Program: filtered(c.filter)}
+		read := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, PushdownExpr: filtered(c.filter)}
 		want := values(f.t, f.read(&read).Rows)
 		for _, reverse := range []bool{false, true} {
 			read.Reverse, read.Lookup = reverse, nil
@@ -182,12 +182,12 @@ func (f *fixture) compareReads(rnd *rand.Rand, texts []string) {
 	}
 	for way := range 4 {
 		descending, apart := way%2 == 1, way > 1
-		order := []command.Order{{Column: 1, Descending: descending, NullsFirst: descending != apart}, {Column: 0}}
+		order := []command.SortKey{{Column: 1, Descending: descending, NullsFirst: descending != apart}, {Column: 0}}
 		read := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, Limit: int64(1 + rnd.IntN(20)),
-			Program: command.EncodeProgram(&command.Program{Filter: is(columnS, "<>", text), OrderBy: order,
+			PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Filter: is(columnS, "<>", text), OrderBy: order,
 				Project: []expr.Expr{expr.NewColumn(0, datum.Int4, "id"), columnN}})}
 		want := values(f.t, f.read(&read).Rows)
-		read.Lookup = &command.Lookup{Index: indexN, Order: 1, Reverse: descending,
+		read.Lookup = &command.IndexLookup{Index: indexN, Order: 1, Reverse: descending,
 			Spans: []command.Span{{Start: object.NewID(object.TableID(indexN), nil), End: object.NewID(object.TableID(indexN)+1, nil)}}}
 		if apart {
 			read.Lookup.Nulls = object.NewID(object.TableID(indexN), must(datum.AppendKey(nil, datum.Null, datum.Int4)))
@@ -210,7 +210,7 @@ func TestIndexIsUsed(t *testing.T) {
 		f.write(w)
 	}
 	read := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)},
-		Program: filtered(must(expr.NewOperator("=", columnN, number(7)))), Lookup: lookupOf(indexN, []datum.Datum{datum.NewInt(7)}, nil)}
+		PushdownExpr: filtered(must(expr.NewOperator("=", columnN, number(7)))), Lookup: lookupOf(indexN, []datum.Datum{datum.NewInt(7)}, nil)}
 	steps := 1
 	for ; !f.build(staticTable, indexN); steps++ {
 		if got := f.read(&read); got.Scanned != rows || len(got.Rows) != rows/500 {
@@ -224,7 +224,7 @@ func TestIndexIsUsed(t *testing.T) {
 		t.Errorf("%d objects are looked at for %d rows", got.Scanned, len(got.Rows))
 	}
 	columnID := expr.NewColumn(0, datum.Int4, "id")
-	read.Program = command.EncodeProgram(&command.Program{Filter: must(expr.NewOperator("=", columnN, number(7))), Project: []expr.Expr{columnID, columnN}})
+	read.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("=", columnN, number(7))), Project: []expr.Expr{columnID, columnN}})
 	read.Reverse = true
 	if got := f.read(&read); values(t, got.Rows) != "2007,7 1507,7 1007,7 507,7 7,7" {
 		t.Errorf("by the index alone %s", values(t, got.Rows))
@@ -236,7 +236,7 @@ func TestIndexIsUsed(t *testing.T) {
 	next.Version, next.Indexes = 2, nil
 	f.do(&command.InstallTable{Table: next})
 	for key := range content(t, f.space) {
-		if key[0] == stored.PrefixIndexes || key[0] == stored.PrefixEntries {
+		if key[0] == stored.PrefixIndexes || key[0] == stored.PrefixIndexEntries {
 			t.Fatalf("key %x is left", key)
 		}
 	}
@@ -257,7 +257,7 @@ func TestLongKeys(t *testing.T) {
 	for i, s := range []string{long, long + "a", long + "b", long[:index.MaxBytes-3], long[:index.MaxBytes-2]} {
 		word := datum.NewText(s)
 		got := f.read(&command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, Lookup: lookupOf(indexSN, []datum.Datum{word}, nil),
-			Program: command.EncodeProgram(&command.Program{Filter: must(expr.NewOperator("=", columnS, expr.NewConst(word, datum.Text))), Project: []expr.Expr{expr.NewColumn(0, datum.Int4, "id")}})})
+			PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("=", columnS, expr.NewConst(word, datum.Text))), Project: []expr.Expr{expr.NewColumn(0, datum.Int4, "id")}})})
 		if values(t, got.Rows) != fmt.Sprint(i) {
 			t.Errorf("text %d: found %s", i, values(t, got.Rows))
 		}
@@ -273,9 +273,9 @@ func TestMismatchesAreFound(t *testing.T) {
 	f.build(staticTable, indexN)
 	f.build(staticTable, indexLower)
 	check := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, CheckIndexes: true}
-	found := func(want ...command.Mismatch) {
+	found := func(want ...command.IndexMismatch) {
 		t.Helper()
-		var got []command.Mismatch
+		var got []command.IndexMismatch
 		for _, row := range f.read(&check).Rows {
 			got = append(got, must(command.DecodeMismatch(row)))
 		}
@@ -298,7 +298,7 @@ func TestMismatchesAreFound(t *testing.T) {
 	if err := batch.Commit(storage.NoSync); err != nil {
 		t.Fatal(err)
 	}
-	wrong := []command.Mismatch{{Index: indexN, ID: idOf(staticTable, 0), Missing: true}, {Index: indexN, ID: idOf(staticTable, 9)}, {Index: indexN, ID: idOf(staticTable, 1)}}
+	wrong := []command.IndexMismatch{{Index: indexN, ID: idOf(staticTable, 0), Missing: true}, {Index: indexN, ID: idOf(staticTable, 9)}, {Index: indexN, ID: idOf(staticTable, 1)}}
 	found(wrong...)
 	check.Limit = 2
 	found(wrong[:2]...)

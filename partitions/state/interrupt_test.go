@@ -22,8 +22,8 @@ type counting struct {
 func (c *counting) Err() error { c.looks++; return nil }
 
 // reading reads all chunks, by default of the whole table; that three times, so that columns are made, and then used.
-func reading(r command.Read, p command.Program) func(context.Context, *fixture) error {
-	if r.Table, r.Schema, r.Program = staticTable, schemaVersion, command.EncodeProgram(&p); r.Limit == 0 {
+func reading(r command.Read, p command.PushdownExpr) func(context.Context, *fixture) error {
+	if r.Table, r.Schema, r.PushdownExpr = staticTable, schemaVersion, command.EncodePushdownExpr(&p); r.Limit == 0 {
 		r.Limit = -1
 	}
 	times := 1
@@ -36,9 +36,9 @@ func reading(r command.Read, p command.Program) func(context.Context, *fixture) 
 		for i := 0; i < times && err == nil; i++ {
 			q := f.m.Begin(&r)
 			for err = q.Pin(); err == nil && !q.Done(); {
-				var chunk *command.Chunk
-				if chunk, err = q.Next(ctx); err == nil && (chunk.Err != nil || chunk.Refusal != nil || chunk.Conflict != nil) {
-					err = fmt.Errorf("%v, %v, %v", chunk.Err, chunk.Refusal, chunk.Conflict)
+				var chunk *command.ReadChunk
+				if chunk, err = q.Next(ctx); err == nil && (chunk.Err != nil || chunk.Rejection != nil || chunk.Conflict != nil) {
+					err = fmt.Errorf("%v, %v, %v", chunk.Err, chunk.Rejection, chunk.Conflict)
 				}
 			}
 			q.Close()
@@ -50,9 +50,9 @@ func reading(r command.Read, p command.Program) func(context.Context, *fixture) 
 
 // deleting evaluates a DELETE.
 func deleting(w command.Write, filter expr.Expr) func(context.Context, *fixture) error {
-	w.Kind, w.Table, w.Schema, w.Program = command.Delete, staticTable, schemaVersion, command.EncodeProgram(&command.Program{Filter: filter})
+	w.Kind, w.Table, w.Schema, w.PushdownExpr = command.Delete, staticTable, schemaVersion, command.EncodePushdownExpr(&command.PushdownExpr{Filter: filter})
 	return func(ctx context.Context, f *fixture) error {
-		q := f.m.Evaluate(&command.Evaluate{Write: &w}, nil)
+		q := f.m.Evaluate(&command.EvaluateRequest{Write: &w}, nil)
 		defer q.Close()
 		if err := q.Pin(); err != nil {
 			return err
@@ -86,15 +86,15 @@ func TestFindingNothingLooksAtTheContext(t *testing.T) {
 	f := newIndexed(t)
 	f.write(createMany(0, 10))
 	absent, whole := absentSpans(staticTable, many), wholeTable(staticTable)
-	deleted := listOf(many, func(i int) command.Overlaid { return command.Overlaid{ID: absent[i].Start} })
-	byIndex := &command.Lookup{Index: indexN, Spans: absentSpans(object.TableID(indexN), many)}
-	read := func(r command.Read) func(context.Context, *fixture) error { return reading(r, command.Program{}) }
+	deleted := listOf(many, func(i int) command.OverlayObject { return command.OverlayObject{ID: absent[i].Start} })
+	byIndex := &command.IndexLookup{Index: indexN, Spans: absentSpans(object.TableID(indexN), many)}
+	read := func(r command.Read) func(context.Context, *fixture) error { return reading(r, command.PushdownExpr{}) }
 	for name, run := range map[string]func(context.Context, *fixture) error{
 		"spans":           read(command.Read{Spans: absent}),
 		"entries":         read(command.Read{Lookup: byIndex}),
-		"single objects":  read(command.Read{Lookup: &command.Lookup{Index: object.OID(staticTable), Spans: absent}}),
-		"overlay":         read(command.Read{View: command.View{Overlay: deleted}}),
-		"checks":          read(command.Read{Spans: whole, View: command.View{Checks: &command.Part{Ranges: []command.Range{{Table: staticTable, Spans: absent}}}}}),
+		"single objects":  read(command.Read{Lookup: &command.IndexLookup{Index: object.OID(staticTable), Spans: absent}}),
+		"overlay":         read(command.Read{View: command.StateView{Overlay: deleted}}),
+		"checks":          read(command.Read{Spans: whole, View: command.StateView{Checks: &command.TransactionPart{Ranges: []command.ReadRange{{Table: staticTable, Spans: absent}}}}}),
 		"delete":          deleting(command.Write{Spans: absent}, nil),
 		"delete by index": deleting(command.Write{Spans: whole, Lookup: byIndex}, nil),
 	} {
@@ -112,13 +112,13 @@ func TestPinDecodesNoLargeProgram(t *testing.T) {
 		Targets: []command.Target{{ID: memberID(t, groupSibling, 7, 1), Row: rowOf(7, 1, "x")}}}))
 	large := filtered(must(expr.NewIn(t.Context(), columnN, listOf(10_000, number), false)))
 	allocs := testing.AllocsPerRun(1, func() {
-		f.m.Programs = NewPrograms(nil)
-		q := f.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable), Program: large, Limit: -1})
+		f.m.ExprCache = NewExprCache(nil)
+		q := f.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable), PushdownExpr: large, Limit: -1})
 		defer q.Close()
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
 		}
-		f.expect("a read that may join", chunkOutcome(t, must(q.Next(t.Context()))), command.Awaited.String())
+		f.expect("a read that may join", chunkOutcome(t, must(q.Next(t.Context()))), command.NotArrived.String())
 	})
 	if allocs > 1000 {
 		t.Errorf("%v allocations", allocs)
@@ -132,8 +132,8 @@ func TestFinishingLooksAtTheContext(t *testing.T) {
 	for i := 0; i < objects; i += 2000 {
 		f.write(createMany(i, i+2000))
 	}
-	looks := func(p *command.Program, limit int64) int {
-		q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Limit: limit, ChunkBytes: 16 << 20, Program: command.EncodeProgram(p)})
+	looks := func(p *command.PushdownExpr, limit int64) int {
+		q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Limit: limit, ChunkBytes: 16 << 20, PushdownExpr: command.EncodePushdownExpr(p)})
 		defer q.Close()
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
@@ -145,10 +145,10 @@ func TestFinishingLooksAtTheContext(t *testing.T) {
 		return ctx.looks
 	}
 	columns := []expr.Expr{columnI}
-	scan := looks(&command.Program{Project: columns}, -1)
+	scan := looks(&command.PushdownExpr{Project: columns}, -1)
 	for name, n := range map[string]int{
-		"first rows": looks(&command.Program{Project: columns, OrderBy: []command.Order{{Descending: true}}}, objects),
-		"groups":     looks(&command.Program{GroupBy: columns, Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", false, columns, nil, false, nil))}}, -1),
+		"first rows": looks(&command.PushdownExpr{Project: columns, OrderBy: []command.SortKey{{Descending: true}}}, objects),
+		"groups":     looks(&command.PushdownExpr{GroupBy: columns, Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", false, columns, nil, false, nil))}}, -1),
 	} {
 		if n < scan+objects/300 {
 			t.Errorf("%s: %d looks, of which the scan has %d", name, n, scan)
@@ -158,10 +158,10 @@ func TestFinishingLooksAtTheContext(t *testing.T) {
 
 // A read that is kept open counts what it has got from another node.
 func TestOpenReadsHoldTheirRequest(t *testing.T) {
-	q := newFixture(t, 1).m.Begin(&command.Read{Received: 1 << 20})
+	q := newFixture(t, 1).m.Begin(&command.Read{ReceivedBytes: 1 << 20})
 	defer q.Close()
-	if q.Held() != 1<<20 {
-		t.Errorf("%d bytes are held", q.Held())
+	if q.MemoryBytes() != 1<<20 {
+		t.Errorf("%d bytes are held", q.MemoryBytes())
 	}
 }
 
@@ -182,7 +182,7 @@ func TestPassingTheDeletedLooksAtTheContext(t *testing.T) {
 	deleteFirst(f, many)
 	whole := wholeTable(staticTable)
 	for name, run := range map[string]func(context.Context, *fixture) error{
-		"read":   reading(command.Read{Spans: whole}, command.Program{}),
+		"read":   reading(command.Read{Spans: whole}, command.PushdownExpr{}),
 		"delete": deleting(command.Write{Spans: whole}, nil),
 	} {
 		ctx := &counting{Context: t.Context()}

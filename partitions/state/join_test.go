@@ -22,7 +22,7 @@ func (f *fixture) joinSiblings(kind command.JoinKind, keys, chunk int) string {
 		project = append(project, other)
 	}
 	read := &command.Read{Table: groupTable, Spans: wholeTable(groupTable), ChunkBytes: chunk,
-		Program: command.EncodeProgram(&command.Program{Joins: []command.Join{join}, Project: project})}
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Joins: []command.Join{join}, Project: project})}
 	return chunkOutcome(f.t, f.read(read))
 }
 
@@ -47,14 +47,14 @@ func TestJoinsWithinGroups(t *testing.T) {
 			want[command.LeftJoin] = append(want[command.LeftJoin], pair)
 		}
 	}
-	room := a.m.Config.GroupBytes
+	room := a.m.Config.WorkMemBytes
 	for _, kind := range []command.JoinKind{command.InnerJoin, command.LeftJoin, command.SemiJoin, command.AntiJoin} {
 		for keys := range 2 {
 			for _, chunk := range []int{0, 1} {
-				for _, a.m.Config.GroupBytes = range []int{room, 0} {
+				for _, a.m.Config.WorkMemBytes = range []int{room, 0} {
 					got := strings.Fields(a.joinSiblings(kind, keys, chunk))
 					if !slices.Equal(got, want[kind]) {
-						t.Errorf("%s join, %d keys, chunks of %d, room for %d bytes:\n%v\nin place of\n%v", kind, keys, chunk, a.m.Config.GroupBytes, got, want[kind])
+						t.Errorf("%s join, %d keys, chunks of %d, room for %d bytes:\n%v\nin place of\n%v", kind, keys, chunk, a.m.Config.WorkMemBytes, got, want[kind])
 					}
 				}
 			}

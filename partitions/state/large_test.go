@@ -78,7 +78,7 @@ func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
 	}
 	with := func(w *command.Write, project expr.Expr) *command.Write {
 		w.Schema = schemaVersion
-		w.Program = command.EncodeProgram(&command.Program{Project: []expr.Expr{project}})
+		w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{project}})
 		return w
 	}
 	sum := must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1<<31-1), datum.Int4)))
@@ -87,7 +87,7 @@ func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
 	plus := increment(staticTable, 7, 0)
 	plus.Schema = schemaVersion
 	again := large(7, 3)
-	again.Conflict, again.Program = command.ConflictSkips, nil
+	again.Conflict, again.PushdownExpr = command.ConflictSkips, nil
 	for _, c := range []struct {
 		what   string
 		bodies []command.Body
@@ -114,8 +114,8 @@ func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
 			f.write(again) // now it was looked at
 			if restarted { // nothing is in memory
 				f.reopen()
-			} else if r, found := f.m.Cache.Newest(idOf(staticTable, 7)); !found || r.More == 0 {
-				t.Errorf("of a row that was written there are %d bytes in memory, and %d more", len(r.Row), r.More)
+			} else if r, found := f.m.Cache.GetUncommitted(idOf(staticTable, 7)); !found || r.OmittedBytes == 0 {
+				t.Errorf("of a row that was written there are %d bytes in memory, and %d more", len(r.Row), r.OmittedBytes)
 			}
 			var commands []*command.Command
 			for _, b := range c.bodies {
@@ -126,7 +126,7 @@ func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
 			}
 			f.entry(commands...)
 			read := false
-			for _, u := range f.m.entry.undoObjects { // what the last command has written over
+			for _, u := range f.m.applyCtx.undoObjects { // what the last command has written over
 				read = read || len(u.record.Row) >= storage.LargeValue
 			}
 			if read != c.read {
@@ -176,9 +176,9 @@ func TestLargeRowsAreUpdatedBesideTheLog(t *testing.T) {
 		{"the large row as a whole", large, true},
 		{"one that is deleted", &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Targets: large.Targets}, true},
 		{"one that is deleted and returned", &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Targets: large.Targets,
-			Program: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnN}})}, false},
+			PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnN}})}, false},
 	} {
-		if got := f.m.Bounded(c.w); got != c.want {
+		if got := f.m.HasBoundedCost(c.w); got != c.want {
 			t.Errorf("%s: bounded is %v", c.what, got)
 		}
 	}

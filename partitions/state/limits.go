@@ -13,26 +13,26 @@ type Limits struct {
 	ChunkBytes int
 	// WorkMemBytes limits the memory that a read uses for GROUP BY, top-N or DISTINCT before it sends a partial
 	// result. Default: 8 MiB.
-	GroupBytes int
+	WorkMemBytes int
 	// ExprCache caches decoded pushed-down expressions. Default: a cache from NewExprCache that only this machine
 	// uses.
-	Programs *compute.Cache
+	ExprCache *compute.ExprCache
 	// ObjectCacheBytes limits the cache of objects that commands or reads have looked up in the store. Default: 8
 	// MiB.
-	RecentBytes int
+	ObjectCacheBytes int
 	// ColumnCacheBytes limits the columnar cache for tables that are scanned repeatedly. Default: 8 MiB.
-	ColumnBytes int
+	ColumnCacheBytes int
 	// Memory is the budget for large values that expressions create during reads and during evaluation on the
 	// leader. Nil means unlimited.
 	Memory *memory.Budget
 	// TimeSlices schedules long-running reads and evaluations on the leader. If it is nil, they never wait for a
 	// time slice.
-	Turns *turns.Turns
+	TimeSlices *turns.Scheduler
 	// StagedBytes limits the staged rows that are cached in memory in addition to being stored. A negative value
 	// disables this cache. Default: 16 MiB.
 	StagedBytes int
 	// PlacementGroupObjects limits the placement group rows that are moved or copied in one step. Default: 1024.
-	GroupObjects int
+	PlacementGroupObjects int
 }
 
 // Limits on a single command. They affect the result of replaying the log, so changing one requires a new kind of
@@ -65,44 +65,46 @@ const (
 	// participant's part.
 	maxParticipants = 1 << 12
 	maxPartWrites   = 1 << 10
-	// One command.Conclude applies at most this many effects, and stops after the row that reaches this many bytes.
+	// One command.Finalize applies at most this many effects, and stops after the row that reaches this many bytes.
 	// The next one continues with the rest.
-	maxConcludeObjects = 16384
-	maxConcludeBytes   = 8 << 20
-	// maxFinalizeLocks limits the object locks that one command.Conclude releases.
-	maxConcludeLocks = 16384
-	// finalizeBytesPerObject is the byte budget for each object that Conclude.Objects allows.
-	concludeObjectBytes = 256
-	// maxPurgedMarkers limits the expired markers that one command.RaiseFloor deletes. The remaining ones are
+	maxFinalizeObjects = 16384
+	maxFinalizeBytes   = 8 << 20
+	// maxFinalizeLocks limits the object locks that one command.Finalize releases.
+	maxFinalizeLocks = 16384
+	// finalizeBytesPerObject is the byte budget for each object that Finalize.Objects allows.
+	finalizeBytesPerObject = 256
+	// maxPurgedMarkers limits the expired markers that one command.RaiseVersionFloor deletes. The remaining ones are
 	// ignored until a later command deletes them. One log entry may hold such commands for several partitions.
-	forgetPerFloor = 512
+	maxPurgedMarkers = 512
 )
 
 func (l Limits) withDefaults() Limits {
 	if l.ChunkBytes == 0 {
 		l.ChunkBytes = 256 << 10
 	}
-	if l.GroupBytes == 0 {
-		l.GroupBytes = 8 << 20
+	if l.WorkMemBytes == 0 {
+		l.WorkMemBytes = 8 << 20
 	}
-	if l.Programs == nil {
-		l.Programs = NewPrograms(l.Memory)
+	if l.ExprCache == nil {
+		l.ExprCache = NewExprCache(l.Memory)
 	}
-	if l.RecentBytes == 0 {
-		l.RecentBytes = 8 << 20
+	if l.ObjectCacheBytes == 0 {
+		l.ObjectCacheBytes = 8 << 20
 	}
-	if l.ColumnBytes == 0 {
-		l.ColumnBytes = 8 << 20
+	if l.ColumnCacheBytes == 0 {
+		l.ColumnCacheBytes = 8 << 20
 	}
 	if l.StagedBytes == 0 {
 		l.StagedBytes = 16 << 20
 	}
-	if l.GroupObjects == 0 {
-		l.GroupObjects = maxGroupObjects
+	if l.PlacementGroupObjects == 0 {
+		l.PlacementGroupObjects = maxPlacementGroupObjects
 	}
 	return l
 }
 
 // NewExprCache returns a cache of pushed-down expressions that several machines can share. Large expressions are
 // charged to budget, which may be nil.
-func NewPrograms(budget *memory.Budget) *compute.Cache { return compute.NewCache(4096, budget) }
+func NewExprCache(budget *memory.Budget) *compute.ExprCache {
+	return compute.NewExprCache(4096, budget)
+}

@@ -26,13 +26,13 @@ func TestSchemaWaits(t *testing.T) {
 	part := prep(tx(2), two)
 	w2 := create(directoryTable, 60, 1, 12)
 	w2.Schema = 2
-	part.Part = command.Part{Writes: []*command.Write{w2}}
+	part.Part = command.TransactionPart{Writes: []*command.Write{w2}}
 	f.says("prepare", part, "yes")
 	slots := f.pends("slots", &command.InstallSlots{Version: 8})
 	other := f.pends("behind", create(staticTable, 2, 1, 0))
 	drop := f.pends("drop", &command.DropTable{Table: directoryTable})
 	f.reopen()
-	for _, p := range []*Pending{slots, other, drop} {
+	for _, p := range []*PendingCommand{slots, other, drop} {
 		f.ended("restarted", p, "nothing")
 	}
 	f.says("abort", aborts(tx(2)), "rest 0")
@@ -53,13 +53,13 @@ func TestForget(t *testing.T) {
 		f.says("prepare", prep(tx(n), two, increment(directoryTable, 1, 10)), "yes")
 		f.says("commit", commits(tx(n)), "rest 0")
 	}
-	from("c", 1, 1, &command.Conclude{Forget: []object.TransactionID{tx(1)}})
+	from("c", 1, 1, &command.Finalize{Forget: []object.TransactionID{tx(1)}})
 	f.expect("own", f.stateOf(tx(1)), "unknown")
-	from("x", 1, 1, &command.Conclude{Forget: []object.TransactionID{tx(2)}})
+	from("x", 1, 1, &command.Finalize{Forget: []object.TransactionID{tx(2)}})
 	f.reopen()
 	f.expect("another's", f.stateOf(tx(2)), "committed")
-	from("c", 2, 1, &command.Settle{})
-	from("x", 1, 2, &command.Conclude{Forget: []object.TransactionID{tx(2), tx(3)}})
+	from("c", 2, 1, &command.CleanUpMove{})
+	from("x", 1, 2, &command.Finalize{Forget: []object.TransactionID{tx(2), tx(3)}})
 	f.expect("gone", f.stateOf(tx(2))+f.stateOf(tx(3)), "unknownunknown")
 
 	late := func(n int) object.TransactionID {
@@ -68,7 +68,7 @@ func TestForget(t *testing.T) {
 	for n := range maxForgotten + 2 {
 		f.says("prepare", prep(late(n), two, increment(directoryTable, 1+n%4, 10)), "yes")
 		f.do(commits(late(n)))
-		from("x", 1, uint64(10+n), &command.Conclude{Forget: []object.TransactionID{late(n)}})
+		from("x", 1, uint64(10+n), &command.Finalize{Forget: []object.TransactionID{late(n)}})
 		if n%200 == 0 {
 			f.reopen()
 		}
@@ -91,8 +91,8 @@ func TestRevisionMoves(t *testing.T) {
 	f, g := newPair(t), newFixture(t, 2)
 	x := idOf(directoryTable, 1)
 	r := f.revisionOf(directoryTable, 1)
-	d := f.do(departs(20, 2, x)).(*command.Departed)
-	again := f.do(departs(20, 2, x)).(*command.Departed)
+	d := f.do(departs(20, 2, x)).(*command.DepartResult)
+	again := f.do(departs(20, 2, x)).(*command.DepartResult)
 	if d.Objects[0].Revision != r || again.Objects[0].Revision != r {
 		t.Fatalf("departed with %x and %x, not %x", d.Objects[0].Revision, again.Objects[0].Revision, r)
 	}
@@ -107,7 +107,7 @@ func TestRevisionMoves(t *testing.T) {
 	}); err != nil || len(moves) != 2 || moves[0] != 20 || moves[1] != 2 {
 		t.Fatalf("%v %v", moves, err)
 	}
-	a := &command.Arrive{Move: 20, Objects: []command.Arrival{{ID: x, Row: d.Objects[0].Row, Revision: d.Objects[0].Revision}}}
+	a := &command.Arrive{Move: 20, Objects: []command.ArrivingObject{{ID: x, Row: d.Objects[0].Row, Revision: d.Objects[0].Revision}}}
 	g.do(a)
 	if g.revisionOf(directoryTable, 1) != r {
 		t.Fatal("the revision has changed on the way")

@@ -41,43 +41,43 @@ type Machine struct {
 	reads.Partition
 
 	// The fields below are owned by the apply goroutine.
-	space    *storage.Space
-	live     *schema.Schema // includes applied changes that are not published yet
-	pending  bool           // live is newer than the published schema
-	arrivals bool           // call Events.Arrived after the next commit
+	space         *storage.Space
+	live          *schema.Schema // includes applied changes that are not published yet
+	schemaChanged bool           // live is newer than the published schema
+	arrivals      bool           // call Events.Arrived after the next commit
 	// inFlightChanged is true if transactions or moves have changed since they were last published to readers.
-	underwayChanged bool
+	inFlightChanged bool
 	// ownTables is true if the maps in live are not shared with readers.
-	ownTables bool
-	sizes     sizes
-	outcomes  outcomes.Windows
-	decoder   command.Decoder
-	entry     entry
-	joint     considered
-	worker    compute.Worker
-	locks     locks.Table
-	headed    map[object.TableID]bool // tables that may have row summaries
+	ownTables       bool
+	sizes           tableSizes
+	outcomes        outcomes.DedupTable
+	decoder         command.Decoder
+	applyCtx        applyContext
+	singleEntry     singleEntryPart
+	evaluator       compute.Evaluator
+	locks           locks.Table
+	hasRowSummaries map[object.TableID]bool // tables that may have row summaries
 	// transactions holds the transactions that this partition has a record of.
-	transactions transactions
-	aborted      aborted
-	finished     []finished // results to deliver after the next commit
+	transactions transactionTable
+	aborted      abortedTransactions
+	dequeued     []dequeuedResult // results to deliver after the next commit
 	// movesInTransit holds the outgoing moves that are not known to have arrived. It is owned by the apply
 	// goroutine.
-	transit map[object.LocationVersion]bool
-	copies  stored.Copies  // large placement groups that are being moved
-	hidden  objects.Hidden // spans hidden by copies and by bulk loads
+	movesInTransit map[object.LocationVersion]bool
+	copies         stored.PlacementGroupCopies // large placement groups that are being moved
+	hidden         objects.HiddenSpans         // spans hidden by copies and by bulk loads
 
 	outgoing atomic.Int64
 	applied  atomic.Uint64 // commands executed since start
 
-	pendings pendings
-	counters counters
+	pendingCommands pendingCommandSet
+	counters        atomicCounters
 }
 
 var (
-	_ replication.StateMachine = (*Machine)(nil)
-	_ replication.Committer    = (*Machine)(nil)
-	_ replication.Joint        = (*Machine)(nil)
+	_ replication.StateMachine           = (*Machine)(nil)
+	_ replication.CommitListener         = (*Machine)(nil)
+	_ replication.SingleEntryParticipant = (*Machine)(nil)
 )
 
 // New returns the state machine for a partition.
@@ -87,12 +87,12 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 		partition: partition, limits: limits, events: events,
 	}
 	m.Configure(reads.Config{
-		ChunkBytes: limits.ChunkBytes, GroupBytes: limits.GroupBytes, RecentBytes: limits.RecentBytes, ColumnBytes: limits.ColumnBytes,
-		Programs: limits.Programs, Memory: limits.Memory, Turns: limits.Turns, Panicked: events.Panicked,
+		ChunkBytes: limits.ChunkBytes, WorkMemBytes: limits.WorkMemBytes, ObjectCacheBytes: limits.ObjectCacheBytes, ColumnCacheBytes: limits.ColumnCacheBytes,
+		ExprCache: limits.ExprCache, Memory: limits.Memory, TimeSlices: limits.TimeSlices, Panicked: events.Panicked,
 	}, &m.locks.Intents)
-	m.transactions.keptBytes = limits.StagedBytes
-	m.entry = entry{
-		objects: make(map[object.ID]*writes.Cell), markers: make(map[object.ID]*markerCell),
+	m.transactions.maxEffectBytes = limits.StagedBytes
+	m.applyCtx = applyContext{
+		objects: make(map[object.ID]*writes.BufferedObject), markers: make(map[object.ID]*bufferedMarker),
 		sizeDelta: make(map[object.TableID]stored.Size),
 	}
 	return m
@@ -102,15 +102,15 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 func (m *Machine) Open(space *storage.Space) error {
 	m.space = space
 	m.Reset()
-	m.pendings.finishAll(false)
-	m.finished = nil
-	m.sizes, m.outcomes = newSizes(), outcomes.New(stored.PrefixResults)
+	m.pendingCommands.finishAll(false)
+	m.dequeued = nil
+	m.sizes, m.outcomes = newTableSizes(), outcomes.New(stored.PrefixResults)
 	if err := m.load(space); err != nil {
 		return fmt.Errorf("partition %d: %w", m.partition, err)
 	}
-	m.ShowHidden(m.hidden)
-	m.Start(space, m.live, m.sizes.newest(), m.sizes.of, m.underway())
-	m.pending, m.arrivals, m.ownTables = false, false, false
+	m.PublishHidden(m.hidden)
+	m.Start(space, m.live, m.sizes.newest(), m.sizes.byTable, m.collectInFlight())
+	m.schemaChanged, m.arrivals, m.ownTables = false, false, false
 	if m.events.Arrived != nil {
 		m.events.Arrived()
 	}
@@ -132,21 +132,21 @@ func (m *Machine) Apply(e replication.Entry, batch *storage.Batch) ([]any, error
 	return results, nil
 }
 
-// BeginEntry starts applying a log entry one command at a time; see replication.Joint.
+// BeginEntry starts applying a log entry one command at a time; see replication.SingleEntryParticipant.
 func (m *Machine) BeginEntry(e replication.Entry, batch *storage.Batch) {
 	m.Changes.Open(e.Index - 1)
-	m.entry.reset(m, batch, e)
+	m.applyCtx.reset(m, batch, e)
 }
 
 // Execute executes the next command of the current log entry.
 func (m *Machine) Execute(b []byte) (any, error) {
 	c, err := m.decoder.Command(b)
 	if err != nil {
-		return nil, m.entry.failed(err)
+		return nil, m.applyCtx.wrapError(err)
 	}
-	result, err := m.entry.run(c, b)
+	result, err := m.applyCtx.run(c, b)
 	if err != nil {
-		return nil, m.entry.failed(err)
+		return nil, m.applyCtx.wrapError(err)
 	}
 	m.applied.Add(1)
 	return result, nil
@@ -154,29 +154,29 @@ func (m *Machine) Execute(b []byte) (any, error) {
 
 // FinishEntry completes the current log entry. Its changes become visible to readers in Committed.
 func (m *Machine) FinishEntry() {
-	m.entry.finish()
-	m.Hide()
+	m.applyCtx.finish()
+	m.BeginPublish()
 }
 
 // Committed publishes the applied changes to readers after their batch has been committed.
 func (m *Machine) Committed(index uint64) {
 	var changed *schema.Schema
-	if m.pending {
-		m.pending, m.ownTables = false, false
+	if m.schemaChanged {
+		m.schemaChanged, m.ownTables = false, false
 		changed = m.live
 	}
-	m.ShowHidden(m.hidden)
-	var underway *reads.Underway
-	if m.underwayChanged {
-		underway = m.underway()
+	m.PublishHidden(m.hidden)
+	var underway *reads.InFlightSet
+	if m.inFlightChanged {
+		underway = m.collectInFlight()
 	}
-	m.Show(index, changed, underway)
-	if len(m.finished) > 0 {
-		for i, f := range m.finished {
-			m.pendings.finish(f.id, f.outcome)
-			m.finished[i] = finished{}
+	m.Publish(index, changed, underway)
+	if len(m.dequeued) > 0 {
+		for i, f := range m.dequeued {
+			m.pendingCommands.finish(f.id, f.outcome)
+			m.dequeued[i] = dequeuedResult{}
 		}
-		m.finished = m.finished[:0]
+		m.dequeued = m.dequeued[:0]
 	}
 	if removed := m.locks.Intents.Committed(); m.arrivals || removed {
 		m.arrivals = false
@@ -188,34 +188,34 @@ func (m *Machine) Committed(index uint64) {
 
 // run executes a command unless it is a duplicate. raw is the command as encoded in the log. If the command must
 // wait for a lock, the result is a *PendingCommand.
-func (x *entry) run(c *command.Command, raw []byte) (any, error) {
+func (x *applyContext) run(c *command.Command, raw []byte) (any, error) {
 	m := x.m
 	if c.ID == (object.CommandID{}) { // issued by the leader itself, and never resent
-		return x.runUnnamed(c)
+		return x.runWithoutID(c)
 	}
 	answer, err := x.admit(c)
 	if answer != nil || err != nil {
 		return answer, err
 	}
-	if m.locks.Waits(c.ID) {
-		return m.pendings.of(c.ID, m.locks.Waiter(c.ID).Body), nil
+	if m.locks.IsQueued(c.ID) {
+		return m.pendingCommands.getOrCreate(c.ID, m.locks.Waiter(c.ID).Body), nil
 	}
 	x.begin()
-	result, err := x.attempt(c, raw)
+	result, err := x.executeOrEnqueue(c, raw)
 	if err != nil {
 		return nil, err
 	}
-	if _, waits := result.(*Pending); !waits {
-		x.remember(c.ID, repeatable(c.Body, result))
+	if _, waits := result.(*PendingCommand); !waits {
+		x.saveOutcome(c.ID, outcomeToSave(c.Body, result))
 	}
-	return result, x.sweepQueue()
+	return result, x.runUnblockedCommands()
 }
 
-func (x *entry) runUnnamed(c *command.Command) (any, error) {
+func (x *applyContext) runWithoutID(c *command.Command) (any, error) {
 	x.begin()
 	result, err := x.execute(c.Body, c.ID)
 	if err == nil {
-		err = x.sweepQueue()
+		err = x.runUnblockedCommands()
 	}
 	return result, err
 }
@@ -223,12 +223,12 @@ func (x *entry) runUnnamed(c *command.Command) (any, error) {
 // admit deduplicates a command. It returns nil if the command should be executed. Otherwise it returns the answer
 // to send: the saved outcome of a duplicate, or a rejection if the command is too old or there are too many
 // senders.
-func (x *entry) admit(c *command.Command) (answer any, err error) {
+func (x *applyContext) admit(c *command.Command) (answer any, err error) {
 	switch verdict, outcome := x.m.outcomes.Admit(c.ID, c.Acknowledged); {
 	case verdict == outcomes.Full:
-		return refuse(c.Body, command.Busy), nil
+		return rejectCommand(c.Body, command.Busy), nil
 	case verdict == outcomes.Expired:
-		return refuse(c.Body, command.Expired), nil
+		return rejectCommand(c.Body, command.Expired), nil
 	case verdict == outcomes.Repeat && !planted.Is(planted.NoDedup):
 		return command.DecodeOutcome(outcome)
 	}
@@ -236,31 +236,31 @@ func (x *entry) admit(c *command.Command) (answer any, err error) {
 }
 
 // wrapError adds the partition and the log index to an error that prevents this replica from applying the entry.
-func (x *entry) failed(err error) error {
+func (x *applyContext) wrapError(err error) error {
 	return fmt.Errorf("partition %d, entry %d: %w", x.m.partition, x.index, err)
 }
 
 // outcomeToSave returns the outcome to save for deduplication. It returns nil for a large outcome, so that only the
 // fact of execution is saved.
-func repeatable(body command.Body, outcome any) any {
-	if b, ok := body.(*command.Prepare); ok && b.Evaluated != nil && b.Evaluated.Large {
+func outcomeToSave(body command.Body, outcome any) any {
+	if b, ok := body.(*command.Prepare); ok && b.Evaluated != nil && b.Evaluated.RowsOmitted {
 		return nil
 	}
-	if departed, ok := outcome.(*command.Departed); ok && (len(departed.Members) > 0 || slices.ContainsFunc(departed.Objects, hasLargeRow)) {
+	if departed, ok := outcome.(*command.DepartResult); ok && (len(departed.Members) > 0 || slices.ContainsFunc(departed.Objects, hasLargeRow)) {
 		return nil // a retried Depart finds the rows in the outgoing markers
 	}
 	return outcome
 }
 
-func hasLargeRow(d command.Departure) bool { return len(d.Row) >= storage.LargeValue }
+func hasLargeRow(d command.DepartedObject) bool { return len(d.Row) >= storage.LargeValue }
 
 // saveOutcome saves the outcome of an admitted command for deduplication.
-func (x *entry) remember(id object.CommandID, outcome any) {
-	x.m.outcomes.Remember(id, x.encoded(outcome))
+func (x *applyContext) saveOutcome(id object.CommandID, outcome any) {
+	x.m.outcomes.Remember(id, x.encodeOutcome(outcome))
 }
 
 // encodeOutcome returns a newly allocated encoding of an outcome.
-func (x *entry) encoded(outcome any) []byte {
+func (x *applyContext) encodeOutcome(outcome any) []byte {
 	if outcome == nil {
 		return nil
 	}
@@ -269,8 +269,8 @@ func (x *entry) encoded(outcome any) []byte {
 }
 
 // executeOrEnqueue executes a command, or queues it if it must wait for a lock.
-func (x *entry) attempt(c *command.Command, raw []byte) (any, error) {
-	if !x.m.locks.Idle() && x.waits(c.Body) {
+func (x *applyContext) executeOrEnqueue(c *command.Command, raw []byte) (any, error) {
+	if !x.m.locks.Idle() && x.mustWait(c.Body) {
 		return x.enqueue(c, raw)
 	}
 	x.blocked = false
@@ -283,18 +283,18 @@ func (x *entry) attempt(c *command.Command, raw []byte) (any, error) {
 
 // mustWait reports whether a command conflicts with a lock. It covers only the kinds of command that always wait on
 // a conflict. A Prepare does its own check.
-func (x *entry) waits(body command.Body) bool {
+func (x *applyContext) mustWait(body command.Body) bool {
 	switch body.(type) {
 	case *command.Write, *command.Depart, *command.Arrive, *command.InstallTable, *command.DropTable, *command.InstallSlots:
-		x.print.Of(body)
-		_, blocked := x.m.locks.Meets(&x.print, body)
+		x.lockSet.SetFrom(body)
+		_, blocked := x.m.locks.FindBlocker(&x.lockSet, body)
 		return blocked
 	}
 	return false
 }
 
 // execute dispatches a command to its handler.
-func (x *entry) execute(body command.Body, by object.CommandID) (any, error) {
+func (x *applyContext) execute(body command.Body, by object.CommandID) (any, error) {
 	switch b := body.(type) {
 	case *command.Write:
 		return x.write(b)
@@ -303,28 +303,28 @@ func (x *entry) execute(body command.Body, by object.CommandID) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return voteOn(b, vote), nil
-	case *command.Conclude:
-		return x.conclude(b, by)
+		return voteToAnswer(b, vote), nil
+	case *command.Finalize:
+		return x.finalize(b, by)
 	case *command.Depart:
 		return x.depart(b, false)
 	case *command.Arrive:
 		return x.arrive(b)
 	case *command.Discard:
 		return x.discard(b)
-	case *command.Settle:
-		return x.settleMoves(b)
+	case *command.CleanUpMove:
+		return x.cleanUpMoves(b)
 	case *command.Resolve:
 		return x.resolve(b), nil
-	case *command.Withdraw:
-		return x.withdraw(b, by), nil
+	case *command.CancelCommand:
+		return x.cancelCommand(b, by), nil
 	case *command.InstallTable:
 		return x.installTable(b)
 	case *command.DropTable:
 		return x.dropTable(b)
 	case *command.InstallSlots:
 		return x.installSlots(b)
-	case *command.RaiseFloor:
+	case *command.RaiseVersionFloor:
 		return x.raiseFloor(b)
 	case *command.BuildIndex:
 		return x.buildIndex(b)
@@ -333,41 +333,41 @@ func (x *entry) execute(body command.Body, by object.CommandID) (any, error) {
 }
 
 // rejectCommand builds the answer to a command that is not executed. Commands whose own answer type cannot hold a
-// rejection (command.Conclude, command.Resolve) get a Result.
-func refuse(body command.Body, reason command.Reason) any {
-	refusal := &command.Refusal{Reason: reason}
+// rejection (command.Finalize, command.Resolve) get a Result.
+func rejectCommand(body command.Body, reason command.RejectionReason) any {
+	refusal := &command.Rejection{Reason: reason}
 	switch b := body.(type) {
 	case *command.Depart:
-		return &command.Departed{Refusal: refusal}
+		return &command.DepartResult{Rejection: refusal}
 	case *command.Prepare:
-		return voteOn(b, &command.Vote{Refusal: refusal})
+		return voteToAnswer(b, &command.Vote{Rejection: refusal})
 	}
-	return &command.Result{Refusal: refusal}
+	return &command.Result{Rejection: refusal}
 }
 
 // mutableSchema returns a private copy of the live schema that the caller may modify. The copy is published when
 // the log entry becomes visible to readers.
-func (m *Machine) change() *schema.Schema {
-	if !m.pending {
+func (m *Machine) mutableSchema() *schema.Schema {
+	if !m.schemaChanged {
 		v := *m.live
-		m.live, m.pending = &v, true
+		m.live, m.schemaChanged = &v, true
 	}
 	return m.live
 }
 
 // mutableSchemaMaps is like mutableSchema, but the caller may also modify the schema's maps. The maps are copied
 // once for all commands that are published together.
-func (m *Machine) changeTables() *schema.Schema {
-	v := m.change()
+func (m *Machine) mutableSchemaMaps() *schema.Schema {
+	v := m.mutableSchema()
 	if !m.ownTables {
 		m.ownTables = true
-		v.OwnMaps()
+		v.CloneMaps()
 	}
 	return v
 }
 
 func (m *Machine) publishSizes() {
-	m.Resize(m.sizes.changed, m.sizes.of)
+	m.PublishSizes(m.sizes.changed, m.sizes.byTable)
 	for _, t := range m.sizes.changed {
 		delete(m.sizes.isDirty, t)
 	}
@@ -376,16 +376,16 @@ func (m *Machine) publishSizes() {
 
 // maxPublishedTransactions limits the transaction list that is published to readers, because the list is rebuilt on
 // every commit that changes a transaction.
-const maxListed = 256
+const maxPublishedTransactions = 256
 
 // collectInFlight returns the summary of open transactions and moves to publish to readers.
-func (m *Machine) underway() *reads.Underway {
-	m.underwayChanged = false
-	u := &reads.Underway{Moves: m.outgoing.Load() > 0, Unlisted: len(m.transactions.byID) > maxListed}
+func (m *Machine) collectInFlight() *reads.InFlightSet {
+	m.inFlightChanged = false
+	u := &reads.InFlightSet{Moves: m.outgoing.Load() > 0, Unlisted: len(m.transactions.byID) > maxPublishedTransactions}
 	if !u.Unlisted {
-		u.Transactions = make([]reads.Transaction, 0, len(m.transactions.byID))
+		u.Transactions = make([]reads.InFlightTransaction, 0, len(m.transactions.byID))
 		for _, t := range m.transactions.byID {
-			u.Transactions = append(u.Transactions, reads.NewTransaction(&t.Transaction))
+			u.Transactions = append(u.Transactions, reads.NewInFlightTransaction(&t.Transaction))
 		}
 	}
 	return u
@@ -394,7 +394,7 @@ func (m *Machine) underway() *reads.Underway {
 // addOutgoing adjusts the count of outgoing moves when one departs or is cleaned up.
 func (m *Machine) addOutgoing(moves int64) {
 	m.outgoing.Add(moves)
-	m.underwayChanged = true
+	m.inFlightChanged = true
 }
 
 // Outgoing returns the number of moves that have departed and are not cleaned up yet.

@@ -19,15 +19,15 @@ func TestAnswersTakeMemory(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	f.write(create(staticTable, 1, 1, 0))
 	repeated := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("x"), datum.Text), expr.NewConst(datum.NewInt(4<<20), datum.Int4)))
-	grow := command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 2, Value: repeated}}})
+	grow := command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 2, Value: repeated}}})
 	for _, c := range []struct {
 		budget int64
 		code   string
 	}{{64 << 20, ""}, {4 << 20, pgerror.OutOfMemory}} {
-		budget := memory.New(memory.Config{Bytes: c.budget, Patience: time.Millisecond})
-		held := memory.Hold{Account: budget.Open()}
-		q := f.m.Evaluate(&command.Evaluate{Write: &command.Write{
-			Kind: command.Update, Table: staticTable, Schema: schemaVersion, Program: grow, Spans: wholeTable(staticTable),
+		budget := memory.New(memory.Config{Bytes: c.budget, Timeout: time.Millisecond})
+		held := memory.Reservation{Account: budget.Open()}
+		q := f.m.Evaluate(&command.EvaluateRequest{Write: &command.Write{
+			Kind: command.Update, Table: staticTable, Schema: schemaVersion, PushdownExpr: grow, Spans: wholeTable(staticTable),
 		}}, &held)
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
@@ -50,8 +50,8 @@ func TestChangesTakeMemory(t *testing.T) {
 	const objects = 2000
 	f := newFixture(t, 1).allSlots(1)
 	f.write(createMany(0, objects))
-	held := memory.Hold{Account: memory.New(memory.Config{Bytes: 64 << 20}).Open()}
-	q := f.m.Evaluate(&command.Evaluate{Write: &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable)}}, &held)
+	held := memory.Reservation{Account: memory.New(memory.Config{Bytes: 64 << 20}).Open()}
+	q := f.m.Evaluate(&command.EvaluateRequest{Write: &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable)}}, &held)
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		t.Fatal(err)
@@ -71,13 +71,13 @@ func TestStoredArraysTakeMemory(t *testing.T) {
 		{ID: idOf(staticTable, 1), Row: datum.AppendRow(nil, []datum.Datum{datum.NewInt(1), datum.NewInt(1), long})}}})), "1")
 	columns := []expr.Expr{expr.NewColumn(2, datum.TextArray, "s")}
 	count := must(expr.NewAggregate("count", false, columns, nil, false, nil))
-	read := &command.Read{Table: staticTable, Spans: wholeTable(staticTable), Program: command.EncodeProgram(&command.Program{Aggregates: []*expr.Aggregate{count}})}
+	read := &command.Read{Table: staticTable, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})}
 	write := &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable),
-		Program: command.EncodeProgram(&command.Program{Project: columns})}
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: columns})}
 	for bytes, refused := range map[int64]bool{256 << 20: false, 16 << 20: true} {
-		budget := memory.New(memory.Config{Bytes: bytes, Patience: time.Millisecond})
+		budget := memory.New(memory.Config{Bytes: bytes, Timeout: time.Millisecond})
 		f.m.Config.Memory = budget
-		q := f.m.Evaluate(&command.Evaluate{Write: write}, nil)
+		q := f.m.Evaluate(&command.EvaluateRequest{Write: write}, nil)
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,7 @@ type job struct {
 	from, to object.PartitionID
 	id       object.ID
 	step     int
-	departed *command.Departed
+	departed *command.DepartResult
 }
 
 func runModel(t *testing.T, seed uint64, steps int) {
@@ -81,8 +81,8 @@ func runModel(t *testing.T, seed uint64, steps int) {
 	}
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
 		f := newFixture(t, p)
-		var slots []object.Slot
-		for s := object.Slot(0); s < object.Slots; s++ {
+		var slots []object.HashSlot
+		for s := object.HashSlot(0); s < object.NumHashSlots; s++ {
 			if object.PartitionID(s%modelPartitions)+1 == p {
 				slots = append(slots, s)
 			}
@@ -222,14 +222,14 @@ func (w *world) clientWrite() {
 		case command.Create:
 			t.Row = rowOf(keyOf(id), value, "s")
 		case command.Update:
-			b.Program = incrementProgram()
+			b.PushdownExpr = incrementProgram()
 		}
 		b.Targets = []command.Target{t}
 		return b
 	}
-	r, ok := w.carryOut(node, id, kind == command.Create, func(c cached) (*command.Refusal, bool, any) {
+	r, ok := w.carryOut(node, id, kind == command.Create, func(c cached) (*command.Rejection, bool, any) {
 		res := w.send(c.Partition, make(c))
-		return res.Refusal, len(res.Absent) > 0, res
+		return res.Rejection, len(res.Absent) > 0, res
 	})
 	got := "absent"
 	if ok {
@@ -266,14 +266,14 @@ func (w *world) clientWrite() {
 
 func (w *world) clientRead() {
 	id := w.randomID()
-	r, ok := w.carryOut(w.rnd.IntN(len(w.caches)), id, false, func(c cached) (*command.Refusal, bool, any) {
+	r, ok := w.carryOut(w.rnd.IntN(len(w.caches)), id, false, func(c cached) (*command.Rejection, bool, any) {
 		chunk := w.partitions[c.Partition].read(&command.Read{Table: id.Table(),
 			Targets: []command.Target{{ID: id, Version: c.Version, Arriving: c.arriving}}})
-		return chunk.Refusal, len(chunk.Absent) > 0, chunk
+		return chunk.Rejection, len(chunk.Absent) > 0, chunk
 	})
 	got, want := "absent", "absent"
 	if ok {
-		got = chunkOutcome(w.t, r.(*command.Chunk))
+		got = chunkOutcome(w.t, r.(*command.ReadChunk))
 	}
 	if n, exists := w.model[id]; exists {
 		want = fmt.Sprintf("%d,%d,s", keyOf(id), n)
@@ -286,7 +286,7 @@ func (w *world) clientRead() {
 
 // carryOut is the planner's redirect loop. ok is false where the oracle says that
 // the id has no location.
-func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached) (*command.Refusal, bool, any)) (answer any, ok bool) {
+func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached) (*command.Rejection, bool, any)) (answer any, ok bool) {
 	c, fromCache, found := w.locate(node, id)
 	for round := 0; ; round++ {
 		if round > 40 {
@@ -308,14 +308,14 @@ func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached)
 			c, fromCache, found = now, false, stands
 		case refusal == nil:
 			return answer, true
-		case refusal.Reason == command.Awaited:
+		case refusal.Reason == command.NotArrived:
 			w.advanceAll()
 			c, found = w.confirm(id)
 			fromCache = false
-		case refusal.Reason == command.Elsewhere && !refusal.Objects[0].Location.IsZero():
+		case refusal.Reason == command.WrongPartition && !refusal.Objects[0].Location.IsZero():
 			c, fromCache, found = cached{refusal.Objects[0].Location, true}, true, true
 			w.learn(node, id, c)
-		case refusal.Reason == command.Elsewhere:
+		case refusal.Reason == command.WrongPartition:
 			w.advanceAll()
 			c, found = w.confirm(id)
 			if fromCache = false; found {
@@ -387,9 +387,9 @@ func (w *world) advance(i int) {
 	done := false
 	switch j.step {
 	case 0:
-		j.departed = w.sendMove(j.from, departs(j.move, j.to, j.id)).(*command.Departed)
-		if j.departed.Refusal != nil {
-			w.t.Fatalf("depart refused: %s", refusalText(j.departed.Refusal))
+		j.departed = w.sendMove(j.from, departs(j.move, j.to, j.id)).(*command.DepartResult)
+		if j.departed.Rejection != nil {
+			w.t.Fatalf("depart refused: %s", refusalText(j.departed.Rejection))
 		}
 		gone := j.departed.Objects[0].Gone
 		w.note("%s/%d@%d departed from p%d: %v", tableName(j.id), keyOf(j.id), j.move, j.from, gone)
@@ -405,7 +405,7 @@ func (w *world) advance(i int) {
 			}
 		}
 		if to != 0 {
-			w.sendMove(to, &command.Arrive{Move: j.move, Objects: []command.Arrival{{ID: j.id, Row: row}}})
+			w.sendMove(to, &command.Arrive{Move: j.move, Objects: []command.ArrivingObject{{ID: j.id, Row: row}}})
 		}
 		delete(w.arriving, j.id)
 		if done = j.to == 0; done {
@@ -418,13 +418,13 @@ func (w *world) advance(i int) {
 		}
 		w.note("%s/%d@%d arrived at p%d", tableName(j.id), keyOf(j.id), j.move, to)
 	case 2:
-		w.sendMove(j.from, &command.Settle{Moves: []object.LocationVersion{j.move}})
+		w.sendMove(j.from, &command.CleanUpMove{Moves: []object.LocationVersion{j.move}})
 		done = true
 	}
 	j.step++
 	if done {
 		if j.to == 0 {
-			w.sendMove(j.from, &command.Settle{Moves: []object.LocationVersion{j.move}})
+			w.sendMove(j.from, &command.CleanUpMove{Moves: []object.LocationVersion{j.move}})
 		}
 		delete(w.busy, j.id)
 		w.jobs = append(w.jobs[:i], w.jobs[i+1:]...)
@@ -451,7 +451,7 @@ func (w *world) raiseFloor() {
 	floor := w.nextVersion()
 	w.note("floor %d", floor)
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
-		w.partitions[p].do(&command.RaiseFloor{Floor: floor})
+		w.partitions[p].do(&command.RaiseVersionFloor{Floor: floor})
 	}
 }
 
@@ -499,7 +499,7 @@ func (w *world) replay(f *fixture, want map[string]string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1, nil), RecentBytes: 16 << 10}, Events{})
+	m := New(object.PartitionID(space.Group()), Limits{ExprCache: compute.NewExprCache(1, nil), ObjectCacheBytes: 16 << 10}, Events{})
 	if err := m.Open(space); err != nil {
 		w.t.Fatal(err)
 	}

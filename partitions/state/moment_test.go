@@ -38,9 +38,9 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 		return list
 	}
 	ctx := context.Background()
-	read := func(checks *command.Part, ids ...int) *command.Chunk {
-		q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Targets: targets(ids...), Program: projectAll(), Limit: -1,
-			View: command.View{Track: true, Checks: checks}})
+	read := func(checks *command.TransactionPart, ids ...int) *command.ReadChunk {
+		q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Targets: targets(ids...), PushdownExpr: projectAll(), Limit: -1,
+			View: command.StateView{Track: true, Checks: checks}})
 		defer q.Close()
 		if err := q.Pin(); err != nil {
 			t.Error(err)
@@ -48,10 +48,10 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 		runtime.Gosched()
 		return must(q.Next(ctx))
 	}
-	evaluate := func(checks *command.Part, id int) *command.Evaluation {
+	evaluate := func(checks *command.TransactionPart, id int) *command.EvaluateResult {
 		w := increment(staticTable, id, 0)
 		w.Schema = schemaVersion
-		q := f.m.Evaluate(&command.Evaluate{Write: w, View: command.View{Checks: checks}}, nil)
+		q := f.m.Evaluate(&command.EvaluateRequest{Write: w, View: command.StateView{Checks: checks}}, nil)
 		defer q.Close()
 		if err := q.Pin(); err != nil {
 			t.Error(err)
@@ -80,7 +80,7 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 					return
 				}
 				first := read(nil, 0)
-				checks := &command.Part{Tables: tables, Effects: []command.Effect{{Target: targets(0)[0], Revision: first.Revisions[0]}}}
+				checks := &command.TransactionPart{Tables: tables, Effects: []command.Effect{{Target: targets(0)[0], Revision: first.Revisions[0]}}}
 				second, third := read(checks, 1), evaluate(checks, 1)
 				if second.Conflict == nil && number(second.Rows[0]) != number(first.Rows[0]) {
 					t.Errorf("object 1 was read as %s where 0 is still %s", values(t, second.Rows), values(t, first.Rows))
@@ -108,7 +108,7 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 	}
 	close(stop)
 	wg.Wait()
-	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Targets: targets(0, 1), Program: projectAll(), Limit: -1})
+	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Targets: targets(0, 1), PushdownExpr: projectAll(), Limit: -1})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 // newest reads objects of the static table.
 func (f *fixture) newest(ids ...int) string {
 	f.t.Helper()
-	read := &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1}
+	read := &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1}
 	for _, id := range ids {
 		read.Targets = append(read.Targets, command.Target{ID: idOf(staticTable, id)})
 	}
@@ -148,7 +148,7 @@ func TestLaterLooksAreTold(t *testing.T) {
 		read         command.Read
 		write, later bool
 	}{{point, false, false}, {point, true, true}, {scan, true, false}} {
-		c.read.Table, c.read.Schema, c.read.Program, c.read.Limit = staticTable, schemaVersion, projectAll(), -1
+		c.read.Table, c.read.Schema, c.read.PushdownExpr, c.read.Limit = staticTable, schemaVersion, projectAll(), -1
 		q := f.m.Begin(&c.read)
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
@@ -156,8 +156,8 @@ func TestLaterLooksAreTold(t *testing.T) {
 		if c.write {
 			f.write(increment(staticTable, 0, 0))
 		}
-		if must(q.Next(t.Context())); q.Later() != c.later {
-			t.Errorf("case %d: Later is %t", i, q.Later())
+		if must(q.Next(t.Context())); q.MayBeNewerThanPin() != c.later {
+			t.Errorf("case %d: Later is %t", i, q.MayBeNewerThanPin())
 		}
 		q.Close()
 	}

@@ -16,9 +16,9 @@ import (
 
 // depart removes the objects of a move from the source partition. It stores its result, for retries, until the move
 // is cleaned up or the version floor passes it. atOnce is true if the objects arrive in the same log entry.
-func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error) {
+func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartResult, error) {
 	if b.Move < x.m.live.Floor {
-		return refuse(b, command.Superseded).(*command.Departed), nil
+		return rejectCommand(b, command.Superseded).(*command.DepartResult), nil
 	}
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, b.Move, "")
 	state, found, err := x.batch.Get(nil, x.key)
@@ -26,18 +26,18 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		return nil, err
 	}
 	if found {
-		if kind, _, err := stored.DecodeMove(state); err != nil || kind == stored.MoveSettled {
-			return refuse(b, command.Superseded).(*command.Departed), err
+		if kind, _, err := stored.DecodeMove(state); err != nil || kind == stored.MoveCleanedUp {
+			return rejectCommand(b, command.Superseded).(*command.DepartResult), err
 		}
-		return x.departAgain(b)
+		return x.replayDepart(b)
 	}
-	if !x.m.live.KnowsSpans(b) {
-		return refuse(b, command.SchemaNew).(*command.Departed), nil
+	if !x.m.live.DepartCoversAllTables(b) {
+		return rejectCommand(b, command.SchemaNew).(*command.DepartResult), nil
 	}
-	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
-	left, groups := room{maxCost, maxDepartBytes}, x.groupRoom(b.Rows)
+	answer := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.Objects))}
+	left, groups := writeBudget{maxCost, maxDepartBytes}, x.moveStepBudget(b.Rows)
 	if b.Rows > 0 {
-		left = room{2 * groups.cost, 2 * groups.bytes}
+		left = writeBudget{2 * groups.cost, 2 * groups.bytes}
 	}
 	all := left.bytes
 	locked := make(map[object.ID]bool, len(b.Locked))
@@ -45,14 +45,14 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		locked[id] = true
 	}
 	for i, id := range b.Objects {
-		var d command.Departure
+		var d command.DepartedObject
 		switch {
 		case locked[id]:
 			if d.Locked = true; x.m.copies[id] != nil && !x.m.copies[id].Hidden {
 				d.Copy = command.Copying
 			}
 		case len(b.Spans) > 0 || b.CopyOnly:
-			d, err = x.departGroup(b, id, &groups, answer)
+			d, err = x.departPlacementGroup(b, id, &groups, answer)
 		default:
 			d, err = x.departOne(b, id, &left, left.bytes == all)
 		}
@@ -61,19 +61,19 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		}
 		answer.Objects[i] = d
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixOutgoing, b.Move, id)
-		x.value = stored.AppendDepartureHead(x.value[:0], &d)
+		x.value = stored.AppendDepartureHeader(x.value[:0], &d)
 		x.batch.SetParts(x.key, x.value, d.Row)
 	}
 	if !atOnce {
-		x.keepOutgoing(b.Move, answer.Members)
+		x.writeOutgoingMarkers(b.Move, answer.Members)
 	}
 	kind := stored.MoveDeparted
 	if atOnce || b.CopyOnly {
-		kind = stored.MoveAtOnce
+		kind = stored.MoveNoTransit
 	} else {
-		x.m.Begun()
+		x.m.NoteInFlight()
 		x.m.addOutgoing(1)
-		x.m.depart(b.Move, b.To)
+		x.m.addMoveInTransit(b.Move, b.To)
 	}
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, b.Move, "")
 	x.value = binary.AppendUvarint(append(x.value[:0], kind), uint64(b.To))
@@ -82,24 +82,24 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 }
 
 // addMoveInTransit records a move whose objects are in no partition until they arrive.
-func (m *Machine) depart(move object.LocationVersion, to object.PartitionID) {
+func (m *Machine) addMoveInTransit(move object.LocationVersion, to object.PartitionID) {
 	if to == 0 { // a release moves no objects
 		return
 	}
-	if m.transit == nil {
-		m.transit = make(map[object.LocationVersion]bool)
+	if m.movesInTransit == nil {
+		m.movesInTransit = make(map[object.LocationVersion]bool)
 	}
-	m.transit[move] = true
+	m.movesInTransit[move] = true
 }
 
 // hasObjectsInTransit reports whether a move that is not known to have arrived has removed an object from spans.
-func (x *entry) departedFrom(spans []command.Span) (left bool, err error) {
+func (x *applyContext) hasObjectsInTransit(spans []command.Span) (left bool, err error) {
 	for _, s := range spans {
-		if slices.ContainsFunc(x.m.hidden.In(s), func(h objects.HiddenSpan) bool { return x.m.transit[h.Left] }) {
+		if slices.ContainsFunc(x.m.hidden.Overlapping(s), func(h objects.HiddenSpan) bool { return x.m.movesInTransit[h.DepartedBy] }) {
 			return true, nil
 		}
 	}
-	for move := range x.m.transit { // any match suffices, so map order does not matter
+	for move := range x.m.movesInTransit { // any match suffices, so map order does not matter
 		for i := range spans {
 			lower := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, spans[i].Start)
 			upper := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, spans[i].End)
@@ -116,8 +116,8 @@ func (x *entry) departedFrom(spans []command.Span) (left bool, err error) {
 }
 
 // departOne removes one object for a move, if possible. The first object of a Depart may exceed the byte budget.
-func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first bool) (command.Departure, error) {
-	stays := command.Departure{}
+func (x *applyContext) departOne(b *command.Depart, id object.ID, room *writeBudget, first bool) (command.DepartedObject, error) {
+	stays := command.DepartedObject{}
 	c, err := x.Object(id)
 	if err != nil {
 		return stays, err
@@ -135,16 +135,16 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first boo
 		if c.Present {
 			return stays, nil
 		}
-		if t != nil && x.m.live.Home(t, id) {
+		if t != nil && x.m.live.IsHome(t, id) {
 			// Static placement immediately makes this partition the owner again.
-			return command.Departure{Gone: true}, x.Unmark(id)
+			return command.DepartedObject{Gone: true}, x.Unmark(id)
 		}
-		return command.Departure{Gone: true}, x.expire(id, stored.Marker{Kind: stored.Released, Version: b.Move})
+		return command.DepartedObject{Gone: true}, x.setExpiringMarker(id, stored.Marker{Kind: stored.Released, Version: b.Move})
 	case !c.Present || t == nil || b.To == x.m.partition:
 		return stays, nil
 	}
 	if room.cost <= 0 || room.bytes < c.Record.RowBytes() && !first {
-		return command.Departure{Deferred: true}, nil
+		return command.DepartedObject{Deferred: true}, nil
 	}
 	if err := x.Load(c); err != nil {
 		return stays, err
@@ -153,36 +153,36 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first boo
 	if len(row) < storage.LargeValue { // large rows are never overwritten; see Batch.SetParts
 		row = append([]byte(nil), row...)
 	}
-	room.take(t, len(row), 0)
-	gone := command.Departure{Gone: true, Row: row, Revision: c.Record.Revision}
-	x.takeOut(c)
-	if x.m.live.Home(t, id) {
-		return gone, x.Mark(id, stored.Marker{Kind: stored.Forwarding, Version: b.Move, To: b.To, Left: x.index})
+	room.charge(t, len(row), 0)
+	gone := command.DepartedObject{Gone: true, Row: row, Revision: c.Record.Revision}
+	x.removeMovedObject(c)
+	if x.m.live.IsHome(t, id) {
+		return gone, x.Mark(id, stored.Marker{Kind: stored.Forwarding, Version: b.Move, To: b.To, DepartedAt: x.index})
 	}
-	return gone, x.expire(id, stored.Marker{Kind: stored.Departed, Version: b.Move, To: b.To, Left: x.index})
+	return gone, x.setExpiringMarker(id, stored.Marker{Kind: stored.Departed, Version: b.Move, To: b.To, DepartedAt: x.index})
 }
 
 // removeMovedObject removes an object that is moving to another partition.
-func (x *entry) takeOut(c *writes.Cell) {
+func (x *applyContext) removeMovedObject(c *writes.BufferedObject) {
 	if planted.Is(planted.DoubleMove) {
 		return
 	}
 	x.Remove(c)
 	if planted.Is(planted.LeftEntry) {
-		c.Entries = nil
+		c.OldIndexEntries = nil
 	}
 }
 
 // setExpiringMarker sets a marker that expires when the version floor passes its version.
-func (x *entry) expire(id object.ID, m stored.Marker) error {
+func (x *applyContext) setExpiringMarker(id object.ID, m stored.Marker) error {
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixExpiries, m.Version, id)
 	x.batch.Set(x.key, nil)
 	return x.Mark(id, m)
 }
 
 // replayDepart rebuilds the result of a Depart that was already executed.
-func (x *entry) departAgain(b *command.Depart) (*command.Departed, error) {
-	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
+func (x *applyContext) replayDepart(b *command.Depart) (*command.DepartResult, error) {
+	answer := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.Objects))}
 	for i, id := range b.Objects {
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixOutgoing, b.Move, id)
 		v, found, err := x.batch.Get(nil, x.key)
@@ -202,14 +202,14 @@ func (x *entry) departAgain(b *command.Depart) (*command.Departed, error) {
 }
 
 // arrive stores the objects of a move at the destination. Each object is stored at most once per move.
-func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
+func (x *applyContext) arrive(b *command.Arrive) (*command.Result, error) {
 	live := x.m.live
 	if b.Move < live.Floor {
-		return refuse(b, command.Superseded).(*command.Result), nil
+		return rejectCommand(b, command.Superseded).(*command.Result), nil
 	}
 	for i := range b.Objects {
 		if !live.Knows(b.Objects[i].ID.Table()) {
-			return refuse(b, command.SchemaNew).(*command.Result), nil
+			return rejectCommand(b, command.SchemaNew).(*command.Result), nil
 		}
 	}
 	result := &command.Result{}
@@ -218,7 +218,7 @@ func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
 	}
 	for i := range b.Objects {
 		if t := live.Tables[b.Objects[i].ID.Table()]; t != nil && t.Desc.Grouped() {
-			if err := x.arriveMember(b.Move, &b.Objects[i]); err != nil {
+			if err := x.receivePlacementGroupRow(b.Move, &b.Objects[i]); err != nil {
 				return nil, err
 			}
 			result.Affected++
@@ -232,14 +232,14 @@ func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
 			result.Affected++
 		}
 	}
-	x.arrivedCopies(b)
+	x.updateCopiesAfterArrival(b)
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixArrivals, b.Move, "")
 	x.batch.Set(x.key, nil)
 	x.m.arrivals = true
 	return result, nil
 }
 
-func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came bool, err error) {
+func (x *applyContext) arriveOne(move object.LocationVersion, a *command.ArrivingObject) (came bool, err error) {
 	if x.m.live.Dropped.Has(a.ID.Table()) {
 		return false, nil
 	}
@@ -256,7 +256,7 @@ func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came
 		if marked && m.Version > move {
 			return false, nil // the placement group has already moved on
 		}
-		return false, x.arriveGroup(move, a)
+		return false, x.receivePlacementGroup(move, a)
 	}
 	c, err := x.Object(a.ID)
 	if err != nil {
@@ -280,7 +280,7 @@ func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came
 
 // cleanUpMoves deletes the outgoing markers of finished moves. If b.Arrived is set, it only records that the moves
 // have arrived.
-func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
+func (x *applyContext) cleanUpMoves(b *command.CleanUpMove) (*command.Result, error) {
 	for _, move := range b.Moves {
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, move, "")
 		state, found, err := x.batch.Get(nil, x.key)
@@ -294,10 +294,10 @@ func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		if kind == stored.MoveSettled {
+		if kind == stored.MoveCleanedUp {
 			continue
 		}
-		delete(x.m.transit, move)
+		delete(x.m.movesInTransit, move)
 		if b.Arrived {
 			if kind == stored.MoveDeparted {
 				x.value = binary.AppendUvarint(append(x.value[:0], stored.MoveArrived), uint64(to))
@@ -305,7 +305,7 @@ func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
 			}
 			continue
 		}
-		x.batch.Set(x.key, []byte{stored.MoveSettled})
+		x.batch.Set(x.key, []byte{stored.MoveCleanedUp})
 		lower, upper := stored.MoveRange(stored.PrefixOutgoing, move)
 		x.batch.DeleteRange(lower, upper)
 		if stored.IsOutgoing(kind) {
@@ -317,13 +317,13 @@ func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
 
 // forgetMovesBelow removes the moves below floor from the in-transit set and from the count of outgoing moves.
 // Raising the version floor cleans them up implicitly.
-func (x *entry) countSettled(floor object.LocationVersion) (err error) {
+func (x *applyContext) forgetMovesBelow(floor object.LocationVersion) (err error) {
 	lower, upper := stored.VersionRange(stored.PrefixMoves, 0, floor)
 	it, err := x.batch.NewIterator(lower, upper)
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(x.m.transit, func(move object.LocationVersion, _ bool) bool { return move < floor })
+	maps.DeleteFunc(x.m.movesInTransit, func(move object.LocationVersion, _ bool) bool { return move < floor })
 	for ok := it.First(); ok; ok = it.Next() {
 		if kind, _, err := stored.DecodeMove(it.Value()); err == nil && stored.IsOutgoing(kind) {
 			x.m.addOutgoing(-1)
@@ -334,7 +334,7 @@ func (x *entry) countSettled(floor object.LocationVersion) (err error) {
 
 // purgeExpiredMarkers deletes up to maxPurgedMarkers markers that the version floor has passed. It returns the
 // number of markers that it examined.
-func (x *entry) forget() (int, error) {
+func (x *applyContext) purgeExpiredMarkers() (int, error) {
 	x.flush()
 	lower, upper := stored.VersionRange(stored.PrefixExpiries, 0, x.m.live.Floor)
 	it, err := x.batch.NewIterator(lower, upper)
@@ -343,7 +343,7 @@ func (x *entry) forget() (int, error) {
 	}
 	var ids []object.ID
 	var last []byte
-	for ok := it.First(); ok && len(ids) < forgetPerFloor; ok = it.Next() {
+	for ok := it.First(); ok && len(ids) < maxPurgedMarkers; ok = it.Next() {
 		key := it.Key()
 		if len(key) < 9 {
 			_ = it.Close()
@@ -361,7 +361,7 @@ func (x *entry) forget() (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if marked && m.Void(x.m.live.Floor) {
+		if marked && m.Expired(x.m.live.Floor) {
 			if err := x.Unmark(id); err != nil {
 				return 0, err
 			}

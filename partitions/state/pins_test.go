@@ -29,7 +29,7 @@ func TestPinnedBesideApply(t *testing.T) {
 		{prep(tx(1), two, increment(directoryTable, 1, 10)), "1 transactions, 0 moves"},
 		{aborts(tx(1)), "0 transactions, 0 moves"},
 		{departs(100, 2, idOf(directoryTable, 3)), "0 transactions, 1 moves"},
-		{&command.Settle{Moves: []object.LocationVersion{100}}, "0 transactions, 0 moves"},
+		{&command.CleanUpMove{Moves: []object.LocationVersion{100}}, "0 transactions, 0 moves"},
 	} {
 		if w, ok := c.body.(*command.Write); ok {
 			w.Schema = schemaVersion
@@ -63,7 +63,7 @@ func TestPinnedTransactions(t *testing.T) {
 		}
 		f.expect("transactions", fmt.Sprint(must(p.Transactions())), fmt.Sprint(want))
 	}
-	const most = maxListed + 3
+	const most = maxPublishedTransactions + 3
 	tx := func(n int) object.TransactionID {
 		return object.TransactionID{Node: "a", Incarnation: 1, Sequence: uint64(n)}
 	} // of who forgets them
@@ -74,7 +74,7 @@ func TestPinnedTransactions(t *testing.T) {
 		agree(n)
 	}
 	for n := 1; n <= most; n++ {
-		f.do(&command.Conclude{Forget: []object.TransactionID{tx(n)}})
+		f.do(&command.Finalize{Forget: []object.TransactionID{tx(n)}})
 		agree(most - n)
 	}
 }

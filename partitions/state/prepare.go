@@ -17,62 +17,62 @@ import (
 )
 
 // prepareExecution holds the state of one Prepare command while it is executed.
-type preparing struct {
-	x  *entry
-	b  *command.Prepare
-	t  *transaction // the transaction's record; nil if there is none yet
-	on *staging
+type prepareExecution struct {
+	x      *applyContext
+	b      *command.Prepare
+	t      *transaction // the transaction's record; nil if there is none yet
+	buffer *stagingBuffer
 	// versions holds, for each effect, the location version to use if the effect creates the object.
-	versions []object.LocationVersion
-	results  []*command.Result
-	rest     bool // a Write stopped at the limits of one log entry
-	joint    bool // the Prepare is part of a single-entry commit
+	versions    []object.LocationVersion
+	results     []*command.Result
+	incomplete  bool // a Write stopped at the limits of one log entry
+	singleEntry bool // the Prepare is part of a single-entry commit
 	// assignedVersion is the location version that the oracle assigned, in this log entry, to ids that had no
 	// directory entry. It is 0 if the oracle assigned none.
-	placed object.LocationVersion
-	spent  writes.Spending
+	assignedVersion object.LocationVersion
+	usage           writes.ResourceUsage
 }
 
 // prepare atomically executes this partition's part of a transaction. If the command must wait for a lock, prepare
 // sets x.blocked and the vote must be ignored.
-func (x *entry) prepare(b *command.Prepare) (*command.Vote, error) {
-	p := &preparing{x: x, b: b, t: x.m.transactions.byID[b.Transaction], on: &x.staging}
-	if len(b.Loaded) > 0 {
-		return p.load()
+func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
+	p := &prepareExecution{x: x, b: b, t: x.m.transactions.byID[b.Transaction], buffer: &x.staging}
+	if len(b.BulkLoadSpans) > 0 {
+		return p.prepareBulkLoad()
 	}
-	if vote, err := p.consider(); vote != nil || err != nil {
+	if vote, err := p.evaluate(); vote != nil || err != nil {
 		return vote, err
 	}
-	if len(b.Participants) == 1 && !b.More && !b.Continues && !p.rest && (p.t == nil || p.t.Staged == 0) {
-		return p.execute()
+	if len(b.Participants) == 1 && !b.More && !b.Continues && !p.incomplete && (p.t == nil || p.t.Staged == 0) {
+		return p.commitOnePhase()
 	}
 	return p.stage()
 }
 
 // voteToAnswer converts a vote to the type that the sender expects. A sender whose Write the leader turned into a
 // Prepare gets a Result.
-func voteOn(b *command.Prepare, v *command.Vote) any {
-	if b.Evaluated == nil || !b.Evaluated.Single {
+func voteToAnswer(b *command.Prepare, v *command.Vote) any {
+	if b.Evaluated == nil || !b.Evaluated.SingleWrite {
 		return v
 	}
 	if !v.Yes() || len(v.Results) == 0 {
-		return &command.Result{Refusal: v.Refusal, Err: v.Err}
+		return &command.Result{Rejection: v.Rejection, Err: v.Err}
 	}
 	return v.Results[0]
 }
 
 // evaluate checks whether the part can be executed and computes its writes, without changing the partition's state.
 // It returns a nil vote if the part can be executed.
-func (p *preparing) consider() (*command.Vote, error) {
-	p.on.reset(p.x, p.t)
+func (p *prepareExecution) evaluate() (*command.Vote, error) {
+	p.buffer.reset(p.x, p.t)
 	for _, step := range [...]func() (*command.Vote, error){
-		p.admit, p.schema, p.standings, p.lock, p.compare, p.effects, p.writes,
+		p.admit, p.checkSchema, p.checkOwnership, p.checkLocks, p.validateReads, p.bufferEffects, p.runWrites,
 	} {
 		vote, err := step()
 		if vote == nil && err == nil {
 			continue
 		}
-		if vote != nil && vote.Conflict != nil && vote.Refusal == nil {
+		if vote != nil && vote.Conflict != nil && vote.Rejection == nil {
 			p.x.m.counters.conflicts.Add(1)
 		}
 		return vote, err
@@ -82,7 +82,9 @@ func (p *preparing) consider() (*command.Vote, error) {
 
 // validatedByLeader reports whether the leader has already validated the part's objects, which it does for large
 // parts.
-func (p *preparing) compared() bool { return p.b.Evaluated != nil && p.b.Evaluated.Compared }
+func (p *prepareExecution) validatedByLeader() bool {
+	return p.b.Evaluated != nil && p.b.Evaluated.Compared
+}
 
 // malformedPrepare returns the error vote for a Prepare that no correct coordinator sends.
 func malformedPrepare(what string) *command.Vote {
@@ -90,23 +92,23 @@ func malformedPrepare(what string) *command.Vote {
 }
 
 // admit checks that the command is well-formed and that the transaction may still be prepared.
-func (p *preparing) admit() (*command.Vote, error) {
+func (p *prepareExecution) admit() (*command.Vote, error) {
 	b := p.b
 	switch {
-	case b.Transaction.IsZero() != (b.Evaluated != nil && b.Evaluated.Single) || len(b.Participants) == 0 || len(b.Participants) > maxParticipants:
+	case b.Transaction.IsZero() != (b.Evaluated != nil && b.Evaluated.SingleWrite) || len(b.Participants) == 0 || len(b.Participants) > maxParticipants:
 		return malformedPrepare("no transaction, or no participants"), nil
 	case !slices.IsSorted(b.Participants):
 		return malformedPrepare("participants are out of order"), nil
-	case b.Placed && !p.joint:
+	case b.Placed && !p.singleEntry:
 		return malformedPrepare("location assignment outside a single-entry commit"), nil
 	case len(b.Part.Writes) > maxPartWrites:
 		return malformedPrepare("too many writes"), nil
 	case slices.Contains(b.Part.Writes, nil):
 		return malformedPrepare("missing write"), nil
 	case b.Evaluated != nil && (b.Evaluated.Term != p.x.term || len(b.Part.Writes) > 0):
-		return refuseVote(command.Outdated), nil
+		return rejectionVote(command.EvaluationStale), nil
 	case b.Grant.Term != 0 && b.Grant.Term != p.x.term:
-		return refuseVote(command.Unlocked), nil
+		return rejectionVote(command.LocksLost), nil
 	}
 	state := command.TransactionUnknown
 	if p.t != nil {
@@ -118,34 +120,34 @@ func (p *preparing) admit() (*command.Vote, error) {
 	case b.Continues && state != command.TransactionPreparing, // aborted since its previous command
 		!b.Continues && state == command.TransactionPreparing, state == command.TransactionAborted,
 		p.x.m.aborted.has(b.Transaction):
-		return refuseVote(command.Aborted), nil
-	case p.t == nil && len(b.Participants) > 1 && !p.joint && len(p.x.m.transactions.byID) >= maxTransactions:
-		return refuseVote(command.Busy), nil
+		return rejectionVote(command.Aborted), nil
+	case p.t == nil && len(b.Participants) > 1 && !p.singleEntry && len(p.x.m.transactions.byID) >= maxTransactions:
+		return rejectionVote(command.Busy), nil
 	}
 	return nil, nil
 }
 
-func refuseVote(reason command.Reason) *command.Vote {
-	return &command.Vote{Refusal: &command.Refusal{Reason: reason}}
+func rejectionVote(reason command.RejectionReason) *command.Vote {
+	return &command.Vote{Rejection: &command.Rejection{Reason: reason}}
 }
 
 // fewTables is the number of tables up to which a linear search is faster than building a set.
 const fewTables = 64
 
 // checkSchema checks that the part was planned against the current table descriptors.
-func (p *preparing) schema() (*command.Vote, error) {
+func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 	v, part := p.x.m.live, &p.b.Part
 	for _, t := range part.Tables {
-		if _, refusal := v.Planned(t.Table, t.Schema); refusal != nil {
-			return &command.Vote{Refusal: refusal}, nil
+		if _, refusal := v.TableAtVersion(t.Table, t.Schema); refusal != nil {
+			return &command.Vote{Rejection: refusal}, nil
 		}
 	}
 	for _, w := range part.Writes {
-		t, refusal := v.Planned(w.Table, w.Schema)
+		t, refusal := v.TableAtVersion(w.Table, w.Schema)
 		if refusal != nil {
-			return &command.Vote{Refusal: refusal}, nil
+			return &command.Vote{Rejection: refusal}, nil
 		}
-		prog, failure := p.x.m.Programs.Get(w.Program)
+		prog, failure := p.x.m.ExprCache.Get(w.PushdownExpr)
 		if failure == nil {
 			failure = writes.Check(w, t, prog)
 		}
@@ -177,31 +179,31 @@ func (p *preparing) schema() (*command.Vote, error) {
 }
 
 // checkOwnership rejects the part if the partition does not own one of its objects.
-func (p *preparing) standings() (*command.Vote, error) {
+func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 	part := &p.b.Part
-	var refusal *command.Refusal
+	var refusal *command.Rejection
 	// Reject an unknown target whose location version is below the floor, even if it is not being created. Since
 	// the sender asked the oracle, the object may have moved away and its marker may have expired. For a single
 	// command the sender checks with the oracle afterwards, but for a transaction that would be too late.
 	const creating = true
 	stand := func(target *command.Target) (version object.LocationVersion, err error) {
-		c, err := p.on.Object(target.ID)
+		c, err := p.buffer.Object(target.ID)
 		if err != nil || c.Present {
 			return 0, err
 		}
 		t := p.x.m.live.Tables[target.ID.Table()]
-		st, where, version, err := p.x.m.live.Stand(t, p.on, target, creating)
-		if st == schema.Owned && target.Unsure {
+		st, where, version, err := p.x.m.live.ResolveOwnership(t, p.buffer, target, creating)
+		if st == schema.Owned && target.MaybeStale {
 			st = schema.Elsewhere
 		}
-		refusal = schema.Refuse(refusal, st, target.ID, where)
+		refusal = schema.AddToRejection(refusal, st, target.ID, where)
 		return version, err
 	}
 	p.versions = make([]object.LocationVersion, len(part.Effects))
 	for i := range part.Effects {
 		e := &part.Effects[i]
-		if p.compared() && e.Revision == 0 {
-			p.x.knownAbsent(e.ID)
+		if p.validatedByLeader() && e.Revision == 0 {
+			p.x.assumeAbsent(e.ID)
 		}
 		var err error
 		if p.versions[i], err = stand(&e.Target); err != nil {
@@ -210,61 +212,61 @@ func (p *preparing) standings() (*command.Vote, error) {
 	}
 	for _, w := range part.Writes {
 		for i := range w.Targets {
-			if t := &w.Targets[i]; p.placed != 0 && t.Version == p.placed && w.Kind == command.Create {
+			if t := &w.Targets[i]; p.assignedVersion != 0 && t.Version == p.assignedVersion && w.Kind == command.Create {
 				// The oracle had no directory entry for the id at this point in the log, and the table does not use
 				// static placement. The object therefore cannot exist, and the lookup can be skipped.
-				p.x.knownAbsent(t.ID)
+				p.x.assumeAbsent(t.ID)
 			}
 			if _, err := stand(&w.Targets[i]); err != nil {
 				return nil, err
 			}
 		}
-		if home, err := p.x.refusesHome(w, p.x.m.live.Tables[w.Table]); home != nil || err != nil {
-			return &command.Vote{Refusal: home}, err
+		if home, err := p.x.checkHomePartition(w, p.x.m.live.Tables[w.Table]); home != nil || err != nil {
+			return &command.Vote{Rejection: home}, err
 		}
 	}
 	if refusal != nil {
-		return &command.Vote{Refusal: refusal}, nil
+		return &command.Vote{Rejection: refusal}, nil
 	}
-	return p.transit()
+	return p.checkMovesInTransit()
 }
 
 // checkMovesInTransit rejects the part if an object has left one of its key ranges and is not known to have
 // arrived. Such an object may be in no partition, so a transaction that scans several partitions would miss it.
 // Once the ranges are locked, no object can leave or enter them (see DESIGN.md, "Ranges and moves").
-func (p *preparing) transit() (*command.Vote, error) {
-	if len(p.x.m.transit) == 0 {
+func (p *prepareExecution) checkMovesInTransit() (*command.Vote, error) {
+	if len(p.x.m.movesInTransit) == 0 {
 		return nil, nil
 	}
 	spans := func(yield func([]command.Span) bool) {
 		for _, w := range p.b.Part.Writes {
-			if len(w.Spans) > 0 && !yield(command.OrderSpans(w.Spans, w.Table)) {
+			if len(w.Spans) > 0 && !yield(command.NormalizeSpans(w.Spans, w.Table)) {
 				return
 			}
 		}
 		for i := range p.b.Part.Ranges {
-			if r := &p.b.Part.Ranges[i]; !yield(command.OrderSpans(r.Spans, r.Table)) {
+			if r := &p.b.Part.Ranges[i]; !yield(command.NormalizeSpans(r.Spans, r.Table)) {
 				return
 			}
 		}
 	}
 	for s := range spans {
-		if left, err := p.x.departedFrom(s); err != nil || !left {
+		if left, err := p.x.hasObjectsInTransit(s); err != nil || !left {
 			if err != nil {
 				return nil, err
 			}
 			continue
 		}
-		return refuseVote(command.Awaited), nil
+		return rejectionVote(command.NotArrived), nil
 	}
 	return nil, nil
 }
 
 // checkLocks rejects the part, or makes it wait, if it conflicts with a lock.
-func (p *preparing) lock() (*command.Vote, error) {
+func (p *prepareExecution) checkLocks() (*command.Vote, error) {
 	x, l := p.x, &p.x.m.locks
-	x.print.Of(p.b)
-	more, has := len(x.print.Objects)+len(x.print.Ranges), 0
+	x.lockSet.SetFrom(p.b)
+	more, has := len(x.lockSet.Objects)+len(x.lockSet.Ranges), 0
 	if p.t != nil {
 		has = p.t.held.Count()
 	}
@@ -273,12 +275,12 @@ func (p *preparing) lock() (*command.Vote, error) {
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"transaction locks more than %d objects or ranges in one partition", maxTransactionLocks)}, nil
 	case l.Held()+more > maxLocks:
-		return refuseVote(command.Busy), nil
+		return rejectionVote(command.Busy), nil
 	}
 	if x.granted || l.Idle() {
 		return nil, nil
 	}
-	met, blocked := l.Meets(&x.print, p.b)
+	met, blocked := l.FindBlocker(&x.lockSet, p.b)
 	if !blocked {
 		return nil, nil
 	}
@@ -287,27 +289,27 @@ func (p *preparing) lock() (*command.Vote, error) {
 	} else {
 		x.m.counters.locked.Add(1)
 	}
-	vote := refuseVote(command.Locked)
-	vote.Conflict = &command.Conflict{ID: met.ID, Table: p.table(met.ID)}
+	vote := rejectionVote(command.Locked)
+	vote.Conflict = &command.Conflict{ID: met.ID, Table: p.conflictTable(met.ID)}
 	return vote, nil
 }
 
 // conflictTable returns the table of the conflicting object, or of the first range if id is empty.
-func (p *preparing) table(id object.ID) object.TableID {
+func (p *prepareExecution) conflictTable(id object.ID) object.TableID {
 	if id != "" {
 		return id.Table()
 	}
-	if ranges := p.x.print.Ranges; len(ranges) > 0 {
+	if ranges := p.x.lockSet.Ranges; len(ranges) > 0 {
 		return ranges[0].Start.Table()
 	}
 	return 0
 }
 
 // validateReads checks that the objects and ranges that the transaction read are unchanged.
-func (p *preparing) compare() (*command.Vote, error) {
+func (p *prepareExecution) validateReads() (*command.Vote, error) {
 	part := &p.b.Part
 	if p.b.Evaluated == nil {
-		conflict, failure, err := p.x.compareRanges(part.Ranges)
+		conflict, failure, err := p.x.validateRanges(part.Ranges)
 		if err != nil {
 			return nil, err
 		}
@@ -315,27 +317,27 @@ func (p *preparing) compare() (*command.Vote, error) {
 			return &command.Vote{Conflict: conflict, Err: failure}, nil
 		}
 	}
-	left := conflicts.MaxUsedCompared
+	left := conflicts.MaxChecksumBytes
 	for i := range part.Effects {
 		e := &part.Effects[i]
-		c, err := p.on.cell(e.ID)
+		c, err := p.buffer.lookup(e.ID)
 		if err != nil {
 			return nil, err
 		}
 		same := c.base == e.Revision || planted.Is(planted.Duplicate) && e.Revision == 0
-		if !same && e.Kind == command.EffectNone && e.Used.Sum != 0 && c.base != 0 && !c.again {
+		if !same && e.Kind == command.EffectNone && e.Used.Sum != 0 && c.base != 0 && !c.stagedBefore {
 			if left -= c.Record.RowBytes(); left >= 0 {
-				if err := p.on.Load(&c.Cell); err != nil {
+				if err := p.buffer.Load(&c.BufferedObject); err != nil {
 					return nil, err
 				}
-				if same, err = conflicts.SameUse(p.x.m.live.Tables[e.ID.Table()], &p.x.m.worker, c.Record.Row, e.Used); err != nil {
+				if same, err = conflicts.UsedColumnsUnchanged(p.x.m.live.Tables[e.ID.Table()], &p.x.m.evaluator, c.Record.Row, e.Used); err != nil {
 					return nil, err
 				}
 			}
 		}
 		if !same {
 			if p.b.Evaluated != nil && len(p.b.Evaluated.Results) > 0 {
-				return refuseVote(command.Outdated), nil
+				return rejectionVote(command.EvaluationStale), nil
 			}
 			return &command.Vote{Conflict: &command.Conflict{ID: e.ID, Table: e.ID.Table()}}, nil
 		}
@@ -345,25 +347,25 @@ func (p *preparing) compare() (*command.Vote, error) {
 
 // validateRanges validates key ranges against the stored state while a log entry is applied. It returns a conflict
 // for the first range that has changed. failure is an error for the client, and err is a storage error.
-func (x *entry) compareRanges(ranges []command.Range) (conflict *command.Conflict, failure *pgerror.Error, err error) {
+func (x *applyContext) validateRanges(ranges []command.ReadRange) (conflict *command.Conflict, failure *pgerror.Error, err error) {
 	if len(ranges) == 0 {
 		return nil, nil, nil
 	}
 	x.flush()
-	c := conflicts.Comparison{
-		Schema: x.m.live, Programs: x.m.Programs, VisibleState: stored.NewVisible(x.batch, x.m.hidden, nil, nil), Worker: &x.m.worker,
+	c := conflicts.Validator{
+		Schema: x.m.live, ExprCache: x.m.ExprCache, VisibleState: stored.NewVisibleState(x.batch, x.m.hidden, nil, nil), Evaluator: &x.m.evaluator,
 		Objects: maxRangesScanned, Bytes: maxRangesScannedBytes,
 		Touched: func(t object.TableID) (uint64, error) { return x.m.sizes.lastTouched(t), nil },
 	}
-	return c.CompareRanges(ranges)
+	return c.ValidateRanges(ranges)
 }
 
 // bufferEffects applies the transaction's precomputed effects to the staging buffer.
-func (p *preparing) effects() (*command.Vote, error) {
-	p.on.command++
+func (p *prepareExecution) bufferEffects() (*command.Vote, error) {
+	p.buffer.command++
 	for i := range p.b.Part.Effects {
 		e := &p.b.Part.Effects[i]
-		c, err := p.on.cell(e.ID)
+		c, err := p.buffer.lookup(e.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -376,10 +378,10 @@ func (p *preparing) effects() (*command.Vote, error) {
 		case command.EffectDelete:
 			if c.Present {
 				version := c.Record.Version
-				p.on.Remove(&c.Cell)
+				p.buffer.Remove(&c.BufferedObject)
 				live := p.x.m.live
-				if t := live.Tables[e.ID.Table()]; version > 0 && !t.Desc.Grouped() && !live.Home(t, e.ID) {
-					err = p.on.Mark(e.ID, stored.Marker{Kind: stored.Vacant, Version: version})
+				if t := live.Tables[e.ID.Table()]; version > 0 && !t.Desc.Grouped() && !live.IsHome(t, e.ID) {
+					err = p.buffer.Mark(e.ID, stored.Marker{Kind: stored.Vacant, Version: version})
 				}
 			}
 		}
@@ -390,23 +392,23 @@ func (p *preparing) effects() (*command.Vote, error) {
 	return nil, nil
 }
 
-func (p *preparing) put(c *stagedCell, e *command.Effect, version object.LocationVersion) error {
+func (p *prepareExecution) put(c *stagingObject, e *command.Effect, version object.LocationVersion) error {
 	if c.Present {
 		version = c.Record.Version
-	} else if vacant, err := p.x.m.live.Tables[e.ID.Table()].Vacant(p.on, e.ID); err != nil {
+	} else if vacant, err := p.x.m.live.Tables[e.ID.Table()].IsVacant(p.buffer, e.ID); err != nil {
 		return err
 	} else if vacant {
-		if err := p.on.Unmark(e.ID); err != nil {
+		if err := p.buffer.Unmark(e.ID); err != nil {
 			return err
 		}
 	}
-	p.on.Put(&c.Cell, objects.Record{Version: version, Row: e.Row})
+	p.buffer.Put(&c.BufferedObject, objects.Record{Version: version, Row: e.Row})
 	return nil
 }
 
 // runWrites executes the part's Writes in order. It stops at the first Write that reaches the limits of one log
 // entry. The transaction continues later with the rest of that Write and the Writes after it.
-func (p *preparing) writes() (*command.Vote, error) {
+func (p *prepareExecution) runWrites() (*command.Vote, error) {
 	x := p.x
 	if p.b.Evaluated != nil {
 		p.results = p.b.Evaluated.Results
@@ -416,24 +418,24 @@ func (p *preparing) writes() (*command.Vote, error) {
 		x.flush()
 	}
 	for _, w := range p.b.Part.Writes {
-		o := &x.writing
-		refusal, failure := o.Begin(w, p.on, x.m.live, x.m.Programs, &x.m.worker)
+		o := &x.executor
+		refusal, failure := o.Begin(w, p.buffer, x.m.live, x.m.ExprCache, &x.m.evaluator)
 		if refusal != nil || failure != nil {
-			return &command.Vote{Refusal: refusal, Err: failure}, nil
+			return &command.Vote{Rejection: refusal, Err: failure}, nil
 		}
-		p.on.command++
-		o.Command, o.Revision, o.Spent = p.on.command, p.revision(), &p.spent
+		p.buffer.command++
+		o.Command, o.Revision, o.Usage = p.buffer.command, p.revision(), &p.usage
 		err := o.Run()
-		x.m.worker.Release()
+		x.m.evaluator.Release()
 		switch {
 		case err != nil:
 			return failedVote(err)
-		case o.Result.Refusal != nil:
-			return &command.Vote{Refusal: o.Result.Refusal}, nil
+		case o.Result.Rejection != nil:
+			return &command.Vote{Rejection: o.Result.Rejection}, nil
 		}
 		p.results = append(p.results, o.Result)
 		if len(o.Result.Rest) > 0 {
-			p.rest = true
+			p.incomplete = true
 			break
 		}
 	}
@@ -450,18 +452,18 @@ func failedVote(err error) (*command.Vote, error) {
 }
 
 // revision returns the revision for objects that the Prepare writes.
-func (p *preparing) revision() object.Revision {
-	staged := !p.joint && (len(p.b.Participants) > 1 || p.b.More || p.b.Continues)
+func (p *prepareExecution) revision() object.Revision {
+	staged := !p.singleEntry && (len(p.b.Participants) > 1 || p.b.More || p.b.Continues)
 	return object.NewRevision(p.x.m.partition, p.x.index, staged)
 }
 
 // commitOnePhase applies the part directly to the partition's state. It is used if this is the only participant, or
 // if all participants commit in the same log entry.
-func (p *preparing) execute() (*command.Vote, error) {
+func (p *prepareExecution) commitOnePhase() (*command.Vote, error) {
 	x := p.x
-	room := room{}
-	for _, c := range p.on.changed {
-		if err := p.carryOut(c, &room); err != nil {
+	room := writeBudget{}
+	for _, c := range p.buffer.changed {
+		if err := p.applyObject(c, &room); err != nil {
 			return nil, err
 		}
 	}
@@ -474,53 +476,53 @@ func (p *preparing) execute() (*command.Vote, error) {
 
 // applyObject applies one buffered object directly. New objects of a large part bypass the cache, as those of a
 // bulk load do.
-func (p *preparing) carryOut(c *stagedCell, room *room) error {
+func (p *prepareExecution) applyObject(c *stagingObject, room *writeBudget) error {
 	x, e := p.x, c.effect(p.revision())
-	if p.compared() && c.base == 0 && e.Creates() {
+	if p.validatedByLeader() && c.base == 0 && e.Creates() {
 		if cell := x.objects[c.ID]; cell == nil || !cell.Dirty {
 			delete(x.objects, c.ID)
-			return x.carryOutNew(c.ID, e, room, true)
+			return x.applyCreateEffect(c.ID, e, room, true)
 		}
 	}
-	return x.carryOut(c.ID, e, room)
+	return x.applyEffect(c.ID, e, room)
 }
 
 // stage acquires the part's locks and stages its writes in the store.
-func (p *preparing) stage() (*command.Vote, error) {
+func (p *prepareExecution) stage() (*command.Vote, error) {
 	x, b := p.x, p.b
 	staged := 0
-	for _, c := range p.on.changed {
+	for _, c := range p.buffer.changed {
 		staged += len(c.Record.Row)
 	}
 	if p.t != nil {
 		staged += p.t.Bytes
 	}
-	if staged > maxStagedBytes && len(b.Loaded) == 0 {
+	if staged > maxStagedBytes && len(b.BulkLoadSpans) == 0 {
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"transaction changes more than %d bytes in one partition", maxStagedBytes)}, nil
 	}
 	t := x.openTransaction(b.Transaction, command.TransactionPreparing)
 	state := command.TransactionPreparing
-	if !b.More && !p.rest {
+	if !b.More && !p.incomplete {
 		state = command.TransactionPrepared
 		x.m.counters.prepared.Add(1)
 	}
-	x.become(t, state)
+	x.setTransactionState(t, state)
 	x.m.transactions.mu.Lock()
 	t.Participants = slices.Clone(b.Participants)
 	if !b.Owner.IsZero() {
 		t.Owner = b.Owner
 	}
 	if state == command.TransactionPrepared {
-		t.Relied = b.Relied
+		t.LockDependencies = b.DependentLocks
 	}
-	t.replaces = t.replaces || slices.ContainsFunc(p.on.changed, func(c *stagedCell) bool { return c.base != 0 })
+	t.overwrites = t.overwrites || slices.ContainsFunc(p.buffer.changed, func(c *stagingObject) bool { return c.base != 0 })
 	x.m.transactions.mu.Unlock()
-	x.acquire(t, &x.print) // the lock set was computed by checkLocks
+	x.acquire(t, &x.lockSet) // the lock set was computed by checkLocks
 	revision := object.NewRevision(x.m.partition, x.index, true)
-	for _, c := range p.on.changed {
-		x.stage(t, c.ID, c.effect(revision), c.again)
+	for _, c := range p.buffer.changed {
+		x.stage(t, c.ID, c.effect(revision), c.stagedBefore)
 	}
-	x.store(t)
+	x.saveTransaction(t)
 	return &command.Vote{Results: p.results}, nil
 }

@@ -33,15 +33,15 @@ func loaded(t testing.TB, n int) *fixture {
 
 var columnI = expr.NewColumn(0, datum.Int4, "id")
 
-func (f *fixture) scan(r command.Read, p *command.Program) string {
+func (f *fixture) scan(r command.Read, p *command.PushdownExpr) string {
 	f.t.Helper()
 	r.Table = staticTable
 	if r.Spans == nil && r.Targets == nil {
 		r.Spans = wholeTable(staticTable)
 	}
-	r.Program = command.EncodeProgram(p)
-	if len(r.Program) == 0 {
-		r.Program = []byte{}
+	r.PushdownExpr = command.EncodePushdownExpr(p)
+	if len(r.PushdownExpr) == 0 {
+		r.PushdownExpr = []byte{}
 	}
 	return chunkOutcome(f.t, f.read(&r))
 }
@@ -49,7 +49,7 @@ func (f *fixture) scan(r command.Read, p *command.Program) string {
 func TestScans(t *testing.T) {
 	f := loaded(t, 30)
 	less := must(expr.NewOperator("<", columnN, expr.NewParam(0, datum.Int4)))
-	three := command.Context{Params: []datum.Datum{datum.NewInt(3)}}
+	three := command.EvalContext{Params: []datum.Datum{datum.NewInt(3)}}
 	span := func(from, to int) command.Span {
 		return command.Span{Start: idOf(staticTable, from), End: idOf(staticTable, to)}
 	}
@@ -60,31 +60,31 @@ func TestScans(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		read command.Read
-		prog command.Program
+		prog command.PushdownExpr
 		want string
 	}{
-		{"filter", command.Read{Context: three}, command.Program{Filter: less, Project: id}, "0 1 2 10 11 12 20 21 22"},
-		{"limit", command.Read{Context: three, Limit: 4}, command.Program{Filter: less, Project: id}, "0 1 2 10"},
-		{"reverse", command.Read{Reverse: true, Limit: 3}, command.Program{Project: id, KeyOrder: true}, "29 28 27"},
-		{"spans in order", command.Read{Spans: []command.Span{span(20, 22), span(3, 5), span(4, 6)}}, command.Program{Project: id, KeyOrder: true}, "3 4 5 20 21"},
+		{"filter", command.Read{Context: three}, command.PushdownExpr{Filter: less, Project: id}, "0 1 2 10 11 12 20 21 22"},
+		{"limit", command.Read{Context: three, Limit: 4}, command.PushdownExpr{Filter: less, Project: id}, "0 1 2 10"},
+		{"reverse", command.Read{Reverse: true, Limit: 3}, command.PushdownExpr{Project: id, KeyOrder: true}, "29 28 27"},
+		{"spans in order", command.Read{Spans: []command.Span{span(20, 22), span(3, 5), span(4, 6)}}, command.PushdownExpr{Project: id, KeyOrder: true}, "3 4 5 20 21"},
 		{"spans reversed, small chunks", command.Read{Reverse: true, ChunkBytes: 1, Spans: []command.Span{span(3, 6), span(20, 22)}},
-			command.Program{Project: id, KeyOrder: true}, "21 20 5 4 3"},
-		{"another table's span", command.Read{Spans: []command.Span{{Start: "", End: idOf(staticTable, 2)}}}, command.Program{Project: id}, "0 1"},
-		{"first rows", command.Read{Limit: 5}, command.Program{Project: []expr.Expr{columnN, columnI},
-			OrderBy: []command.Order{{Column: 0, Descending: true}, {Column: 1}}}, "9,9 9,19 9,29 8,8 8,18"},
-		{"distinct", command.Read{Limit: 4}, command.Program{Project: n, Distinct: true}, "0 1 2 3"},
-		{"distinct first rows", command.Read{Limit: 3}, command.Program{Project: n, Distinct: true,
-			OrderBy: []command.Order{{Column: 0, Descending: true}}}, "9 8 7"},
-		{"count", command.Read{}, command.Program{Aggregates: []*expr.Aggregate{count, count}}, "30,30"},
-		{"count of a span", command.Read{Spans: []command.Span{span(5, 12)}}, command.Program{Aggregates: []*expr.Aggregate{count}}, "7"},
+			command.PushdownExpr{Project: id, KeyOrder: true}, "21 20 5 4 3"},
+		{"another table's span", command.Read{Spans: []command.Span{{Start: "", End: idOf(staticTable, 2)}}}, command.PushdownExpr{Project: id}, "0 1"},
+		{"first rows", command.Read{Limit: 5}, command.PushdownExpr{Project: []expr.Expr{columnN, columnI},
+			OrderBy: []command.SortKey{{Column: 0, Descending: true}, {Column: 1}}}, "9,9 9,19 9,29 8,8 8,18"},
+		{"distinct", command.Read{Limit: 4}, command.PushdownExpr{Project: n, Distinct: true}, "0 1 2 3"},
+		{"distinct first rows", command.Read{Limit: 3}, command.PushdownExpr{Project: n, Distinct: true,
+			OrderBy: []command.SortKey{{Column: 0, Descending: true}}}, "9 8 7"},
+		{"count", command.Read{}, command.PushdownExpr{Aggregates: []*expr.Aggregate{count, count}}, "30,30"},
+		{"count of a span", command.Read{Spans: []command.Span{span(5, 12)}}, command.PushdownExpr{Aggregates: []*expr.Aggregate{count}}, "7"},
 		{"targets in key order", command.Read{Targets: []command.Target{{ID: idOf(staticTable, 9)}, {ID: idOf(staticTable, 4)}}},
-			command.Program{Project: id, KeyOrder: true}, "4 9"},
+			command.PushdownExpr{Project: id, KeyOrder: true}, "4 9"},
 		{"system columns", command.Read{Spans: []command.Span{span(0, 1)}},
-			command.Program{Project: []expr.Expr{expr.NewColumn(3, datum.Int4, "_partition"), expr.NewColumn(4, datum.Int8, "_location_version")}}, "1,0"},
-		{"whole rows", command.Read{Context: three, Spans: []command.Span{span(11, 13)}}, command.Program{Filter: less, Project: whole}, "11,1,s 12,2,s"},
-		{"whole rows, turned round", command.Read{Spans: []command.Span{span(11, 13)}}, command.Program{Project: []expr.Expr{columnS, columnN, columnI}}, "s,1,11 s,2,12"},
+			command.PushdownExpr{Project: []expr.Expr{expr.NewColumn(3, datum.Int4, "_partition"), expr.NewColumn(4, datum.Int8, "_location_version")}}, "1,0"},
+		{"whole rows", command.Read{Context: three, Spans: []command.Span{span(11, 13)}}, command.PushdownExpr{Filter: less, Project: whole}, "11,1,s 12,2,s"},
+		{"whole rows, turned round", command.Read{Spans: []command.Span{span(11, 13)}}, command.PushdownExpr{Project: []expr.Expr{columnS, columnN, columnI}}, "s,1,11 s,2,12"},
 		{"whole rows and a system column", command.Read{Spans: []command.Span{span(11, 12)}},
-			command.Program{Project: append(whole, expr.NewColumn(3, datum.Int4, "_partition"))}, "11,1,s,1"},
+			command.PushdownExpr{Project: append(whole, expr.NewColumn(3, datum.Int4, "_partition"))}, "11,1,s,1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f.t = t
@@ -96,11 +96,11 @@ func TestScans(t *testing.T) {
 	if !slices.Equal(absent.Absent, []int{1}) || len(absent.Rows) != 1 {
 		t.Errorf("%+v", absent)
 	}
-	if got := f.scan(command.Read{Context: command.Context{Format: "No/Where"}}, &command.Program{Project: id}); got != "22023" {
+	if got := f.scan(command.Read{Context: command.EvalContext{Format: "No/Where"}}, &command.PushdownExpr{Project: id}); got != "22023" {
 		t.Errorf("unknown time zone: %s", got)
 	}
 	zero := must(expr.NewOperator("/", columnN, expr.NewConst(datum.NewInt(0), datum.Int4)))
-	if got := f.scan(command.Read{}, &command.Program{Project: []expr.Expr{zero}}); got != "22012" {
+	if got := f.scan(command.Read{}, &command.PushdownExpr{Project: []expr.Expr{zero}}); got != "22012" {
 		t.Errorf("division: %s", got)
 	}
 }
@@ -110,10 +110,10 @@ func TestGroupsWithinAnyMemory(t *testing.T) {
 	f := loaded(t, 1000)
 	count := must(expr.NewAggregate("count", true, nil, nil, false, nil))
 	sum := must(expr.NewAggregate("sum", false, []expr.Expr{columnI}, nil, false, nil))
-	p := &command.Program{GroupBy: []expr.Expr{columnN}, Aggregates: []*expr.Aggregate{count, sum}}
+	p := &command.PushdownExpr{GroupBy: []expr.Expr{columnN}, Aggregates: []*expr.Aggregate{count, sum}}
 	for _, bytes := range []int{1, 3000, 1 << 20} {
-		f.m.Config.GroupBytes = bytes
-		chunk := f.read(&command.Read{Table: staticTable, Spans: wholeTable(staticTable), Program: command.EncodeProgram(p), ChunkBytes: 50})
+		f.m.Config.WorkMemBytes = bytes
+		chunk := f.read(&command.Read{Table: staticTable, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(p), ChunkBytes: 50})
 		merged := make(map[int64][]expr.Accumulator)
 		for _, row := range chunk.Rows {
 			v := must(datum.DecodeTuple(row, nil))
@@ -141,7 +141,7 @@ func TestGroupsWithinAnyMemory(t *testing.T) {
 		}
 	}
 	// Without groups there is one row, also of no objects.
-	p = &command.Program{Aggregates: []*expr.Aggregate{count}}
+	p = &command.PushdownExpr{Aggregates: []*expr.Aggregate{count}}
 	f.expect("count of nothing", f.scan(command.Read{Spans: []command.Span{{Start: idOf(staticTable, 2000), End: idOf(staticTable, 3000)}}}, p), "0")
 	f.expect("count", f.scan(command.Read{}, p), "1000")
 }
@@ -150,9 +150,9 @@ func TestGroupsWithinAnyMemory(t *testing.T) {
 func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
 	f := loaded(t, 300)
 	for _, bytes := range []int{1, 500, 1 << 20} {
-		f.m.Config.GroupBytes = bytes
+		f.m.Config.WorkMemBytes = bytes
 		for _, distinct := range []bool{false, true} {
-			p := &command.Program{Project: []expr.Expr{columnN}, Distinct: distinct, OrderBy: []command.Order{{Column: 0, Descending: true}}}
+			p := &command.PushdownExpr{Project: []expr.Expr{columnN}, Distinct: distinct, OrderBy: []command.SortKey{{Column: 0, Descending: true}}}
 			rows := strings.Fields(f.scan(command.Read{Limit: 5}, p))
 			sort.Sort(sort.Reverse(sort.StringSlice(rows)))
 			want := "9 9 9 9 9"
@@ -163,7 +163,7 @@ func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
 				t.Errorf("%d bytes, distinct %v: %v", bytes, distinct, rows)
 			}
 		}
-		p := &command.Program{Project: []expr.Expr{columnN}, Distinct: true}
+		p := &command.PushdownExpr{Project: []expr.Expr{columnN}, Distinct: true}
 		rows := strings.Fields(f.scan(command.Read{Limit: 7}, p))
 		sort.Strings(rows)
 		if rows = slices.Compact(rows); len(rows) < 7 {
@@ -175,7 +175,7 @@ func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
 // A read sees one moment, whatever is applied between its chunks.
 func TestScanSeesOneMoment(t *testing.T) {
 	f := loaded(t, 100)
-	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1, ChunkBytes: 20})
+	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1, ChunkBytes: 20})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func TestScanSeesOneMoment(t *testing.T) {
 
 func TestScanEndsWithItsContext(t *testing.T) {
 	f := loaded(t, 1000)
-	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1})
+	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		t.Fatal(err)
@@ -234,7 +234,7 @@ func TestRandomScans(t *testing.T) {
 		}
 		want = want[:min(int(limit), len(want))]
 		got := f.scan(command.Read{Spans: spans, Limit: limit, Reverse: reverse, ChunkBytes: rnd.IntN(60)},
-			&command.Program{Project: []expr.Expr{columnI}, KeyOrder: true})
+			&command.PushdownExpr{Project: []expr.Expr{columnI}, KeyOrder: true})
 		if got != strings.Join(want, " ") {
 			t.Fatalf("spans %q, limit %d, reverse %v: %s, want %v", spans, limit, reverse, got, want)
 		}
@@ -247,7 +247,7 @@ func BenchmarkPointRead(b *testing.B) {
 	for i := range ids {
 		ids[i] = idOf(staticTable, i)
 	}
-	r := &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, Targets: make([]command.Target, 1)}
+	r := &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1, Targets: make([]command.Target, 1)}
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
@@ -269,7 +269,7 @@ func BenchmarkScan(b *testing.B) {
 	f := loaded(b, 10000)
 	less := must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(1), datum.Int4)))
 	r := &command.Read{Table: staticTable, Schema: schemaVersion, Limit: -1, Spans: wholeTable(staticTable),
-		Program: command.EncodeProgram(&command.Program{Filter: less, Project: []expr.Expr{columnI}})}
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Filter: less, Project: []expr.Expr{columnI}})}
 	b.ReportAllocs()
 	for b.Loop() {
 		if chunk := f.read(r); len(chunk.Rows) != 1000 {
@@ -284,7 +284,7 @@ func TestReadOfAbsentObjectsEnds(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	ended, end := context.WithCancel(t.Context())
 	end()
-	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, Targets: createMany(0, 1000).Targets})
+	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1, Targets: createMany(0, 1000).Targets})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		t.Fatal(err)

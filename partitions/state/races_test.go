@@ -15,10 +15,10 @@ func departs(move object.LocationVersion, to object.PartitionID, ids ...object.I
 	return &command.Depart{Move: move, To: to, Objects: ids}
 }
 
-func arrives(move object.LocationVersion, d *command.Departed, ids ...object.ID) *command.Arrive {
+func arrives(move object.LocationVersion, d *command.DepartResult, ids ...object.ID) *command.Arrive {
 	a := &command.Arrive{Move: move}
 	for i, id := range ids {
-		a.Objects = append(a.Objects, command.Arrival{ID: id, Row: d.Objects[i].Row})
+		a.Objects = append(a.Objects, command.ArrivingObject{ID: id, Row: d.Objects[i].Row})
 	}
 	return a
 }
@@ -35,12 +35,12 @@ func TestDeleteAndCreateCross(t *testing.T) {
 	f.expect("create after delete", outcome(f.write(create(directoryTable, 7, 2, 10))), "1")
 
 	// The release finds the object: it stays.
-	d := f.do(departs(20, 0, x)).(*command.Departed)
+	d := f.do(departs(20, 0, x)).(*command.DepartResult)
 	if d.Objects[0].Gone {
 		t.Fatal("an id with an object was released")
 	}
 	f.expect("delete", outcome(f.write(remove(directoryTable, 7, 10))), "1")
-	d = f.do(departs(21, 0, x)).(*command.Departed)
+	d = f.do(departs(21, 0, x)).(*command.DepartResult)
 	if !d.Objects[0].Gone {
 		t.Fatal("an id without an object was not released")
 	}
@@ -52,7 +52,7 @@ func TestDeleteAndCreateCross(t *testing.T) {
 	f.expect("new create", outcome(f.write(create(directoryTable, 7, 4, 30))), "1")
 	f.expect("old version, object there", chunkOutcome(t, f.point(directoryTable, 7, 10)), "7,4,s")
 	// The release, repeated by another leader of the oracle, changes nothing.
-	if d = f.do(departs(21, 0, x)).(*command.Departed); !d.Objects[0].Gone {
+	if d = f.do(departs(21, 0, x)).(*command.DepartResult); !d.Objects[0].Gone {
 		t.Fatal("a repeated release gave another answer")
 	}
 	f.expect("after repeated release", chunkOutcome(t, f.point(directoryTable, 7, 30)), "7,4,s")
@@ -62,12 +62,12 @@ func TestDeleteAndCreateCross(t *testing.T) {
 func TestFloorInSteps(t *testing.T) {
 	f := newFixture(t, 1)
 	var ids []object.ID
-	for i := range 2*forgetPerFloor + 1 {
+	for i := range 2*maxPurgedMarkers + 1 {
 		ids = append(ids, idOf(directoryTable, i))
 	}
 	f.do(departs(20, 0, ids...)) // a release
-	for _, want := range []int64{forgetPerFloor, forgetPerFloor, 1, 0} {
-		if got := f.do(&command.RaiseFloor{Floor: 50}).(*command.Result).Affected; got != want {
+	for _, want := range []int64{maxPurgedMarkers, maxPurgedMarkers, 1, 0} {
+		if got := f.do(&command.RaiseVersionFloor{Floor: 50}).(*command.Result).Affected; got != want {
 			t.Fatalf("%d were forgotten, not %d", got, want)
 		}
 	}
@@ -85,7 +85,7 @@ func TestLateCreateBelowTheFloor(t *testing.T) {
 	f.do(departs(20, 0, idOf(directoryTable, 1)))
 	f.write(create(directoryTable, 2, 1, 11))
 	f.write(remove(directoryTable, 2, 11)) // not released: vacant
-	f.do(&command.RaiseFloor{Floor: 50})
+	f.do(&command.RaiseVersionFloor{Floor: 50})
 	f.expect("released, below the floor", outcome(f.write(create(directoryTable, 1, 1, 10))), "elsewhere")
 	f.expect("never seen, below the floor", outcome(f.write(create(directoryTable, 3, 1, 12))), "elsewhere")
 	f.expect("vacant, below the floor", outcome(f.write(create(directoryTable, 2, 1, 11))), "1")
@@ -108,14 +108,14 @@ func TestMoveStepByStep(t *testing.T) {
 	early.Targets[0].Arriving = true
 	destination.expect("early", outcome(destination.write(early)), "awaited")
 
-	first := source.do(departs(20, 2, x, y)).(*command.Departed)
+	first := source.do(departs(20, 2, x, y)).(*command.DepartResult)
 	if !first.Objects[0].Gone || first.Objects[1].Gone {
 		t.Fatalf("departed %+v: x goes, y, which does not exist, stays", first.Objects)
 	}
 	source.expect("source after depart", outcome(source.write(increment(directoryTable, 7, 10))), "elsewhere p2@20")
 	source.expect("create at the source", outcome(source.write(create(directoryTable, 7, 1, 10))), "elsewhere p2@20")
 	source.expect("y stays", outcome(source.write(create(directoryTable, 8, 1, 10))), "1")
-	again := source.do(departs(20, 2, x, y)).(*command.Departed)
+	again := source.do(departs(20, 2, x, y)).(*command.DepartResult)
 	if string(again.Objects[0].Row) != string(first.Objects[0].Row) || again.Objects[1].Gone {
 		t.Fatalf("repeated depart: %+v", again.Objects)
 	}
@@ -140,19 +140,19 @@ func TestMoveStepByStep(t *testing.T) {
 	if source.m.Outgoing() != 1 {
 		t.Fatalf("outgoing: %d", source.m.Outgoing())
 	}
-	source.do(&command.Settle{Moves: []object.LocationVersion{20, 99}})
+	source.do(&command.CleanUpMove{Moves: []object.LocationVersion{20, 99}})
 	if source.m.Outgoing() != 0 {
 		t.Fatalf("outgoing after settle: %d", source.m.Outgoing())
 	}
-	late := source.do(departs(20, 2, x)).(*command.Departed)
-	if late.Refusal == nil || late.Refusal.Reason != command.Superseded {
+	late := source.do(departs(20, 2, x)).(*command.DepartResult)
+	if late.Rejection == nil || late.Rejection.Reason != command.Superseded {
 		t.Fatalf("depart of a settled move: %+v", late)
 	}
-	source.do(&command.RaiseFloor{Floor: 30})
+	source.do(&command.RaiseVersionFloor{Floor: 30})
 	source.expect("forgotten", outcome(source.write(increment(directoryTable, 7, 10))), "absent")
 	source.expect("forgotten, create", outcome(source.write(create(directoryTable, 7, 1, 10))), "elsewhere")
-	late = source.do(departs(20, 2, x)).(*command.Departed)
-	if late.Refusal == nil || late.Refusal.Reason != command.Superseded {
+	late = source.do(departs(20, 2, x)).(*command.DepartResult)
+	if late.Rejection == nil || late.Rejection.Reason != command.Superseded {
 		t.Fatalf("depart below the floor: %+v", late)
 	}
 }
@@ -163,9 +163,9 @@ func TestMoveThereAndBackWithRepeatedSteps(t *testing.T) {
 	a, b := newFixture(t, 1), newFixture(t, 2)
 	x := idOf(directoryTable, 7)
 	a.write(create(directoryTable, 7, 1, 10))
-	there := a.do(departs(20, 2, x)).(*command.Departed)
+	there := a.do(departs(20, 2, x)).(*command.DepartResult)
 	b.do(arrives(20, there, x))
-	back := b.do(departs(30, 1, x)).(*command.Departed)
+	back := b.do(departs(30, 1, x)).(*command.DepartResult)
 	a.do(arrives(30, back, x))
 	repeat := func() {
 		a.do(departs(20, 2, x))
@@ -176,11 +176,11 @@ func TestMoveThereAndBackWithRepeatedSteps(t *testing.T) {
 	repeat()
 	a.expect("at a", chunkOutcome(t, a.point(directoryTable, 7, 30)), "7,1,s")
 	b.expect("not at b", chunkOutcome(t, b.point(directoryTable, 7, 20)), "elsewhere p1@30")
-	a.do(&command.Settle{Moves: []object.LocationVersion{20}})
-	b.do(&command.Settle{Moves: []object.LocationVersion{30}})
+	a.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
+	b.do(&command.CleanUpMove{Moves: []object.LocationVersion{30}})
 	repeat()
 	for _, f := range []*fixture{a, b} {
-		f.do(&command.RaiseFloor{Floor: 40})
+		f.do(&command.RaiseVersionFloor{Floor: 40})
 	}
 	repeat()
 	a.expect("at a", chunkOutcome(t, a.point(directoryTable, 7, 30)), "7,1,s")
@@ -194,13 +194,13 @@ func TestForwardingAtHome(t *testing.T) {
 	x := idOf(staticTable, 7)
 	home.expect("create", outcome(home.write(create(staticTable, 7, 1, 0))), "1")
 	other.expect("not the home", outcome(other.write(create(staticTable, 7, 1, 0))), "elsewhere")
-	d := home.do(departs(20, 2, x)).(*command.Departed)
+	d := home.do(departs(20, 2, x)).(*command.DepartResult)
 	// A static object's version was made by a move: it is awaited without a hint.
 	other.expect("early", outcome(other.write(increment(staticTable, 7, 20))), "awaited")
 	other.do(arrives(20, d, x))
-	home.do(&command.Settle{Moves: []object.LocationVersion{20}})
-	home.do(&command.RaiseFloor{Floor: 30})
-	other.do(&command.RaiseFloor{Floor: 30})
+	home.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
+	home.do(&command.RaiseVersionFloor{Floor: 30})
+	other.do(&command.RaiseVersionFloor{Floor: 30})
 	home.expect("forwarding", outcome(home.write(increment(staticTable, 7, 0))), "elsewhere p2@20")
 	home.expect("forwarding a create", outcome(home.write(create(staticTable, 7, 1, 0))), "elsewhere p2@20")
 	other.expect("update", outcome(other.write(increment(staticTable, 7, 20))), "1")
@@ -208,10 +208,10 @@ func TestForwardingAtHome(t *testing.T) {
 	other.expect("delete", outcome(other.write(remove(staticTable, 7, 20))), "1")
 	other.expect("create in between", outcome(other.write(create(staticTable, 7, 1, 20))), "1")
 	other.expect("delete", outcome(other.write(remove(staticTable, 7, 20))), "1")
-	if d := other.do(departs(40, 0, x)).(*command.Departed); !d.Objects[0].Gone {
+	if d := other.do(departs(40, 0, x)).(*command.DepartResult); !d.Objects[0].Gone {
 		t.Fatal("not released")
 	}
-	end := &command.Arrive{Move: 40, Objects: []command.Arrival{{ID: x}}}
+	end := &command.Arrive{Move: 40, Objects: []command.ArrivingObject{{ID: x}}}
 	home.do(end)
 	other.expect("late create", outcome(other.write(create(staticTable, 7, 1, 20))), "elsewhere")
 	home.expect("home again", outcome(home.write(create(staticTable, 7, 9, 0))), "1")
@@ -224,16 +224,16 @@ func TestReturnToHome(t *testing.T) {
 	home, other := newFixture(t, 1).allSlots(5), newFixture(t, 2)
 	x := idOf(staticTable, 7)
 	home.write(create(staticTable, 7, 1, 0))
-	d := home.do(departs(20, 2, x)).(*command.Departed)
+	d := home.do(departs(20, 2, x)).(*command.DepartResult)
 	other.do(arrives(20, d, x))
-	d = other.do(departs(30, 1, x)).(*command.Departed)
+	d = other.do(departs(30, 1, x)).(*command.DepartResult)
 	home.expect("early", outcome(home.write(increment(staticTable, 7, 30))), "awaited")
 	home.expect("early without a version", outcome(home.write(increment(staticTable, 7, 0))), "elsewhere p2@20")
 	home.do(arrives(30, d, x))
 	home.expect("back", outcome(home.write(increment(staticTable, 7, 0))), "1")
 	home.expect("delete", outcome(home.write(remove(staticTable, 7, 0))), "1")
 	home.expect("create by rule", outcome(home.write(create(staticTable, 7, 5, 0))), "1")
-	if d := home.do(departs(20, 2, x)).(*command.Departed); d.Objects[0].Gone && d.Refusal == nil {
+	if d := home.do(departs(20, 2, x)).(*command.DepartResult); d.Objects[0].Gone && d.Rejection == nil {
 		home.expect("old depart", chunkOutcome(t, home.point(staticTable, 7, 0)), "7,5,s")
 	}
 	home.expect("after an old depart", chunkOutcome(t, home.point(staticTable, 7, 0)), "7,5,s")
@@ -248,8 +248,8 @@ func TestStaleSchema(t *testing.T) {
 	newer.Version, newer.Fenced = 5, true
 	f.do(&command.InstallTable{Table: newer})
 	r := f.write(create(directoryTable, 2, 1, 10))
-	if outcome(r) != "schema old" || r.Refusal.Schema != 5 {
-		t.Fatalf("old version: %+v", r.Refusal)
+	if outcome(r) != "schema old" || r.Rejection.Schema != 5 {
+		t.Fatalf("old version: %+v", r.Rejection)
 	}
 	w := create(directoryTable, 2, 1, 10)
 	w.Schema = 6
@@ -322,7 +322,7 @@ func TestWindowIsBounded(t *testing.T) {
 	w.Schema = schemaVersion
 	f.entry(&command.Command{ID: id(1), Body: w})
 	f.expect("repeated", outcome(f.entry(&command.Command{ID: id(1), Body: w})[0].(*command.Result)), "1")
-	f.entry(&command.Command{ID: id(outcomes.WindowSize + 1), Body: &command.Settle{}})
+	f.entry(&command.Command{ID: id(outcomes.WindowSize + 1), Body: &command.CleanUpMove{}})
 	f.expect("pushed out", outcome(f.entry(&command.Command{ID: id(1), Body: w})[0].(*command.Result)), "expired")
 	n := 0
 	for k := range content(t, f.space) {
@@ -339,7 +339,7 @@ func TestWindowIsBounded(t *testing.T) {
 // window is the same after a restart.
 func TestResultsTakePlaces(t *testing.T) {
 	f := newFixture(t, 1)
-	f.do(&command.Settle{})
+	f.do(&command.CleanUpMove{})
 	places := func() (n int) {
 		for k := range content(t, f.space) {
 			if k[0] == stored.PrefixResults {
@@ -349,7 +349,7 @@ func TestResultsTakePlaces(t *testing.T) {
 		return n
 	}
 	for range 10 {
-		f.do(&command.Settle{}) // acknowledges all before it
+		f.do(&command.CleanUpMove{}) // acknowledges all before it
 	}
 	if n := places(); n != 1 {
 		t.Errorf("%d records of results, want 1", n)
@@ -357,26 +357,26 @@ func TestResultsTakePlaces(t *testing.T) {
 	f.unacknowledged = true
 	first := f.next + 1
 	for range 10 {
-		f.do(&command.Settle{})
+		f.do(&command.CleanUpMove{})
 	}
 	if n := places(); n != 11 {
 		t.Errorf("%d records of results, want 11", n)
 	}
 	for range 10 { // a repeat leaves nothing
-		f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Body: &command.Settle{}})
+		f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Body: &command.CleanUpMove{}})
 	}
 	// One that only acknowledges is noted: what is acknowledged is not executed after a restart.
-	f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Acknowledged: first + 5, Body: &command.Settle{}})
+	f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Acknowledged: first + 5, Body: &command.CleanUpMove{}})
 	before := content(t, f.space)
 	f.reopen()
-	refused := f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first + 4}, Body: &command.Settle{}})
+	refused := f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first + 4}, Body: &command.CleanUpMove{}})
 	f.expect("acknowledged", outcome(refused[0].(*command.Result)), "expired")
 	if !maps.Equal(before, content(t, f.space)) {
 		t.Error("a refused command has changed what is stored")
 	}
 	f.unacknowledged = false
-	f.do(&command.Settle{})
-	f.do(&command.Settle{})
+	f.do(&command.CleanUpMove{})
+	f.do(&command.CleanUpMove{})
 	if n := places(); n != 1 {
 		t.Errorf("%d records of results, want 1", n)
 	}
@@ -389,12 +389,12 @@ func TestLargeDeparturesAreNotRemembered(t *testing.T) {
 	w.Targets[0].Row = rowOf(7, 1, strings.Repeat("large", 100<<10))
 	f.write(w)
 	first := f.command(departs(20, 2, id))
-	departed := f.entry(first)[0].(*command.Departed)
-	if repeated, ok := f.entry(first)[0].(*command.Departed); ok && len(repeated.Objects) > 0 {
+	departed := f.entry(first)[0].(*command.DepartResult)
+	if repeated, ok := f.entry(first)[0].(*command.DepartResult); ok && len(repeated.Objects) > 0 {
 		t.Error("the answer was remembered")
 	}
 	f.reopen()
-	for _, d := range []*command.Departed{departed, f.do(departs(20, 2, id)).(*command.Departed)} {
+	for _, d := range []*command.DepartResult{departed, f.do(departs(20, 2, id)).(*command.DepartResult)} {
 		if string(d.Objects[0].Row) != string(w.Targets[0].Row) {
 			t.Errorf("a row of %d bytes has left", len(d.Objects[0].Row))
 		}

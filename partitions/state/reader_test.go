@@ -28,7 +28,7 @@ func puts(id, n int, revision object.Revision) command.Effect {
 	return effectOn(idOf(staticTable, id), 0, command.EffectPut, revision, rowOf(id, n, "s"))
 }
 
-func (f *fixture) evaluate(e *command.Evaluate) *command.Evaluation {
+func (f *fixture) evaluate(e *command.EvaluateRequest) *command.EvaluateResult {
 	f.t.Helper()
 	e.Write.Schema = schemaVersion
 	q := f.m.Evaluate(e, nil)
@@ -39,10 +39,10 @@ func (f *fixture) evaluate(e *command.Evaluate) *command.Evaluation {
 	return must(q.Run(context.Background()))
 }
 
-func (f *fixture) validate(part *command.Part) string {
+func (f *fixture) validate(part *command.TransactionPart) string {
 	f.t.Helper()
 	part.Tables = tables
-	q := f.m.Validate(&command.Validate{Part: *part})
+	q := f.m.Validate(&command.ValidateRequest{Part: *part})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		f.t.Fatal(err)
@@ -62,7 +62,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 	f.m.events.Arrived = func() { arrived++ }
 	checked := command.Effect{Target: command.Target{ID: idOf(staticTable, 4)}, Revision: f.revisionOf(staticTable, 4)}
 	f.yes(stages(1, puts(3, 33, f.revisionOf(staticTable, 3)), checked))
-	f.yes(&command.Prepare{Transaction: tx(2), Participants: two, Part: command.Part{Tables: tables, Writes: []*command.Write{
+	f.yes(&command.Prepare{Transaction: tx(2), Participants: two, Part: command.TransactionPart{Tables: tables, Writes: []*command.Write{
 		{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: []command.Span{span(7, 9)}}}}})
 	reads := []struct {
 		name string
@@ -78,20 +78,20 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 			return chunkOutcome(t, f.read(&command.Read{Table: staticTable, Spans: []command.Span{span(8, 10)}}))
 		}, "9,9,s"},
 		{"check of an object", func() string {
-			return f.checks(&command.Part{Tables: tables, Effects: []command.Effect{{Target: command.Target{ID: idOf(staticTable, 3)}}}})
+			return f.checks(&command.TransactionPart{Tables: tables, Effects: []command.Effect{{Target: command.Target{ID: idOf(staticTable, 3)}}}})
 		}, "conflict"},
 		{"check of a range", func() string {
-			return f.checks(&command.Part{Tables: tables, Ranges: []command.Range{{Table: staticTable, Spans: []command.Span{span(7, 9)}}}})
+			return f.checks(&command.TransactionPart{Tables: tables, Ranges: []command.ReadRange{{Table: staticTable, Spans: []command.Span{span(7, 9)}}}})
 		}, "0,0,s"},
 		{"evaluation", func() string {
-			e := f.evaluate(&command.Evaluate{Write: increment(staticTable, 3, 0)})
-			if e.Refusal != nil {
-				return refusalText(e.Refusal)
+			e := f.evaluate(&command.EvaluateRequest{Write: increment(staticTable, 3, 0)})
+			if e.Rejection != nil {
+				return refusalText(e.Rejection)
 			}
 			return values(t, e.Result.Rows)
 		}, "34"},
 		{"validation", func() string {
-			return f.validate(&command.Part{Ranges: []command.Range{{Table: staticTable, Spans: []command.Span{span(7, 9)}, Print: command.Fingerprint{}}}})
+			return f.validate(&command.TransactionPart{Ranges: []command.ReadRange{{Table: staticTable, Spans: []command.Span{span(7, 9)}, Fingerprint: command.Fingerprint{}}}})
 		}, "yes"},
 	}
 	for _, c := range reads {
@@ -102,7 +102,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 	f.expect("a stale read", chunkOutcome(t, f.read(&command.Read{Table: staticTable, MaxStaleness: 10, Spans: []command.Span{span(3, 4)}})), "3,3,s")
 	pinned := must(f.m.Pin())
 	defer pinned.Close()
-	q := must(pinned.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, Spans: []command.Span{span(3, 4)}}))
+	q := must(pinned.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1, Spans: []command.Span{span(3, 4)}}))
 	defer q.Close()
 	f.expect("a pinned state", chunkOutcome(t, must(q.Next(context.Background()))), "3,3,s")
 	before := arrived
@@ -117,10 +117,10 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 }
 
 // checks reads object 0 of the newest state, with checks.
-func (f *fixture) checks(p *command.Part) string {
+func (f *fixture) checks(p *command.TransactionPart) string {
 	f.t.Helper()
-	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1,
-		Targets: []command.Target{{ID: idOf(staticTable, 0)}}, View: command.View{Checks: p}})
+	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1,
+		Targets: []command.Target{{ID: idOf(staticTable, 0)}}, View: command.StateView{Checks: p}})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		f.t.Fatal(err)
@@ -135,23 +135,23 @@ func (f *fixture) checks(p *command.Part) string {
 // A transaction that is carried out in several entries is seen whole or not at all,
 // and reads need the same memory whatever its size.
 func TestLargeTransactionIsSeenWhole(t *testing.T) {
-	const n = maxConcludeObjects + 500
+	const n = maxFinalizeObjects + 500
 	f := loaded(t, 10)
 	all := make([]command.Effect, n)
 	for i := range all {
 		all[i] = puts(100+i, 1, 0)
 	}
 	f.yes(stages(1, all...))
-	count := command.EncodeProgram(&command.Program{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", true, nil, nil, false, nil))}})
-	read := func(p *reads.Pinned, v command.View) string {
-		q := must(p.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Program: count, Limit: -1, Spans: wholeTable(staticTable), View: v}))
+	count := command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", true, nil, nil, false, nil))}})
+	read := func(p *reads.PinnedState, v command.StateView) string {
+		q := must(p.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: count, Limit: -1, Spans: wholeTable(staticTable), View: v}))
 		defer q.Close()
 		return chunkOutcome(t, must(q.Next(context.Background())))
 	}
-	include := command.View{Include: []object.TransactionID{tx(1)}}
+	include := command.StateView{Include: []object.TransactionID{tx(1)}}
 	prepared := must(f.m.Pin())
 	defer prepared.Close()
-	f.expect("prepared", read(prepared, command.View{}), "10")
+	f.expect("prepared", read(prepared, command.StateView{}), "10")
 	f.expect("prepared and included", read(prepared, include), fmt.Sprint(n+10))
 	least := float64(n) // the store's own goroutines are counted too
 	for tries := 0; tries < 10 && least > n/10; tries++ {
@@ -160,31 +160,31 @@ func TestLargeTransactionIsSeenWhole(t *testing.T) {
 	if least > n/10 {
 		t.Errorf("%v allocations for %d staged effects", least, n)
 	}
-	if rest := f.do(commits(tx(1))).(*command.Concluded).Rest; len(rest) != 1 {
+	if rest := f.do(commits(tx(1))).(*command.FinalizeResult).Rest; len(rest) != 1 {
 		t.Fatalf("rest %v", rest)
 	}
 	partly := must(f.m.Pin())
 	defer partly.Close()
-	f.expect("in part", read(partly, command.View{}), fmt.Sprint(n+10))
+	f.expect("in part", read(partly, command.StateView{}), fmt.Sprint(n+10))
 	f.expect("in part and included", read(partly, include), fmt.Sprint(n+10))
-	f.expect("stale", chunkOutcome(t, f.read(&command.Read{Table: staticTable, MaxStaleness: 5, Program: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
-	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, Program: count, Spans: wholeTable(staticTable)})), "awaited")
+	f.expect("stale", chunkOutcome(t, f.read(&command.Read{Table: staticTable, MaxStaleness: 5, PushdownExpr: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
+	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, PushdownExpr: count, Spans: wholeTable(staticTable)})), "awaited")
 	f.do(commits(tx(1)))
-	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, Program: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
-	f.expect("still prepared", read(prepared, command.View{}), "10")
+	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, PushdownExpr: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
+	f.expect("still prepared", read(prepared, command.StateView{}), "10")
 }
 
 // Validate finds what has changed, and only that.
 func TestValidate(t *testing.T) {
 	f := loaded(t, 30)
-	less := command.EncodeProgram(&command.Program{Filter: must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(3), datum.Int4))),
+	less := command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(3), datum.Int4))),
 		Project: []expr.Expr{columnI}})
-	chunk := f.readTracked(&command.Read{Spans: []command.Span{span(0, 20)}, Program: less})
-	r := command.Range{Table: staticTable, Spans: []command.Span{span(0, 20)}, Program: less, Print: chunk.Print}
+	chunk := f.readTracked(&command.Read{Spans: []command.Span{span(0, 20)}, PushdownExpr: less})
+	r := command.ReadRange{Table: staticTable, Spans: []command.Span{span(0, 20)}, PushdownExpr: less, Fingerprint: chunk.Fingerprint}
 	one := command.Effect{Target: command.Target{ID: idOf(staticTable, 5)}, Revision: f.revisionOf(staticTable, 5)}
 	none := command.Effect{Target: command.Target{ID: idOf(staticTable, 500)}}
-	part := func() *command.Part {
-		return &command.Part{Ranges: []command.Range{r}, Effects: []command.Effect{one, none}}
+	part := func() *command.TransactionPart {
+		return &command.TransactionPart{Ranges: []command.ReadRange{r}, Effects: []command.Effect{one, none}}
 	}
 	f.expect("nothing has changed", f.validate(part()), "yes")
 	f.write(increment(directoryTable, 1, 0))
@@ -196,20 +196,20 @@ func TestValidate(t *testing.T) {
 	f.expect("an object outside of the range", f.validate(part()), "yes")
 	f.write(increment(staticTable, 12, 0)) // n 2 to 3
 	f.expect("an object of the range", f.validate(part()), "conflict")
-	r = command.Range{}
+	r = command.ReadRange{}
 	r.Table = staticTable
 	f.write(increment(staticTable, 5, 0))
-	f.expect("an object", f.validate(&command.Part{Effects: []command.Effect{one, none}}), "conflict 5")
+	f.expect("an object", f.validate(&command.TransactionPart{Effects: []command.Effect{one, none}}), "conflict 5")
 	f.write(create(staticTable, 500, 1, 0))
-	f.expect("one that was not there", f.validate(&command.Part{Effects: []command.Effect{none}}), "conflict 500")
+	f.expect("one that was not there", f.validate(&command.TransactionPart{Effects: []command.Effect{none}}), "conflict 500")
 	f.do(departs(900, 2, idOf(staticTable, 500)))
-	f.expect("one that has left", f.validate(&command.Part{Effects: []command.Effect{none}}), "elsewhere p2@900")
-	unsure := command.Effect{Target: command.Target{ID: idOf(staticTable, 501), Unsure: true}}
-	f.expect("one whose location is not sure", f.validate(&command.Part{Effects: []command.Effect{unsure}}), "elsewhere")
-	zero := command.EncodeProgram(&command.Program{Filter: must(expr.NewOperator("=", must(expr.NewOperator("/", columnN,
+	f.expect("one that has left", f.validate(&command.TransactionPart{Effects: []command.Effect{none}}), "elsewhere p2@900")
+	unsure := command.Effect{Target: command.Target{ID: idOf(staticTable, 501), MaybeStale: true}}
+	f.expect("one whose location is not sure", f.validate(&command.TransactionPart{Effects: []command.Effect{unsure}}), "elsewhere")
+	zero := command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("=", must(expr.NewOperator("/", columnN,
 		expr.NewConst(datum.NewInt(0), datum.Int4))), columnN))})
-	f.expect("a filter that fails", f.validate(&command.Part{Ranges: []command.Range{{Table: staticTable, Spans: []command.Span{span(0, 2)}, Program: zero}}}), "conflict")
-	q := f.m.Validate(&command.Validate{Part: command.Part{Tables: []command.TableVersion{{Table: staticTable, Schema: schemaVersion + 1}}}})
+	f.expect("a filter that fails", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{{Table: staticTable, Spans: []command.Span{span(0, 2)}, PushdownExpr: zero}}}), "conflict")
+	q := f.m.Validate(&command.ValidateRequest{Part: command.TransactionPart{Tables: []command.TableVersion{{Table: staticTable, Schema: schemaVersion + 1}}}})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		t.Fatal(err)
@@ -218,7 +218,7 @@ func TestValidate(t *testing.T) {
 }
 
 // readTracked gives the chunk of a tracked read.
-func (f *fixture) readTracked(r *command.Read) *command.Chunk {
+func (f *fixture) readTracked(r *command.Read) *command.ReadChunk {
 	f.t.Helper()
 	r.Schema, r.View.Track = schemaVersion, true
 	if r.Table == 0 {
@@ -227,8 +227,8 @@ func (f *fixture) readTracked(r *command.Read) *command.Chunk {
 	if r.Limit == 0 {
 		r.Limit = -1
 	}
-	if r.Program == nil {
-		r.Program = projectAll()
+	if r.PushdownExpr == nil {
+		r.PushdownExpr = projectAll()
 	}
 	q := f.m.Begin(r)
 	defer q.Close()
@@ -243,15 +243,15 @@ func (f *fixture) readTracked(r *command.Read) *command.Chunk {
 func TestUntouchedTablesAreNotCompared(t *testing.T) {
 	f := loaded(t, 30)
 	f.write(increment(staticTable, 1, 0))
-	r := command.Range{Table: staticTable, Spans: wholeTable(staticTable), Print: command.Fingerprint{Count: 77, Index: f.index}}
+	r := command.ReadRange{Table: staticTable, Spans: wholeTable(staticTable), Fingerprint: command.Fingerprint{Count: 77, Index: f.index}}
 	f.write(increment(directoryTable, 1, 0))
 	for range 2 {
-		f.expect("untouched", f.validate(&command.Part{Ranges: []command.Range{r}}), "yes")
-		r.Print.Index--
-		f.expect("touched", f.validate(&command.Part{Ranges: []command.Range{r}}), "conflict")
-		r.Print.Index++
+		f.expect("untouched", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), "yes")
+		r.Fingerprint.Index--
+		f.expect("touched", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), "conflict")
+		r.Fingerprint.Index++
 		f.expect("prepared", voteText(f.do(&command.Prepare{Transaction: tx(int(f.index)), Participants: two[:1],
-			Part: command.Part{Tables: tables, Ranges: []command.Range{r}}}).(*command.Vote)), "yes")
+			Part: command.TransactionPart{Tables: tables, Ranges: []command.ReadRange{r}}}).(*command.Vote)), "yes")
 		f.reopen()
 	}
 }
@@ -283,8 +283,8 @@ func TestTrackedReads(t *testing.T) {
 		if c.read.Spans == nil {
 			c.read.Spans = wholeTable(staticTable)
 		}
-		if got := f.readTracked(&c.read); got.Upto != c.upto || got.Print.Count != c.count || got.Print.Index == 0 {
-			t.Errorf("limit %d, reverse %v: %d objects up to %q, want %d up to %q", c.read.Limit, c.read.Reverse, got.Print.Count, got.Upto, c.count, c.upto)
+		if got := f.readTracked(&c.read); got.StoppedAt != c.upto || got.Fingerprint.Count != c.count || got.Fingerprint.Index == 0 {
+			t.Errorf("limit %d, reverse %v: %d objects up to %q, want %d up to %q", c.read.Limit, c.read.Reverse, got.Fingerprint.Count, got.StoppedAt, c.count, c.upto)
 		}
 	}
 }
@@ -294,20 +294,20 @@ func TestTrackedReads(t *testing.T) {
 func TestUnsteadyFilters(t *testing.T) {
 	f := loaded(t, 30)
 	half := must(expr.NewOperator("<", must(expr.NewFunction("random")), expr.NewConst(datum.NewFloat(0.5), datum.Float8)))
-	program := command.EncodeProgram(&command.Program{Filter: half, Project: []expr.Expr{columnI}})
-	c := f.readTracked(&command.Read{Spans: []command.Span{span(0, 20)}, Reverse: true, Program: program})
-	if len(c.Rows) == 0 || len(c.Rows) >= 20 || c.Print.Count != 20 {
-		t.Errorf("%d rows, %d objects", len(c.Rows), c.Print.Count)
+	program := command.EncodePushdownExpr(&command.PushdownExpr{Filter: half, Project: []expr.Expr{columnI}})
+	c := f.readTracked(&command.Read{Spans: []command.Span{span(0, 20)}, Reverse: true, PushdownExpr: program})
+	if len(c.Rows) == 0 || len(c.Rows) >= 20 || c.Fingerprint.Count != 20 {
+		t.Errorf("%d rows, %d objects", len(c.Rows), c.Fingerprint.Count)
 	}
-	e := f.evaluate(&command.Evaluate{Write: &command.Write{Kind: command.Delete, Table: staticTable, Program: program, Spans: []command.Span{span(0, 20)}}})
-	if len(e.Effects) == 0 || len(e.Effects) >= 20 || e.Print.Count != 20 {
-		t.Errorf("%d effects, %d objects", len(e.Effects), e.Print.Count)
+	e := f.evaluate(&command.EvaluateRequest{Write: &command.Write{Kind: command.Delete, Table: staticTable, PushdownExpr: program, Spans: []command.Span{span(0, 20)}}})
+	if len(e.Effects) == 0 || len(e.Effects) >= 20 || e.Fingerprint.Count != 20 {
+		t.Errorf("%d effects, %d objects", len(e.Effects), e.Fingerprint.Count)
 	}
-	r := command.Range{Table: staticTable, Spans: []command.Span{span(0, 20)}, Program: program, Print: c.Print}
+	r := command.ReadRange{Table: staticTable, Spans: []command.Span{span(0, 20)}, PushdownExpr: program, Fingerprint: c.Fingerprint}
 	f.write(create(staticTable, 25, 1, 0)) // touches the table
-	f.expect("nothing has changed", f.validate(&command.Part{Ranges: []command.Range{r}}), "yes")
+	f.expect("nothing has changed", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), "yes")
 	f.write(increment(staticTable, 3, 0))
-	f.expect("an object has", f.validate(&command.Part{Ranges: []command.Range{r}}), "conflict")
+	f.expect("an object has", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), "conflict")
 }
 
 // What a session has done itself decides what its next write would do.
@@ -320,17 +320,17 @@ func TestEvaluateOnOwnWrites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := func(id int, n int, version object.LocationVersion) command.Overlaid {
-		o := command.Overlaid{ID: idOf(directoryTable, id), Version: version}
+	own := func(id int, n int, version object.LocationVersion) command.OverlayObject {
+		o := command.OverlayObject{ID: idOf(directoryTable, id), Version: version}
 		if n > 0 {
 			o.Row = rowOf(id, n, "s")
 		}
 		return o
 	}
-	view := command.View{Overlay: []command.Overlaid{own(1, 0, 10), own(2, 5, 20)}}
+	view := command.StateView{Overlay: []command.OverlayObject{own(1, 0, 10), own(2, 5, 20)}}
 	insert := func(id int, version object.LocationVersion, onConflict command.OnConflict) *command.Write {
 		w := create(directoryTable, id, 9, version)
-		w.Conflict, w.Program = onConflict, incrementProgram()
+		w.Conflict, w.PushdownExpr = onConflict, incrementProgram()
 		return w
 	}
 	for _, c := range []struct {
@@ -346,36 +346,36 @@ func TestEvaluateOnOwnWrites(t *testing.T) {
 		{"create it at home, which this is not", insert(4, 0, 0), "elsewhere"},
 		{"update what it has deleted", increment(directoryTable, 1, 10), fmt.Sprintf("absent: none v10 r%d", r.Revision)},
 		{"delete what it has created", remove(directoryTable, 2, 20), "1: delete v20 r0"},
-		{"update all", &command.Write{Kind: command.Update, Table: directoryTable, Program: incrementProgram(), Spans: wholeTable(directoryTable)}, "1: put 6 v20 r0"},
+		{"update all", &command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: wholeTable(directoryTable)}, "1: put 6 v20 r0"},
 	} {
-		f.expect(c.name, evaluationText(t, f.evaluate(&command.Evaluate{Write: c.write, View: view})), c.want)
+		f.expect(c.name, evaluationText(t, f.evaluate(&command.EvaluateRequest{Write: c.write, View: view})), c.want)
 	}
-	checks := &command.Part{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}},
+	checks := &command.TransactionPart{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}},
 		Effects: []command.Effect{{Target: command.Target{ID: idOf(directoryTable, 1)}, Revision: r.Revision}}}
-	e := &command.Evaluate{Write: increment(directoryTable, 1, 10), View: command.View{Checks: checks}}
+	e := &command.EvaluateRequest{Write: increment(directoryTable, 1, 10), View: command.StateView{Checks: checks}}
 	f.expect("checks hold", evaluationText(t, f.evaluate(e)), fmt.Sprintf("1: put 2 v10 r%d", r.Revision))
 	f.write(increment(directoryTable, 1, 10))
 	f.expect("checks do not", evaluationText(t, f.evaluate(e)), "conflict")
 	// The deletion of an included transaction leaves the id to the partition.
-	d := &command.Prepare{Transaction: tx(1), Participants: two, Part: command.Part{Writes: []*command.Write{remove(directoryTable, 1, 10)}}}
+	d := &command.Prepare{Transaction: tx(1), Participants: two, Part: command.TransactionPart{Writes: []*command.Write{remove(directoryTable, 1, 10)}}}
 	d.Part.Writes[0].Schema = schemaVersion
 	f.yes(d)
 	pinned := must(f.m.Pin())
 	defer pinned.Close()
 	w := insert(1, 0, 0)
 	w.Schema = schemaVersion
-	q := must(pinned.Evaluate(&command.Evaluate{Write: w, View: command.View{Include: []object.TransactionID{tx(1)}}}, nil))
+	q := must(pinned.Evaluate(&command.EvaluateRequest{Write: w, View: command.StateView{Include: []object.TransactionID{tx(1)}}}, nil))
 	defer q.Close()
 	f.expect("create what an included transaction has deleted", evaluationText(t, must(q.Run(context.Background()))), "1: put 9 v10 r0")
-	if e := f.evaluate(&command.Evaluate{Write: &command.Write{}}); e.Refusal == nil {
+	if e := f.evaluate(&command.EvaluateRequest{Write: &command.Write{}}); e.Rejection == nil {
 		t.Errorf("a write of no table: %+v", e)
 	}
 }
 
-func evaluationText(t testing.TB, e *command.Evaluation) string {
+func evaluationText(t testing.TB, e *command.EvaluateResult) string {
 	switch {
-	case e.Refusal != nil:
-		return refusalText(e.Refusal)
+	case e.Rejection != nil:
+		return refusalText(e.Rejection)
 	case e.Err != nil:
 		return e.Err.Code
 	case e.Conflict != nil:
@@ -406,12 +406,12 @@ func TestEvaluationsAreBounded(t *testing.T) {
 		f.write(create(staticTable, i, 1, 0))
 		ids = append(ids, command.Target{ID: idOf(staticTable, i)})
 	}
-	grow := command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 2, Value: big}}})
-	e := f.evaluate(&command.Evaluate{Write: &command.Write{Kind: command.Update, Table: staticTable, Program: grow, Spans: wholeTable(staticTable)}})
-	if e.Err != nil || len(e.Effects) != 1 || len(e.Result.Rest) != 1 || e.Result.Rest[0].Start != idOf(staticTable, 1) || e.Print.Count != 1 {
+	grow := command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 2, Value: big}}})
+	e := f.evaluate(&command.EvaluateRequest{Write: &command.Write{Kind: command.Update, Table: staticTable, PushdownExpr: grow, Spans: wholeTable(staticTable)}})
+	if e.Err != nil || len(e.Effects) != 1 || len(e.Result.Rest) != 1 || e.Result.Rest[0].Start != idOf(staticTable, 1) || e.Fingerprint.Count != 1 {
 		t.Errorf("%d effects, rest %v, %+v", len(e.Effects), e.Result, e.Err)
 	}
-	e = f.evaluate(&command.Evaluate{Write: &command.Write{Kind: command.Update, Table: staticTable, Program: grow, Targets: ids}})
+	e = f.evaluate(&command.EvaluateRequest{Write: &command.Write{Kind: command.Update, Table: staticTable, PushdownExpr: grow, Targets: ids}})
 	if e.Err == nil || e.Err.Code != "54000" {
 		t.Errorf("%+v", e.Err)
 	}
@@ -421,7 +421,7 @@ func TestPinnedIsCountedByItsReads(t *testing.T) {
 	f := loaded(t, 5)
 	handles := f.store.Stats().OpenHandles
 	p := must(f.m.Pin())
-	r := &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, Spans: wholeTable(staticTable)}
+	r := &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1, Spans: wholeTable(staticTable)}
 	q := must(p.Begin(r))
 	p.Close()
 	p.Close()
@@ -449,13 +449,13 @@ func TestArrivedInPinned(t *testing.T) {
 	f := newFixture(t, 2)
 	before := must(f.m.Pin())
 	defer before.Close()
-	f.do(&command.Arrive{Move: 50, Objects: []command.Arrival{{ID: idOf(directoryTable, 1), Row: rowOf(1, 1, "s")}}})
+	f.do(&command.Arrive{Move: 50, Objects: []command.ArrivingObject{{ID: idOf(directoryTable, 1), Row: rowOf(1, 1, "s")}}})
 	after := must(f.m.Pin())
 	defer after.Close()
-	f.do(&command.RaiseFloor{Floor: 51})
+	f.do(&command.RaiseVersionFloor{Floor: 51})
 	above := must(f.m.Pin())
 	defer above.Close()
-	for p, want := range map[*reads.Pinned]string{before: "[false false]", after: "[true false]", above: "[true false]"} {
+	for p, want := range map[*reads.PinnedState]string{before: "[false false]", after: "[true false]", above: "[true false]"} {
 		if got := fmt.Sprint(must(p.Arrived([]object.LocationVersion{50, 51}))); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -471,7 +471,7 @@ func TestPinsWhileEntriesAreApplied(t *testing.T) {
 	for i := range accounts {
 		f.write(create(staticTable, i, each, 0))
 	}
-	sum := command.EncodeProgram(&command.Program{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("sum", false, []expr.Expr{columnN}, nil, false, nil))}})
+	sum := command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("sum", false, []expr.Expr{columnN}, nil, false, nil))}})
 	done := make(chan struct{})
 	var running sync.WaitGroup
 	for i := range readers {
@@ -515,7 +515,7 @@ func TestPinsWhileEntriesAreApplied(t *testing.T) {
 
 // checkSum reads the newest state, or a pinned one of which some transactions count.
 func checkSum(m *Machine, rnd *rand.Rand, sum []byte, want int) error {
-	r := &command.Read{Table: staticTable, Schema: schemaVersion, Program: sum, Limit: -1, Spans: wholeTable(staticTable)}
+	r := &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: sum, Limit: -1, Spans: wholeTable(staticTable)}
 	q := m.Begin(r)
 	if rnd.IntN(3) > 0 {
 		p, err := m.Pin()
@@ -544,7 +544,7 @@ func checkSum(m *Machine, rnd *rand.Rand, sum []byte, want int) error {
 	if err != nil {
 		return err
 	}
-	if chunk.Refusal != nil && chunk.Refusal.Reason == command.Awaited {
+	if chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived {
 		return nil
 	}
 	v, err := datum.DecodeTuple(chunk.Rows[0], nil)
@@ -568,20 +568,20 @@ func BenchmarkScanView(b *testing.B) {
 	less := must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(1), datum.Int4)))
 	p := must(f.m.Pin())
 	defer p.Close()
-	var own []command.Overlaid
+	var own []command.OverlayObject
 	for i := range 100 {
-		own = append(own, command.Overlaid{ID: idOf(staticTable, 100*i), Row: rowOf(100*i, 1, "s")})
+		own = append(own, command.OverlayObject{ID: idOf(staticTable, 100*i), Row: rowOf(100*i, 1, "s")})
 	}
 	for _, c := range []struct {
 		name string
-		view command.View
+		view command.StateView
 	}{
-		{"plain", command.View{}}, {"tracked", command.View{Track: true}}, {"overlay", command.View{Overlay: own}},
-		{"staged", command.View{Include: []object.TransactionID{tx(1)}}},
+		{"plain", command.StateView{}}, {"tracked", command.StateView{Track: true}}, {"overlay", command.StateView{Overlay: own}},
+		{"staged", command.StateView{Include: []object.TransactionID{tx(1)}}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			r := &command.Read{Table: staticTable, Schema: schemaVersion, Limit: -1, Spans: wholeTable(staticTable), View: c.view,
-				Program: command.EncodeProgram(&command.Program{Filter: less, Project: []expr.Expr{columnI}})}
+				PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Filter: less, Project: []expr.Expr{columnI}})}
 			for b.Loop() {
 				q := must(p.Begin(r))
 				if chunk := must(q.Next(context.Background())); chunk.Err != nil || chunk.Scanned < 10000 {

@@ -14,7 +14,7 @@ import (
 // What has to be read of rows that are deleted counts as what is written does: beside the log, where commands come
 // together, and where staged effects are carried out.
 func TestReadingReplacedRowsCosts(t *testing.T) {
-	const rows, bytes = 1500, indexes.HeadedRow - 1000
+	const rows, bytes = 1500, indexes.MinSummarizedRowBytes - 1000
 	f := newFixture(t, 1).allSlots(1)
 	f.keepLog = false
 	all := &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion}
@@ -26,15 +26,15 @@ func TestReadingReplacedRowsCosts(t *testing.T) {
 	}
 	few := *all
 	few.Targets = all.Targets[:rows/2]
-	if !f.m.Costly(all) || f.m.Costly(&few) || f.m.Cost(all) < 2*f.m.Cost(&few) || f.m.AtOnce(staticTable) > rows {
-		t.Errorf("all are costly: %v, few: %v; they cost %v and %v", f.m.Costly(all), f.m.Costly(&few), f.m.Cost(all), f.m.Cost(&few))
+	if !f.m.ExceedsEntryBudget(all) || f.m.ExceedsEntryBudget(&few) || f.m.Cost(all) < 2*f.m.Cost(&few) || f.m.MaxObjectsPerEntry(staticTable) > rows {
+		t.Errorf("all are costly: %v, few: %v; they cost %v and %v", f.m.ExceedsEntryBudget(all), f.m.ExceedsEntryBudget(&few), f.m.Cost(all), f.m.Cost(&few))
 	}
 	f.says("prepare", prep(tx(1), two, all), "yes")
-	f.says("conclude", &command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 100}, "rest 1")
+	f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 100}, "rest 1")
 	if done := rows - f.m.transactions.byID[tx(1)].Staged; done < 10 || done > 30 {
 		t.Errorf("%d objects were carried out at once", done)
 	}
-	f.says("conclude", &command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 1 << 20}, "rest 0")
+	f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 1 << 20}, "rest 0")
 }
 
 // Large rows that are updated by commands of their own do not come to one entry in any number.
@@ -46,12 +46,12 @@ func TestReadingUpdatedRowsCosts(t *testing.T) {
 	f.write(large)
 	cost := func(id int) int64 {
 		w := increment(staticTable, id, 0)
-		if !f.m.Bounded(w) {
+		if !f.m.HasBoundedCost(w) {
 			t.Errorf("an update of object %d is not bounded", id)
 		}
 		return f.m.Cost(w).Microseconds()
 	}
-	if small, large := cost(1), cost(2); large < small+storage.LargeValue/2/readBytes {
+	if small, large := cost(1), cost(2); large < small+storage.LargeValue/2/readBytesPerCost {
 		t.Errorf("a small row costs %d us, a large one %d", small, large)
 	}
 }
@@ -78,8 +78,8 @@ func TestHeadsTellOfIndexes(t *testing.T) {
 		}
 		gone := func(what string) {
 			t.Helper()
-			for _, u := range f.m.entry.undoObjects {
-				if len(u.record.Row) >= indexes.HeadedRow {
+			for _, u := range f.m.applyCtx.undoObjects {
+				if len(u.record.Row) >= indexes.MinSummarizedRowBytes {
 					t.Errorf("%s (restarted: %v): a row was read", what, restarted)
 				}
 			}
@@ -88,14 +88,14 @@ func TestHeadsTellOfIndexes(t *testing.T) {
 		f.write(remove(staticTable, before, 0))
 		gone("deleted")
 		f.says("prepare", prep(tx(1), two, remove(staticTable, between, 0)), "yes")
-		f.says("conclude", &command.Conclude{Commit: []object.TransactionID{tx(1)}}, "rest 0")
+		f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}}, "rest 0")
 		gone("carried out")
 		put := effects(tx(2), two[:1], puts(after, 4, 0))
 		put.Part.Effects[0].Revision = f.revisionOf(staticTable, after)
 		f.says("replace", put, "yes")
 		gone("replaced")
 		for key := range content(t, f.space) {
-			if key[0] == stored.PrefixHeads {
+			if key[0] == stored.PrefixRowSummaries {
 				t.Errorf("the head of %x is left", key[1:])
 			}
 		}
@@ -109,9 +109,9 @@ func TestCarryingOutLargeRowsCosts(t *testing.T) {
 		w := create(staticTable, id, 0, 0)
 		w.Schema, w.Targets[0].Row = schemaVersion, rowOf(id, id, text)
 		f.says("prepare", prep(tx(id), two, w), "yes")
-		return f.m.Cost(&command.Conclude{Commit: []object.TransactionID{tx(id)}, Objects: 1024}).Microseconds()
+		return f.m.Cost(&command.Finalize{Commit: []object.TransactionID{tx(id)}, Objects: 1024}).Microseconds()
 	}
-	if small, large := cost(1, "x"), cost(2, largeText); small > 10 || large < int64(len(largeText)/readBytes) {
+	if small, large := cost(1, "x"), cost(2, largeText); small > 10 || large < int64(len(largeText)/readBytesPerCost) {
 		t.Errorf("a small row costs %d us, a large one %d", small, large)
 	}
 }

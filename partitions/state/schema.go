@@ -12,11 +12,11 @@ import (
 )
 
 // installTable stores a table descriptor if it is newer than the current one.
-func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
+func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, error) {
 	desc := b.Table
 	live := x.m.live
 	if live.Dropped.Has(desc.ID) {
-		return &command.Result{Refusal: &command.Refusal{Reason: command.SchemaOld}}, nil
+		return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaOld}}, nil
 	}
 	if old := live.Tables[desc.ID]; old != nil && old.Desc.Version >= desc.Version {
 		return &command.Result{}, nil
@@ -32,12 +32,12 @@ func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 	x.key = stored.AppendTableKey(x.key[:0], stored.PrefixTables, desc.ID)
 	x.batch.Set(x.key, x.value)
 	if old := live.Tables[desc.ID]; old != nil {
-		indexes.Keep(x.batch, old, t)
+		indexes.CarryOver(x.batch, old, t)
 		if p := &old.Desc.Placement; old.Desc.Grouped() && (p.Group != desc.Placement.Group || p.Static != desc.Placement.Static) {
 			x.m.Cache.Pause() // writes would no longer update the table's cached tails
 		}
 	}
-	x.m.changeTables().SetTable(desc.ID, t)
+	x.m.mutableSchemaMaps().SetTable(desc.ID, t)
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, desc.ID)
 	return &command.Result{}, nil
@@ -45,19 +45,19 @@ func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 
 // dropTable deletes a table and its data with a few range deletions, regardless of its size. The table's rows in
 // outgoing markers are deleted later, together with their moves.
-func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
+func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) {
 	live := x.m.live
 	if live.Dropped.Has(b.Table) {
 		return &command.Result{}, nil
 	}
 	x.flush()
-	size := x.m.sizes.of[b.Table]
+	size := x.m.sizes.byTable[b.Table]
 	prefixes := []byte{objects.Prefix, stored.PrefixMarkers}
-	if x.m.headed[b.Table] {
-		prefixes = append(prefixes, stored.PrefixHeads)
+	if x.m.hasRowSummaries[b.Table] {
+		prefixes = append(prefixes, stored.PrefixRowSummaries)
 	}
 	if t := live.Tables[b.Table]; t != nil && len(t.Indexes) > 0 {
-		prefixes = append(prefixes, stored.PrefixEntries)
+		prefixes = append(prefixes, stored.PrefixIndexEntries)
 		for _, n := range t.Indexes {
 			x.batch.Delete(stored.AppendIndexKey(nil, stored.PrefixIndexes, b.Table, n.OID))
 		}
@@ -66,12 +66,12 @@ func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 		lower, upper := stored.TableRange(prefix, b.Table)
 		x.batch.DeleteRange(lower, upper)
 	}
-	delete(x.m.headed, b.Table)
+	delete(x.m.hasRowSummaries, b.Table)
 	x.m.Cache.Pause()
 	x.batch.Delete(stored.AppendTableKey(nil, stored.PrefixTables, b.Table))
 	x.batch.Set(stored.AppendTableKey(nil, stored.PrefixDropped, b.Table), nil)
-	x.resize(b.Table, stored.Size{}.Minus(size))
-	v := x.m.changeTables()
+	x.adjustSize(b.Table, stored.Size{}.Minus(size))
+	v := x.m.mutableSchemaMaps()
 	v.SetTable(b.Table, nil)
 	v.Dropped.Add(b.Table)
 	x.dropCopies(b.Table)
@@ -81,26 +81,26 @@ func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 }
 
 // installSlots replaces the partition's set of hash slots if the new set has a higher version.
-func (x *entry) installSlots(b *command.InstallSlots) (*command.Result, error) {
+func (x *applyContext) installSlots(b *command.InstallSlots) (*command.Result, error) {
 	if b.Version <= x.m.live.Slots.Version {
 		return &command.Result{}, nil
 	}
 	slots := schema.NewSlots(b.Slots, b.Version)
 	x.batch.Set([]byte{stored.PrefixSlots}, slots.Encode())
-	x.m.change().Slots = slots
+	x.m.mutableSchema().Slots = slots
 	x.m.arrivals = true
 	x.m.Changes.ChangedAll(x.index)
 	return &command.Result{}, nil
 }
 
 // raiseFloor raises the version floor and deletes the move records and expired markers below it.
-func (x *entry) raiseFloor(b *command.RaiseFloor) (*command.Result, error) {
+func (x *applyContext) raiseFloor(b *command.RaiseVersionFloor) (*command.Result, error) {
 	if b.Floor > x.m.live.Floor {
 		x.batch.Set([]byte{stored.PrefixFloor}, binary.BigEndian.AppendUint64(nil, uint64(b.Floor)))
-		x.m.change().Floor = b.Floor
+		x.m.mutableSchema().Floor = b.Floor
 		for _, prefix := range []byte{stored.PrefixMoves, stored.PrefixOutgoing, stored.PrefixArrivals} {
 			if prefix == stored.PrefixMoves {
-				if err := x.countSettled(b.Floor); err != nil {
+				if err := x.forgetMovesBelow(b.Floor); err != nil {
 					return nil, err
 				}
 			}
@@ -108,6 +108,6 @@ func (x *entry) raiseFloor(b *command.RaiseFloor) (*command.Result, error) {
 			x.batch.DeleteRange(lower, upper)
 		}
 	}
-	forgotten, err := x.forget()
+	forgotten, err := x.purgeExpiredMarkers()
 	return &command.Result{Affected: int64(forgotten)}, err
 }

@@ -14,91 +14,91 @@ import (
 // stagingBuffer is the writes.Store on which a Prepare is executed. It layers the Prepare's changes over the
 // transaction's earlier staged effects and the partition's state. Nothing is written until the vote is known to be
 // yes.
-type staging struct {
-	x       *entry
-	t       *transaction // nil if the transaction has staged nothing before
-	command uint64
-	cells   map[object.ID]*stagedCell
-	changed []*stagedCell
-	walking *stagedCell // the scan's current object, if it is not buffered yet
+type stagingBuffer struct {
+	x           *applyContext
+	t           *transaction // nil if the transaction has staged nothing before
+	command     uint64
+	buffered    map[object.ID]*stagingObject
+	changed     []*stagingObject
+	scanCurrent *stagingObject // the scan's current object, if it is not buffered yet
 }
 
 // stagingObject is an object that a Prepare has read or written.
-type stagedCell struct {
-	writes.Cell
-	base   object.Revision // revision outside the transaction; 0 if the object does not exist
-	again  bool            // the transaction has already staged a change to this object
-	unmark bool
-	vacant bool
-	marked object.LocationVersion // version of the vacant marker
+type stagingObject struct {
+	writes.BufferedObject
+	base          object.Revision // revision outside the transaction; 0 if the object does not exist
+	stagedBefore  bool            // the transaction has already staged a change to this object
+	unmark        bool
+	vacant        bool
+	markerVersion object.LocationVersion // version of the vacant marker
 }
 
-var _ writes.Store = (*staging)(nil)
+var _ writes.Store = (*stagingBuffer)(nil)
 
-func (g *staging) reset(x *entry, t *transaction) {
-	if g.cells = emptied(g.cells); g.cells == nil {
-		g.cells = make(map[object.ID]*stagedCell)
+func (g *stagingBuffer) reset(x *applyContext, t *transaction) {
+	if g.buffered = clearedMap(g.buffered); g.buffered == nil {
+		g.buffered = make(map[object.ID]*stagingObject)
 	}
 	clear(g.changed)
 	g.x, g.t, g.command, g.changed = x, t, 0, g.changed[:0]
 }
 
 // lookup returns the buffered object for id, reading it on first use.
-func (g *staging) cell(id object.ID) (*stagedCell, error) {
-	if c := g.cells[id]; c != nil {
+func (g *stagingBuffer) lookup(id object.ID) (*stagingObject, error) {
+	if c := g.buffered[id]; c != nil {
 		return c, nil
 	}
 	base, err := g.x.Object(id)
 	if err != nil {
 		return nil, err
 	}
-	c := &stagedCell{Cell: writes.Cell{ID: id, Present: base.Present, Record: base.Record}}
+	c := &stagingObject{BufferedObject: writes.BufferedObject{ID: id, Present: base.Present, Record: base.Record}}
 	if base.Present {
 		c.base = base.Record.Revision
 	}
-	if g.t != nil && g.t.Staged > 0 && g.x.m.locks.Holds(&g.t.held, id) {
+	if g.t != nil && g.t.Staged > 0 && g.x.m.locks.MayHold(&g.t.held, id) {
 		if e, found, err := g.t.effect(g.x.batch, id); err != nil {
 			return nil, err
 		} else if found {
 			c.restore(&e)
 		}
 	}
-	g.cells[id] = c
+	g.buffered[id] = c
 	return c, nil
 }
 
 // restore initializes the object from an effect that the transaction staged earlier.
-func (c *stagedCell) restore(e *stored.Effect) {
-	c.again, c.Present, c.Record = true, e.Present, e.Record
-	c.unmark, c.vacant, c.marked = e.Unmark, e.Vacant, 0
+func (c *stagingObject) restore(e *stored.Effect) {
+	c.stagedBefore, c.Present, c.Record = true, e.Present, e.Record
+	c.unmark, c.vacant, c.markerVersion = e.Unmark, e.Vacant, 0
 	if !e.Present {
-		c.Record, c.marked = objects.Record{}, e.Record.Version
+		c.Record, c.markerVersion = objects.Record{}, e.Record.Version
 	}
 }
 
 // effect returns the effect to stage for the object.
-func (c *stagedCell) effect(revision object.Revision) stored.Effect {
+func (c *stagingObject) effect(revision object.Revision) stored.Effect {
 	e := stored.Effect{Present: c.Present, Unmark: c.unmark, Vacant: c.vacant}
 	if c.Present {
 		e.Record = objects.Record{Version: c.Record.Version, Revision: revision, Row: c.Record.Row}
 	} else {
-		e.Record = objects.Record{Version: c.marked, Revision: revision}
+		e.Record = objects.Record{Version: c.markerVersion, Revision: revision}
 	}
 	return e
 }
 
 // Object implements writes.Store.
-func (g *staging) Object(id object.ID) (*writes.Cell, error) {
-	c, err := g.cell(id)
+func (g *stagingBuffer) Object(id object.ID) (*writes.BufferedObject, error) {
+	c, err := g.lookup(id)
 	if err != nil {
 		return nil, err
 	}
-	return &c.Cell, nil
+	return &c.BufferedObject, nil
 }
 
 // Load implements writes.Store. Rows that the transaction has staged are always complete.
-func (g *staging) Load(c *writes.Cell) error {
-	if c.Record.More == 0 {
+func (g *stagingBuffer) Load(c *writes.BufferedObject) error {
+	if c.Record.OmittedBytes == 0 {
 		return nil
 	}
 	base, err := g.x.Object(c.ID)
@@ -112,47 +112,47 @@ func (g *staging) Load(c *writes.Cell) error {
 }
 
 // Clone implements writes.Store. Staged rows are copied again before the log entry ends.
-func (g *staging) Clone(row []byte) []byte { return g.x.Clone(row) }
+func (g *stagingBuffer) Clone(row []byte) []byte { return g.x.Clone(row) }
 
 // Reserve implements writes.Store. It does nothing, like applyContext.Reserve.
-func (g *staging) Reserve(int) error { return nil }
+func (g *stagingBuffer) Reserve(int) error { return nil }
 
 // Put implements writes.Store.
-func (g *staging) Put(c *writes.Cell, r objects.Record) { g.change(c, true, r) }
+func (g *stagingBuffer) Put(c *writes.BufferedObject, r objects.Record) { g.change(c, true, r) }
 
 // Remove implements writes.Store.
-func (g *staging) Remove(c *writes.Cell) {
+func (g *stagingBuffer) Remove(c *writes.BufferedObject) {
 	if c.Present {
 		g.change(c, false, objects.Record{})
 	}
 }
 
-func (g *staging) change(c *writes.Cell, present bool, r objects.Record) {
-	s := g.cells[c.ID]
+func (g *stagingBuffer) change(c *writes.BufferedObject, present bool, r objects.Record) {
+	s := g.buffered[c.ID]
 	if s == nil {
-		s = g.walking
-		g.cells[c.ID] = s
+		s = g.scanCurrent
+		g.buffered[c.ID] = s
 	}
 	if !s.Dirty {
 		s.Dirty = true
 		g.changed = append(g.changed, s)
 	}
-	s.Present, s.Record, s.Cell.Command = present, r, g.command
+	s.Present, s.Record, s.BufferedObject.Command = present, r, g.command
 }
 
 // Mark implements writes.Store. Only deletions set markers here, so the marker is always a vacant one.
-func (g *staging) Mark(id object.ID, m stored.Marker) error {
-	c, err := g.cell(id)
+func (g *stagingBuffer) Mark(id object.ID, m stored.Marker) error {
+	c, err := g.lookup(id)
 	if err != nil {
 		return err
 	}
-	c.vacant, c.unmark, c.marked = true, false, m.Version
+	c.vacant, c.unmark, c.markerVersion = true, false, m.Version
 	return nil
 }
 
 // Unmark implements writes.Store.
-func (g *staging) Unmark(id object.ID) error {
-	c, err := g.cell(id)
+func (g *stagingBuffer) Unmark(id object.ID) error {
+	c, err := g.lookup(id)
 	if err != nil {
 		return err
 	}
@@ -161,31 +161,31 @@ func (g *staging) Unmark(id object.ID) error {
 }
 
 // Marker implements schema.MarkerSource.
-func (g *staging) Marker(id object.ID) (stored.Marker, bool, error) {
-	if c := g.cells[id]; c != nil && (c.vacant || c.unmark) {
-		return stored.Marker{Kind: stored.Vacant, Version: c.marked}, c.vacant, nil
+func (g *stagingBuffer) Marker(id object.ID) (stored.Marker, bool, error) {
+	if c := g.buffered[id]; c != nil && (c.vacant || c.unmark) {
+		return stored.Marker{Kind: stored.Vacant, Version: c.markerVersion}, c.vacant, nil
 	}
 	return g.x.Marker(id)
 }
 
 // Arrived implements schema.MarkerSource.
-func (g *staging) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
+func (g *stagingBuffer) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
 	return g.x.Arrived(move, id)
 }
 
 // Scan implements writes.Store. The apply context's write buffer must have been flushed.
-func (g *staging) Scan(s command.Span, each func(*writes.Cell, int) (bool, error)) (err error) {
+func (g *stagingBuffer) Scan(s command.Span, each func(*writes.BufferedObject, int) (bool, error)) (err error) {
 	var include []object.TransactionID
 	if g.t != nil && g.t.Staged > 0 {
 		include = []object.TransactionID{g.t.ID}
 	}
-	v := stored.NewVisible(g.x.batch, g.x.m.hidden, include, nil)
+	v := stored.NewVisibleState(g.x.batch, g.x.m.hidden, include, nil)
 	w, err := v.Walk(s, false)
 	if err != nil {
 		return writes.StorageError(err)
 	}
 	defer func() {
-		g.walking = nil
+		g.scanCurrent = nil
 		if closeErr := w.Close(); err == nil {
 			err = writes.StorageError(closeErr)
 		}
@@ -219,37 +219,37 @@ func (g *staging) Scan(s command.Span, each func(*writes.Cell, int) (bool, error
 }
 
 // changedIn returns the objects in s that the Prepare has changed, sorted by id.
-func (g *staging) changedIn(s command.Span) []*stagedCell {
-	var own []*stagedCell
+func (g *stagingBuffer) changedIn(s command.Span) []*stagingObject {
+	var own []*stagingObject
 	for _, c := range g.changed {
 		if s.Start <= c.ID && c.ID < s.End {
 			own = append(own, c)
 		}
 	}
-	slices.SortFunc(own, func(a, b *stagedCell) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortFunc(own, func(a, b *stagingObject) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return own
 }
 
-func visitOwn(c *stagedCell, each func(*writes.Cell, int) (bool, error)) (bool, error) {
+func visitOwn(c *stagingObject, each func(*writes.BufferedObject, int) (bool, error)) (bool, error) {
 	if !c.Present {
 		return true, nil
 	}
-	return each(&c.Cell, len(c.ID)+len(c.Record.Row))
+	return each(&c.BufferedObject, len(c.ID)+len(c.Record.Row))
 }
 
 // visit calls each for a scanned object that the Prepare has not changed.
-func (g *staging) visit(id object.ID, r objects.Record, each func(*writes.Cell, int) (bool, error)) (bool, error) {
-	c := g.cells[id]
+func (g *stagingBuffer) visit(id object.ID, r objects.Record, each func(*writes.BufferedObject, int) (bool, error)) (bool, error) {
+	c := g.buffered[id]
 	if c == nil {
-		c = &stagedCell{Cell: writes.Cell{ID: id, Present: true, Record: r}, base: r.Revision}
+		c = &stagingObject{BufferedObject: writes.BufferedObject{ID: id, Present: true, Record: r}, base: r.Revision}
 		if e, found, err := g.t.effect(g.x.batch, id); err != nil {
 			return false, writes.StorageError(err)
 		} else if found {
 			c.restore(&e)
 		}
-		g.walking = c
-	} else if err := g.Load(&c.Cell); err != nil {
+		g.scanCurrent = c
+	} else if err := g.Load(&c.BufferedObject); err != nil {
 		return false, writes.StorageError(err)
 	}
-	return each(&c.Cell, len(id)+len(r.Row))
+	return each(&c.BufferedObject, len(id)+len(r.Row))
 }

@@ -19,15 +19,15 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// lastOfGroup reads the last rows of group 7. Only with keyOrder it may be from a tail.
+// lastOfGroup reads the last rows of group 7. Only with matchesKeyOrder it may be from a tail.
 func (f *fixture) lastOfGroup(n int, keyOrder bool) string {
 	return chunkOutcome(f.t, f.read(lastRows(f.t, n, keyOrder)))
 }
 
 func lastRows(t testing.TB, n int, keyOrder bool) *command.Read {
-	p := &command.Program{KeyOrder: keyOrder, Project: []expr.Expr{columnN, columnS}}
+	p := &command.PushdownExpr{KeyOrder: keyOrder, Project: []expr.Expr{columnN, columnS}}
 	return &command.Read{Table: groupTable, Home: true, Reverse: true, Limit: int64(n), ChunkBytes: 40,
-		Program: command.EncodeProgram(p), Spans: []command.Span{command.GroupSpan(groupTable, groupID(t, 7))}}
+		PushdownExpr: command.EncodePushdownExpr(p), Spans: []command.Span{command.GroupSpan(groupTable, groupID(t, 7))}}
 }
 
 func (f *fixture) hasTail(n int) bool {
@@ -59,9 +59,9 @@ func TestTailsAgreeWithTheStore(t *testing.T) {
 				l.write(1)
 				l.move++
 				depart := departure(t, l.move, l.other.m.partition, 7)
-				departed := l.home.do(depart).(*command.Departed)
+				departed := l.home.do(depart).(*command.DepartResult)
 				compare()
-				l.other.do(depart.Arrival(departed))
+				l.other.do(depart.ArriveCommand(departed))
 				if gone = departed.Objects[0].Gone; gone {
 					l.home, l.other, l.version = l.other, l.home, l.move
 				}
@@ -138,7 +138,7 @@ func TestTailsShowNoPartOfATransaction(t *testing.T) {
 	}
 	b.Part.Tables = []command.TableVersion{{Table: groupTable, Schema: schemaVersion}}
 	f.yes(b)
-	if rest := f.do(&command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 1}).(*command.Concluded).Rest; len(rest) != 1 || !f.hasTail(3) {
+	if rest := f.do(&command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 1}).(*command.FinalizeResult).Rest; len(rest) != 1 || !f.hasTail(3) {
 		t.Fatalf("the test tests nothing: %v are left", rest)
 	}
 	stale := lastRows(t, 3, true)
@@ -152,9 +152,9 @@ func TestTailsAreNotForOtherReads(t *testing.T) {
 	for n := range 6 {
 		f.createMember(groupTable, 7, n, 10)
 	}
-	program := func(p command.Program) func(*command.Read) {
+	program := func(p command.PushdownExpr) func(*command.Read) {
 		p.KeyOrder = true
-		return func(r *command.Read) { r.Program = command.EncodeProgram(&p) }
+		return func(r *command.Read) { r.PushdownExpr = command.EncodePushdownExpr(&p) }
 	}
 	three := expr.NewConst(datum.NewInt(3), datum.Int4)
 	small, third := must(expr.NewOperator("<", columnN, three)), []expr.Expr{must(expr.NewOperator("/", columnN, three))}
@@ -162,10 +162,10 @@ func TestTailsAreNotForOtherReads(t *testing.T) {
 		"0,x 1,x": func(r *command.Read) { r.Reverse = false },
 		"2,x 1,x": func(r *command.Read) { r.Spans[0].End = memberID(t, groupTable, 7, 3) },
 		"4,x 3,x": func(r *command.Read) {
-			r.View.Overlay = []command.Overlaid{{ID: memberID(t, groupTable, 7, 5)}}
+			r.View.Overlay = []command.OverlayObject{{ID: memberID(t, groupTable, 7, 5)}}
 		},
-		"2 1": program(command.Program{Project: []expr.Expr{columnN}, Filter: small}),
-		"1 0": program(command.Program{Project: third, Distinct: true}),
+		"2 1": program(command.PushdownExpr{Project: []expr.Expr{columnN}, Filter: small}),
+		"1 0": program(command.PushdownExpr{Project: third, Distinct: true}),
 	} {
 		for range 3 { // the program becomes known, and the tail is kept
 			f.expect("the last rows", f.lastOfGroup(2, true), "5,x 4,x")
@@ -182,7 +182,7 @@ func TestTailsAreNotForOtherReads(t *testing.T) {
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
 		}
-		return must(q.Next(t.Context())).Print
+		return must(q.Next(t.Context())).Fingerprint
 	}
 	if got, want := tracked(true), tracked(false); got != want {
 		t.Errorf("a transaction has read %v, not %v", got, want)

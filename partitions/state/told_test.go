@@ -15,31 +15,31 @@ import (
 func TestErrorsTellWhatWasRead(t *testing.T) {
 	inverse := must(expr.NewOperator("/", expr.NewConst(datum.NewInt(1), datum.Int4), columnN))
 	positive := must(expr.NewOperator(">", inverse, expr.NewConst(datum.NewInt(-1), datum.Int4)))
-	inFilter := command.EncodeProgram(&command.Program{Filter: positive, Project: []expr.Expr{columnN}})
-	inProject := command.EncodeProgram(&command.Program{Project: []expr.Expr{inverse}})
-	inSet := command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1, Value: inverse}}})
-	read := func(program []byte, reverse bool) func(f *fixture, v command.View) (command.Range, *pgerror.Error) {
-		return func(f *fixture, v command.View) (command.Range, *pgerror.Error) {
-			c := f.readTracked(&command.Read{Spans: []command.Span{span(0, 20)}, Reverse: reverse, Program: program, View: v})
+	inFilter := command.EncodePushdownExpr(&command.PushdownExpr{Filter: positive, Project: []expr.Expr{columnN}})
+	inProject := command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{inverse}})
+	inSet := command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1, Value: inverse}}})
+	read := func(program []byte, reverse bool) func(f *fixture, v command.StateView) (command.ReadRange, *pgerror.Error) {
+		return func(f *fixture, v command.StateView) (command.ReadRange, *pgerror.Error) {
+			c := f.readTracked(&command.Read{Spans: []command.Span{span(0, 20)}, Reverse: reverse, PushdownExpr: program, View: v})
 			s := span(0, 20)
 			if reverse {
-				s.Start = c.Upto + "\x00"
+				s.Start = c.StoppedAt + "\x00"
 			} else {
-				s.End = c.Upto
+				s.End = c.StoppedAt
 			}
-			return command.Range{Spans: []command.Span{s}, Program: program, Print: c.Print}, c.Err
+			return command.ReadRange{Spans: []command.Span{s}, PushdownExpr: program, Fingerprint: c.Fingerprint}, c.Err
 		}
 	}
-	write := func(kind command.WriteKind, program []byte) func(f *fixture, v command.View) (command.Range, *pgerror.Error) {
-		return func(f *fixture, v command.View) (command.Range, *pgerror.Error) {
-			e := f.evaluate(&command.Evaluate{View: v, Write: &command.Write{
-				Kind: kind, Table: staticTable, Program: program, Spans: []command.Span{span(0, 20)}}})
-			return command.Range{Spans: []command.Span{{Start: span(0, 20).Start, End: e.Result.Rest[0].Start}}, Program: program, Print: e.Print}, e.Err
+	write := func(kind command.WriteKind, program []byte) func(f *fixture, v command.StateView) (command.ReadRange, *pgerror.Error) {
+		return func(f *fixture, v command.StateView) (command.ReadRange, *pgerror.Error) {
+			e := f.evaluate(&command.EvaluateRequest{View: v, Write: &command.Write{
+				Kind: kind, Table: staticTable, PushdownExpr: program, Spans: []command.Span{span(0, 20)}}})
+			return command.ReadRange{Spans: []command.Span{{Start: span(0, 20).Start, End: e.Result.Rest[0].Start}}, PushdownExpr: program, Fingerprint: e.Fingerprint}, e.Err
 		}
 	}
 	for _, c := range []struct {
 		name    string
-		ask     func(f *fixture, v command.View) (command.Range, *pgerror.Error)
+		ask     func(f *fixture, v command.StateView) (command.ReadRange, *pgerror.Error)
 		reverse bool
 	}{
 		{"filter of a read", read(inFilter, false), false},
@@ -49,8 +49,8 @@ func TestErrorsTellWhatWasRead(t *testing.T) {
 		{"filter of a delete", write(command.Delete, inFilter), false},
 		{"assignment", write(command.Update, inSet), false},
 	} {
-		own := command.Overlaid{ID: idOf(staticTable, 7), Row: rowOf(7, 0, "own")}
-		for _, v := range []command.View{{}, {Overlay: []command.Overlaid{own}}} {
+		own := command.OverlayObject{ID: idOf(staticTable, 7), Row: rowOf(7, 0, "own")}
+		for _, v := range []command.StateView{{}, {Overlay: []command.OverlayObject{own}}} {
 			f := newFixture(t, 1).allSlots(5)
 			for id := 1; id < 10; id++ {
 				f.write(create(staticTable, id, id-5, 0)) // the object 5 has 0
@@ -67,7 +67,7 @@ func TestErrorsTellWhatWasRead(t *testing.T) {
 			compare := func(what string, change *command.Write, want string) {
 				t.Helper()
 				f.write(change)
-				f.expect(c.name+", "+what, f.validate(&command.Part{Ranges: []command.Range{r}}), want)
+				f.expect(c.name+", "+what, f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), want)
 			}
 			compare("behind it", increment(staticTable, behind, 0), "yes")
 			if len(v.Overlay) > 0 && c.reverse { // it fails at 7, by the transaction's own
@@ -75,7 +75,7 @@ func TestErrorsTellWhatWasRead(t *testing.T) {
 			} else {
 				compare("where it fails", increment(staticTable, 5, 0), "conflict")
 			}
-			r, _ = c.ask(f, command.View{Overlay: []command.Overlaid{{ID: idOf(staticTable, 5), Row: rowOf(5, 0, "own")}}})
+			r, _ = c.ask(f, command.StateView{Overlay: []command.OverlayObject{{ID: idOf(staticTable, 5), Row: rowOf(5, 0, "own")}}})
 			r.Table = staticTable
 			compare("nothing", increment(staticTable, behind, 0), "yes")
 			compare("before it", increment(staticTable, before, 0), "conflict")
@@ -85,12 +85,12 @@ func TestErrorsTellWhatWasRead(t *testing.T) {
 	f.write(create(staticTable, 1, 0, 0))
 	targets := []command.Target{{ID: idOf(staticTable, 2)}, {ID: idOf(staticTable, 1)}}
 	revision := f.revisionOf(staticTable, 1)
-	if c := f.readTracked(&command.Read{Targets: targets, Program: inProject}); c.Err == nil || len(c.Revisions) != 2 || c.Revisions[1] != revision {
+	if c := f.readTracked(&command.Read{Targets: targets, PushdownExpr: inProject}); c.Err == nil || len(c.Revisions) != 2 || c.Revisions[1] != revision {
 		t.Errorf("a read: %+v", c)
 	}
 	w := create(staticTable, 2, 1, 0)
 	w.Targets = append(w.Targets, create(staticTable, 1, 1, 0).Targets...)
-	e := f.evaluate(&command.Evaluate{Write: w})
+	e := f.evaluate(&command.EvaluateRequest{Write: w})
 	if e.Err == nil || e.Err.Code != pgerror.UniqueViolation || len(e.Effects) != 2 {
 		t.Fatalf("an insert: %+v", e)
 	}
@@ -111,14 +111,14 @@ func TestChangedTableIsConflict(t *testing.T) {
 	} {
 		f := newFixture(t, 1).allSlots(5)
 		f.do(change)
-		view := command.View{Track: true, Checks: &command.Part{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}}}}
+		view := command.StateView{Track: true, Checks: &command.TransactionPart{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}}}}
 		read := f.readTracked(&command.Read{Spans: wholeTable(staticTable), View: view})
-		if read.Refusal != nil || read.Conflict == nil || read.Conflict.Table != directoryTable {
-			t.Errorf("%s: a read is refused with %v, conflict %v", name, read.Refusal, read.Conflict)
+		if read.Rejection != nil || read.Conflict == nil || read.Conflict.Table != directoryTable {
+			t.Errorf("%s: a read is refused with %v, conflict %v", name, read.Rejection, read.Conflict)
 		}
-		written := f.evaluate(&command.Evaluate{View: view, Write: increment(staticTable, 1, 0)})
-		if written.Refusal != nil || written.Conflict == nil || written.Conflict.Table != directoryTable {
-			t.Errorf("%s: a write is refused with %v, conflict %v", name, written.Refusal, written.Conflict)
+		written := f.evaluate(&command.EvaluateRequest{View: view, Write: increment(staticTable, 1, 0)})
+		if written.Rejection != nil || written.Conflict == nil || written.Conflict.Table != directoryTable {
+			t.Errorf("%s: a write is refused with %v, conflict %v", name, written.Rejection, written.Conflict)
 		}
 	}
 }

@@ -14,20 +14,20 @@ import (
 func TestWhoCameAndWentIsNoticed(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
-	read := func() *command.Part {
-		q := f.m.Begin(&command.Read{Table: directoryTable, Schema: schemaVersion, Spans: wholeTable(directoryTable), Limit: -1, View: command.View{Track: true}})
+	read := func() *command.TransactionPart {
+		q := f.m.Begin(&command.Read{Table: directoryTable, Schema: schemaVersion, Spans: wholeTable(directoryTable), Limit: -1, View: command.StateView{Track: true}})
 		defer q.Close()
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
 		}
 		c := must(q.Next(context.Background()))
-		return &command.Part{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}},
-			Ranges: []command.Range{{Table: directoryTable, Spans: wholeTable(directoryTable), Print: c.Print}}}
+		return &command.TransactionPart{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}},
+			Ranges: []command.ReadRange{{Table: directoryTable, Spans: wholeTable(directoryTable), Fingerprint: c.Fingerprint}}}
 	}
 	first := read()
 	f.write(create(directoryTable, 7, 1, 10))
 	f.do(departs(20, 2, idOf(directoryTable, 7)))
-	f.do(&command.Settle{Moves: []object.LocationVersion{20}})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	f.expect("it came and went", f.validate(first), "conflict")
 	f.write(increment(directoryTable, 1, 0))
 	second := read()
@@ -38,8 +38,8 @@ func TestWhoCameAndWentIsNoticed(t *testing.T) {
 	third := read()
 	f.write(create(directoryTable, 11, 1, 40))
 	f.do(departs(41, 2, idOf(directoryTable, 11)))
-	f.do(&command.Settle{Moves: []object.LocationVersion{41}})
-	f.do(&command.RaiseFloor{Floor: 50})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{41}})
+	f.do(&command.RaiseVersionFloor{Floor: 50})
 	f.expect("its trace is gone", f.validate(third), "conflict")
 	f.expect("nothing has changed", f.validate(read()), "yes")
 	f.reopen()
@@ -53,10 +53,10 @@ func TestRangesOfMovingGroups(t *testing.T) {
 	for n := range 100 {
 		a.createMember(groupTable, 7, 2*n, 10)
 	}
-	read := func(group int) *command.Part { // there is no such row
+	read := func(group int) *command.TransactionPart { // there is no such row
 		spans := []command.Span{{Start: memberID(t, groupTable, group, 31), End: memberID(t, groupTable, group, 32)}}
-		c := a.readTracked(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: spans, Limit: -1, View: command.View{Track: true}})
-		return &command.Part{Ranges: []command.Range{{Table: groupTable, Spans: spans, Print: c.Print}}}
+		c := a.readTracked(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: spans, Limit: -1, View: command.StateView{Track: true}})
+		return &command.TransactionPart{Ranges: []command.ReadRange{{Table: groupTable, Spans: spans, Fingerprint: c.Fingerprint}}}
 	}
 	leaves, stays := read(7), read(8)
 	a.do(departure(t, 20, 2, 7))

@@ -88,7 +88,7 @@ type sent struct {
 	holds   bool // its transaction may hold locks there already
 	answer  func(any)
 	first   []byte // the answer, encoded
-	pending *Pending
+	pending *PendingCommand
 	joint   *together // that it is a part of
 }
 
@@ -97,7 +97,7 @@ type together struct {
 	a      *attempted
 	bodies map[object.PartitionID]*command.Prepare
 	sent   []*sent
-	oracle *command.Assigned // what it says, where it takes part
+	oracle *command.AssignResult // what it says, where it takes part
 	// restarts says how often partitions were restarted when it was delivered first.
 	restarts int
 }
@@ -211,7 +211,7 @@ func (b *bank) target(id int) command.Target {
 // add is UPDATE SET n = n + d RETURNING n.
 func (b *bank) add(id, d int) *command.Write {
 	return &command.Write{Kind: command.Update, Table: directoryTable, Schema: schemaVersion, Targets: []command.Target{b.target(id)},
-		Program: command.EncodeProgram(&command.Program{
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
 			Set:     []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(int64(d)), datum.Int4)))}},
 			Project: []expr.Expr{columnN, expr.NewColumn(0, datum.Int4, "id")},
 		})}
@@ -286,7 +286,7 @@ func (b *bank) transact() {
 	bodies := make(map[object.PartitionID]*command.Prepare)
 	part := func(p object.PartitionID) (*command.Prepare, *share) {
 		if bodies[p] == nil {
-			bodies[p] = &command.Prepare{Transaction: a.id, Part: command.Part{Tables: bothTables[:1]}, Wait: b.rnd.IntN(3) == 0}
+			bodies[p] = &command.Prepare{Transaction: a.id, Part: command.TransactionPart{Tables: bothTables[:1]}, Wait: b.rnd.IntN(3) == 0}
 			a.parts[p] = &share{}
 		}
 		return bodies[p], a.parts[p]
@@ -355,7 +355,7 @@ func (b *bank) attempt(a *attempted, bodies map[object.PartitionID]*command.Prep
 		if n := len(body.Part.Writes); n > 1 && b.rnd.IntN(3) == 0 { // in two commands
 			first := *body
 			first.Part.Writes, first.More = body.Part.Writes[:1], true
-			body.Part = command.Part{Writes: body.Part.Writes[1:]}
+			body.Part = command.TransactionPart{Writes: body.Part.Writes[1:]}
 			body.Continues = true
 			b.send(p, &first, false, func(o any) {
 				v := o.(*command.Vote)
@@ -374,7 +374,7 @@ func (b *bank) attempt(a *attempted, bodies map[object.PartitionID]*command.Prep
 func (b *bank) attemptJointly(a *attempted, bodies map[object.PartitionID]*command.Prepare) {
 	j := &together{a: a, bodies: bodies}
 	if b.rnd.IntN(2) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(bodies)), hasCreate) {
-		j.oracle = new(command.Assigned)
+		j.oracle = new(command.AssignResult)
 		if b.rnd.IntN(3) > 0 {
 			b.next++
 			j.oracle.Version = object.LocationVersion(b.next)
@@ -420,7 +420,7 @@ func (b *bank) votes(j *together, votes []any) (carriedOut bool) {
 		b.note("%v at p%d, jointly: %s", a.id, j.sent[i].to, voteText(v))
 		carriedOut = carriedOut && v.Yes()
 		switch {
-		case v.Refusal != nil && v.Refusal.Reason == command.Locked:
+		case v.Rejection != nil && v.Rejection.Reason == command.Locked:
 			locked = true
 		case v.Conflict != nil:
 			b.counts["joint, in conflict"]++
@@ -462,11 +462,11 @@ func (b *bank) read(id int) (objects.Record, bool) {
 	return r, found
 }
 
-func (b *bank) readRange(p object.PartitionID) command.Range {
+func (b *bank) readRange(p object.PartitionID) command.ReadRange {
 	f := b.parts[p]
 	span := spanOf(directoryTable, b.rnd.IntN(4), 4+b.rnd.IntN(8))
 	var print conflicts.Fingerprint
-	w, err := (&objects.State{Store: objects.Store{Reader: f.space}}).Walk(span, false)
+	w, err := (&objects.LayeredView{Store: objects.Store{Reader: f.space}}).Walk(span, false)
 	for err == nil {
 		var ok bool
 		if ok, err = w.Next(); !ok {
@@ -480,7 +480,7 @@ func (b *bank) readRange(p object.PartitionID) command.Range {
 	if err := w.Close(); err != nil {
 		b.t.Fatal(err)
 	}
-	return command.Range{Table: directoryTable, Spans: []command.Span{span}, Print: print.Print(f.index)}
+	return command.ReadRange{Table: directoryTable, Spans: []command.Span{span}, Fingerprint: print.Summary(f.index)}
 }
 
 // vote takes the answer of a participant.
@@ -488,7 +488,7 @@ func (b *bank) vote(a *attempted, p object.PartitionID, body *command.Prepare, v
 	s := a.parts[p]
 	b.note("%v at p%d: %s", a.id, p, voteText(v))
 	switch {
-	case v.Refusal != nil && v.Refusal.Reason == command.Locked:
+	case v.Rejection != nil && v.Rejection.Reason == command.Locked:
 		b.counts["locked"]++
 	case v.Conflict != nil:
 		b.counts["conflict"]++
@@ -518,7 +518,7 @@ func (b *bank) vote(a *attempted, p object.PartitionID, body *command.Prepare, v
 
 // delta is by how much a write of add changes its object.
 func (b *bank) delta(w *command.Write) int {
-	p := must(command.DecodeProgram(w.Program))
+	p := must(command.DecodePushdownExpr(w.PushdownExpr))
 	env := expr.Env{Row: []datum.Datum{datum.NewInt(0), datum.NewInt(0), datum.NewText("")}}
 	v := must(p.Set[0].Value.Eval(&env))
 	return int(v.Int())
@@ -564,9 +564,9 @@ func (b *bank) conclude(a *attempted, commit bool) {
 	left := len(a.parts)
 	for _, p := range slices.Sorted(maps.Keys(a.parts)) {
 		s := a.parts[p]
-		body := &command.Conclude{Abort: []object.TransactionID{a.id}}
+		body := &command.Finalize{Abort: []object.TransactionID{a.id}}
 		if commit {
-			body = &command.Conclude{Commit: []object.TransactionID{a.id}}
+			body = &command.Finalize{Commit: []object.TransactionID{a.id}}
 		}
 		b.send(p, body, false, func(any) {
 			if commit {
@@ -576,7 +576,7 @@ func (b *bank) conclude(a *attempted, commit bool) {
 				return
 			}
 			for p := range modelPartitions {
-				b.send(object.PartitionID(p)+1, &command.Conclude{Forget: []object.TransactionID{a.id}}, false, func(any) {})
+				b.send(object.PartitionID(p)+1, &command.Finalize{Forget: []object.TransactionID{a.id}}, false, func(any) {})
 			}
 		})
 	}
@@ -600,7 +600,7 @@ func (b *bank) recover() {
 	left, commit := len(a.parts), true
 	for _, p := range slices.Sorted(maps.Keys(a.parts)) {
 		b.send(p, &command.Resolve{Transaction: a.id}, false, func(o any) {
-			state := o.(*command.Resolution).State
+			state := o.(*command.ResolveResult).State
 			b.note("%v at p%d is %v", a.id, p, state)
 			commit = commit && (state == command.TransactionPrepared || state == command.TransactionCommitted)
 			if left--; left == 0 && !a.decided {
@@ -627,15 +627,15 @@ func (b *bank) move() {
 	b.next++
 	move := object.LocationVersion(b.next)
 	b.send(from, departs(move, to, idOf(directoryTable, id)), false, func(o any) {
-		d := o.(*command.Departed)
-		if d.Refusal != nil || !d.Objects[0].Gone {
+		d := o.(*command.DepartResult)
+		if d.Rejection != nil || !d.Objects[0].Gone {
 			b.t.Fatalf("object %d does not depart: %+v", id, d)
 		}
 		b.at[id] = object.Location{Partition: to, Version: move}
 		b.send(to, arrives(move, d, idOf(directoryTable, id)), false, func(any) {
 			b.moving[id] = false
 			b.counts["moved"]++
-			b.send(from, &command.Settle{Moves: []object.LocationVersion{move}}, false, func(any) {})
+			b.send(from, &command.CleanUpMove{Moves: []object.LocationVersion{move}}, false, func(any) {})
 		})
 	})
 }
@@ -652,7 +652,7 @@ func (b *bank) restart(p object.PartitionID) {
 		again = append(again, s.c)
 	}
 	for i, o := range b.parts[p].entry(again...) {
-		b.waiting[p][i].pending = o.(*Pending)
+		b.waiting[p][i].pending = o.(*PendingCommand)
 	}
 }
 
@@ -767,7 +767,7 @@ func (b *bank) deliverJointly() {
 }
 
 // assigned is what the oracle says of an attempt: it gives no version to what exists.
-func (b *bank) assigned(j *together) *command.Assigned {
+func (b *bank) assigned(j *together) *command.AssignResult {
 	for p, body := range j.bodies {
 		for _, w := range body.Part.Writes {
 			if j.oracle == nil || w.Kind != command.Create {
@@ -776,7 +776,7 @@ func (b *bank) assigned(j *together) *command.Assigned {
 			if _, found, err := (objects.Store{Reader: b.parts[p].space}).Object(w.Targets[0].ID); err != nil {
 				b.t.Fatal(err)
 			} else if found {
-				return new(command.Assigned)
+				return new(command.AssignResult)
 			}
 		}
 	}
@@ -786,7 +786,7 @@ func (b *bank) assigned(j *together) *command.Assigned {
 // arrives takes what an entry has given for a command, and reports whether it was
 // executed in it.
 func (b *bank) arrives(s *sent, o any) bool {
-	pending, ok := o.(*Pending)
+	pending, ok := o.(*PendingCommand)
 	if !ok {
 		return b.answered(s, o)
 	}
@@ -900,11 +900,11 @@ func (b *bank) answered(s *sent, o any) bool {
 	s.answer(o)
 	switch a := o.(type) {
 	case *command.Result:
-		return a.Refusal == nil
+		return a.Rejection == nil
 	case *command.Vote:
 		return a.Yes()
-	case *command.Departed:
-		return a.Refusal == nil
+	case *command.DepartResult:
+		return a.Rejection == nil
 	}
 	return false
 }
@@ -920,8 +920,8 @@ func (b *bank) overtakes(s *sent, before []*sent) {
 	if s.holds {
 		return
 	}
-	var mine, other locks.Footprint
-	mine.Of(s.c.Body)
+	var mine, other locks.LockSet
+	mine.SetFrom(s.c.Body)
 	for _, w := range before {
 		if w == s {
 			return // the others came after it
@@ -929,7 +929,7 @@ func (b *bank) overtakes(s *sent, before []*sent) {
 		if w.pending == nil {
 			continue
 		}
-		other.Of(w.c.Body)
+		other.SetFrom(w.c.Body)
 		for _, o := range mine.Objects {
 			for _, p := range other.Objects {
 				if o.ID == p.ID && (o.Mode != command.LockShared || p.Mode != command.LockShared) {
@@ -993,7 +993,7 @@ func (b *bank) compareHeld(p object.PartitionID) {
 	if got, want := fmt.Sprintf("%+v", b.parts[p].m.Transactions()), fmt.Sprintf("%+v", m.Transactions()); got != want {
 		b.t.Fatalf("p%d: transactions are %s, stored %s", p, got, want)
 	}
-	if got, want := b.parts[p].m.locks.Counts(), m.locks.Counts(); got != want {
+	if got, want := b.parts[p].m.locks.DebugCounts(), m.locks.DebugCounts(); got != want {
 		b.t.Fatalf("p%d: there are %s; stored are %s", p, got, want)
 	}
 }
@@ -1058,7 +1058,7 @@ func (b *bank) finish() {
 	found := make(map[int]int)
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
 		f := b.parts[p]
-		if !f.m.locks.Idle() || f.m.locks.Counts() != locksLeft(0) || f.m.transactions.effectBytes != 0 {
+		if !f.m.locks.Idle() || f.m.locks.DebugCounts() != locksLeft(0) || f.m.transactions.effectBytes != 0 {
 			b.t.Errorf("p%d: locks stay: %+v", p, f.m.Locks(10))
 		}
 		if open := f.m.Transactions(command.TransactionPrepared, command.TransactionPreparing); len(open) > 0 {
@@ -1104,7 +1104,7 @@ func (b *bank) replay(f *fixture, want map[string]string) {
 		b.t.Fatal(err)
 	}
 	open := func() *Machine {
-		m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1, nil), RecentBytes: 16 << 10, StagedBytes: -1}, Events{})
+		m := New(object.PartitionID(space.Group()), Limits{ExprCache: compute.NewExprCache(1, nil), ObjectCacheBytes: 16 << 10, StagedBytes: -1}, Events{})
 		if err := m.Open(space); err != nil {
 			b.t.Fatal(err)
 		}

@@ -30,12 +30,12 @@ func prep(t object.TransactionID, participants []object.PartitionID, writes ...*
 	for _, w := range writes {
 		w.Schema = schemaVersion
 	}
-	return &command.Prepare{Transaction: t, Participants: participants, Part: command.Part{Tables: bothTables, Writes: writes}}
+	return &command.Prepare{Transaction: t, Participants: participants, Part: command.TransactionPart{Tables: bothTables, Writes: writes}}
 }
 
 // effects makes a Prepare of what a transaction has computed.
 func effects(t object.TransactionID, participants []object.PartitionID, list ...command.Effect) *command.Prepare {
-	return &command.Prepare{Transaction: t, Participants: participants, Part: command.Part{Tables: bothTables, Effects: list}}
+	return &command.Prepare{Transaction: t, Participants: participants, Part: command.TransactionPart{Tables: bothTables, Effects: list}}
 }
 
 func effectOn(id object.ID, version object.LocationVersion, kind command.EffectKind, revision object.Revision, row []byte) command.Effect {
@@ -50,8 +50,8 @@ func waitingPrepare(b *command.Prepare) *command.Prepare {
 func voteText(v *command.Vote) string {
 	s := ""
 	switch {
-	case v.Refusal != nil:
-		s = refusalText(v.Refusal)
+	case v.Rejection != nil:
+		s = refusalText(v.Rejection)
 	case v.Err != nil:
 		return v.Err.Code
 	case v.Conflict == nil:
@@ -72,20 +72,20 @@ func voteText(v *command.Vote) string {
 // answer describes any outcome in a few words.
 func answer(o any) string {
 	switch a := o.(type) {
-	case *Pending:
+	case *PendingCommand:
 		return "waits"
 	case *command.Result:
 		return outcome(a)
 	case *command.Vote:
 		return voteText(a)
-	case *command.Departed:
-		if a.Refusal != nil {
-			return refusalText(a.Refusal)
+	case *command.DepartResult:
+		if a.Rejection != nil {
+			return refusalText(a.Rejection)
 		}
 		return fmt.Sprintf("gone %v", a.Objects[0].Gone)
-	case *command.Concluded:
+	case *command.FinalizeResult:
 		return fmt.Sprintf("rest %d", len(a.Rest))
-	case *command.Resolution:
+	case *command.ResolveResult:
 		return a.State.String()
 	case nil:
 		return "nothing"
@@ -104,13 +104,13 @@ func (f *fixture) says(what string, body command.Body, want string) any {
 }
 
 // pends sends what has to wait.
-func (f *fixture) pends(what string, body command.Body) *Pending {
+func (f *fixture) pends(what string, body command.Body) *PendingCommand {
 	f.t.Helper()
-	return f.says(what, body, "waits").(*Pending)
+	return f.says(what, body, "waits").(*PendingCommand)
 }
 
 // ended expects the outcome of what has waited; "" where it waits still.
-func (f *fixture) ended(what string, p *Pending, want string) {
+func (f *fixture) ended(what string, p *PendingCommand, want string) {
 	f.t.Helper()
 	got := ""
 	select {
@@ -121,8 +121,8 @@ func (f *fixture) ended(what string, p *Pending, want string) {
 	f.expect(what, got, want)
 }
 
-func commits(list ...object.TransactionID) *command.Conclude { return &command.Conclude{Commit: list} }
-func aborts(list ...object.TransactionID) *command.Conclude  { return &command.Conclude{Abort: list} }
+func commits(list ...object.TransactionID) *command.Finalize { return &command.Finalize{Commit: list} }
+func aborts(list ...object.TransactionID) *command.Finalize  { return &command.Finalize{Abort: list} }
 
 func newPair(t *testing.T) *fixture {
 	f := newFixture(t, 1).allSlots(5)
@@ -142,7 +142,7 @@ func (f *fixture) revisionOf(table object.TableID, id int) object.Revision {
 }
 
 func (f *fixture) hasIntents(id object.ID) bool {
-	return f.m.locks.Intents.Cover([]command.Target{{ID: id}}, nil)
+	return f.m.locks.Intents.Overlaps([]command.Target{{ID: id}}, nil)
 }
 
 // A part is checked, locked and staged, all or none; its objects change when it is
@@ -187,14 +187,14 @@ func TestPrepareStages(t *testing.T) {
 func TestReliedIsKept(t *testing.T) {
 	f := newPair(t)
 	b := prep(tx(1), two, increment(directoryTable, 1, 10))
-	b.Owner, b.Relied = tx(2), []command.RowLocks{{Mode: command.ForKeyShare, IDs: []object.ID{idOf(directoryTable, 2)}}}
+	b.Owner, b.DependentLocks = tx(2), []command.RowLocks{{Mode: command.ForKeyShare, IDs: []object.ID{idOf(directoryTable, 2)}}}
 	f.says("prepare", b, "yes")
 	f.reopen()
-	f.expect("after a restart", fmt.Sprint(f.m.Relied()[tx(2)]), fmt.Sprint(b.Relied))
+	f.expect("after a restart", fmt.Sprint(f.m.LockDependencies()[tx(2)]), fmt.Sprint(b.DependentLocks))
 	f.says("commit", commits(tx(1)), "rest 0")
-	f.expect("committed", fmt.Sprint(f.m.Relied()), "map[]")
+	f.expect("committed", fmt.Sprint(f.m.LockDependencies()), "map[]")
 	f.reopen()
-	f.expect("after another restart", fmt.Sprint(f.m.Relied()), "map[]")
+	f.expect("after another restart", fmt.Sprint(f.m.LockDependencies()), "map[]")
 }
 
 // An abort leaves nothing behind.
@@ -264,7 +264,7 @@ func TestEffects(t *testing.T) {
 	f.says("its id is vacant", create(directoryTable, 9, 1, 0), "1")
 	f.says("malformed", effects(tx(7), two, effectOn(one, 10, command.EffectPut, r1, nil)), "XX000")
 	f.says("malformed", &command.Prepare{Transaction: tx(7), Participants: two,
-		Part: command.Part{Effects: []command.Effect{effectOn(one, 10, command.EffectNone, r1, nil)}}}, "XX000")
+		Part: command.TransactionPart{Effects: []command.Effect{effectOn(one, 10, command.EffectNone, r1, nil)}}}, "XX000")
 }
 
 // Standings and schemas come before locks.
@@ -272,7 +272,7 @@ func TestPrepareRefuses(t *testing.T) {
 	f := newPair(t)
 	f.says("elsewhere", prep(tx(1), two, increment(directoryTable, 1, 10), increment(directoryTable, 50, 0)), "elsewhere")
 	unsure := increment(directoryTable, 51, 10)
-	unsure.Targets[0].Unsure = true
+	unsure.Targets[0].MaybeStale = true
 	f.says("unsure", prep(tx(2), two, unsure), "elsewhere")
 	f.says("unsure alone", unsure, "elsewhere")
 	f.says("sure", increment(directoryTable, 51, 10), "absent")
@@ -297,7 +297,7 @@ func TestQueueIsFair(t *testing.T) {
 	move := f.pends("a move", departs(20, 2, idOf(directoryTable, 1)))
 	f.reopen()
 	// Repeats wait for the same.
-	for _, p := range []*Pending{a, b, c, move} {
+	for _, p := range []*PendingCommand{a, b, c, move} {
 		f.ended("after a restart", p, "nothing")
 	}
 	info := f.m.Transactions(command.TransactionUnknown)
@@ -319,7 +319,7 @@ func TestQueueIsFair(t *testing.T) {
 	if !f.m.locks.Idle() {
 		t.Fatal("locks stay")
 	}
-	d := f.do(departs(20, 2, idOf(directoryTable, 1))).(*command.Departed)
+	d := f.do(departs(20, 2, idOf(directoryTable, 1))).(*command.DepartResult)
 	if n := numberOf(t, d.Objects[0].Row); n != 12 {
 		t.Fatalf("moved with %d", n)
 	}
@@ -339,13 +339,13 @@ func TestRepeatOfWaiting(t *testing.T) {
 		t.Fatal("not the same")
 	}
 	f.reopen()
-	again := f.entry(c)[0].(*Pending)
+	again := f.entry(c)[0].(*PendingCommand)
 	other := newFixture(t, 1)
 	other.become(f)
 	other.next = f.next
-	there := other.entry(c)[0].(*Pending)
+	there := other.entry(c)[0].(*PendingCommand)
 	f.says("commit", commits(tx(1)), "rest 0")
-	f.ended("first", first[0].(*Pending), "nothing")
+	f.ended("first", first[0].(*PendingCommand), "nothing")
 	f.ended("again", again, "1")
 	f.expect("rows", values(t, again.Outcome().(*command.Result).Rows), "12")
 	f.expect("remembered", values(t, f.entry(c)[0].(*command.Result).Rows), "12")
@@ -358,7 +358,7 @@ func TestRepeatOfWaiting(t *testing.T) {
 }
 
 // pends0 has something wait.
-func (f *fixture) pends0(t *testing.T) *Pending {
+func (f *fixture) pends0(t *testing.T) *PendingCommand {
 	f.says("holder", prep(tx(90), two, increment(directoryTable, 4, 10)), "yes")
 	return f.pends("waits", increment(directoryTable, 4, 10))
 }
@@ -369,19 +369,19 @@ func TestWithdraw(t *testing.T) {
 	f.unacknowledged = true
 	f.says("reader", effects(tx(1), two, effectOn(idOf(directoryTable, 1), 10, command.EffectNone, f.revisionOf(directoryTable, 1), nil)), "yes")
 	c := f.command(waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10))))
-	p := f.entry(c)[0].(*Pending)
+	p := f.entry(c)[0].(*PendingCommand)
 	q := f.pends("a reader behind", waitingPrepare(effects(tx(3), two, effectOn(idOf(directoryTable, 1), 10, command.EffectNone, f.revisionOf(directoryTable, 1), nil))))
-	stranger := &command.Command{ID: object.CommandID{Node: "b", Incarnation: 1, Sequence: 1}, Body: &command.Withdraw{Command: c.ID}}
+	stranger := &command.Command{ID: object.CommandID{Node: "b", Incarnation: 1, Sequence: 1}, Body: &command.CancelCommand{Command: c.ID}}
 	f.entry(stranger)
 	f.ended("somebody else's", p, "")
-	f.says("withdraw", &command.Withdraw{Command: c.ID}, "1")
+	f.says("withdraw", &command.CancelCommand{Command: c.ID}, "1")
 	f.ended("withdrawn", p, "withdrawn")
 	f.ended("behind", q, "yes")
 	f.expect("again", answer(f.entry(&command.Command{ID: c.ID, Body: c.Body})[0]), "withdrawn")
-	f.says("nothing", &command.Withdraw{Command: c.ID}, "0")
+	f.says("nothing", &command.CancelCommand{Command: c.ID}, "0")
 	// One that has not come yet is executed, if only its waiting was to be ended.
 	c = f.command(prep(tx(4), two, increment(directoryTable, 2, 10)))
-	f.says("not there", &command.Withdraw{Command: c.ID, Waiting: true}, "0")
+	f.says("not there", &command.CancelCommand{Command: c.ID, OnlyIfWaiting: true}, "0")
 	f.expect("comes", answer(f.entry(c)[0]), "yes")
 }
 
@@ -403,8 +403,8 @@ func TestLocksOfLargeTransactions(t *testing.T) {
 			f.says("another", prep(tx(2), two, increment(directoryTable, 2, 10)), "yes")
 			want = 1
 		}
-		f.do(&command.Conclude{Commit: []object.TransactionID{tx(1)}})
-		f.expect("what is left", f.m.locks.Counts(), locksLeft(want))
+		f.do(&command.Finalize{Commit: []object.TransactionID{tx(1)}})
+		f.expect("what is left", f.m.locks.DebugCounts(), locksLeft(want))
 		f.expect("changed twice", chunkOutcome(t, f.point(directoryTable, 200, 10)), "200,2,s")
 	}
 }
@@ -412,10 +412,10 @@ func TestLocksOfLargeTransactions(t *testing.T) {
 // What a transaction has locked is given up in several entries where it is much, also after a restart, and
 // whether it is committed or aborted. Who waits for it comes to his.
 func TestLocksAreReleasedInParts(t *testing.T) {
-	const parts, each = 5, maxConcludeLocks / 4
+	const parts, each = 5, maxFinalizeLocks / 4
 	const all, first, last = parts*each + 1, 100, 99 + parts*each
 	for _, c := range []struct {
-		conclude    *command.Conclude
+		conclude    *command.Finalize
 		held        []int
 		first, last string
 	}{
@@ -437,7 +437,7 @@ func TestLocksAreReleasedInParts(t *testing.T) {
 		f.pends("waits for the first", increment(directoryTable, first, 10))
 		f.pends("waits for the last", increment(directoryTable, last, 10))
 		held := []int{}
-		for left := true; left; left = len(f.do(c.conclude).(*command.Concluded).Rest) > 0 {
+		for left := true; left; left = len(f.do(c.conclude).(*command.FinalizeResult).Rest) > 0 {
 			held = append(held, f.m.locks.Held())
 			f.reopen()
 			if n := f.m.locks.Held(); n != held[len(held)-1] {
@@ -452,7 +452,7 @@ func TestLocksAreReleasedInParts(t *testing.T) {
 		if !slices.Equal(held, c.held) {
 			t.Errorf("%d locks were held, not %d", held, c.held)
 		}
-		f.expect("what is left", f.m.locks.Counts(), locksLeft(1))
+		f.expect("what is left", f.m.locks.DebugCounts(), locksLeft(1))
 		f.expect("the first", chunkOutcome(t, f.point(directoryTable, first, 10)), c.first)
 		f.expect("the last", chunkOutcome(t, f.point(directoryTable, last, 10)), c.last)
 	}
@@ -542,11 +542,11 @@ func TestRanges(t *testing.T) {
 		for id := 1; id < 4; id++ {
 			p.Add([]byte(idOf(directoryTable, id)), f.revisionOf(directoryTable, id))
 		}
-		return p.Print(f.index)
+		return p.Summary(f.index)
 	}
 	reads := func(n int, p command.Fingerprint) *command.Prepare {
-		return &command.Prepare{Transaction: tx(n), Participants: two, Part: command.Part{Tables: bothTables,
-			Ranges: []command.Range{{Table: directoryTable, Spans: []command.Span{span}, Print: p}}}}
+		return &command.Prepare{Transaction: tx(n), Participants: two, Part: command.TransactionPart{Tables: bothTables,
+			Ranges: []command.ReadRange{{Table: directoryTable, Spans: []command.Span{span}, Fingerprint: p}}}}
 	}
 	stale := print()
 	f.says("change", increment(directoryTable, 2, 10), "1")
@@ -571,11 +571,11 @@ func TestRanges(t *testing.T) {
 // A Write over spans locks them as a whole, also what is not there.
 func TestPrepareOverSpans(t *testing.T) {
 	f := newPair(t)
-	w := &command.Write{Kind: command.Update, Table: directoryTable, Program: incrementProgram(), Spans: []command.Span{spanOf(directoryTable, 2, 100)}}
+	w := &command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: []command.Span{spanOf(directoryTable, 2, 100)}}
 	gone := remove(directoryTable, 3, 10)
 	f.says("prepare", prep(tx(1), two, gone, w), "yes")
 	if !f.hasIntents(idOf(directoryTable, 50)) || f.hasIntents(idOf(directoryTable, 1)) ||
-		!f.m.locks.Intents.Cover(nil, []command.Span{spanOf(directoryTable, 0, 3)}) || f.m.locks.Intents.Cover(nil, []command.Span{spanOf(directoryTable, 0, 2)}) {
+		!f.m.locks.Intents.Overlaps(nil, []command.Span{spanOf(directoryTable, 0, 3)}) || f.m.locks.Intents.Overlaps(nil, []command.Span{spanOf(directoryTable, 0, 2)}) {
 		t.Fatal("the wrong objects have intents")
 	}
 	p := f.pends("a create inside", create(directoryTable, 50, 1, 10))
@@ -588,7 +588,7 @@ func TestPrepareOverSpans(t *testing.T) {
 	again := &command.Write{Kind: command.Delete, Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 2, 100)}}
 	f.says("one", prep(tx(2), two[:1], increment(directoryTable, 2, 10), again), "yes")
 	f.expect("all", values(t, f.read(&command.Read{Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 0, 100)}}).Rows), "1,11,s")
-	f.says("fails", prep(tx(3), two[:1], &command.Write{Kind: command.Update, Table: directoryTable, Program: incrementProgram(),
+	f.says("fails", prep(tx(3), two[:1], &command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(),
 		Spans: []command.Span{spanOf(directoryTable, 0, 100)}}, create(directoryTable, 1, 1, 10)), "23505")
 	f.expect("nothing", values(t, f.read(&command.Read{Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 0, 100)}}).Rows), "1,11,s")
 }
@@ -606,7 +606,7 @@ func TestLargeTransaction(t *testing.T) {
 		f.write(w)
 	}
 	w := &command.Write{Kind: command.Update, Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 0, n)},
-		Program: command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 			Value: must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4)))}}})}
 	v := f.says("first part", prep(tx(1), two[:1], w), "yes").(*command.Vote)
 	if len(v.Results) != 1 || len(v.Results[0].Rest) != 1 || v.Results[0].Affected != writes.MaxSpanChanges {
@@ -614,7 +614,7 @@ func TestLargeTransaction(t *testing.T) {
 	}
 	f.says("not prepared", commits(tx(1)), "rest 0")
 	f.reopen()
-	rest := &command.Write{Kind: w.Kind, Table: w.Table, Program: w.Program, Spans: v.Results[0].Rest}
+	rest := &command.Write{Kind: w.Kind, Table: w.Table, PushdownExpr: w.PushdownExpr, Spans: v.Results[0].Rest}
 	next := prep(tx(1), two[:1], rest)
 	next.Continues = true
 	v = f.says("second part", next, "yes").(*command.Vote)
@@ -654,7 +654,7 @@ func TestListsBesideApply(t *testing.T) {
 			f.m.Transactions()
 			f.m.Locks(10)
 			f.m.Counters()
-			f.m.locks.Intents.Cover([]command.Target{{ID: idOf(directoryTable, 1)}}, []command.Span{spanOf(directoryTable, 0, 9)})
+			f.m.locks.Intents.Overlaps([]command.Target{{ID: idOf(directoryTable, 1)}}, []command.Span{spanOf(directoryTable, 0, 9)})
 		}
 	})
 	for n := 1; n < 200; n++ {

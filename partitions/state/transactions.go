@@ -15,12 +15,12 @@ import (
 // transactionTable holds the transactions that have locks here or are committed but not yet forgotten. It is
 // rebuilt from the store on startup. The apply goroutine owns it and reads it without locking, but modifies it
 // under mu so that other goroutines can list it.
-type transactions struct {
-	mu          sync.Mutex
-	byID        map[object.TransactionID]*transaction
-	forgotten   []*transaction
-	effectBytes int // total size of the effects cached in memory
-	keptBytes   int // limit for effectBytes
+type transactionTable struct {
+	mu             sync.Mutex
+	byID           map[object.TransactionID]*transaction
+	forgotten      []*transaction
+	effectBytes    int // total size of the effects cached in memory
+	maxEffectBytes int // limit for effectBytes
 }
 
 // transaction is the in-memory state of a transaction that has locks here or is committed but not yet forgotten.
@@ -31,14 +31,14 @@ type transaction struct {
 	effects []stagedEffect
 	large   bool
 	// overwrites is true if some staged effects may apply to existing objects.
-	replaces bool
+	overwrites bool
 	// next is the store key at which the unapplied effects start, or nil if it is unknown. Seeking to it avoids
 	// skipping the tombstones of applied effects each time.
 	next []byte
 	// maxStagedID is the greatest staged id, so lookups of greater ids can be skipped. It is not valid if the
 	// transaction was restored from the store.
-	greatest object.ID
-	loaded   bool
+	maxStagedID object.ID
+	restored    bool
 	// weight is the largest costMultiplier among the objects staged since the replica was opened.
 	weight int
 	// ingestions holds the file ingestion for each of the transaction's in-place bulk loads, keyed by span.
@@ -53,21 +53,21 @@ type stagedEffect struct {
 // A transaction's staged effects are also cached in memory, up to maxCachedEffects and maxCachedEffectBytes.
 // Limits.StagedBytes caps the total for all transactions. The cache affects only performance.
 const (
-	keptEffects     = 128
-	keptEffectBytes = command.MaxRowBytes
+	maxCachedEffects     = 128
+	maxCachedEffectBytes = command.MaxRowBytes
 )
 
 // maxInlineLockBytes limits the encoded locks that are stored inside the transaction record.
-const inlineLocks = 1 << 10
+const maxInlineLockBytes = 1 << 10
 
 // uncommitted reports whether t is in any state other than committed.
-func (t *transaction) open() bool { return t.State != command.TransactionCommitted }
+func (t *transaction) uncommitted() bool { return t.State != command.TransactionCommitted }
 
 func byEffectID(e stagedEffect, id object.ID) int { return strings.Compare(string(e.id), string(id)) }
 
 // effect returns the effect that the transaction has staged for an object. The caller must not modify the row.
 func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, found bool, err error) {
-	if t == nil || t.Staged == 0 || id > t.greatest && !t.loaded {
+	if t == nil || t.Staged == 0 || id > t.maxStagedID && !t.restored {
 		return e, false, nil
 	}
 	if !t.large {
@@ -87,9 +87,9 @@ func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, f
 
 // stage stores the effect that committing t will have on an object. again is true if it replaces an effect that t
 // staged earlier.
-func (x *entry) stage(t *transaction, id object.ID, e stored.Effect, again bool) {
+func (x *applyContext) stage(t *transaction, id object.ID, e stored.Effect, again bool) {
 	x.key = append(stored.AppendStagedPrefix(x.key[:0], t.ID), id...)
-	x.value = stored.AppendEffectHead(x.value[:0], &e)
+	x.value = stored.AppendEffectHeader(x.value[:0], &e)
 	x.batch.SetParts(x.key, x.value, e.Record.Row)
 	l := &x.m.transactions
 	l.mu.Lock()
@@ -98,19 +98,19 @@ func (x *entry) stage(t *transaction, id object.ID, e stored.Effect, again bool)
 		t.Staged++
 	}
 	t.Bytes += len(e.Record.Row)
-	t.greatest, t.weight = max(t.greatest, id), max(t.weight, weightOf(x.m.live.Tables[id.Table()], id))
-	l.keep(t, id, e)
+	t.maxStagedID, t.weight = max(t.maxStagedID, id), max(t.weight, costMultiplier(x.m.live.Tables[id.Table()], id))
+	l.cacheEffect(t, id, e)
 }
 
 // cacheEffect caches an effect in memory. If that would exceed a limit, it evicts all of t's effects and marks t as
 // large.
-func (l *transactions) keep(t *transaction, id object.ID, e stored.Effect) {
+func (l *transactionTable) cacheEffect(t *transaction, id object.ID, e stored.Effect) {
 	if t.large {
 		return
 	}
 	i, found := slices.BinarySearchFunc(t.effects, id, byEffectID)
-	if !found && len(t.effects) >= keptEffects || t.Bytes > keptEffectBytes || l.effectBytes+len(e.Record.Row) > l.keptBytes {
-		l.letGo(t)
+	if !found && len(t.effects) >= maxCachedEffects || t.Bytes > maxCachedEffectBytes || l.effectBytes+len(e.Record.Row) > l.maxEffectBytes {
+		l.evictEffects(t)
 		t.large = true
 		return
 	}
@@ -127,7 +127,7 @@ func (l *transactions) keep(t *transaction, id object.ID, e stored.Effect) {
 }
 
 // evictEffects drops a transaction's cached effects from memory.
-func (l *transactions) letGo(t *transaction) {
+func (l *transactionTable) evictEffects(t *transaction) {
 	for i := range t.effects {
 		l.effectBytes -= len(t.effects[i].Record.Row)
 	}
@@ -135,28 +135,28 @@ func (l *transactions) letGo(t *transaction) {
 }
 
 // saveTransaction writes a transaction's record to the batch.
-func (x *entry) store(t *transaction) {
+func (x *applyContext) saveTransaction(t *transaction) {
 	x.key = stored.AppendTransactionKey(x.key[:0], stored.PrefixTransactions, t.ID)
 	x.value = stored.AppendTransaction(x.value[:0], &t.Transaction)
 	x.batch.Set(x.key, x.value)
-	x.m.underwayChanged = true
+	x.m.inFlightChanged = true
 }
 
 // setTransactionState moves t to state s and clears the row locks that it depended on.
-func (x *entry) become(t *transaction, s command.TransactionState) {
+func (x *applyContext) setTransactionState(t *transaction, s command.TransactionState) {
 	x.m.transactions.mu.Lock()
 	defer x.m.transactions.mu.Unlock()
-	t.State, t.Since, t.Relied = s, x.index, nil
+	t.State, t.Since, t.LockDependencies = s, x.index, nil
 }
 
 // openTransaction returns the transaction with the given id, creating it in state s if necessary.
-func (x *entry) openTransaction(id object.TransactionID, s command.TransactionState) *transaction {
+func (x *applyContext) openTransaction(id object.TransactionID, s command.TransactionState) *transaction {
 	l := &x.m.transactions
 	if t := l.byID[id]; t != nil {
 		return t
 	}
 	t := newTransaction(stored.Transaction{ID: id, State: s, Since: x.index})
-	x.m.Begun()
+	x.m.NoteInFlight()
 	l.mu.Lock()
 	l.byID[id] = t
 	l.mu.Unlock()
@@ -168,39 +168,39 @@ func newTransaction(record stored.Transaction) *transaction {
 }
 
 // acquire grants t the locks in f and records them in the store. The caller must save the transaction record.
-func (x *entry) acquire(t *transaction, f *locks.Footprint) {
-	x.fresh.Reset()
-	first := t.held.Count() == 0 && t.Chunks == 0
+func (x *applyContext) acquire(t *transaction, f *locks.LockSet) {
+	x.newLocks.Reset()
+	first := t.held.Count() == 0 && t.LockChunks == 0
 	l := &x.m.transactions
 	l.mu.Lock()
-	x.m.locks.Acquire(&t.held, f, &x.fresh)
+	x.m.locks.Acquire(&t.held, f, &x.newLocks)
 	l.mu.Unlock()
-	if len(x.fresh.Objects)+len(x.fresh.Ranges) == 0 {
+	if len(x.newLocks.Objects)+len(x.newLocks.Ranges) == 0 {
 		return
 	}
-	x.value = stored.AppendLocks(x.value[:0], x.fresh.Objects, x.fresh.Ranges)
-	if first && len(x.value) <= inlineLocks {
+	x.value = stored.AppendLocks(x.value[:0], x.newLocks.Objects, x.newLocks.Ranges)
+	if first && len(x.value) <= maxInlineLockBytes {
 		t.Locks = slices.Clone(x.value)
 		return
 	}
-	x.key = stored.AppendNumber(stored.AppendTransactionKey(x.key[:0], stored.PrefixLocks, t.ID), t.Chunks)
+	x.key = stored.AppendNumber(stored.AppendTransactionKey(x.key[:0], stored.PrefixLocks, t.ID), t.LockChunks)
 	x.batch.Set(x.key, x.value)
-	t.Chunks++
+	t.LockChunks++
 }
 
 // release releases all of t's locks, in memory and in the store. The caller must save or drop the transaction
 // record.
-func (x *entry) release(t *transaction) {
+func (x *applyContext) release(t *transaction) {
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x.m.locks.Release(&t.held)
-	x.released(t)
+	x.deleteStoredLocks(t)
 }
 
 // releaseSome releases up to *room object locks of a transaction that is fully applied or aborted. It reports
 // whether locks remain. The caller must save the transaction record.
-func (x *entry) releaseSome(t *transaction, room *int) (left bool) {
+func (x *applyContext) releaseSome(t *transaction, room *int) (left bool) {
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -209,28 +209,28 @@ func (x *entry) releaseSome(t *transaction, room *int) (left bool) {
 		t.Released += had - n
 		return true
 	}
-	x.released(t)
+	x.deleteStoredLocks(t)
 	return false
 }
 
 // deleteStoredLocks removes all of t's locks from the store.
-func (x *entry) released(t *transaction) {
+func (x *applyContext) deleteStoredLocks(t *transaction) {
 	t.Locks, t.Released = nil, 0
-	x.dropChunks(t)
+	x.deleteLockChunks(t)
 }
 
 // deleteLockChunks deletes the lock records that are stored separately from the transaction record.
-func (x *entry) dropChunks(t *transaction) {
-	if t.Chunks > 0 {
+func (x *applyContext) deleteLockChunks(t *transaction) {
+	if t.LockChunks > 0 {
 		lower := stored.AppendTransactionKey(nil, stored.PrefixLocks, t.ID)
 		x.batch.DeleteRange(lower, stored.KeyEnd(lower))
-		t.Chunks = 0
+		t.LockChunks = 0
 	}
 }
 
 // dropStaged deletes a transaction's staged effects and in-place bulk loads.
-func (x *entry) dropStaged(t *transaction) {
-	x.dropLoads(t)
+func (x *applyContext) dropStaged(t *transaction) {
+	x.dropBulkLoads(t)
 	if t.large {
 		lower := stored.AppendStagedPrefix(nil, t.ID)
 		x.batch.DeleteRange(lower, stored.KeyEnd(lower))
@@ -242,17 +242,17 @@ func (x *entry) dropStaged(t *transaction) {
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.letGo(t)
+	l.evictEffects(t)
 	t.Staged, t.Bytes, t.large = 0, 0, false
 }
 
 // dropTransaction deletes a transaction's record, locks and staged effects.
-func (x *entry) dropTransaction(t *transaction) {
+func (x *applyContext) dropTransaction(t *transaction) {
 	x.dropStaged(t)
 	x.release(t)
 	x.key = stored.AppendTransactionKey(x.key[:0], stored.PrefixTransactions, t.ID)
 	x.batch.Delete(x.key)
-	x.m.underwayChanged = true
+	x.m.inFlightChanged = true
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -267,12 +267,12 @@ func (m *Machine) loadLocks(r storage.Reader) error {
 	defer l.mu.Unlock()
 	l.byID, l.effectBytes, l.forgotten = make(map[object.TransactionID]*transaction), 0, nil
 	m.locks.Reset()
-	m.aborted = newAborted()
+	m.aborted = newAbortedTransactions()
 	if err := stored.ReadTransactions(r, func(record *stored.Transaction) error { return m.loadTransaction(r, record) }); err != nil {
 		return err
 	}
 	m.locks.Intents.Committed()
-	slices.SortFunc(l.forgotten, byForgotten)
+	slices.SortFunc(l.forgotten, compareForgetTime)
 	if err := stored.Scan(r, stored.PrefixQueue, m.loadWaiter); err != nil {
 		return err
 	}
@@ -290,7 +290,7 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	if err := m.loadHolds(t, t.Locks); err != nil {
 		return err
 	}
-	if t.Chunks > 0 {
+	if t.LockChunks > 0 {
 		lower := stored.AppendTransactionKey(nil, stored.PrefixLocks, t.ID)
 		err := stored.ScanRange(r, lower, stored.KeyEnd(lower), func(_, value []byte) error { return m.loadHolds(t, value) })
 		if err != nil {
@@ -304,8 +304,8 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	if t.Staged == 0 {
 		return nil
 	}
-	t.replaces, t.loaded = true, true
-	if t.Staged > keptEffects || t.Bytes > keptEffectBytes {
+	t.overwrites, t.restored = true, true
+	if t.Staged > maxCachedEffects || t.Bytes > maxCachedEffectBytes {
 		t.large = true
 		return nil
 	}
@@ -313,7 +313,7 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	return stored.ScanRange(r, lower, stored.KeyEnd(lower), func(key, value []byte) error {
 		e, err := stored.DecodeEffect(slices.Clone(value))
 		if err == nil {
-			l.keep(t, object.ID(key[len(lower):]), e)
+			l.cacheEffect(t, object.ID(key[len(lower):]), e)
 		}
 		return err
 	})
@@ -323,7 +323,7 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 func (m *Machine) loadHolds(t *transaction, b []byte) error {
 	held, err := stored.DecodeLocks(b)
 	if err == nil {
-		m.locks.Acquire(&t.held, &held, new(locks.Footprint))
+		m.locks.Acquire(&t.held, &held, new(locks.LockSet))
 	}
 	return err
 }

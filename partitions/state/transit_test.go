@@ -23,19 +23,19 @@ func TestRangesWaitForObjectsInTransit(t *testing.T) {
 		w.Schema, w.Targets = schemaVersion, nil
 		w.Spans = []command.Span{{Start: idOf(directoryTable, from), End: idOf(directoryTable, to)}}
 		return f.do(&command.Prepare{
-			Transaction: transitID(n), Participants: []object.PartitionID{1, 2}, Part: command.Part{Writes: []*command.Write{w}},
+			Transaction: transitID(n), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{w}},
 		}).(*command.Vote)
 	}
 	f.do(departs(20, 2, idOf(directoryTable, 7)))
 	f.do(departs(21, 0, idOf(directoryTable, 9))) // a release: there is no object
-	if v := sweep(1, 0, 100); v.Refusal == nil || v.Refusal.Reason != command.Awaited {
+	if v := sweep(1, 0, 100); v.Rejection == nil || v.Rejection.Reason != command.NotArrived {
 		t.Fatalf("an object is in transit: %+v", v)
 	}
 	if v := sweep(2, 8, 100); !v.Yes() || v.Results[0].Affected != 1 {
 		t.Fatalf("the object in transit is not meant: %+v", v)
 	}
-	f.do(&command.Conclude{Abort: []object.TransactionID{transitID(2)}})
-	f.do(&command.Settle{Moves: []object.LocationVersion{20}})
+	f.do(&command.Finalize{Abort: []object.TransactionID{transitID(2)}})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	if v := sweep(3, 0, 100); !v.Yes() || v.Results[0].Affected != 1 {
 		t.Fatalf("the move is settled: %+v", v)
 	}
@@ -48,14 +48,14 @@ func TestPrepareBelowTheFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
 	f.do(departs(20, 2, idOf(directoryTable, 7)))
-	f.do(&command.Settle{Moves: []object.LocationVersion{20}})
-	f.do(&command.RaiseFloor{Floor: 50})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
+	f.do(&command.RaiseVersionFloor{Floor: 50})
 	w := increment(directoryTable, 7, 10)
 	w.Schema = schemaVersion
 	v := f.do(&command.Prepare{
-		Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.Part{Writes: []*command.Write{w}},
+		Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{w}},
 	}).(*command.Vote)
-	if v.Refusal == nil || v.Refusal.Reason != command.Elsewhere {
+	if v.Rejection == nil || v.Rejection.Reason != command.WrongPartition {
 		t.Fatalf("an object that has moved on counts as absent: %+v", v)
 	}
 }
@@ -65,11 +65,11 @@ func TestComparisonBelowTheFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
 	f.write(remove(directoryTable, 7, 10))
-	read := &command.Part{Effects: []command.Effect{{Target: command.Target{ID: idOf(directoryTable, 7), Version: 10}}}}
+	read := &command.TransactionPart{Effects: []command.Effect{{Target: command.Target{ID: idOf(directoryTable, 7), Version: 10}}}}
 	f.expect("it is absent", f.validate(read), "yes")
 	f.do(departs(20, 0, idOf(directoryTable, 7))) // it may be created elsewhere from now on
 	f.expect("it is given up", f.validate(read), "elsewhere")
-	f.do(&command.RaiseFloor{Floor: 50})
+	f.do(&command.RaiseVersionFloor{Floor: 50})
 	f.expect("that is forgotten", f.validate(read), "elsewhere")
 }
 
@@ -78,7 +78,7 @@ func TestMovesPassWaiters(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 3, 10)), "yes")
 	w := f.pends("behind it", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 3, 10))))
-	d := f.do(departs(20, 2, idOf(directoryTable, 1))).(*command.Departed)
+	d := f.do(departs(20, 2, idOf(directoryTable, 1))).(*command.DepartResult)
 	if !d.Objects[0].Gone {
 		t.Fatalf("a move waits for who waits: %+v", d)
 	}
@@ -95,20 +95,20 @@ func TestMovesPassWaiters(t *testing.T) {
 func TestRangesDoNotWaitForWhatHasArrived(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
-	first := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.Departed)
+	first := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.DepartResult)
 	reads := func(n uint64) *command.Prepare {
-		return &command.Prepare{Transaction: transitID(n), Participants: []object.PartitionID{1, 2}, Part: command.Part{
+		return &command.Prepare{Transaction: transitID(n), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{
 			Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}},
-			Ranges: []command.Range{{Table: directoryTable, Spans: []command.Span{command.TableSpan(directoryTable)}}},
+			Ranges: []command.ReadRange{{Table: directoryTable, Spans: []command.Span{command.TableSpan(directoryTable)}}},
 		}}
 	}
 	f.reopen()
 	f.says("in transit", reads(1), "awaited")
-	f.do(&command.Settle{Moves: []object.LocationVersion{20, 21}, Arrived: true})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20, 21}, Arrived: true})
 	for n := range 2 {
 		f.says("it has arrived", reads(uint64(2+n)), "yes")
 		f.says("over", aborts(transitID(uint64(2+n))), "rest 0")
-		again := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.Departed)
+		again := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.DepartResult)
 		if len(again.Objects) != 1 || string(again.Objects[0].Row) != string(first.Objects[0].Row) || !again.Objects[0].Gone {
 			t.Fatalf("the departure again: %+v, was %+v", again, first)
 		}
@@ -117,17 +117,17 @@ func TestRangesDoNotWaitForWhatHasArrived(t *testing.T) {
 		}
 		f.reopen()
 	}
-	f.do(&command.Settle{Moves: []object.LocationVersion{20}})
-	f.do(&command.Settle{Moves: []object.LocationVersion{20}, Arrived: true})
-	if d := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.Departed); d.Refusal == nil || f.m.Outgoing() != 0 {
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}, Arrived: true})
+	if d := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.DepartResult); d.Rejection == nil || f.m.Outgoing() != 0 {
 		t.Fatalf("it is settled: %+v", d)
 	}
 	f.do(departs(30, 2, idOf(directoryTable, 8)))
 	f.do(departs(31, 2, idOf(directoryTable, 9)))
-	f.do(&command.Settle{Moves: []object.LocationVersion{31}, Arrived: true})
-	f.do(&command.RaiseFloor{Floor: 40})
-	if len(f.m.transit) != 0 || f.m.Outgoing() != 0 {
-		t.Fatalf("below the floor: %v, %d", f.m.transit, f.m.Outgoing())
+	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{31}, Arrived: true})
+	f.do(&command.RaiseVersionFloor{Floor: 40})
+	if len(f.m.movesInTransit) != 0 || f.m.Outgoing() != 0 {
+		t.Fatalf("below the floor: %v, %d", f.m.movesInTransit, f.m.Outgoing())
 	}
 }
 
@@ -139,26 +139,26 @@ func TestPhantomOnTheMove(t *testing.T) {
 	for steps := range 5 { // of the move, before the source is asked; the rest after
 		source, destination := newFixture(t, 1), newFixture(t, 2)
 		prepare := func() *command.Prepare {
-			return &command.Prepare{Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.Part{
+			return &command.Prepare{Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{
 				Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}},
-				Ranges: []command.Range{{Table: directoryTable, Spans: []command.Span{command.TableSpan(directoryTable)}}},
+				Ranges: []command.ReadRange{{Table: directoryTable, Spans: []command.Span{command.TableSpan(directoryTable)}}},
 			}}
 		}
 		source.write(create(directoryTable, 7, 1, 10))
-		var departed *command.Departed
-		var arrival *Pending
+		var departed *command.DepartResult
+		var arrival *PendingCommand
 		early := steps == 4 // it has arrived before the destination is asked
 		move := []func(){
-			func() { departed = source.do(departs(20, 2, id)).(*command.Departed) },
-			func() { arrival, _ = destination.do(arrives(20, departed, id)).(*Pending) },
+			func() { departed = source.do(departs(20, 2, id)).(*command.DepartResult) },
+			func() { arrival, _ = destination.do(arrives(20, departed, id)).(*PendingCommand) },
 			func() {
 				if arrival == nil {
-					source.do(&command.Settle{Moves: []object.LocationVersion{20}, Arrived: true})
+					source.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}, Arrived: true})
 				}
 			},
 			func() {
 				if arrival == nil {
-					source.do(&command.Settle{Moves: []object.LocationVersion{20}})
+					source.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 				}
 			},
 		}

@@ -17,8 +17,8 @@ func TestWhatWasUsed(t *testing.T) {
 	id := idOf(staticTable, 1)
 	check := func(column int) command.Effect {
 		t.Helper()
-		program := command.EncodeProgram(&command.Program{Project: []expr.Expr{expr.NewColumn(column, datum.Int4, "c")}})
-		chunk := f.readTracked(&command.Read{Targets: []command.Target{{ID: id}}, Program: program})
+		program := command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{expr.NewColumn(column, datum.Int4, "c")}})
+		chunk := f.readTracked(&command.Read{Targets: []command.Target{{ID: id}}, PushdownExpr: program})
 		if len(chunk.Used) != 1 || chunk.Used[0].Sum == 0 {
 			t.Fatalf("used: %+v", chunk.Used)
 		}
@@ -30,8 +30,8 @@ func TestWhatWasUsed(t *testing.T) {
 		e    command.Effect
 		want string
 	}{{key, "yes"}, {n, "conflict"}, {command.Effect{Target: key.Target, Revision: key.Revision}, "conflict"}} {
-		part := command.Part{Tables: bothTables, Effects: []command.Effect{test.e}}
-		q := f.m.Validate(&command.Validate{Part: part})
+		part := command.TransactionPart{Tables: bothTables, Effects: []command.Effect{test.e}}
+		q := f.m.Validate(&command.ValidateRequest{Part: part})
 		if err := q.Pin(); err != nil {
 			t.Fatal(err)
 		}

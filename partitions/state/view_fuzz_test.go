@@ -11,7 +11,7 @@ import (
 
 // fuzzed is a partition with a prepared transaction and a departed object, and its
 // pinned state.
-func fuzzed(f *testing.F) (*fixture, *reads.Pinned) {
+func fuzzed(f *testing.F) (*fixture, *reads.PinnedState) {
 	fx := loaded(f, 20)
 	fx.yes(stages(1, puts(3, 33, fx.revisionOf(staticTable, 3)), puts(40, 4, 0)))
 	fx.do(departs(50, 2, idOf(staticTable, 5)))
@@ -20,21 +20,21 @@ func fuzzed(f *testing.F) (*fixture, *reads.Pinned) {
 	return fx, pinned
 }
 
-func fuzzedView() command.View {
-	return command.View{
+func fuzzedView() command.StateView {
+	return command.StateView{
 		Include: []object.TransactionID{tx(1)}, Outgoing: []object.LocationVersion{50}, Track: true,
-		Overlay: []command.Overlaid{{ID: idOf(staticTable, 3)}, {ID: idOf(staticTable, 7), Row: rowOf(7, 1, "s")}},
-		Checks: &command.Part{Tables: bothTables,
+		Overlay: []command.OverlayObject{{ID: idOf(staticTable, 3)}, {ID: idOf(staticTable, 7), Row: rowOf(7, 1, "s")}},
+		Checks: &command.TransactionPart{Tables: bothTables,
 			Effects: []command.Effect{{Target: command.Target{ID: idOf(staticTable, 100)}}},
-			Ranges:  []command.Range{{Table: staticTable, Spans: []command.Span{span(200, 300)}}}},
+			Ranges:  []command.ReadRange{{Table: staticTable, Spans: []command.Span{span(200, 300)}}}},
 	}
 }
 
 // Whatever can be decoded is answered: no panic, and no error but that of a statement.
 func FuzzViews(f *testing.F) {
-	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(),
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(),
 		Limit: -1, ChunkBytes: 9, View: fuzzedView()}))
-	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: 1, View: fuzzedView(),
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: 1, View: fuzzedView(),
 		Targets: []command.Target{{ID: idOf(staticTable, 3)}, {ID: idOf(staticTable, 5)}, {ID: idOf(staticTable, 99), Version: 4}}}))
 	fx, pinned := fuzzed(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -59,19 +59,19 @@ func FuzzViews(f *testing.F) {
 func FuzzEvaluate(f *testing.F) {
 	w := increment(staticTable, 3, 0)
 	w.Schema = schemaVersion
-	f.Add(command.AppendEvaluate(nil, nil, &command.Evaluate{Write: w, View: fuzzedView()}))
+	f.Add(command.AppendEvaluateRequest(nil, nil, &command.EvaluateRequest{Write: w, View: fuzzedView()}))
 	w = create(staticTable, 7, 1, 0)
-	w.Schema, w.Conflict, w.Program = schemaVersion, command.ConflictUpdates, incrementProgram()
-	f.Add(command.AppendEvaluate(nil, nil, &command.Evaluate{Write: w, View: fuzzedView()}))
+	w.Schema, w.Conflict, w.PushdownExpr = schemaVersion, command.ConflictUpdates, incrementProgram()
+	f.Add(command.AppendEvaluateRequest(nil, nil, &command.EvaluateRequest{Write: w, View: fuzzedView()}))
 	w = &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable)}
-	f.Add(command.AppendEvaluate(nil, nil, &command.Evaluate{Write: w, View: fuzzedView()}))
+	f.Add(command.AppendEvaluateRequest(nil, nil, &command.EvaluateRequest{Write: w, View: fuzzedView()}))
 	fx, pinned := fuzzed(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		e, err := command.DecodeEvaluate(b)
+		e, err := command.DecodeEvaluateRequest(b)
 		if err != nil {
 			return
 		}
-		for _, q := range []*reads.Evaluating{fx.m.Evaluate(e, nil), must(pinned.Evaluate(e, nil))} {
+		for _, q := range []*reads.WriteEvaluation{fx.m.Evaluate(e, nil), must(pinned.Evaluate(e, nil))} {
 			if err := q.Pin(); err != nil {
 				t.Fatal(err)
 			}
@@ -84,10 +84,10 @@ func FuzzEvaluate(f *testing.F) {
 }
 
 func FuzzValidate(f *testing.F) {
-	f.Add(command.AppendValidate(nil, nil, &command.Validate{Part: *fuzzedView().Checks, Since: command.Since{Index: 1, Most: 9}}))
+	f.Add(command.AppendValidateRequest(nil, nil, &command.ValidateRequest{Part: *fuzzedView().Checks, Since: command.ChangeQuery{Index: 1, MaxObjects: 9}}))
 	fx, _ := fuzzed(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		v, err := command.DecodeValidate(b)
+		v, err := command.DecodeValidateRequest(b)
 		if err != nil {
 			return
 		}

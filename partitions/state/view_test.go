@@ -86,12 +86,12 @@ type painting struct {
 	locked   map[int]bool
 	ended    map[object.TransactionID]bool // committed and not forgotten
 
-	pinned *reads.Pinned
+	pinned *reads.PinnedState
 	snap   *storage.Snapshot // of the same state
 	was    painting0
 
 	// What counts beside the base:
-	view  command.View
+	view  command.StateView
 	sees  things // without the overlay
 	shown things // with it
 }
@@ -163,7 +163,7 @@ var tables = []command.TableVersion{{Table: staticTable, Schema: schemaVersion}}
 func (p *painting) prepare() {
 	p.next++
 	t := object.TransactionID{Node: object.NodeID("c" + fmt.Sprint(p.next%3)), Incarnation: 1, Sequence: p.next}
-	b := &command.Prepare{Transaction: t, Participants: []object.PartitionID{1, 2}, Part: command.Part{Tables: tables}}
+	b := &command.Prepare{Transaction: t, Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Tables: tables}}
 	does := make(work)
 	revision := object.NewRevision(1, p.f.index+1, true)
 	for range p.rnd.IntN(6) + 1 {
@@ -201,9 +201,9 @@ func (p *painting) conclude() {
 		return
 	}
 	t := ids[p.rnd.IntN(len(ids))]
-	c := &command.Conclude{Commit: []object.TransactionID{t}}
+	c := &command.Finalize{Commit: []object.TransactionID{t}}
 	if p.rnd.IntN(3) == 0 {
-		c = &command.Conclude{Abort: c.Commit}
+		c = &command.Finalize{Abort: c.Commit}
 	} else {
 		p.ended[t] = true
 		for id, o := range p.prepared[t] {
@@ -246,7 +246,7 @@ func (p *painting) depart() {
 	p.outgoing[p.move] = left
 	switch p.rnd.IntN(3) {
 	case 0:
-		p.f.do(&command.Settle{Moves: []object.LocationVersion{p.move}})
+		p.f.do(&command.CleanUpMove{Moves: []object.LocationVersion{p.move}})
 		delete(p.outgoing, p.move)
 	case 1: // they come back
 		p.move++
@@ -254,7 +254,7 @@ func (p *painting) depart() {
 		for _, id := range slices.Sorted(maps.Keys(left)) {
 			o := left[id]
 			o.n, o.revision, o.version = (o.n+1)%900, o.revision+1, p.move
-			a.Objects = append(a.Objects, command.Arrival{ID: idOf(staticTable, id), Row: rowOf(id, o.n, "s"), Revision: o.revision})
+			a.Objects = append(a.Objects, command.ArrivingObject{ID: idOf(staticTable, id), Row: rowOf(id, o.n, "s"), Revision: o.revision})
 			p.base[id] = o
 			delete(p.departed, id)
 		}
@@ -269,7 +269,7 @@ func (p *painting) pin() {
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(p.pinned.Close)
-	p.snap = must(p.f.m.Reading.Load().Snapshot())
+	p.snap = must(p.f.m.ReadSpace.Load().Snapshot())
 	p.t.Cleanup(func() { _ = p.snap.Close() })
 	states := make(map[object.TransactionID]command.TransactionState)
 	for t := range p.prepared {
@@ -302,7 +302,7 @@ func (p *painting) pin() {
 
 // choose chooses what counts, and an overlay.
 func (p *painting) choose() {
-	p.view = command.View{Track: p.rnd.IntN(3) > 0}
+	p.view = command.StateView{Track: p.rnd.IntN(3) > 0}
 	p.sees = make(things)
 	for _, m := range slices.Sorted(maps.Keys(p.was.outgoing)) {
 		if p.rnd.IntN(2) == 0 {
@@ -332,7 +332,7 @@ func (p *painting) choose() {
 		if p.rnd.IntN(4) > 0 {
 			continue
 		}
-		o := command.Overlaid{ID: idOf(staticTable, id), Version: p.sees[id].version}
+		o := command.OverlayObject{ID: idOf(staticTable, id), Version: p.sees[id].version}
 		if p.rnd.IntN(2) == 0 {
 			n := p.rnd.IntN(900)
 			o.Row = rowOf(id, n, "s")
@@ -349,8 +349,8 @@ func (p *painting) overlays(id int) bool {
 }
 
 // overlaid reports whether an object of the static table is in an overlay.
-func overlaid(own []command.Overlaid, id int) bool {
-	return slices.ContainsFunc(own, func(o command.Overlaid) bool { return o.ID == idOf(staticTable, id) })
+func overlaid(own []command.OverlayObject, id int) bool {
+	return slices.ContainsFunc(own, func(o command.OverlayObject) bool { return o.ID == idOf(staticTable, id) })
 }
 
 // spans are random, and in says which ids they have.
@@ -391,7 +391,7 @@ func (p *painting) checkScan() {
 	if p.rnd.IntN(2) == 0 {
 		limit = int64(p.rnd.IntN(20))
 	}
-	prog := &command.Program{Project: []expr.Expr{columnI, columnN, expr.NewColumn(5, datum.Int8, "_revision")}, KeyOrder: true}
+	prog := &command.PushdownExpr{Project: []expr.Expr{columnI, columnN, expr.NewColumn(5, datum.Int8, "_revision")}, KeyOrder: true}
 	if filtered {
 		prog.Filter = small
 	}
@@ -405,13 +405,13 @@ func (p *painting) checkScan() {
 			want = append(want, fmt.Sprintf("%d,%d,%d", id, o.n, o.revision))
 		}
 	}
-	encoded := command.EncodeProgram(prog)
-	q := p.begin(&command.Read{Spans: spans, Reverse: reverse, Limit: limit, Program: encoded, ChunkBytes: p.rnd.IntN(120)})
+	encoded := command.EncodePushdownExpr(prog)
+	q := p.begin(&command.Read{Spans: spans, Reverse: reverse, Limit: limit, PushdownExpr: encoded, ChunkBytes: p.rnd.IntN(120)})
 	defer q.Close()
 	var got []string
 	for !q.Done() {
 		chunk := must(q.Next(context.Background()))
-		if chunk.Err != nil || chunk.Refusal != nil {
+		if chunk.Err != nil || chunk.Rejection != nil {
 			p.t.Fatalf("%+v", chunk)
 		}
 		for _, row := range chunk.Rows {
@@ -432,20 +432,20 @@ func (p *painting) checkScan() {
 			total++
 		}
 	}
-	p.expectRows(command.Read{Spans: spans, Limit: -1}, &command.Program{Filter: prog.Filter, Aggregates: []*expr.Aggregate{count}}, fmt.Sprint(total))
+	p.expectRows(command.Read{Spans: spans, Limit: -1}, &command.PushdownExpr{Filter: prog.Filter, Aggregates: []*expr.Aggregate{count}}, fmt.Sprint(total))
 	top, best := "", -1
 	for id, o := range p.shown {
 		if in(id) && accepts(o) && o.n > best {
 			top, best = fmt.Sprint(o.n), o.n
 		}
 	}
-	p.expectRows(command.Read{Spans: spans, Limit: 1}, &command.Program{Filter: prog.Filter, Project: []expr.Expr{columnN},
-		OrderBy: []command.Order{{Column: 0, Descending: true}}}, top)
+	p.expectRows(command.Read{Spans: spans, Limit: 1}, &command.PushdownExpr{Filter: prog.Filter, Project: []expr.Expr{columnN},
+		OrderBy: []command.SortKey{{Column: 0, Descending: true}}}, top)
 }
 
-func (p *painting) expectRows(r command.Read, prog *command.Program, want string) {
+func (p *painting) expectRows(r command.Read, prog *command.PushdownExpr, want string) {
 	p.t.Helper()
-	r.Program = command.EncodeProgram(prog)
+	r.PushdownExpr = command.EncodePushdownExpr(prog)
 	q := p.begin(&r)
 	defer q.Close()
 	chunk := must(q.Next(context.Background()))
@@ -459,14 +459,14 @@ func (p *painting) reader() storage.Reader {
 	if p.pinned != nil {
 		return p.snap
 	}
-	return p.f.m.Reading.Load()
+	return p.f.m.ReadSpace.Load()
 }
 
 // checkPrint compares what a chunk tells of what was read, and has it compared.
-func (p *painting) checkPrint(chunk *command.Chunk, spans []command.Span, reverse bool, in func(int) bool, accepts func(thing) bool, program []byte) {
+func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, reverse bool, in func(int) bool, accepts func(thing) bool, program []byte) {
 	covered := func(id int) bool {
 		key := idOf(staticTable, id)
-		return in(id) && (chunk.Upto == "" || !reverse && key < chunk.Upto || reverse && key > chunk.Upto)
+		return in(id) && (chunk.StoppedAt == "" || !reverse && key < chunk.StoppedAt || reverse && key > chunk.StoppedAt)
 	}
 	var want conflicts.Fingerprint
 	for id, o := range p.sees {
@@ -474,45 +474,45 @@ func (p *painting) checkPrint(chunk *command.Chunk, spans []command.Span, revers
 			want.Add([]byte(idOf(staticTable, id)), o.revision)
 		}
 	}
-	if !want.Equals(chunk.Print) {
-		p.t.Fatalf("print %+v up to %q, want %+v; spans %q, reverse %v", chunk.Print, chunk.Upto, want, spans, reverse)
+	if !want.Equals(chunk.Fingerprint) {
+		p.t.Fatalf("print %+v up to %q, want %+v; spans %q, reverse %v", chunk.Fingerprint, chunk.StoppedAt, want, spans, reverse)
 	}
 	// The same is found again, in this state; something else where that is not the same.
-	r := command.Range{Table: staticTable, Program: program, Print: chunk.Print}
-	for _, s := range command.OrderSpans(spans, staticTable) {
-		if chunk.Upto != "" && reverse {
-			s.Start = max(s.Start, chunk.Upto+"\x00")
-		} else if chunk.Upto != "" {
-			s.End = min(s.End, chunk.Upto)
+	r := command.ReadRange{Table: staticTable, PushdownExpr: program, Fingerprint: chunk.Fingerprint}
+	for _, s := range command.NormalizeSpans(spans, staticTable) {
+		if chunk.StoppedAt != "" && reverse {
+			s.Start = max(s.Start, chunk.StoppedAt+"\x00")
+		} else if chunk.StoppedAt != "" {
+			s.End = min(s.End, chunk.StoppedAt)
 		}
 		r.Spans = append(r.Spans, s)
 	}
-	r.Print.Index = 0 // so that all departures count as later ones, too
+	r.Fingerprint.Index = 0 // so that all departures count as later ones, too
 	left := !p.f.m.Departures.Complete(staticTable, 0)
 	for _, s := range r.Spans {
 		left = left || must(conflicts.LeftSince(p.reader(), p.f.m.live.Tables[staticTable].Desc, s, 0))
 	}
-	p.expectChecks(&command.Part{Tables: tables, Ranges: []command.Range{r}}, !left)
-	if r.Print.Sum++; p.rnd.IntN(4) == 0 {
-		p.expectChecks(&command.Part{Tables: tables, Ranges: []command.Range{r}}, false)
+	p.expectChecks(&command.TransactionPart{Tables: tables, Ranges: []command.ReadRange{r}}, !left)
+	if r.Fingerprint.Sum++; p.rnd.IntN(4) == 0 {
+		p.expectChecks(&command.TransactionPart{Tables: tables, Ranges: []command.ReadRange{r}}, false)
 	}
 }
 
 // expectChecks reads nothing, with checks.
-func (p *painting) expectChecks(checks *command.Part, hold bool) {
+func (p *painting) expectChecks(checks *command.TransactionPart, hold bool) {
 	p.t.Helper()
 	v := p.view
 	v.Checks = checks
-	q := must(p.pinned.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, View: v}))
+	q := must(p.pinned.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1, View: v}))
 	defer q.Close()
 	chunk := must(q.Next(context.Background()))
-	if chunk.Refusal != nil || chunk.Err != nil || (chunk.Conflict == nil) != hold {
+	if chunk.Rejection != nil || chunk.Err != nil || (chunk.Conflict == nil) != hold {
 		p.t.Fatalf("checks %+v: %+v, want them to hold: %v", checks, chunk, hold)
 	}
 }
 
 func (p *painting) checkTargets() {
-	r := &command.Read{Limit: -1, Program: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnI, columnN}})}
+	r := &command.Read{Limit: -1, PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnI, columnN}})}
 	var want []string
 	var absent []int
 	var revisions []object.Revision
@@ -532,17 +532,17 @@ func (p *painting) checkTargets() {
 	defer q.Close()
 	chunk := must(q.Next(context.Background()))
 	if elsewhere {
-		p.f.expect("an object that has left", chunkOutcome(p.t, chunk), "elsewhere"+p.redirects(chunk.Refusal))
+		p.f.expect("an object that has left", chunkOutcome(p.t, chunk), "elsewhere"+p.redirects(chunk.Rejection))
 		return
 	}
 	got := make([]string, len(chunk.Rows))
 	for i, row := range chunk.Rows {
 		got[i] = values(p.t, [][]byte{row})
 	}
-	if chunk.Refusal != nil || !slices.Equal(got, want) || !slices.Equal(chunk.Absent, absent) || p.view.Track != slices.Equal(chunk.Revisions, revisions) {
+	if chunk.Rejection != nil || !slices.Equal(got, want) || !slices.Equal(chunk.Absent, absent) || p.view.Track != slices.Equal(chunk.Revisions, revisions) {
 		p.t.Fatalf("targets %v, view %+v: %+v\nrows %q, want %q\nabsent %v, revisions %v", r.Targets, p.view, chunk, got, want, absent, revisions)
 	}
-	checks := &command.Part{Tables: tables}
+	checks := &command.TransactionPart{Tables: tables}
 	for i, t := range r.Targets {
 		if !slices.Contains(absent, i) && !p.overlays(keyOf(t.ID)) {
 			checks.Effects = append(checks.Effects, command.Effect{Target: t, Revision: revisions[i]})
@@ -556,7 +556,7 @@ func (p *painting) checkTargets() {
 }
 
 // redirects is what the text of a refusal says of locations.
-func (p *painting) redirects(r *command.Refusal) string {
+func (p *painting) redirects(r *command.Rejection) string {
 	if r == nil {
 		return " nowhere"
 	}
@@ -576,11 +576,11 @@ func (p *painting) checkEvaluate() {
 	if w == nil {
 		return
 	}
-	e := must(p.pinned.Evaluate(&command.Evaluate{Write: w, View: p.view}, nil))
+	e := must(p.pinned.Evaluate(&command.EvaluateRequest{Write: w, View: p.view}, nil))
 	defer e.Close()
 	got := must(e.Run(context.Background()))
 	want := reference.write(w)
-	if got.Refusal != nil || (got.Err == nil) != (want.Err == nil) {
+	if got.Rejection != nil || (got.Err == nil) != (want.Err == nil) {
 		p.t.Fatalf("evaluated %+v of %+v, executed %+v", got, w, want)
 	}
 	if want.Err != nil {
@@ -627,8 +627,8 @@ func (p *painting) checkEvaluate() {
 			read.Add([]byte(key), o.revision)
 		}
 	}
-	if !read.Equals(got.Print) {
-		p.t.Fatalf("print %+v, want %+v", got.Print, read)
+	if !read.Equals(got.Fingerprint) {
+		p.t.Fatalf("print %+v, want %+v", got.Fingerprint, read)
 	}
 }
 
@@ -636,7 +636,7 @@ func (p *painting) checkEvaluate() {
 // chance names another.
 func (p *painting) randomWrite() *command.Write {
 	w := &command.Write{Kind: command.WriteKind(p.rnd.IntN(3) + 1), Table: staticTable, Schema: schemaVersion}
-	prog := command.Program{Project: []expr.Expr{columnI, columnN}}
+	prog := command.PushdownExpr{Project: []expr.Expr{columnI, columnN}}
 	if w.Kind != command.Create {
 		prog.Filter = small
 	}
@@ -649,7 +649,7 @@ func (p *painting) randomWrite() *command.Write {
 			prog.Set = set
 		}
 	}
-	w.Program = command.EncodeProgram(&prog)
+	w.PushdownExpr = command.EncodePushdownExpr(&prog)
 	if w.Kind != command.Create && p.rnd.IntN(2) == 0 {
 		w.Spans, _ = p.spans()
 		return w

@@ -11,26 +11,26 @@ import (
 
 // write executes a Write atomically. The returned error is a storage failure. Statement errors are reported in the
 // result.
-func (x *entry) write(w *command.Write) (*command.Result, error) {
-	o := &x.writing
-	refusal, failure := o.Begin(w, x, x.m.live, x.m.Programs, &x.m.worker)
+func (x *applyContext) write(w *command.Write) (*command.Result, error) {
+	o := &x.executor
+	refusal, failure := o.Begin(w, x, x.m.live, x.m.ExprCache, &x.m.evaluator)
 	if refusal != nil || failure != nil {
-		return &command.Result{Refusal: refusal, Err: failure}, nil
+		return &command.Result{Rejection: refusal, Err: failure}, nil
 	}
-	defer x.m.worker.Release()
+	defer x.m.evaluator.Release()
 	o.Command, o.Revision = x.command, x.revision()
 	if len(w.Spans) > 0 {
 		x.flush()
-		if refusal, err := x.refusesHome(w, o.Table); refusal != nil || err != nil {
-			return &command.Result{Refusal: refusal}, err
+		if refusal, err := x.checkHomePartition(w, o.Table); refusal != nil || err != nil {
+			return &command.Result{Rejection: refusal}, err
 		}
 	}
-	x.keepsEntries = o.KeepsEntries()
+	x.indexesUnaffected = o.LeavesIndexesUnchanged()
 	err := o.Run()
-	x.keepsEntries = false
+	x.indexesUnaffected = false
 	if err == nil {
-		if w.Kind == command.Create && o.Table.Desc.Grouped() && o.Result.Refusal == nil {
-			err = x.foundAll(o)
+		if w.Kind == command.Create && o.Table.Desc.Grouped() && o.Result.Rejection == nil {
+			err = x.claimPlacementGroups(o)
 		}
 		return o.Result, err
 	}
@@ -39,7 +39,7 @@ func (x *entry) write(w *command.Write) (*command.Result, error) {
 		return nil, broken.Err
 	}
 	if len(w.Spans) > 0 {
-		x.drop()
+		x.discardBuffer()
 	} else {
 		x.undo()
 	}
@@ -48,14 +48,14 @@ func (x *entry) write(w *command.Write) (*command.Result, error) {
 
 // checkHomePartition rejects a Write over spans that has Home set, unless all objects of the spans are in this
 // partition.
-func (x *entry) refusesHome(w *command.Write, t *schema.Table) (*command.Refusal, error) {
+func (x *applyContext) checkHomePartition(w *command.Write, t *schema.Table) (*command.Rejection, error) {
 	if !w.Home || len(w.Spans) == 0 {
 		return nil, nil
 	}
 	x.flush()
-	home, err := x.m.live.HasAll(nil, x.batch, t, w.Spans)
+	home, err := x.m.live.HoldsAllObjects(nil, x.batch, t, w.Spans)
 	if err != nil || home {
 		return nil, err
 	}
-	return &command.Refusal{Reason: command.Elsewhere}, nil
+	return &command.Rejection{Reason: command.WrongPartition}, nil
 }

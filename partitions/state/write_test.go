@@ -48,7 +48,7 @@ func TestAllOrNone(t *testing.T) {
 	w = create(directoryTable, 3, 1, 10)
 	w.Targets = append(w.Targets, command.Target{ID: idOf(directoryTable, 1), Version: 10, Row: rowOf(1, 1, "")})
 	errorOf(t, f.write(w), "23505")
-	w = &command.Write{Kind: command.Update, Table: directoryTable, Program: incrementProgram(), Spans: wholeTable(directoryTable)}
+	w = &command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: wholeTable(directoryTable)}
 	errorOf(t, f.write(w), "23514")
 	w = remove(directoryTable, 1, 10)
 	w.Targets = append(w.Targets, command.Target{ID: idOf(directoryTable, 5)})
@@ -78,7 +78,7 @@ func TestOnConflict(t *testing.T) {
 	excluded := expr.NewColumn(3+3+1, datum.Int4, "excluded.n")
 	w = create(directoryTable, 1, 7, 10)
 	w.Conflict = command.ConflictUpdates
-	w.Program = command.EncodeProgram(&command.Program{
+	w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{
 		Set:            []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, excluded))}},
 		ConflictFilter: must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(100), datum.Int4))),
 		Project:        []expr.Expr{columnN, expr.NewColumn(0, datum.Int4, "id")},
@@ -109,7 +109,7 @@ func TestUpdateOfTheKey(t *testing.T) {
 	f.write(create(directoryTable, 1, 5, 10))
 	set := func(v expr.Expr) *command.Result {
 		w := increment(directoryTable, 1, 10)
-		w.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 0, Value: v}}})
+		w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 0, Value: v}}})
 		return f.write(w)
 	}
 	errorOf(t, set(expr.NewConst(datum.NewInt(2), datum.Int4)), "0A000")
@@ -129,7 +129,7 @@ func TestMissingColumns(t *testing.T) {
 	m := expr.NewColumn(3, datum.Int4, "m")
 	w := increment(directoryTable, 1, 10)
 	w.Schema = 2
-	w.Program = command.EncodeProgram(&command.Program{
+	w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{
 		Set:     []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, m))}},
 		Project: []expr.Expr{columnN, m, expr.NewColumn(4, datum.Int4, "_partition"), expr.NewColumn(5, datum.Int8, "_location_version")},
 	})
@@ -150,7 +150,7 @@ func TestSpansAreCut(t *testing.T) {
 		f.expect("load", outcome(f.write(w)), fmt.Sprint(len(w.Targets)))
 	}
 	update := &command.Write{Kind: command.Update, Table: staticTable, Spans: wholeTable(staticTable),
-		Program: command.EncodeProgram(&command.Program{
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
 			Filter: must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(2), datum.Int4))),
 			Set:    []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4)))}},
 		})}
@@ -180,7 +180,7 @@ func (f *fixture) runParts(w *command.Write) (total int64, parts int) {
 	for {
 		part := *w
 		r := f.write(&part)
-		if r.Err != nil || r.Refusal != nil {
+		if r.Err != nil || r.Rejection != nil {
 			f.t.Fatalf("part %d: %+v", parts, r)
 		}
 		total += r.Affected
@@ -203,7 +203,7 @@ func TestCommandsOfOneEntry(t *testing.T) {
 		return f.command(w)
 	}
 	spans := func(kind command.WriteKind, program []byte) *command.Command {
-		return with(&command.Write{Kind: kind, Table: directoryTable, Spans: wholeTable(directoryTable), Program: program})
+		return with(&command.Write{Kind: kind, Table: directoryTable, Spans: wholeTable(directoryTable), PushdownExpr: program})
 	}
 	results := f.entry(
 		with(create(directoryTable, 1, 1, 10)),

@@ -82,11 +82,11 @@ type IsNull struct {
 }
 
 // TruthValue is the value that an IsBool tests for.
-type Truth uint8
+type TruthValue uint8
 
 // The truth values.
 const (
-	True Truth = iota
+	True TruthValue = iota
 	False
 	Unknown
 )
@@ -95,7 +95,7 @@ const (
 type IsBool struct {
 	Pos
 	X    Expr
-	What Truth
+	What TruthValue
 	Not  bool
 }
 

@@ -25,7 +25,7 @@ type IndexKey struct {
 	Text      string // the source text of Expr
 	Operators string // the operator class
 	Desc      bool
-	Nulls     Nulls
+	Nulls     NullsOrder
 }
 
 // DropIndex is DROP INDEX.

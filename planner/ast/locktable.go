@@ -1,11 +1,11 @@
 package ast
 
 // TableLockMode is a lock mode of LOCK TABLE.
-type TableLock uint8
+type TableLockMode uint8
 
 // The table lock modes, from weakest to strongest.
 const (
-	AccessShare TableLock = iota
+	AccessShare TableLockMode = iota
 	RowShare
 	RowExclusive
 	ShareUpdateExclusive
@@ -19,13 +19,13 @@ const (
 type LockTable struct {
 	Pos
 	Tables []Table
-	Mode   TableLock
+	Mode   TableLockMode
 	NoWait bool
 }
 
 func (*LockTable) statement() {}
 
 // String returns the lock mode's SQL name in lower case.
-func (e TableLock) String() string {
-	return word(e, "access share", "row share", "row exclusive", "share update exclusive", "share", "share row exclusive", "exclusive", "access exclusive")
+func (e TableLockMode) String() string {
+	return enumName(e, "access share", "row share", "row exclusive", "share update exclusive", "share", "share row exclusive", "exclusive", "access exclusive")
 }

@@ -56,15 +56,15 @@ type SortItem struct {
 	Desc bool
 	// Using is the operator in ORDER BY x USING op. Its name is empty if there is no USING.
 	Using Operator
-	Nulls Nulls
+	Nulls NullsOrder
 }
 
 // NullsOrder specifies whether NULLs sort first or last.
-type Nulls uint8
+type NullsOrder uint8
 
 // The sort positions of NULLs.
 const (
-	NullsDefault Nulls = iota // last in ascending order, first in descending
+	NullsDefault NullsOrder = iota // last in ascending order, first in descending
 	NullsFirst
 	NullsLast
 )
@@ -106,11 +106,11 @@ type With struct {
 }
 
 // MaterializeHint is the [NOT] MATERIALIZED option of a WITH query.
-type Materialized uint8
+type MaterializeHint uint8
 
 // The materialization hints.
 const (
-	MaterializedDefault Materialized = iota
+	MaterializedDefault MaterializeHint = iota
 	MaterializedAlways
 	MaterializedNever
 )
@@ -120,7 +120,7 @@ type CTE struct {
 	Pos
 	Name         string
 	Columns      []Ident
-	Materialized Materialized
+	Materialized MaterializeHint
 	Query        Statement // *Select, *Insert, *Update or *Delete
 	Search       *Search   // nil if there is no SEARCH clause
 	Cycle        *Cycle    // nil if there is no CYCLE clause
@@ -213,11 +213,11 @@ const (
 )
 
 // FrameBoundKind is the kind of a window frame's start or end.
-type BoundKind uint8
+type FrameBoundKind uint8
 
 // The kinds of window frame bounds.
 const (
-	UnboundedPreceding BoundKind = iota
+	UnboundedPreceding FrameBoundKind = iota
 	Preceding
 	CurrentRow
 	Following
@@ -226,16 +226,16 @@ const (
 
 // Bound is the start or end of a window frame.
 type Bound struct {
-	Kind   BoundKind
+	Kind   FrameBoundKind
 	Offset Expr // set for Preceding and Following
 }
 
 // FrameExclusion is the EXCLUDE option of a window frame.
-type Exclusion uint8
+type FrameExclusion uint8
 
 // The window frame exclusion options.
 const (
-	ExcludeNothing Exclusion = iota
+	ExcludeNothing FrameExclusion = iota
 	ExcludeCurrentRow
 	ExcludeGroup
 	ExcludeTies
@@ -252,7 +252,7 @@ type Window struct {
 	OrderBy     []SortItem
 	Frame       FrameMode
 	Start, End  Bound
-	Exclude     Exclusion
+	Exclude     FrameExclusion
 }
 
 func (*Select) statement() {}

@@ -185,11 +185,11 @@ type CloseCursor struct {
 }
 
 // DiscardTarget is the session state that DISCARD releases.
-type DiscardWhat uint8
+type DiscardTarget uint8
 
 // The targets of DISCARD.
 const (
-	DiscardAll DiscardWhat = iota
+	DiscardAll DiscardTarget = iota
 	DiscardPlans
 	DiscardSequences
 	DiscardTemp
@@ -198,7 +198,7 @@ const (
 // Discard is a DISCARD statement.
 type Discard struct {
 	Pos
-	What DiscardWhat
+	What DiscardTarget
 }
 
 // Vacuum is VACUUM or ANALYZE.

@@ -22,21 +22,21 @@ func errTooManyCalls(what string) error {
 }
 
 // aggregateCollector collects the aggregate calls of one query.
-type aggregation struct {
+type aggregateCollector struct {
 	binder *Binder
 	calls  []*expr.Aggregate
 	known  map[string]int // index into calls, keyed by the encoded call
 	// groupings holds the query's GROUPING calls. Column groupingBase+i is the placeholder for groupings[i].
-	groupings []grouping
+	groupings []groupingCall
 }
 
 // aggregate binds an aggregate call and returns the placeholder column for its value.
-func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
+func (b *Binder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if len(e.OrderBy) > maxResultColumns {
 		return nil, errTooManyColumns()
 	}
-	inner := &Clause{Name: p.Name, Scope: p.Scope, inside: true, aggregates: p.aggregates}
-	known, again := p.Scope.captured(), b.copiesOfWith // outer references of a rebound WITH query are not arguments
+	inner := &ClauseContext{Name: p.Name, Scope: p.Scope, inAggregate: true, aggregates: p.aggregates}
+	known, again := p.Scope.outerParamCounts(), b.cteRebinds // outer references of a rebound WITH query are not arguments
 	args, err := b.exprs(e.Args, inner)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 	var order []expr.AggregateOrder
 	var filter expr.Expr
 	for _, o := range e.OrderBy {
-		if err := direction(&o); err != nil {
+		if err := normalizeSortDirection(&o); err != nil {
 			return nil, err
 		}
 		x, err := b.Expr(o.Expr, inner)
@@ -59,21 +59,21 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 		order = append(order, expr.AggregateOrder{Expr: x, Descending: o.Desc, NullsFirst: nullsFirst(o)})
 	}
 	if e.Filter != nil {
-		if filter, err = b.Condition(e.Filter, "FILTER", &Clause{Name: "FILTER", Scope: p.Scope}); err != nil {
+		if filter, err = b.Condition(e.Filter, "FILTER", &ClauseContext{Name: "FILTER", Scope: p.Scope}); err != nil {
 			return nil, err
 		}
 		inputs = append(inputs, filter)
 	}
-	if out := p.Scope.outer(); out != nil && b.copiesOfWith == again && ofOuterRows(inputs) {
-		p.Scope.forget(known)
+	if out := p.Scope.outer(); out != nil && b.cteRebinds == again && readsOnlyOuterColumns(inputs) {
+		p.Scope.truncateOuterParams(known)
 		x, err := b.aggregate(e, p.Scope.level.outer)
 		if err != nil {
 			return nil, err
 		}
-		return b.lift(x, out, p.Scope)
+		return b.correlate(x, out, p.Scope)
 	}
 	switch {
-	case p.inside:
+	case p.inAggregate:
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot be nested").At(e.Position())
 	case p.aggregates == nil:
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate functions are not allowed in %s", p.Name).At(e.Position())
@@ -83,7 +83,7 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 		if pe := pgerror.As(err); pe != nil && len(e.Args) > 0 && strings.HasPrefix(pe.Message, "could not identify") {
 			pe.At(e.Args[0].Position())
 		}
-		return nil, blame(err, e, e.Args)
+		return nil, withErrorPosition(err, e, e.Args)
 	}
 	x := p.aggregates.add(a)
 	if len(p.aggregates.calls) > maxCalls {
@@ -117,7 +117,7 @@ func newAggregate(e *ast.Call, args []expr.Expr, order []expr.AggregateOrder, fi
 }
 
 // missingWithinGroupError returns the error for an ordered-set aggregate that is called without WITHIN GROUP.
-func (b *Binder) withoutOrder(e *ast.Call, p *Clause) error {
+func (b *Binder) missingWithinGroupError(e *ast.Call, p *ClauseContext) error {
 	args, err := b.exprs(e.Args, p)
 	if err != nil {
 		return err
@@ -127,14 +127,14 @@ func (b *Binder) withoutOrder(e *ast.Call, p *Clause) error {
 		args, order = args[:n], []expr.AggregateOrder{{Expr: args[n]}}
 	}
 	if _, err := expr.NewOrderedSet(e.Name, args, order, nil); err != nil {
-		return blame(err, e, e.Args)
+		return withErrorPosition(err, e, e.Args)
 	}
 	return pgerror.New(pgerror.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", e.Name).At(e.Position())
 }
 
 // readsOnlyOuterColumns reports whether args reference columns of an outer query and none of the current query. An
 // aggregate with such arguments belongs to the outer query.
-func ofOuterRows(args []expr.Expr) bool {
+func readsOnlyOuterColumns(args []expr.Expr) bool {
 	outer, own := false, false
 	for _, x := range args {
 		expr.Walk(x, func(n expr.Expr) bool {
@@ -151,7 +151,7 @@ func ofOuterRows(args []expr.Expr) bool {
 }
 
 // add registers an aggregate call and returns its placeholder column. Identical calls share a column.
-func (g *aggregation) add(a *expr.Aggregate) expr.Expr {
+func (g *aggregateCollector) add(a *expr.Aggregate) expr.Expr {
 	key := string(expr.AppendAggregate(g.binder.Context, nil, a))
 	i, ok := g.known[key]
 	if !ok {
@@ -162,7 +162,7 @@ func (g *aggregation) add(a *expr.Aggregate) expr.Expr {
 		}
 		g.known[key] = i
 	}
-	return expr.NewColumn(aggregateBase+i, ofRows(a.Type(), a.Args), a.Fn.Name)
+	return expr.NewColumn(aggregateBase+i, preserveRowType(a.Type(), a.Args), a.Fn.Name)
 }
 
 // nullsFirst reports whether a sort key puts NULLs first. By default NULL sorts as larger than any other value.

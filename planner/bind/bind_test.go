@@ -97,7 +97,7 @@ func newTestCatalog() *testCatalog {
 }
 
 func (c *testCatalog) config(params []datum.Type) bind.Config {
-	return bind.Config{Catalog: c.snapshot, Policies: testPolicies{c.snapshot}, Params: params, Database: "app", Parse: dialect.Parse,
+	return bind.Config{Catalog: c.snapshot, PlacementPolicies: testPolicies{c.snapshot}, Params: params, Database: "app", Parse: dialect.Parse,
 		Session: &expr.Session{TransactionTime: 86400_000_000}}
 }
 
@@ -132,7 +132,7 @@ func (c *testCatalog) run(sql string, params []datum.Type) ([]string, error) {
 		for _, n := range r.Notices {
 			lines = append(lines, "NOTICE "+n.Code+" "+n.Message)
 		}
-		if r.None {
+		if r.NoOp {
 			return append(lines, "nothing to do"), nil
 		}
 		if r.Spec.Rekeyed {
@@ -157,7 +157,7 @@ func (c *testCatalog) run(sql string, params []datum.Type) ([]string, error) {
 		return lines, nil
 	case *plan.Truncate:
 		return []string{fmt.Sprintf("truncate %v, restart %v", r.Spec.Tables, r.Spec.RestartIdentity)}, nil
-	case *plan.ChangePolicy:
+	case *plan.ChangePlacementPolicy:
 		return c.changePolicy(r), nil
 	case *plan.ChangePartition:
 		c.snapshot.Partition(r.Change.Partition).PartitionLimits = r.Change.Limits
@@ -185,14 +185,14 @@ func (c *testCatalog) group(t *catalog.Table) {
 	}
 }
 
-func (c *testCatalog) changePolicy(r *plan.ChangePolicy) []string {
+func (c *testCatalog) changePolicy(r *plan.ChangePlacementPolicy) []string {
 	if r.Missing {
 		return []string{"NOTICE " + plan.MissingPolicyNotice(r.Change.Policy.Name).Message}
 	}
 	p := r.Change.Policy
 	line := fmt.Sprintf("policy %s from %d: %s sha256 %q plain text %v options %v drop %v",
-		p.Name, r.Change.Base, p.Program, p.SHA256, p.PlainText, p.Options, r.Change.Drop)
-	c.snapshot.Policies = slices.DeleteFunc(c.snapshot.Policies, func(have catalog.Policy) bool { return have.Name == p.Name })
+		p.Name, r.Change.Base, p.Plugin, p.SHA256, p.PlainText, p.Options, r.Change.Drop)
+	c.snapshot.Policies = slices.DeleteFunc(c.snapshot.Policies, func(have catalog.PlacementPolicy) bool { return have.Name == p.Name })
 	if !r.Change.Drop {
 		p.Version = r.Change.Base + 1
 		c.snapshot.Policies = append(c.snapshot.Policies, p)
@@ -238,10 +238,10 @@ func describeTable(t *catalog.Table) []string {
 		lines = append(lines, s)
 	}
 	for _, k := range t.ForeignKeys {
-		lines = append(lines, fmt.Sprintf("foreign key %s: %v to %d %v, on delete %s, on update %s", k.Name, k.Columns, k.Parent, k.To, k.OnDelete, k.OnUpdate))
+		lines = append(lines, fmt.Sprintf("foreign key %s: %v to %d %v, on delete %s, on update %s", k.Name, k.Columns, k.Parent, k.ParentColumns, k.OnDelete, k.OnUpdate))
 	}
 	lines = append(lines, fmt.Sprintf("placement %s %v static %v columns %v", t.Placement.Policy, t.Placement.Options, t.Placement.Static, t.Placement.Columns))
-	if r := t.Rules; len(r.Require) > 0 || r.Fallback != "" || r.Budget != (catalog.Budget{}) {
+	if r := t.Rules; len(r.Require) > 0 || r.Fallback != "" || r.Budget != (catalog.MoveBudget{}) {
 		lines = append(lines, fmt.Sprintf("require %v fallback %q budget %+v", r.Require, r.Fallback, r.Budget))
 	}
 	return lines
@@ -291,8 +291,8 @@ func (ps testPolicies) Placement(_ context.Context, t *catalog.Table, policy str
 			p.Columns = append(p.Columns, at)
 		}
 	default:
-		p.Program = true
-		if !slices.ContainsFunc(ps.snapshot.Policies, func(have catalog.Policy) bool { return have.Name == policy }) {
+		p.IsPlugin = true
+		if !slices.ContainsFunc(ps.snapshot.Policies, func(have catalog.PlacementPolicy) bool { return have.Name == policy }) {
 			return p, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", policy)
 		}
 	}

@@ -12,16 +12,16 @@ import (
 )
 
 // call binds a call of a function, aggregate or window function.
-func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
+func (b *Binder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if e.Variadic {
-		if same := withoutVariadic(e); same != nil {
+		if same := rewriteVariadic(e); same != nil {
 			return b.Expr(same, p)
 		}
 	}
-	if cast := inputCall(e); cast != nil {
+	if cast := inputFunctionAsCast(e); cast != nil {
 		return b.Expr(cast, p)
 	}
-	e, err := callForm(e)
+	e, err := normalizeCall(e)
 	if err != nil {
 		return nil, err
 	}
@@ -30,10 +30,10 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, noFunction(strings.TrimPrefix(e.Schema+"."+e.Name, "."), e, args)
+		return nil, undefinedFunctionError(strings.TrimPrefix(e.Schema+"."+e.Name, "."), e, args)
 	}
 	if expr.ExtensionOf(e.Name) != "" {
-		b.naming.noteName(e, catalog.NameUse{Function: e.Name})
+		b.storedNames.noteName(e, catalog.NameReference{Function: e.Name})
 	}
 	switch {
 	case e.Over != nil:
@@ -41,7 +41,7 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	case e.WithinGroup:
 		return b.aggregate(e, p)
 	case expr.IsOrderedSet(e.Name):
-		return nil, b.withoutOrder(e, p)
+		return nil, b.missingWithinGroupError(e, p)
 	case expr.IsAggregate(e.Name):
 		return b.aggregate(e, p)
 	case expr.IsWindowFunction(e.Name):
@@ -55,29 +55,29 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 		}
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "set-returning functions are not allowed in %s", p.Name).At(e.Position())
 	}
-	if err := plainCall(e); err != nil {
+	if err := rejectAggregateSyntax(e); err != nil {
 		return nil, err
 	}
-	if populates(e) {
-		return b.populate(e, p)
+	if isPopulateRecord(e) {
+		return b.populateRecord(e, p)
 	}
-	if t, ok := typeCalled(e); ok {
+	if t, ok := functionStyleCastType(e); ok {
 		return b.castTo(b.literals.String(e.Args[0].(*ast.Literal).Text), t, e, e.Args[0])
 	}
-	return b.apply(e, p, b.withSequenceClass(e, p), func(x []expr.Expr) (expr.Expr, error) {
+	return b.bindWithArgs(e, p, b.withSequenceClass(e, p), func(x []expr.Expr) (expr.Expr, error) {
 		if e.Name == "pg_typeof" && len(x) == 1 {
 			if domain := b.declaredDomain(e.Args[0], p); domain != nil {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil
 			}
 		}
-		return expr.NewFunction(e.Name, slices.DeleteFunc(x, outParameter)...)
+		return expr.NewFunction(e.Name, slices.DeleteFunc(x, isOutParameter)...)
 	})
 }
 
 // inputFunctionAsCast converts a call of a type's input function, such as uuid_in(x::cstring) or
 // int4in(x::cstring), to the equivalent cast. It returns nil for other calls.
-func inputCall(e *ast.Call) *ast.Cast {
-	if len(e.Args) != 1 || e.Schema != "" && e.Schema != "pg_catalog" || plainCall(e) != nil || e.Over != nil {
+func inputFunctionAsCast(e *ast.Call) *ast.Cast {
+	if len(e.Args) != 1 || e.Schema != "" && e.Schema != "pg_catalog" || rejectAggregateSyntax(e) != nil || e.Over != nil {
 		return nil
 	}
 	arg, casts := e.Args[0].(*ast.Cast)
@@ -97,25 +97,25 @@ func inputCall(e *ast.Call) *ast.Cast {
 
 // isOutParameter reports whether x is the void parameter that JDBC's {? = call f(?)} syntax passes for f's result.
 // PostgreSQL ignores such arguments too.
-func outParameter(x expr.Expr) bool {
+func isOutParameter(x expr.Expr) bool {
 	_, param := x.(*expr.Param)
 	return param && x.Type().Is(datum.Void)
 }
 
 // normalizeCall rejects VARIADIC and converts named arguments to positional ones.
-func callForm(e *ast.Call) (*ast.Call, error) {
+func normalizeCall(e *ast.Call) (*ast.Call, error) {
 	if e.Variadic {
 		return nil, pgerror.NotSupported("VARIADIC").At(e.Position())
 	}
-	return byPosition(e)
+	return toPositionalArgs(e)
 }
 
 // maxVariadicElements limits how many elements of a VARIADIC array are expanded into arguments.
-const maxSpread = 90
+const maxVariadicElements = 90
 
 // rewriteVariadic returns an expression without VARIADIC that is equivalent to e, or nil if there is none. It
 // either passes the elements of ARRAY[...] as separate arguments or substitutes a function that takes an array.
-func withoutVariadic(e *ast.Call) ast.Expr {
+func rewriteVariadic(e *ast.Call) ast.Expr {
 	call := *e
 	call.Variadic = false
 	last := len(e.Args) - 1
@@ -139,7 +139,7 @@ func withoutVariadic(e *ast.Call) ast.Expr {
 	case "format", "json_build_array", "json_build_object", "jsonb_build_array", "jsonb_build_object", "num_nulls", "num_nonnulls":
 		list, ok := e.Args[last].(*ast.Array)
 		nested := ok && slices.ContainsFunc(list.Elems, func(x ast.Expr) bool { _, inner := x.(*ast.Array); return inner })
-		if ok && !nested && len(list.Elems) > 0 && len(list.Elems) <= maxSpread {
+		if ok && !nested && len(list.Elems) > 0 && len(list.Elems) <= maxVariadicElements {
 			call.Args = slices.Concat(e.Args[:last], list.Elems)
 			return &call
 		}
@@ -149,7 +149,7 @@ func withoutVariadic(e *ast.Call) ast.Expr {
 
 // functionStyleCastType returns the type named by a call such as date('2024-02-29'). Such a call parses the literal
 // as that type, even if functions of the same name exist.
-func typeCalled(e *ast.Call) (datum.Type, bool) {
+func functionStyleCastType(e *ast.Call) (datum.Type, bool) {
 	if len(e.Args) != 1 || e.Schema != "" || e.Name == "char" {
 		return datum.Type{}, false
 	}
@@ -162,7 +162,7 @@ func typeCalled(e *ast.Call) (datum.Type, bool) {
 
 // rejectAggregateSyntax returns an error if e uses syntax that only aggregates accept: *, DISTINCT, ORDER BY or
 // FILTER.
-func plainCall(e *ast.Call) error {
+func rejectAggregateSyntax(e *ast.Call) error {
 	what := ""
 	switch {
 	case e.Star:
@@ -183,7 +183,7 @@ func plainCall(e *ast.Call) error {
 }
 
 // valueFunction binds an SQL value function that is written without parentheses, such as current_date.
-func (b *Binder) value(e *ast.Value) (expr.Expr, error) {
+func (b *Binder) valueFunction(e *ast.Value) (expr.Expr, error) {
 	name := e.Name
 	switch name {
 	case "current_role", "user":
@@ -202,7 +202,7 @@ func (b *Binder) value(e *ast.Value) (expr.Expr, error) {
 }
 
 // cast binds CAST(x AS type).
-func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
+func (b *Binder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 	t, domain, err := b.TypeOrDomain(e.Type)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 		return nil, err
 	}
 	if domain != nil {
-		expr.WantDomain(x)
+		expr.MarkDomainParam(x)
 	}
 	if x, err = b.castTo(x, t, e, e.X); err != nil || domain == nil {
 		return x, err
@@ -220,12 +220,12 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 	if p.KeepsDomains && len(domain.Checks) == 0 {
 		return domain.Cast(x)
 	}
-	return b.ofDomain(x, domain)
+	return b.applyDomainChecks(x, domain)
 }
 
 // castOperand binds the operand of a cast. As in PostgreSQL, the elements of ARRAY[...]::type[] are cast
 // individually, so literals are parsed directly as the element type.
-func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *Clause) (expr.Expr, error) {
+func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (expr.Expr, error) {
 	a, ok := e.(*ast.Array)
 	elem, isArray := t.Elem()
 	if !ok || !isArray || len(a.Elems) == 0 {
@@ -260,5 +260,5 @@ func (b *Binder) castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Ex
 		return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", x.Type().WithMod(-1), t.WithMod(-1)).At(n.Position())
 	}
 	x, err := expr.NewCast(x, t)
-	return x, blame(err, n, []ast.Expr{operand})
+	return x, withErrorPosition(err, n, []ast.Expr{operand})
 }

@@ -103,17 +103,17 @@ func (b *Binder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
 
 // copyFrom binds the INSERT of the rows that the client sends.
 func (b *Binder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
-	t, err := b.writable(s.Table)
+	t, err := b.lookupWritable(s.Table)
 	if err != nil {
-		return nil, Unplaced(err)
+		return nil, WithoutPosition(err)
 	}
 	names, err := b.copiedColumns(s)
 	if err != nil {
 		return nil, err
 	}
-	ins := inserter{binder: b, table: t, target: &written{binder: b, table: t}, stmt: &ast.Insert{Columns: names, Overriding: ast.OverridingSystem}}
+	ins := insertBinder{binder: b, table: t, target: &writeTarget{binder: b, table: t}, stmt: &ast.Insert{Columns: names, Overriding: ast.OverridingSystem}}
 	if err := ins.columns(); err != nil {
-		return nil, Unplaced(err)
+		return nil, WithoutPosition(err)
 	}
 	c.OID = t.OID
 	n := &plan.Insert{Table: t, Source: &plan.CopyInput{Columns: len(ins.targets)}}
@@ -134,14 +134,14 @@ func (b *Binder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 		}
 		n.Source = &plan.Filter{Input: n.Source, Cond: cond}
 	}
-	b.Need(t.OID, privilege.Insert, ins.targets...)
-	if err := n.UseRules(); err != nil {
+	b.RequirePrivilege(t.OID, privilege.Insert, ins.targets...)
+	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
 	if err := b.insertSecurity(n, false); err != nil {
 		return nil, err
 	}
-	b.program(&n.Program)
+	b.registerPushdown(&n.Program)
 	return &plan.Plan{Root: n}, nil
 }
 
@@ -153,9 +153,9 @@ func (b *Binder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (expr
 	if err != nil {
 		return nil, err
 	}
-	cond, err := b.Condition(s.Where, "WHERE", &Clause{
-		Name: "COPY FROM WHERE conditions", Scope: &Scope{relations: []*relation{r}},
-		NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition"),
+	cond, err := b.Condition(s.Where, "WHERE", &ClauseContext{
+		Name: "COPY FROM WHERE conditions", Scope: &Scope{relations: []*scopeRelation{r}},
+		NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition"),
 	})
 	if err != nil {
 		return nil, err

@@ -11,9 +11,9 @@ import (
 
 // addCursorKeys appends to a cursor's output the primary key of each table that can be updated through the cursor,
 // and returns the positions of those keys. WHERE CURRENT OF uses them to find the row.
-func (sel *selection) positions(q *logical.Select) (list []plan.Position) {
+func (sel *selectBuilder) addCursorKeys(q *logical.Select) (list []plan.CursorPosition) {
 	tables := sel.from.scope.relations // in a join, only tables locked by FOR UPDATE qualify
-	if len(q.Output) == 0 || sel.combined || q.Grouped || q.Distinct || sel.series != nil || len(sel.windows.calls) > 0 {
+	if len(q.Output) == 0 || sel.isSetOperation || q.Grouped || q.Distinct || sel.series != nil || len(sel.windows.calls) > 0 {
 		return nil
 	}
 	for _, r := range tables {
@@ -21,7 +21,7 @@ func (sel *selection) positions(q *logical.Select) (list []plan.Position) {
 		if !ok || t.Lock == nil && len(tables) > 1 {
 			continue
 		}
-		list = append(list, plan.Position{Table: t.Table.OID, Column: len(q.Output)})
+		list = append(list, plan.CursorPosition{Table: t.Table.OID, Column: len(q.Output)})
 		for _, k := range t.Table.PrimaryKey {
 			c := &t.Table.Columns[k]
 			q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(t.Base+k, c.Type, c.Name), Name: c.Name})
@@ -32,7 +32,7 @@ func (sel *selection) positions(q *logical.Select) (list []plan.Position) {
 
 // currentOfCondition binds WHERE CURRENT OF as a comparison of the primary key with the key of the cursor's current
 // row.
-func (w *written) current(c *ast.CurrentOf) (x expr.Expr, err error) {
+func (w *writeTarget) currentOfCondition(c *ast.CurrentOf) (x expr.Expr, err error) {
 	if len(w.views) > 0 {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WHERE CURRENT OF on a view is not implemented")
 	}
@@ -40,7 +40,7 @@ func (w *written) current(c *ast.CurrentOf) (x expr.Expr, err error) {
 	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int8) }
 	for i, k := range w.table.PrimaryKey {
 		col := &w.table.Columns[k]
-		value := function("cursor_key", text(c.Cursor), text(w.table.Name), number(int64(w.table.OID)), number(int64(i)),
+		value := mustFunction("cursor_key", text(c.Cursor), text(w.table.Name), number(int64(w.table.OID)), number(int64(i)),
 			expr.NewConst(datum.Null, col.Type))
 		same, err := expr.NewOperator("=", expr.NewColumn(w.base+k, col.Type, col.Name), value)
 		if err == nil && x != nil {

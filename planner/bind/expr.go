@@ -13,24 +13,24 @@ import (
 
 // ClauseContext describes the clause in which an expression appears, and thus which names and constructs the
 // expression may use.
-type Clause struct {
+type ClauseContext struct {
 	Name  string // the clause's name in error messages, such as "WHERE"
 	Scope *Scope // the visible columns, or nil if there are none
 	// NoColumns is the error for a reference to a column of the current query, in clauses that forbid those. If it
 	// is nil, an unresolved column fails with SQLSTATE 42703.
 	NoColumns *pgerror.Error
 	// aggregates collects aggregate calls. If it is nil, they are rejected.
-	aggregates *aggregation
-	inside     bool // true within an aggregate's arguments
+	aggregates  *aggregateCollector
+	inAggregate bool // true within an aggregate's arguments
 	// windows collects window function calls. If it is nil, they are rejected.
-	windows  *windowing
-	windowed bool // true within a window function's arguments
+	windows      *windowCollector
+	inWindowCall bool // true within a window function's arguments
 	// series collects set-returning function calls. If it is nil, they are rejected.
-	series *selectSeries
+	series *setReturningCalls
 	// NoParams is the error to return for a parameter reference. If it is nil, parameters are allowed.
 	NoParams *pgerror.Error
 	// NoSubqueries is the error to return for a subquery. If it is nil, subqueries are allowed.
-	NoQueries *pgerror.Error
+	NoSubqueries *pgerror.Error
 	// KeepsDomains preserves casts to domains that have no constraints. A stored expression needs them, because the
 	// domain may later gain constraints or be dropped.
 	KeepsDomains bool
@@ -39,25 +39,25 @@ type Clause struct {
 	Sequences *[]*ast.Literal
 	// uncorrelatedOnly requires subqueries that run once per statement rather than once per row. IN and EXISTS are
 	// rewritten into that form if possible.
-	once bool
+	uncorrelatedOnly bool
 	// hintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
 	// used only for an error hint.
-	near *catalog.Table
+	hintTable *catalog.Table
 }
 
 // Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
 // not yet determined.
-func (b *Binder) Expr(e ast.Expr, p *Clause) (expr.Expr, error) {
-	if err := b.step(); err != nil {
+func (b *Binder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
+	if err := b.countNode(); err != nil {
 		return nil, err
 	}
-	if err := b.nest(1); err != nil {
+	if err := b.checkNesting(1); err != nil {
 		return nil, err
 	}
 	b.depth++
 	defer func() { b.depth-- }()
-	if b.meanings != nil {
-		return b.meanings.expr(e, p)
+	if b.bindings != nil {
+		return b.bindings.expr(e, p)
 	}
 	return b.expr(e, p)
 }
@@ -68,8 +68,8 @@ const maxNesting = 10_000
 
 // checkNesting records that the construct being bound adds the given number of nesting levels. It fails if the
 // total exceeds maxNesting.
-func (b *Binder) nest(levels int) error {
-	if b.deepest = max(b.deepest, b.depth+levels); b.depth+levels > maxNesting {
+func (b *Binder) checkNesting(levels int) error {
+	if b.maxDepth = max(b.maxDepth, b.depth+levels); b.depth+levels > maxNesting {
 		return pgerror.New("54001", "stack depth limit exceeded").
 			WithHint("Expressions can be nested at most %d levels deep, including those in views and WITH queries.", maxNesting)
 	}
@@ -77,16 +77,16 @@ func (b *Binder) nest(levels int) error {
 }
 
 // measureNesting calls bind and returns the nesting depth of the expressions that it bound.
-func (b *Binder) levelsOf(bind func() error) (int, error) {
-	around := b.deepest
-	b.deepest = b.depth
+func (b *Binder) measureNesting(bind func() error) (int, error) {
+	around := b.maxDepth
+	b.maxDepth = b.depth
 	err := bind()
-	levels := b.deepest - b.depth
-	b.deepest = max(b.deepest, around)
+	levels := b.maxDepth - b.depth
+	b.maxDepth = max(b.maxDepth, around)
 	return levels, err
 }
 
-func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
+func (b *Binder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Literal:
 		x, err := b.literal(e)
@@ -102,9 +102,9 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Binary:
 		return b.binary(e, p)
 	case *ast.And:
-		return b.logic(e.Args, "AND", e, p, expr.NewAndWithin)
+		return b.logic(e.Args, "AND", e, p, expr.NewAndInterruptible)
 	case *ast.Or:
-		return b.logic(e.Args, "OR", e, p, expr.NewOrWithin)
+		return b.logic(e.Args, "OR", e, p, expr.NewOrInterruptible)
 	case *ast.Not:
 		return b.logic([]ast.Expr{e.X}, "NOT", e, p, func(_ expr.Interrupter, x []expr.Expr) (expr.Expr, error) { return expr.NewNot(x[0]) })
 	case *ast.IsNull:
@@ -119,18 +119,18 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 		return b.like(e, p)
 	case *ast.In:
 		x, err := b.in(e, p)
-		return b.sameQuery(e, p, x, err)
+		return b.dedupeSubquery(e, p, x, err)
 	case *ast.AnyAll:
 		x, err := b.anyAll(e, p)
-		return b.sameQuery(e, p, x, err)
+		return b.dedupeSubquery(e, p, x, err)
 	case *ast.Case:
-		return b.caseExpr(e, p.oneRow("CASE"))
+		return b.caseExpr(e, p.withoutSetReturning("CASE"))
 	case *ast.Coalesce:
-		return b.apply(e, p.oneRow("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.Context, x...) })
+		return b.bindWithArgs(e, p.withoutSetReturning("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.Context, x...) })
 	case *ast.NullIf:
-		return b.apply(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) })
+		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) })
 	case *ast.MinMax:
-		return b.apply(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(b.Context, !e.Least, x...) })
+		return b.bindWithArgs(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(b.Context, !e.Least, x...) })
 	case *ast.Cast:
 		return b.cast(e, p)
 	case *ast.Collate:
@@ -138,40 +138,40 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Call:
 		return b.call(e, p)
 	case *ast.Value:
-		return b.value(e)
+		return b.valueFunction(e)
 	case *ast.Row:
 		return b.row(e, p)
 	case *ast.Array:
-		return b.apply(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.Context, x...) })
+		return b.bindWithArgs(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.Context, x...) })
 	case *ast.Subscript:
 		return b.subscript(e, p)
 	case *ast.Subquery:
 		x, err := b.scalarQuery(e, p)
-		return b.sameQuery(e, p, x, err)
+		return b.dedupeSubquery(e, p, x, err)
 	case *ast.Exists:
 		x, err := b.exists(e, p)
-		return b.sameQuery(e, p, x, err)
+		return b.dedupeSubquery(e, p, x, err)
 	case *ast.ArraySubquery:
 		x, err := b.arrayQuery(e, p)
-		return b.sameQuery(e, p, x, err)
+		return b.dedupeSubquery(e, p, x, err)
 	case *ast.Grouping:
 		return b.grouping(e, p)
 	}
-	return nil, b.refused(e)
+	return nil, b.unsupportedExprError(e)
 }
 
 // countNode counts one bound expression and checks for cancellation and memory limits. A statement with more than
 // expr.MaxNodes expressions is rejected, because it could not be sent to a partition.
-func (b *Binder) step() error {
-	if b.nodes++; b.nodes > expr.MaxNodes {
+func (b *Binder) countNode() error {
+	if b.exprCount++; b.exprCount > expr.MaxNodes {
 		return pgerror.New("54001", "statement is too complex").WithHint("A statement can have at most %d expressions.", expr.MaxNodes)
 	}
-	if err := b.askForGrowth(); err != nil {
+	if err := b.reserveCountedMemory(); err != nil {
 		return err
 	}
-	if b.bindsAgain {
-		b.grow(2 * nodeBytes) // once for binding, once for planning
-		if b.boundAgain++; b.boundAgain > maxBoundAgain {
+	if b.rebindingCTE {
+		b.countMemory(2 * nodeBytes) // once for binding, once for planning
+		if b.reboundExprs++; b.reboundExprs > maxReboundExprs {
 			return pgerror.New("54001", "statement is too complex").
 				WithHint("A WITH query that refers to an outer query is planned again for each subquery that references it.")
 		}
@@ -188,7 +188,7 @@ func (b *Binder) Interrupted() error {
 }
 
 // unsupportedExprError returns the error for an expression that is unsupported or not allowed in its context.
-func (b *Binder) refused(e ast.Expr) error {
+func (b *Binder) unsupportedExprError(e ast.Expr) error {
 	switch e := e.(type) {
 	case *ast.Default:
 		return pgerror.New(pgerror.SyntaxError, "DEFAULT is not allowed in this context").At(e.Position())
@@ -199,7 +199,7 @@ func (b *Binder) refused(e ast.Expr) error {
 	}
 }
 
-func (b *Binder) exprs(list []ast.Expr, p *Clause) ([]expr.Expr, error) {
+func (b *Binder) exprs(list []ast.Expr, p *ClauseContext) ([]expr.Expr, error) {
 	out := make([]expr.Expr, len(list))
 	for i, e := range list {
 		var err error
@@ -212,14 +212,14 @@ func (b *Binder) exprs(list []ast.Expr, p *Clause) ([]expr.Expr, error) {
 
 // bindWithArgs binds args and passes them to make, which builds the expression for n. It attaches a position to any
 // error.
-func (b *Binder) apply(n ast.Expr, p *Clause, args []ast.Expr, make func([]expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+func (b *Binder) bindWithArgs(n ast.Expr, p *ClauseContext, args []ast.Expr, make func([]expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	bound, err := b.exprs(args, p)
 	if err != nil {
 		return nil, err
 	}
 	x, err := make(bound)
 	if err != nil {
-		return nil, blame(unmatched(err, typesOf(bound), args), n, args)
+		return nil, withErrorPosition(withMismatchPosition(err, typesOf(bound), args), n, args)
 	}
 	return x, nil
 }
@@ -231,8 +231,8 @@ func (b *Binder) literal(l *ast.Literal) (expr.Expr, error) {
 	case ast.Bool:
 		return expr.NewBool(l.Text == "true"), nil
 	case ast.String:
-		if n := b.naming; n != nil && n.literal != nil {
-			return b.literals.Telling(func(v datum.Datum, t datum.Type) { n.literal(l, v, t) }).String(l.Text), nil
+		if n := b.storedNames; n != nil && n.onLiteral != nil {
+			return b.literals.WithObserver(func(v datum.Datum, t datum.Type) { n.onLiteral(l, v, t) }).String(l.Text), nil
 		}
 		return b.literals.String(l.Text), nil
 	case ast.Integer:
@@ -256,7 +256,7 @@ func (b *Binder) literal(l *ast.Literal) (expr.Expr, error) {
 	return expr.NewConst(d, datum.Bit), err
 }
 
-func (b *Binder) param(e *ast.Param, p *Clause) (expr.Expr, error) {
+func (b *Binder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 	if p.NoParams != nil {
 		err := *p.NoParams
 		return nil, err.At(e.Position())
@@ -270,13 +270,13 @@ func (b *Binder) param(e *ast.Param, p *Clause) (expr.Expr, error) {
 	}
 	if e.Number <= len(b.Config.Params) {
 		if d, array := b.Config.domainOf(b.Config.Params[e.Number-1]); d != nil {
-			return b.ofDomain(x, b.useDomain(d, array))
+			return b.applyDomainChecks(x, b.useDomain(d, array))
 		}
 	}
 	return x, nil
 }
 
-func (b *Binder) columnRef(e *ast.ColumnRef, p *Clause) (expr.Expr, error) {
+func (b *Binder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, error) {
 	if len(e.Parts) == 0 {
 		return nil, pgerror.New(pgerror.SyntaxError, "a star is not allowed here").At(e.Position())
 	}
@@ -292,7 +292,7 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *Clause) (expr.Expr, error) {
 		return nil, err
 	}
 	c, in, err := b.findColumn(s, e)
-	if noColumn(err) && len(e.Parts) == 1 && p.NoColumns == nil {
+	if isUndefinedColumn(err) && len(e.Parts) == 1 && p.NoColumns == nil {
 		if x, failed := b.wholeRow(e, s); x != nil || failed != nil {
 			return x, failed
 		}
@@ -304,27 +304,27 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *Clause) (expr.Expr, error) {
 	if err != nil {
 		pe := pgerror.As(err)
 		if pe != nil && pe.Code == pgerror.UndefinedColumn {
-			b.suggest(pe, s, e)
+			b.suggestColumns(pe, s, e)
 		}
-		if p.near != nil && len(e.Parts) == 1 && pe != nil {
-			if _, there := ColumnByName(p.near, ast.Ident{Name: e.Parts[0]}); there == nil {
-				pe.WithHint("There is a column named %q in table %q, but it cannot be referenced from this part of the query.", e.Parts[0], p.near.Name)
+		if p.hintTable != nil && len(e.Parts) == 1 && pe != nil {
+			if _, there := ColumnByName(p.hintTable, ast.Ident{Name: e.Parts[0]}); there == nil {
+				pe.WithHint("There is a column named %q in table %q, but it cannot be referenced from this part of the query.", e.Parts[0], p.hintTable.Name)
 			}
 		}
 		return nil, err
 	}
-	return b.lift(b.reference(c, e), in, s)
+	return b.correlate(b.reference(c, e), in, s)
 }
 
 // Condition binds a boolean expression. what names the construct in error messages.
-func (b *Binder) Condition(e ast.Expr, what string, p *Clause) (expr.Expr, error) {
+func (b *Binder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.Expr, error) {
 	x, err := b.Expr(e, p)
 	if err != nil {
 		return nil, err
 	}
 	boolean, err := expr.CoerceBool(x, what)
 	if pe := pgerror.As(err); pe != nil {
-		pe.At(start(e))
+		pe.At(startPosition(e))
 	}
 	return boolean, err
 }

@@ -16,8 +16,8 @@ import (
 
 // extensionInstalled reports whether an extension was created in the given schema. If so, the plan depends on the
 // extension.
-func (b *Binder) installed(extension string, schema object.OID) bool {
-	d := b.Config.Catalog.Definition(catalog.Name{Schema: schema, Name: extension, Space: catalog.ExtensionNames})
+func (b *Binder) extensionInstalled(extension string, schema object.OID) bool {
+	d := b.Config.Catalog.Definition(catalog.QualifiedName{Schema: schema, Name: extension, Space: catalog.ExtensionNames})
 	if d != nil {
 		b.definitions = append(b.definitions, d.Ref())
 	}
@@ -25,8 +25,8 @@ func (b *Binder) installed(extension string, schema object.OID) bool {
 }
 
 // extensionView looks up an extension's view in a user schema. It returns nil if there is none.
-func (b *Binder) extensionView(n catalog.Name) *plan.VirtualTable {
-	if !strings.HasPrefix(n.Name, catalog.StatementsExtension) || !b.installed(catalog.StatementsExtension, n.Schema) {
+func (b *Binder) extensionView(n catalog.QualifiedName) *plan.VirtualTable {
+	if !strings.HasPrefix(n.Name, catalog.StatementsExtension) || !b.extensionInstalled(catalog.StatementsExtension, n.Schema) {
 		return nil
 	}
 	return pgcatalog.Lookup("pg_catalog", n.Name)
@@ -42,18 +42,18 @@ func (b *Binder) hasFunction(e *ast.Call) bool {
 		return true
 	}
 	extension, schema := expr.ExtensionOf(e.Name), b.LookupSchema(e.Schema)
-	return extension != "" && schema != nil && b.installed(extension, schema.ID)
+	return extension != "" && schema != nil && b.extensionInstalled(extension, schema.ID)
 }
 
 // hasOperators reports whether an extension that defines operators was created in the named schema.
 func (b *Binder) hasOperators(name string) bool {
 	schema := b.SchemaNamed(name)
-	return schema != nil && (b.installed("citext", schema.ID) || b.installed("pg_trgm", schema.ID))
+	return schema != nil && (b.extensionInstalled("citext", schema.ID) || b.extensionInstalled("pg_trgm", schema.ID))
 }
 
 // statStatementsTable returns the virtual table for pg_stat_statements(showtext), or nil if showtext is not a
 // boolean literal.
-func statementsFunction(call *ast.Call) *plan.VirtualTable {
+func statStatementsTable(call *ast.Call) *plan.VirtualTable {
 	if len(call.Args) != 1 {
 		return nil
 	}

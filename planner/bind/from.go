@@ -14,20 +14,20 @@ import (
 )
 
 // fromClause is a bound FROM clause: the query's row source and the names that it brings into scope.
-type source struct {
-	scope   *Scope
-	rows    logical.Relation
-	tables  []*logical.Table // sorted by column number
-	nothing bool             // the query has no FROM clause
-	working bool             // contains a recursive query's reference to itself
-	barred  []*relation      // relations that LATERAL items currently must not reference
+type fromClause struct {
+	scope           *Scope
+	rows            logical.Relation
+	tables          []*logical.Table // sorted by column number
+	noFrom          bool             // the query has no FROM clause
+	hasRecursiveRef bool             // contains a recursive query's reference to itself
+	barred          []*scopeRelation // relations that LATERAL items currently must not reference
 }
 
 // from binds a FROM list.
-func (b *Binder) from(list []ast.TableExpr, l *level) (*source, error) {
-	f := &source{scope: &Scope{level: l}}
+func (b *Binder) from(list []ast.TableExpr, l *queryLevel) (*fromClause, error) {
+	f := &fromClause{scope: &Scope{level: l}}
 	if len(list) == 0 {
-		f.nothing, f.rows = true, &logical.Rows{Stage: &plan.Values{Rows: [][]expr.Expr{nil}}}
+		f.noFrom, f.rows = true, &logical.ComputedRows{Stage: &plan.Values{Rows: [][]expr.Expr{nil}}}
 		return f, nil
 	}
 	for _, e := range list {
@@ -36,7 +36,7 @@ func (b *Binder) from(list []ast.TableExpr, l *level) (*source, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := b.unique(f.scope.relations[:before], f.scope.relations[before:]); err != nil {
+		if err := b.checkDuplicateAliases(f.scope.relations[:before], f.scope.relations[before:]); err != nil {
 			return nil, err
 		}
 		if f.rows != nil {
@@ -48,8 +48,8 @@ func (b *Binder) from(list []ast.TableExpr, l *level) (*source, error) {
 }
 
 // fromItem binds a FROM item and adds its relations to the scope.
-func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, err error) {
-	if err := b.step(); err != nil {
+func (b *Binder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Relation, err error) {
+	if err := b.countNode(); err != nil {
 		return nil, err
 	}
 	switch e := e.(type) {
@@ -73,12 +73,12 @@ func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, er
 		return nil, err
 	}
 	added := f.scope.relations[len(f.scope.relations)-1]
-	b.meanings.noteItem(e, added)
-	return rows, b.growBy(len(added.columns) * columnBytes)
+	b.bindings.noteItem(e, added)
+	return rows, b.reserveMemory(len(added.columns) * columnBytes)
 }
 
 // checkDuplicateAliases fails if a relation in added has the same name as a relation in before.
-func (b *Binder) unique(before, added []*relation) error {
+func (b *Binder) checkDuplicateAliases(before, added []*scopeRelation) error {
 	for _, r := range added {
 		if err := b.Interrupted(); err != nil {
 			return err
@@ -93,30 +93,30 @@ func (b *Binder) unique(before, added []*relation) error {
 }
 
 // add adds a relation to the scope.
-func (f *source) add(r *relation, rows logical.Relation) logical.Relation {
+func (f *fromClause) add(r *scopeRelation, rows logical.Relation) logical.Relation {
 	r.rows = rows
 	f.scope.relations = append(f.scope.relations, r)
 	switch n := len(f.scope.relations); {
 	case n == 2:
-		f.scope.relations[0].tell()
-		r.tell()
+		f.scope.relations[0].qualifyColumnLabels()
+		r.qualifyColumnLabels()
 	case n > 2 || f.scope.level != nil:
-		r.tell()
+		r.qualifyColumnLabels()
 	}
 	return rows
 }
 
 // qualifyColumnLabels makes human-readable output, such as EXPLAIN, prefix r's columns with the relation name.
-func (r *relation) tell() {
+func (r *scopeRelation) qualifyColumnLabels() {
 	for i := range r.columns {
-		r.columns[i].of = r.name
+		r.columns[i].qualifier = r.name
 	}
 }
 
 // lateralLevel returns the query level for a LATERAL item, which can reference the preceding FROM items.
-func (f *source) lateral() *level {
+func (f *fromClause) lateralLevel() *queryLevel {
 	before := &Scope{level: f.scope.level}
-	l := &level{outer: &Clause{Name: "FROM", Scope: before}, known: &outerValues{lateral: true}}
+	l := &queryLevel{outer: &ClauseContext{Name: "FROM", Scope: before}, refs: &outerRefs{lateral: true}}
 	for _, r := range f.scope.relations {
 		if slices.Contains(f.barred, r) {
 			l.barred = append(l.barred, r)
@@ -128,16 +128,16 @@ func (f *source) lateral() *level {
 }
 
 // nonLateralLevel returns the query level for an item that cannot reference the preceding FROM items.
-func (f *source) beside() *level {
-	l := &level{beside: f.scope.relations}
+func (f *fromClause) nonLateralLevel() *queryLevel {
+	l := &queryLevel{siblings: f.scope.relations}
 	if around := f.scope.level; around != nil {
-		l.outer, l.known = around.outer, around.known
-		l.beside = append(l.beside[:len(l.beside):len(l.beside)], around.beside...)
+		l.outer, l.refs = around.outer, around.refs
+		l.siblings = append(l.siblings[:len(l.siblings):len(l.siblings)], around.siblings...)
 	}
 	return l
 }
 
-func (b *Binder) fromTable(f *source, e *ast.Table) (logical.Relation, error) {
+func (b *Binder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, error) {
 	if r, err := b.fromWith(f, e); r != nil || err != nil {
 		return r, err
 	}
@@ -146,72 +146,72 @@ func (b *Binder) fromTable(f *source, e *ast.Table) (logical.Relation, error) {
 		return nil, err
 	}
 	if t.Sequence != nil {
-		b.naming.noteFrom(e, catalog.NameUse{Class: t.Sequence.OID, InFrom: true})
-		b.meanings.noteSequence(e, t.Sequence.OID)
+		b.storedNames.noteFrom(e, catalog.NameReference{Class: t.Sequence.OID, InFrom: true})
+		b.bindings.noteSequence(e, t.Sequence.OID)
 	}
 	if t.Virtual != nil {
 		return b.fromVirtual(f, t.Virtual, e)
 	}
-	b.Use(t.Table)
-	b.naming.noteUse(e)
-	b.meanings.noteTable(e, t.Table)
+	b.DependOnTable(t.Table)
+	b.storedNames.noteUse(e)
+	b.bindings.noteTable(e, t.Table)
 	if t.Table.IsView() {
 		return b.fromView(f, t.Table, e)
 	}
-	b.Need(t.Table.OID, privilege.Select)
-	if v := t.Table.View; v != nil && !v.Populated && (b.naming == nil || !b.naming.noting) && b.meanings == nil {
+	b.RequirePrivilege(t.Table.OID, privilege.Select)
+	if v := t.Table.View; v != nil && !v.Populated && (b.storedNames == nil || !b.storedNames.recording) && b.bindings == nil {
 		return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", t.Table.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}
-	first := b.optimizer.Columns(len(t.Table.Columns) + len(catalog.SystemColumns))
+	first := b.optimizer.NewColumnIDs(len(t.Table.Columns) + len(catalog.SystemColumns))
 	r, err := b.tableRelation(t.Table, e, first)
 	if err != nil {
 		return nil, err
 	}
 	table := &logical.Table{Base: first, Table: t.Table, Alias: e.Alias}
-	if table.Secure, err = b.visible(t.Table, catalog.SelectRows); err != nil {
+	if table.RowSecurityFilter, err = b.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
 		return nil, err
 	}
 	f.tables = append(f.tables, table)
-	if b.owner != 0 {
-		if b.readers == nil {
-			b.readers = map[*logical.Table]object.OID{}
+	if b.ownerView != 0 {
+		if b.tableOwnerViews == nil {
+			b.tableOwnerViews = map[*logical.Table]object.OID{}
 		}
-		b.readers[table] = b.owner
+		b.tableOwnerViews[table] = b.ownerView
 	}
 	return f.add(r, table), nil
 }
 
-func (b *Binder) fromVirtual(f *source, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
-	if t.Guarded {
-		b.NeedMember(catalog.Monitor)
+func (b *Binder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
+	if t.MonitorOnly {
+		b.RequireRolePrivileges(catalog.Monitor)
 	}
-	if t.Secret != "" {
-		b.NeedOf(catalog.Need{Class: catalog.TableClass, System: t.Secret + " " + t.Name})
+	if t.SuperuserOnlyKind != "" {
+		b.AddRequirement(catalog.RequiredPrivilege{Class: catalog.TableClass, System: t.SuperuserOnlyKind + " " + t.Name})
 	}
 	if t.Kind == plan.SequenceRelation {
-		b.NeedOf(catalog.Need{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
+		b.AddRequirement(catalog.RequiredPrivilege{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
 		b.definitions = append(b.definitions, b.Config.Catalog.Definitions[t.Sequence].Ref())
 	}
-	r := &relation{name: t.Name, schema: t.Schema}
+	r := &scopeRelation{name: t.Name, schema: t.Schema}
 	if e.Alias != "" {
-		r.name, r.schema, r.hiddenBy = e.Alias, "", t.Name
+		r.name, r.schema, r.originalName = e.Alias, "", t.Name
 	}
-	first := b.optimizer.Columns(len(t.Columns))
+	first := b.optimizer.NewColumnIDs(len(t.Columns))
 	for i, c := range t.Columns {
 		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, hidden: c.Hidden})
 	}
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
 	}
-	return f.add(r, &logical.Rows{Base: first, Stage: &plan.Virtual{Table: t}}), nil
+	return f.add(r, &logical.ComputedRows{Base: first, Stage: &plan.VirtualScan{Table: t}}), nil
 }
 
 // fromQuery binds a subquery in FROM.
-func (b *Binder) fromQuery(f *source, e *ast.DerivedTable) (logical.Relation, error) {
-	l := f.beside()
+func (b *Binder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation, error) {
+	l := f.nonLateralLevel()
 	if e.Lateral {
-		l = f.lateral()
+		l = f.lateralLevel()
 	}
 	q, err := b.query(e.Query, nil, l)
 	if err != nil {
@@ -221,17 +221,17 @@ func (b *Binder) fromQuery(f *source, e *ast.DerivedTable) (logical.Relation, er
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, At(err, e)
 	}
-	from := &logical.Subquery{Base: first, Query: q.meaning}
+	from := &logical.Subquery{Base: first, Query: q.logical}
 	if e.Lateral {
-		from.Outer = l.known.Outer
+		from.Outer = l.refs.Outer
 	}
 	return f.add(r, from), nil
 }
 
 // queryRelation returns a relation for a query's result, and the ID of its first column.
-func (b *Binder) queryRelation(name string, q *query) (*relation, logical.ColumnID) {
-	r := &relation{name: name}
-	first := b.optimizer.Columns(len(q.columns) + 1) // the extra column is for isNullExtended
+func (b *Binder) queryRelation(name string, q *boundQuery) (*scopeRelation, logical.ColumnID) {
+	r := &scopeRelation{name: name}
+	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
 		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true,
 			table: object.OID(c.Table), attr: c.Attribute})
@@ -241,8 +241,8 @@ func (b *Binder) queryRelation(name string, q *query) (*relation, logical.Column
 
 // undefinedFunctionError returns the error for a call that matches no function, or that names a PostgreSQL function
 // which ssmr does not support.
-func noFunction(name string, at ast.Node, args []expr.Expr) *pgerror.Error {
-	if err := expr.AbsentFunction(name); err != nil {
+func undefinedFunctionError(name string, at ast.Node, args []expr.Expr) *pgerror.Error {
+	if err := expr.UnsupportedFunctionError(name); err != nil {
 		return err.At(at.Position())
 	}
 	names := ""

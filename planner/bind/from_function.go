@@ -13,7 +13,7 @@ import (
 
 // fromFunction binds a function in FROM, or the functions of ROWS FROM. They can reference preceding FROM items
 // whether or not LATERAL is specified.
-func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, error) {
+func (b *Binder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Relation, error) {
 	functions, err := functionsOf(e)
 	if err != nil {
 		return nil, err
@@ -25,21 +25,21 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	if t := b.catalogFunction(e.Call); t != nil && !e.Ordinality {
 		return b.fromVirtual(f, t, &ast.Table{Pos: ast.Pos(e.Position()), Alias: name, Columns: e.Columns})
 	}
-	l := f.lateral()
+	l := f.lateralLevel()
 	rows, ends := &plan.RowsFrom{Ordinality: e.Ordinality}, make([]int, len(functions))
 	for i := range functions {
-		list, err := b.functionSeries(&functions[i], &Clause{Name: "functions in FROM", Scope: &Scope{level: l}})
+		list, err := b.functionSeries(&functions[i], &ClauseContext{Name: "functions in FROM", Scope: &Scope{level: l}})
 		if err != nil {
 			return nil, err
 		}
 		rows.Series = append(rows.Series, list...)
 		ends[i] = len(rows.Series)
 	}
-	r, first, at := &relation{name: name}, b.optimizer.Columns(rows.Width()), 0
+	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(rows.Width()), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
-		if returnsRows(fn, series) {
-			columns, err := b.rowColumns(fn, expr.NewColumn(first+at, series[0].Type, name))
+		if returnsComposite(fn, series) {
+			columns, err := b.compositeColumns(fn, expr.NewColumn(first+at, series[0].Type, name))
 			if err != nil {
 				return nil, err
 			}
@@ -51,7 +51,7 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 			return nil, err
 		}
 		for _, field := range fields {
-			c, err := field.of(b, expr.NewColumn(first+at, series[0].Type, "record"))
+			c, err := field.extract(b, expr.NewColumn(first+at, series[0].Type, "record"))
 			if err != nil {
 				return nil, err
 			}
@@ -59,7 +59,7 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 		}
 		for n := 0; n < len(series) && fields == nil; n++ {
 			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n}
-			if fields := fieldsOf(fn.Call); fields != nil {
+			if fields := outputColumnNames(fn.Call); fields != nil {
 				c.name = fields[n]
 			} else if len(rows.Series) > 1 { // the alias names the relation, not a single column
 				c.name = ast.SelectItem{Expr: fn.Call}.Name()
@@ -75,23 +75,23 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
 	}
-	return f.add(r, &logical.Rows{Base: first, Stage: sideBySide(rows), Outer: l.known.Outer}), nil
+	return f.add(r, &logical.ComputedRows{Base: first, Stage: rowsFromStage(rows), Outer: l.refs.Outer}), nil
 }
 
 // returnsComposite reports whether a function in FROM returns composite values, or must do so because it has a
 // column definition list.
-func returnsRows(fn *ast.TableFunc, series []*plan.Series) bool {
+func returnsComposite(fn *ast.TableFunc, series []*plan.Series) bool {
 	call, ok := fn.Call.(*ast.Call)
 	if !ok || len(series) != 1 {
 		return false
 	}
 	rows := series[0].Type.Is(datum.Record)
-	return call.Name == "unnest" && (rows || fn.ColumnDefs != nil) || populates(call) && rows
+	return call.Name == "unnest" && (rows || fn.ColumnDefs != nil) || isPopulateRecord(call) && rows
 }
 
 // compositeColumns returns one column for each field of a function's composite result. A column definition list, if
 // present, supplies the names.
-func (b *Binder) rowColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
+func (b *Binder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
 	known := b.rowTypes.fields(row.Typ)
 	if fn.ColumnDefs != nil {
 		if !row.Typ.Is(datum.Record) {
@@ -150,11 +150,11 @@ func functionsOf(e *ast.TableFunc) ([]ast.TableFunc, error) {
 }
 
 // rowsFromStage returns the simplest plan stage that produces the rows of the given functions.
-func sideBySide(rows *plan.RowsFrom) plan.Stage {
+func rowsFromStage(rows *plan.RowsFrom) plan.Stage {
 	if len(rows.Series) > 1 || rows.Ordinality {
 		return rows
 	}
-	if one := rows.Series[0]; one.Kind != plan.Once {
+	if one := rows.Series[0]; one.Kind != plan.SingleValue {
 		return one
 	}
 	return &plan.Values{Rows: [][]expr.Expr{rows.Series[0].Args}, Columns: 1}
@@ -162,13 +162,13 @@ func sideBySide(rows *plan.RowsFrom) plan.Stage {
 
 // functionSeries binds a function in FROM. It returns one plan.Series per output column, or a single one that
 // produces records whose fields are the columns.
-func (b *Binder) functionSeries(fn *ast.TableFunc, p *Clause) ([]*plan.Series, error) {
+func (b *Binder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*plan.Series, error) {
 	call, ok := fn.Call.(*ast.Call)
 	switch {
 	case ok && call.Name == "unnest" && len(call.Args) == 1 && setReturning(call):
 		return b.series(call, p)
-	case fn.ColumnDefs != nil, ok && populated(call) != nil:
-		return b.records(fn, call, p)
+	case fn.ColumnDefs != nil, ok && nullTableCast(call) != nil:
+		return b.jsonRecordSeries(fn, call, p)
 	case ok && setReturning(call):
 		return b.series(call, p)
 	case b.catalogFunction(fn.Call) != nil:
@@ -181,5 +181,5 @@ func (b *Binder) functionSeries(fn *ast.TableFunc, p *Clause) ([]*plan.Series, e
 	if x, err = expr.ResolveUnknown(x); err != nil {
 		return nil, At(err, fn)
 	}
-	return []*plan.Series{{Kind: plan.Once, Args: []expr.Expr{x}, Type: x.Type()}}, nil
+	return []*plan.Series{{Kind: plan.SingleValue, Args: []expr.Expr{x}, Type: x.Type()}}, nil
 }

@@ -51,11 +51,11 @@ func FuzzStatement(f *testing.F) {
 		}
 		(&plan.Explain{Plan: p, Verbose: true}).Text(nil)
 		for _, prog := range programs(p.Root) {
-			decoded, err := command.DecodeProgram(prog.Encoded)
+			decoded, err := command.DecodePushdownExpr(prog.Encoded)
 			if err != nil {
 				t.Fatalf("program does not decode: %v", err)
 			}
-			if again := command.EncodeProgram(decoded); string(again) != string(prog.Encoded) {
+			if again := command.EncodePushdownExpr(decoded); string(again) != string(prog.Encoded) {
 				t.Errorf("program changes by its encoding")
 			}
 		}
@@ -69,18 +69,18 @@ func FuzzStatement(f *testing.F) {
 }
 
 // programs are those of a plan.
-func programs(r plan.Root) []*plan.Program {
+func programs(r plan.Root) []*plan.PushdownExpr {
 	switch r := r.(type) {
 	case *plan.Query:
 		if s := leaf(r.Stage); s != nil {
-			return []*plan.Program{&s.Program}
+			return []*plan.PushdownExpr{&s.Program}
 		}
 	case *plan.Insert:
-		return []*plan.Program{&r.Program}
+		return []*plan.PushdownExpr{&r.Program}
 	case *plan.Modify:
-		return []*plan.Program{&r.Program}
+		return []*plan.PushdownExpr{&r.Program}
 	case *plan.Move:
-		return []*plan.Program{&r.Program}
+		return []*plan.PushdownExpr{&r.Program}
 	case *plan.Explain:
 		return programs(r.Plan.Root)
 	}
@@ -89,6 +89,6 @@ func programs(r plan.Root) []*plan.Program {
 
 // leaf is the scan below a stage; nil if there is none.
 func leaf(s plan.Stage) *plan.Scan {
-	scan, _ := plan.ScanOf(s)
+	scan, _ := plan.FirstScan(s)
 	return scan
 }

@@ -23,17 +23,17 @@ const groupingBase = windowBase << 1
 
 // groupingCall is a call of GROUPING. Its value is a bit mask of the arguments that are not in the current row's
 // grouping set.
-type grouping struct {
+type groupingCall struct {
 	args []expr.Expr
 	at   *ast.Grouping
 }
 
 // groupingSets binds the elements of GROUP BY. Each element expands to a list of grouping sets; a plain expression
 // is one set with one key. The query's grouping sets are the cross product of those lists.
-func (b *Binder) groupingSets(s *ast.Select, sel *selection) error {
+func (b *Binder) groupingSets(s *ast.Select, sel *selectBuilder) error {
 	sets := [][]int{nil}
 	for _, e := range s.GroupBy {
-		of, err := b.setsOf(e, sel)
+		of, err := b.expandGroupingElement(e, sel)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (b *Binder) groupingSets(s *ast.Select, sel *selection) error {
 
 // countSet adds a grouping set to the statement's total and enforces maxGroupingMembers.
 func (b *Binder) countSet(set []int) error {
-	if b.members += len(set); b.members <= maxGroupingMembers {
+	if b.groupingSetMembers += len(set); b.groupingSetMembers <= maxGroupingMembers {
 		return b.Interrupted()
 	}
 	return pgerror.New("54001", "the grouping sets are too large").WithHint("The grouping sets of a statement can have at most %d expressions in total.", maxGroupingMembers)
@@ -78,8 +78,8 @@ func union(a, b []int) []int {
 }
 
 // expandGroupingElement returns the grouping sets that one element of GROUP BY expands to.
-func (b *Binder) setsOf(e ast.Expr, sel *selection) ([][]int, error) {
-	if err := b.step(); err != nil {
+func (b *Binder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int, error) {
+	if err := b.countNode(); err != nil {
 		return nil, err
 	}
 	g, ok := e.(*ast.GroupingSet)
@@ -93,7 +93,7 @@ func (b *Binder) setsOf(e ast.Expr, sel *selection) ([][]int, error) {
 		return [][]int{nil}, nil
 	case ast.Sets:
 		for _, arg := range g.Args {
-			more, err := b.setsOf(arg, sel)
+			more, err := b.expandGroupingElement(arg, sel)
 			if err != nil {
 				return nil, err
 			}
@@ -139,15 +139,15 @@ func (b *Binder) setsOf(e ast.Expr, sel *selection) ([][]int, error) {
 }
 
 // groupList binds an expression, or a parenthesized list of expressions, as one grouping set.
-func (b *Binder) groupList(e ast.Expr, sel *selection) ([]int, error) {
+func (b *Binder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
 	list := []ast.Expr{e}
 	if row, ok := e.(*ast.Row); ok && !row.Explicit {
 		list = row.Args
 	}
 	var set []int
 	for _, e := range list {
-		i, err := b.group(e, sel)
-		if err = first(err, b.Interrupted()); err != nil {
+		i, err := b.bindGroupingKey(e, sel)
+		if err = firstError(err, b.Interrupted()); err != nil {
 			return nil, err
 		}
 		set = append(set, i)
@@ -155,7 +155,7 @@ func (b *Binder) groupList(e ast.Expr, sel *selection) ([]int, error) {
 	return union(nil, set), nil
 }
 
-func (sel *selection) inAllSets(group int) bool {
+func (sel *selectBuilder) inAllSets(group int) bool {
 	return !slices.ContainsFunc(sel.sets, func(set []int) bool { return !inSet(set, group) })
 }
 
@@ -166,59 +166,59 @@ func inSet(set []int, group int) bool {
 
 // grouping binds GROUPING(...). It returns a placeholder column, which is replaced once the grouping sets are
 // known.
-func (b *Binder) grouping(e *ast.Grouping, p *Clause) (expr.Expr, error) {
+func (b *Binder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, error) {
 	if len(e.Args) > maxGroupingArgs {
 		return nil, pgerror.New("54023", "GROUPING must have fewer than %d arguments", maxGroupingArgs+1).At(e.Position())
 	}
-	known := p.Scope.captured()
-	args, err := b.exprs(e.Args, &Clause{Name: "GROUPING", Scope: p.Scope})
+	known := p.Scope.outerParamCounts()
+	args, err := b.exprs(e.Args, &ClauseContext{Name: "GROUPING", Scope: p.Scope})
 	if err != nil {
 		return nil, err
 	}
-	if out := p.Scope.outer(); out != nil && ofOuterRows(args) {
-		p.Scope.forget(known)
+	if out := p.Scope.outer(); out != nil && readsOnlyOuterColumns(args) {
+		p.Scope.truncateOuterParams(known)
 		x, err := b.grouping(e, p.Scope.level.outer)
 		if err != nil {
 			return nil, err
 		}
-		return b.lift(x, out, p.Scope)
+		return b.correlate(x, out, p.Scope)
 	}
-	if p.inside {
+	if p.inAggregate {
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot be nested").At(e.Position())
 	}
 	if p.aggregates == nil {
 		return nil, pgerror.New(pgerror.GroupingError, "grouping operations are not allowed in %s", p.Name).At(e.Position())
 	}
 	g := p.aggregates
-	g.groupings = append(g.groupings, grouping{args, e})
+	g.groupings = append(g.groupings, groupingCall{args, e})
 	return expr.NewColumn(groupingBase+len(g.groupings)-1, datum.Int4, "grouping"), nil
 }
 
 // resolveGroupingCalls replaces each GROUPING placeholder in x with a lookup by grouping set number. That number is
 // the column after the aggregates.
-func (b *Binder) withGroupings(x expr.Expr, sel *selection) (expr.Expr, error) {
+func (b *Binder) resolveGroupingCalls(x expr.Expr, sel *selectBuilder) (expr.Expr, error) {
 	if len(sel.aggregates.groupings) == 0 {
 		return x, nil
 	}
-	return expr.RewriteWithin(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
+	return expr.RewriteInterruptible(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
 		c, ok := n.(*expr.Column)
 		if !ok || c.Index < groupingBase || c.Index >= seriesBase {
 			return n, nil
 		}
-		if err := b.growBy(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
+		if err := b.reserveMemory(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
 			return nil, err
 		}
 		return sel.groupingValue(&sel.aggregates.groupings[c.Index-groupingBase])
 	})
 }
 
-func (sel *selection) groupingValue(g *grouping) (expr.Expr, error) {
+func (sel *selectBuilder) groupingValue(g *groupingCall) (expr.Expr, error) {
 	places := make([]int, len(g.args))
 	for i, x := range g.args {
-		place, ok := sel.groupAt.Find(x)
+		place, ok := sel.groupIndex.Find(x)
 		if !ok {
 			return nil, pgerror.New(pgerror.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level").
-				At(start(g.at.Args[i]))
+				At(startPosition(g.at.Args[i]))
 		}
 		places[i] = place
 	}

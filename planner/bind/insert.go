@@ -25,30 +25,30 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	}
 	verb := "insert into"
 	if s.Fills {
-		verb = filling
+		verb = fillVerb
 	}
-	target, err := b.writes(&s.Table, verb, func(*catalog.Table) logical.ColumnID { return 0 })
+	target, err := b.resolveWriteTarget(&s.Table, verb, func(*catalog.Table) logical.ColumnID { return 0 })
 	if err != nil {
 		return nil, err
 	}
 	t := target.table
-	ins := inserter{binder: b, stmt: s, table: t, target: target}
+	ins := insertBinder{binder: b, stmt: s, table: t, target: target}
 	if err := ins.columns(); err != nil {
 		return nil, err
 	}
 	n := &plan.Insert{Table: t}
 	switch {
 	case s.Fills:
-		b.filled = t
+		b.fillTarget = t
 		err = ins.query(n)
 	case s.Source == nil:
 		ins.targets = nil
 		err = ins.row(n, nil)
-	case s.Source.Values != nil && plainValues(s.Source) && !ofSeries(s.Source.Values):
+	case s.Source.Values != nil && plainValues(s.Source) && !isSetReturningRow(s.Source.Values):
 		err = ins.values(n)
 	default:
 		if s.Source.Values != nil && plainValues(s.Source) {
-			err = ins.series()
+			err = ins.rewriteValuesAsSelect()
 		}
 		if err == nil {
 			err = ins.query(n)
@@ -58,9 +58,9 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, err
 	}
 	if !s.Fills {
-		target.need(privilege.Insert, ins.targets...)
+		target.requirePrivilege(privilege.Insert, ins.targets...)
 	}
-	if err := n.UseRules(); err != nil {
+	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
 	if err := ins.conflict(n); err != nil {
@@ -69,16 +69,16 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	r := target.relation
 	r.read = false
 	if n.Conflict == command.ConflictUpdates {
-		i := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.computed != nil && c.name == "xmax" })
+		i := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.computedFrom != nil && c.name == "xmax" })
 		if i >= 0 {
-			r.columns[i].x = replacedVersion(n.Table)
+			r.columns[i].x = upsertXmax(n.Table)
 		}
 	}
-	columns, project, err := b.returning(s.Returning, &Scope{relations: []*relation{r}})
+	columns, project, err := b.returning(s.Returning, &Scope{relations: []*scopeRelation{r}})
 	if err != nil {
 		return nil, err
 	}
-	asks := slices.ContainsFunc(project, func(x expr.Expr) bool { return !optimize.Remote(x) })
+	asks := slices.ContainsFunc(project, func(x expr.Expr) bool { return !optimize.CanPushDown(x) })
 	if n.Program.Project, n.Returning = project, columns != nil; asks {
 		n.Program.Project = columnsIn(project)
 	}
@@ -86,29 +86,29 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, err
 	}
 	if n.Updates != nil {
-		n.Updates.Visible = ins.visible
+		n.Updates.Visible = ins.viewChecks
 	} else {
-		n.Program.Checks = append(n.Program.Checks, ins.visible...)
+		n.Program.Checks = append(n.Program.Checks, ins.viewChecks...)
 	}
 	switch {
 	case n.Conflict == command.ConflictFails:
 		n.Security = append(n.Security, target.checks...)
-	case !target.asks: // only the partitions know which rows get written
+	case !target.correlatedChecks: // only the partitions know which rows get written
 		n.Program.Checks = append(n.Program.Checks, target.checks...)
 	case n.Updates != nil:
 		n.Updates.Checks = target.checks
 	default:
 		return nil, pgerror.NotSupported("ON CONFLICT DO NOTHING through a view whose CHECK OPTION has a subquery that depends on the row in this way").
-			WithHint("%s", errPerRow().Hint)
+			WithHint("%s", errCorrelatedSubquery().Hint)
 	}
-	b.program(&n.Program)
+	b.registerPushdown(&n.Program)
 	if n.Updates != nil {
 		n.Updates.Program.Checks = n.Program.Checks
-		b.program(&n.Updates.Program)
+		b.registerPushdown(&n.Updates.Program)
 	}
 	p := &plan.Plan{Tag: "INSERT", Columns: columns, Cacheable: true, Root: n}
 	if asks {
-		p.Root, err = b.returned(n, project)
+		p.Root, err = b.returningAsQuery(n, project)
 	}
 	return p, err
 }
@@ -129,14 +129,14 @@ func columnsIn(list []expr.Expr) (columns []expr.Expr) {
 // returningAsQuery plans a RETURNING list that partitions cannot evaluate, such as one with correlated subqueries.
 // The INSERT is treated as a data-modifying WITH query that returns the referenced columns, and an outer query
 // computes the list.
-func (b *Binder) returned(n *plan.Insert, project []expr.Expr) (plan.Root, error) {
-	with := &logical.With{Change: n, Columns: len(n.Program.Project), References: 1}
-	b.changes = true
-	b.optimizer.Change(with)
-	base := b.optimizer.Columns(with.Columns)
-	q := &logical.Select{From: &logical.Reference{Base: base, With: with}}
+func (b *Binder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.Root, error) {
+	with := &logical.CTE{Change: n, Columns: len(n.Program.Project), References: 1}
+	b.hasModifyingCTE = true
+	b.optimizer.AddModifyingCTE(with)
+	base := b.optimizer.NewColumnIDs(with.Columns)
+	q := &logical.Select{From: &logical.CTEReference{Base: base, With: with}}
 	for _, x := range project {
-		x, err := expr.MapColumnsWithin(b.Context, x, func(i int) int {
+		x, err := expr.MapColumnsInterruptible(b.Context, x, func(i int) int {
 			return base + slices.IndexFunc(n.Program.Project, func(e expr.Expr) bool { return e.(*expr.Column).Index == i })
 		})
 		if err != nil {
@@ -145,7 +145,7 @@ func (b *Binder) returned(n *plan.Insert, project []expr.Expr) (plan.Root, error
 		q.Output = append(q.Output, logical.Column{Expr: x, Name: expr.ColumnLabel(x)})
 	}
 	root := &plan.Query{}
-	b.plan(&root.Stage, q)
+	b.deferPlanning(&root.Stage, q)
 	return root, nil
 }
 
@@ -156,29 +156,29 @@ func plainValues(s *ast.Select) bool {
 }
 
 // insertBinder binds the rows of one INSERT.
-type inserter struct {
+type insertBinder struct {
 	binder  *Binder
 	stmt    *ast.Insert
 	table   *catalog.Table
-	target  *written // the table or view that the statement names
-	targets []int    // the table column for each supplied value, in order
-	reads   bool     // ON CONFLICT reads columns, because it has a conflict target
+	target  *writeTarget // the table or view that the statement names
+	targets []int        // the table column for each supplied value, in order
+	reads   bool         // ON CONFLICT reads columns, because it has a conflict target
 	// viewChecks holds the WHERE conditions of the target's views, as checks on the existing row that ON CONFLICT
 	// DO UPDATE finds.
-	visible []command.RowCheck
+	viewChecks []command.RowCheck
 	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
 }
 
 // defaultOf returns the default of a column, preferring a default set on a target view. The expression is decoded
 // once and shared by all rows.
-func (n *inserter) defaultOf(col int) (expr.Expr, error) {
+func (n *insertBinder) defaultOf(col int) (expr.Expr, error) {
 	if x, ok := n.defaults[col]; ok {
 		return x, nil
 	}
 	c := &n.table.Columns[col]
 	if of := n.binder.viewDefault(n.target.views, col); of != nil {
-		if use, err := n.explicit(col); err != nil {
+		if use, err := n.useExplicitValue(col); err != nil {
 			return nil, err
 		} else if use {
 			c = of
@@ -188,7 +188,7 @@ func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.binder.needSequence(c)
+	n.binder.requireSequencePrivilege(c)
 	if n.defaults == nil {
 		n.defaults = map[int]expr.Expr{}
 	}
@@ -197,14 +197,14 @@ func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 }
 
 // requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.
-func (b *Binder) needSequence(c *catalog.Column) {
+func (b *Binder) requireSequencePrivilege(c *catalog.Column) {
 	if c.Serial && !c.Identity && c.Sequence != 0 {
-		b.NeedOf(catalog.Need{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true})
+		b.AddRequirement(catalog.RequiredPrivilege{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true})
 	}
 }
 
 // columns resolves the target column list into n.targets.
-func (n *inserter) columns() error {
+func (n *insertBinder) columns() error {
 	if v := n.target; n.stmt.Columns == nil && len(v.views) > 0 {
 		for _, c := range viewColumns(v.views[0].view, 0) {
 			n.targets = append(n.targets, v.views[0].columns[c.attr-1])
@@ -228,7 +228,7 @@ func (n *inserter) columns() error {
 			return err
 		}
 		for before, have := range n.targets {
-			if have == i && (n.part(at) == nil || n.part(before) == nil) {
+			if have == i && (n.subscripts(at) == nil || n.subscripts(before) == nil) {
 				return pgerror.New(pgerror.DuplicateColumn, "column %q specified more than once", name.Name).At(name.Position())
 			}
 		}
@@ -238,7 +238,7 @@ func (n *inserter) columns() error {
 }
 
 // subscripts returns the subscripts of a target column, or nil if the whole column is assigned.
-func (n *inserter) part(target int) []ast.Index {
+func (n *insertBinder) subscripts(target int) []ast.Index {
 	if n.stmt.Parts == nil {
 		return nil
 	}
@@ -247,9 +247,9 @@ func (n *inserter) part(target int) []ast.Index {
 
 // assign returns the value of a target's column after x is assigned to it. row holds the results of earlier
 // targets, which may have set other elements of the same column.
-func (n *inserter) assign(target int, x expr.Expr, row []expr.Expr, value ast.Node, place *Clause) (expr.Expr, error) {
+func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value ast.Node, place *ClauseContext) (expr.Expr, error) {
 	col := n.targets[target]
-	c, part := &n.table.Columns[col], n.part(target)
+	c, part := &n.table.Columns[col], n.subscripts(target)
 	if part == nil {
 		return assign(x, c, value)
 	}
@@ -257,12 +257,12 @@ func (n *inserter) assign(target int, x expr.Expr, row []expr.Expr, value ast.No
 	if whole == nil {
 		whole = expr.NewConst(datum.Null, c.Type)
 	}
-	return n.binder.withPart(c, n.stmt.Columns[target], part, whole, x, value, place)
+	return n.binder.subscriptAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
 }
 
 // checkValueCount checks the number of values in a row against the target columns, and drops unused implicit
 // targets. at returns the text position of value i.
-func (n *inserter) count(values int, at func(i int) int) error {
+func (n *insertBinder) checkValueCount(values int, at func(i int) int) error {
 	switch {
 	case values > len(n.targets):
 		return pgerror.New(pgerror.SyntaxError, "INSERT has more expressions than target columns").At(at(len(n.targets)))
@@ -279,13 +279,13 @@ func (n *inserter) count(values int, at func(i int) int) error {
 		}
 	}
 	if at := slices.Index(n.targets, -1); at >= 0 {
-		return n.target.fixed(int(viewColumns(n.target.views[0].view, 0)[at].attr) - 1)
+		return n.target.nonUpdatableColumnError(int(viewColumns(n.target.views[0].view, 0)[at].attr) - 1)
 	}
 	return nil
 }
 
 // values binds VALUES (..), (..).
-func (n *inserter) values(p *plan.Insert) error {
+func (n *insertBinder) values(p *plan.Insert) error {
 	list := n.stmt.Source.Values
 	for _, row := range list {
 		if len(row) != len(list[0]) {
@@ -296,7 +296,7 @@ func (n *inserter) values(p *plan.Insert) error {
 			return e
 		}
 	}
-	if err := n.count(len(list[0]), func(i int) int { return list[0][i].Position() }); err != nil {
+	if err := n.checkValueCount(len(list[0]), func(i int) int { return list[0][i].Position() }); err != nil {
 		return err
 	}
 	for _, row := range list {
@@ -308,14 +308,14 @@ func (n *inserter) values(p *plan.Insert) error {
 }
 
 // row binds one VALUES row and adds it to p, with an expression for every column of the table.
-func (n *inserter) row(p *plan.Insert, values []ast.Expr) error {
+func (n *insertBinder) row(p *plan.Insert, values []ast.Expr) error {
 	out := make([]expr.Expr, len(n.table.Columns))
 	given := make([]bool, len(out))
-	pl := &Clause{Name: "VALUES", near: n.table}
+	pl := &ClauseContext{Name: "VALUES", hintTable: n.table}
 	for i, v := range values {
 		col := n.targets[i]
 		if _, ok := v.(*ast.Default); ok {
-			if n.part(i) != nil {
+			if n.subscripts(i) != nil {
 				return pgerror.New(pgerror.FeatureNotSupported, "cannot set an array element to DEFAULT").At(v.Position())
 			}
 			continue
@@ -324,7 +324,7 @@ func (n *inserter) row(p *plan.Insert, values []ast.Expr) error {
 		if err != nil {
 			return err
 		}
-		use, err := n.explicit(col)
+		use, err := n.useExplicitValue(col)
 		if err != nil {
 			return err
 		}
@@ -340,37 +340,37 @@ func (n *inserter) row(p *plan.Insert, values []ast.Expr) error {
 
 // isSetReturningRow reports whether VALUES consists of a single row that calls a set-returning function and so
 // produces many rows.
-func ofSeries(rows [][]ast.Expr) bool {
-	return len(rows) == 1 && slices.ContainsFunc(rows[0], callsSeries)
+func isSetReturningRow(rows [][]ast.Expr) bool {
+	return len(rows) == 1 && slices.ContainsFunc(rows[0], containsSetReturning)
 }
 
 // containsSetReturning reports whether e is a set-returning function call or is computed from one.
-func callsSeries(e ast.Expr) bool {
+func containsSetReturning(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Call:
-		return setReturning(e) || slices.ContainsFunc(e.Args, callsSeries)
+		return setReturning(e) || slices.ContainsFunc(e.Args, containsSetReturning)
 	case *ast.Binary:
-		return callsSeries(e.L) || callsSeries(e.R)
+		return containsSetReturning(e.L) || containsSetReturning(e.R)
 	case *ast.Unary:
-		return callsSeries(e.X)
+		return containsSetReturning(e.X)
 	case *ast.Cast:
-		return callsSeries(e.X)
+		return containsSetReturning(e.X)
 	}
 	return false
 }
 
 // rewriteValuesAsSelect converts a VALUES row with set-returning functions into the equivalent SELECT. It omits the
 // columns whose value is DEFAULT.
-func (n *inserter) series() error {
+func (n *insertBinder) rewriteValuesAsSelect() error {
 	row := n.stmt.Source.Values[0]
-	if err := n.count(len(row), func(i int) int { return row[i].Position() }); err != nil {
+	if err := n.checkValueCount(len(row), func(i int) int { return row[i].Position() }); err != nil {
 		return err
 	}
 	in, targets := *n.stmt, n.targets
 	in.Columns, in.Parts, n.targets = nil, nil, nil
 	list := &ast.Select{Pos: in.Source.Pos}
 	for i, x := range row {
-		if _, ok := x.(*ast.Default); ok && n.part(i) == nil {
+		if _, ok := x.(*ast.Default); ok && n.subscripts(i) == nil {
 			continue
 		}
 		list.Items = append(list.Items, ast.SelectItem{Expr: x})
@@ -388,7 +388,7 @@ func (n *inserter) series() error {
 
 // useExplicitValue reports whether a value supplied for col is stored. It is false for an identity column under
 // OVERRIDING USER VALUE. The call fails if the column does not accept values.
-func (n *inserter) explicit(col int) (bool, error) {
+func (n *insertBinder) useExplicitValue(col int) (bool, error) {
 	c := &n.table.Columns[col]
 	switch {
 	case c.Generated != nil:
@@ -405,7 +405,7 @@ func (n *inserter) explicit(col int) (bool, error) {
 }
 
 // add fills in defaults for the columns without a value and appends the row to p.
-func (n *inserter) add(p *plan.Insert, row []expr.Expr, given []bool) error {
+func (n *insertBinder) add(p *plan.Insert, row []expr.Expr, given []bool) error {
 	for i := range row {
 		c := &n.table.Columns[i]
 		if given[i] || c.Dropped {
@@ -415,27 +415,27 @@ func (n *inserter) add(p *plan.Insert, row []expr.Expr, given []bool) error {
 		if row[i], err = n.defaultOf(i); err != nil {
 			return err
 		}
-		n.binder.grow(valueBytes + max(expr.Size(row[i])-1, 0)*nodeBytes)
+		n.binder.countMemory(valueBytes + max(expr.Size(row[i])-1, 0)*nodeBytes)
 	}
 	p.Rows = append(p.Rows, row)
-	return n.binder.askForGrowth()
+	return n.binder.reserveCountedMemory()
 }
 
 // query binds INSERT ... SELECT.
-func (n *inserter) query(p *plan.Insert) error {
+func (n *insertBinder) query(p *plan.Insert) error {
 	types := make([]datum.Type, len(n.targets))
 	for i, col := range n.targets {
 		if types[i] = datum.Text; col >= 0 { // negative for a view column that is not updatable
 			types[i] = n.table.Columns[col].Type
 		}
-		if part := n.part(i); part != nil && col >= 0 {
+		if part := n.subscripts(i); part != nil && col >= 0 {
 			var err error
-			if types[i], err = partType(&n.table.Columns[col], n.stmt.Columns[i], part); err != nil {
+			if types[i], err = subscriptType(&n.table.Columns[col], n.stmt.Columns[i], part); err != nil {
 				return err
 			}
 		}
 	}
-	q, err := query{}, error(nil)
+	q, err := boundQuery{}, error(nil)
 	if n.stmt.Source == nil {
 		q, err = n.binder.viewQuery(n.table)
 	} else {
@@ -444,17 +444,17 @@ func (n *inserter) query(p *plan.Insert) error {
 	if err != nil {
 		return err
 	}
-	if err := n.count(len(q.columns), func(i int) int { return q.at[i].Position() }); err != nil {
+	if err := n.checkValueCount(len(q.columns), func(i int) int { return q.at[i].Position() }); err != nil {
 		return err
 	}
 	out := make([]expr.Expr, len(n.table.Columns))
 	given := make([]bool, len(out))
 	for i, col := range n.targets {
-		use, err := n.explicit(col)
+		use, err := n.useExplicitValue(col)
 		if err != nil {
 			return err
 		}
-		x, err := n.assign(i, expr.NewColumn(i, q.columns[i].Type, q.columns[i].Name), out, q.at[i], &Clause{Name: "INSERT"})
+		x, err := n.assign(i, expr.NewColumn(i, q.columns[i].Type, q.columns[i].Name), out, q.at[i], &ClauseContext{Name: "INSERT"})
 		if err != nil {
 			return err
 		}
@@ -462,12 +462,12 @@ func (n *inserter) query(p *plan.Insert) error {
 			out[col], given[col] = x, true
 		}
 	}
-	n.binder.plan(&p.Source, q.meaning)
+	n.binder.deferPlanning(&p.Source, q.logical)
 	return n.add(p, out, given)
 }
 
 // conflict binds ON CONFLICT.
-func (n *inserter) conflict(p *plan.Insert) error {
+func (n *insertBinder) conflict(p *plan.Insert) error {
 	c := n.stmt.OnConflict
 	if c == nil {
 		return nil
@@ -481,23 +481,23 @@ func (n *inserter) conflict(p *plan.Insert) error {
 	}
 	p.Conflict = command.ConflictUpdates
 	base := len(n.table.Columns) + len(catalog.SystemColumns)
-	new, err := n.binder.writes(&ast.Table{Name: n.stmt.Table.Name, Alias: "excluded"}, "insert into", func(*catalog.Table) logical.ColumnID { return base })
+	new, err := n.binder.resolveWriteTarget(&ast.Table{Name: n.stmt.Table.Name, Alias: "excluded"}, "insert into", func(*catalog.Table) logical.ColumnID { return base })
 	if err != nil {
 		return err
 	}
 	excluded := new.relation
-	excluded.hiddenBy = ""
+	excluded.originalName = ""
 	for i := range excluded.columns {
 		excluded.columns[i].label = "excluded." + excluded.columns[i].name
 	}
-	sc := &Scope{relations: []*relation{n.target.relation, excluded}}
-	a := assigner{binder: n.binder, target: n.target, table: n.table, place: &Clause{Name: "UPDATE", Scope: sc}}
+	sc := &Scope{relations: []*scopeRelation{n.target.relation, excluded}}
+	a := setClauseBinder{binder: n.binder, target: n.target, table: n.table, clause: &ClauseContext{Name: "UPDATE", Scope: sc}}
 	if err := a.assignments(c.Set); err != nil {
 		return err
 	}
 	var where expr.Expr
 	if c.UpdateWhere != nil {
-		if where, err = n.binder.Condition(c.UpdateWhere, "WHERE", &Clause{Name: "WHERE", Scope: sc}); err != nil {
+		if where, err = n.binder.Condition(c.UpdateWhere, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc}); err != nil {
 			return err
 		}
 	}
@@ -505,22 +505,22 @@ func (n *inserter) conflict(p *plan.Insert) error {
 	if p.Arbiters != nil {
 		arbiter = p.Arbiters[0].Columns()
 	}
-	inPlace, err := a.inPlace(arbiter, base)
+	inPlace, err := a.canUpdateInPlace(arbiter, base)
 	if err != nil {
 		return err
 	}
 	for _, check := range n.target.conditions {
 		check.Existing = true
-		n.visible = append(n.visible, check)
-		n.binder.repeats(check.Cond) // CHECK OPTION may evaluate the same subqueries
-		inPlace = inPlace && optimize.Remote(check.Cond)
+		n.viewChecks = append(n.viewChecks, check)
+		n.binder.markRepeated(check.Cond) // CHECK OPTION may evaluate the same subqueries
+		inPlace = inPlace && optimize.CanPushDown(check.Cond)
 	}
-	if inPlace && !a.asks(where) && !n.target.asks {
+	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks {
 		p.Program.ConflictFilter = where
-		p.Program.Set, err = plan.WithGenerated(n.table, a.others())
+		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())
 		return err
 	}
-	p.Updates = &plan.Upsert{Assign: a.plain(), Where: where,
+	p.Updates = &plan.Upsert{Assign: a.allAssignments(), Where: where,
 		ModifyRows: plan.ModifyRows{Kind: command.Update, Table: n.table, OldRow: base}}
-	return first(p.Updates.UseRules(), a.setsFromNew(&p.Updates.ModifyRows, p.Updates.Assign))
+	return firstError(p.Updates.DecodeRules(), a.assignFromNewRow(&p.Updates.ModifyRows, p.Updates.Assign))
 }

@@ -12,19 +12,19 @@ import (
 )
 
 // join binds a join of two FROM items.
-func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
+func (b *Binder) join(f *fromClause, e *ast.Join) (logical.Relation, error) {
 	first := len(f.scope.relations)
-	around := b.unrecursive
-	defer func() { b.unrecursive = around }()
+	around := b.recursionBarredBy
+	defer func() { b.recursionBarredBy = around }()
 	if e.Kind == ast.RightJoin || e.Kind == ast.FullJoin {
-		b.unrecursive = "an outer join"
+		b.recursionBarredBy = "an outer join"
 	}
 	left, err := b.fromItem(f, e.Left)
 	if err != nil {
 		return nil, err
 	}
-	if b.unrecursive = around; e.Kind == ast.LeftJoin || e.Kind == ast.FullJoin {
-		b.unrecursive = "an outer join"
+	if b.recursionBarredBy = around; e.Kind == ast.LeftJoin || e.Kind == ast.FullJoin {
+		b.recursionBarredBy = "an outer join"
 	}
 	middle := len(f.scope.relations)
 	barred := f.barred
@@ -36,7 +36,7 @@ func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.unique(f.scope.relations[first:middle], f.scope.relations[middle:]); err != nil {
+	if err := b.checkDuplicateAliases(f.scope.relations[first:middle], f.scope.relations[middle:]); err != nil {
 		return nil, err
 	}
 	out := &logical.Join{Kind: plan.InnerJoin, Left: left, Right: right}
@@ -48,11 +48,11 @@ func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 	case ast.FullJoin:
 		out.Kind = plan.FullJoin
 	}
-	u := using{binder: b, source: f, join: e, left: f.scope.relations[first:middle], right: f.scope.relations[middle:]}
+	u := usingBinder{binder: b, source: f, join: e, left: f.scope.relations[first:middle], right: f.scope.relations[middle:]}
 	switch {
 	case e.On != nil:
 		on := &Scope{relations: f.scope.relations[first:], level: f.scope.level}
-		out.On, err = b.Condition(e.On, "JOIN/ON", &Clause{Name: "JOIN conditions", Scope: on})
+		out.On, err = b.Condition(e.On, "JOIN/ON", &ClauseContext{Name: "JOIN conditions", Scope: on})
 	case e.Natural || len(e.Using) > 0:
 		out.On, err = u.bind()
 	}
@@ -60,16 +60,16 @@ func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 		return nil, err
 	}
 	if u.merged != nil {
-		if err := b.unique(f.scope.relations[first:], []*relation{u.merged}); err != nil {
+		if err := b.checkDuplicateAliases(f.scope.relations[first:], []*scopeRelation{u.merged}); err != nil {
 			return nil, err
 		}
 		f.scope.relations = slices.Insert(f.scope.relations, first, u.merged)
-		b.meanings.noteMerged(e, u.merged)
+		b.bindings.noteMerged(e, u.merged)
 	}
 	if e.Alias == "" {
 		return out, nil
 	}
-	r := &relation{name: e.Alias}
+	r := &scopeRelation{name: e.Alias}
 	for _, inner := range f.scope.relations[first:] {
 		for _, c := range inner.columns {
 			if !c.hidden && !c.merged {
@@ -87,15 +87,15 @@ func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 
 // usingBinder binds JOIN ... USING and NATURAL JOIN. Each pair of same-named columns is compared for equality and
 // merged into one output column.
-type using struct {
+type usingBinder struct {
 	binder      *Binder
-	source      *source
+	source      *fromClause
 	join        *ast.Join
-	left, right []*relation
-	merged      *relation // the merged columns, or nil if there are none
+	left, right []*scopeRelation
+	merged      *scopeRelation // the merged columns, or nil if there are none
 }
 
-func (u *using) bind() (expr.Expr, error) {
+func (u *usingBinder) bind() (expr.Expr, error) {
 	names := u.join.Using
 	if u.join.Natural {
 		names = u.common()
@@ -103,11 +103,11 @@ func (u *using) bind() (expr.Expr, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	u.merged = &relation{name: u.join.UsingAlias}
+	u.merged = &scopeRelation{name: u.join.UsingAlias}
 	equal := make([]expr.Expr, 0, len(names))
 	for i, name := range names {
-		u.binder.grow(2 * columnBytes)
-		if err := u.binder.step(); err != nil {
+		u.binder.countMemory(2 * columnBytes)
+		if err := u.binder.countNode(); err != nil {
 			return nil, err
 		}
 		if slices.ContainsFunc(names[:i], func(n ast.Ident) bool { return n.Name == name.Name }) {
@@ -135,7 +135,7 @@ func (u *using) bind() (expr.Expr, error) {
 }
 
 // common returns the column names that occur on both sides of the join.
-func (u *using) common() []ast.Ident {
+func (u *usingBinder) common() []ast.Ident {
 	there := map[string]bool{}
 	for _, r := range u.right {
 		for _, c := range r.columns {
@@ -154,7 +154,7 @@ func (u *using) common() []ast.Ident {
 }
 
 // column resolves a column name on one side of the join.
-func (u *using) column(side []*relation, name, which string) (*scopeColumn, error) {
+func (u *usingBinder) column(side []*scopeRelation, name, which string) (*scopeColumn, error) {
 	var found *scopeColumn
 	for _, r := range side {
 		for i := range r.columns {
@@ -176,7 +176,7 @@ func (u *using) column(side []*relation, name, which string) (*scopeColumn, erro
 
 // merge adds the merged output column for l and r. It takes its value from the side that is never null-extended, or
 // is COALESCE(l, r) in a full join.
-func (u *using) merge(l, r *scopeColumn, lx, rx expr.Expr) error {
+func (u *usingBinder) merge(l, r *scopeColumn, lx, rx expr.Expr) error {
 	t, err := expr.CommonType([]datum.Type{lx.Type(), rx.Type()}, "JOIN/USING")
 	if err != nil {
 		return At(err, u.join)

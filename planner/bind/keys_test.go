@@ -45,7 +45,7 @@ func TestKeysAgreeWithFilter(t *testing.T) {
 		if !scan.Access.All {
 			keyed++
 		}
-		if scan.Access.Keys() && len(objects.Spans) > 0 {
+		if scan.Access.IsPointLookup() && len(objects.Spans) > 0 {
 			t.Fatalf("%s: ranges from an access by keys", cond)
 		}
 		checkObjects(t, cond, objects)
@@ -113,7 +113,7 @@ func isTrue(t *testing.T, e expr.Expr, env *expr.Env) bool {
 	return ok
 }
 
-func has(o plan.Objects, id object.ID) bool {
+func has(o plan.ResolvedKeys, id object.ID) bool {
 	if _, ok := slices.BinarySearch(o.IDs, id); ok {
 		return true
 	}
@@ -126,7 +126,7 @@ func has(o plan.Objects, id object.ID) bool {
 }
 
 // checkObjects checks what Objects promises: order, no duplicates, no overlap.
-func checkObjects(t *testing.T, cond string, o plan.Objects) {
+func checkObjects(t *testing.T, cond string, o plan.ResolvedKeys) {
 	t.Helper()
 	for i := 1; i < len(o.IDs); i++ {
 		if o.IDs[i-1] >= o.IDs[i] {

@@ -31,7 +31,7 @@ func TestPlansAreLinear(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", x, err)
 		}
-		scan, _ := plan.ScanOf(p.Root.(*plan.Query).Stage)
+		scan, _ := plan.FirstScan(p.Root.(*plan.Query).Stage)
 		check("program", len(scan.Program.Encoded)/3)
 		if _, err := c.run("create table u (id bigint primary key, n int, m int, check ("+x+" > 0))", nil); err != nil {
 			t.Fatalf("%s: %v", x, err)

@@ -40,10 +40,10 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 			return
 		}
 		seen[[2]object.OID{t.OID, owner}] = true
-		b.note(catalog.Need{OID: t.OID, Class: catalog.TableClass, Rights: rights, Any: true, View: owner})
+		b.recordRequirement(catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: rights, Any: true, View: owner})
 		if !locked[t] {
 			locked[t] = true
-			b.Use(t)
+			b.DependOnTable(t)
 			out.Tables = append(out.Tables, t)
 		}
 		if !t.IsView() {
@@ -62,13 +62,13 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 		t, err := b.Lookup(ref.Name)
 		switch {
 		case err != nil:
-			return nil, Unplaced(err)
+			return nil, WithoutPosition(err)
 		case t.Table != nil:
 			lock(t.Table, 0)
-		case t.Sequence == nil && (s.Mode != ast.AccessShare || t.Virtual.Secret != ""):
+		case t.Sequence == nil && (s.Mode != ast.AccessShare || t.Virtual.SuperuserOnlyKind != ""):
 			// A system relation is never locked, but the privilege is required as in PostgreSQL.
-			b.NeedOf(catalog.Need{Class: catalog.TableClass, System: cmp.Or(t.Virtual.Secret, "table") + " " + t.Virtual.Name})
+			b.AddRequirement(catalog.RequiredPrivilege{Class: catalog.TableClass, System: cmp.Or(t.Virtual.SuperuserOnlyKind, "table") + " " + t.Virtual.Name})
 		}
 	}
-	return &plan.Plan{Tag: "LOCK TABLE", Root: out, Reads: true}, nil
+	return &plan.Plan{Tag: "LOCK TABLE", Root: out, ReadOnly: true}, nil
 }

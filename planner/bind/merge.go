@@ -14,16 +14,16 @@ import (
 // Internal names in the statement that a MERGE is rewritten to. The surrounding spaces keep them distinct from user
 // names.
 const (
-	mergeRows   = " merge rows "   // WITH query: the source rows joined to the target
-	mergeSource = " merge source " // alias for a source that is an unaliased join
-	mergeNew    = " merge new "    // WITH query and clause number column for unmatched source rows
-	mergeKey    = " merge key "    // prefix of the numbered key columns of the matched row
-	mergeClause = " merge clause " // column: the row's WHEN MATCHED clause, from 1; 0 if unmatched
+	mergeRows      = " merge rows "   // WITH query: the source rows joined to the target
+	mergeSource    = " merge source " // alias for a source that is an unaliased join
+	mergeUnmatched = " merge new "    // WITH query and clause number column for unmatched source rows
+	mergeKey       = " merge key "    // prefix of the numbered key columns of the matched row
+	mergeClause    = " merge clause " // column: the row's WHEN MATCHED clause, from 1; 0 if unmatched
 )
 
 // isMergeColumn reports whether name is one of the internal columns that the MERGE rewrite adds to the source rows.
 func isMergeColumn(name string) bool {
-	return name == mergeNew || name == mergeClause || strings.HasPrefix(name, mergeKey)
+	return name == mergeUnmatched || name == mergeClause || strings.HasPrefix(name, mergeKey)
 }
 
 // maxMergeClauses limits the WHEN clauses of a MERGE, because each one becomes a statement.
@@ -33,7 +33,7 @@ const maxMergeClauses = 64
 // and picks the WHEN clause for each row. Each WHEN clause becomes an INSERT, UPDATE or DELETE. The main query
 // returns one row per row written.
 func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
-	m := &merger{statement: s, with: &ast.With{Pos: s.Pos}}
+	m := &mergeRewriter{statement: s, with: &ast.With{Pos: s.Pos}}
 	if s.With != nil {
 		if s.With.Recursive {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "WITH RECURSIVE is not supported for MERGE statement")
@@ -51,18 +51,18 @@ func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", found.Table.Name).
 			WithDetail("This operation is not supported for views.")
 	}
-	if m.table, err = b.writable(s.Table.Name); err != nil {
+	if m.table, err = b.lookupWritable(s.Table.Name); err != nil {
 		return nil, err
 	}
-	if b.Config.Catalog.Actor(b.Config.Role).Secured(m.table) {
+	if b.Config.Catalog.Actor(b.Config.Role).RowSecurityApplies(m.table) {
 		return nil, pgerror.NotSupported("MERGE into a table with row level security").At(s.Table.Position())
 	}
-	if err := m.write(); err != nil {
+	if err := m.addQueries(); err != nil {
 		return nil, err
 	}
-	b.merging = true
+	b.isMerge = true
 	if join, ok := s.Source.(*ast.Join); ok && join.Alias == "" {
-		b.mergeJoin = &mergeJoin{join: join}
+		b.mergeJoin = &mergeSourceJoin{join: join}
 	}
 	p, err := b.selectStatement(m.result())
 	if err != nil {
@@ -73,7 +73,7 @@ func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 }
 
 // mergeRewriter builds the statement that a MERGE is rewritten to.
-type merger struct {
+type mergeRewriter struct {
 	statement *ast.Merge
 	table     *catalog.Table
 	target    string // target and source are the names or aliases that the WHEN clauses use
@@ -85,7 +85,7 @@ type merger struct {
 }
 
 // check determines the names of the target and the source, and rejects unreachable WHEN clauses.
-func (m *merger) check() error {
+func (m *mergeRewriter) check() error {
 	s := m.statement
 	if m.target = s.Table.Alias; m.target == "" {
 		m.target = s.Table.Name.Name
@@ -126,12 +126,12 @@ func (m *merger) check() error {
 }
 
 // add appends a query to the WITH clause.
-func (m *merger) add(name string, q ast.Statement) {
+func (m *mergeRewriter) add(name string, q ast.Statement) {
 	m.with.Tables = append(m.with.Tables, ast.CTE{Pos: m.statement.Pos, Name: name, Query: q})
 }
 
 // addQueries adds the WITH queries that match and write the rows.
-func (m *merger) write() error {
+func (m *mergeRewriter) addQueries() error {
 	s := m.statement
 	join := &ast.Join{Pos: s.Pos, Kind: ast.InnerJoin, Left: s.Source, Right: &s.Table, On: s.On}
 	for _, c := range s.Clauses {
@@ -139,16 +139,16 @@ func (m *merger) write() error {
 			join.Kind = ast.LeftJoin
 		}
 	}
-	first := &ast.IsNull{X: column(m.target, m.table.Columns[m.table.PrimaryKey[0]].Name)}
+	first := &ast.IsNull{X: astColumnRef(m.target, m.table.Columns[m.table.PrimaryKey[0]].Name)}
 	items := []ast.SelectItem{{Expr: &ast.ColumnRef{Parts: []string{m.source}, Star: true}}}
 	for i, k := range m.table.PrimaryKey {
-		items = append(items, ast.SelectItem{Expr: column(m.target, m.table.Columns[k].Name), Alias: mergeKey + strconv.Itoa(i)})
+		items = append(items, ast.SelectItem{Expr: astColumnRef(m.target, m.table.Columns[k].Name), Alias: mergeKey + strconv.Itoa(i)})
 	}
-	items = append(items, ast.SelectItem{Expr: m.choice(false, ast.When{Cond: first, Result: integer(0)}), Alias: mergeClause})
+	items = append(items, ast.SelectItem{Expr: m.clauseSelector(false, ast.When{Cond: first, Result: integerLiteral(0)}), Alias: mergeClause})
 	m.add(mergeRows, &ast.Select{Pos: s.Pos, Items: items, From: []ast.TableExpr{join}})
 	if join.Kind == ast.LeftJoin {
-		m.add(mergeNew, &ast.Select{Pos: s.Pos, From: m.rows(mergeRows), Where: m.isFor(0), Items: []ast.SelectItem{
-			{Expr: &ast.ColumnRef{Parts: []string{m.source}, Star: true}}, {Expr: m.choice(true), Alias: mergeNew}}})
+		m.add(mergeUnmatched, &ast.Select{Pos: s.Pos, From: m.rows(mergeRows), Where: m.clauseCondition(0), Items: []ast.SelectItem{
+			{Expr: &ast.ColumnRef{Parts: []string{m.source}, Star: true}}, {Expr: m.clauseSelector(true), Alias: mergeUnmatched}}})
 	}
 	for i := range s.Clauses {
 		if err := m.clause(&s.Clauses[i], i+1); err != nil {
@@ -160,7 +160,7 @@ func (m *merger) write() error {
 
 // clauseSelector returns a CASE expression that yields the number of the first WHEN clause that applies to a row.
 // It considers the NOT MATCHED clauses if isNew is true, and the MATCHED clauses otherwise.
-func (m *merger) choice(isNew bool, before ...ast.When) ast.Expr {
+func (m *mergeRewriter) clauseSelector(isNew bool, before ...ast.When) ast.Expr {
 	c := &ast.Case{Pos: m.statement.Pos, Whens: before}
 	for i, clause := range m.statement.Clauses {
 		if clause.New != isNew {
@@ -170,13 +170,13 @@ func (m *merger) choice(isNew bool, before ...ast.When) ast.Expr {
 		if cond == nil {
 			cond = &ast.Literal{Kind: ast.Bool, Text: "true"}
 		}
-		c.Whens = append(c.Whens, ast.When{Pos: clause.Pos, Cond: cond, Result: integer(i + 1)})
+		c.Whens = append(c.Whens, ast.When{Pos: clause.Pos, Cond: cond, Result: integerLiteral(i + 1)})
 	}
 	return c
 }
 
 // clause adds the INSERT, UPDATE or DELETE for one WHEN clause.
-func (m *merger) clause(c *ast.MergeClause, number int) error {
+func (m *mergeRewriter) clause(c *ast.MergeClause, number int) error {
 	var q ast.Statement
 	done := []ast.SelectItem{{Expr: &ast.Literal{Kind: ast.Bool, Text: "true"}}}
 	switch {
@@ -188,13 +188,13 @@ func (m *merger) clause(c *ast.MergeClause, number int) error {
 		if err != nil {
 			return err
 		}
-		in.Source = &ast.Select{Pos: c.Pos, Items: items, From: m.rows(mergeNew),
-			Where: same(column(m.source, mergeNew), integer(number))}
+		in.Source = &ast.Select{Pos: c.Pos, Items: items, From: m.rows(mergeUnmatched),
+			Where: equalsExpr(astColumnRef(m.source, mergeUnmatched), integerLiteral(number))}
 		q = &in
 	case c.Set != nil:
-		q = &ast.Update{Pos: c.Pos, Table: m.statement.Table, Set: c.Set, From: m.rows(mergeRows), Where: m.met(number), Returning: done}
+		q = &ast.Update{Pos: c.Pos, Table: m.statement.Table, Set: c.Set, From: m.rows(mergeRows), Where: m.matchedRowCondition(number), Returning: done}
 	case c.Delete:
-		q = &ast.Delete{Pos: c.Pos, Table: m.statement.Table, Using: m.rows(mergeRows), Where: m.met(number), Returning: done}
+		q = &ast.Delete{Pos: c.Pos, Table: m.statement.Table, Using: m.rows(mergeRows), Where: m.matchedRowCondition(number), Returning: done}
 	default:
 		return nil
 	}
@@ -213,7 +213,7 @@ func (m *merger) clause(c *ast.MergeClause, number int) error {
 
 // values converts the VALUES row of an INSERT action to a select list and sets in.Columns to match. It omits the
 // columns whose value is DEFAULT.
-func (m *merger) values(in *ast.Insert) (items []ast.SelectItem, err error) {
+func (m *mergeRewriter) values(in *ast.Insert) (items []ast.SelectItem, err error) {
 	columns := in.Columns
 	if in.Columns = nil; in.Source == nil {
 		return nil, nil
@@ -242,7 +242,7 @@ func (m *merger) values(in *ast.Insert) (items []ast.SelectItem, err error) {
 }
 
 // result builds the main query, which returns one row per row written.
-func (m *merger) result() *ast.Select {
+func (m *mergeRewriter) result() *ast.Select {
 	yes := []ast.SelectItem{{Expr: &ast.Literal{Kind: ast.Bool, Text: "true"}}}
 	var all *ast.Select
 	for _, name := range slices.Concat(m.deletes, m.updates, m.inserts) {
@@ -260,26 +260,26 @@ func (m *merger) result() *ast.Select {
 }
 
 // rows returns a FROM list that reads the named WITH query under the source's name.
-func (m *merger) rows(query string) []ast.TableExpr {
+func (m *mergeRewriter) rows(query string) []ast.TableExpr {
 	return []ast.TableExpr{&ast.Table{Pos: m.statement.Pos, Name: ast.TableName{Name: query}, Alias: m.source}}
 }
 
 // matchedRowCondition returns the condition that joins a target row to the source row that matched it, restricted
 // to the given WHEN clause.
-func (m *merger) met(clause int) ast.Expr {
-	all := &ast.And{Pos: m.statement.Pos, Args: []ast.Expr{m.isFor(clause)}}
+func (m *mergeRewriter) matchedRowCondition(clause int) ast.Expr {
+	all := &ast.And{Pos: m.statement.Pos, Args: []ast.Expr{m.clauseCondition(clause)}}
 	for i, k := range m.table.PrimaryKey {
-		all.Args = append(all.Args, same(column(m.target, m.table.Columns[k].Name), column(m.source, mergeKey+strconv.Itoa(i))))
+		all.Args = append(all.Args, equalsExpr(astColumnRef(m.target, m.table.Columns[k].Name), astColumnRef(m.source, mergeKey+strconv.Itoa(i))))
 	}
 	return all
 }
 
-func (m *merger) isFor(clause int) ast.Expr {
-	return same(column(m.source, mergeClause), integer(clause))
+func (m *mergeRewriter) clauseCondition(clause int) ast.Expr {
+	return equalsExpr(astColumnRef(m.source, mergeClause), integerLiteral(clause))
 }
 
-func column(parts ...string) ast.Expr { return &ast.ColumnRef{Parts: parts} }
+func astColumnRef(parts ...string) ast.Expr { return &ast.ColumnRef{Parts: parts} }
 
-func same(l, r ast.Expr) ast.Expr { return &ast.Binary{Op: ast.Operator{Name: "="}, L: l, R: r} }
+func equalsExpr(l, r ast.Expr) ast.Expr { return &ast.Binary{Op: ast.Operator{Name: "="}, L: l, R: r} }
 
-func integer(n int) ast.Expr { return &ast.Literal{Kind: ast.Integer, Text: strconv.Itoa(n)} }
+func integerLiteral(n int) ast.Expr { return &ast.Literal{Kind: ast.Integer, Text: strconv.Itoa(n)} }

@@ -12,13 +12,13 @@ import (
 // move binds MOVE.
 func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	if s.Group {
-		return b.moveGroups(s)
+		return b.movePlacementGroups(s)
 	}
-	t, err := b.writable(s.Table.Name)
+	t, err := b.lookupWritable(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
-	b.Need(t.OID, privilege.Move)
+	b.RequirePrivilege(t.OID, privilege.Move)
 	if t.Grouped() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move individual rows of table %q", t.Name).
 			WithDetail("The rows belong to placement groups and move with them.").
@@ -28,45 +28,45 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	sc := &Scope{relations: []*relation{r}}
+	sc := &Scope{relations: []*scopeRelation{r}}
 	m := &plan.Move{Table: t}
 	var where expr.Expr
 	if s.Where != nil {
-		nodes := b.optimizer.Expressions()
-		if where, err = b.moveCondition(s.Where, sc); err == nil && asksPerRow(where) {
-			b.optimizer.Forget(nodes)
-			where, err = b.moveCondition(keyInQuery(s, t), sc)
+		nodes := b.optimizer.SubqueryCount()
+		if where, err = b.moveCondition(s.Where, sc); err == nil && hasCorrelatedSubquery(where) {
+			b.optimizer.TruncateSubqueries(nodes)
+			where, err = b.moveCondition(conditionAsSubquery(s, t), sc)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	secure, err := b.visible(t, catalog.SelectRows)
+	secure, err := b.visibilityCondition(t, catalog.SelectRows)
 	if err != nil {
 		return nil, err
 	}
-	if m.Access, err = b.optimizer.Restrict(&m.Program, t, secure, where); err != nil {
+	if m.Access, err = b.optimizer.ChooseAccess(&m.Program, t, secure, where); err != nil {
 		return nil, err
 	}
 	if err := b.destination(s, m); err != nil {
 		return nil, err
 	}
-	b.program(&m.Program)
+	b.registerPushdown(&m.Program)
 	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
 }
 
 // moveCondition binds the WHERE clause of a MOVE. Partitions evaluate the clause, so its subqueries are made
 // uncorrelated if possible and run once beforehand.
 func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
-	if x, err := b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc, once: true}); err == nil {
+	if x, err := b.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, uncorrelatedOnly: true}); err == nil {
 		return x, nil
 	}
-	return b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc})
+	return b.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc})
 }
 
 // conditionAsSubquery rewrites the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)". It is
 // used if partitions cannot evaluate the condition themselves.
-func keyInQuery(s *ast.Move, t *catalog.Table) ast.Expr {
+func conditionAsSubquery(s *ast.Move, t *catalog.Table) ast.Expr {
 	key := &ast.ColumnRef{Parts: []string{"ctid"}}
 	if len(t.PrimaryKey) == 1 {
 		key.Parts[0] = t.Columns[t.PrimaryKey[0]].Name

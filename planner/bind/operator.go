@@ -10,11 +10,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-func (b *Binder) unary(e *ast.Unary, p *Clause) (expr.Expr, error) {
+func (b *Binder) unary(e *ast.Unary, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
-	return b.apply(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, nil, x[0]) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, nil, x[0]) })
 }
 
 func (b *Binder) operatorSchema(o ast.Operator) error {
@@ -24,23 +24,23 @@ func (b *Binder) operatorSchema(o ast.Operator) error {
 	return nil
 }
 
-func (b *Binder) binary(e *ast.Binary, p *Clause) (expr.Expr, error) {
+func (b *Binder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
 	l, lok := e.L.(*ast.Row)
 	r, rok := e.R.(*ast.Row)
 	if lok && rok {
-		return b.rows(e, e.Op.Name, l, r, p)
+		return b.compareRows(e, e.Op.Name, l, r, p)
 	}
 	if q, ok := e.R.(*ast.Subquery); ok && lok {
 		return b.compareQuery(e, l, q, p)
 	}
-	return b.apply(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, x[0], x[1]) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, x[0], x[1]) })
 }
 
 // compareRows binds a comparison of two row constructors.
-func (b *Binder) rows(n ast.Expr, op string, l, r *ast.Row, p *Clause) (expr.Expr, error) {
+func (b *Binder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	left, err := b.exprs(l.Args, p)
 	if err != nil {
 		return nil, err
@@ -50,10 +50,10 @@ func (b *Binder) rows(n ast.Expr, op string, l, r *ast.Row, p *Clause) (expr.Exp
 		return nil, err
 	}
 	x, err := expr.NewRowCompare(op, left, right)
-	return x, blame(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
+	return x, withErrorPosition(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
 }
 
-func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *ClauseContext, join func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	list := make([]expr.Expr, 0, len(args))
 	for _, a := range args {
 		x, err := b.Condition(a, what, p)
@@ -66,7 +66,7 @@ func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join
 	return x, At(err, n)
 }
 
-func (b *Binder) isNull(e *ast.IsNull, p *Clause) (expr.Expr, error) {
+func (b *Binder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) {
 	if r, ok := e.X.(*ast.Row); ok {
 		// A row IS NULL if all its fields are null, and IS NOT NULL if none is.
 		args, _, err := b.fieldList(r.Args, p)
@@ -85,10 +85,10 @@ func (b *Binder) isNull(e *ast.IsNull, p *Clause) (expr.Expr, error) {
 		}
 		return expr.NewAnd(args...)
 	}
-	return b.apply(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsNull(x[0], e.Not) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsNull(x[0], e.Not) })
 }
 
-func (b *Binder) isBool(e *ast.IsBool, p *Clause) (expr.Expr, error) {
+func (b *Binder) isBool(e *ast.IsBool, p *ClauseContext) (expr.Expr, error) {
 	truth := expr.IsTrue
 	switch e.What {
 	case ast.False:
@@ -105,11 +105,11 @@ func (b *Binder) isBool(e *ast.IsBool, p *Clause) (expr.Expr, error) {
 }
 
 // distinct binds IS [NOT] DISTINCT FROM. Two rows are distinct if any pair of their fields is.
-func (b *Binder) distinct(e *ast.IsDistinct, p *Clause) (expr.Expr, error) {
+func (b *Binder) distinct(e *ast.IsDistinct, p *ClauseContext) (expr.Expr, error) {
 	l, lok := e.L.(*ast.Row)
 	r, rok := e.R.(*ast.Row)
 	if !lok || !rok {
-		return b.apply(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsDistinct(x[0], x[1], e.Not) })
+		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsDistinct(x[0], x[1], e.Not) })
 	}
 	if len(l.Args) != len(r.Args) {
 		return nil, pgerror.New(pgerror.SyntaxError, "unequal number of entries in row expressions").At(e.Position())
@@ -128,13 +128,13 @@ func (b *Binder) distinct(e *ast.IsDistinct, p *Clause) (expr.Expr, error) {
 }
 
 // rowsBetween binds BETWEEN on row constructors by expanding it into row comparisons.
-func (b *Binder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *Clause) (expr.Expr, error) {
+func (b *Binder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	within := func(low, high *ast.Row) (expr.Expr, error) {
-		above, err := b.rows(e, ">=", x, low, p)
+		above, err := b.compareRows(e, ">=", x, low, p)
 		if err != nil {
 			return nil, err
 		}
-		below, err := b.rows(e, "<=", x, high, p)
+		below, err := b.compareRows(e, "<=", x, high, p)
 		if err != nil {
 			return nil, err
 		}
@@ -153,7 +153,7 @@ func (b *Binder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *Clause) (
 	return cond, err
 }
 
-func (b *Binder) between(e *ast.Between, p *Clause) (expr.Expr, error) {
+func (b *Binder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error) {
 	if row, ok := e.X.(*ast.Row); ok {
 		lo, lok := e.Lo.(*ast.Row)
 		hi, hok := e.Hi.(*ast.Row)
@@ -162,24 +162,24 @@ func (b *Binder) between(e *ast.Between, p *Clause) (expr.Expr, error) {
 		}
 	}
 	var x, low expr.Expr
-	_, err := b.apply(e, p, []ast.Expr{e.X, e.Lo}, func(args []expr.Expr) (expr.Expr, error) {
+	_, err := b.bindWithArgs(e, p, []ast.Expr{e.X, e.Lo}, func(args []expr.Expr) (expr.Expr, error) {
 		x, low = args[0], args[1]
 		return expr.NewOperator(">=", x, low) // as in PostgreSQL, infer parameter types before binding Hi
 	})
 	if err != nil {
 		return nil, err
 	}
-	return b.apply(e, p, []ast.Expr{e.Hi}, func(high []expr.Expr) (expr.Expr, error) {
+	return b.bindWithArgs(e, p, []ast.Expr{e.Hi}, func(high []expr.Expr) (expr.Expr, error) {
 		return expr.NewBetween(x, low, high[0], e.Not, e.Symmetric)
 	})
 }
 
-func (b *Binder) like(e *ast.Like, p *Clause) (expr.Expr, error) {
+func (b *Binder) like(e *ast.Like, p *ClauseContext) (expr.Expr, error) {
 	args := []ast.Expr{e.X, e.Pattern}
 	if e.Escape != nil {
 		args = append(args, e.Escape)
 	}
-	return b.apply(e, p, args, func(x []expr.Expr) (expr.Expr, error) {
+	return b.bindWithArgs(e, p, args, func(x []expr.Expr) (expr.Expr, error) {
 		var escape expr.Expr
 		if len(x) == 3 {
 			escape = x[2]
@@ -191,7 +191,7 @@ func (b *Binder) like(e *ast.Like, p *Clause) (expr.Expr, error) {
 	})
 }
 
-func (b *Binder) in(e *ast.In, p *Clause) (expr.Expr, error) {
+func (b *Binder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 	if e.Query != nil {
 		x, err := b.anyQuery(plan.AnySubquery, "=", e.X, e.Query, e, p)
 		if err == nil && e.Not {
@@ -203,10 +203,10 @@ func (b *Binder) in(e *ast.In, p *Clause) (expr.Expr, error) {
 		return b.inRows(e, row, p)
 	}
 	args := append([]ast.Expr{e.X}, e.List...)
-	return b.apply(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.Context, x[0], x[1:], e.Not) })
+	return b.bindWithArgs(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.Context, x[0], x[1:], e.Not) })
 }
 
-func (b *Binder) inRows(e *ast.In, row *ast.Row, p *Clause) (expr.Expr, error) {
+func (b *Binder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	left, err := b.exprs(row.Args, p)
 	if err != nil {
 		return nil, err
@@ -224,10 +224,10 @@ func (b *Binder) inRows(e *ast.In, row *ast.Row, p *Clause) (expr.Expr, error) {
 		args = append(args, r.Args...)
 	}
 	x, err := expr.NewRowIn(b.Context, left, rows, e.Not)
-	return x, blame(err, e, args)
+	return x, withErrorPosition(err, e, args)
 }
 
-func (b *Binder) anyAll(e *ast.AnyAll, p *Clause) (expr.Expr, error) {
+func (b *Binder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
@@ -238,12 +238,12 @@ func (b *Binder) anyAll(e *ast.AnyAll, p *Clause) (expr.Expr, error) {
 		}
 		return b.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
 	}
-	return b.apply(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
+	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
 		return expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
 	})
 }
 
-func (b *Binder) caseExpr(e *ast.Case, p *Clause) (expr.Expr, error) {
+func (b *Binder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) {
 	var operand, otherwise expr.Expr
 	var err error
 	if e.Operand != nil {
@@ -276,12 +276,12 @@ func (b *Binder) caseExpr(e *ast.Case, p *Clause) (expr.Expr, error) {
 		parts = append(parts, e.Else)
 		results, types = append(results, e.Else), append(types, otherwise.Type())
 	}
-	x, err := expr.NewCaseWithin(b.Context, operand, whens, otherwise)
-	return x, blame(unmatched(err, types, results), e, parts)
+	x, err := expr.NewCaseInterruptible(b.Context, operand, whens, otherwise)
+	return x, withErrorPosition(withMismatchPosition(err, types, results), e, parts)
 }
 
 // subscript binds x[i][j], or a slice.
-func (b *Binder) subscript(e *ast.Subscript, p *Clause) (expr.Expr, error) {
+func (b *Binder) subscript(e *ast.Subscript, p *ClauseContext) (expr.Expr, error) {
 	x, err := b.Expr(e.X, p)
 	if err != nil {
 		return nil, err
@@ -300,12 +300,12 @@ func (b *Binder) subscript(e *ast.Subscript, p *Clause) (expr.Expr, error) {
 	} else {
 		x, err = expr.NewSubscript(x, list...)
 	}
-	return x, blame(err, e, parts)
+	return x, withErrorPosition(err, e, parts)
 }
 
 // indexes binds array subscripts. It returns one index per dimension or, for a slice, two bounds per dimension,
 // with nil for an omitted bound. In a slice, [i] means [1:i].
-func (b *Binder) indexes(list []ast.Index, slice bool, p *Clause) ([]expr.Expr, error) {
+func (b *Binder) indexes(list []ast.Index, slice bool, p *ClauseContext) ([]expr.Expr, error) {
 	var parts []ast.Expr
 	for _, i := range list {
 		switch {
@@ -330,7 +330,7 @@ func (b *Binder) indexes(list []ast.Index, slice bool, p *Clause) ([]expr.Expr, 
 	return out, nil
 }
 
-func (b *Binder) collate(e *ast.Collate, p *Clause) (expr.Expr, error) {
+func (b *Binder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error) {
 	switch {
 	case e.Name.Schema != "" && e.Name.Schema != "pg_catalog":
 	case e.Name.Name == "C" || e.Name.Name == "POSIX" || e.Name.Name == "default" || e.Name.Name == "ucs_basic":

@@ -19,7 +19,7 @@ func TestJoinOfGroupReadsLate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := p.ReadsLate(); got != want {
+		if got := p.ReadsAfterFirstRow(); got != want {
 			t.Errorf("%s: reads late: %t", sql, got)
 		}
 	}

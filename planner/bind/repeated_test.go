@@ -73,7 +73,7 @@ func TestManyLabels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e := p.Root.(*plan.ChangeDefinitions).Change.Set[0].Enum; len(e.Values) != 3 || e.Find("l2") != 2 || e.Values[1].Place >= e.Values[2].Place {
+	if e := p.Root.(*plan.ChangeDefinitions).Change.Set[0].Enum; len(e.Values) != 3 || e.Find("l2") != 2 || e.Values[1].SortKey >= e.Values[2].SortKey {
 		t.Errorf("%v", e)
 	}
 }

@@ -16,64 +16,64 @@ import (
 
 // Scope holds the relations whose columns are visible in one query.
 type Scope struct {
-	relations []*relation
-	level     *level // link to the enclosing queries, or nil at the top level
+	relations []*scopeRelation
+	level     *queryLevel // link to the enclosing queries, or nil at the top level
 	// skipped temporarily hides this scope's relations from nested queries (see rebindCTE).
 	skipped bool
 	// subqueries holds the subqueries correlated with this scope, keyed by their encoded syntax trees. It is nil
 	// unless the query needs to detect identical subqueries (see dedupeSubquery).
-	queries map[string]*expr.Subquery
+	subqueries map[string]*expr.Subquery
 }
 
 // scopeRelation is a table, view, subquery, function or join, under the name that the statement uses for it.
-type relation struct {
-	name     string // the alias or table name; empty if it cannot be referenced
-	schema   string // empty if the relation has an alias
-	hiddenBy string // the table's own name, if an alias hides it
-	columns  []scopeColumn
-	read     bool             // the statement reads at least one of its columns
-	scalar   bool             // a single-column function result; the relation name denotes that column
-	rows     logical.Relation // the row source; nil for a join
-	found    *expr.Column     // for a subquery in FROM; see isNullExtended
+type scopeRelation struct {
+	name         string // the alias or table name; empty if it cannot be referenced
+	schema       string // empty if the relation has an alias
+	originalName string // the table's own name, if an alias hides it
+	columns      []scopeColumn
+	read         bool             // the statement reads at least one of its columns
+	scalar       bool             // a single-column function result; the relation name denotes that column
+	rows         logical.Relation // the row source; nil for a join
+	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
 }
 
 // scopeColumn is a column of a scopeRelation.
 type scopeColumn struct {
-	name   string
-	label  string // display name, if it differs from name
-	of     string // relation name to display, if the query has several relations
-	typ    datum.Type
-	index  logical.ColumnID
-	x      expr.Expr // the expression of a computed column; nil to use index
-	hidden bool      // omitted from the expansion of *
-	merged bool      // merged by JOIN ... USING; needs a table qualifier
-	table  object.OID
-	attr   uint16    // 1-based attribute number; 0 for a system column
-	in     *relation // the owning relation, for a table or view column
+	name      string
+	label     string // display name, if it differs from name
+	qualifier string // relation name to display, if the query has several relations
+	typ       datum.Type
+	index     logical.ColumnID
+	x         expr.Expr // the expression of a computed column; nil to use index
+	hidden    bool      // omitted from the expansion of *
+	merged    bool      // merged by JOIN ... USING; needs a table qualifier
+	table     object.OID
+	attr      uint16         // 1-based attribute number; 0 for a system column
+	relation  *scopeRelation // the owning relation, for a table or view column
 	// requirements lists the privileges needed to read the column, if it belongs to a view that the statement
 	// writes through.
-	needs []catalog.Need
+	requirements []catalog.RequiredPrivilege
 	// computedFrom is set for PostgreSQL's system columns (ctid, xmin and so on), which are not stored but computed
 	// from this row. Their index is -1.
-	computed *tableRow
+	computedFrom *tableRowRef
 	// derived is true for an output column of a subquery. Reading it requires no privileges on table.
 	derived bool
 }
 
 // tableRelation returns the scope entry for a table or view whose columns are numbered from base.
-func (b *Binder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*relation, error) {
-	r := &relation{name: t.Name, schema: b.SchemaName(t.Schema)}
+func (b *Binder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*scopeRelation, error) {
+	r := &scopeRelation{name: t.Name, schema: b.SchemaName(t.Schema)}
 	if ref.Alias != "" {
-		r.name, r.schema, r.hiddenBy = ref.Alias, "", t.Name
+		r.name, r.schema, r.originalName = ref.Alias, "", t.Name
 	}
 	if r.columns = tableColumns(t, base); t.IsView() {
 		r.columns = viewColumns(t, base)
 	}
-	if b.naming != nil {
-		b.naming.restore(r, t, ref.Name)
+	if b.storedNames != nil {
+		b.storedNames.restoreNames(r, t, ref.Name)
 	}
 	for i := range r.columns {
-		r.columns[i].in = r
+		r.columns[i].relation = r
 	}
 	if err := r.rename(ref.Columns, "table"); err != nil {
 		return nil, err
@@ -87,15 +87,15 @@ func tableColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + len(t.Columns) + i, hidden: true,
 			table: t.OID})
 	}
-	row := &tableRow{t, base}
-	for _, c := range postgresColumns {
-		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: -1, hidden: true, table: t.OID, computed: row})
+	row := &tableRowRef{t, base}
+	for _, c := range postgresSystemColumns {
+		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: -1, hidden: true, table: t.OID, computedFrom: row})
 	}
 	return columns
 }
 
 func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
-	columns := make([]scopeColumn, 0, len(t.Columns)+len(catalog.SystemColumns)+len(postgresColumns))
+	columns := make([]scopeColumn, 0, len(t.Columns)+len(catalog.SystemColumns)+len(postgresSystemColumns))
 	for i, c := range t.Columns {
 		if c.Dropped {
 			continue
@@ -107,7 +107,7 @@ func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 }
 
 // rename applies the column aliases of t AS a (x, y). what is "table" or "join" and selects the error message.
-func (r *relation) rename(names []ast.Ident, what string) error {
+func (r *scopeRelation) rename(names []ast.Ident, what string) error {
 	i := 0
 	for c := range r.columns {
 		if r.columns[c].hidden || i >= len(names) {
@@ -127,7 +127,7 @@ func (r *relation) rename(names []ast.Ident, what string) error {
 }
 
 // column resolves a column reference in s only, without searching enclosing scopes.
-func (b *Binder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *relation, error) {
+func (b *Binder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scopeRelation, error) {
 	name := ref.Parts[len(ref.Parts)-1]
 	if len(ref.Parts) == 1 {
 		return b.bareColumn(s, name, ref)
@@ -152,7 +152,7 @@ func (b *Binder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *relation, e
 	return *found, r, nil
 }
 
-func (b *Binder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found scopeColumn, in *relation, err error) {
+func (b *Binder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found scopeColumn, in *scopeRelation, err error) {
 	for _, r := range s.relations {
 		if err := b.Interrupted(); err != nil {
 			return found, nil, err
@@ -175,7 +175,7 @@ func (b *Binder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found sc
 }
 
 // qualifier returns the relation in s that [catalog.][schema.]table names.
-func (b *Binder) qualifier(s *Scope, parts []string, at ast.Node) (*relation, error) {
+func (b *Binder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeRelation, error) {
 	schema, name := "", parts[len(parts)-1]
 	switch {
 	case len(parts) == 3:
@@ -201,18 +201,18 @@ func missingRelation(s *Scope, name string, at ast.Node) error {
 	reachable := s.relations
 	for ; s != nil; s = s.outer() {
 		for _, r := range s.relations {
-			if r.hiddenBy == name {
+			if r.originalName == name {
 				return pgerror.New(pgerror.UndefinedTable, "invalid reference to FROM-clause entry for table %q", name).
 					WithHint("Perhaps you meant to reference the table alias %q.", r.name).At(at.Position())
 			}
 		}
 		beside := reachable
 		if s.level != nil {
-			if slices.ContainsFunc(s.level.barred, func(r *relation) bool { return r.name == name }) {
+			if slices.ContainsFunc(s.level.barred, func(r *scopeRelation) bool { return r.name == name }) {
 				return pgerror.New(pgerror.InvalidColumnReference, "invalid reference to FROM-clause entry for table %q", name).
 					WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.").At(at.Position())
 			}
-			beside = append(beside[:len(beside):len(beside)], s.level.beside...)
+			beside = append(beside[:len(beside):len(beside)], s.level.siblings...)
 		}
 		for _, r := range beside {
 			if r.name == name {
@@ -241,38 +241,38 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 		name = c.label
 	}
 	if c.table != 0 && !c.derived {
-		b.Need(c.table, privilege.Select, c.privilegeColumns()...)
+		b.RequirePrivilege(c.table, privilege.Select, c.privilegeColumns()...)
 	}
-	for _, n := range c.needs {
-		needColumns(b.note(n), n.Columns)
+	for _, n := range c.requirements {
+		addRequiredColumns(b.recordRequirement(n), n.Columns)
 	}
-	if c.in != nil {
-		c.in.read = true
+	if c.relation != nil {
+		c.relation.read = true
 	}
-	if c.computed != nil && c.x == nil {
-		return c.computed.column(&c)
+	if c.computedFrom != nil && c.x == nil {
+		return c.computedFrom.column(&c)
 	}
 	index := c.index
 	if c.x != nil {
 		plain, ok := c.x.(*expr.Column)
 		if !ok {
-			b.grow(expr.Size(c.x) * nodeBytes)
+			b.countMemory(expr.Size(c.x) * nodeBytes)
 			return c.x
 		}
 		index, name = plain.Index, plain.Name
 	}
 	e := expr.NewColumn(index, c.typ, name)
-	e.Of = c.of
-	b.where[e] = at.Position()
+	e.Relation = c.qualifier
+	b.columnPositions[e] = at.Position()
 	return e
 }
 
 // RowScope returns a scope that contains only t's own columns, for binding an expression that is stored with the
 // table.
 func RowScope(t *catalog.Table) *Scope {
-	r := &relation{name: t.Name, columns: ownColumns(t, 0)}
+	r := &scopeRelation{name: t.Name, columns: ownColumns(t, 0)}
 	for i := range r.columns {
 		r.columns[i].table = 0 // defining the expression requires no SELECT privilege
 	}
-	return &Scope{relations: []*relation{r}}
+	return &Scope{relations: []*scopeRelation{r}}
 }

@@ -17,12 +17,12 @@ const (
 
 // searchCycleRewriter rewrites a recursive WITH query to compute the columns that its SEARCH and CYCLE clauses add.
 // Those columns record how each row was reached.
-type marks struct {
+type searchCycleRewriter struct {
 	*ast.CTE
 }
 
 // names returns the names of the added columns.
-func (m marks) names() (list []ast.Ident) {
+func (m searchCycleRewriter) names() (list []ast.Ident) {
 	if m.Search != nil {
 		list = append(list, m.Search.Set)
 	}
@@ -34,7 +34,7 @@ func (m marks) names() (list []ast.Ident) {
 
 // check rejects references to unknown columns, and added columns whose names are already in use. columns lists the
 // query's own columns.
-func (m marks) check(columns []string) error {
+func (m searchCycleRewriter) check(columns []string) error {
 	check := func(clause string, of []ast.Ident) error {
 		for i, c := range of {
 			if !slices.Contains(columns, c.Name) {
@@ -67,7 +67,7 @@ func (m marks) check(columns []string) error {
 
 // translateError adjusts an error from binding the rewritten non-recursive term. If the cause is a SEARCH or CYCLE
 // column that the query lacks, it returns a message that reports this.
-func (m marks) missing(err error) error {
+func (m searchCycleRewriter) translateError(err error) error {
 	if pe := pgerror.As(err); pe != nil && pe.Code == pgerror.UndefinedColumn && strings.Contains(pe.Message, baseRows+".") {
 		return pgerror.New(pgerror.SyntaxError, "a column of SEARCH or CYCLE is not in the WITH query column list").At(m.Position())
 	}
@@ -75,16 +75,16 @@ func (m marks) missing(err error) error {
 }
 
 // row builds a ROW expression from before, followed by the given columns of the relation named rows.
-func (m marks) row(rows string, columns []ast.Ident, before ...ast.Expr) ast.Expr {
+func (m searchCycleRewriter) row(rows string, columns []ast.Ident, before ...ast.Expr) ast.Expr {
 	r := &ast.Row{Pos: m.Pos, Explicit: true, Args: before}
 	for _, c := range columns {
-		r.Args = append(r.Args, column(rows, c.Name))
+		r.Args = append(r.Args, astColumnRef(rows, c.Name))
 	}
 	return r
 }
 
 // cycleMark returns the value of the cycle mark column for a row that does or does not close a cycle.
-func (m marks) value(repeated bool) ast.Expr {
+func (m searchCycleRewriter) cycleMark(repeated bool) ast.Expr {
 	switch {
 	case m.Cycle.To == nil && repeated:
 		return &ast.Literal{Pos: m.Cycle.Pos, Kind: ast.Bool, Text: "true"}
@@ -97,14 +97,14 @@ func (m marks) value(repeated bool) ast.Expr {
 }
 
 // selectAllFrom builds SELECT name.* FROM (q) AS name (columns).
-func (m marks) over(q *ast.Select, name string, columns []ast.Ident) *ast.Select {
+func (m searchCycleRewriter) selectAllFrom(q *ast.Select, name string, columns []ast.Ident) *ast.Select {
 	return &ast.Select{Pos: q.Pos, Items: []ast.SelectItem{{Expr: &ast.ColumnRef{Parts: []string{name}, Star: true}}},
 		From: []ast.TableExpr{&ast.DerivedTable{Pos: q.Pos, Query: q, Alias: name, Columns: columns}}}
 }
 
 // base returns the non-recursive term q with the added columns.
-func (m marks) base(q *ast.Select) *ast.Select {
-	out := m.over(q, baseRows, m.Columns)
+func (m searchCycleRewriter) base(q *ast.Select) *ast.Select {
+	out := m.selectAllFrom(q, baseRows, m.Columns)
 	add := func(x ast.Expr, name ast.Ident) {
 		out.Items = append(out.Items, ast.SelectItem{Expr: x, Alias: name.Name})
 	}
@@ -113,28 +113,28 @@ func (m marks) base(q *ast.Select) *ast.Select {
 	}
 	switch s := m.Search; {
 	case s != nil && s.Breadth:
-		add(m.row(baseRows, s.By, m.long(integer(0))), s.Set)
+		add(m.row(baseRows, s.By, m.asBigint(integerLiteral(0))), s.Set)
 	case s != nil:
 		add(path(s.By), s.Set)
 	}
 	if c := m.Cycle; c != nil {
-		add(m.value(false), c.Set)
+		add(m.cycleMark(false), c.Set)
 		add(path(c.Columns), c.Using)
 	}
 	return out
 }
 
-func (m marks) long(x ast.Expr) ast.Expr {
+func (m searchCycleRewriter) asBigint(x ast.Expr) ast.Expr {
 	return &ast.Cast{Pos: m.Pos, X: x, Type: ast.TypeName{Pos: m.Pos, Name: "int8"}}
 }
 
 // step returns the recursive term q with the added columns, which are computed from those of the parent row.
 // columns lists the query's own columns.
-func (m marks) step(q *ast.Select, columns []string) (*ast.Select, error) {
+func (m searchCycleRewriter) step(q *ast.Select, columns []string) (*ast.Select, error) {
 	from := ""
 	for _, e := range q.From {
 		if from == "" {
-			from = m.reference(e)
+			from = m.selfReferenceName(e)
 		}
 	}
 	if q.Op == ast.NoSetOp && len(q.From) == 0 {
@@ -150,37 +150,37 @@ func (m marks) step(q *ast.Select, columns []string) (*ast.Select, error) {
 		names[i].Name = name
 	}
 	for _, n := range m.names() {
-		inner.Items = append(inner.Items, ast.SelectItem{Expr: column(from, n.Name)})
+		inner.Items = append(inner.Items, ast.SelectItem{Expr: astColumnRef(from, n.Name)})
 		names = append(names, n)
 	}
-	out := m.over(&inner, stepRows, names)
+	out := m.selectAllFrom(&inner, stepRows, names)
 	out.Items = nil
 	for _, name := range columns {
-		out.Items = append(out.Items, ast.SelectItem{Expr: column(stepRows, name)})
+		out.Items = append(out.Items, ast.SelectItem{Expr: astColumnRef(stepRows, name)})
 	}
 	add := func(x ast.Expr) { out.Items = append(out.Items, ast.SelectItem{Expr: x}) }
 	longer := func(path ast.Ident, columns []ast.Ident) ast.Expr {
-		return &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "||"}, L: column(stepRows, path.Name), R: m.row(stepRows, columns)}
+		return &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "||"}, L: astColumnRef(stepRows, path.Name), R: m.row(stepRows, columns)}
 	}
 	switch s := m.Search; {
 	case s != nil && s.Breadth:
-		depth := &ast.Field{Pos: m.Pos, X: column(stepRows, s.Set.Name), Name: "f1"}
-		add(m.row(stepRows, s.By, &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "+"}, L: m.long(depth), R: integer(1)}))
+		depth := &ast.Field{Pos: m.Pos, X: astColumnRef(stepRows, s.Set.Name), Name: "f1"}
+		add(m.row(stepRows, s.By, &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "+"}, L: m.asBigint(depth), R: integerLiteral(1)}))
 	case s != nil:
 		add(longer(s.Set, s.By))
 	}
 	if c := m.Cycle; c != nil {
-		met := &ast.AnyAll{Pos: m.Pos, Op: ast.Operator{Name: "="}, X: m.row(stepRows, c.Columns), Array: column(stepRows, c.Using.Name)}
-		add(&ast.Case{Pos: m.Pos, Whens: []ast.When{{Cond: met, Result: m.value(true)}}, Else: m.value(false)})
+		met := &ast.AnyAll{Pos: m.Pos, Op: ast.Operator{Name: "="}, X: m.row(stepRows, c.Columns), Array: astColumnRef(stepRows, c.Using.Name)}
+		add(&ast.Case{Pos: m.Pos, Whens: []ast.When{{Cond: met, Result: m.cycleMark(true)}}, Else: m.cycleMark(false)})
 		add(longer(c.Using, c.Columns))
-		out.Where = &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "<>"}, L: column(stepRows, c.Set.Name), R: m.value(true)}
+		out.Where = &ast.Binary{Pos: m.Pos, Op: ast.Operator{Name: "<>"}, L: astColumnRef(stepRows, c.Set.Name), R: m.cycleMark(true)}
 	}
 	return out, nil
 }
 
 // selfReferenceName returns the name or alias under which the FROM item e references the recursive query, or "" if
 // it does not.
-func (m marks) reference(e ast.TableExpr) string {
+func (m searchCycleRewriter) selfReferenceName(e ast.TableExpr) string {
 	switch e := e.(type) {
 	case *ast.Table:
 		if e.Name.Schema != "" || e.Name.Name != m.Name {
@@ -194,10 +194,10 @@ func (m marks) reference(e ast.TableExpr) string {
 		if e.Alias != "" {
 			return ""
 		}
-		if left := m.reference(e.Left); left != "" {
+		if left := m.selfReferenceName(e.Left); left != "" {
 			return left
 		}
-		return m.reference(e.Right)
+		return m.selfReferenceName(e.Right)
 	}
 	return ""
 }

@@ -16,7 +16,7 @@ import (
 
 // selectStatement binds a top-level SELECT or VALUES statement.
 func (b *Binder) selectStatement(s *ast.Select) (*plan.Plan, error) {
-	sel, err := b.selection(s, nil)
+	sel, err := b.buildSelect(s, nil)
 	if err == nil {
 		err = resolveItems(sel, nil)
 	}
@@ -25,21 +25,21 @@ func (b *Binder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	}
 	q, root := sel.query(), &plan.Query{}
 	if b.Config.Cursor {
-		root.Positions = sel.positions(q.meaning)
+		root.Positions = sel.addCursorKeys(q.logical)
 	}
-	b.plan(&root.Stage, q.meaning)
-	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Reads: !b.changes, Cacheable: true, Root: root}, nil
+	b.deferPlanning(&root.Stage, q.logical)
+	return &plan.Plan{Tag: "SELECT", Columns: q.columns, ReadOnly: !b.hasModifyingCTE, Cacheable: true, Root: root}, nil
 }
 
 // boundQuery is a fully bound query and the description of its result columns.
-type query struct {
-	meaning *logical.Select
+type boundQuery struct {
+	logical *logical.Select
 	columns []session.Column
 	at      []ast.Node // the syntax node of each column, for error positions
 }
 
 // outputColumn is a bound item of a select list or RETURNING list.
-type item struct {
+type outputColumn struct {
 	x     expr.Expr
 	name  string
 	table object.OID // the source table, if the item is a plain column reference
@@ -48,23 +48,23 @@ type item struct {
 }
 
 // selectBuilder accumulates the clauses of a query during binding.
-type selection struct {
-	from       *source
-	combined   bool // if true, ORDER BY can only name output columns
-	items      []item
-	where      expr.Expr // nil if there is no WHERE clause
-	groups     []expr.Expr
-	groupAt    expr.Index
-	sets       [][]int // grouping sets as indexes into groups; nil for a plain GROUP BY
-	grouped    bool    // the query has GROUP BY, HAVING or aggregates
-	having     expr.Expr
-	order      []sortKey
-	distinct   bool
-	on         []expr.Expr
-	limit      *plan.Limit // its input is not set yet; nil without LIMIT and OFFSET
-	aggregates aggregation
-	windows    windowing
-	series     *selectSeries // the set-returning functions in the select list, or nil
+type selectBuilder struct {
+	from           *fromClause
+	isSetOperation bool // if true, ORDER BY can only name output columns
+	items          []outputColumn
+	where          expr.Expr // nil if there is no WHERE clause
+	groups         []expr.Expr
+	groupIndex     expr.PositionMap
+	sets           [][]int // grouping sets as indexes into groups; nil for a plain GROUP BY
+	grouped        bool    // the query has GROUP BY, HAVING or aggregates
+	having         expr.Expr
+	order          []sortKey
+	distinct       bool
+	distinctOn     []expr.Expr
+	limit          *plan.Limit // its input is not set yet; nil without LIMIT and OFFSET
+	aggregates     aggregateCollector
+	windows        windowCollector
+	series         *setReturningCalls // the set-returning functions in the select list, or nil
 }
 
 // sortKey is an ORDER BY key: either an output column or a separate expression.
@@ -78,20 +78,20 @@ type sortKey struct {
 
 // query binds a query at nesting level l, which is nil at the top level. targets holds the types of the columns
 // that the result will be stored in. Untyped literals and parameters take those types instead of text.
-func (b *Binder) query(s *ast.Select, targets []datum.Type, l *level) (query, error) {
-	sel, err := b.selection(s, l)
+func (b *Binder) query(s *ast.Select, targets []datum.Type, l *queryLevel) (boundQuery, error) {
+	sel, err := b.buildSelect(s, l)
 	if err != nil {
-		return query{}, err
+		return boundQuery{}, err
 	}
 	if err := resolveItems(sel, targets); err != nil {
-		return query{}, err
+		return boundQuery{}, err
 	}
 	return sel.query(), nil
 }
 
 // buildSelect binds a query, but leaves output columns of unknown type for resolveItems.
-func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
-	if err := b.step(); err != nil {
+func (b *Binder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder, error) {
+	if err := b.countNode(); err != nil {
 		return nil, err
 	}
 	if s.With != nil {
@@ -100,9 +100,9 @@ func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 			return nil, err
 		}
 	}
-	sel := &selection{}
+	sel := &selectBuilder{}
 	sel.aggregates.binder = b
-	b.meanings.noteSelection(s, sel)
+	b.bindings.noteSelection(s, sel)
 	var err error
 	switch {
 	case s.Op != ast.NoSetOp:
@@ -121,7 +121,7 @@ func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 	if err := b.distinctClause(s, sel); err != nil {
 		return nil, err
 	}
-	if sel.from.working && len(sel.aggregates.calls) > 0 {
+	if sel.from.hasRecursiveRef && len(sel.aggregates.calls) > 0 {
 		return nil, pgerror.New(pgerror.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(s.Position())
 	}
 	if err := b.groupBy(s, sel); err != nil {
@@ -130,15 +130,15 @@ func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 	if sel.limit, err = b.limit(s, sel.from.scope); err != nil {
 		return nil, err
 	}
-	if err := refuseLocking(s, sel); err != nil {
+	if err := checkLockingAllowed(s, sel); err != nil {
 		return nil, err
 	}
 	return sel, b.locking(s.Locking, sel.from)
 }
 
 // query returns the finished query. All clauses must be bound.
-func (sel *selection) query() query {
-	q := query{meaning: sel.meaning(), columns: resultColumns(sel.items)}
+func (sel *selectBuilder) query() boundQuery {
+	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items)}
 	for i := range sel.items {
 		q.at = append(q.at, sel.items[i].at)
 	}
@@ -146,11 +146,11 @@ func (sel *selection) query() query {
 }
 
 // toLogical converts sel to a logical.Select, without the state that was only needed for name resolution.
-func (sel *selection) meaning() *logical.Select {
+func (sel *selectBuilder) toLogical() *logical.Select {
 	q := &logical.Select{
 		From: sel.from.rows, Where: sel.where,
 		Grouped: sel.grouped, Groups: sel.groups, Aggregates: sel.aggregates.calls, Sets: sel.sets, Having: sel.having,
-		Distinct: sel.distinct, On: sel.on, Limit: sel.limit,
+		Distinct: sel.distinct, On: sel.distinctOn, Limit: sel.limit,
 	}
 	for i := range sel.items {
 		q.Output = append(q.Output, logical.Column{Expr: sel.items[i].x, Name: sel.items[i].name})
@@ -161,51 +161,51 @@ func (sel *selection) meaning() *logical.Select {
 	if sel.series != nil {
 		return sel.withSeries(q)
 	}
-	return sel.behindWindows(q)
+	return sel.addWindowStage(q)
 }
 
 // selectParts binds FROM, the select list, WHERE and HAVING, in PostgreSQL's order.
-func (b *Binder) selectParts(s *ast.Select, sel *selection, l *level) error {
+func (b *Binder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
 	var err error
 	if sel.from, err = b.from(s.From, l); err != nil {
 		return err
 	}
 	if s.Distinct || len(s.GroupBy) > 0 {
-		sel.from.scope.queries = map[string]*expr.Subquery{}
+		sel.from.scope.subqueries = map[string]*expr.Subquery{}
 	}
 	sel.windows.named = s.Windows
 	if err := b.items(s.Items, sel); err != nil {
 		return err
 	}
 	if s.Where != nil {
-		if sel.where, err = b.Condition(s.Where, "WHERE", &Clause{Name: "WHERE", Scope: sel.from.scope}); err != nil {
+		if sel.where, err = b.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.from.scope}); err != nil {
 			return err
 		}
 	}
 	if s.Having != nil {
 		sel.grouped = true
-		p := &Clause{Name: "HAVING", Scope: sel.from.scope, aggregates: &sel.aggregates}
+		p := &ClauseContext{Name: "HAVING", Scope: sel.from.scope, aggregates: &sel.aggregates}
 		if sel.having, err = b.Condition(s.Having, "HAVING", p); err != nil {
 			return err
 		}
 	}
-	return b.windowClause(sel, sel.place("SELECT"))
+	return b.windowClause(sel, sel.clauseContext("SELECT"))
 }
 
 // clauseContext returns the context for a clause that allows aggregates and window functions.
-func (sel *selection) place(clause string) *Clause {
-	return &Clause{Name: clause, Scope: sel.from.scope, aggregates: &sel.aggregates, windows: &sel.windows}
+func (sel *selectBuilder) clauseContext(clause string) *ClauseContext {
+	return &ClauseContext{Name: clause, Scope: sel.from.scope, aggregates: &sel.aggregates, windows: &sel.windows}
 }
 
 // items binds the select list.
-func (b *Binder) items(list []ast.SelectItem, sel *selection) error {
+func (b *Binder) items(list []ast.SelectItem, sel *selectBuilder) error {
 	if sel.series == nil {
-		sel.series = &selectSeries{}
+		sel.series = &setReturningCalls{}
 	}
-	p := sel.place("SELECT")
+	p := sel.clauseContext("SELECT")
 	p.series = sel.series
 	for _, it := range list {
-		columns, expanded, err := b.expand(it.Expr, p)
+		columns, expanded, err := b.expandStar(it.Expr, p)
 		if err != nil {
 			return err
 		}
@@ -233,12 +233,12 @@ func errTooManyColumns() error {
 }
 
 // item binds one output column.
-func (b *Binder) item(it ast.SelectItem, p *Clause) (item, error) {
+func (b *Binder) item(it ast.SelectItem, p *ClauseContext) (outputColumn, error) {
 	x, err := b.Expr(it.Expr, p)
 	if err != nil {
-		return item{}, err
+		return outputColumn{}, err
 	}
-	out := item{x: x, name: it.Name(), at: it.Expr}
+	out := outputColumn{x: x, name: it.Name(), at: it.Expr}
 	if ref, ok := it.Expr.(*ast.ColumnRef); ok && p.Scope != nil {
 		if c, _, err := b.findColumn(p.Scope, ref); err == nil {
 			out.table, out.attr = c.table, c.attr
@@ -248,44 +248,44 @@ func (b *Binder) item(it ast.SelectItem, p *Clause) (item, error) {
 }
 
 // star expands * and t.*.
-func (b *Binder) star(ref *ast.ColumnRef, s *Scope) ([]item, error) {
+func (b *Binder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error) {
 	relations, in := s.relations, s
 	if len(ref.Parts) > 0 {
 		r, at, err := b.findRelation(s, ref.Parts, ref)
 		if err != nil {
 			return nil, err
 		}
-		relations, in = []*relation{r}, at
+		relations, in = []*scopeRelation{r}, at
 	} else if len(relations) == 0 {
 		return nil, pgerror.New(pgerror.SyntaxError, "SELECT * with no tables specified is not valid").At(ref.Position())
 	}
-	var out []item
-	var from []*relation
+	var out []outputColumn
+	var from []*scopeRelation
 	for _, r := range relations {
 		for _, c := range r.columns {
 			if c.hidden || c.merged && len(ref.Parts) == 0 {
 				continue
 			}
-			b.grow(columnBytes)
-			if err := b.step(); err != nil {
+			b.countMemory(columnBytes)
+			if err := b.countNode(); err != nil {
 				return nil, err
 			}
-			x, err := b.lift(b.reference(c, ref), in, s)
+			x, err := b.correlate(b.reference(c, ref), in, s)
 			if err != nil {
 				return nil, err
 			}
-			b.meanings.noteColumn(ref, r, c, len(out))
-			out = append(out, item{x: x, name: c.name, table: c.table, attr: c.attr, at: ref})
+			b.bindings.noteColumn(ref, r, c, len(out))
+			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref})
 			from = append(from, r)
 		}
 	}
-	b.naming.noteStar(ref, out, from)
+	b.storedNames.noteStar(ref, out, from)
 	return out, nil
 }
 
 // resolveItems assigns a type to each output column whose type is still unknown: the corresponding type in targets,
 // or else text.
-func resolveItems(sel *selection, targets []datum.Type) error {
+func resolveItems(sel *selectBuilder, targets []datum.Type) error {
 	for i := range sel.items {
 		var err error
 		if i < len(targets) && sel.items[i].x.Type() == datum.Unknown {
@@ -300,7 +300,7 @@ func resolveItems(sel *selection, targets []datum.Type) error {
 	return nil
 }
 
-func resultColumns(items []item) []session.Column {
+func resultColumns(items []outputColumn) []session.Column {
 	columns := make([]session.Column, len(items))
 	for i, it := range items {
 		columns[i] = session.Column{Name: it.name, Type: it.x.Type(), Table: uint32(it.table), Attribute: it.attr}
@@ -329,40 +329,40 @@ func (b *Binder) rowCount(e ast.Expr, clause string, sc *Scope) (expr.Expr, erro
 	if e == nil {
 		return nil, nil
 	}
-	p := &Clause{Name: clause, Scope: sc, NoColumns: pgerror.New(pgerror.InvalidColumnReference, "argument of %s must not contain variables", clause)}
+	p := &ClauseContext{Name: clause, Scope: sc, NoColumns: pgerror.New(pgerror.InvalidColumnReference, "argument of %s must not contain variables", clause)}
 	x, err := b.Expr(e, p)
 	if err != nil {
 		return nil, err
 	}
 	if !expr.CanCoerce(x.Type(), datum.Int8, expr.Assignment) {
-		return nil, pgerror.New(pgerror.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, x.Type()).At(start(e))
+		return nil, pgerror.New(pgerror.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, x.Type()).At(startPosition(e))
 	}
 	x, err = expr.Coerce(x, datum.Int8, expr.Assignment)
 	return x, At(err, e)
 }
 
 // valuesSource binds VALUES (..), (..) as a query.
-func (b *Binder) valuesSource(s *ast.Select, sel *selection, l *level) error {
+func (b *Binder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
 	rows, types, err := b.valuesRows(s.Values, l)
 	if err != nil {
 		return err
 	}
-	r := &relation{name: "*VALUES*"}
-	first := b.optimizer.Columns(len(types))
+	r := &scopeRelation{name: "*VALUES*"}
+	first := b.optimizer.NewColumnIDs(len(types))
 	for i, t := range types {
 		c := scopeColumn{name: "column" + strconv.Itoa(i+1), typ: t, index: first + i}
 		r.columns = append(r.columns, c)
-		sel.items = append(sel.items, item{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s})
+		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s})
 	}
-	sel.from = &source{scope: &Scope{relations: []*relation{r}, level: l}, rows: &logical.Rows{Base: first, Stage: &plan.Values{Rows: rows, Columns: len(types)}}}
+	sel.from = &fromClause{scope: &Scope{relations: []*scopeRelation{r}, level: l}, rows: &logical.ComputedRows{Base: first, Stage: &plan.Values{Rows: rows, Columns: len(types)}}}
 	return nil
 }
 
 // valuesRows binds the rows of a VALUES list, which must have equal lengths, and coerces each column to a common
 // type.
-func (b *Binder) valuesRows(list [][]ast.Expr, l *level) ([][]expr.Expr, []datum.Type, error) {
+func (b *Binder) valuesRows(list [][]ast.Expr, l *queryLevel) ([][]expr.Expr, []datum.Type, error) {
 	rows := make([][]expr.Expr, len(list))
-	p := &Clause{Name: "VALUES", Scope: &Scope{level: l}}
+	p := &ClauseContext{Name: "VALUES", Scope: &Scope{level: l}}
 	list = slices.Clone(list)
 	for i := range list {
 		var err error
@@ -391,7 +391,7 @@ func (b *Binder) valuesRows(list [][]ast.Expr, l *level) ([][]expr.Expr, []datum
 			for i := range list {
 				column[i] = list[i][c]
 			}
-			return nil, nil, At(unmatched(err, seen, column), list[0][c])
+			return nil, nil, At(withMismatchPosition(err, seen, column), list[0][c])
 		}
 		for i := range rows {
 			if err := b.Interrupted(); err != nil {

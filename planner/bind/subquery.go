@@ -11,29 +11,29 @@ import (
 )
 
 // subquery binds a query that is nested in an expression. known receives its references to outer queries.
-func (b *Binder) inner(s *ast.Select, n ast.Node, p *Clause) (q query, known *outerValues, err error) {
-	if p.NoQueries != nil {
-		refused := *p.NoQueries
+func (b *Binder) subquery(s *ast.Select, n ast.Node, p *ClauseContext) (q boundQuery, known *outerRefs, err error) {
+	if p.NoSubqueries != nil {
+		refused := *p.NoSubqueries
 		return q, nil, refused.At(n.Position())
 	}
-	known = &outerValues{}
-	q, err = b.query(s, nil, &level{outer: p, known: known})
+	known = &outerRefs{}
+	q, err = b.query(s, nil, &queryLevel{outer: p, refs: known})
 	return q, known, err
 }
 
 // subqueryExpr registers a bound subquery with the optimizer and returns the expression for its value.
-func (b *Binder) queryValue(e logical.Expression, t datum.Type, known, operands *outerValues) (expr.Expr, error) {
+func (b *Binder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, known, operands *outerRefs) (expr.Expr, error) {
 	e.Params = known.Params
 	args := known.Args
 	if operands != nil {
 		e.Operands = operands.Params
 		args = append(args[:len(args):len(args)], operands.Args...)
 	}
-	return expr.NewSubquery(b.optimizer.Expression(&e), t, args...)
+	return expr.NewSubquery(b.optimizer.AddSubquery(&e), t, args...)
 }
 
 // checkSingleColumn fails unless q returns exactly one column.
-func oneColumn(q *query, n ast.Node) error {
+func checkSingleColumn(q *boundQuery, n ast.Node) error {
 	if len(q.columns) != 1 {
 		return pgerror.New(pgerror.SyntaxError, "subquery must return only one column").At(n.Position())
 	}
@@ -41,44 +41,44 @@ func oneColumn(q *query, n ast.Node) error {
 }
 
 // scalarQuery binds a scalar subquery.
-func (b *Binder) scalarQuery(e *ast.Subquery, p *Clause) (expr.Expr, error) {
-	q, known, err := b.inner(e.Query, e, p)
+func (b *Binder) scalarQuery(e *ast.Subquery, p *ClauseContext) (expr.Expr, error) {
+	q, known, err := b.subquery(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := oneColumn(&q, e); err != nil {
+	if err := checkSingleColumn(&q, e); err != nil {
 		return nil, err
 	}
-	x, err := b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: q.meaning}, q.columns[0].Type, known, nil)
+	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ScalarSubquery, Query: q.logical}, q.columns[0].Type, known, nil)
 	return x, At(err, e)
 }
 
-func (b *Binder) exists(e *ast.Exists, p *Clause) (expr.Expr, error) {
-	q, known, err := b.inner(e.Query, e, p)
+func (b *Binder) exists(e *ast.Exists, p *ClauseContext) (expr.Expr, error) {
+	q, known, err := b.subquery(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
-	if p.once && len(known.Params) > 0 {
-		return b.existsOnce(&q, known, e)
+	if p.uncorrelatedOnly && len(known.Params) > 0 {
+		return b.decorrelateExists(&q, known, e)
 	}
-	x, err := b.queryValue(logical.Expression{Kind: plan.ExistsSubquery, Query: q.meaning}, datum.Bool, known, nil)
+	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ExistsSubquery, Query: q.logical}, datum.Bool, known, nil)
 	return x, At(err, e)
 }
 
 // arrayQuery binds ARRAY(SELECT ...).
-func (b *Binder) arrayQuery(e *ast.ArraySubquery, p *Clause) (expr.Expr, error) {
-	q, known, err := b.inner(e.Query, e, p)
+func (b *Binder) arrayQuery(e *ast.ArraySubquery, p *ClauseContext) (expr.Expr, error) {
+	q, known, err := b.subquery(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := oneColumn(&q, e); err != nil {
+	if err := checkSingleColumn(&q, e); err != nil {
 		return nil, err
 	}
 	t, err := arrayOf(q.columns[0].Type)
 	if err != nil {
 		return nil, At(err, e)
 	}
-	x, err := b.queryValue(logical.Expression{Kind: plan.ArraySubquery, Query: q.meaning}, t, known, nil)
+	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ArraySubquery, Query: q.logical}, t, known, nil)
 	return x, At(err, e)
 }
 
@@ -99,7 +99,7 @@ func arrayOf(t datum.Type) (datum.Type, error) {
 }
 
 // anyQuery binds left op ANY|ALL (SELECT ...). IN is bound as = ANY.
-func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *ast.Select, n ast.Expr, p *Clause) (expr.Expr, error) {
+func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *ast.Select, n ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	list := []ast.Expr{left}
 	var values []expr.Expr
 	var err error
@@ -111,33 +111,33 @@ func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *a
 	if err != nil {
 		return nil, err
 	}
-	q, known, err := b.inner(s, n, p)
+	q, known, err := b.subquery(s, n, p)
 	if err != nil {
 		return nil, err
 	}
 	single := len(values) == 1 && len(q.columns) == 1 && len(known.Params) == 0
-	few := op == "=" && kind == plan.AnySubquery && (q.meaning.Limit != nil || len(s.Locking) > 0)
-	if single && (p.once || few) { // an array allows key lookups, so no other rows are read or locked
-		return b.anyOnce(kind, op, values[0], &q, n)
+	few := op == "=" && kind == plan.AnySubquery && (q.logical.Limit != nil || len(s.Locking) > 0)
+	if single && (p.uncorrelatedOnly || few) { // an array allows key lookups, so no other rows are read or locked
+		return b.anyAsArray(kind, op, values[0], &q, n)
 	}
 	test, operands, err := b.compareColumns(op, values, &q, list, n)
 	if err != nil {
 		return nil, err
 	}
-	x, err := b.queryValue(logical.Expression{Kind: kind, Query: q.meaning, Test: test}, datum.Bool, known, operands)
+	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: kind, Query: q.logical, Test: test}, datum.Bool, known, operands)
 	return x, At(err, n)
 }
 
 // compareColumns builds the test that compares values with q's columns by position. The values are passed to the
 // test as parameters, which the second result lists.
-func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []ast.Expr, n ast.Node) (expr.Expr, *outerValues, error) {
+func (b *Binder) compareColumns(op string, values []expr.Expr, q *boundQuery, list []ast.Expr, n ast.Node) (expr.Expr, *outerRefs, error) {
 	switch {
 	case len(q.columns) > len(values):
 		return nil, nil, pgerror.New(pgerror.SyntaxError, "subquery has too many columns").At(n.Position())
 	case len(q.columns) < len(values):
 		return nil, nil, pgerror.New(pgerror.SyntaxError, "subquery has too few columns").At(n.Position())
 	}
-	operands := &outerValues{}
+	operands := &outerRefs{}
 	byKey := op == "=" && len(values) == 1 && expr.RowKey(values[0]) != nil && q.columns[0].Type.Is(datum.TID)
 	left, right := make([]expr.Expr, len(values)), make([]expr.Expr, len(values))
 	for i, x := range values {
@@ -158,7 +158,7 @@ func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []
 				return nil, nil, At(err, n)
 			}
 		}
-		p := b.optimizer.Outer(x.Type())
+		p := b.optimizer.NewOuterParam(x.Type())
 		operands.Params, operands.Args = append(operands.Params, p), append(operands.Args, x)
 		left[i], right[i] = p, column
 	}
@@ -179,36 +179,36 @@ func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []
 }
 
 // compareQuery binds (a, b) op (SELECT ...) as a scalar subquery that returns the result of the comparison.
-func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *Clause) (expr.Expr, error) {
+func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *ClauseContext) (expr.Expr, error) {
 	values, list, err := b.fieldList(row.Args, p)
 	if err != nil {
 		return nil, err
 	}
-	q, known, err := b.inner(s.Query, s, p)
+	q, known, err := b.subquery(s.Query, s, p)
 	if err != nil {
 		return nil, err
 	}
 	if len(known.Params) == 0 && len(values) > 1 && len(values) == len(q.columns) {
-		x, err := b.compareOnce(e.Op.Name, values, &q, known)
+		x, err := b.compareUncorrelated(e.Op.Name, values, &q, known)
 		return x, At(err, e)
 	}
 	test, operands, err := b.compareColumns(e.Op.Name, values, &q, list, e)
 	if err != nil {
 		return nil, err
 	}
-	base := b.optimizer.Columns(len(q.columns))
+	base := b.optimizer.NewColumnIDs(len(q.columns))
 	if test, err = expr.MapColumns(test, func(i int) int { return base + i }); err != nil {
 		return nil, At(err, e)
 	}
-	compared := &logical.Select{From: &logical.Subquery{Base: base, Query: q.meaning}, Output: []logical.Column{{Expr: test}}}
+	compared := &logical.Select{From: &logical.Subquery{Base: base, Query: q.logical}, Output: []logical.Column{{Expr: test}}}
 	known.Params, known.Args = append(known.Params, operands.Params...), append(known.Args, operands.Args...)
-	x, err := b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: compared}, datum.Bool, known, nil)
+	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ScalarSubquery, Query: compared}, datum.Bool, known, nil)
 	return x, At(err, e)
 }
 
 // compareUncorrelated is compareQuery for an uncorrelated subquery. The subquery's row is computed once as a single
 // value, so its fields can be used for key lookups.
-func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *outerValues) (expr.Expr, error) {
+func (b *Binder) compareUncorrelated(op string, values []expr.Expr, q *boundQuery, known *outerRefs) (expr.Expr, error) {
 	right, err := b.fieldsOfQuery(q, known)
 	if err != nil {
 		return nil, err
@@ -217,8 +217,8 @@ func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *out
 }
 
 // fieldsOfQuery evaluates a single-row query as one composite value and returns an expression for each field.
-func (b *Binder) fieldsOfQuery(q *query, known *outerValues) ([]expr.Expr, error) {
-	base := b.optimizer.Columns(len(q.columns))
+func (b *Binder) fieldsOfQuery(q *boundQuery, known *outerRefs) ([]expr.Expr, error) {
+	base := b.optimizer.NewColumnIDs(len(q.columns))
 	names, fields := make([]string, len(q.columns)), make([]expr.Expr, len(q.columns))
 	for i, c := range q.columns {
 		names[i], fields[i] = c.Name, expr.NewColumn(base+i, c.Type, c.Name)
@@ -227,11 +227,11 @@ func (b *Binder) fieldsOfQuery(q *query, known *outerValues) ([]expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	one := &logical.Select{From: &logical.Subquery{Base: base, Query: q.meaning}, Output: []logical.Column{{Expr: row}}}
-	if row, err = b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: one, KeepsLast: true}, datum.Record, known, nil); err != nil {
+	one := &logical.Select{From: &logical.Subquery{Base: base, Query: q.logical}, Output: []logical.Column{{Expr: row}}}
+	if row, err = b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ScalarSubquery, Query: one, KeepsLast: true}, datum.Record, known, nil); err != nil {
 		return nil, err
 	}
-	b.repeats(row)
+	b.markRepeated(row)
 	values := make([]expr.Expr, len(q.columns))
 	for i, c := range q.columns {
 		if values[i], err = expr.NewField(row, i, c.Name, c.Type); err != nil {
@@ -244,30 +244,30 @@ func (b *Binder) fieldsOfQuery(q *query, known *outerValues) ([]expr.Expr, error
 // multiColumnSubquery binds the subquery of SET (a, b) = (SELECT ...) and returns one expression per column. Each
 // column becomes a scalar subquery of its own, which the optimizer can turn into a join. If separate evaluations
 // could return different rows, the subquery is evaluated once as a composite value instead.
-func (b *Binder) rowQuery(e *ast.Subquery, count int, p *Clause, target *written) ([]expr.Expr, error) {
-	q, known, err := b.inner(e.Query, e, p)
+func (b *Binder) multiColumnSubquery(e *ast.Subquery, count int, p *ClauseContext, target *writeTarget) ([]expr.Expr, error) {
+	q, known, err := b.subquery(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
 	if len(q.columns) != count {
 		return nil, pgerror.New(pgerror.SyntaxError, "number of columns does not match number of values").At(e.Position())
 	}
-	repeatable := b.optimizer.Repeatable(q.meaning)
+	repeatable := b.optimizer.Repeatable(q.logical)
 	if !repeatable && len(known.Params) > 0 { // pass the key so that it reruns per row, even with equal arguments
 		for _, k := range target.table.PrimaryKey {
 			c := &target.table.Columns[k]
-			known.Params, known.Args = append(known.Params, b.optimizer.Outer(c.Type)), append(known.Args, expr.NewColumn(target.base+k, c.Type, c.Name))
+			known.Params, known.Args = append(known.Params, b.optimizer.NewOuterParam(c.Type)), append(known.Args, expr.NewColumn(target.base+k, c.Type, c.Name))
 		}
 	}
-	if !repeatable || optimize.Chooses(q.meaning) {
+	if !repeatable || optimize.DependsOnRowOrder(q.logical) {
 		values, err := b.fieldsOfQuery(&q, known)
 		return values, At(err, e)
 	}
 	values := make([]expr.Expr, count)
 	for i, c := range q.columns {
-		base := b.optimizer.Columns(count)
-		one := &logical.Select{From: &logical.Subquery{Base: base, Query: q.meaning}, Output: []logical.Column{{Expr: expr.NewColumn(base+i, c.Type, c.Name), Name: c.Name}}}
-		if values[i], err = b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: one}, c.Type, known, nil); err != nil {
+		base := b.optimizer.NewColumnIDs(count)
+		one := &logical.Select{From: &logical.Subquery{Base: base, Query: q.logical}, Output: []logical.Column{{Expr: expr.NewColumn(base+i, c.Type, c.Name), Name: c.Name}}}
+		if values[i], err = b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ScalarSubquery, Query: one}, c.Type, known, nil); err != nil {
 			return nil, At(err, e)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // postgresSystemColumns lists PostgreSQL's system columns. ssmr does not store them. It computes ctid from the
 // primary key and xmin from the row's revision.
-var postgresColumns = []catalog.Column{
+var postgresSystemColumns = []catalog.Column{
 	{Name: "ctid", Type: datum.TID}, {Name: "xmin", Type: datum.XID}, {Name: "xmax", Type: datum.XID},
 	{Name: "cmin", Type: datum.CID}, {Name: "cmax", Type: datum.CID}, {Name: "tableoid", Type: datum.OID},
 }
@@ -19,26 +19,26 @@ var postgresColumns = []catalog.Column{
 // IsSystemColumn reports whether name is one of the system columns that every table has.
 func IsSystemColumn(name string) bool {
 	named := func(c catalog.Column) bool { return c.Name == name }
-	return slices.ContainsFunc(catalog.SystemColumns[:], named) || slices.ContainsFunc(postgresColumns, named)
+	return slices.ContainsFunc(catalog.SystemColumns[:], named) || slices.ContainsFunc(postgresSystemColumns, named)
 }
 
 // tableRowRef identifies a table's row within a query by the table and the number of its first column.
-type tableRow struct {
+type tableRowRef struct {
 	*catalog.Table
 	base logical.ColumnID
 }
 
 // column returns the expression that computes one of PostgreSQL's system columns.
-func (t *tableRow) column(c *scopeColumn) expr.Expr {
+func (t *tableRowRef) column(c *scopeColumn) expr.Expr {
 	switch c.name {
 	case "ctid":
 		key := make([]expr.Expr, len(t.PrimaryKey))
 		for i, k := range t.PrimaryKey {
 			key[i] = expr.NewColumn(t.base+k, t.Columns[k].Type, t.Columns[k].Name)
 		}
-		return function("row_key", key...)
+		return mustFunction("row_key", key...)
 	case "xmin":
-		return t.version()
+		return t.xmin()
 	case "tableoid":
 		return expr.NewConst(datum.NewInt(int64(t.OID)), datum.OID)
 	}
@@ -46,17 +46,17 @@ func (t *tableRow) column(c *scopeColumn) expr.Expr {
 }
 
 // xmin returns the expression that computes xmin from the row's revision.
-func (t *tableRow) version() expr.Expr {
+func (t *tableRowRef) xmin() expr.Expr {
 	revision := &catalog.SystemColumns[catalog.RevisionColumn]
-	return function("row_version", expr.NewColumn(t.base+len(t.Columns)+catalog.RevisionColumn, revision.Type, revision.Name))
+	return mustFunction("row_version", expr.NewColumn(t.base+len(t.Columns)+catalog.RevisionColumn, revision.Type, revision.Name))
 }
 
 // upsertXmax returns the expression for xmax in the RETURNING list of an upsert. It is 0 if the row was inserted
 // and nonzero if it was updated, as in PostgreSQL, whose xmax holds the lock taken by DO UPDATE. The expression
 // reads the old row, whose columns follow those of the new row.
-func replacedVersion(t *catalog.Table) expr.Expr {
-	replaced := tableRow{t, len(t.Columns) + len(catalog.SystemColumns)}
-	x, err := expr.NewCoalesce(nil, replaced.version(), expr.NewConst(datum.NewInt(0), datum.XID))
+func upsertXmax(t *catalog.Table) expr.Expr {
+	replaced := tableRowRef{t, len(t.Columns) + len(catalog.SystemColumns)}
+	x, err := expr.NewCoalesce(nil, replaced.xmin(), expr.NewConst(datum.NewInt(0), datum.XID))
 	if err != nil {
 		panic(err)
 	}
@@ -64,7 +64,7 @@ func replacedVersion(t *catalog.Table) expr.Expr {
 }
 
 // mustFunction builds a call of a function that is known to accept args. It panics on error.
-func function(name string, args ...expr.Expr) expr.Expr {
+func mustFunction(name string, args ...expr.Expr) expr.Expr {
 	x, err := expr.NewFunction(name, args...)
 	if err != nil {
 		panic(err)
@@ -77,10 +77,10 @@ func (c *scopeColumn) privilegeColumns() []int {
 	switch {
 	case c.attr > 0:
 		return []int{int(c.attr) - 1}
-	case c.computed == nil: // ssmr's own system columns; _partition can depend on any column
+	case c.computedFrom == nil: // ssmr's own system columns; _partition can depend on any column
 		return []int{catalog.WholeTable}
 	}
-	t := c.computed.Table
+	t := c.computedFrom.Table
 	columns := []int{t.PrivilegeColumn(c.name)}
 	if c.name == "ctid" { // it encodes the primary key
 		for _, k := range t.PrimaryKey {

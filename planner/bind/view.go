@@ -19,22 +19,22 @@ import (
 // current role if the view has security_invoker.
 
 // fromView binds a view in FROM.
-func (b *Binder) fromView(f *source, t *catalog.Table, e *ast.Table) (logical.Relation, error) {
-	b.Need(t.OID, privilege.Select)
+func (b *Binder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (logical.Relation, error) {
+	b.RequirePrivilege(t.OID, privilege.Select)
 	q, err := b.viewQuery(t)
 	if err != nil {
 		return nil, err
 	}
-	first := b.optimizer.Columns(len(q.columns) + 1) // the extra column is for isNullExtended
+	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	r, err := b.tableRelation(t, e, first)
 	if err != nil {
 		return nil, err
 	}
-	rows := &logical.Subquery{Base: first, Query: q.meaning}
+	rows := &logical.Subquery{Base: first, Query: q.logical}
 	if b.viewLocks == nil {
-		b.viewLocks = map[*logical.Subquery]catalog.Need{}
+		b.viewLocks = map[*logical.Subquery]catalog.RequiredPrivilege{}
 	}
-	b.viewLocks[rows] = catalog.Need{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Update, View: b.owner}
+	b.viewLocks[rows] = catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Update, View: b.ownerView}
 	return f.add(r, rows), nil
 }
 
@@ -50,17 +50,17 @@ func viewColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 }
 
 // viewQuery binds the query of a view.
-func (b *Binder) viewQuery(t *catalog.Table) (q query, err error) {
+func (b *Binder) viewQuery(t *catalog.Table) (q boundQuery, err error) {
 	s, back, err := b.enterView(t)
 	if err != nil {
 		return q, err
 	}
 	defer back()
 	if q, err = b.query(s, nil, nil); err != nil {
-		return q, Unplaced(err)
+		return q, WithoutPosition(err)
 	}
-	q.meaning.Barrier = q.meaning.Barrier || t.View.Barrier
-	return q, b.sameColumns(t, &q)
+	q.logical.SecurityBarrier = q.logical.SecurityBarrier || t.View.Barrier
+	return q, b.checkViewColumns(t, &q)
 }
 
 // maxViews limits the view expansions in one statement. Their number grows exponentially if each view reads the
@@ -74,10 +74,10 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 	switch {
 	case slices.Contains(b.expanding, t):
 		return nil, nil, pgerror.New(pgerror.InvalidObjectDefinition, "infinite recursion detected in rules for relation \"%s\"", t.Name)
-	case len(b.expanding) == maxExpanding:
-		return nil, nil, pgerror.New("54001", "views are nested more than %d levels deep", maxExpanding)
+	case len(b.expanding) == maxExpansionDepth:
+		return nil, nil, pgerror.New("54001", "views are nested more than %d levels deep", maxExpansionDepth)
 	}
-	if b.views++; b.views > maxViews {
+	if b.viewCount++; b.viewCount > maxViews {
 		return nil, nil, pgerror.New("54001", "statement is too complex").
 			WithDetail("The statement reads more than %d views, including views read by other views.", maxViews)
 	}
@@ -86,7 +86,7 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 			return nil, nil, pgerror.New(pgerror.UndefinedTable, "a relation used by view \"%s\" no longer exists", t.Name)
 		}
 	}
-	format := b.keptFormat()
+	format := b.storedTextFormat()
 	format.DateOrder, format.IntervalStyle = v.DateOrder, v.IntervalStyle
 	if v.Zone != "" {
 		if format.Location, err = datum.ParseTimeZone(v.Zone); err != nil {
@@ -95,37 +95,37 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 	}
 	stmt, err := b.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
 	if err != nil {
-		return nil, nil, Unplaced(err)
+		return nil, nil, WithoutPosition(err)
 	}
 	b.expanding = append(b.expanding, t)
-	leave := b.apart(b.relabelling.watch(&naming{tables: v.Names}, b.expanding), expr.NewLiterals(format))
-	owner, conditions := b.owner, b.conditions
-	b.owner, b.conditions = t.OID, nil
-	if v.Invoker && !b.naming.belowNoting {
-		b.owner = 0 // the current role, even below a view that runs as its owner
+	leave := b.enterStoredText(b.relabeler.watch(&storedNames{tables: v.Names}, b.expanding), expr.NewLiteralParser(format))
+	owner, conditions := b.ownerView, b.policyConditions
+	b.ownerView, b.policyConditions = t.OID, nil
+	if v.Invoker && !b.storedNames.withinRecording {
+		b.ownerView = 0 // the current role, even below a view that runs as its owner
 	}
 	return stmt.(*ast.Select), func() {
 		leave()
-		b.owner, b.conditions = owner, conditions
+		b.ownerView, b.policyConditions = owner, conditions
 		b.expanding = b.expanding[:len(b.expanding)-1]
 	}, nil
 }
 
 // storedTextFormat returns the format for parsing literals in SQL text stored in the catalog. It ignores the
-// session's settings, but resolves object names through the session's datum.Names.
-func (b *Binder) keptFormat() *datum.Format {
+// session's settings, but resolves object names through the session's datum.CatalogNames.
+func (b *Binder) storedTextFormat() *datum.Format {
 	f := &datum.Format{}
 	if b.Config.Format != nil {
 		f.Names = b.Config.Format.Names
 	}
-	if checked, ok := f.Names.(interface{ Stored() datum.Names }); ok { // readers need no USAGE on the schemas that the text names
+	if checked, ok := f.Names.(interface{ Stored() datum.CatalogNames }); ok { // readers need no USAGE on the schemas that the text names
 		f.Names = checked.Stored()
 	}
 	return f
 }
 
 // checkViewColumns fails unless the view's query still returns the column types that the view was created with.
-func (b *Binder) sameColumns(t *catalog.Table, q *query) error {
+func (b *Binder) checkViewColumns(t *catalog.Table, q *boundQuery) error {
 	columns := viewColumns(t, 0)
 	if len(columns) != len(q.columns) {
 		return pgerror.New(pgerror.InternalError, "columns of view \"%s\" do not match its query", t.Name)
@@ -141,63 +141,63 @@ func (b *Binder) sameColumns(t *catalog.Table, q *query) error {
 
 // enterStoredText prepares to bind a view query or row security condition, in which the enclosing statement's WITH
 // queries and parameters are not visible. The returned function restores the previous state.
-func (b *Binder) apart(n *naming, literals *expr.Literals) (back func()) {
-	with, around, read, params := b.with, b.naming, b.literals, b.params
-	n.belowNoting = around != nil && (around.noting || around.belowNoting)
-	b.with, b.naming, b.literals, b.params = nil, n, literals, expr.NewParamTypes(nil)
-	return func() { b.with, b.naming, b.literals, b.params = with, around, read, params }
+func (b *Binder) enterStoredText(n *storedNames, literals *expr.LiteralParser) (back func()) {
+	with, around, read, params := b.with, b.storedNames, b.literals, b.params
+	n.withinRecording = around != nil && (around.recording || around.withinRecording)
+	b.with, b.storedNames, b.literals, b.params = nil, n, literals, expr.NewParamTypes(nil)
+	return func() { b.with, b.storedNames, b.literals, b.params = with, around, read, params }
 }
 
 // effectiveRole returns the role whose privileges and row security policies apply to the text being bound.
-func (b *Binder) role() object.RoleID {
-	if b.owner == 0 {
+func (b *Binder) effectiveRole() object.RoleID {
+	if b.ownerView == 0 {
 		return b.Config.Role
 	}
-	return b.Config.Catalog.Entry(b.owner, catalog.TableClass).Owner
+	return b.Config.Catalog.Entry(b.ownerView, catalog.TableClass).Owner
 }
 
 // textEdit is a place in a view's query that is not stored verbatim: an object name, which is stored as a
 // reference, or a *, which is expanded.
-type edit struct {
+type textEdit struct {
 	at   int // 1-based character position
-	use  catalog.NameUse
+	use  catalog.NameReference
 	star []string // the columns that a * expands to; nil for an object name
 }
 
 // noteUse records a reference to a table in the text.
-func (n *naming) noteUse(e *ast.Table) {
-	if n == nil || !n.noting {
+func (n *storedNames) noteUse(e *ast.Table) {
+	if n == nil || !n.recording {
 		return
 	}
-	n.noteFrom(e, catalog.NameUse{Name: slices.IndexFunc(n.tables[1:], func(t catalog.NamedTable) bool { return t.Name == e.Name.String() }) + 1})
+	n.noteFrom(e, catalog.NameReference{Name: slices.IndexFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name == e.Name.String() }) + 1})
 }
 
 // noteFrom records a reference to a table or sequence in FROM.
-func (n *naming) noteFrom(e *ast.Table, u catalog.NameUse) {
-	if n == nil || !n.noting {
+func (n *storedNames) noteFrom(e *ast.Table, u catalog.NameReference) {
+	if n == nil || !n.recording {
 		return
 	}
 	if e.Alias == "" {
-		u.Called = expr.QuoteIdent(e.Name.Name)
+		u.Alias = expr.QuoteIdent(e.Name.Name)
 	}
-	n.edits = append(n.edits, edit{at: e.Name.Position(), use: u})
+	n.edits = append(n.edits, textEdit{at: e.Name.Position(), use: u})
 }
 
 // noteName records a reference to a user-defined type or an extension's function.
-func (n *naming) noteName(at ast.Node, u catalog.NameUse) {
-	if n != nil && n.noting {
-		n.edits = append(n.edits, edit{at: at.Position(), use: u})
+func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
+	if n != nil && n.recording {
+		n.edits = append(n.edits, textEdit{at: at.Position(), use: u})
 	}
 }
 
 // recordRegclassLiterals makes n record the regclass literals that name a table, view or sequence.
-func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
-	n.literal = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
+func (n *storedNames) recordRegclassLiterals(snap *catalog.Snapshot) *storedNames {
+	n.onLiteral = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
 		if !typ.Is(datum.RegClass) {
 			return
 		}
 		if _, ok := snap.RelationName(object.OID(v.Int())); ok {
-			n.noteName(l, catalog.NameUse{Class: object.OID(v.Int())})
+			n.noteName(l, catalog.NameReference{Class: object.OID(v.Int())})
 		}
 	}
 	return n
@@ -206,8 +206,8 @@ func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
 // withSequenceClass returns the arguments of a call. In a view or row security policy, it casts the literal in
 // nextval('s') and related functions to regclass. Otherwise the name would be resolved in the search path of
 // whichever session runs the query.
-func (b *Binder) withSequenceClass(e *ast.Call, p *Clause) []ast.Expr {
-	if b.naming == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
+func (b *Binder) withSequenceClass(e *ast.Call, p *ClauseContext) []ast.Expr {
+	if b.storedNames == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
 		return e.Args
 	}
 	l, ok := e.Args[0].(*ast.Literal)
@@ -223,15 +223,15 @@ func (b *Binder) withSequenceClass(e *ast.Call, p *Clause) []ast.Expr {
 }
 
 // notePrimaryKeyDependency records that the query is valid only as long as t keeps its primary key.
-func (n *naming) noteKeyed(t *catalog.Table) {
-	for i := 1; n != nil && n.noting && i < len(n.tables); i++ {
-		n.tables[i].Keyed = n.tables[i].Keyed || n.tables[i].Table == t.OID
+func (n *storedNames) notePrimaryKeyDependency(t *catalog.Table) {
+	for i := 1; n != nil && n.recording && i < len(n.tables); i++ {
+		n.tables[i].GroupedByKey = n.tables[i].GroupedByKey || n.tables[i].Table == t.OID
 	}
 }
 
 // noteStar records the columns that a * expands to.
-func (n *naming) noteStar(ref *ast.ColumnRef, items []item, in []*relation) {
-	if n == nil || !n.noting {
+func (n *storedNames) noteStar(ref *ast.ColumnRef, items []outputColumn, in []*scopeRelation) {
+	if n == nil || !n.recording {
 		return
 	}
 	names := make([]string, len(items))
@@ -240,16 +240,16 @@ func (n *naming) noteStar(ref *ast.ColumnRef, items []item, in []*relation) {
 			names[i] = expr.QuoteIdent(in[i].name) + "." + names[i]
 		}
 	}
-	n.edits = append(n.edits, edit{at: ref.Position(), star: names})
+	n.edits = append(n.edits, textEdit{at: ref.Position(), star: names})
 }
 
 // BindDefiningQuery binds the query of CREATE VIEW, CREATE MATERIALIZED VIEW or CREATE TABLE AS and returns its
 // columns, renamed according to names. If t is a view, it also stores the query in t.View.
-func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
-	n := noting(t).noteClasses(b.Config.Catalog)
-	define := b.definition
+func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
+	n := newRecordingNames(t).recordRegclassLiterals(b.Config.Catalog)
+	define := b.bindViewDefinition
 	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
-		define = b.described
+		define = b.describeOnly
 	}
 	q, err := define(s, n)
 	if err != nil {
@@ -269,10 +269,10 @@ func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset 
 			v.Zone = f.Location.String()
 		}
 	}
-	if v.Text, v.Uses, err = n.cut(b.Context, text, offset); err != nil {
+	if v.Text, v.Uses, err = n.splitText(b.Context, text, offset); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(n.edits, func(e edit) bool { return e.star != nil }) {
+	if slices.ContainsFunc(n.edits, func(e textEdit) bool { return e.star != nil }) {
 		err = b.checkStars(v)
 	}
 	return q.columns, err
@@ -284,31 +284,31 @@ func (b *Binder) checkStars(v *catalog.View) error {
 	again := New(b.Context, b.Config)
 	stmt, err := again.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
 	if s, ok := stmt.(*ast.Select); ok && err == nil {
-		_, err = again.definition(s, &naming{tables: v.Names})
+		_, err = again.bindViewDefinition(s, &storedNames{tables: v.Names})
 	}
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
 		return errStar()
 	}
-	return Unplaced(err)
+	return WithoutPosition(err)
 }
 
 // describeOnly binds a data-modifying query only to determine its result columns. It adds nothing to the plan
 // except the required schema privileges.
-func (b *Binder) described(s *ast.Select, _ *naming) (query, error) {
+func (b *Binder) describeOnly(s *ast.Select, _ *storedNames) (boundQuery, error) {
 	apart := New(b.Context, b.Config)
 	q, err := apart.query(s, nil, nil)
-	b.needs = append(b.needs, slices.DeleteFunc(apart.needs, func(need catalog.Need) bool { return need.Class != catalog.SchemaClass })...)
+	b.requirements = append(b.requirements, slices.DeleteFunc(apart.requirements, func(need catalog.RequiredPrivilege) bool { return need.Class != catalog.SchemaClass })...)
 	return q, err
 }
 
 // bindViewDefinition binds the query of a view that is being created. The creator needs USAGE on the schemas that
 // the query names, but no privileges on the tables that it reads.
-func (b *Binder) definition(s *ast.Select, n *naming) (query, error) {
-	needs := b.needs
-	defer func() { b.needs = needs }()
-	defer b.optimizer.Forget(b.optimizer.Expressions()) // the query runs when the view is read, not now
-	defer b.apart(n, b.literals)()
-	b.needs, b.params = nil, b.Config.paramTypes() // a prepared query may have parameters
+func (b *Binder) bindViewDefinition(s *ast.Select, n *storedNames) (boundQuery, error) {
+	needs := b.requirements
+	defer func() { b.requirements = needs }()
+	defer b.optimizer.TruncateSubqueries(b.optimizer.SubqueryCount()) // the query runs when the view is read, not now
+	defer b.enterStoredText(n, b.literals)()
+	b.requirements, b.params = nil, b.Config.paramTypes() // a prepared query may have parameters
 	q, err := b.query(s, nil, nil)
 	if err != nil {
 		return q, err
@@ -316,7 +316,7 @@ func (b *Binder) definition(s *ast.Select, n *naming) (query, error) {
 	if len(b.params.Types()) > len(b.Config.Params) {
 		return q, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $1")
 	}
-	n.noteColumns(b.needs)
-	needs = append(needs, slices.DeleteFunc(b.needs, func(need catalog.Need) bool { return need.Class != catalog.SchemaClass })...)
+	n.noteColumns(b.requirements)
+	needs = append(needs, slices.DeleteFunc(b.requirements, func(need catalog.RequiredPrivilege) bool { return need.Class != catalog.SchemaClass })...)
 	return q, nil
 }

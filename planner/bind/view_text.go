@@ -10,18 +10,18 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// cut splits the text of a view or a policy at the names that it uses, and expands its stars. The text begins offset
+// splitText splits the text of a view or a policy at the names that it uses, and expands its stars. The text begins offset
 // characters into the statement.
 //
 // pg_dump copies the result into a script that a superuser runs, so no part of a comment or a literal may become SQL.
 // Therefore only whole tokens are replaced, and a replacement never touches a neighbouring word or literal.
-func (n *naming) cut(ctx context.Context, text string, offset int) (parts []string, uses []catalog.NameUse, err error) {
+func (n *storedNames) splitText(ctx context.Context, text string, offset int) (parts []string, uses []catalog.NameReference, err error) {
 	tokens, err := dialect.Tokens(ctx, text)
 	if err != nil {
-		return nil, nil, Unplaced(err)
+		return nil, nil, WithoutPosition(err)
 	}
 	source := tokenized{text, tokens}
-	slices.SortStableFunc(n.edits, func(a, b edit) int { return a.at - b.at })
+	slices.SortStableFunc(n.edits, func(a, b textEdit) int { return a.at - b.at })
 	edits := n.edits
 	var part strings.Builder
 	done, separate := int32(0), false // separate: a word must not follow the previous token directly

@@ -25,21 +25,21 @@ func errTooManyWindows() error {
 }
 
 // windowCollector collects the window function calls of one query and their window definitions.
-type windowing struct {
+type windowCollector struct {
 	named   []ast.Window // the definitions in the WINDOW clause
-	windows []window
+	windows []windowDef
 	calls   []windowCall
 	known   map[string]int // index into calls or windows, keyed by encoding
 }
 
 // windowDef holds the bound PARTITION BY and ORDER BY of a window.
-type window struct {
+type windowDef struct {
 	partition []expr.Expr
-	order     []windowKey
+	order     []windowSortKey
 }
 
 // windowSortKey is a key of a window's ORDER BY.
-type windowKey struct {
+type windowSortKey struct {
 	x                      expr.Expr
 	descending, nullsFirst bool
 }
@@ -55,17 +55,17 @@ func windowError(n ast.Node, format string, args ...any) error {
 }
 
 // overWindow binds a call with an OVER clause and returns the placeholder column for its value.
-func (b *Binder) overWindow(e *ast.Call, p *Clause) (expr.Expr, error) {
+func (b *Binder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	switch {
-	case p.inside:
+	case p.inAggregate:
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot contain window function calls").At(e.Position())
-	case p.windowed:
+	case p.inWindowCall:
 		return nil, windowError(e, "window function calls cannot be nested")
 	case p.windows == nil:
 		return nil, windowError(e, "window functions are not allowed in %s", p.Name)
 	}
-	inner := *p.oneRow("window function calls")
-	inner.windowed = true
+	inner := *p.withoutSetReturning("window function calls")
+	inner.inWindowCall = true
 	args, err := b.exprs(e.Args, &inner)
 	if err != nil {
 		return nil, err
@@ -78,11 +78,11 @@ func (b *Binder) overWindow(e *ast.Call, p *Clause) (expr.Expr, error) {
 		}
 		value = expr.NewColumn(0, call.Aggregate.Type(), e.Name)
 	} else {
-		if err := plainWindowCall(e, args); err != nil {
+		if err := checkWindowCall(e, args); err != nil {
 			return nil, err
 		}
 		if call.Call, err = expr.NewWindowCall(e.Name, args); err != nil {
-			return nil, blame(err, e, e.Args)
+			return nil, withErrorPosition(err, e, e.Args)
 		}
 		value = expr.NewColumn(0, call.Call.Typ, e.Name)
 	}
@@ -93,10 +93,10 @@ func (b *Binder) overWindow(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if i >= maxCalls {
 		return nil, errTooManyCalls("window functions")
 	}
-	return expr.NewColumn(windowBase+i, ofRows(value.Type(), args), e.Name), nil
+	return expr.NewColumn(windowBase+i, preserveRowType(value.Type(), args), e.Name), nil
 }
 
-func (b *Binder) windowAggregate(e *ast.Call, args []expr.Expr, p *Clause) (*expr.Aggregate, error) {
+func (b *Binder) windowAggregate(e *ast.Call, args []expr.Expr, p *ClauseContext) (*expr.Aggregate, error) {
 	switch {
 	case e.WithinGroup:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "OVER is not supported for ordered-set aggregate %s", e.Name).At(e.Position())
@@ -108,21 +108,21 @@ func (b *Binder) windowAggregate(e *ast.Call, args []expr.Expr, p *Clause) (*exp
 	var filter expr.Expr
 	var err error
 	if e.Filter != nil {
-		if filter, err = b.Condition(e.Filter, "FILTER", &Clause{Name: "FILTER", Scope: p.Scope}); err != nil {
+		if filter, err = b.Condition(e.Filter, "FILTER", &ClauseContext{Name: "FILTER", Scope: p.Scope}); err != nil {
 			return nil, err
 		}
 	}
 	a, err := expr.NewAggregate(e.Name, e.Star, args, filter, false, nil)
-	return a, blame(err, e, e.Args)
+	return a, withErrorPosition(err, e, e.Args)
 }
 
 // checkWindowCall validates a non-aggregate call with an OVER clause. It must call a window function and must not
 // use DISTINCT, ORDER BY or FILTER.
-func plainWindowCall(e *ast.Call, args []expr.Expr) error {
+func checkWindowCall(e *ast.Call, args []expr.Expr) error {
 	switch {
 	case !expr.IsWindowFunction(e.Name):
 		if _, err := expr.NewFunction(e.Name, args...); err != nil {
-			return blame(err, e, e.Args)
+			return withErrorPosition(err, e, e.Args)
 		}
 		return pgerror.New(pgerror.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", e.Name).At(e.Position())
 	case e.Distinct:
@@ -136,18 +136,18 @@ func plainWindowCall(e *ast.Call, args []expr.Expr) error {
 }
 
 // add registers a call and returns its index. Identical calls share an index.
-func (g *windowing) add(ctx context.Context, c windowCall) int {
+func (g *windowCollector) add(ctx context.Context, c windowCall) int {
 	key := string(c.append(ctx, []byte{1}))
 	i, ok := g.known[key]
 	if !ok {
 		i = len(g.calls)
 		g.calls = append(g.calls, c)
-		g.know(key, i)
+		g.remember(key, i)
 	}
 	return i
 }
 
-func (g *windowing) know(key string, i int) {
+func (g *windowCollector) remember(key string, i int) {
 	if g.known == nil {
 		g.known = map[string]int{}
 	}
@@ -163,17 +163,17 @@ func (c *windowCall) append(ctx context.Context, key []byte) []byte {
 	}
 	key = append(append(key, 0), c.Call.Fn.Name...)
 	for _, x := range c.Call.Args {
-		key = expr.AppendWithin(ctx, key, x)
+		key = expr.AppendInterruptible(ctx, key, x)
 	}
 	return key
 }
 
 // window binds the window of a call, and its frame.
-func (b *Binder) window(w *ast.Window, call *windowCall, p *Clause) error {
+func (b *Binder) window(w *ast.Window, call *windowCall, p *ClauseContext) error {
 	if len(p.windows.named) > maxWindows {
 		return errTooManyWindows()
 	}
-	full, err := windowOf(w, p.windows.named)
+	full, err := resolveNamedWindow(w, p.windows.named)
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (b *Binder) window(w *ast.Window, call *windowCall, p *Clause) error {
 }
 
 // resolveNamedWindow returns w with the clauses that it inherits from a named window filled in.
-func windowOf(w *ast.Window, named []ast.Window) (*ast.Window, error) {
+func resolveNamedWindow(w *ast.Window, named []ast.Window) (*ast.Window, error) {
 	name := w.Base
 	if name == "" {
 		name = w.Name
@@ -193,7 +193,7 @@ func windowOf(w *ast.Window, named []ast.Window) (*ast.Window, error) {
 		if named[i].Name != name {
 			continue
 		}
-		base, err := windowOf(&ast.Window{Pos: named[i].Pos, Base: named[i].Base, PartitionBy: named[i].PartitionBy, OrderBy: named[i].OrderBy,
+		base, err := resolveNamedWindow(&ast.Window{Pos: named[i].Pos, Base: named[i].Base, PartitionBy: named[i].PartitionBy, OrderBy: named[i].OrderBy,
 			Frame: named[i].Frame, Start: named[i].Start, End: named[i].End, Exclude: named[i].Exclude}, named[:i])
 		if err != nil || w.Base == "" {
 			return base, err
@@ -222,7 +222,7 @@ func windowOf(w *ast.Window, named []ast.Window) (*ast.Window, error) {
 }
 
 // windowClause binds the definitions in a WINDOW clause, so that errors are reported even for unused windows.
-func (b *Binder) windowClause(sel *selection, p *Clause) error {
+func (b *Binder) windowClause(sel *selectBuilder, p *ClauseContext) error {
 	named := sel.windows.named
 	for i := range named {
 		if err := b.Interrupted(); err != nil {
@@ -241,10 +241,10 @@ func (b *Binder) windowClause(sel *selection, p *Clause) error {
 }
 
 // defineWindow binds a window's PARTITION BY and ORDER BY, and the frame of call.
-func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error {
+func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *ClauseContext) error {
 	g := p.windows
-	p = &Clause{Name: "window definitions", Scope: p.Scope, aggregates: p.aggregates}
-	def := window{}
+	p = &ClauseContext{Name: "window definitions", Scope: p.Scope, aggregates: p.aggregates}
+	def := windowDef{}
 	var key []byte
 	one := func(e ast.Expr) (expr.Expr, error) {
 		x, err := b.Expr(e, p)
@@ -259,7 +259,7 @@ func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error 
 		if err != nil {
 			return err
 		}
-		if err := orderable(x.Type(), e); err != nil {
+		if err := checkOrderable(x.Type(), e); err != nil {
 			return err
 		}
 		def.partition = append(def.partition, x)
@@ -267,19 +267,19 @@ func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error 
 	}
 	key = append(key, 0xff)
 	for _, o := range w.OrderBy {
-		if err := direction(&o); err != nil {
+		if err := normalizeSortDirection(&o); err != nil {
 			return err
 		}
 		x, err := one(o.Expr)
 		if err != nil {
 			return err
 		}
-		if err := orderable(x.Type(), o.Expr); err != nil {
+		if err := checkOrderable(x.Type(), o.Expr); err != nil {
 			return err
 		}
-		k := windowKey{x: x, descending: o.Desc, nullsFirst: nullsFirst(o)}
+		k := windowSortKey{x: x, descending: o.Desc, nullsFirst: nullsFirst(o)}
 		def.order = append(def.order, k)
-		key = append(expr.Append(key, x), flag(k.descending), flag(k.nullsFirst))
+		key = append(expr.Append(key, x), boolByte(k.descending), boolByte(k.nullsFirst))
 	}
 	i, ok := g.known[string(key)]
 	if !ok {
@@ -287,13 +287,13 @@ func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error 
 			return errTooManyWindows()
 		}
 		g.windows = append(g.windows, def)
-		g.know(string(key), i)
+		g.remember(string(key), i)
 	}
 	call.window = i
 	return b.frame(w, &def, call, p)
 }
 
-func flag(b bool) byte {
+func boolByte(b bool) byte {
 	if b {
 		return 1
 	}
@@ -301,14 +301,14 @@ func flag(b bool) byte {
 }
 
 // frame binds the frame of a window.
-func (b *Binder) frame(w *ast.Window, def *window, call *windowCall, p *Clause) error {
+func (b *Binder) frame(w *ast.Window, def *windowDef, call *windowCall, p *ClauseContext) error {
 	f := &call.Frame
 	if w.Frame == ast.NoFrame {
 		*f = plan.Frame{Mode: plan.RangeFrame, Start: plan.FrameBound{Kind: plan.UnboundedPreceding}, End: plan.FrameBound{Kind: plan.CurrentRow}}
 		return nil
 	}
 	f.Mode = map[ast.FrameMode]plan.FrameMode{ast.RowsFrame: plan.RowsFrame, ast.RangeFrame: plan.RangeFrame, ast.GroupsFrame: plan.GroupsFrame}[w.Frame]
-	f.Exclude = plan.Exclusion(w.Exclude)
+	f.Exclude = plan.FrameExclusion(w.Exclude)
 	offsets := w.Start.Offset != nil || w.End.Offset != nil
 	switch {
 	case f.Mode == plan.RangeFrame && offsets && len(def.order) != 1:
@@ -340,9 +340,9 @@ func (b *Binder) frame(w *ast.Window, def *window, call *windowCall, p *Clause) 
 }
 
 // rangeOffset binds the offset of a RANGE frame bound, which is added to or subtracted from the window's sort key.
-func (b *Binder) rangeOffset(e ast.Expr, k *windowKey, bound *plan.FrameBound, last bool, p *Clause) error {
+func (b *Binder) rangeOffset(e ast.Expr, k *windowSortKey, bound *plan.FrameBound, last bool, p *ClauseContext) error {
 	column := k.x.Type()
-	x, err := b.Expr(e, &Clause{Name: "RANGE", Scope: p.Scope,
+	x, err := b.Expr(e, &ClauseContext{Name: "RANGE", Scope: p.Scope,
 		NoColumns: pgerror.New(pgerror.InvalidColumnReference, "argument of RANGE must not contain variables")})
 	if err != nil {
 		return err
@@ -351,15 +351,15 @@ func (b *Binder) rangeOffset(e ast.Expr, k *windowKey, bound *plan.FrameBound, l
 	if !ok {
 		if _, _, some := rangeTypes(column, datum.Unknown); some {
 			return pgerror.New(pgerror.FeatureNotSupported, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s and offset type %s",
-				column.WithMod(-1), x.Type().WithMod(-1)).WithHint("Cast the offset value to an appropriate type.").At(start(e))
+				column.WithMod(-1), x.Type().WithMod(-1)).WithHint("Cast the offset value to an appropriate type.").At(startPosition(e))
 		}
 		return pgerror.New(pgerror.FeatureNotSupported, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s",
-			column.WithMod(-1)).At(start(e))
+			column.WithMod(-1)).At(startPosition(e))
 	}
 	if bound.Offset, err = expr.Coerce(x, offset, expr.Implicit); err != nil {
 		return At(err, e)
 	}
-	bound.Within, err = expr.NewWithin(column, offset, value, bound.Kind == plan.OffsetPreceding != k.descending, last != k.descending)
+	bound.Within, err = expr.NewRangeFrameCheck(column, offset, value, bound.Kind == plan.OffsetPreceding != k.descending, last != k.descending)
 	return At(err, e)
 }
 
@@ -386,7 +386,7 @@ func rangeTypes(column, offset datum.Type) (as, value datum.Type, ok bool) {
 }
 
 // each calls f for every expression in the window definitions and window function calls.
-func (g *windowing) each(f func(*expr.Expr) error) error {
+func (g *windowCollector) each(f func(*expr.Expr) error) error {
 	for i := range g.windows {
 		w := &g.windows[i]
 		for j := range w.partition {
@@ -426,20 +426,20 @@ func (g *windowing) each(f func(*expr.Expr) error) error {
 
 // addWindowStage splits q if it calls window functions. An inner query produces their input, a logical.Windows node
 // computes them, and the returned outer query reads the results.
-func (sel *selection) behindWindows(q *logical.Select) *logical.Select {
+func (sel *selectBuilder) addWindowStage(q *logical.Select) *logical.Select {
 	if len(sel.windows.calls) == 0 {
 		return q
 	}
-	inner, outer := halves(q)
+	inner, outer := splitAfterGrouping(q)
 	r := &logical.Windows{Query: inner}
 	outer.From = r
-	s := splitting{sel: sel, inner: inner, columns: map[int]int{}, end: windowBase}
-	s.each(outer, s.gather)
+	s := querySplitter{sel: sel, inner: inner, columns: map[int]int{}, end: windowBase}
+	s.each(outer, s.projectColumns)
 	values := s.windows(r)
-	s.some()
-	r.Base = sel.aggregates.binder.optimizer.Columns(len(inner.Output) + len(values))
+	s.ensureOutput()
+	r.Base = sel.aggregates.binder.optimizer.NewColumnIDs(len(inner.Output) + len(values))
 	s.each(outer, func(x *expr.Expr) {
-		*x = s.over(*x, func(i int) int {
+		*x = s.renumber(*x, func(i int) int {
 			if i >= windowBase {
 				return r.Base + len(inner.Output) + values[i-windowBase]
 			}
@@ -451,22 +451,22 @@ func (sel *selection) behindWindows(q *logical.Select) *logical.Select {
 
 // splitAfterGrouping splits q into an inner query, up to and including HAVING, and an outer query with the
 // remaining clauses. The caller must fill in the inner query's output and the outer query's FROM.
-func halves(q *logical.Select) (inner, outer *logical.Select) {
+func splitAfterGrouping(q *logical.Select) (inner, outer *logical.Select) {
 	inner = &logical.Select{From: q.From, Where: q.Where, Grouped: q.Grouped, Groups: q.Groups, Aggregates: q.Aggregates, Sets: q.Sets, Having: q.Having}
 	return inner, &logical.Select{Output: q.Output, Distinct: q.Distinct, On: q.On, Order: q.Order, Limit: q.Limit}
 }
 
 // querySplitter splits a query into an inner query that runs before its window functions or set-returning
 // functions, and an outer query that runs after them.
-type splitting struct {
-	sel     *selection
+type querySplitter struct {
+	sel     *selectBuilder
 	inner   *logical.Select
 	columns map[int]int // maps a column number to its index in inner.Output
 	end     int         // column numbers from end upward do not come from inner
 }
 
 // ensureOutput adds a dummy column if the inner query has no output columns.
-func (s *splitting) some() {
+func (s *querySplitter) ensureOutput() {
 	if len(s.inner.Output) == 0 {
 		s.add(expr.NewBool(true), "")
 	}
@@ -474,7 +474,7 @@ func (s *splitting) some() {
 
 // each calls f for every expression of the outer query q. It copies q's slices first, so f may replace the
 // expressions.
-func (s *splitting) each(q *logical.Select, f func(*expr.Expr)) {
+func (s *querySplitter) each(q *logical.Select, f func(*expr.Expr)) {
 	q.Output, q.On, q.Order = slices.Clone(q.Output), slices.Clone(q.On), slices.Clone(q.Order)
 	for i := range q.Output {
 		f(&q.Output[i].Expr)
@@ -490,8 +490,8 @@ func (s *splitting) each(q *logical.Select, f func(*expr.Expr)) {
 }
 
 // projectColumns adds the columns that x references to the inner query's output.
-func (s *splitting) gather(x *expr.Expr) {
-	_ = expr.WalkWithin(s.sel.aggregates.binder.Context, *x, func(e expr.Expr) bool {
+func (s *querySplitter) projectColumns(x *expr.Expr) {
+	_ = expr.WalkInterruptible(s.sel.aggregates.binder.Context, *x, func(e expr.Expr) bool {
 		if c, ok := e.(*expr.Column); ok && c.Index < s.end {
 			if _, known := s.columns[c.Index]; !known {
 				s.columns[c.Index] = s.add(c, c.Name)
@@ -501,23 +501,23 @@ func (s *splitting) gather(x *expr.Expr) {
 	})
 }
 
-func (s *splitting) add(x expr.Expr, name string) int {
+func (s *querySplitter) add(x expr.Expr, name string) int {
 	s.inner.Output = append(s.inner.Output, logical.Column{Expr: x, Name: name})
 	return len(s.inner.Output) - 1
 }
 
 // outputIndex adds x to the inner query's output, unless it is a column that is already there, and returns its
 // index.
-func (s *splitting) place(x expr.Expr) int {
+func (s *querySplitter) outputIndex(x expr.Expr) int {
 	if c, ok := x.(*expr.Column); ok {
-		s.gather(&x)
+		s.projectColumns(&x)
 		return s.columns[c.Index]
 	}
 	return s.add(x, expr.ColumnLabel(x))
 }
 
-func (s *splitting) over(x expr.Expr, index func(int) int) expr.Expr {
-	out, err := expr.MapColumnsWithin(s.sel.aggregates.binder.Context, x, index)
+func (s *querySplitter) renumber(x expr.Expr, index func(int) int) expr.Expr {
+	out, err := expr.MapColumnsInterruptible(s.sel.aggregates.binder.Context, x, index)
 	if err != nil { // only on cancellation, which the next check reports
 		return x
 	}
@@ -526,7 +526,7 @@ func (s *splitting) over(x expr.Expr, index func(int) int) expr.Expr {
 
 // windows adds a plan.Window to r for each window in use. It returns, for each call, the position of its value
 // among the window results.
-func (s *splitting) windows(r *logical.Windows) []int {
+func (s *querySplitter) windows(r *logical.Windows) []int {
 	g := &s.sel.windows
 	values := make([]int, len(g.calls))
 	count := 0
@@ -545,10 +545,10 @@ func (s *splitting) windows(r *logical.Windows) []int {
 			continue
 		}
 		for _, x := range g.windows[n].partition {
-			w.Partition = append(w.Partition, s.place(x))
+			w.Partition = append(w.Partition, s.outputIndex(x))
 		}
 		for _, k := range g.windows[n].order {
-			w.Order = append(w.Order, command.Order{Column: s.place(k.x), Descending: k.descending, NullsFirst: k.nullsFirst})
+			w.Order = append(w.Order, command.SortKey{Column: s.outputIndex(k.x), Descending: k.descending, NullsFirst: k.nullsFirst})
 		}
 		r.Windows = append(r.Windows, w)
 	}
@@ -556,11 +556,11 @@ func (s *splitting) windows(r *logical.Windows) []int {
 }
 
 // function returns call c rewritten to read the inner query's output.
-func (s *splitting) function(c *windowCall) plan.WindowFunction {
-	own := windowing{calls: []windowCall{*c}}
+func (s *querySplitter) function(c *windowCall) plan.WindowFunction {
+	own := windowCollector{calls: []windowCall{*c}}
 	_ = own.each(func(x *expr.Expr) error {
-		s.gather(x)
-		*x = s.over(*x, func(i int) int { return s.columns[i] })
+		s.projectColumns(x)
+		*x = s.renumber(*x, func(i int) int { return s.columns[i] })
 		return nil
 	})
 	return own.calls[0].WindowFunction

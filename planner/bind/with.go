@@ -11,50 +11,50 @@ import (
 
 // withQuery is a WITH query (a common table expression) that names in FROM can resolve to.
 type withQuery struct {
-	*logical.With
+	*logical.CTE
 	clause  *ast.CTE
-	columns *query // nil until the query's columns are known
+	columns *boundQuery // nil until the query's columns are known
 	// scope is the WITH clause that defines the query, and index is its position in that clause. level is the
 	// nesting level of the statement that the clause belongs to.
-	scope *withScope
-	place int
-	level *level
-	begun bool // binding has started
+	scope   *withScope
+	index   int
+	level   *queryLevel
+	started bool // binding has started
 	// base is the left operand of the query's UNION, set while the right operand is being bound. If the right
 	// operand references the query, the query is recursive.
-	base *selection
+	base *selectBuilder
 	// selfReferenceErr is the error for a self-reference anywhere other than in the recursive term.
-	misplaced error
+	selfReferenceErr error
 	// inRecursiveTerm is true from the first self-reference until the recursive term is fully bound. During that
 	// time the query's name denotes the working table, which holds the rows of the previous iteration.
-	working bool
-	again   bool // the recursive term has already referenced the query
-	levels  int  // depth of its expressions; see Binder.checkNesting
+	inRecursiveTerm bool
+	selfReferenced  bool // the recursive term has already referenced the query
+	nestingDepth    int  // depth of its expressions; see Binder.checkNesting
 }
 
 // withScope holds the visible queries of one WITH clause.
 type withScope struct {
 	queries   map[string]*withQuery
-	around    *withScope // the enclosing WITH clause, or nil
+	parent    *withScope // the enclosing WITH clause, or nil
 	recursive bool
 	binding   *withQuery // the query currently being bound, or nil
 	// rebound, if not nil, is the query that rebindCTE is binding again. Without RECURSIVE, the queries defined
 	// after it are not visible.
-	again *withQuery
+	rebound *withQuery
 }
 
-func newWithQuery(c *ast.CTE, scope *withScope, place int, l *level) *withQuery {
-	return &withQuery{With: &logical.With{Name: c.Name, Hint: c.Materialized}, clause: c, scope: scope, place: place, level: l}
+func newWithQuery(c *ast.CTE, scope *withScope, place int, l *queryLevel) *withQuery {
+	return &withQuery{CTE: &logical.CTE{Name: c.Name, Hint: c.Materialized}, clause: c, scope: scope, index: place, level: l}
 }
 
 // find returns the visible WITH query with the given name, or nil if there is none.
 func (s *withScope) find(name string) *withQuery {
-	for ; s != nil; s = s.around {
+	for ; s != nil; s = s.parent {
 		switch q := s.queries[name]; {
 		case q == nil:
-		case s.again != nil && s.recursive && q.place == s.again.place:
-			return s.again
-		case s.again == nil || s.recursive || q.place < s.again.place:
+		case s.rebound != nil && s.recursive && q.index == s.rebound.index:
+			return s.rebound
+		case s.rebound == nil || s.recursive || q.index < s.rebound.index:
 			return q
 		}
 	}
@@ -66,8 +66,8 @@ func (b *Binder) restoreWith(around *withScope) { b.with = around }
 
 // withClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
 // to.
-func (b *Binder) withClause(w *ast.With, l *level) error {
-	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), around: b.with, recursive: w.Recursive}
+func (b *Binder) withClause(w *ast.With, l *queryLevel) error {
+	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.with, recursive: w.Recursive}
 	b.with = scope
 	list, names := make([]*withQuery, len(w.Tables)), make(map[string]bool, len(w.Tables))
 	for i := range w.Tables {
@@ -80,7 +80,7 @@ func (b *Binder) withClause(w *ast.With, l *level) error {
 		}
 	}
 	for _, q := range list {
-		if err := b.withMember(q); err != nil {
+		if err := b.bindCTE(q); err != nil {
 			return err
 		}
 		scope.queries[q.Name] = q
@@ -89,22 +89,22 @@ func (b *Binder) withClause(w *ast.With, l *level) error {
 }
 
 // bindCTE binds a WITH query, unless a forward reference has already caused it to be bound.
-func (b *Binder) withMember(q *withQuery) error {
-	if q.begun {
+func (b *Binder) bindCTE(q *withQuery) error {
+	if q.started {
 		return nil
 	}
-	q.begun = true
+	q.started = true
 	with, binding := b.with, q.scope.binding
 	b.with, q.scope.binding = q.scope, q
 	defer func() { b.with, q.scope.binding = with, binding }()
 	var err error
 	if changesData(*q.clause) {
-		q.levels, err = b.levelsOf(func() error { return b.withChange(q) })
+		q.nestingDepth, err = b.measureNesting(func() error { return b.bindModifyingCTE(q) })
 		return err
 	}
-	uses, steps := q.level.uses(), b.steps
-	q.levels, err = b.levelsOf(func() error { return b.withOne(q) })
-	q.Dependent = q.level.uses() != uses || b.steps != steps
+	uses, steps := q.level.uses(), b.recursiveRefs
+	q.nestingDepth, err = b.measureNesting(func() error { return b.bindSelectCTE(q) })
+	q.Correlated = q.level.uses() != uses || b.recursiveRefs != steps
 	return err
 }
 
@@ -114,16 +114,16 @@ func changesData(c ast.CTE) bool {
 }
 
 // bindModifyingCTE binds an INSERT, UPDATE or DELETE in a WITH clause.
-func (b *Binder) withChange(q *withQuery) error {
+func (b *Binder) bindModifyingCTE(q *withQuery) error {
 	c := q.clause
-	q.misplaced = pgerror.New(pgerror.InvalidRecursion, "recursive query %q must not contain data-modifying statements", c.Name).At(c.Position())
+	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion, "recursive query %q must not contain data-modifying statements", c.Name).At(c.Position())
 	switch {
 	case q.level != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(c.Position())
-	case b.naming != nil:
+	case b.storedNames != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
 	}
-	b.changes = true
+	b.hasModifyingCTE = true
 	var p *plan.Plan
 	var err error
 	switch s := c.Query.(type) {
@@ -142,36 +142,36 @@ func (b *Binder) withChange(q *withQuery) error {
 		return err
 	}
 	q.Change, q.Hint = p.Root, ast.MaterializedDefault
-	if err := q.named(query{columns: p.Columns}); err != nil {
+	if err := q.setColumns(boundQuery{columns: p.Columns}); err != nil {
 		return err
 	}
-	b.optimizer.Change(q.With)
+	b.optimizer.AddModifyingCTE(q.CTE)
 	return nil
 }
 
 // bindSelectCTE binds a read-only WITH query in a single pass. The query is found to be recursive when a
 // self-reference is encountered.
-func (b *Binder) withOne(q *withQuery) error {
+func (b *Binder) bindSelectCTE(q *withQuery) error {
 	s, l, recursive := q.clause.Query.(*ast.Select), q.level, q.scope.recursive
 	if !recursive && (q.clause.Search != nil || q.clause.Cycle != nil) {
 		return pgerror.New(pgerror.SyntaxError, "WITH query is not recursive").At(q.clause.Position())
 	}
 	if recursive {
-		if q.misplaced = notRecursive(q.clause, s); q.misplaced == nil {
-			return b.perhapsRecursive(q, s, l)
+		if q.selfReferenceErr = recursionFormError(q.clause, s); q.selfReferenceErr == nil {
+			return b.bindRecursiveUnion(q, s, l)
 		}
 	}
 	bound, err := b.query(s, nil, l)
 	if err != nil {
 		return err
 	}
-	q.Query = bound.meaning
-	return q.named(bound)
+	q.Query = bound.logical
+	return q.setColumns(bound)
 }
 
 // recursionFormError returns the error to report if query s references itself. It returns nil if s has a form that
 // allows recursion.
-func notRecursive(c *ast.CTE, s *ast.Select) error {
+func recursionFormError(c *ast.CTE, s *ast.Select) error {
 	if s.Op != ast.Union {
 		return pgerror.New(pgerror.InvalidRecursion,
 			"recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", c.Name).At(c.Position())
@@ -188,7 +188,7 @@ func notRecursive(c *ast.CTE, s *ast.Select) error {
 }
 
 // setColumns sets q's columns from the bound query and applies the column aliases of the WITH clause.
-func (q *withQuery) named(bound query) error {
+func (q *withQuery) setColumns(bound boundQuery) error {
 	if c := q.clause; len(c.Columns) > len(bound.columns) {
 		return pgerror.New(pgerror.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
 			c.Name, len(bound.columns), len(c.Columns)).At(c.Position())
@@ -202,26 +202,26 @@ func (q *withQuery) named(bound query) error {
 
 // bindRecursiveUnion binds "base UNION [ALL] step" under WITH RECURSIVE. If step does not reference the query, the
 // result is an ordinary union.
-func (b *Binder) perhapsRecursive(q *withQuery, s *ast.Select, l *level) error {
-	if err := b.step(); err != nil {
+func (b *Binder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) error {
+	if err := b.countNode(); err != nil {
 		return err
 	}
 	defer b.restoreWith(b.with)
-	q.misplaced = pgerror.New(pgerror.InvalidRecursion,
+	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion,
 		"recursive reference to query %q must not appear within its non-recursive term", q.Name).At(q.clause.Position())
 	if s.With != nil {
 		if err := b.withClause(s.With, l); err != nil {
 			return err
 		}
 	}
-	left, right, marked := s.Left, s.Right, marks{q.clause}
+	left, right, marked := s.Left, s.Right, searchCycleRewriter{q.clause}
 	added := marked.names()
 	if added != nil {
 		left = marked.base(left)
 	}
-	base, err := b.selection(left, l)
+	base, err := b.buildSelect(left, l)
 	if err != nil {
-		return marked.missing(err)
+		return marked.translateError(err)
 	}
 	if added != nil {
 		var columns []string
@@ -235,52 +235,52 @@ func (b *Binder) perhapsRecursive(q *withQuery, s *ast.Select, l *level) error {
 			return err
 		}
 	}
-	around := b.unrecursive
-	q.base, b.unrecursive = base, ""
-	step, err := b.selection(right, l)
-	q.base, b.unrecursive = nil, around
+	around := b.recursionBarredBy
+	q.base, b.recursionBarredBy = base, ""
+	step, err := b.buildSelect(right, l)
+	q.base, b.recursionBarredBy = nil, around
 	if err != nil {
 		return err
 	}
-	if !q.working {
-		whole := &selection{}
-		if err := b.combine(s, whole, base, step, l); err != nil {
+	if !q.inRecursiveTerm {
+		whole := &selectBuilder{}
+		if err := b.combineSetOperands(s, whole, base, step, l); err != nil {
 			return err
 		}
 		if err := resolveItems(whole, nil); err != nil {
 			return err
 		}
 		bound := whole.query()
-		q.Query = bound.meaning
-		return q.named(bound)
+		q.Query = bound.logical
+		return q.setColumns(bound)
 	}
-	q.working = false
-	types, err := stepTypes(q.clause, *q.columns, step)
+	q.inRecursiveTerm = false
+	types, err := recursiveColumnTypes(q.clause, *q.columns, step)
 	if err != nil {
 		return err
 	}
 	q.All = s.All
-	q.Step, err = b.typed(step, types, "UNION")
+	q.Step, err = b.coerceOutput(step, types, "UNION")
 	return err
 }
 
 // markRecursive handles the first self-reference of q by fixing q's columns from the non-recursive term. It fails
 // if the reference is outside the recursive term.
-func (q *withQuery) recur() error {
+func (q *withQuery) markRecursive() error {
 	if q.base == nil {
-		return q.misplaced
+		return q.selfReferenceErr
 	}
 	if err := resolveItems(q.base, nil); err != nil {
 		return err
 	}
 	base := q.base.query()
-	q.Base, q.working = base.meaning, true
-	return q.named(base)
+	q.Base, q.inRecursiveTerm = base.logical, true
+	return q.setColumns(base)
 }
 
 // recursiveColumnTypes returns the column types of a recursive query, which are those of its non-recursive term. It
 // fails if the recursive term would change them.
-func stepTypes(c *ast.CTE, base query, step *selection) ([]datum.Type, error) {
+func recursiveColumnTypes(c *ast.CTE, base boundQuery, step *selectBuilder) ([]datum.Type, error) {
 	if len(base.columns) != len(step.items) {
 		return nil, pgerror.New(pgerror.SyntaxError, "each UNION query must have the same number of columns")
 	}
@@ -293,7 +293,7 @@ func stepTypes(c *ast.CTE, base query, step *selection) ([]datum.Type, error) {
 		}
 		if overall != t && !(t.IsPseudo() && overall.Is(t)) { // all record types match, whatever their fields
 			return nil, pgerror.New(pgerror.DatatypeMismatch, "recursive query %q column %d has type %s in non-recursive term but type %s overall",
-				c.Name, i+1, t, overall).WithHint("Cast the output of the non-recursive term to the correct type.").At(start(base.at[i]))
+				c.Name, i+1, t, overall).WithHint("Cast the output of the non-recursive term to the correct type.").At(startPosition(base.at[i]))
 		}
 		types[i] = t
 	}
@@ -301,7 +301,7 @@ func stepTypes(c *ast.CTE, base query, step *selection) ([]datum.Type, error) {
 }
 
 // fromWith binds a name in FROM that refers to a WITH query. It returns nil if no WITH query has that name.
-func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
+func (b *Binder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, error) {
 	if e.Name.Schema != "" || e.Name.Catalog != "" {
 		return nil, nil
 	}
@@ -309,33 +309,33 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	if q == nil {
 		return nil, nil
 	}
-	if err := b.withMember(q); err != nil {
+	if err := b.bindCTE(q); err != nil {
 		return nil, err
 	}
-	if (q.columns == nil || q.working) && q.scope.binding != q {
+	if (q.columns == nil || q.inRecursiveTerm) && q.scope.binding != q {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "mutual recursion between WITH items is not implemented").At(q.clause.Position())
 	}
 	if q.columns == nil {
-		if err := q.recur(); err != nil {
+		if err := q.markRecursive(); err != nil {
 			return nil, err
 		}
 	}
 	switch {
 	case q.Change != nil && len(q.columns.columns) == 0:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", q.Name).At(e.Position())
-	case q.working && f.scope.level.frame() != q.level.frame():
+	case q.inRecursiveTerm && f.scope.level.paramOwner() != q.level.paramOwner():
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within a subquery", q.Name).At(e.Position())
-	case q.working && b.unrecursive != "":
-		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within %s", q.Name, b.unrecursive).At(e.Position())
-	case q.working && q.again:
+	case q.inRecursiveTerm && b.recursionBarredBy != "":
+		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within %s", q.Name, b.recursionBarredBy).At(e.Position())
+	case q.inRecursiveTerm && q.selfReferenced:
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear more than once", q.Name).At(e.Position())
-	case q.Dependent && f.scope.level.frame() != q.level.frame():
+	case q.Correlated && f.scope.level.paramOwner() != q.level.paramOwner():
 		var err error
-		if q, err = b.bindAgain(q, f); err != nil {
+		if q, err = b.rebindCTE(q, f); err != nil {
 			return nil, err
 		}
 	}
-	if err := b.nest(q.levels); err != nil {
+	if err := b.checkNesting(q.nestingDepth); err != nil {
 		return nil, err
 	}
 	name := q.Name
@@ -344,26 +344,26 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	}
 	r, first := b.queryRelation(name, q.columns)
 	if e.Alias != "" {
-		r.hiddenBy = q.Name
+		r.originalName = q.Name
 	}
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
 	}
-	for i := range marks.names(marks{q.clause}) { // * in the recursive term omits SEARCH and CYCLE columns
-		r.columns[len(r.columns)-1-i].hidden = r.columns[len(r.columns)-1-i].hidden || q.working
+	for i := range searchCycleRewriter.names(searchCycleRewriter{q.clause}) { // * in the recursive term omits SEARCH and CYCLE columns
+		r.columns[len(r.columns)-1-i].hidden = r.columns[len(r.columns)-1-i].hidden || q.inRecursiveTerm
 	}
 	for i := range r.columns {
-		r.columns[i].hidden = r.columns[i].hidden || b.merging && isMergeColumn(r.columns[i].name)
+		r.columns[i].hidden = r.columns[i].hidden || b.isMerge && isMergeColumn(r.columns[i].name)
 	}
-	if b.mergeJoin != nil && (q.Name == mergeRows || q.Name == mergeNew) {
+	if b.mergeJoin != nil && (q.Name == mergeRows || q.Name == mergeUnmatched) {
 		b.mergeJoin.split(f, r)
 	}
-	if q.again = q.working; !q.working {
+	if q.selfReferenced = q.inRecursiveTerm; !q.inRecursiveTerm {
 		q.References++
 	}
-	f.working = f.working || q.working
-	if q.working || q.Dependent {
-		b.steps++
+	f.hasRecursiveRef = f.hasRecursiveRef || q.inRecursiveTerm
+	if q.inRecursiveTerm || q.Correlated {
+		b.recursiveRefs++
 	}
-	return f.add(r, &logical.Reference{Base: first, With: q.With, Working: q.working}), nil
+	return f.add(r, &logical.CTEReference{Base: first, With: q.CTE, Working: q.inRecursiveTerm}), nil
 }

@@ -16,8 +16,8 @@ func (r *Reader) bytes(ctx context.Context, n int) ([]byte, error) {
 	if _, ok, err := r.peek(ctx, n-1); !ok {
 		return nil, err
 	}
-	b := r.buf[r.at : r.at+n]
-	r.at += n
+	b := r.buf[r.pos : r.pos+n]
+	r.pos += n
 	return b, nil
 }
 
@@ -53,7 +53,7 @@ func (r *Reader) startBinary(ctx context.Context) error {
 		return badFormat("invalid COPY file header (missing length)")
 	}
 	for left := int(binary.BigEndian.Uint32(b)); left > 0; {
-		n := min(left, keptLine)
+		n := min(left, maxUnreservedLine)
 		if b, err = r.bytes(ctx, n); err != nil {
 			return err
 		}

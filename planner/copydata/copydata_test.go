@@ -35,7 +35,7 @@ func read(o Options, data string, columns, piece int) []string {
 	for {
 		row, ok, err := r.Next(context.Background())
 		if err != nil {
-			return append(rows, pgerror.As(err).Message+" / "+r.Where("t"))
+			return append(rows, pgerror.As(err).Message+" / "+r.ErrorContext("t"))
 		}
 		if !ok {
 			return rows
@@ -143,7 +143,7 @@ func TestLongLinesCanBeEnded(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	columns := []Column{{Name: "a", Type: datum.Text}}
-	value := strings.Repeat(`\"`, 4*lookBytes)
+	value := strings.Repeat(`\"`, 4*cancelCheckBytes)
 	for _, o := range []Options{text, csv} {
 		r := Reader{Options: &o, Columns: columns, More: func(context.Context) ([]byte, error) { return []byte(value + "\n"), nil }}
 		if _, _, err := r.Next(ended); err != context.Canceled {
@@ -151,7 +151,7 @@ func TestLongLinesCanBeEnded(t *testing.T) {
 		}
 		meter := refusing(1)
 		w := Writer{Options: &o, Columns: columns, Meter: &meter}
-		if n := len(w.AppendRow(nil, []datum.Datum{datum.NewText(value)})); n > len(value)+lookBytes {
+		if n := len(w.AppendRow(nil, []datum.Datum{datum.NewText(value)})); n > len(value)+cancelCheckBytes {
 			t.Errorf("%d bytes are written with CSV %t", n, o.CSV)
 		}
 	}

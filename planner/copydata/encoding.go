@@ -68,7 +68,7 @@ func (w *Writer) encode(line []byte, from int) []byte {
 		return line
 	}
 	out := line[:from]
-	for rest := line[from:]; len(rest) > 0 && !w.refused(len(out)); {
+	for rest := line[from:]; len(rest) > 0 && !w.interrupted(len(out)); {
 		r, size := utf8.DecodeRune(rest)
 		b, ok := w.Encoding.chars.EncodeRune(r)
 		if !ok {

@@ -17,11 +17,11 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 	inside, escaped := false, false // CSV quoting state
 	for i := 0; ; i++ {
 		if !r.CSV {
-			i += r.plain(i)
+			i += r.plainPrefixLen(i)
 		}
 		c, ok, err := r.peek(ctx, i)
 		if err == nil {
-			err = r.step(ctx)
+			err = r.checkCanceled(ctx)
 		}
 		if err != nil {
 			return false, err
@@ -31,7 +31,7 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 			if i == 0 {
 				return false, nil
 			}
-			r.take(i, 0)
+			r.takeLine(i, 0)
 			return true, nil
 		}
 		if r.CSV {
@@ -54,10 +54,10 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 		case c == '\r' || c == '\n':
 			end, err := r.lineEnd(ctx, i, c)
 			if err != nil {
-				r.line = r.buf[r.at : r.at+i]
+				r.line = r.buf[r.pos : r.pos+i]
 				return false, err
 			}
-			r.take(i, end)
+			r.takeLine(i, end)
 			return true, nil
 		case c == '\\' && (!r.CSV || i == 0):
 			next, ok, err := r.peek(ctx, i+1)
@@ -81,13 +81,13 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 }
 
 // maxPlainLookahead limits how far plainPrefixLen scans, because it is called again after every escape.
-const plainBytes = 256
+const maxPlainLookahead = 256
 
 // plainPrefixLen returns the number of buffered bytes from offset i that are neither line terminators nor
 // backslashes.
-func (r *Reader) plain(i int) int {
-	rest := r.buf[min(r.at+i, len(r.buf)):]
-	rest = rest[:min(len(rest), plainBytes)]
+func (r *Reader) plainPrefixLen(i int) int {
+	rest := r.buf[min(r.pos+i, len(r.buf)):]
+	rest = rest[:min(len(rest), maxPlainLookahead)]
 	for _, c := range [...]byte{'\n', '\r', '\\'} {
 		if n := bytes.IndexByte(rest, c); n >= 0 {
 			rest = rest[:n]
@@ -99,18 +99,18 @@ func (r *Reader) plain(i int) int {
 // peek returns the byte at offset i of the current line, and reads more input if necessary. It reports false if the
 // data ends first.
 func (r *Reader) peek(ctx context.Context, i int) (byte, bool, error) {
-	for r.at+i >= len(r.buf) {
+	for r.pos+i >= len(r.buf) {
 		if ok, err := r.fill(ctx); !ok {
 			return 0, false, err
 		}
 	}
-	return r.buf[r.at+i], true, nil
+	return r.buf[r.pos+i], true, nil
 }
 
 // takeLine makes the next length bytes the current line, and skips the end bytes of its terminator.
-func (r *Reader) take(length, end int) {
-	r.line = r.buf[r.at : r.at+length : r.at+length]
-	r.at += length + end
+func (r *Reader) takeLine(length, end int) {
+	r.line = r.buf[r.pos : r.pos+length : r.pos+length]
+	r.pos += length + end
 }
 
 // lineEnd returns the length of the line terminator that starts with c at offset i. It fails if the terminator
@@ -160,9 +160,9 @@ func (r *Reader) endMarker(ctx context.Context, i int) (bool, error) {
 // finish discards all input after the end-of-data marker. The length bytes before the marker become the last line.
 func (r *Reader) finish(ctx context.Context, length int) (bool, error) {
 	r.done = true
-	line := append([]byte(nil), r.buf[r.at:r.at+length]...)
+	line := append([]byte(nil), r.buf[r.pos:r.pos+length]...)
 	for more := true; more; {
-		r.buf, r.at = r.buf[:0], 0
+		r.buf, r.pos = r.buf[:0], 0
 		var err error
 		if more, err = r.fill(ctx); err != nil {
 			return false, err

@@ -26,36 +26,36 @@ type Reader struct {
 	Reserve func(ctx context.Context, bytes int64) error
 
 	buf      []byte // input that has not been fully consumed
-	at       int    // offset in buf at which the next line starts
+	pos      int    // offset in buf at which the next line starts
 	reserved int64
 	ended    bool // More has returned io.EOF
 	done     bool // the end of the data has been reached
 	eol      string
 
-	lines   int64
-	line    []byte // the current line; nil if there is none
-	column  string // name of the column being parsed, for error context
-	value   string // text of the column being parsed
-	isNull  bool
-	started bool // the header has been read
-	row     []datum.Datum
-	field   []byte // the current field, with escapes decoded
-	steps   int    // counter for checkCanceled
+	lines        int64
+	line         []byte // the current line; nil if there is none
+	column       string // name of the column being parsed, for error context
+	value        string // text of the column being parsed
+	isNull       bool
+	started      bool // the header has been read
+	row          []datum.Datum
+	field        []byte // the current field, with escapes decoded
+	bytesScanned int    // counter for checkCanceled
 }
 
 // cancelCheckBytes is the number of bytes of a long line that are read or written between checks for cancellation.
-const lookBytes = 32 << 10
+const cancelCheckBytes = 32 << 10
 
 // checkCanceled counts one scanned byte. Every cancelCheckBytes bytes, it fails if ctx is done.
-func (r *Reader) step(ctx context.Context) error {
-	if r.steps++; r.steps%lookBytes != 0 {
+func (r *Reader) checkCanceled(ctx context.Context) error {
+	if r.bytesScanned++; r.bytesScanned%cancelCheckBytes != 0 {
 		return nil
 	}
 	return context.Cause(ctx)
 }
 
 // maxUnreservedLine is the maximum length of a line that is buffered without reserving memory.
-const keptLine = 64 << 10
+const maxUnreservedLine = 64 << 10
 
 // fill appends more input to the buffer. It reports false at the end of the data.
 func (r *Reader) fill(ctx context.Context) (bool, error) {
@@ -70,16 +70,16 @@ func (r *Reader) fill(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if r.at > 0 {
-		r.buf = append(r.buf[:0], r.buf[r.at:]...)
-		r.at = 0
+	if r.pos > 0 {
+		r.buf = append(r.buf[:0], r.buf[r.pos:]...)
+		r.pos = 0
 	}
 	size, decodes := len(more), r.Encoding != nil && !r.Binary
 	if decodes {
 		size *= 3
 	}
 	// The factor 4 allows for the buffer doubling in size and for the values that are parsed from it.
-	if need := 4 * int64(len(r.buf)+size); need > 4*keptLine && need > r.reserved && r.Reserve != nil {
+	if need := 4 * int64(len(r.buf)+size); need > 4*maxUnreservedLine && need > r.reserved && r.Reserve != nil {
 		if err := r.Reserve(ctx, 2*need-r.reserved); err != nil {
 			return false, err
 		}
@@ -89,7 +89,7 @@ func (r *Reader) fill(ctx context.Context) (bool, error) {
 		r.buf = append(r.buf, more...)
 		return true, nil
 	}
-	for piece := range slices.Chunk(more, lookBytes) {
+	for piece := range slices.Chunk(more, cancelCheckBytes) {
 		if r.buf, err = r.Encoding.appendDecoded(r.buf, piece); err != nil || ctx.Err() != nil {
 			return false, cmp.Or(err, context.Cause(ctx))
 		}
@@ -173,7 +173,7 @@ func (r *Reader) matchHeader(ctx context.Context) error {
 }
 
 // maxSharedLine is the maximum length of a line without escapes whose fields share a single string allocation.
-const sharedLine = 1 << 10
+const maxSharedLine = 1 << 10
 
 // fields splits the current line into fields and calls use for each. Missing fields are an error, except in the
 // header line.
@@ -183,7 +183,7 @@ func (r *Reader) fields(ctx context.Context, use func(i int, value string, null 
 		return nil
 	}
 	n, rest, more := 0, r.line, true
-	if !r.CSV && len(rest) <= sharedLine && bytes.IndexByte(rest, '\\') < 0 {
+	if !r.CSV && len(rest) <= maxSharedLine && bytes.IndexByte(rest, '\\') < 0 {
 		for line := string(rest); more; n++ {
 			value, end := line, strings.IndexByte(line, r.Delimiter)
 			if more = end >= 0; more {
@@ -229,7 +229,7 @@ func (r *Reader) textField(ctx context.Context, line []byte) (raw, rest []byte, 
 	}
 	r.field = r.field[:0]
 	for i := 0; i < len(line); i++ {
-		if err := r.step(ctx); err != nil {
+		if err := r.checkCanceled(ctx); err != nil {
 			return nil, nil, false, err
 		}
 		c := line[i]
@@ -306,7 +306,7 @@ func (r *Reader) csvField(ctx context.Context, line []byte) (raw, rest []byte, q
 	r.field = r.field[:0]
 	inside := false
 	for i := 0; i < len(line); i++ {
-		if err := r.step(ctx); err != nil {
+		if err := r.checkCanceled(ctx); err != nil {
 			return nil, nil, false, false, err
 		}
 		c := line[i]
@@ -334,7 +334,7 @@ func (r *Reader) csvField(ctx context.Context, line []byte) (raw, rest []byte, q
 // maxShown is the maximum number of bytes of input that an error message quotes.
 const maxShown = 100
 
-func shown(s string) string {
+func truncateForError(s string) string {
 	if len(s) <= maxShown {
 		return s
 	}
@@ -349,7 +349,7 @@ func shown(s string) string {
 func (r *Reader) Row() []datum.Datum { return r.row }
 
 // SetErrorColumn makes ErrorContext refer to the given column of the most recently read row.
-func (r *Reader) Choose(column int) {
+func (r *Reader) SetErrorColumn(column int) {
 	r.column = r.Columns[column].Name
 	if !r.Binary {
 		_ = r.fields(context.Background(), func(i int, value string, null bool) error { // cannot fail, because the line was already parsed once
@@ -362,7 +362,7 @@ func (r *Reader) Choose(column int) {
 }
 
 // LineContext returns an error context that names the table and the current line number.
-func (r *Reader) Line(table string) string {
+func (r *Reader) LineContext(table string) string {
 	if r.done && r.line == nil { // all rows have been read, so no single line is at fault
 		return "COPY " + table
 	}
@@ -371,17 +371,17 @@ func (r *Reader) Line(table string) string {
 
 // ErrorContext is like LineContext, but also includes the current column and its value, or else the text of the
 // line.
-func (r *Reader) Where(table string) string {
-	where := r.Line(table)
+func (r *Reader) ErrorContext(table string) string {
+	where := r.LineContext(table)
 	switch {
 	case r.column != "" && r.Binary:
 		return where + ", column " + r.column
 	case r.column != "" && r.isNull:
 		return where + ", column " + r.column + ": null input"
 	case r.column != "" && datum.CheckText(r.value) == nil:
-		return where + ", column " + r.column + `: "` + shown(r.value) + `"`
+		return where + ", column " + r.column + `: "` + truncateForError(r.value) + `"`
 	case r.line != nil && datum.CheckText(string(r.line[:min(len(r.line), 2*maxShown)])) == nil:
-		return where + `: "` + shown(string(r.line)) + `"`
+		return where + `: "` + truncateForError(string(r.line)) + `"`
 	}
 	return where
 }

@@ -13,7 +13,7 @@ type Writer struct {
 	Columns []Column
 	Format  *datum.Format
 	// Meter, if not nil, is charged for long values. After it has returned an error, rows are incomplete.
-	Meter datum.Meter
+	Meter datum.WorkMeter
 	// Fail is called if a character cannot be represented in the Encoding. The line is then incomplete.
 	Fail  func(error)
 	value []byte
@@ -21,8 +21,8 @@ type Writer struct {
 
 // interrupted charges the Meter once every cancelCheckBytes bytes of a field, and reports whether the Meter
 // returned an error.
-func (w *Writer) refused(offset int) bool {
-	return offset%lookBytes == lookBytes-1 && datum.Spent(w.Meter, lookBytes) != nil
+func (w *Writer) interrupted(offset int) bool {
+	return offset%cancelCheckBytes == cancelCheckBytes-1 && datum.ChargeBytes(w.Meter, cancelCheckBytes) != nil
 }
 
 // AppendStart appends the binary header or the header line, if there is one.
@@ -67,10 +67,10 @@ func (w *Writer) AppendRow(b []byte, row []datum.Datum) []byte {
 			continue
 		}
 		start := len(b)
-		if b = datum.AppendTextLong(b, v, w.Columns[i].Type, w.Format, w.Meter); datum.Spent(w.Meter, len(b)-start) != nil {
+		if b = datum.AppendTextMetered(b, v, w.Columns[i].Type, w.Format, w.Meter); datum.ChargeBytes(w.Meter, len(b)-start) != nil {
 			return b
 		}
-		if w.CSV || !w.plainNumber(v, i) && w.escapes(b[start:]) {
+		if w.CSV || !w.plainNumber(v, i) && w.needsEscaping(b[start:]) {
 			w.value = append(w.value[:0], b[start:]...)
 			b = w.appendField(b[:start], string(w.value), forced(w.ForceQuote, i))
 		}
@@ -89,7 +89,7 @@ func (w *Writer) appendBinary(b []byte, row []datum.Datum) []byte {
 			continue
 		}
 		at := len(b)
-		if b = datum.AppendBinaryLong(append(b, 0, 0, 0, 0), v, w.Columns[i].Type, w.Meter); datum.Spent(w.Meter, len(b)-at) != nil {
+		if b = datum.AppendBinaryMetered(append(b, 0, 0, 0, 0), v, w.Columns[i].Type, w.Meter); datum.ChargeBytes(w.Meter, len(b)-at) != nil {
 			return b
 		}
 		binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4))
@@ -102,7 +102,7 @@ func (w *Writer) appendField(b []byte, s string, quote bool) []byte {
 		return w.appendCSV(b, s, quote)
 	}
 	from := 0 // start of the pending bytes that need no escaping
-	for i := 0; i < len(s) && !w.refused(i); i++ {
+	for i := 0; i < len(s) && !w.interrupted(i); i++ {
 		c := s[i]
 		if c > '\r' && c != '\\' && c != w.Delimiter {
 			continue
@@ -127,7 +127,7 @@ func (w *Writer) plainNumber(v *datum.Datum, column int) bool {
 
 // needsEscaping reports whether a field in text format may contain characters that must be escaped. It checks eight
 // bytes at a time.
-func (w *Writer) escapes(field []byte) bool {
+func (w *Writer) needsEscaping(field []byte) bool {
 	const ones, highest = 0x0101010101010101, 0x8080808080808080
 	backslashes, delimiters := uint64(ones*'\\'), ones*uint64(w.Delimiter)
 	for ; len(field) >= 8; field = field[8:] {
@@ -171,7 +171,7 @@ func (w *Writer) appendCSV(b []byte, s string, quote bool) []byte {
 		return append(b, s...)
 	}
 	b = append(b, w.Quote)
-	for i := 0; i < len(s) && !w.refused(i); i++ {
+	for i := 0; i < len(s) && !w.interrupted(i); i++ {
 		if s[i] == w.Quote || s[i] == w.Escape {
 			b = append(b, w.Escape)
 		}

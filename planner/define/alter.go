@@ -19,15 +19,15 @@ import (
 // alterTable binds ALTER TABLE. The plan holds the new descriptor and the conditions that existing rows must
 // satisfy before the descriptor is published.
 func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan, error) {
-	if t, err := b.Named(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
+	if t, err := b.LookupForDDL(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
 		return b.alterSequenceAsTable(s)
 	}
 	if x, ok := s.Actions[0].(*ast.SetOwner); ok && len(s.Actions) == 1 {
-		return b.tableOwner(s, x)
+		return b.alterTableOwner(s, x)
 	}
-	base, err := b.altered(s)
-	if x, ok := s.Actions[0].(*ast.RenameTable); ok && missing(err) && s.Kind.String() == "table" { // the name may be that of an index
-		if p, err := b.alterIndex(ctx, &ast.AlterIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To}); !missing(err) {
+	base, err := b.alterTarget(s)
+	if x, ok := s.Actions[0].(*ast.RenameTable); ok && isMissingRelation(err) && s.Kind.String() == "table" { // the name may be that of an index
+		if p, err := b.alterIndex(ctx, &ast.AlterIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To}); !isMissingRelation(err) {
 			if err == nil {
 				p.Tag = alterTag(s)
 			}
@@ -35,56 +35,56 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		}
 	}
 	if err != nil {
-		if s.IfExists && missing(err) {
-			return &plan.Plan{Tag: alterTag(s), Root: &plan.AlterTable{None: true,
-				Notices: []plan.Notice{skipping("relation %q does not exist", s.Table.Name.Name)}}}, nil
+		if s.IfExists && isMissingRelation(err) {
+			return &plan.Plan{Tag: alterTag(s), Root: &plan.AlterTable{NoOp: true,
+				Notices: []plan.Notice{skipNotice("relation %q does not exist", s.Table.Name.Name)}}}, nil
 		}
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
-	b.NeedOwner(base.OID, catalog.TableClass)
-	a := newAlterer(b, base)
+	b.RequireOwnership(base.OID, catalog.TableClass)
+	a := newTableAlterer(b, base)
 	p := &plan.Plan{Tag: alterTag(s), Root: a.plan}
-	if err := a.actions(s.Actions); err != nil {
+	if err := a.applyActions(s.Actions); err != nil {
 		return nil, err
 	}
-	if err := a.refersToItself(); err != nil {
+	if err := a.checkSelfReferenceTypes(); err != nil {
 		return nil, err
 	}
-	if err := a.defaultsStand(); err != nil {
+	if err := a.checkDefaultDependencies(); err != nil {
 		return nil, err
 	}
 	if err := a.finish(ctx); err != nil {
 		return nil, err
 	}
 	a.skipBuilds()
-	a.plan.Atomic = a.mayBeRefused() && (slices.ContainsFunc(s.Actions, outlastsBuild) || len(a.plan.Spec.NotNull) > 0 || a.refersToUnbuilt()) ||
+	a.plan.Atomic = a.buildMayFail() && (slices.ContainsFunc(s.Actions, survivesFailedBuild) || len(a.plan.Spec.NotNull) > 0 || a.referencesUnbuiltIndex()) ||
 		len(a.plan.Validate) > 0 && len(s.Actions) > 1 || a.table.FullName() != base.FullName()
 	return p, nil
 }
 
 // applyActions applies the actions of a statement, pass by pass. Foreign keys, including those of new columns, are
 // added after the statement's primary key and unique constraints.
-func (a *alterer) actions(list []ast.AlterAction) error {
-	list = slices.SortedStableFunc(slices.Values(list), func(x, y ast.AlterAction) int { return pass(x) - pass(y) })
+func (a *tableAlterer) applyActions(list []ast.AlterAction) error {
+	list = slices.SortedStableFunc(slices.Values(list), func(x, y ast.AlterAction) int { return actionPass(x) - actionPass(y) })
 	for i, action := range list {
 		if err := a.binder.Interrupted(); err != nil {
 			return err
 		}
-		if err := a.action(action); err != nil {
+		if err := a.applyAction(action); err != nil {
 			return err
 		}
-		if i+1 == len(list) || pass(list[i+1]) > typesPass {
-			if err := a.followTypes(); err != nil {
+		if i+1 == len(list) || actionPass(list[i+1]) > typesPass {
+			if err := a.propagateTypeChanges(); err != nil {
 				return err
 			}
 		}
-		if err := a.keyRows(); err != nil {
+		if err := a.replaceHiddenKey(); err != nil {
 			return err
 		}
-		if i+1 < len(list) && pass(list[i+1]) <= keysPass {
+		if i+1 < len(list) && actionPass(list[i+1]) <= keysPass {
 			continue
 		}
-		if err := a.foreignKeys(); err != nil {
+		if err := a.addPendingForeignKeys(); err != nil {
 			return err
 		}
 	}
@@ -93,8 +93,8 @@ func (a *alterer) actions(list []ast.AlterAction) error {
 
 // skipBuilds marks a new unique index or foreign key as valid immediately if it includes a new column that is NULL
 // in every row. The statement is then a single catalog change, which succeeds or fails atomically.
-func (a *alterer) skipBuilds() {
-	if a.plan.Refill != nil {
+func (a *tableAlterer) skipBuilds() {
+	if a.plan.PlanRewrite != nil {
 		return
 	}
 	null := func(i int) bool { return i >= len(a.base.Columns) && a.table.Columns[i].Missing == nil }
@@ -112,26 +112,26 @@ func (a *alterer) skipBuilds() {
 
 // buildMayFail reports whether the statement builds a global index or a foreign key. Such a build fails if existing
 // rows violate the constraint or if it is cancelled.
-func (a *alterer) mayBeRefused() bool {
+func (a *tableAlterer) buildMayFail() bool {
 	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Entries == 0 && x.Building }) ||
 		slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
 }
 
 // referencesUnbuiltIndex reports whether a new self-referencing foreign key needs an index that the statement has
 // yet to build. The table could not be written until that index is complete.
-func (a *alterer) refersToUnbuilt() bool {
+func (a *tableAlterer) referencesUnbuiltIndex() bool {
 	return slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool {
 		if k.OID != 0 || k.Parent != a.table.OID {
 			return false
 		}
-		_, built := a.table.UniqueKey(k.To)
+		_, built := a.table.UniqueKey(k.ParentColumns)
 		return !built
 	})
 }
 
 // survivesFailedBuild reports whether the effect of an action would remain after a failed index or foreign key
 // build is rolled back.
-func outlastsBuild(action ast.AlterAction) bool {
+func survivesFailedBuild(action ast.AlterAction) bool {
 	x, ok := action.(*ast.AddConstraint)
 	return !ok || x.Constraint.Kind == ast.CheckConstraint || x.Constraint.NotValid || x.Constraint.Index != ""
 }
@@ -144,7 +144,7 @@ const (
 // actionPass returns the pass in which an action is applied. As in PostgreSQL, passes override the order in the
 // statement. Drops come first to make room for the other actions, and a default is parsed after its column has its
 // new type.
-func pass(action ast.AlterAction) int {
+func actionPass(action ast.AlterAction) int {
 	switch x := action.(type) {
 	case *ast.DropColumn, *ast.DropConstraint:
 		return 0
@@ -154,7 +154,7 @@ func pass(action ast.AlterAction) int {
 			return 0
 		case ast.SetType:
 			return typesPass
-		case ast.SetNotNull, ast.SetIdentity, ast.SetStored:
+		case ast.SetNotNull, ast.SetIdentity, ast.SetColumnStorage:
 			return 3
 		}
 		return 5
@@ -172,30 +172,30 @@ func pass(action ast.AlterAction) int {
 func alterTag(s *ast.AlterTable) string { return "ALTER " + strings.ToUpper(s.Kind.String()) }
 
 // isMissingRelation reports whether err is an undefined table or schema error, which IF EXISTS suppresses.
-func missing(err error) bool {
+func isMissingRelation(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName)
 }
 
 // alterTableOwner binds an ALTER TABLE whose only action is OWNER TO.
-func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, error) {
+func (b *binder) alterTableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: alterTag(s)}
-	t, err := b.altered(s)
+	t, err := b.alterTarget(s)
 	switch {
-	case err != nil && s.IfExists && missing(err):
-		p.Root = &plan.ChangeEntries{Notices: []plan.Notice{skipping("relation %q does not exist", s.Table.Name.Name)}}
+	case err != nil && s.IfExists && isMissingRelation(err):
+		p.Root = &plan.ChangePrivileges{Notices: []plan.Notice{skipNotice("relation %q does not exist", s.Table.Name.Name)}}
 		return p, nil
 	case err != nil:
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
-	b.NeedOwner(t.OID, catalog.TableClass)
-	p.Root, err = b.newTableOwner(t, x)
+	b.RequireOwnership(t.OID, catalog.TableClass)
+	p.Root, err = b.changeTableOwner(t, x)
 	return p, err
 }
 
 // changeTableOwner returns the change that transfers a table and its sequences to a new owner.
-func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeEntries, error) {
-	change, err := b.newOwnerIn(t.Schema, t.OID, catalog.TableClass, x.Owner)
+func (b *binder) changeTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangePrivileges, error) {
+	change, err := b.changeOwnerInSchema(t.Schema, t.OID, catalog.TableClass, x.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeE
 		for _, seq := range b.Config.Catalog.Sequences(t) {
 			if e := b.Config.Catalog.Entries[seq.OID]; e != nil {
 				next := *e
-				next.Give((*set)[0].Owner)
+				next.ChangeOwner((*set)[0].Owner)
 				*set = append(*set, next)
 			}
 		}
@@ -212,8 +212,8 @@ func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeE
 }
 
 // setOwner handles OWNER TO in a statement that has other actions. If it appears several times, the last one wins.
-func (a *alterer) setOwner(x *ast.SetOwner) error {
-	owned, err := a.binder.newTableOwner(a.base, x)
+func (a *tableAlterer) setOwner(x *ast.SetOwner) error {
+	owned, err := a.binder.changeTableOwner(a.base, x)
 	if err == nil {
 		a.plan.Drop.Entries = owned.Change.Set
 	}
@@ -221,7 +221,7 @@ func (a *alterer) setOwner(x *ast.SetOwner) error {
 }
 
 // cloneTable copies a descriptor, including the slices that a schema change may modify in place.
-func clone(t *catalog.Table) *catalog.Table {
+func cloneTable(t *catalog.Table) *catalog.Table {
 	c := *t
 	c.Columns = slices.Clone(t.Columns)
 	c.PrimaryKey = slices.Clone(t.PrimaryKey)
@@ -232,32 +232,32 @@ func clone(t *catalog.Table) *catalog.Table {
 	return &c
 }
 
-func skipping(format string, args ...any) plan.Notice {
+func skipNotice(format string, args ...any) plan.Notice {
 	return plan.Notice{Code: pgerror.SuccessfulCompletion, Message: fmt.Sprintf(format, args...) + ", skipping"}
 }
 
-func newAlterer(b *binder, base *catalog.Table) *alterer {
-	return &alterer{definer: definer{binder: b, table: clone(base), keyed: !base.HiddenKey() || base.AddedKey() != nil, fresh: map[string]bool{}}, base: base, plan: &plan.AlterTable{}}
+func newTableAlterer(b *binder, base *catalog.Table) *tableAlterer {
+	return &tableAlterer{tableBuilder: tableBuilder{binder: b, table: cloneTable(base), hasPrimaryKey: !base.HiddenKey() || base.PrimaryKeyIndex() != nil, newChecks: map[string]bool{}}, base: base, plan: &plan.AlterTable{}}
 }
 
 // tableAlterer applies ALTER TABLE actions to a copy of the descriptor base.
-type alterer struct {
-	definer
-	base    *catalog.Table
-	plan    *plan.AlterTable
-	changed bool
-	replace bool // the placement must be validated again
-	placed  bool // the statement changed the placement options
+type tableAlterer struct {
+	tableBuilder
+	base             *catalog.Table
+	plan             *plan.AlterTable
+	changed          bool
+	recheckPlacement bool // the placement must be validated again
+	placementChanged bool // the statement changed the placement options
 	// rewriteValues lists the columns that a table rewrite sets to new values. If rewriteFilter is not nil, only
 	// the rows that match it are rewritten.
-	refilled     []bind.NewValue
-	refilledRows expr.Expr
-	retyped      []retyping // type changes waiting for propagateTypeChanges
+	rewriteValues []bind.ColumnRewrite
+	rewriteFilter expr.Expr
+	retyped       []typeChange // type changes waiting for propagateTypeChanges
 	// changedSequences holds the sequences that change together with the table.
-	definitions []catalog.Definition
+	changedSequences []catalog.Definition
 }
 
-func (a *alterer) action(action ast.AlterAction) error {
+func (a *tableAlterer) applyAction(action ast.AlterAction) error {
 	switch x := action.(type) {
 	case *ast.AddColumn:
 		return a.addColumn(x)
@@ -302,45 +302,45 @@ func (a *alterer) action(action ast.AlterAction) error {
 }
 
 // finish validates the altered descriptor as a whole and fills in the plan.
-func (a *alterer) finish(ctx context.Context) error {
-	a.plan.Definitions.Set, a.plan.Drop.Early = a.definitions, true
+func (a *tableAlterer) finish(ctx context.Context) error {
+	a.plan.Definitions.Set, a.plan.Drop.DependentsRemovedLater = a.changedSequences, true
 	a.plan.Spec.Base = catalog.TableRef{ID: a.base.ID, Version: a.base.Version, Name: a.base.Name}
 	if !a.changed {
-		a.plan.None = true
+		a.plan.NoOp = true
 		return nil
 	}
 	if a.table.PrimaryKey == nil || a.table.KeyName == "" {
-		if err := a.key(); err != nil {
+		if err := a.completeStorageKey(); err != nil {
 			return err
 		}
 	}
-	if a.replace {
+	if a.recheckPlacement {
 		p := a.table.Placement
-		if err := a.binder.place(ctx, a.table, p.Policy, p.Options); err != nil {
-			if e := pgerror.As(err); e != nil && !a.placed && e.Detail == "" {
+		if err := a.binder.setPlacement(ctx, a.table, p.Policy, p.Options); err != nil {
+			if e := pgerror.As(err); e != nil && !a.placementChanged && e.Detail == "" {
 				e.WithDetail("The table's placement depends on the altered column or key. Use SET (placement = ...) to change the placement.")
 			}
 			return err
 		}
 		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // the home partitions of the placement groups change
-			a.reinsert()
+			a.scheduleReinsert()
 		}
-	} else if err := a.binder.checkRules(a.table); err != nil {
+	} else if err := a.binder.checkPlacementRules(a.table); err != nil {
 		return err
 	}
 	newIndex := func(x catalog.Index) bool { return x.OID == 0 && !a.base.HasIndex(x.Name) }
 	if slices.ContainsFunc(a.table.Indexes, newIndex) || len(a.binder.newSequences) > 0 {
-		a.binder.NeedSchema(a.table.Schema, privilege.Create)
+		a.binder.RequireSchemaPrivilege(a.table.Schema, privilege.Create)
 	}
-	a.limitIndexes()
-	a.table.GroupEntries()
-	if err := a.binder.checkSize(a.table); err != nil {
+	a.limitIndexCost()
+	a.table.ColocateIndexEntries()
+	if err := a.binder.checkTableSize(a.table); err != nil {
 		return err
 	}
 	a.plan.Spec.Table = a.table
-	a.plan.Refill = a.refilling()
+	a.plan.PlanRewrite = a.rewritePlanner()
 	filled := func(column int) bool {
-		return slices.ContainsFunc(a.refilled, func(v bind.NewValue) bool { return v.Column == column })
+		return slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == column })
 	}
 	for i, c := range a.table.Columns {
 		if c.NotNull && !c.Dropped && i < len(a.base.Columns) && !a.base.Columns[i].NotNull {
@@ -351,7 +351,7 @@ func (a *alterer) finish(ctx context.Context) error {
 		}
 	}
 	for i, c := range a.table.Checks {
-		if a.fresh[c.Name] && !c.NotValid {
+		if a.newChecks[c.Name] && !c.NotValid {
 			a.plan.Spec.Checks = append(a.plan.Spec.Checks, i)
 		}
 	}
@@ -359,13 +359,13 @@ func (a *alterer) finish(ctx context.Context) error {
 }
 
 // findColumn returns the index of the named column, or -1 if there is none.
-func (d *definer) find(name string) int {
+func (d *tableBuilder) findColumn(name string) int {
 	return slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name })
 }
 
 // existingColumn returns the index of the column that an action names, or an error if there is no such user column.
-func (a *alterer) existing(name ast.Ident) (int, error) {
-	if i := a.find(name.Name); i >= 0 {
+func (a *tableAlterer) existingColumn(name ast.Ident) (int, error) {
+	if i := a.findColumn(name.Name); i >= 0 {
 		return i, nil
 	}
 	if bind.IsSystemColumn(name.Name) {
@@ -374,9 +374,9 @@ func (a *alterer) existing(name ast.Ident) (int, error) {
 	return 0, pgerror.New(pgerror.UndefinedColumn, "column %q of relation %q does not exist", name.Name, a.table.Name)
 }
 
-func (a *alterer) renameTable(x *ast.RenameTable) error {
-	a.binder.NeedSchema(a.base.Schema, privilege.Create)
-	if a.binder.relationExists(catalog.Name{Schema: a.table.Schema, Name: x.To.Name}) {
+func (a *tableAlterer) renameTable(x *ast.RenameTable) error {
+	a.binder.RequireSchemaPrivilege(a.base.Schema, privilege.Create)
+	if a.binder.relationExists(catalog.QualifiedName{Schema: a.table.Schema, Name: x.To.Name}) {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", x.To.Name)
 	}
 	a.table.Name = x.To.Name
@@ -386,10 +386,10 @@ func (a *alterer) renameTable(x *ast.RenameTable) error {
 
 // setTriggers handles ENABLE and DISABLE TRIGGER, which turn foreign key enforcement for the table on or off. Only
 // a superuser may do so for a table with foreign keys, because other users rely on them.
-func (a *alterer) setTriggers(x *ast.SetTriggers) error {
+func (a *tableAlterer) setTriggers(x *ast.SetTriggers) error {
 	snap := a.binder.Config.Catalog
 	if !snap.Actor(a.binder.Config.Role).Superuser {
-		if len(a.table.ForeignKeys)+len(snap.Referrers(a.base)) > 0 {
+		if len(a.table.ForeignKeys)+len(snap.ReferencingKeys(a.base)) > 0 {
 			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied: foreign keys of table %q are enforced by system triggers", a.table.Name)
 		}
 		if x.Disable {
@@ -401,51 +401,51 @@ func (a *alterer) setTriggers(x *ast.SetTriggers) error {
 	return nil
 }
 
-func (a *alterer) setSchema(x *ast.SetSchema) error {
-	schema, err := a.binder.newSchemaOf("table", a.table.FullName(), x.Schema.Name)
+func (a *tableAlterer) setSchema(x *ast.SetSchema) error {
+	schema, err := a.binder.setSchemaTarget("table", a.table.FullName(), x.Schema.Name)
 	switch {
 	case err != nil:
 		return err
 	case schema.ID == a.table.Schema:
 		return nil
-	case a.binder.relationExists(catalog.Name{Schema: schema.ID, Name: a.table.Name}):
+	case a.binder.relationExists(catalog.QualifiedName{Schema: schema.ID, Name: a.table.Name}):
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
 	}
 	if g := a.table.Placement.Group; g.ID != 0 {
-		if others := catalog.GroupNamed(a.binder.Config.Catalog.Tables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
+		if others := catalog.TablesByGroupName(a.binder.Config.Catalog.Tables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
 			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
 		}
 	}
-	a.binder.NeedSchema(schema.ID, privilege.Create)
+	a.binder.RequireSchemaPrivilege(schema.ID, privilege.Create)
 	a.table.Schema, a.changed = schema.ID, true
 	return nil
 }
 
 // renameComments moves the comment on a constraint, index or policy of the table to its new name.
-func (a *alterer) renameComments(part catalog.Part, from, to string) {
+func (a *tableAlterer) renameComments(part catalog.CommentTarget, from, to string) {
 	e := a.binder.Config.Catalog.Entry(a.base.OID, catalog.TableClass)
 	if entries := a.plan.Drop.Entries; len(entries) > 0 {
 		e = &entries[0]
 	}
-	i := slices.IndexFunc(e.Comments, func(c catalog.Comment) bool { return c.Part == part && c.Name == from })
+	i := slices.IndexFunc(e.Comments, func(c catalog.Comment) bool { return c.Target == part && c.Name == from })
 	if i < 0 {
 		return
 	}
 	next, c := *e, e.Comments[i]
-	next.Comment(catalog.Comment{Part: part, Name: from})
+	next.SetComment(catalog.Comment{Target: part, Name: from})
 	c.Name = to
-	next.Comment(c)
+	next.SetComment(c)
 	a.plan.Drop.Entries = []catalog.Entry{next}
 }
 
 // setOptions handles SET (...) and RESET (...), which change the placement and its rules. SET (placement = ...)
 // discards the options of the previous placement policy. All other options are merged with the existing ones.
-func (a *alterer) setOptions(x *ast.SetOptions) error {
+func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if a.table.IsView() {
 		return a.setViewOptions(x)
 	}
 	old := a.table.Placement
-	o := placing{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules}
+	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules}
 	change := o.set
 	if x.Reset {
 		change = o.reset
@@ -454,12 +454,12 @@ func (a *alterer) setOptions(x *ast.SetOptions) error {
 		return err
 	}
 	a.changed, a.table.Rules = true, o.rules
-	if o.placed {
+	if o.policyChanged {
 		if err := a.regroup(&o); err != nil {
 			return err
 		}
 		a.table.Placement = catalog.Placement{Policy: o.policy, Options: o.options, Group: a.table.Placement.Group}
-		a.replace, a.placed = true, true
+		a.recheckPlacement, a.placementChanged = true, true
 	}
 	return nil
 }

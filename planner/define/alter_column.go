@@ -14,9 +14,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-func (a *alterer) addColumn(x *ast.AddColumn) error {
+func (a *tableAlterer) addColumn(x *ast.AddColumn) error {
 	t := a.table
-	if a.find(x.Column.Name) >= 0 {
+	if a.findColumn(x.Column.Name) >= 0 {
 		if x.IfNotExists {
 			a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.DuplicateColumn,
 				Message: fmt.Sprintf("column %q of relation %q already exists, skipping", x.Column.Name, t.Name)})
@@ -27,14 +27,14 @@ func (a *alterer) addColumn(x *ast.AddColumn) error {
 	if len(t.Columns) >= maxColumns {
 		return pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
-	if err := a.column(&x.Column); err != nil {
+	if err := a.defineColumn(&x.Column); err != nil {
 		return err
 	}
-	if err := a.missing(&t.Columns[len(t.Columns)-1], &x.Column); err != nil {
+	if err := a.fillExistingRows(&t.Columns[len(t.Columns)-1], &x.Column); err != nil {
 		return err
 	}
 	a.changed = true
-	if err := a.checks(); err != nil {
+	if err := a.addPendingChecks(); err != nil {
 		return err
 	}
 	if g := t.Columns[len(t.Columns)-1].Generated; g != nil {
@@ -45,18 +45,18 @@ func (a *alterer) addColumn(x *ast.AddColumn) error {
 		if value, err = a.overOldRow(value); err != nil {
 			return err
 		}
-		a.refill(len(t.Columns)-1, value)
+		a.rewriteColumn(len(t.Columns)-1, value)
 	}
-	return a.uniqueKeys()
+	return a.addPendingUniques()
 }
 
 // fillExistingRows determines the value of a new column in existing rows. It either stores a constant in c.Missing
 // or schedules a table rewrite.
-func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
+func (a *tableAlterer) fillExistingRows(c *catalog.Column, def *ast.ColumnDef) error {
 	i, value := len(a.table.Columns)-1, a.binder.Config.Catalog.DefaultOf(c)
 	switch {
 	case c.Serial:
-		a.refill(i, nil)
+		a.rewriteColumn(i, nil)
 		return nil
 	case c.Generated != nil, value == nil:
 		return nil
@@ -67,7 +67,7 @@ func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
 	}
 	session := a.binder.Config.Session
 	if expr.VolatilityOf(x) == expr.Volatile || session == nil && expr.NeedsSession(x) {
-		a.refill(i, x)
+		a.rewriteColumn(i, x)
 		return nil
 	}
 	v, err := x.Eval(a.binder.Env())
@@ -81,91 +81,91 @@ func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
 	return nil
 }
 
-func (a *alterer) dropColumn(x *ast.DropColumn) error {
-	i := a.find(x.Name.Name)
+func (a *tableAlterer) dropColumn(x *ast.DropColumn) error {
+	i := a.findColumn(x.Name.Name)
 	if i < 0 {
 		if x.IfExists {
-			a.plan.Notices = append(a.plan.Notices, skipping("column %q of relation %q does not exist", x.Name.Name, a.table.Name))
+			a.plan.Notices = append(a.plan.Notices, skipNotice("column %q of relation %q does not exist", x.Name.Name, a.table.Name))
 			return nil
 		}
-		_, err := a.existing(x.Name)
+		_, err := a.existingColumn(x.Name)
 		return err
 	}
 	return a.removeColumn(i, x.Cascade)
 }
 
 // removeColumn drops column i and its dependents. It fails if a dependent requires CASCADE and cascade is false.
-func (a *alterer) removeColumn(i int, cascade bool) error {
+func (a *tableAlterer) removeColumn(i int, cascade bool) error {
 	what := a.binder.columnDependent(a.table, i).name
-	list, err := a.takeColumn(i, cascade)
+	list, err := a.removeColumnAndDependents(i, cascade)
 	if err != nil {
 		return err
 	}
-	return a.cascadeTo(list, cascade, what)
+	return a.reportCascade(list, cascade, what)
 }
 
 // reportCascade adds a notice that lists the dependents dropped with a part of the table. Without cascade it fails
 // instead if there are any. what describes the part in the error message.
-func (a *alterer) cascadeTo(list []dependent, cascade bool, what string) error {
+func (a *tableAlterer) reportCascade(list []dependentObject, cascade bool, what string) error {
 	if len(list) > 0 && !cascade {
-		return a.binder.Denied(stillNeeded(what, list))
+		return a.binder.PrivilegeErrorOr(errHasDependents(what, list))
 	}
-	a.plan.Notices = append(a.plan.Notices, cascades(list)...)
+	a.plan.Notices = append(a.plan.Notices, cascadeNotices(list)...)
 	return nil
 }
 
 // removeColumnAndDependents drops column i and everything that depends on it, and returns the dependents that
 // require CASCADE. If there are any and cascade is false, it stops early and leaves the descriptor partly changed.
-func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
+func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []dependentObject, _ error) {
 	t, name := a.table, a.binder.columnDependent(a.table, i).name
 	generated, err1 := a.dropGeneratedFrom(i)
-	readers, err2 := a.dropReaders(i)
-	defaults, err3 := a.dropDefaultsDrawing(i, cascade)
+	readers, err2 := a.dropColumnDependents(i)
+	defaults, err3 := a.dropSequenceDefaults(i, cascade)
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, err
 	}
 	list = slices.Concat(defaults, generated, readers)
 	for n := range list {
-		list[n].on = cmp.Or(list[n].on, name)
+		list[n].dependsOn = cmp.Or(list[n].dependsOn, name)
 	}
-	list = append(list, a.dropReferrers(func(k *catalog.ForeignKey) bool { return slices.Contains(k.To, i) }, name)...)
+	list = append(list, a.dropReferencingKeys(func(k *catalog.ForeignKey) bool { return slices.Contains(k.ParentColumns, i) }, name)...)
 	if len(list) > 0 && !cascade {
 		return list, nil
 	}
 	if slices.Contains(t.PrimaryKey, i) {
-		if err := a.dropKey(cascade); err != nil {
+		if err := a.dropPrimaryKey(cascade); err != nil {
 			return nil, err
 		}
 	}
-	t.Checks = slices.DeleteFunc(slices.Clone(t.Checks), func(c catalog.Check) bool { return slices.Contains(expr.StoredColumns(c.Expr), i) })
-	if err := a.dropRelations(i, cascade); err != nil {
+	t.Checks = slices.DeleteFunc(slices.Clone(t.Checks), func(c catalog.CheckConstraint) bool { return slices.Contains(expr.StoredColumns(c.Expr), i) })
+	if err := a.dropKeysOnColumn(i, cascade); err != nil {
 		return nil, err
 	}
 	old := t.Columns[i]
 	t.Columns[i] = catalog.Column{Name: fmt.Sprintf("........pg.dropped.%d........", i+1), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
-	a.changed, a.replace = true, true
+	a.changed, a.recheckPlacement = true, true
 	return list, nil
 }
 
 // dropColumnDependents drops the views and row security policies, of any table, that depend directly or indirectly
 // on a column. It returns those that were not already dropped with another column.
-func (a *alterer) dropReaders(column int) ([]dependent, error) {
+func (a *tableAlterer) dropColumnDependents(column int) ([]dependentObject, error) {
 	if column >= len(a.base.Columns) { // added by this statement
 		return nil, nil
 	}
 	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
-	return a.dropAll(all), err
+	return a.dropViewsAndPolicies(all), err
 }
 
 // dropKeyDependents drops the views that depend on the primary key constraint called name, and their own
 // dependents. Without cascade it fails if there are any.
-func (a *alterer) dropKeyReaders(name string, cascade bool) error {
-	what := "constraint " + name + " on table " + a.binder.Shown(a.base)
-	var views []dependent
+func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
+	what := "constraint " + name + " on table " + a.binder.DisplayTableName(a.base)
+	var views []dependentObject
 	for _, v := range a.binder.Config.Catalog.ViewsOf(a.base.OID) {
 		if v.View.NeedsKey(a.base.OID) {
 			x := a.binder.tableDependent(v)
-			x.on = what
+			x.dependsOn = what
 			views = append(views, x)
 		}
 	}
@@ -173,69 +173,69 @@ func (a *alterer) dropKeyReaders(name string, cascade bool) error {
 	if err != nil {
 		return err
 	}
-	return a.cascadeTo(a.dropAll(append(views, more...)), cascade, what)
+	return a.reportCascade(a.dropViewsAndPolicies(append(views, more...)), cascade, what)
 }
 
 // dropViewsAndPolicies drops the views and row security policies in all, and returns those that were not already
 // dropped.
-func (a *alterer) dropAll(all []dependent) []dependent {
-	var views, policies []dependent
+func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject) []dependentObject {
+	var views, policies []dependentObject
 	for _, x := range all {
 		switch {
-		case x.table != nil && !slices.Contains(a.plan.Drop.Tables, refOf(x.table)):
-			a.binder.Use(x.table)
-			a.plan.Drop.Tables, views = append(a.plan.Drop.Tables, refOf(x.table)), append(views, x)
-		case x.kind == policyPart && takePolicy(a.changing(x.partOf), x.partOf.Security.Policies[x.place].Name):
+		case x.table != nil && !slices.Contains(a.plan.Drop.Tables, tableRefOf(x.table)):
+			a.binder.DependOnTable(x.table)
+			a.plan.Drop.Tables, views = append(a.plan.Drop.Tables, tableRefOf(x.table)), append(views, x)
+		case x.kind == policyPart && removePolicy(a.mutableTable(x.parentTable), x.parentTable.Security.Policies[x.position].Name):
 			policies = append(policies, x)
 		}
 	}
 	return append(views, policies...)
 }
 
-func (a *alterer) renameColumn(x *ast.RenameColumn) error {
-	i := a.find(x.From.Name)
+func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {
+	i := a.findColumn(x.From.Name)
 	if i < 0 {
 		return pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", x.From.Name)
 	}
-	if a.find(x.To.Name) >= 0 {
+	if a.findColumn(x.To.Name) >= 0 {
 		return pgerror.New(pgerror.DuplicateColumn, "column %q of relation %q already exists", x.To.Name, a.table.Name)
 	}
-	if err := newColumnName(a.table, x.To.Name); err != nil {
+	if err := checkNewColumnName(a.table, x.To.Name); err != nil {
 		return err
 	}
 	a.table.Columns[i].Name = x.To.Name
-	a.changed, a.replace = true, true
+	a.changed, a.recheckPlacement = true, true
 	for k := range a.table.Checks {
 		c := &a.table.Checks[k]
-		if err := renameIn(&c.Text, &c.Expr, i, x.To.Name); err != nil {
+		if err := renameColumnInExpr(&c.Text, &c.Expr, i, x.To.Name); err != nil {
 			return err
 		}
 	}
 	for k := range a.table.Columns {
 		if g := a.table.Columns[k].Generated; g != nil {
 			renamed := *g
-			if err := renameIn(&renamed.Text, &renamed.Expr, i, x.To.Name); err != nil {
+			if err := renameColumnInExpr(&renamed.Text, &renamed.Expr, i, x.To.Name); err != nil {
 				return err
 			}
 			a.table.Columns[k].Generated = &renamed
 		}
 	}
-	rename := func(c **catalog.Condition) error {
+	rename := func(c **catalog.StoredExpr) error {
 		if *c == nil || (*c).Names != nil { // a condition with subqueries resolves the old names through Names
 			return nil
 		}
 		renamed := **c
 		*c = &renamed
-		return renameIn(&renamed.Text, &renamed.Expr, i, x.To.Name)
+		return renameColumnInExpr(&renamed.Text, &renamed.Expr, i, x.To.Name)
 	}
-	if err := a.indexExpressions(rename); err != nil {
+	if err := a.eachIndexExpr(rename); err != nil {
 		return err
 	}
-	return a.conditions(func(_ *catalog.RowPolicy, c **catalog.Condition) error { return rename(c) })
+	return a.eachPolicyCondition(func(_ *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error { return rename(c) })
 }
 
 // renameColumnInExpr updates the name of a column in a stored expression and in its display text.
-func renameIn(text *string, encoded *[]byte, column int, name string) error {
+func renameColumnInExpr(text *string, encoded *[]byte, column int, name string) error {
 	e, err := expr.Decode(*encoded)
 	if err != nil {
 		return err
@@ -252,21 +252,21 @@ func renameIn(text *string, encoded *[]byte, column int, name string) error {
 	})
 	if err == nil {
 		*text = expr.Format(e)
-		*encoded, err = bind.Stored(e)
+		*encoded, err = bind.EncodeStoredExpr(e)
 	}
 	return err
 }
 
-func (a *alterer) alterColumn(x *ast.AlterColumn) error {
-	i, err := a.existing(x.Name)
+func (a *tableAlterer) alterColumn(x *ast.AlterColumn) error {
+	i, err := a.existingColumn(x.Name)
 	if err != nil {
 		return err
 	}
 	c := &a.table.Columns[i]
 	switch x.Change {
 	case ast.AddIdentity, ast.SetIdentity, ast.DropIdentity:
-		return a.identity(x, i)
-	case ast.SetStored:
+		return a.alterColumnIdentity(x, i)
+	case ast.SetColumnStorage:
 		return nil
 	case ast.SetType:
 		return a.setType(x, i)
@@ -284,7 +284,7 @@ func (a *alterer) alterColumn(x *ast.AlterColumn) error {
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
 		}
 		c.Serial, c.Sequence, c.NewSequence, c.Default = false, 0, nil, nil
-		if seq := a.binder.drawsFrom(x.Expr); seq != nil && c.Type.IsInteger() && a.table.View == nil {
+		if seq := a.binder.nextvalSequence(x.Expr); seq != nil && c.Type.IsInteger() && a.table.View == nil {
 			c.Serial, c.Sequence = true, seq.OID
 		} else if x.Change == ast.SetDefault {
 			if c.Default, err = a.binder.columnDefault(c, x.Expr, x.Text); err != nil {
@@ -302,7 +302,7 @@ func (a *alterer) alterColumn(x *ast.AlterColumn) error {
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
 		case slices.Contains(a.base.PrimaryKey[:a.base.Placement.Group.Columns], i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in option %q", c.Name, catalog.GroupOption)
-		case slices.Contains(a.table.PrimaryKey, i), a.inAddedKey(i):
+		case slices.Contains(a.table.PrimaryKey, i), a.inPrimaryKeyIndex(i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in a primary key", c.Name)
 		case !c.NotNull:
 			return nil

@@ -8,50 +8,50 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-func (a *alterer) addConstraint(x *ast.AddConstraint) error {
+func (a *tableAlterer) addConstraint(x *ast.AddConstraint) error {
 	con := x.Constraint
-	if err := plainConstraint(&con); err != nil {
+	if err := checkConstraintSupported(&con); err != nil {
 		return err
 	}
 	a.changed = true
 	switch {
 	case con.Kind == ast.CheckConstraint:
-		return a.check(&con)
+		return a.addCheck(&con)
 	case con.Index != "":
-		return a.useIndex(&con)
+		return a.addConstraintUsingIndex(&con)
 	}
-	if err := a.constraints([]ast.Constraint{con}); err != nil {
+	if err := a.defineConstraints([]ast.Constraint{con}); err != nil {
 		return err
 	}
-	return a.uniqueKeys()
+	return a.addPendingUniques()
 }
 
-func (a *alterer) dropConstraint(x *ast.DropConstraint) error {
+func (a *tableAlterer) dropConstraint(x *ast.DropConstraint) error {
 	t := a.table
-	i := slices.IndexFunc(t.Checks, func(c catalog.Check) bool { return c.Name == x.Name.Name })
+	i := slices.IndexFunc(t.Checks, func(c catalog.CheckConstraint) bool { return c.Name == x.Name.Name })
 	unique := slices.IndexFunc(t.Indexes, func(o catalog.Index) bool { return o.Constraint && o.Name == x.Name.Name })
 	key := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == x.Name.Name })
 	if unique >= 0 && t.Indexes[unique].Primary || t.KeyName == x.Name.Name && !t.HiddenKey() {
-		if err := a.dropKeyReaders(x.Name.Name, x.Cascade); err != nil {
+		if err := a.dropKeyDependents(x.Name.Name, x.Cascade); err != nil {
 			return err
 		}
 	}
 	switch {
 	case unique >= 0:
-		return a.removeIndex(unique, x.Cascade, "constraint "+x.Name.Name+" on table "+a.binder.Shown(a.base))
+		return a.removeIndex(unique, x.Cascade, "constraint "+x.Name.Name+" on table "+a.binder.DisplayTableName(a.base))
 	case key >= 0:
 		t.ForeignKeys = slices.Delete(t.ForeignKeys, key, key+1)
 		a.changed = true
 		return nil
 	case i >= 0:
 		t.Checks = slices.Delete(t.Checks, i, i+1)
-		delete(a.fresh, x.Name.Name)
+		delete(a.newChecks, x.Name.Name)
 		a.changed = true
 		return nil
 	case t.KeyName == x.Name.Name && !t.HiddenKey():
-		return a.dropKey(x.Cascade)
+		return a.dropPrimaryKey(x.Cascade)
 	case x.IfExists:
-		a.plan.Notices = append(a.plan.Notices, skipping("constraint %q of relation %q does not exist", x.Name.Name, t.Name))
+		a.plan.Notices = append(a.plan.Notices, skipNotice("constraint %q of relation %q does not exist", x.Name.Name, t.Name))
 		return nil
 	}
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of relation %q does not exist", x.Name.Name, t.Name)
@@ -59,7 +59,7 @@ func (a *alterer) dropConstraint(x *ast.DropConstraint) error {
 
 // alterConstraint handles ALTER CONSTRAINT, which changes whether a foreign key is deferrable and initially
 // deferred.
-func (a *alterer) alterConstraint(x *ast.AlterConstraint) error {
+func (a *tableAlterer) alterConstraint(x *ast.AlterConstraint) error {
 	t := a.table
 	i := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == x.Name.Name })
 	switch {
@@ -73,7 +73,7 @@ func (a *alterer) alterConstraint(x *ast.AlterConstraint) error {
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of relation %q does not exist", x.Name.Name, t.Name)
 }
 
-func (a *alterer) renameConstraint(x *ast.RenameConstraint) error {
+func (a *tableAlterer) renameConstraint(x *ast.RenameConstraint) error {
 	t := a.table
 	if !hasConstraint(t, x.From.Name) {
 		return pgerror.New(pgerror.UndefinedObject, "constraint %q for table %q does not exist", x.From.Name, t.Name)
@@ -86,16 +86,16 @@ func (a *alterer) renameConstraint(x *ast.RenameConstraint) error {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", x.To.Name)
 	}
 	a.changed = true
-	a.renameComments(catalog.ConstraintPart, x.From.Name, x.To.Name)
+	a.renameComments(catalog.ConstraintComment, x.From.Name, x.To.Name)
 	if t.KeyName == x.From.Name && !t.HiddenKey() {
 		t.KeyName = x.To.Name
-		a.renameComments(catalog.IndexPart, x.From.Name, x.To.Name)
+		a.renameComments(catalog.IndexComment, x.From.Name, x.To.Name)
 		return nil
 	}
 	for i := range t.Indexes {
 		if keeps(t.Indexes[i]) {
 			t.Indexes[i].Name = x.To.Name
-			a.renameComments(catalog.IndexPart, x.From.Name, x.To.Name)
+			a.renameComments(catalog.IndexComment, x.From.Name, x.To.Name)
 		}
 	}
 	for i := range t.ForeignKeys {
@@ -106,7 +106,7 @@ func (a *alterer) renameConstraint(x *ast.RenameConstraint) error {
 	for i := range t.Checks {
 		if t.Checks[i].Name == x.From.Name {
 			t.Checks[i].Name = x.To.Name
-			a.fresh[x.To.Name] = a.fresh[x.From.Name]
+			a.newChecks[x.To.Name] = a.newChecks[x.From.Name]
 		}
 	}
 	return nil

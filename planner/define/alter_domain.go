@@ -22,46 +22,46 @@ type domainAlterer struct {
 	*binder
 	old, next *catalog.Definition
 	// addedCheck is the new constraint that existing values must satisfy, or nil.
-	added *catalog.Check
+	addedCheck *catalog.CheckConstraint
 	// addedNotValid is true if addedCheck is declared NOT VALID.
-	trusted bool
-	notices []plan.Notice
+	addedNotValid bool
+	notices       []plan.Notice
 }
 
 // alterDomain binds the forms of ALTER DOMAIN that change constraints or the default.
 func (b *binder) alterDomain(s *ast.AlterDomain) (*plan.Plan, error) {
-	old, err := b.changedType(s.Name)
+	old, err := b.existingType(s.Name)
 	if err != nil {
 		return nil, err
 	}
 	if old.Domain == nil {
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s is not a domain", old.Name)
 	}
-	b.NeedOwner(old.OID, old.Class)
+	b.RequireOwnership(old.OID, old.Class)
 	next, domain := *old, *old.Domain
 	domain.Checks, next.Domain = slices.Clone(domain.Checks), &domain
 	a := &domainAlterer{binder: b, old: old, next: &next}
-	if err := a.action(s.Action); err != nil {
+	if err := a.applyAction(s.Action); err != nil {
 		return nil, err
 	}
-	if size := domainSize(&domain); size > maxDefinition {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", old.Name, size, maxDefinition)
+	if size := domainSize(&domain); size > maxDefinitionBytes {
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", old.Name, size, maxDefinitionBytes)
 	}
 	root := &plan.ChangeDefinitions{Notices: a.notices}
 	if len(a.notices) == 0 {
 		root.Change.Set = []catalog.Definition{next}
-		if root.Altered, err = a.tables(); err != nil {
+		if root.Altered, err = a.tableChanges(); err != nil {
 			return nil, err
 		}
 	}
 	return &plan.Plan{Tag: "ALTER DOMAIN", Root: root}, nil
 }
 
-func (a *domainAlterer) action(action ast.AlterAction) error {
+func (a *domainAlterer) applyAction(action ast.AlterAction) error {
 	d := a.next.Domain
 	switch x := action.(type) {
 	case *ast.AlterColumn:
-		return a.column(x)
+		return a.alterDefaultOrNotNull(x)
 	case *ast.AddConstraint:
 		if x.Constraint.Kind != ast.CheckConstraint { // domainConstraints reports the error
 			return a.domainConstraints(a.next, []ast.Constraint{x.Constraint})
@@ -70,30 +70,30 @@ func (a *domainAlterer) action(action ast.AlterAction) error {
 		if err != nil {
 			return err
 		}
-		a.trusted, added.NotValid = x.Constraint.NotValid, x.Constraint.NotValid
-		d.Checks, a.added = append(d.Checks, added), &added
+		a.addedNotValid, added.NotValid = x.Constraint.NotValid, x.Constraint.NotValid
+		d.Checks, a.addedCheck = append(d.Checks, added), &added
 	case *ast.DropConstraint:
-		i := a.find(x.Name)
+		i := a.findCheck(x.Name)
 		if i < 0 && x.IfExists {
-			a.notices = append(a.notices, skipping("constraint %q of domain %q does not exist", x.Name.Name, a.old.Name))
+			a.notices = append(a.notices, skipNotice("constraint %q of domain %q does not exist", x.Name.Name, a.old.Name))
 			return nil
 		}
 		if i < 0 {
-			return a.missing(x.Name)
+			return a.errNoConstraint(x.Name)
 		}
 		d.Checks = slices.Delete(d.Checks, i, i+1)
 	case *ast.ValidateConstraint: // the values were already checked when the constraint was added
-		i := a.find(x.Name)
+		i := a.findCheck(x.Name)
 		if i < 0 {
-			return a.missing(x.Name)
+			return a.errNoConstraint(x.Name)
 		}
 		d.Checks[i].NotValid = false
 	case *ast.RenameConstraint:
-		i := a.find(x.From)
+		i := a.findCheck(x.From)
 		if i < 0 {
 			return pgerror.New(pgerror.UndefinedObject, "constraint %q for domain %s does not exist", x.From.Name, a.old.Name)
 		}
-		if a.find(x.To) >= 0 {
+		if a.findCheck(x.To) >= 0 {
 			return pgerror.New(pgerror.DuplicateObject, "constraint %q for domain %s already exists", x.To.Name, a.old.Name)
 		}
 		d.Checks[i].Name = x.To.Name
@@ -102,7 +102,7 @@ func (a *domainAlterer) action(action ast.AlterAction) error {
 }
 
 // alterDefaultOrNotNull handles SET or DROP of the domain's DEFAULT or NOT NULL.
-func (a *domainAlterer) column(x *ast.AlterColumn) (err error) {
+func (a *domainAlterer) alterDefaultOrNotNull(x *ast.AlterColumn) (err error) {
 	d := a.next.Domain
 	switch x.Change {
 	case ast.SetDefault:
@@ -111,8 +111,8 @@ func (a *domainAlterer) column(x *ast.AlterColumn) (err error) {
 		d.Default = nil
 	case ast.SetNotNull:
 		if !d.NotNull() {
-			a.added = &catalog.Check{}
-			d.Checks = slices.Insert(d.Checks, 0, *a.added)
+			a.addedCheck = &catalog.CheckConstraint{}
+			d.Checks = slices.Insert(d.Checks, 0, *a.addedCheck)
 		}
 	case ast.DropNotNull:
 		if d.NotNull() {
@@ -123,19 +123,19 @@ func (a *domainAlterer) column(x *ast.AlterColumn) (err error) {
 }
 
 // findCheck returns the index of the named check constraint, or -1 if there is none.
-func (a *domainAlterer) find(name ast.Ident) int {
-	return slices.IndexFunc(a.next.Domain.Checks, func(c catalog.Check) bool { return c.Name != "" && c.Name == name.Name })
+func (a *domainAlterer) findCheck(name ast.Ident) int {
+	return slices.IndexFunc(a.next.Domain.Checks, func(c catalog.CheckConstraint) bool { return c.Name != "" && c.Name == name.Name })
 }
 
-func (a *domainAlterer) missing(name ast.Ident) error {
+func (a *domainAlterer) errNoConstraint(name ast.Ident) error {
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of domain %q does not exist", name.Name, a.old.Name)
 }
 
 // tableChanges returns the changes to the tables that use the domain or a domain derived from it.
-func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
+func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) {
 	old, now := a.old.Domain, a.next.Domain
-	same := catalog.SameConditions(old.Checks, now.Checks)
-	checks := make(map[object.OID][]catalog.Check) // new constraints of the domain and its derived domains
+	same := catalog.SameChecks(old.Checks, now.Checks)
+	checks := make(map[object.OID][]catalog.CheckConstraint) // new constraints of the domain and its derived domains
 	definitions := maps.Clone(a.Config.Catalog.Definitions)
 	definitions[a.old.OID] = a.next
 	for id := range definitions {
@@ -148,9 +148,9 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 			return nil, err
 		}
 		var next *catalog.Table
-		if !same && castsTo(storedIn(t), checks) {
-			next = clone(t)
-			if err := recast(next, checks); err != nil {
+		if !same && castsToDomain(tableExprs(t), checks) {
+			next = cloneTable(t)
+			if err := updateDomainCasts(next, checks); err != nil {
 				return nil, err
 			}
 		}
@@ -165,34 +165,34 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 				continue
 			}
 			if next == nil {
-				next = clone(t)
+				next = cloneTable(t)
 			}
 			c = &next.Columns[i]
 			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array}
 			if t.IsView() { // a view stores no rows
 				continue
 			}
-			if c.Domain.Array && a.added != nil {
+			if c.Domain.Array && a.addedCheck != nil {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", a.old.Name, t.Name, c.Name)
 			}
-			if a.added != nil {
+			if a.addedCheck != nil {
 				columns = append(columns, i)
 			}
 		}
 		if next == nil {
 			continue
 		}
-		if err := a.checkSize(next); err != nil {
+		if err := a.checkTableSize(next); err != nil {
 			return nil, err
 		}
-		violations := make([]command.Violation, len(columns)) // bounded by the size limit of the table definition
+		violations := make([]command.ViolationQuery, len(columns)) // bounded by the size limit of the table definition
 		for n, i := range columns {
 			if violations[n], err = a.violation(t, i); err != nil {
 				return nil, err
 			}
 		}
-		a.Use(t)
-		changes = append(changes, plan.AlteredTable{Change: catalog.Change{Base: refOf(t), Table: next}, Violations: violations})
+		a.DependOnTable(t)
+		changes = append(changes, plan.AlteredTable{TableChange: catalog.TableChange{Base: tableRefOf(t), Table: next}, Violations: violations})
 	}
 	slices.SortFunc(changes, func(a, b plan.AlteredTable) int { return cmp.Compare(a.Base.ID, b.Base.ID) })
 	return changes, nil
@@ -200,19 +200,19 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 
 // violation returns a filter that finds rows whose column i violates the added constraint, with the error to report
 // for them.
-func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation, err error) {
+func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.ViolationQuery, err error) {
 	c := &t.Columns[i]
 	column := expr.NewColumn(i, c.Type, c.Name)
-	if a.added.Name == "" {
+	if a.addedCheck.Name == "" {
 		v.Err = command.ConstraintError(pgerror.NotNullViolation, t, "", "column \"%s\" of table \"%s\" contains null values", c.Name, t.Name)
 		v.Filter, err = expr.NewIsNull(column, false)
 		return v, err
 	}
 	v.Err = command.ConstraintError(pgerror.CheckViolation, t, "", "column \"%s\" of table \"%s\" contains values that violate the new constraint", c.Name, t.Name)
-	if a.trusted { // an UPDATE checks every column of the row, even unchanged ones
+	if a.addedNotValid { // an UPDATE checks every column of the row, even unchanged ones
 		v.Err = pgerror.NotSupported("adding a NOT VALID domain constraint that existing values in column \"%s\" of table \"%s\" violate", c.Name, t.Name)
 	}
-	holds, err := expr.Decode(a.added.Expr)
+	holds, err := expr.Decode(a.addedCheck.Expr)
 	if err == nil {
 		holds, err = expr.MapColumns(holds, func(int) int { return i })
 	}
@@ -224,8 +224,8 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 
 // castsToDomain reports whether any of the encoded expressions casts to one of the domains. Such a cast holds a
 // copy of the domain's constraints.
-func castsTo(stored [][]byte, domains map[object.OID][]catalog.Check) bool {
-	return findNode(stored, func(x expr.Expr) (found bool) {
+func castsToDomain(stored [][]byte, domains map[object.OID][]catalog.CheckConstraint) bool {
+	return anyExprNode(stored, func(x expr.Expr) (found bool) {
 		if d, is := x.(*expr.Domain); is {
 			_, found = domains[castDomain(d).OID]
 		}
@@ -236,32 +236,32 @@ func castsTo(stored [][]byte, domains map[object.OID][]catalog.Check) bool {
 // castDomain returns the target domain of a cast, without its constraints.
 func castDomain(d *expr.Domain) *catalog.ColumnDomain {
 	t := datum.Type{OID: d.OID, Mod: -1}
-	return &catalog.ColumnDomain{OID: catalog.TypeNumber(t), Array: t.IsArray()}
+	return &catalog.ColumnDomain{OID: catalog.UserTypeOID(t), Array: t.IsArray()}
 }
 
 // updateDomainCasts installs the new constraints of the domains in the casts within t's defaults and check
 // constraints. It fails if another expression of t casts to one of the domains.
-func recast(t *catalog.Table, domains map[object.OID][]catalog.Check) (err error) {
+func updateDomainCasts(t *catalog.Table, domains map[object.OID][]catalog.CheckConstraint) (err error) {
 	rest := *t
 	rest.Columns, rest.Checks = slices.Clone(t.Columns), nil
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.Default != nil && err == nil {
 			value := *c.Default
 			c.Default, rest.Columns[i].Default = &value, nil
-			value.Needs = nil // a dropped constraint may have been the source of some dependencies
-			value.Expr, err = recastIn(value.Expr, domains)
+			value.Dependencies = nil // a dropped constraint may have been the source of some dependencies
+			value.Expr, err = updateDomainCastsInExpr(value.Expr, domains)
 		}
 	}
 	for i := 0; i < len(t.Checks) && err == nil; i++ {
-		t.Checks[i].Expr, err = recastIn(t.Checks[i].Expr, domains)
+		t.Checks[i].Expr, err = updateDomainCastsInExpr(t.Checks[i].Expr, domains)
 	}
-	if err == nil && castsTo(storedIn(&rest), domains) {
+	if err == nil && castsToDomain(tableExprs(&rest), domains) {
 		return pgerror.NotSupported("altering a domain that an expression of table \"%s\" casts to", t.Name)
 	}
 	return err
 }
 
-func recastIn(encoded []byte, domains map[object.OID][]catalog.Check) ([]byte, error) {
+func updateDomainCastsInExpr(encoded []byte, domains map[object.OID][]catalog.CheckConstraint) ([]byte, error) {
 	x, err := expr.Decode(encoded)
 	if err != nil {
 		return nil, err
@@ -276,7 +276,7 @@ func recastIn(encoded []byte, domains map[object.OID][]catalog.Check) ([]byte, e
 		if to.Checks, is = domains[to.OID]; !is {
 			return x, nil
 		}
-		if size += checksSize(to.Checks); size > maxDefinition {
+		if size += checksSize(to.Checks); size > maxDefinitionBytes {
 			return nil, errLargeExpr()
 		}
 		return to.Cast(cast.Arg)
@@ -284,34 +284,34 @@ func recastIn(encoded []byte, domains map[object.OID][]catalog.Check) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	return bind.Stored(x)
+	return bind.EncodeStoredExpr(x)
 }
 
 // tableExprs returns the encoded expressions in a table's definition.
-func storedIn(t *catalog.Table) (stored [][]byte) {
+func tableExprs(t *catalog.Table) (stored [][]byte) {
 	for i := range t.Columns {
-		stored = append(append(stored, storedDefault(t.Columns[i].Default)...), storedDefault(t.Columns[i].Generated)...)
+		stored = append(append(stored, defaultExprs(t.Columns[i].Default)...), defaultExprs(t.Columns[i].Generated)...)
 	}
 	for i := range t.Checks {
 		stored = append(stored, t.Checks[i].Expr)
 	}
 	for i := range t.Indexes {
-		stored = append(stored, storedInIndex(&t.Indexes[i])...)
+		stored = append(stored, indexExprs(&t.Indexes[i])...)
 	}
 	for _, p := range t.Security.Policies {
-		stored = append(stored, storedConditions(p.Using, p.Check)...)
+		stored = append(stored, conditionExprs(p.Using, p.Check)...)
 	}
 	return stored
 }
 
-func storedDefault(d *catalog.Default) [][]byte {
+func defaultExprs(d *catalog.DefaultExpr) [][]byte {
 	if d == nil {
 		return nil
 	}
 	return [][]byte{d.Expr}
 }
 
-func storedConditions(list ...*catalog.Condition) (stored [][]byte) {
+func conditionExprs(list ...*catalog.StoredExpr) (stored [][]byte) {
 	for _, c := range list {
 		if c != nil {
 			stored = append(stored, c.Expr)
@@ -320,17 +320,17 @@ func storedConditions(list ...*catalog.Condition) (stored [][]byte) {
 	return stored
 }
 
-func storedInIndex(x *catalog.Index) [][]byte {
-	stored := storedConditions(x.Where)
+func indexExprs(x *catalog.Index) [][]byte {
+	stored := conditionExprs(x.Where)
 	for _, k := range x.Keys {
-		stored = append(stored, storedConditions(k.Value)...)
+		stored = append(stored, conditionExprs(k.Value)...)
 	}
 	return stored
 }
 
 // anyExprNode reports whether wanted returns true for any node of the encoded expressions. It stops at the first
 // match.
-func findNode(stored [][]byte, wanted func(expr.Expr) bool) bool {
+func anyExprNode(stored [][]byte, wanted func(expr.Expr) bool) bool {
 	return slices.ContainsFunc(stored, func(encoded []byte) bool {
 		found := false
 		if x, err := expr.Decode(encoded); err == nil {

@@ -14,7 +14,7 @@ import (
 
 // setType handles ALTER COLUMN ... TYPE. If the stored values are already valid values of the new type (a longer
 // varchar, a wider integer), the rows are left alone. Otherwise the table is rewritten.
-func (a *alterer) setType(x *ast.AlterColumn, i int) error {
+func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	to, domain, err := a.binder.TypeOrDomain(x.Type)
 	if err != nil {
 		return err
@@ -23,10 +23,10 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if i >= len(a.base.Columns) {
 		return pgerror.NotSupported("ALTER COLUMN ... TYPE on a column added by the same statement").At(x.Position())
 	}
-	if c.Type != a.base.Columns[i].Type || slices.ContainsFunc(a.refilled, func(v bind.NewValue) bool { return v.Column == i }) {
+	if c.Type != a.base.Columns[i].Type || slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == i }) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of column %q twice", c.Name)
 	}
-	if err := a.unsecured(i); err != nil {
+	if err := a.checkNotUsedByPolicy(i); err != nil {
 		return err
 	}
 	if from, err := a.generatedFrom(i); err != nil {
@@ -38,65 +38,65 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Generated != nil && x.Expr != nil {
 		return pgerror.New("42611", "cannot specify USING when altering type of generated column").WithDetail("Column %q is a generated column.", c.Name)
 	}
-	if readers, err := a.binder.readersOf(a.base, i); err != nil {
+	if readers, err := a.binder.dependentViews(a.base, i); err != nil {
 		return err
 	} else if len(readers) > 0 && (c.Type != to || !sameDomain(c.Domain, domain)) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
 			WithDetail("rule _RETURN on %s depends on column \"%s\"", readers[0].name, c.Name)
 	}
-	value, err := a.convert(x, i, to)
+	value, err := a.conversionExpr(x, i, to)
 	if err != nil {
 		return err
 	}
-	stays := (x.Expr == nil || a.castsTo(x.Expr, c.Name, to)) && (c.Type == to || longerText(c.Type, to) || largerNumber(c.Type, to))
+	stays := (x.Expr == nil || a.isColumnOrCast(x.Expr, c.Name, to)) && (c.Type == to || isTextWidening(c.Type, to) || isNumericWidening(c.Type, to))
 	if domain != nil && len(domain.Checks) > 0 && !sameDomain(c.Domain, domain) { // the rewrite checks the domain's constraints
 		stays = false
 	}
 	if !stays {
-		if err := a.rewritable(i, to, x.Expr == nil && (c.Type == to || c.Type.IsInteger() && to.IsInteger())); err != nil {
+		if err := a.prepareColumnRewrite(i, to, x.Expr == nil && (c.Type == to || c.Type.IsInteger() && to.IsInteger())); err != nil {
 			return err
 		}
-		a.refill(i, value)
+		a.rewriteColumn(i, value)
 	}
 	if err := a.binder.retypeDefault(c, to); err != nil {
 		return err
 	}
-	if c.Collation, err = collation(x.Collation, to); err != nil {
+	if c.Collation, err = columnCollation(x.Collation, to); err != nil {
 		return err
 	}
-	a.retyped = append(a.retyped, retyping{column: i, stays: stays, other: !c.Type.Is(to)})
+	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: stays, baseTypeChanged: !c.Type.Is(to)})
 	c.Type, c.Domain, a.changed = to, domain, true
 	if c.Identity {
-		return a.alterIdentity(x, c, &ast.SequenceOptions{Type: &x.Type})
+		return a.alterIdentitySequence(x, c, &ast.SequenceOptions{Type: &x.Type})
 	}
 	return nil
 }
 
 // typeChange records a column whose type the statement has changed.
-type retyping struct {
-	column int
-	stays  bool // the stored rows need no rewrite
-	other  bool // the type differs by more than its modifier
+type typeChange struct {
+	column          int
+	noRewrite       bool // the stored rows need no rewrite
+	baseTypeChanged bool // the type differs by more than its modifier
 }
 
 // propagateTypeChanges adapts check constraints, indexes and foreign keys to the new column types. It runs after
 // all type changes, because one expression may read several of the columns.
-func (a *alterer) followTypes() error {
+func (a *tableAlterer) propagateTypeChanges() error {
 	for _, r := range a.retyped {
-		if err := a.rereadConditions(r.column); err != nil {
+		if err := a.rebindExpressions(r.column); err != nil {
 			return err
 		}
 	}
 	for _, r := range a.retyped {
-		if r.stays && r.other && a.table.Columns[r.column].Type.IsInteger() {
-			if err := a.recompute(r.column); err != nil {
+		if r.noRewrite && r.baseTypeChanged && a.table.Columns[r.column].Type.IsInteger() {
+			if err := a.revalidateAfterWidening(r.column); err != nil {
 				return err
 			}
 		}
-		if err := a.retypeKeys(r.column, r.stays); err != nil {
+		if err := a.retypeIndexKeys(r.column, r.noRewrite); err != nil {
 			return err
 		}
-		if err := a.retypeReferences(r); err != nil {
+		if err := a.checkForeignKeyTypes(r); err != nil {
 			return err
 		}
 	}
@@ -107,13 +107,13 @@ func (a *alterer) followTypes() error {
 // revalidateAfterWidening schedules a recheck of the check constraints, and a rebuild of the global expression
 // indexes, that read a widened integer column. The rows are not rewritten, but the same number can produce a
 // different result as a wider integer (to_hex(-1), 1 << 31).
-func (a *alterer) recompute(column int) error {
+func (a *tableAlterer) revalidateAfterWidening(column int) error {
 	for _, c := range a.table.Checks {
 		reads, err := readsColumn(c.Expr, column)
 		if err != nil {
 			return err
 		}
-		a.fresh[c.Name] = a.fresh[c.Name] || reads
+		a.newChecks[c.Name] = a.newChecks[c.Name] || reads
 	}
 	for n := range a.table.Indexes {
 		x := &a.table.Indexes[n]
@@ -137,17 +137,17 @@ func sameDomain(a, b *catalog.ColumnDomain) bool {
 }
 
 // checkNotUsedByPolicy fails if a row security policy reads the column, which prevents changing its type.
-func (a *alterer) unsecured(column int) error {
-	refuse := func(p *catalog.RowPolicy, of *catalog.Table) error {
+func (a *tableAlterer) checkNotUsedByPolicy(column int) error {
+	refuse := func(p *catalog.RowSecurityPolicy, of *catalog.Table) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.Shown(of), a.table.Columns[column].Name)
+			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.DisplayTableName(of), a.table.Columns[column].Name)
 	}
 	for _, of := range a.binder.Config.Catalog.Tables {
-		if p := a.now(of).Security.Reader(a.base.OID, column); p != nil {
+		if p := a.currentTable(of).Security.DependentPolicy(a.base.OID, column); p != nil {
 			return refuse(p, of)
 		}
 	}
-	return a.conditions(func(p *catalog.RowPolicy, c **catalog.Condition) error {
+	return a.eachPolicyCondition(func(p *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error {
 		reads := (*c).Reads(a.base.OID, column)
 		if (*c).Names == nil {
 			var err error
@@ -174,7 +174,7 @@ func readsColumn(encoded []byte, column int) (bool, error) {
 }
 
 // conversionExpr returns the expression that computes the new value of column i from the old row.
-func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.Expr, err error) {
+func (a *tableAlterer) conversionExpr(x *ast.AlterColumn, i int, to datum.Type) (value expr.Expr, err error) {
 	b, old := a.binder, &a.base.Columns[i]
 	failure := pgerror.New(pgerror.DatatypeMismatch, "column %q cannot be cast automatically to type %s", old.Name, to.WithMod(-1)).
 		WithHint("You might need to specify \"USING %s::%s\".", expr.QuoteIdent(old.Name), to)
@@ -182,9 +182,9 @@ func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.
 	if x.Expr != nil {
 		failure = pgerror.New(pgerror.DatatypeMismatch, "result of USING clause for column %q cannot be cast automatically to type %s", old.Name, to.WithMod(-1)).
 			WithHint("You might need to add an explicit cast.")
-		value, err = b.Expr(x.Expr, &bind.Clause{Name: "transform expressions", Scope: bind.RowScope(a.base),
-			NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in transform expression"),
-			NoParams:  pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a transform expression")})
+		value, err = b.Expr(x.Expr, &bind.ClauseContext{Name: "transform expressions", Scope: bind.RowScope(a.base),
+			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in transform expression"),
+			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a transform expression")})
 		if err != nil {
 			return nil, err
 		}
@@ -200,7 +200,7 @@ func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.
 
 // prepareColumnRewrite prepares for rewriting the values of column i. It schedules foreign key rechecks and, for a
 // key column, a reinsert of all rows. equal is true if the new values equal the old ones.
-func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
+func (a *tableAlterer) prepareColumnRewrite(i int, to datum.Type, equal bool) error {
 	recheck := func(k *catalog.ForeignKey, columns []int) {
 		if !equal && slices.Contains(columns, i) && !slices.Contains(a.plan.Recheck, k.OID) {
 			a.plan.Recheck = append(a.plan.Recheck, k.OID)
@@ -209,19 +209,19 @@ func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 	for n := range a.table.ForeignKeys {
 		recheck(&a.table.ForeignKeys[n], a.table.ForeignKeys[n].Columns)
 	}
-	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
-		recheck(r.Key, r.Key.To)
+	for _, r := range a.binder.Config.Catalog.ReferencingKeys(a.base) {
+		recheck(r.Key, r.Key.ParentColumns)
 		if r.Key.NotValid && slices.Contains(a.plan.Recheck, r.Key.OID) { // not rechecked now, so force a concurrent validation to restart
-			a.changing(r.Table)
+			a.mutableTable(r.Table)
 		}
 	}
 	if !slices.Contains(a.table.PrimaryKey, i) {
 		return nil
 	}
-	if err := keyable(to); err != nil {
+	if err := checkStorageKeyType(to); err != nil {
 		return err
 	}
-	return a.rekey("ALTER COLUMN ... TYPE of a primary key column")
+	return a.changeStorageKey("ALTER COLUMN ... TYPE of a primary key column")
 }
 
 // retypeDefault converts a column's default or generation expression to the new type.
@@ -238,7 +238,7 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 		if err != nil {
 			return err
 		}
-		c.Serial, c.Sequence, c.Default = false, 0, &catalog.Default{Expr: expr.Append(nil, next)}
+		c.Serial, c.Sequence, c.Default = false, 0, &catalog.DefaultExpr{Expr: expr.Append(nil, next)}
 	case *d == nil:
 		return nil
 	}
@@ -248,7 +248,7 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	}
 	if _, constant := x.(*expr.Const); constant {
 		if _, notNumber := strconv.ParseFloat((*d).Text, 64); notNumber == nil { // the constant was rounded for the old type
-			if x, err = b.reparse((*d).Text, &bind.Clause{Name: "DEFAULT expressions"}); err != nil {
+			if x, err = b.bindExprText((*d).Text, &bind.ClauseContext{Name: "DEFAULT expressions"}); err != nil {
 				return err
 			}
 		}
@@ -259,19 +259,19 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	if !expr.CanCoerce(x.Type(), to, expr.Assignment) {
 		return pgerror.New(pgerror.DatatypeMismatch, "%s for column %q cannot be cast automatically to type %s", what, c.Name, to.WithMod(-1))
 	}
-	if x, err = b.assigned(x, to); err != nil {
+	if x, err = b.coerceDefault(x, to); err != nil {
 		return err
 	}
 	if c.Generated != nil && (expr.VolatilityOf(x) != expr.Immutable || expr.NeedsSession(x)) {
 		return pgerror.New(pgerror.InvalidObjectDefinition, "generation expression is not immutable")
 	}
-	*d = &catalog.Default{Text: (*d).Text, Expr: expr.Append(nil, x)}
+	*d = &catalog.DefaultExpr{Text: (*d).Text, Expr: expr.Append(nil, x)}
 	return nil
 }
 
 // retypeIndexKeys updates the key types of the indexes that read column i. A global index is rebuilt if its key
 // values change.
-func (a *alterer) retypeKeys(i int, stays bool) error {
+func (a *tableAlterer) retypeIndexKeys(i int, stays bool) error {
 	t := a.table
 	for n := range t.Indexes {
 		x := &t.Indexes[n]
@@ -291,7 +291,7 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 				}
 				anew, key.Type = anew || !key.Type.Is(value.Type()), value.Type()
 			}
-			if err := indexable(key.Type); err != nil && x.Global() {
+			if err := checkIndexKeyType(key.Type); err != nil && x.Global() {
 				return err
 			}
 		}
@@ -305,24 +305,24 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 // checkForeignKeyTypes checks that foreign keys from and to other tables accept the column's new type. If the base
 // type changes and the rows are rewritten, the other tables get a new descriptor version. That forces a concurrent
 // type change at the other end of the foreign key to restart.
-func (a *alterer) retypeReferences(of retyping) error {
+func (a *tableAlterer) checkForeignKeyTypes(of typeChange) error {
 	t, i := a.table, of.column
 	fits := func(name string, other *catalog.Table, parent, child *catalog.Column) error {
-		if of.other && !of.stays {
-			a.changing(other)
+		if of.baseTypeChanged && !of.noRewrite {
+			a.mutableTable(other)
 		}
-		return refers(name, parent, child)
+		return checkReferenceTypes(name, parent, child)
 	}
 	for _, k := range t.ForeignKeys {
 		parent := a.binder.Config.Catalog.TableByOID(k.Parent)
 		if at := slices.Index(k.Columns, i); at >= 0 && parent != nil && parent.OID != t.OID {
-			if err := fits(k.Name, parent, &parent.Columns[k.To[at]], &t.Columns[i]); err != nil {
+			if err := fits(k.Name, parent, &parent.Columns[k.ParentColumns[at]], &t.Columns[i]); err != nil {
 				return err
 			}
 		}
 	}
-	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
-		if at := slices.Index(r.Key.To, i); at >= 0 && r.Table.OID != t.OID && a.keeps(r) {
+	for _, r := range a.binder.Config.Catalog.ReferencingKeys(a.base) {
+		if at := slices.Index(r.Key.ParentColumns, i); at >= 0 && r.Table.OID != t.OID && a.foreignKeyRemains(r) {
 			if err := fits(r.Key.Name, r.Table, &t.Columns[i], &r.Table.Columns[r.Key.Columns[at]]); err != nil {
 				return err
 			}
@@ -333,13 +333,13 @@ func (a *alterer) retypeReferences(of retyping) error {
 
 // checkSelfReferenceTypes checks the column types of self-referencing foreign keys whose columns were retyped. It
 // runs after all actions, because one statement may change both ends.
-func (a *alterer) refersToItself() error {
+func (a *tableAlterer) checkSelfReferenceTypes() error {
 	t := a.table
 	retyped := func(c int) bool { return c < len(a.base.Columns) && !a.base.Columns[c].Type.Is(t.Columns[c].Type) }
 	for _, k := range t.ForeignKeys {
 		for at, c := range k.Columns {
-			if k.Parent == t.OID && (retyped(c) || retyped(k.To[at])) {
-				if err := refers(k.Name, &t.Columns[k.To[at]], &t.Columns[c]); err != nil {
+			if k.Parent == t.OID && (retyped(c) || retyped(k.ParentColumns[at])) {
+				if err := checkReferenceTypes(k.Name, &t.Columns[k.ParentColumns[at]], &t.Columns[c]); err != nil {
 					return err
 				}
 			}
@@ -350,21 +350,21 @@ func (a *alterer) refersToItself() error {
 
 // rebindExpressions binds the check constraints and index expressions that read column i again, so that they use
 // the operators of its new type.
-func (a *alterer) rereadConditions(i int) error {
+func (a *tableAlterer) rebindExpressions(i int) error {
 	t := a.table
 	for k := range t.Checks {
-		if err := a.reread(&t.Checks[k].Expr, i, true); err != nil {
+		if err := a.rebindExpr(&t.Checks[k].Expr, i, true); err != nil {
 			return err
 		}
 	}
-	return a.indexExpressions(func(c **catalog.Condition) error {
+	return a.eachIndexExpr(func(c **catalog.StoredExpr) error {
 		if *c == nil {
 			return nil
 		}
 		next := **c
 		x, err := expr.Decode(next.Expr)
 		if err == nil {
-			err = a.reread(&next.Expr, i, x.Type().Is(datum.Bool))
+			err = a.rebindExpr(&next.Expr, i, x.Type().Is(datum.Bool))
 		}
 		*c = &next
 		return err
@@ -372,7 +372,7 @@ func (a *alterer) rereadConditions(i int) error {
 }
 
 // rebindExpr binds an encoded expression again if it reads the column.
-func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
+func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) error {
 	if reads, err := readsColumn(*encoded, column); err != nil || !reads {
 		return err
 	}
@@ -383,9 +383,9 @@ func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 	b := a.binder
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.Format(x)+"\n)")
 	if err != nil {
-		return bind.Unplaced(err)
+		return bind.WithoutPosition(err)
 	}
-	written, p := stmt.(*ast.Select).Items[0].Expr, &bind.Clause{Name: "constraints", Scope: bind.RowScope(a.table)}
+	written, p := stmt.(*ast.Select).Items[0].Expr, &bind.ClauseContext{Name: "constraints", Scope: bind.RowScope(a.table)}
 	if condition {
 		x, err = b.Condition(written, "CHECK", p)
 	} else if x, err = b.Expr(written, p); err == nil {
@@ -395,30 +395,30 @@ func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 		x, err = a.binder.fold(x)
 	}
 	if err == nil {
-		err = repeatable(x)
+		err = checkDeterministic(x)
 	}
 	if err != nil {
-		return bind.Unplaced(err)
+		return bind.WithoutPosition(err)
 	}
 	*encoded = expr.Append(nil, x)
 	return nil
 }
 
 // bindExprText parses and binds the text of an expression.
-func (b *binder) reparse(text string, in *bind.Clause) (expr.Expr, error) {
+func (b *binder) bindExprText(text string, in *bind.ClauseContext) (expr.Expr, error) {
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+text+"\n)")
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	x, err := b.Expr(stmt.(*ast.Select).Items[0].Expr, in)
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	return b.fold(x)
 }
 
 // isColumnOrCast reports whether x is the named column, or a cast of that column to the type to.
-func (a *alterer) castsTo(x ast.Expr, column string, to datum.Type) bool {
+func (a *tableAlterer) isColumnOrCast(x ast.Expr, column string, to datum.Type) bool {
 	if cast, ok := x.(*ast.Cast); ok {
 		if t, err := a.binder.TypeName(cast.Type); err != nil || t != to {
 			return false
@@ -430,7 +430,7 @@ func (a *alterer) castsTo(x ast.Expr, column string, to datum.Type) bool {
 }
 
 // isTextWidening reports whether both types are text types and every value of from is a value of to.
-func longerText(from, to datum.Type) bool {
+func isTextWidening(from, to datum.Type) bool {
 	text := func(t datum.Type) bool { return t.Is(datum.Text) || t.Is(datum.Varchar) }
 	if !text(from) || !text(to) {
 		return false
@@ -441,7 +441,7 @@ func longerText(from, to datum.Type) bool {
 }
 
 // isNumericWidening reports whether every number of type from is a number of type to and is displayed the same way.
-func largerNumber(from, to datum.Type) bool {
+func isNumericWidening(from, to datum.Type) bool {
 	if from.IsInteger() && to.IsInteger() {
 		return from.Len() <= to.Len()
 	}

@@ -14,27 +14,27 @@ import (
 )
 
 // tableBuilder builds a table descriptor from column and constraint definitions.
-type definer struct {
-	binder   *binder
-	table    *catalog.Table
-	pending  []pendingCheck
-	uniques  []pendingKey // UNIQUE and index-backed primary keys, bound once all columns are known
-	keys     []pendingKey // bound once the table's own keys are known
-	values   []pendingValue
-	keyed    bool
-	fresh    map[string]bool   // names of the check constraints to validate against existing rows
-	comments []catalog.Comment // comments copied by LIKE
+type tableBuilder struct {
+	binder             *binder
+	table              *catalog.Table
+	pendingChecks      []pendingCheck
+	pendingUniques     []pendingKey // UNIQUE and index-backed primary keys, bound once all columns are known
+	pendingForeignKeys []pendingKey // bound once the table's own keys are known
+	pendingGenerated   []pendingGeneratedColumn
+	hasPrimaryKey      bool
+	newChecks          map[string]bool   // names of the check constraints to validate against existing rows
+	comments           []catalog.Comment // comments copied by LIKE
 }
 
 // pendingCheck is a check constraint that is bound once all columns are known.
 type pendingCheck struct{ ast.Constraint }
 
-func (d *definer) columns(list []ast.ColumnDef) error {
+func (d *tableBuilder) defineColumns(list []ast.ColumnDef) error {
 	if len(d.table.Columns)+len(list) > maxColumns {
 		return pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
 	for i := range list {
-		if err := cmp.Or(d.column(&list[i]), d.binder.Interrupted()); err != nil {
+		if err := cmp.Or(d.defineColumn(&list[i]), d.binder.Interrupted()); err != nil {
 			return err
 		}
 	}
@@ -42,9 +42,9 @@ func (d *definer) columns(list []ast.ColumnDef) error {
 }
 
 // defineColumn adds a column and its column constraints.
-func (d *definer) column(def *ast.ColumnDef) error {
+func (d *tableBuilder) defineColumn(def *ast.ColumnDef) error {
 	t := d.table
-	if err := newColumnName(t, def.Name); err != nil {
+	if err := checkNewColumnName(t, def.Name); err != nil {
 		return err
 	}
 	c := catalog.Column{Name: def.Name}
@@ -52,7 +52,7 @@ func (d *definer) column(def *ast.ColumnDef) error {
 		return err
 	}
 	var err error
-	if c.Collation, err = collation(def.Collation, c.Type); err != nil {
+	if c.Collation, err = columnCollation(def.Collation, c.Type); err != nil {
 		return err
 	}
 	if c.Serial {
@@ -66,7 +66,7 @@ func (d *definer) column(def *ast.ColumnDef) error {
 
 // columnCollation returns the collation that a COLLATE clause names, or "" if the clause is absent or names the
 // default. All supported collations compare bytes, so the name is stored only for catalog queries.
-func collation(name *ast.TableName, t datum.Type) (string, error) {
+func columnCollation(name *ast.TableName, t datum.Type) (string, error) {
 	if name == nil {
 		return "", nil
 	}
@@ -86,7 +86,7 @@ func collation(name *ast.TableName, t datum.Type) (string, error) {
 	return "", pgerror.NotSupported("collation %q", name.Name).At(name.Position())
 }
 
-func newColumnName(t *catalog.Table, name string) error {
+func checkNewColumnName(t *catalog.Table, name string) error {
 	if bind.IsSystemColumn(name) {
 		return pgerror.New(pgerror.DuplicateColumn, "column name %q conflicts with a system column name", name)
 	}
@@ -99,7 +99,7 @@ func newColumnName(t *catalog.Table, name string) error {
 }
 
 // columnType resolves a column's type. A serial type is an integer type with a sequence.
-func (d *definer) columnType(c *catalog.Column, def *ast.ColumnDef) error {
+func (d *tableBuilder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 	serial := map[string]datum.Type{
 		"serial": datum.Int4, "serial4": datum.Int4, "bigserial": datum.Int8, "serial8": datum.Int8,
 		"smallserial": datum.Int2, "serial2": datum.Int2,
@@ -124,12 +124,12 @@ func (d *definer) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 	return nil
 }
 
-func (d *definer) columnConstraints(i int, def *ast.ColumnDef) error {
+func (d *tableBuilder) columnConstraints(i int, def *ast.ColumnDef) error {
 	c := &d.table.Columns[i]
 	null, notNull, valued := false, false, c.Serial
 	for k := range def.Constraints {
 		con := &def.Constraints[k]
-		if err := plainConstraint(con); err != nil {
+		if err := checkConstraintSupported(con); err != nil {
 			return err
 		}
 		switch con.Kind {
@@ -153,19 +153,19 @@ func (d *definer) columnConstraints(i int, def *ast.ColumnDef) error {
 				return err.At(con.Position())
 			}
 			valued = true
-			if err := d.value(c, con); err != nil {
+			if err := d.setValueSource(c, con); err != nil {
 				return err
 			}
 		case ast.CheckConstraint:
-			d.pending = append(d.pending, pendingCheck{*con})
+			d.pendingChecks = append(d.pendingChecks, pendingCheck{*con})
 		case ast.PrimaryKeyConstraint:
-			if err := d.setKey(con, []int{i}); err != nil {
+			if err := d.setPrimaryKey(con, []int{i}); err != nil {
 				return err
 			}
 		case ast.UniqueConstraint:
-			d.uniques = append(d.uniques, pendingKey{con, []int{i}})
+			d.pendingUniques = append(d.pendingUniques, pendingKey{con, []int{i}})
 		case ast.ForeignKeyConstraint:
-			d.keys = append(d.keys, pendingKey{con, []int{i}})
+			d.pendingForeignKeys = append(d.pendingForeignKeys, pendingKey{con, []int{i}})
 		}
 		if null && (notNull || c.Identity) {
 			return conflictingNull(d.table, c, con)
@@ -182,7 +182,7 @@ func conflictingNull(t *catalog.Table, c *catalog.Column, n ast.Node) error {
 }
 
 // checkConstraintSupported rejects unsupported kinds and attributes of constraints.
-func plainConstraint(con *ast.Constraint) error {
+func checkConstraintSupported(con *ast.Constraint) error {
 	what := ""
 	switch {
 	case con.Kind == ast.ExcludeConstraint:
@@ -201,9 +201,9 @@ func plainConstraint(con *ast.Constraint) error {
 }
 
 // setValueSource applies a column's DEFAULT, identity or generation clause.
-func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
+func (d *tableBuilder) setValueSource(c *catalog.Column, con *ast.Constraint) error {
 	if con.Kind == ast.GeneratedConstraint {
-		d.values = append(d.values, pendingValue{slices.IndexFunc(d.table.Columns, func(o catalog.Column) bool { return !o.Dropped && o.Name == c.Name }), con})
+		d.pendingGenerated = append(d.pendingGenerated, pendingGeneratedColumn{slices.IndexFunc(d.table.Columns, func(o catalog.Column) bool { return !o.Dropped && o.Name == c.Name }), con})
 		return nil
 	}
 	if con.Kind == ast.IdentityConstraint {
@@ -215,7 +215,7 @@ func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 		c.NewSequence, err = d.serialSequence(c, &con.Sequence)
 		return err
 	}
-	if seq := d.binder.drawsFrom(con.Expr); seq != nil && c.Type.IsInteger() {
+	if seq := d.binder.nextvalSequence(con.Expr); seq != nil && c.Type.IsInteger() {
 		c.Serial, c.Sequence = true, seq.OID
 		return nil
 	}
@@ -226,14 +226,14 @@ func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 
 // columnDefault binds a DEFAULT expression. It returns nil for DEFAULT NULL, which is the same as no default unless
 // it overrides the default of a domain.
-func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.Default, error) {
-	p := &bind.Clause{Name: "DEFAULT expressions", KeepsDomains: true, Sequences: &b.namedSequences,
-		NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
-		NoColumns: pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
-		NoParams:  pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
+func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.DefaultExpr, error) {
+	p := &bind.ClauseContext{Name: "DEFAULT expressions", KeepsDomains: true, Sequences: &b.namedSequences,
+		NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
+		NoColumns:    pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
+		NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
 	x, err := b.Expr(e, p)
 	if err == nil {
-		x, err = b.numberSequences(x)
+		x, err = b.resolveSequenceOIDs(x)
 	}
 	if err != nil {
 		return nil, err
@@ -242,20 +242,20 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		return nil, pgerror.New(pgerror.DatatypeMismatch, "column %q is of type %s but default expression is of type %s",
 			c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
 	}
-	if x, err = b.assigned(x, c.Type); err != nil {
+	if x, err = b.coerceDefault(x, c.Type); err != nil {
 		return nil, bind.At(err, e)
 	}
 	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() && (c.Domain == nil || c.Domain.Array) {
 		return nil, nil
 	}
-	encoded, err := bind.Stored(x)
-	return &catalog.Default{Text: strings.TrimSpace(text), Expr: encoded, Needs: b.needs(b.usedIn(encoded))}, err
+	encoded, err := bind.EncodeStoredExpr(x)
+	return &catalog.DefaultExpr{Text: strings.TrimSpace(text), Expr: encoded, Dependencies: b.dependencyOIDs(b.usedByExprs(encoded))}, err
 }
 
 // coerceDefault adds the assignment cast from a default expression to the column's type. Only a constant is folded
 // immediately. Other expressions keep their form, so that clients see what they wrote and the types they depend on
 // can be found.
-func (b *binder) assigned(value expr.Expr, to datum.Type) (expr.Expr, error) {
+func (b *binder) coerceDefault(value expr.Expr, to datum.Type) (expr.Expr, error) {
 	x, err := expr.Coerce(value, to, expr.Assignment)
 	if err != nil {
 		return nil, err

@@ -14,11 +14,11 @@ import (
 // comment binds COMMENT ON.
 func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "COMMENT"}
-	if len(s.Text) > 4*maxDefinition { // above the oracle's limit; it would have to decode the text in one step
+	if len(s.Text) > 4*maxDefinitionBytes { // above the oracle's limit; it would have to decode the text in one step
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "comment is too long (%d bytes)", len(s.Text))
 	}
 	if s.Text != "" {
-		if err := b.checkRoom(); err != nil {
+		if err := b.checkCatalogCapacity(); err != nil {
 			return nil, err
 		}
 	}
@@ -29,14 +29,14 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 		return b.commentBuiltinExtension(s, d)
 	}
 	c := catalog.Comment{Text: s.Text}
-	id, class, err := b.commented(s, &c)
+	id, class, err := b.resolveCommentTarget(s, &c)
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
-	b.NeedOwner(id, class)
+	b.RequireOwnership(id, class)
 	e := *b.Config.Catalog.Entry(id, class)
-	e.Comment(c)
-	p.Root = &plan.ChangeEntries{Change: catalog.EntryChange{Set: []catalog.Entry{e}}}
+	e.SetComment(c)
+	p.Root = &plan.ChangePrivileges{Change: catalog.EntryChange{Set: []catalog.Entry{e}}}
 	return p, nil
 }
 
@@ -51,8 +51,8 @@ func (b *binder) commentBuiltinExtension(s *ast.Comment, d *catalog.Definition) 
 
 // commentRole binds COMMENT ON ROLE.
 func (b *binder) commentRole(s *ast.Comment) (*plan.Plan, error) {
-	r := &roles{b: b}
-	role, err := r.take(ast.RoleName{Ident: ast.Ident{Pos: s.Name.Pos, Name: s.Name.Name}})
+	r := &roleChanges{b: b}
+	role, err := r.mutableRole(ast.RoleName{Ident: ast.Ident{Pos: s.Name.Pos, Name: s.Name.Name}})
 	if err != nil {
 		return nil, err
 	}
@@ -62,13 +62,13 @@ func (b *binder) commentRole(s *ast.Comment) (*plan.Plan, error) {
 
 // resolveCommentTarget returns the catalog entry that a comment belongs to. If the comment is on a part of that
 // object, it records the part in c.
-func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, catalog.Class, error) {
+func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (object.OID, catalog.ObjectClass, error) {
 	snap, name := b.Config.Catalog, s.Name
 	switch s.On {
 	case "schema":
 		schema := snap.Schema(name.Name)
 		if schema == nil {
-			return 0, 0, bind.NoSchema(name.Name)
+			return 0, 0, bind.UndefinedSchemaError(name.Name)
 		}
 		return schema.ID, catalog.SchemaClass, nil
 	case "database":
@@ -83,18 +83,18 @@ func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, cata
 	case "type", "domain":
 		d := b.NamedType(ast.TypeName{Pos: name.Pos, Schema: name.Schema, Name: name.Name})
 		if d == nil {
-			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.Qualified(name))
+			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
-		return d.OID, d.Class, refuseExtensionType(d, "COMMENT ON TYPE")
+		return d.OID, d.Class, rejectExtensionType(d, "COMMENT ON TYPE")
 	case "index":
-		a, _, err := b.indexOf(name, false)
+		a, _, err := b.lookupIndex(name, false)
 		if err != nil {
-			return 0, 0, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.Qualified(name))
+			return 0, 0, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(name))
 		}
-		c.Part, c.Name = catalog.IndexPart, name.Name
+		c.Target, c.Name = catalog.IndexComment, name.Name
 		return a.table.OID, catalog.TableClass, nil
 	}
-	t, err := b.Named(name)
+	t, err := b.LookupForDDL(name)
 	whole := s.Part.Name == ""
 	switch {
 	case err != nil:
@@ -106,12 +106,12 @@ func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, cata
 	case t.Virtual != nil:
 		return 0, 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system catalog", name.Name)
 	}
-	b.Use(t.Table)
-	return t.Table.OID, catalog.TableClass, partOf(t.Table, s, c)
+	b.DependOnTable(t.Table)
+	return t.Table.OID, catalog.TableClass, resolveTablePart(t.Table, s, c)
 }
 
 // resolveTablePart records in c the column, constraint or policy of t that the comment is on.
-func partOf(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
+func resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
 	there, missing := true, ""
 	c.Name = s.Part.Name
 	switch s.On {
@@ -120,14 +120,14 @@ func partOf(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
 		if i < 0 {
 			return pgerror.New(pgerror.UndefinedColumn, "column %q of relation %q does not exist", s.Part.Name, t.Name)
 		}
-		c.Part, c.Name, c.Column = catalog.ColumnPart, "", i+1
+		c.Target, c.Name, c.Column = catalog.ColumnComment, "", i+1
 	case "constraint":
-		c.Part, there, missing = catalog.ConstraintPart, hasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
+		c.Target, there, missing = catalog.ConstraintComment, hasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
 	case "policy":
 		_, there = t.Security.Policy(s.Part.Name)
-		c.Part, missing = catalog.PolicyPart, "policy %q for table %q does not exist"
+		c.Target, missing = catalog.RowSecurityPolicyComment, "policy %q for table %q does not exist"
 	case "trigger":
-		c.Part, there, missing = catalog.TriggerPart, false, "trigger %q for table %q does not exist"
+		c.Target, there, missing = catalog.TriggerComment, false, "trigger %q for table %q does not exist"
 	default:
 		c.Name = ""
 	}

@@ -15,10 +15,10 @@ import (
 )
 
 // defineConstraints adds table-level constraints.
-func (d *definer) constraints(list []ast.Constraint) error {
+func (d *tableBuilder) defineConstraints(list []ast.Constraint) error {
 	for i := range list {
 		con := &list[i]
-		if err := cmp.Or(d.binder.Interrupted(), plainConstraint(con)); err != nil {
+		if err := cmp.Or(d.binder.Interrupted(), checkConstraintSupported(con)); err != nil {
 			return err
 		}
 		if con.Index != "" {
@@ -26,13 +26,13 @@ func (d *definer) constraints(list []ast.Constraint) error {
 		}
 		switch con.Kind {
 		case ast.CheckConstraint:
-			d.pending = append(d.pending, pendingCheck{*con})
+			d.pendingChecks = append(d.pendingChecks, pendingCheck{*con})
 		case ast.PrimaryKeyConstraint:
 			columns, err := d.keyColumns(con)
 			if err != nil {
 				return err
 			}
-			if err := d.setKey(con, columns); err != nil {
+			if err := d.setPrimaryKey(con, columns); err != nil {
 				return err
 			}
 		case ast.UniqueConstraint:
@@ -40,19 +40,19 @@ func (d *definer) constraints(list []ast.Constraint) error {
 			if err != nil {
 				return err
 			}
-			d.uniques = append(d.uniques, pendingKey{con, columns})
+			d.pendingUniques = append(d.pendingUniques, pendingKey{con, columns})
 		case ast.ForeignKeyConstraint:
 			columns, err := d.keyColumns(con)
 			if err != nil {
 				return err
 			}
-			d.keys = append(d.keys, pendingKey{con, columns})
+			d.pendingForeignKeys = append(d.pendingForeignKeys, pendingKey{con, columns})
 		}
 	}
 	return nil
 }
 
-func (d *definer) keyColumns(con *ast.Constraint) ([]int, error) {
+func (d *tableBuilder) keyColumns(con *ast.Constraint) ([]int, error) {
 	var out []int
 	for _, name := range con.Columns {
 		i := slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name.Name })
@@ -80,9 +80,9 @@ func (d *definer) keyColumns(con *ast.Constraint) ([]int, error) {
 //   - The existing table already has a storage key (but see replaceHiddenKey).
 //   - The key is deferrable, so two rows may temporarily have the same value.
 //   - A key column has a type that a storage key cannot hold.
-func (d *definer) setKey(con *ast.Constraint, columns []int) error {
+func (d *tableBuilder) setPrimaryKey(con *ast.Constraint, columns []int) error {
 	t := d.table
-	if d.keyed {
+	if d.hasPrimaryKey {
 		return pgerror.New(pgerror.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", t.Name).At(con.Position())
 	}
 	if len(columns) > maxKeyColumns {
@@ -91,19 +91,19 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	if t.ID == 0 && con.Name != "" && d.relationExists(con.Name) {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", con.Name)
 	}
-	if _, err := d.included(con.Include); err != nil { // only validated: a lookup by key returns all columns anyway
+	if _, err := d.includeColumns(con.Include); err != nil { // only validated: a lookup by key returns all columns anyway
 		return err
 	}
-	d.keyed = true
-	if con.Deferrable || t.ID != 0 && t.PrimaryKey != nil || !d.namesRows(columns) {
-		d.uniques = append(d.uniques, pendingKey{con, columns})
+	d.hasPrimaryKey = true
+	if con.Deferrable || t.ID != 0 && t.PrimaryKey != nil || !d.canBeStorageKey(columns) {
+		d.pendingUniques = append(d.pendingUniques, pendingKey{con, columns})
 	} else {
 		t.PrimaryKey, t.KeyName = columns, con.Name
 	}
 	for _, i := range columns {
 		c := &t.Columns[i]
 		c.NotNull = true
-		if err := indexable(c.Type); err != nil {
+		if err := checkIndexKeyType(c.Type); err != nil {
 			return err
 		}
 	}
@@ -111,21 +111,21 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 }
 
 // canBeStorageKey reports whether the types of all the columns are allowed in a storage key.
-func (d *definer) namesRows(columns []int) bool {
-	return !slices.ContainsFunc(columns, func(c int) bool { return keyable(d.table.Columns[c].Type) != nil })
+func (d *tableBuilder) canBeStorageKey(columns []int) bool {
+	return !slices.ContainsFunc(columns, func(c int) bool { return checkStorageKeyType(d.table.Columns[c].Type) != nil })
 }
 
 // checkStorageKeyType rejects types that a storage key cannot hold. Storage keys must support ordered scans.
-func keyable(t datum.Type) error {
+func checkStorageKeyType(t datum.Type) error {
 	if elem, _ := t.Elem(); t.Is(datum.JSONB) || elem.Is(datum.JSONB) {
 		return pgerror.NotSupported("a primary key of type %s", t).WithHint("Use a UNIQUE constraint instead.")
 	}
-	return indexable(t)
+	return checkIndexKeyType(t)
 }
 
 // checkIndexKeyType rejects types that a global index key cannot hold. These keys only need to support equality
 // lookups.
-func indexable(t datum.Type) error {
+func checkIndexKeyType(t datum.Type) error {
 	if t.Is(datum.JSON) {
 		return pgerror.New(pgerror.UndefinedObject, `data type json has no default operator class for access method "btree"`).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
@@ -138,7 +138,7 @@ func indexable(t datum.Type) error {
 
 // completeStorageKey names the storage key and adds a hidden uuid key column if the table has no key. The uuid
 // starts with a timestamp, so new rows are stored next to each other in an empty key range.
-func (d *definer) key() error {
+func (d *tableBuilder) completeStorageKey() error {
 	t := d.table
 	if t.PrimaryKey == nil {
 		name := "_id"
@@ -151,17 +151,17 @@ func (d *definer) key() error {
 		}
 		t.PrimaryKey = []int{len(t.Columns)}
 		t.Columns = append(t.Columns, catalog.Column{Name: name, Type: datum.UUID, NotNull: true, Hidden: true,
-			Default: &catalog.Default{Text: "uuid_generate_v7()", Expr: expr.Append(nil, x)}})
+			Default: &catalog.DefaultExpr{Text: "uuid_generate_v7()", Expr: expr.Append(nil, x)}})
 	}
 	if t.KeyName == "" {
-		t.KeyName = d.indexName(nil, "pkey")
+		t.KeyName = d.chooseIndexName(nil, "pkey")
 	}
 	return nil
 }
 
 // makeObjectName generates a constraint name as PostgreSQL does. The longer of table and column is truncated until
 // the name fits.
-func objectName(table, column, label string) string {
+func makeObjectName(table, column, label string) string {
 	over := maxName - 1 - len(label)
 	if column != "" {
 		over--
@@ -192,43 +192,43 @@ func cutRune(s string) string {
 }
 
 // addPendingKeys adds the pending unique and foreign key constraints.
-func (d *definer) relations() error {
-	if err := d.uniqueKeys(); err != nil {
+func (d *tableBuilder) addPendingKeys() error {
+	if err := d.addPendingUniques(); err != nil {
 		return err
 	}
-	return d.foreignKeys()
+	return d.addPendingForeignKeys()
 }
 
-func (d *definer) uniqueKeys() error {
-	for _, u := range d.uniques {
+func (d *tableBuilder) addPendingUniques() error {
+	for _, u := range d.pendingUniques {
 		if err := d.binder.Interrupted(); err != nil {
 			return err
 		}
-		if err := d.unique(u.con, u.columns); err != nil {
+		if err := d.addUniqueConstraint(u.con, u.columns); err != nil {
 			return err
 		}
 	}
-	d.uniques = nil
+	d.pendingUniques = nil
 	return nil
 }
 
 // addPendingChecks binds and adds the pending generated columns and check constraints.
-func (d *definer) checks() error {
-	if err := d.generated(); err != nil {
+func (d *tableBuilder) addPendingChecks() error {
+	if err := d.bindPendingGenerated(); err != nil {
 		return err
 	}
-	for i := range d.pending {
-		if err := d.check(&d.pending[i].Constraint); err != nil {
+	for i := range d.pendingChecks {
+		if err := d.addCheck(&d.pendingChecks[i].Constraint); err != nil {
 			return err
 		}
 	}
-	d.pending = nil
+	d.pendingChecks = nil
 	return nil
 }
 
-func (d *definer) check(con *ast.Constraint) error {
+func (d *tableBuilder) addCheck(con *ast.Constraint) error {
 	t := d.table
-	p := &bind.Clause{Name: "check constraints", KeepsDomains: true, NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(t),
+	p := &bind.ClauseContext{Name: "check constraints", KeepsDomains: true, NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(t),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a check constraint")}
 	x, err := d.binder.Condition(con.Expr, "CHECK", p)
 	if err != nil {
@@ -237,34 +237,34 @@ func (d *definer) check(con *ast.Constraint) error {
 	if x, err = d.binder.fold(x); err != nil {
 		return err
 	}
-	if err := repeatable(x); err != nil {
+	if err := checkDeterministic(x); err != nil {
 		return bind.At(err, con.Expr)
 	}
 	name := con.Name
 	if name == "" {
-		name = d.checkName(x)
+		name = d.defaultCheckName(x)
 	} else if hasConstraint(t, name) {
-		if d.fresh[name] {
+		if d.newChecks[name] {
 			return pgerror.New(pgerror.DuplicateObject, "check constraint %q already exists", name)
 		}
 		return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", name, t.Name)
 	}
-	encoded, err := bind.Stored(x)
+	encoded, err := bind.EncodeStoredExpr(x)
 	if err != nil {
 		return bind.At(err, con.Expr)
 	}
-	t.Checks = append(t.Checks, catalog.Check{
+	t.Checks = append(t.Checks, catalog.CheckConstraint{
 		Name: name, Text: strings.TrimSpace(con.Text), Expr: encoded, NotValid: con.NotValid && t.ID != 0, NoInherit: con.NoInherit,
 	})
-	if d.fresh == nil {
-		d.fresh = map[string]bool{}
+	if d.newChecks == nil {
+		d.newChecks = map[string]bool{}
 	}
-	d.fresh[name] = true
+	d.newChecks[name] = true
 	return nil
 }
 
 // checkDeterministic rejects a check constraint whose result depends on anything but the row.
-func repeatable(x expr.Expr) error {
+func checkDeterministic(x expr.Expr) error {
 	if expr.NeedsSession(x) || expr.VolatilityOf(x) == expr.Volatile {
 		return pgerror.NotSupported("a check constraint that is volatile or depends on the time, the session or the catalog")
 	}
@@ -273,7 +273,7 @@ func repeatable(x expr.Expr) error {
 
 // defaultCheckName generates a name for a check constraint. The name includes the column if the constraint reads
 // exactly one.
-func (d *definer) checkName(x expr.Expr) string {
+func (d *tableBuilder) defaultCheckName(x expr.Expr) string {
 	used := map[int]bool{}
 	expr.Columns(x, used)
 	column := ""
@@ -282,10 +282,10 @@ func (d *definer) checkName(x expr.Expr) string {
 			column = d.table.Columns[i].Name
 		}
 	}
-	name := objectName(d.table.Name, column, "check")
+	name := makeObjectName(d.table.Name, column, "check")
 	names := constraintNames(d.table)
 	for n := 1; names[name]; n++ {
-		name = objectName(d.table.Name, column, "check"+strconv.Itoa(n))
+		name = makeObjectName(d.table.Name, column, "check"+strconv.Itoa(n))
 	}
 	return name
 }

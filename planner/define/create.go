@@ -20,96 +20,96 @@ const (
 )
 
 // relationCreationSchema returns the schema in which to create a table, view or sequence, which may be temporary.
-func (b *binder) newTableName(name ast.TableName, kept ast.Persistence, at int) (object.OID, error) {
+func (b *binder) relationCreationSchema(name ast.TableName, kept ast.Persistence, at int) (object.OID, error) {
 	if kept == ast.Temporary { // unlogged tables are stored like permanent ones
-		if name.Schema != "" && name.Schema != "pg_temp" && name.Schema != b.Config.Temporary {
+		if name.Schema != "" && name.Schema != "pg_temp" && name.Schema != b.Config.TempSchema {
 			return 0, pgerror.New(pgerror.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema").At(at)
 		}
 		name.Schema = "pg_temp"
-		b.NeedOf(catalog.Need{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
+		b.AddRequirement(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
 	}
-	return b.newName(name)
+	return b.creationSchema(name)
 }
 
 // createTable binds CREATE TABLE.
 func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Plan, error) {
-	schema, err := b.newTableName(s.Name, s.Persistence, s.Position())
+	schema, err := b.relationCreationSchema(s.Name, s.Persistence, s.Position())
 	if err != nil {
 		return nil, err
 	}
 	p := &plan.Plan{Tag: "CREATE TABLE"}
-	b.NeedSchema(schema, privilege.Create)
-	if b.relationExists(catalog.Name{Schema: schema, Name: s.Name.Name}) {
+	b.RequireSchemaPrivilege(schema, privilege.Create)
+	if b.relationExists(catalog.QualifiedName{Schema: schema, Name: s.Name.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
 		}
 		p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: &catalog.Table{Name: s.Name.Name}, IfNotExists: true}, Exists: true}
 		return p, nil
 	}
-	d := &definer{binder: b, table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
+	d := &tableBuilder{binder: b, table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
 	at := 0
 	for i := range s.Likes {
-		if err := d.columns(s.Columns[at:s.Likes[i].Before]); err != nil {
+		if err := d.defineColumns(s.Columns[at:s.Likes[i].Before]); err != nil {
 			return nil, err
 		}
-		if err := d.like(&s.Likes[i]); err != nil {
+		if err := d.applyLike(&s.Likes[i]); err != nil {
 			return nil, err
 		}
 		at = s.Likes[i].Before
 	}
-	if err := d.columns(s.Columns[at:]); err != nil {
+	if err := d.defineColumns(s.Columns[at:]); err != nil {
 		return nil, err
 	}
-	if err := d.constraints(s.Constraints); err != nil {
+	if err := d.defineConstraints(s.Constraints); err != nil {
 		return nil, err
 	}
-	if err := d.key(); err != nil {
+	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
-	o := placing{policy: "hash"}
+	o := placementOptions{policy: "hash"}
 	if err := o.set(s.Options); err != nil {
 		return nil, err
 	}
-	if err := d.groupedKey(o.options); err != nil {
+	if err := d.prefixKeyWithGroup(o.options); err != nil {
 		return nil, err
 	}
-	if err := d.checks(); err != nil {
+	if err := d.addPendingChecks(); err != nil {
 		return nil, err
 	}
-	if err := d.relations(); err != nil {
+	if err := d.addPendingKeys(); err != nil {
 		return nil, err
 	}
 	d.table.Rules = o.rules
-	if err := b.place(ctx, d.table, o.policy, o.options); err != nil {
+	if err := b.setPlacement(ctx, d.table, o.policy, o.options); err != nil {
 		return nil, err
 	}
-	d.table.GroupEntries()
+	d.table.ColocateIndexEntries()
 	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}}
-	return p, b.checkSize(d.table)
+	return p, b.checkTableSize(d.table)
 }
 
 // creationSchema returns the schema in which to create the object named n.
-func (b *binder) newName(n ast.TableName) (object.OID, error) {
+func (b *binder) creationSchema(n ast.TableName) (object.OID, error) {
 	if n.Catalog != "" {
 		if err := b.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {
 			return 0, err
 		}
 	}
-	id := b.Config.Target
+	id := b.Config.CreationSchema
 	switch found := b.SchemaNamed(n.Schema); {
-	case n.Schema == "" && b.Config.Path == nil:
+	case n.Schema == "" && b.Config.SearchPath == nil:
 		id = catalog.PublicSchema
 	case n.Schema == "" && id == 0:
 		return 0, pgerror.New(pgerror.InvalidSchemaName, "no schema has been selected to create in").At(n.Position())
 	case n.Schema == "":
-	case catalog.OthersTemporary(n.Schema, b.Config.Temporary):
+	case catalog.IsOtherTempSchema(n.Schema, b.Config.TempSchema):
 		return 0, pgerror.New(pgerror.InvalidTableDefinition, "cannot create relations in temporary schemas of other sessions").At(n.Position())
 	case found == nil:
-		return 0, bind.NoSchema(n.Schema).At(n.Position())
+		return 0, bind.UndefinedSchemaError(n.Schema).At(n.Position())
 	default:
 		id = found.ID
 	}
-	if systemSchema(id) {
+	if isSystemSchema(id) {
 		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create \"%s.%s\"", b.SchemaName(id), n.Name).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}

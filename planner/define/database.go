@@ -16,7 +16,7 @@ func (b *binder) databaseNamed(name string) (object.OID, error) {
 	if d := b.Config.Catalog.DatabaseNamed(name); d != nil {
 		return d.OID, nil
 	}
-	if own := b.Config.Database; own != "" && own != name && name != b.Config.FirstDatabase {
+	if own := b.Config.Database; own != "" && own != name && name != b.Config.InitialDatabase {
 		return 0, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
 	return catalog.Database, nil
@@ -24,10 +24,10 @@ func (b *binder) databaseNamed(name string) (object.OID, error) {
 
 // checkNewDatabaseName fails if the name is taken. Only a superuser may use the names of the maintenance and
 // template databases, because superusers' tools connect to them.
-func (b *binder) freeName(name string) error {
+func (b *binder) checkNewDatabaseName(name string) error {
 	snap := b.Config.Catalog
 	kept := (name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase) && !snap.Actor(b.Config.Role).Superuser
-	if kept || name == b.Config.Database || name == b.Config.FirstDatabase || name == catalog.EmptyDatabase || snap.DatabaseNamed(name) != nil {
+	if kept || name == b.Config.Database || name == b.Config.InitialDatabase || name == catalog.EmptyDatabase || snap.DatabaseNamed(name) != nil {
 		return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", name)
 	}
 	return nil
@@ -38,12 +38,12 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	owner := b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.holderID(*s.Owner); err != nil {
+		if owner, err = b.ownerOrGranteeID(*s.Owner); err != nil {
 			return nil, err
 		}
-		b.NeedMembership(owner)
+		b.RequireRoleMembership(owner)
 	}
-	if err := b.freeName(s.Name.Name); err != nil {
+	if err := b.checkNewDatabaseName(s.Name.Name); err != nil {
 		return nil, err
 	}
 	if !s.Empty && b.templateUsed() {
@@ -59,7 +59,7 @@ func (b *binder) templateUsed() bool {
 	if template == nil {
 		return false
 	}
-	snap, made := b.Config.Catalog.In(template.OID), make(map[object.OID]bool)
+	snap, made := b.Config.Catalog.ForDatabase(template.OID), make(map[object.OID]bool)
 	for _, schema := range snap.Schemas {
 		made[schema.ID] = schema.Database == template.OID && !strings.HasPrefix(schema.Name, catalog.TemporaryPrefix)
 	}
@@ -85,14 +85,14 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.NeedOwner(oid, catalog.DatabaseClass)
+	b.RequireOwnership(oid, catalog.DatabaseClass)
 	if s.Unchanged {
 		return &plan.Plan{Tag: "ALTER DATABASE", Root: &plan.ChangeDefinitions{}}, nil
 	}
 	if s.Rename != nil {
 		return b.renameDatabase(s.Name.Name, s.Rename.Name)
 	}
-	change, err := b.newOwner(oid, catalog.DatabaseClass, s.Owner)
+	change, err := b.changeOwner(oid, catalog.DatabaseClass, s.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 
 func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
 	snap := b.Config.Catalog
-	switch self, taken := snap.Actor(b.Config.Role), b.freeName(to); {
+	switch self, taken := snap.Actor(b.Config.Role), b.checkNewDatabaseName(to); {
 	case !self.Superuser && !self.CreateDB:
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to rename database")
 	case taken != nil:
@@ -138,25 +138,25 @@ func (b *binder) moveSettings(from, to string) (changes []catalog.SettingChange)
 // dropDatabase binds DROP DATABASE, which also drops every object in the database.
 func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	name := s.Name.Name
-	d := drop{binder: b}
+	d := dropBuilder{binder: b}
 	of := b.Config.Catalog.DatabaseNamed(name)
 	switch {
 	case name == b.Config.Database:
 		return nil, pgerror.New(pgerror.ObjectInUse, "cannot drop the currently open database")
-	case of == nil && name == b.Config.FirstDatabase:
+	case of == nil && name == b.Config.InitialDatabase:
 		return nil, pgerror.NotSupported("dropping the initial database")
 	case of == nil && s.IfExists:
-		d.notices = append(d.notices, skipping("database %q does not exist", name))
+		d.notices = append(d.notices, skipNotice("database %q does not exist", name))
 		return d.plan("DROP DATABASE", false)
 	case of == nil:
 		return nil, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
-	b.NeedOwner(of.OID, of.Class)
-	b.Config.Catalog = b.Config.Catalog.In(of.OID)
+	b.RequireOwnership(of.OID, of.Class)
+	b.Config.Catalog = b.Config.Catalog.ForDatabase(of.OID)
 	d.spec.Definitions = append(d.spec.Definitions, of.Ref())
 	for i := range b.Config.Catalog.Schemas {
 		if schema := &b.Config.Catalog.Schemas[i]; schema.Database == of.OID {
-			d.schema(schema)
+			d.addSchema(schema)
 		}
 	}
 	p, err := d.plan("DROP DATABASE", true)

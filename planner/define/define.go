@@ -15,7 +15,7 @@ func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Pl
 	b := &binder{Binder: bind.New(ctx, c)}
 	p, err := b.statement(ctx, stmt)
 	if err == nil {
-		err = b.sequencesExist()
+		err = b.checkSequencesExist()
 	}
 	return b.Finish(p, err)
 }
@@ -58,7 +58,7 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 	case *ast.AlterDatabase:
 		return b.alterDatabase(s)
 	case *ast.DropAbsent:
-		notice := skipping("%s does not exist", strings.ToLower(s.Kind))
+		notice := skipNotice("%s does not exist", strings.ToLower(s.Kind))
 		return &plan.Plan{Tag: "DROP " + s.Kind, Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 	case *ast.DropDatabase:
 		return b.dropDatabase(s)
@@ -96,17 +96,17 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.dropSequence(s)
 	case *ast.AlterSequence:
 		return b.alterSequence(s)
-	case *ast.CreatePolicy:
+	case *ast.CreatePlacementPolicy:
 		return b.createPolicy(s)
-	case *ast.AlterPolicy:
+	case *ast.AlterPlacementPolicy:
 		return b.alterPolicy(s)
-	case *ast.DropPolicy:
+	case *ast.DropPlacementPolicy:
 		return b.dropPolicy(s)
-	case *ast.CreateRowPolicy:
+	case *ast.CreateRowSecurityPolicy:
 		return b.createRowPolicy(ctx, s)
-	case *ast.AlterRowPolicy:
+	case *ast.AlterRowSecurityPolicy:
 		return b.alterRowPolicy(ctx, s)
-	case *ast.DropRowPolicy:
+	case *ast.DropRowSecurityPolicy:
 		return b.dropRowPolicy(ctx, s)
 	case *ast.CreateRole:
 		return b.createRole(s)
@@ -121,7 +121,7 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 	case *ast.Grant:
 		return b.grant(s)
 	case *ast.AlterDefaults:
-		return b.alterDefaults(s)
+		return b.alterDefaultPrivileges(s)
 	case *ast.AlterPartition:
 		return b.alterPartition(s)
 	}

@@ -14,29 +14,29 @@ import (
 
 // dependentObject is a node of the dependency graph: an object that is being dropped, or one that depends on such
 // an object.
-type dependent struct {
+type dependentObject struct {
 	dependentID
-	name string // description used in messages
-	on   string // description of the object that it depends on
+	name      string // description used in messages
+	dependsOn string // description of the object that it depends on
 
 	// Exactly one of these fields is set. parentTable is set for a part of a table: a column, default, constraint,
 	// index or row security policy.
-	schema     *catalog.Schema
-	table      *catalog.Table
-	definition *catalog.Definition
-	partOf     *catalog.Table
+	schema      *catalog.Schema
+	table       *catalog.Table
+	definition  *catalog.Definition
+	parentTable *catalog.Table
 	// inDomain is true for a constraint or default of a domain. CASCADE does not drop these.
-	ofDomain bool
+	inDomain bool
 
 	// remove removes the part from its table. It is nil if the part disappears automatically with the object that
 	// it depends on.
-	remove func(*alterer) error
+	remove func(*tableAlterer) error
 	// containedIn lists the objects that implicitly include this one. If one of them is dropped, messages do not
 	// list this object.
-	within []dependentID
+	containedIn []dependentID
 	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
 	// first.
-	byArray bool
+	viaArrayType bool
 }
 
 // dependentID identifies a dependentObject. IDs sort roughly in creation order.
@@ -44,15 +44,15 @@ type dependentID struct {
 	oid object.OID
 	// An object without its own OID uses the OID of its table or domain, plus a kind and a position among the parts
 	// of that kind.
-	kind  partKind
-	place int
+	kind     partKind
+	position int
 }
 
 // partKind classifies the parts of a table. The values are in the order in which CREATE TABLE creates the parts.
 type partKind uint8
 
 const (
-	whole partKind = iota
+	wholeObject partKind = iota
 	columnPart
 	defaultPart
 	checkPart
@@ -66,27 +66,27 @@ func columnID(t *catalog.Table, column int) dependentID {
 }
 
 // compareDependents orders the direct dependents of one object for messages.
-func listedOrder(a, b dependent) int {
-	if a.byArray != b.byArray {
-		if a.byArray {
+func compareDependents(a, b dependentObject) int {
+	if a.viaArrayType != b.viaArrayType {
+		if a.viaArrayType {
 			return -1
 		}
 		return 1
 	}
-	return cmp.Or(cmp.Compare(datum.CatalogNumber(uint32(a.oid)), datum.CatalogNumber(uint32(b.oid))), cmp.Compare(a.kind, b.kind), cmp.Compare(a.place, b.place))
+	return cmp.Or(cmp.Compare(datum.CatalogNumber(uint32(a.oid)), datum.CatalogNumber(uint32(b.oid))), cmp.Compare(a.kind, b.kind), cmp.Compare(a.position, b.position))
 }
 
-func (b *binder) tableDependent(t *catalog.Table) dependent {
-	return dependent{dependentID: dependentID{oid: t.OID}, name: t.Kind() + " " + b.Shown(t), table: t}
+func (b *binder) tableDependent(t *catalog.Table) dependentObject {
+	return dependentObject{dependentID: dependentID{oid: t.OID}, name: t.Kind() + " " + b.DisplayTableName(t), table: t}
 }
 
-func (b *binder) definitionDependent(d *catalog.Definition) dependent {
-	x := dependent{dependentID: dependentID{oid: d.OID}, name: b.describedDefinition(d), definition: d}
+func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
+	x := dependentObject{dependentID: dependentID{oid: d.OID}, name: b.describeDefinition(d), definition: d}
 	if d.Sequence != nil {
-		x.within = []dependentID{{oid: d.Sequence.Owner.Table}}
+		x.containedIn = []dependentID{{oid: d.Sequence.Owner.Table}}
 	}
-	if ofExtension(d) {
-		x.within = []dependentID{{oid: b.Config.Catalog.Extension(d.Name).OID}}
+	if isExtensionType(d) {
+		x.containedIn = []dependentID{{oid: b.Config.Catalog.Extension(d.Name).OID}}
 	}
 	return x
 }
@@ -104,14 +104,14 @@ func (b *binder) definitionsIn(schema object.OID) (list []*catalog.Definition) {
 
 // describeDefinition returns a description for messages, such as "sequence s". The name is schema-qualified if the
 // search path would not find d.
-func (b *binder) describedDefinition(d *catalog.Definition) string {
+func (b *binder) describeDefinition(d *catalog.Definition) string {
 	name := d.FullName()
 	if name.Space == catalog.ExtensionNames {
 		return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 	}
-	for _, schema := range b.Path() {
+	for _, schema := range b.SearchPath() {
 		name.Schema = schema
-		if found := b.Config.Catalog.Definition(name); found != nil || name.Space == catalog.Relations && b.Find(name) != (bind.Target{}) {
+		if found := b.Config.Catalog.Definition(name); found != nil || name.Space == catalog.RelationNames && b.Find(name) != (bind.ResolvedRelation{}) {
 			if found != nil && found.OID == d.OID {
 				return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 			}
@@ -128,15 +128,15 @@ func (b *binder) describedDefinition(d *catalog.Definition) string {
 type dependencyWalk struct {
 	*binder
 	seen  map[dependentID]bool
-	found []dependent // in post-order: each object follows its dependents
+	found []dependentObject // in post-order: each object follows its dependents
 	// users maps the OID of a type, a sequence or a table used as a regclass to the objects that use it. It is nil
 	// until the first call of usersOf.
-	users map[object.OID][]dependent
+	users map[object.OID][]dependentObject
 }
 
 // dependentsOf returns the objects that depend on roots, excluding the roots themselves, in the order in which
 // PostgreSQL lists them.
-func (b *binder) dependentsOf(roots ...dependent) ([]dependent, error) {
+func (b *binder) dependentsOf(roots ...dependentObject) ([]dependentObject, error) {
 	w, named := &dependencyWalk{binder: b, seen: make(map[dependentID]bool)}, make(map[dependentID]bool)
 	for _, x := range roots {
 		named[x.dependentID] = true
@@ -146,22 +146,22 @@ func (b *binder) dependentsOf(roots ...dependent) ([]dependent, error) {
 	}
 	slices.Reverse(w.found)
 	goes := func(id dependentID) bool { return w.seen[id] }
-	return slices.DeleteFunc(w.found, func(x dependent) bool { return named[x.dependentID] || slices.ContainsFunc(x.within, goes) }), nil
+	return slices.DeleteFunc(w.found, func(x dependentObject) bool { return named[x.dependentID] || slices.ContainsFunc(x.containedIn, goes) }), nil
 }
 
-func (w *dependencyWalk) visit(x dependent) error {
+func (w *dependencyWalk) visit(x dependentObject) error {
 	if w.seen[x.dependentID] {
 		return nil
 	}
 	w.seen[x.dependentID] = true
-	next, err := w.direct(x)
+	next, err := w.directDependents(x)
 	if err = cmp.Or(err, w.Interrupted()); err != nil {
 		return err
 	}
-	slices.SortFunc(next, listedOrder)
+	slices.SortFunc(next, compareDependents)
 	for _, y := range slices.Backward(next) {
-		if y.on = x.name; y.byArray {
-			y.on += "[]"
+		if y.dependsOn = x.name; y.viaArrayType {
+			y.dependsOn += "[]"
 		}
 		if err := w.visit(y); err != nil {
 			return err
@@ -171,11 +171,11 @@ func (w *dependencyWalk) visit(x dependent) error {
 	return nil
 }
 
-func (w *dependencyWalk) direct(x dependent) (list []dependent, err error) {
+func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentObject, err error) {
 	snap := w.Config.Catalog
 	switch {
 	case x.schema != nil:
-		for name, t := range snap.Names {
+		for name, t := range snap.TablesByName {
 			if name.Schema == x.oid {
 				list = append(list, w.tableDependent(t))
 			}
@@ -185,20 +185,20 @@ func (w *dependencyWalk) direct(x dependent) (list []dependent, err error) {
 		}
 	case x.table != nil:
 		list, err = w.usersOf(x.oid)
-		list = append(w.readers(x.table, -1), list...)
+		list = append(w.referencingObjects(x.table, -1), list...)
 		for _, d := range snap.Sequences(x.table) {
 			list = append(list, w.definitionDependent(d))
 		}
 	case x.definition != nil:
 		list, err = w.usersOf(x.oid)
 	case x.kind == columnPart:
-		list = append(w.readers(x.partOf, -x.place), w.partsReading(x.partOf, -x.place)...)
+		list = append(w.referencingObjects(x.parentTable, -x.position), w.partsReading(x.parentTable, -x.position)...)
 	}
 	return list, err
 }
 
 // usersOf returns the objects that use a type or a sequence, or that name a table as a regclass.
-func (w *dependencyWalk) usersOf(id object.OID) (_ []dependent, err error) {
+func (w *dependencyWalk) usersOf(id object.OID) (_ []dependentObject, err error) {
 	if w.users == nil {
 		w.users, err = w.usersOfDefinitions()
 	}
@@ -207,15 +207,15 @@ func (w *dependencyWalk) usersOf(id object.OID) (_ []dependent, err error) {
 
 // referencingObjects returns the views, foreign keys and row security policies with subqueries that use a column of
 // t. A negative column matches any column.
-func (b *binder) readers(t *catalog.Table, column int) (list []dependent) {
+func (b *binder) referencingObjects(t *catalog.Table, column int) (list []dependentObject) {
 	for _, v := range b.Config.Catalog.ViewsOf(t.OID) {
 		if v.View.Reads(t.OID, column) {
 			list = append(list, b.tableDependent(v))
 		}
 	}
-	for _, r := range b.Config.Catalog.Referrers(t) {
-		if column < 0 || slices.Contains(r.Key.To, column) {
-			list = append(list, b.referrerDependent(r))
+	for _, r := range b.Config.Catalog.ReferencingKeys(t) {
+		if column < 0 || slices.Contains(r.Key.ParentColumns, column) {
+			list = append(list, b.foreignKeyDependent(r))
 		}
 	}
 	for _, of := range b.Config.Catalog.Tables {

@@ -16,27 +16,27 @@ import (
 
 // partDependent returns the dependentObject for a part of t. The part is dropped silently with the table or with
 // any of the given columns.
-func (b *binder) partDependent(t *catalog.Table, id dependentID, name string, columns ...int) dependent {
-	x := dependent{dependentID: id, name: name, partOf: t, within: []dependentID{{oid: t.OID}}}
+func (b *binder) partDependent(t *catalog.Table, id dependentID, name string, columns ...int) dependentObject {
+	x := dependentObject{dependentID: id, name: name, parentTable: t, containedIn: []dependentID{{oid: t.OID}}}
 	for _, c := range columns {
-		x.within = append(x.within, columnID(t, c))
+		x.containedIn = append(x.containedIn, columnID(t, c))
 	}
 	return x
 }
 
-func (b *binder) columnDependent(t *catalog.Table, column int) dependent {
+func (b *binder) columnDependent(t *catalog.Table, column int) dependentObject {
 	name := t.Columns[column].Name
-	x := b.partDependent(t, columnID(t, column), "column "+name+" of table "+b.Shown(t))
-	x.remove = func(a *alterer) error {
+	x := b.partDependent(t, columnID(t, column), "column "+name+" of table "+b.DisplayTableName(t))
+	x.remove = func(a *tableAlterer) error {
 		return a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: name}, Cascade: true, IfExists: true})
 	}
 	return x
 }
 
-func (b *binder) defaultDependent(t *catalog.Table, column int) dependent {
-	name := "default value for column " + t.Columns[column].Name + " of " + t.Kind() + " " + b.Shown(t)
+func (b *binder) defaultDependent(t *catalog.Table, column int) dependentObject {
+	name := "default value for column " + t.Columns[column].Name + " of " + t.Kind() + " " + b.DisplayTableName(t)
 	x := b.partDependent(t, dependentID{t.OID, defaultPart, column}, name, column)
-	x.remove = func(a *alterer) error {
+	x.remove = func(a *tableAlterer) error {
 		c := &a.table.Columns[column]
 		c.Default, c.Serial, c.Sequence, a.changed = nil, false, 0, true
 		return nil
@@ -44,20 +44,20 @@ func (b *binder) defaultDependent(t *catalog.Table, column int) dependent {
 	return x
 }
 
-func (b *binder) checkDependent(t *catalog.Table, i int) dependent {
+func (b *binder) checkDependent(t *catalog.Table, i int) dependentObject {
 	name := t.Checks[i].Name
-	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.Shown(t), expr.StoredColumns(t.Checks[i].Expr)...)
-	x.remove = func(a *alterer) error {
-		a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.Check) bool { return o.Name == name }), true
+	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.DisplayTableName(t), expr.StoredColumns(t.Checks[i].Expr)...)
+	x.remove = func(a *tableAlterer) error {
+		a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.CheckConstraint) bool { return o.Name == name }), true
 		return nil
 	}
 	return x
 }
 
-func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependent {
-	name := "index " + strings.TrimSuffix(b.Shown(t), t.Name) + index.Name
+func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependentObject {
+	name := "index " + strings.TrimSuffix(b.DisplayTableName(t), t.Name) + index.Name
 	x := b.partDependent(t, dependentID{oid: index.OID}, name, index.Reads...)
-	x.remove = func(a *alterer) error {
+	x.remove = func(a *tableAlterer) error {
 		if i := slices.IndexFunc(a.table.Indexes, func(o catalog.Index) bool { return o.OID == index.OID }); i >= 0 {
 			return a.removeIndex(i, true, name)
 		}
@@ -66,22 +66,22 @@ func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependen
 	return x
 }
 
-func (b *binder) referrerDependent(r catalog.Referrer) dependent {
-	return b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Shown(r.Table), r.Key.Columns...)
+func (b *binder) foreignKeyDependent(r catalog.ReferencingKey) dependentObject {
+	return b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.DisplayTableName(r.Table), r.Key.Columns...)
 }
 
-func (b *binder) policyDependent(t *catalog.Table, i int) dependent {
+func (b *binder) policyDependent(t *catalog.Table, i int) dependentObject {
 	name := t.Security.Policies[i].Name
-	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.Shown(t))
-	x.remove = func(a *alterer) error {
-		a.changed = takePolicy(a.table, name) || a.changed
+	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.DisplayTableName(t))
+	x.remove = func(a *tableAlterer) error {
+		a.changed = removePolicy(a.table, name) || a.changed
 		return nil
 	}
 	return x
 }
 
 // partsReading returns the generated columns and row security policies of t that read a column.
-func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
+func (b *binder) partsReading(t *catalog.Table, column int) (list []dependentObject) {
 	for i := range t.Columns {
 		if g := t.Columns[i].Generated; g != nil && slices.Contains(expr.StoredColumns(g.Expr), column) {
 			list = append(list, b.columnDependent(t, i))
@@ -96,28 +96,28 @@ func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
 }
 
 func policyReads(t *catalog.Table, policy, column int) bool {
-	reads := func(c *catalog.Condition) bool {
+	reads := func(c *catalog.StoredExpr) bool {
 		return c != nil && (c.Reads(t.OID, column) || c.Names == nil && slices.Contains(expr.StoredColumns(c.Expr), column))
 	}
 	return reads(t.Security.Policies[policy].Using) || reads(t.Security.Policies[policy].Check)
 }
 
 // definitionUsage collects the objects that use each type or sequence.
-type definitionUsers struct {
+type definitionUsage struct {
 	*binder
-	of map[object.OID][]dependent
+	usersByOID map[object.OID][]dependentObject
 }
 
 // usersOfDefinitions returns the users of each type and sequence, keyed by OID. It considers only the current
 // database, because another database may have the same extension installed.
-func (b *binder) usersOfDefinitions() (map[object.OID][]dependent, error) {
-	snap, u := b.Config.Catalog, definitionUsers{b, make(map[object.OID][]dependent)}
+func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) {
+	snap, u := b.Config.Catalog, definitionUsage{b, make(map[object.OID][]dependentObject)}
 	if d := snap.Type(datum.CIText); d != nil {
-		u.of[snap.Extension(d.Name).OID] = []dependent{b.definitionDependent(d)}
+		u.usersByOID[snap.Extension(d.Name).OID] = []dependentObject{b.definitionDependent(d)}
 	}
 	for _, d := range snap.Definitions {
 		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
-			u.domain(d)
+			u.addDomain(d)
 		}
 		if err := b.Interrupted(); err != nil {
 			return nil, err
@@ -125,64 +125,64 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependent, error) {
 	}
 	for _, t := range snap.Tables {
 		if snap.SchemaByID(t.Schema) != nil {
-			u.table(t)
+			u.addTable(t)
 		}
 		if err := b.Interrupted(); err != nil {
 			return nil, err
 		}
 	}
-	return u.of, nil
+	return u.usersByOID, nil
 }
 
-func (u definitionUsers) domain(d *catalog.Definition) {
-	u.add(u.ofType(d.Domain.Below()), func() dependent { return u.definitionDependent(d) })
-	stored := storedDefault(d.Domain.Default)
+func (u definitionUsage) addDomain(d *catalog.Definition) {
+	u.add(u.typeUses(d.Domain.UnderlyingType()), func() dependentObject { return u.definitionDependent(d) })
+	stored := defaultExprs(d.Domain.Default)
 	for _, c := range d.Domain.Checks {
 		stored = append(stored, c.Expr)
 	}
-	u.add(u.usedIn(stored...), func() dependent {
-		return dependent{dependentID: dependentID{oid: d.OID, kind: checkPart}, name: "an expression of " + u.describedDefinition(d), ofDomain: true, within: []dependentID{{oid: d.OID}}}
+	u.add(u.usedByExprs(stored...), func() dependentObject {
+		return dependentObject{dependentID: dependentID{oid: d.OID, kind: checkPart}, name: "an expression of " + u.describeDefinition(d), inDomain: true, containedIn: []dependentID{{oid: d.OID}}}
 	})
 }
 
-func (u definitionUsers) table(t *catalog.Table) {
-	view := func() dependent { return u.tableDependent(t) }
+func (u definitionUsage) addTable(t *catalog.Table) {
+	view := func() dependentObject { return u.tableDependent(t) }
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if c.Dropped {
 			continue
 		}
-		typ, column := c.Type, func() dependent { return u.columnDependent(t, i) }
+		typ, column := c.Type, func() dependentObject { return u.columnDependent(t, i) }
 		if c.Domain != nil {
 			typ = c.Domain.Type()
 		}
 		if t.View != nil {
 			column = view
 		}
-		u.add(append(u.ofType(typ), u.usedIn(storedDefault(c.Generated)...)...), column)
-		u.add(u.usedByDefault(c), func() dependent { return u.defaultDependent(t, i) })
+		u.add(append(u.typeUses(typ), u.usedByExprs(defaultExprs(c.Generated)...)...), column)
+		u.add(u.usedByDefault(c), func() dependentObject { return u.defaultDependent(t, i) })
 	}
 	if t.View != nil {
-		u.add(namedIn(t.View.Uses), view)
+		u.add(namedObjects(t.View.Uses), view)
 	}
 	for i := range t.Checks {
-		u.add(u.usedIn(t.Checks[i].Expr), func() dependent { return u.checkDependent(t, i) })
+		u.add(u.usedByExprs(t.Checks[i].Expr), func() dependentObject { return u.checkDependent(t, i) })
 	}
 	for i := range t.Indexes {
-		u.add(u.usedIn(storedInIndex(&t.Indexes[i])...), func() dependent { return u.indexDependent(t, &t.Indexes[i]) })
+		u.add(u.usedByExprs(indexExprs(&t.Indexes[i])...), func() dependentObject { return u.indexDependent(t, &t.Indexes[i]) })
 	}
 	for i := range t.Security.Policies {
-		u.add(u.usedByPolicy(&t.Security.Policies[i]), func() dependent { return u.policyDependent(t, i) })
+		u.add(u.usedByPolicy(&t.Security.Policies[i]), func() dependentObject { return u.policyDependent(t, i) })
 	}
 }
 
 // usedByPolicy returns the sequences and types that a row security policy uses, and the tables that it names as a
 // regclass.
-func (b *binder) usedByPolicy(p *catalog.RowPolicy) []use {
-	uses := b.usedIn(storedConditions(p.Using, p.Check)...)
-	for _, c := range []*catalog.Condition{p.Using, p.Check} {
+func (b *binder) usedByPolicy(p *catalog.RowSecurityPolicy) []objectUse {
+	uses := b.usedByExprs(conditionExprs(p.Using, p.Check)...)
+	for _, c := range []*catalog.StoredExpr{p.Using, p.Check} {
 		if c != nil {
-			uses = append(uses, namedIn(c.Uses)...)
+			uses = append(uses, namedObjects(c.Uses)...)
 		}
 	}
 	return uses
@@ -190,7 +190,7 @@ func (b *binder) usedByPolicy(p *catalog.RowPolicy) []use {
 
 // dependencyOIDs returns the distinct OIDs in uses that belong to a table or definition of the current database.
 // The filter is needed because a regclass value can be any number.
-func (b *binder) needs(uses []use) (list []object.OID) {
+func (b *binder) dependencyOIDs(uses []objectUse) (list []object.OID) {
 	snap := b.Config.Catalog
 	for _, u := range uses {
 		t, d := snap.TableByOID(u.oid), snap.Definitions[u.oid]
@@ -202,58 +202,58 @@ func (b *binder) needs(uses []use) (list []object.OID) {
 }
 
 // namedObjects returns the types and regclass targets that a stored query text names.
-func namedIn(names []catalog.NameUse) (list []use) {
+func namedObjects(names []catalog.NameReference) (list []objectUse) {
 	for _, name := range names {
 		if id := cmp.Or(name.Type, name.Class); id != 0 {
-			list = append(list, use{oid: id})
+			list = append(list, objectUse{oid: id})
 		}
 	}
 	return list
 }
 
 // objectUse is a reference to a sequence, a table (as a regclass), a type, or the array type of a type.
-type use struct {
+type objectUse struct {
 	oid   object.OID // 0 if it refers to nothing
 	array bool
 }
 
 // add records a user of each object in uses. The user is built lazily, because most objects use nothing.
-func (u definitionUsers) add(uses []use, user func() dependent) {
+func (u definitionUsage) add(uses []objectUse, user func() dependentObject) {
 	for _, of := range uses {
 		if of.oid != 0 {
 			x := user()
-			x.byArray = of.array
-			u.of[of.oid] = append(u.of[of.oid], x)
+			x.viaArrayType = of.array
+			u.usersByOID[of.oid] = append(u.usersByOID[of.oid], x)
 		}
 	}
 }
 
 // typeUses returns a reference to t if it is a user-defined or extension type, and nil otherwise.
-func (b *binder) ofType(t datum.Type) []use {
+func (b *binder) typeUses(t datum.Type) []objectUse {
 	if d := b.Config.Catalog.Type(t); d != nil {
-		return []use{{d.OID, t.IsArray()}}
+		return []objectUse{{d.OID, t.IsArray()}}
 	}
 	return nil
 }
 
 // usedByDefault returns the sequences and types that a column's default uses.
-func (b *binder) usedByDefault(c *catalog.Column) []use {
+func (b *binder) usedByDefault(c *catalog.Column) []objectUse {
 	if c.Serial {
-		return []use{{oid: c.Sequence}}
+		return []objectUse{{oid: c.Sequence}}
 	}
-	return b.usedIn(storedDefault(c.Default)...)
+	return b.usedByExprs(defaultExprs(c.Default)...)
 }
 
 // usedByExprs returns the types, sequences and tables that the encoded expressions use, without duplicates.
-func (b *binder) usedIn(stored ...[]byte) (list []use) {
-	findNode(stored, func(x expr.Expr) bool {
-		uses := b.ofType(x.Type())
+func (b *binder) usedByExprs(stored ...[]byte) (list []objectUse) {
+	anyExprNode(stored, func(x expr.Expr) bool {
+		uses := b.typeUses(x.Type())
 		switch x := x.(type) {
 		case *expr.Domain:
-			uses = b.ofType(datum.Type{OID: x.OID, Mod: -1})
+			uses = b.typeUses(datum.Type{OID: x.OID, Mod: -1})
 		case *expr.Const:
 			if x.Typ.Is(datum.RegClass) && !x.Value.IsNull() {
-				uses = []use{{oid: object.OID(x.Value.Int())}}
+				uses = []objectUse{{oid: object.OID(x.Value.Int())}}
 			}
 		}
 		if len(uses) > 0 && !slices.Contains(list, uses[0]) {
@@ -265,16 +265,16 @@ func (b *binder) usedIn(stored ...[]byte) (list []use) {
 }
 
 // alterTables returns the changes that remove the dependent parts in list from tables that are not dropped.
-func (d *drop) alterTables(list []dependent) (changes []*plan.AlterTable, err error) {
-	var alterers []*alterer
+func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.AlterTable, err error) {
+	var alterers []*tableAlterer
 	for _, x := range list {
 		if x.remove == nil {
 			continue
 		}
-		at := slices.IndexFunc(alterers, func(a *alterer) bool { return a.base.OID == x.partOf.OID })
+		at := slices.IndexFunc(alterers, func(a *tableAlterer) bool { return a.base.OID == x.parentTable.OID })
 		if at < 0 {
-			d.Use(x.partOf)
-			at, alterers = len(alterers), append(alterers, newAlterer(d.binder, x.partOf))
+			d.DependOnTable(x.parentTable)
+			at, alterers = len(alterers), append(alterers, newTableAlterer(d.binder, x.parentTable))
 		}
 		if err := x.remove(alterers[at]); err != nil {
 			return nil, err

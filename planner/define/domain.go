@@ -15,20 +15,20 @@ import (
 
 // createDomain binds CREATE DOMAIN.
 func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
-	schema, err := b.newName(s.Name)
+	schema, err := b.creationSchema(s.Name)
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: s.Name.Name}
-	if err := b.newTypeName(&d); err != nil {
+	if err := b.checkNewTypeName(&d); err != nil {
 		return nil, err
 	}
-	b.NeedSchema(schema, privilege.Create)
+	b.RequireSchemaPrivilege(schema, privilege.Create)
 	base, below, err := b.TypeOrDomain(s.Type)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.checkRoom(); err != nil {
+	if err := b.checkCatalogCapacity(); err != nil {
 		return nil, err
 	}
 	d.Domain = &catalog.Domain{Base: base}
@@ -39,13 +39,13 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 		if len(catalog.ChainOf(below.OID, b.Config.Catalog.Definitions)) == catalog.MaxDomainDepth {
 			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "domains can be nested at most %d levels deep", catalog.MaxDomainDepth)
 		}
-		d.Domain.Over, d.Domain.Default = below.OID, b.Config.Catalog.Definitions[below.OID].Domain.Default
+		d.Domain.Parent, d.Domain.Default = below.OID, b.Config.Catalog.Definitions[below.OID].Domain.Default
 	}
 	if err := b.domainConstraints(&d, s.Constraints); err != nil {
 		return nil, err
 	}
-	if size := domainSize(d.Domain); size > maxDefinition {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", d.Name, size, maxDefinition)
+	if size := domainSize(d.Domain); size > maxDefinitionBytes {
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", d.Name, size, maxDefinitionBytes)
 	}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}}
 	return &plan.Plan{Tag: "CREATE DOMAIN", Root: out}, nil
@@ -53,7 +53,7 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 
 func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint) error {
 	null, notNull, valued := false, false, false
-	var checks []catalog.Check
+	var checks []catalog.CheckConstraint
 	for i := range list {
 		c := &list[i]
 		switch c.Kind {
@@ -76,7 +76,7 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 			if err != nil {
 				return err
 			}
-			if checks = append(checks, check); checksSize(checks) > maxDefinition {
+			if checks = append(checks, check); checksSize(checks) > maxDefinitionBytes {
 				d.Domain.Checks = checks // the caller rejects the oversized definition
 				return nil
 			}
@@ -94,18 +94,18 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 		return pgerror.New(pgerror.SyntaxError, "conflicting NULL/NOT NULL constraints")
 	}
 	if notNull {
-		checks = append([]catalog.Check{{}}, checks...)
+		checks = append([]catalog.CheckConstraint{{}}, checks...)
 	}
 	d.Domain.Checks = checks
 	return nil
 }
 
 // domainCheck binds a check constraint of a domain, in which the keyword VALUE refers to the value being checked.
-func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []catalog.Check) (catalog.Check, error) {
+func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []catalog.CheckConstraint) (catalog.CheckConstraint, error) {
 	value := &catalog.Table{Columns: []catalog.Column{{Name: "value", Type: d.Domain.Base}}}
-	p := &bind.Clause{Name: "check constraints", NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(value),
+	p := &bind.ClauseContext{Name: "check constraints", NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(value),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a check constraint")}
-	check := catalog.Check{Name: c.Name, Text: strings.TrimSpace(c.Text)}
+	check := catalog.CheckConstraint{Name: c.Name, Text: strings.TrimSpace(c.Text)}
 	x, err := b.Condition(c.Expr, "CHECK", p)
 	if err != nil {
 		return check, err
@@ -113,7 +113,7 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 	if x, err = b.fold(x); err != nil {
 		return check, err
 	}
-	if err := repeatable(x); err != nil {
+	if err := checkDeterministic(x); err != nil {
 		return check, bind.At(err, c.Expr)
 	}
 	if x, err = expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
@@ -139,12 +139,12 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 		return check, pgerror.New(pgerror.DuplicateObject, "constraint %q for domain %q already exists", check.Name, d.Name)
 	}
 	if check.Name == "" {
-		check.Name = objectName(d.Name, "", "check")
+		check.Name = makeObjectName(d.Name, "", "check")
 		for n := 1; taken(check.Name); n++ {
-			check.Name = objectName(d.Name, "", "check"+strconv.Itoa(n))
+			check.Name = makeObjectName(d.Name, "", "check"+strconv.Itoa(n))
 		}
 	}
-	check.Expr, err = bind.Stored(x)
+	check.Expr, err = bind.EncodeStoredExpr(x)
 	return check, bind.At(err, c.Expr)
 }
 
@@ -157,7 +157,7 @@ func domainSize(d *catalog.Domain) int {
 	return size + checksSize(d.Checks)
 }
 
-func checksSize(list []catalog.Check) int {
+func checksSize(list []catalog.CheckConstraint) int {
 	size := 0
 	for _, c := range list {
 		size += len(c.Name) + len(c.Text) + len(c.Expr)

@@ -14,19 +14,19 @@ import (
 
 // dropTable binds DROP TABLE and DROP VIEW.
 func (b *binder) dropTable(s *ast.DropTable) (*plan.Plan, error) {
-	d, kind := drop{binder: b}, s.Kind.String()
-	b.Drops = true
+	d, kind := dropBuilder{binder: b}, s.Kind.String()
+	b.IsDrop = true
 	for _, n := range s.Names {
 		if err := b.Interrupted(); err != nil {
 			return nil, err
 		}
-		t, err := b.Named(n)
+		t, err := b.LookupForDDL(n)
 		switch e := pgerror.As(err); {
 		case e != nil && e.Code == pgerror.InvalidSchemaName && s.IfExists:
-			d.notices = append(d.notices, skipping("schema %q does not exist", n.Schema))
+			d.notices = append(d.notices, skipNotice("schema %q does not exist", n.Schema))
 			continue
 		case e != nil && e.Code == pgerror.UndefinedTable && s.IfExists:
-			d.notices = append(d.notices, skipping("%s %q does not exist", kind, n.Name))
+			d.notices = append(d.notices, skipNotice("%s %q does not exist", kind, n.Name))
 			continue
 		case e != nil && e.Code == pgerror.UndefinedTable:
 			return nil, pgerror.New(pgerror.UndefinedTable, "%s %q does not exist", kind, n.Name)
@@ -35,14 +35,14 @@ func (b *binder) dropTable(s *ast.DropTable) (*plan.Plan, error) {
 		case t.Sequence != nil:
 			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not a table", n.Name).WithHint("Use DROP SEQUENCE to remove a sequence.")
 		case t.Virtual != nil:
-			return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system table", bind.Qualified(n))
+			return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system table", bind.QualifiedName(n))
 		}
 		if is := t.Table.Kind(); is != kind {
-			return nil, wrongKind(s.Kind, n.Name).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
+			return nil, errWrongKind(s.Kind, n.Name).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
 		}
-		b.NeedOf(catalog.Need{OID: t.Table.OID, Class: catalog.TableClass, Owner: true, Within: t.Table.Schema})
-		b.Use(t.Table)
-		d.table(t.Table)
+		b.AddRequirement(catalog.RequiredPrivilege{OID: t.Table.OID, Class: catalog.TableClass, Owner: true, OwningSchema: t.Table.Schema})
+		b.DependOnTable(t.Table)
+		d.addTable(t.Table)
 	}
 	return d.plan("DROP "+strings.ToUpper(kind), s.Cascade)
 }
@@ -52,20 +52,20 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	out := &plan.Truncate{}
 	out.Spec.RestartIdentity = s.RestartIdentity
 	for _, ref := range s.Tables {
-		t, err := b.Alterable(ref.Name)
+		t, err := b.LookupAlterable(ref.Name)
 		if err != nil {
-			return nil, bind.Unplaced(err)
+			return nil, bind.WithoutPosition(err)
 		}
 		if t.View != nil && !s.Refresh {
-			return nil, bind.NotTable(t.Name)
+			return nil, bind.NotTableError(t.Name)
 		}
 		if s.Refresh {
-			b.NeedOwner(t.OID, catalog.TableClass)
+			b.RequireOwnership(t.OID, catalog.TableClass)
 		} else {
-			b.Need(t.OID, privilege.Truncate)
+			b.RequirePrivilege(t.OID, privilege.Truncate)
 		}
 		if s.RestartIdentity && slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Serial && !c.Dropped }) {
-			b.NeedOwner(t.OID, catalog.TableClass)
+			b.RequireOwnership(t.OID, catalog.TableClass)
 		}
 		out.Spec.Tables = addRef(out.Spec.Tables, t)
 	}
@@ -74,7 +74,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	}
 	for _, ref := range out.Spec.Tables {
 		t := b.Config.Catalog.Tables[ref.ID]
-		for _, r := range b.Config.Catalog.Referrers(t) {
+		for _, r := range b.Config.Catalog.ReferencingKeys(t) {
 			if !slices.ContainsFunc(out.Spec.Tables, func(ref catalog.TableRef) bool { return ref.ID == r.Table.ID }) {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
 					WithDetail("Table %q references %q.", r.Table.Name, t.Name).
@@ -88,13 +88,13 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 // truncateReferrers adds the tables whose foreign keys reference a truncated table, recursively.
 func (b *binder) truncateReferrers(out *plan.Truncate) {
 	for i := 0; i < len(out.Spec.Tables); i++ {
-		for _, r := range b.Config.Catalog.Referrers(b.Config.Catalog.Tables[out.Spec.Tables[i].ID]) {
+		for _, r := range b.Config.Catalog.ReferencingKeys(b.Config.Catalog.Tables[out.Spec.Tables[i].ID]) {
 			if n := len(out.Spec.Tables); len(addRef(out.Spec.Tables, r.Table)) == n {
 				continue
 			}
 			out.Spec.Tables = addRef(out.Spec.Tables, r.Table)
-			b.Use(r.Table)
-			b.Need(r.Table.OID, privilege.Truncate)
+			b.DependOnTable(r.Table)
+			b.RequirePrivilege(r.Table.OID, privilege.Truncate)
 			out.Notices = append(out.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "truncate cascades to table \"" + r.Table.Name + "\""})
 		}
 	}
@@ -106,9 +106,9 @@ func addRef(list []catalog.TableRef, t *catalog.Table) []catalog.TableRef {
 			return list
 		}
 	}
-	return append(list, refOf(t))
+	return append(list, tableRefOf(t))
 }
 
-func refOf(t *catalog.Table) catalog.TableRef {
+func tableRefOf(t *catalog.Table) catalog.TableRef {
 	return catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}
 }

@@ -27,8 +27,8 @@ func checkLabels(labels []string) error {
 		if err := checkLabel(label); err != nil {
 			return err
 		}
-		if size += len(label); size > maxDefinition {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "enum labels can total at most %d bytes", maxDefinition)
+		if size += len(label); size > maxDefinitionBytes {
+			return pgerror.New(pgerror.ProgramLimitExceeded, "enum labels can total at most %d bytes", maxDefinitionBytes)
 		}
 		if seen[label] {
 			return pgerror.New(pgerror.UniqueViolation, "enum label %q specified more than once", label)
@@ -40,19 +40,19 @@ func checkLabels(labels []string) error {
 
 // createEnum binds CREATE TYPE ... AS ENUM.
 func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
-	schema, err := b.newName(s.Name)
+	schema, err := b.creationSchema(s.Name)
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: s.Name.Name}
-	if err := b.newTypeName(&d); err != nil {
+	if err := b.checkNewTypeName(&d); err != nil {
 		return nil, err
 	}
-	b.NeedSchema(schema, privilege.Create)
+	b.RequireSchemaPrivilege(schema, privilege.Create)
 	if err := checkLabels(s.Labels); err != nil {
 		return nil, err
 	}
-	if err := b.checkRoom(); err != nil {
+	if err := b.checkCatalogCapacity(); err != nil {
 		return nil, err
 	}
 	d.Enum = catalog.NewEnum(s.Labels)
@@ -61,70 +61,70 @@ func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
 }
 
 // checkNewTypeName fails if a type or a table already has d's name. Every table also defines a type.
-func (b *binder) newTypeName(d *catalog.Definition) error {
+func (b *binder) checkNewTypeName(d *catalog.Definition) error {
 	snap := b.Config.Catalog
-	if snap.Definition(d.FullName()) != nil || snap.Names[catalog.Name{Schema: d.Schema, Name: d.Name}] != nil {
+	if snap.Definition(d.FullName()) != nil || snap.TablesByName[catalog.QualifiedName{Schema: d.Schema, Name: d.Name}] != nil {
 		return pgerror.New(pgerror.DuplicateObject, "type %q already exists", d.Name)
 	}
 	return nil
 }
 
 // existingType looks up the type that a DDL statement names.
-func (b *binder) changedType(n ast.TableName) (*catalog.Definition, error) {
+func (b *binder) existingType(n ast.TableName) (*catalog.Definition, error) {
 	if n.Schema != "" && b.SchemaNamed(n.Schema) == nil {
-		return nil, bind.NoSchema(n.Schema)
+		return nil, bind.UndefinedSchemaError(n.Schema)
 	}
 	d := b.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})
 	if d == nil {
-		return nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.Qualified(n))
+		return nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(n))
 	}
 	return d, nil
 }
 
 // alterType binds ALTER TYPE.
 func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
-	old, err := b.changedType(s.Name)
+	old, err := b.existingType(s.Name)
 	if err != nil {
 		return nil, err
 	}
-	if err := isDomain(old, s.Domain); err != nil {
+	if err := checkIsDomain(old, s.Domain); err != nil {
 		return nil, err
 	}
-	if err := refuseExtensionType(old, "ALTER TYPE"); err != nil {
+	if err := rejectExtensionType(old, "ALTER TYPE"); err != nil {
 		return nil, err
 	}
-	b.NeedOwner(old.OID, old.Class)
+	b.RequireOwnership(old.OID, old.Class)
 	p, next := &plan.Plan{Tag: "ALTER TYPE"}, *old
 	if s.Domain {
 		p.Tag = "ALTER DOMAIN"
 	}
 	switch {
 	case s.Owner != nil:
-		p.Root, err = b.newOwnerIn(old.Schema, old.OID, old.Class, *s.Owner)
+		p.Root, err = b.changeOwnerInSchema(old.Schema, old.OID, old.Class, *s.Owner)
 		return p, err
 	case s.Rename != nil:
 		next.Name = s.Rename.Name
-		err = b.newTypeName(&next)
+		err = b.checkNewTypeName(&next)
 	case s.Schema != nil:
 		var schema *catalog.Schema
-		if schema, err = b.newSchemaOf("type", old.FullName(), s.Schema.Name); err != nil {
+		if schema, err = b.setSchemaTarget("type", old.FullName(), s.Schema.Name); err != nil {
 			return nil, err
 		}
 		next.Schema = schema.ID
-		b.NeedSchema(schema.ID, privilege.Create)
+		b.RequireSchemaPrivilege(schema.ID, privilege.Create)
 		if schema.ID != old.Schema {
-			err = b.newTypeName(&next)
+			err = b.checkNewTypeName(&next)
 		}
 	case old.Enum == nil:
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s is not an enum", old.Name)
 	case s.From != nil:
-		p.Root, err = b.renameValue(next, *s.From, *s.To)
+		p.Root, err = b.renameEnumValue(next, *s.From, *s.To)
 		return p, err
 	default:
 		values := *old.Enum
 		next.Enum = &values
 		var notice *plan.Notice
-		if notice, err = addValue(&values, s); notice != nil {
+		if notice, err = addEnumValue(&values, s); notice != nil {
 			p.Root = &plan.ChangeDefinitions{Notices: []plan.Notice{*notice}}
 			return p, nil
 		}
@@ -134,7 +134,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 }
 
 // addEnumValue adds a value to an enum. With IF NOT EXISTS, it returns a notice if the value already exists.
-func addValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
+func addEnumValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
 	if err := checkLabel(*s.Add); err != nil {
 		return nil, err
 	}
@@ -163,28 +163,28 @@ func addValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
 
 // dropType binds DROP TYPE.
 func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
-	d := drop{binder: b}
+	d := dropBuilder{binder: b}
 	for _, n := range s.Names {
 		if err := b.Interrupted(); err != nil {
 			return nil, err
 		}
-		t, err := b.changedType(n)
+		t, err := b.existingType(n)
 		switch {
 		case err != nil && s.IfExists:
-			d.notices = append(d.notices, skipping("type %q does not exist", bind.Qualified(n)))
+			d.notices = append(d.notices, skipNotice("type %q does not exist", bind.QualifiedName(n)))
 			continue
 		case err != nil:
 			return nil, err
 		}
-		if err := isDomain(t, s.Domain); err != nil {
+		if err := checkIsDomain(t, s.Domain); err != nil {
 			return nil, err
 		}
-		if ofExtension(t) {
+		if isExtensionType(t) {
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %[1]s because extension %[1]s requires it", t.Name).
 				WithHint("You can drop extension %s instead.", t.Name)
 		}
-		b.NeedOf(catalog.Need{OID: t.OID, Class: t.Class, Owner: true, Within: t.Schema})
-		d.definition(t)
+		b.AddRequirement(catalog.RequiredPrivilege{OID: t.OID, Class: t.Class, Owner: true, OwningSchema: t.Schema})
+		d.addDefinition(t)
 	}
 	if s.Domain {
 		return d.plan("DROP DOMAIN", s.Cascade)
@@ -193,7 +193,7 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 }
 
 // checkIsDomain fails if wanted is true and d is not a domain.
-func isDomain(d *catalog.Definition, wanted bool) error {
+func checkIsDomain(d *catalog.Definition, wanted bool) error {
 	if wanted && d.Domain == nil {
 		return pgerror.New(pgerror.WrongObjectType, "%q is not a domain", d.Name)
 	}

@@ -36,11 +36,11 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if s.Schema != nil {
 		name.Schema = s.Schema.Name
 	}
-	schema, err := b.newName(name)
+	schema, err := b.creationSchema(name)
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
-	b.NeedOf(catalog.Need{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
+	b.AddRequirement(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
 	return p, nil
 }
@@ -52,7 +52,7 @@ func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
 	if d == nil || i < 0 {
 		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name)
 	}
-	b.NeedOwner(d.OID, d.Class)
+	b.RequireOwnership(d.OID, d.Class)
 	version := all[i].Version
 	if s.Version != nil && *s.Version != version {
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "extension %q has no update path from version %q to version %q", name, version, *s.Version)
@@ -63,11 +63,11 @@ func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
 
 // isExtensionType reports whether d is a type that belongs to an extension. Such a type has the name of its
 // extension.
-func ofExtension(d *catalog.Definition) bool { return datum.Type{OID: uint32(d.OID)}.IsCIText() }
+func isExtensionType(d *catalog.Definition) bool { return datum.Type{OID: uint32(d.OID)}.IsCIText() }
 
 // rejectExtensionType fails if d belongs to an extension, because the oracle stores nothing about such types.
-func refuseExtensionType(d *catalog.Definition, statement string) error {
-	if ofExtension(d) {
+func rejectExtensionType(d *catalog.Definition, statement string) error {
+	if isExtensionType(d) {
 		return pgerror.NotSupported("%s %s, which belongs to an extension,", statement, d.Name)
 	}
 	return nil
@@ -75,20 +75,20 @@ func refuseExtensionType(d *catalog.Definition, statement string) error {
 
 // dropExtension binds DROP EXTENSION.
 func (b *binder) dropExtension(s *ast.DropExtension) (*plan.Plan, error) {
-	d := drop{binder: b}
+	d := dropBuilder{binder: b}
 	for _, name := range s.Names {
 		x := b.Config.Catalog.Extension(name.Name)
 		switch {
 		case x == nil && s.IfExists:
-			d.notices = append(d.notices, skipping("extension %q does not exist", name.Name))
+			d.notices = append(d.notices, skipNotice("extension %q does not exist", name.Name))
 			continue
 		case x == nil:
 			return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name.Name)
 		case x.Schema == catalog.CatalogSchema:
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q cannot be dropped", name.Name)
 		}
-		b.NeedOwner(x.OID, x.Class)
-		d.definition(x)
+		b.RequireOwnership(x.OID, x.Class)
+		d.addDefinition(x)
 	}
 	return d.plan("DROP EXTENSION", s.Cascade)
 }

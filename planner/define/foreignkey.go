@@ -19,20 +19,20 @@ type pendingKey struct {
 	columns []int
 }
 
-func (d *definer) foreignKeys() error {
-	for _, k := range d.keys {
-		if err := d.foreignKey(k.con, k.columns); err != nil {
+func (d *tableBuilder) addPendingForeignKeys() error {
+	for _, k := range d.pendingForeignKeys {
+		if err := d.addForeignKey(k.con, k.columns); err != nil {
 			return err
 		}
 	}
-	d.keys = nil
+	d.pendingForeignKeys = nil
 	return nil
 }
 
 // maxForeignKeys is the maximum number of foreign keys per table.
 const maxForeignKeys = 1000
 
-func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
+func (d *tableBuilder) addForeignKey(con *ast.Constraint, columns []int) error {
 	t := d.table
 	if len(t.ForeignKeys) >= maxForeignKeys {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d foreign keys", maxForeignKeys)
@@ -40,30 +40,30 @@ func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
 	if err := d.binder.Interrupted(); err != nil {
 		return err
 	}
-	parent, err := d.parent(con.References)
+	parent, err := d.referencedTable(con.References)
 	if err != nil {
 		return err
 	}
 	k := catalog.ForeignKey{Name: con.Name, Columns: columns, Parent: parent.OID, Deferrable: con.Deferrable, Deferred: con.Deferred,
 		MatchFull: con.MatchFull, Building: t.ID != 0 && !con.NotValid, NotValid: t.ID != 0 && con.NotValid}
-	if k.To, err = d.referenced(con, parent, len(columns)); err != nil {
+	if k.ParentColumns, err = d.referencedColumns(con, parent, len(columns)); err != nil {
 		return err
 	}
 	if parent.OID != 0 {
-		d.binder.Need(parent.OID, privilege.References, k.To...)
+		d.binder.RequirePrivilege(parent.OID, privilege.References, k.ParentColumns...)
 	}
 	names := make([]string, len(columns))
 	for i, c := range columns {
 		names[i] = t.Columns[c].Name
 	}
 	if k.Name == "" {
-		k.Name = d.indexName(names, "fkey")
+		k.Name = d.chooseIndexName(names, "fkey")
 	} else if hasConstraint(t, k.Name) {
 		return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Name)
 	}
 	for i, c := range columns {
-		from, to := &t.Columns[c], &parent.Columns[k.To[i]]
-		if err := refers(k.Name, to, from); err != nil {
+		from, to := &t.Columns[c], &parent.Columns[k.ParentColumns[i]]
+		if err := checkReferenceTypes(k.Name, to, from); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
 		k.OnUpdate, err = referentialAction(con.OnUpdate)
 	}
 	if err == nil {
-		err = d.sets(&k, con.Sets)
+		err = d.bindSetColumns(&k, con.Sets)
 	}
 	t.ForeignKeys = append(t.ForeignKeys, k)
 	return err
@@ -79,7 +79,7 @@ func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
 
 // bindSetColumns records the column list of ON DELETE SET NULL or SET DEFAULT. It also rejects referential actions
 // that would assign to a generated column.
-func (d *definer) sets(k *catalog.ForeignKey, names []ast.Ident) error {
+func (d *tableBuilder) bindSetColumns(k *catalog.ForeignKey, names []ast.Ident) error {
 	for _, name := range names {
 		at := slices.IndexFunc(k.Columns, func(c int) bool { return d.table.Columns[c].Name == name.Name })
 		switch {
@@ -88,7 +88,7 @@ func (d *definer) sets(k *catalog.ForeignKey, names []ast.Ident) error {
 		case at < 0:
 			return pgerror.New(pgerror.InvalidColumnReference, "column %q referenced in ON DELETE SET action must be part of foreign key", name.Name)
 		}
-		k.Sets = append(k.Sets, k.Columns[at])
+		k.SetColumns = append(k.SetColumns, k.Columns[at])
 	}
 	if !slices.ContainsFunc(k.Columns, func(c int) bool { return d.table.Columns[c].Generated != nil }) {
 		return nil
@@ -106,8 +106,8 @@ func (d *definer) sets(k *catalog.ForeignKey, names []ast.Ident) error {
 }
 
 // checkReferenceTypes fails if values of the child column cannot be used to look up the parent column.
-func refers(key string, parent, child *catalog.Column) error {
-	if plan.Referable(child.Type, parent.Type) {
+func checkReferenceTypes(key string, parent, child *catalog.Column) error {
+	if plan.CanReference(child.Type, parent.Type) {
 		return nil
 	}
 	return pgerror.New(pgerror.DatatypeMismatch, "foreign key constraint %q cannot be implemented", key).
@@ -115,13 +115,13 @@ func refers(key string, parent, child *catalog.Column) error {
 }
 
 // referencedTable looks up the table that a foreign key references, which may be the table being defined.
-func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
+func (d *tableBuilder) referencedTable(n *ast.TableName) (*catalog.Table, error) {
 	found, err := d.binder.Lookup(*n)
 	switch {
-	case d.namesNew(n), err == nil && found.Table != nil && found.Table.OID == d.table.OID:
-		return asBuilt(d.table), nil
+	case d.namesNewTable(n), err == nil && found.Table != nil && found.Table.OID == d.table.OID:
+		return withIndexesBuilt(d.table), nil
 	case err != nil:
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	case found.Table == nil:
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system catalog", n.Name)
 	}
@@ -132,12 +132,12 @@ func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 		kind := map[bool]string{true: "temporary", false: "permanent"}[snap.Temporary(d.table)]
 		return nil, pgerror.New(pgerror.InvalidTableDefinition, "constraints on %s tables may reference only %s tables", kind, kind)
 	}
-	d.binder.Use(found.Table)
+	d.binder.DependOnTable(found.Table)
 	return found.Table, nil
 }
 
 // withIndexesBuilt returns a copy of t as it will be after the statement has built its indexes.
-func asBuilt(t *catalog.Table) *catalog.Table {
+func withIndexesBuilt(t *catalog.Table) *catalog.Table {
 	built := *t
 	built.Indexes = slices.Clone(t.Indexes)
 	for i := range built.Indexes {
@@ -148,7 +148,7 @@ func asBuilt(t *catalog.Table) *catalog.Table {
 }
 
 // namesNewTable reports whether n would resolve to the table being created if that table already existed.
-func (d *definer) namesNew(n *ast.TableName) bool {
+func (d *tableBuilder) namesNewTable(n *ast.TableName) bool {
 	if d.table.ID != 0 || n.Name != d.table.Name {
 		return false
 	}
@@ -156,11 +156,11 @@ func (d *definer) namesNew(n *ast.TableName) bool {
 		schema := d.binder.LookupSchema(n.Schema)
 		return schema != nil && schema.ID == d.table.Schema
 	}
-	for _, schema := range d.binder.Path() {
+	for _, schema := range d.binder.SearchPath() {
 		if schema == d.table.Schema {
 			return true
 		}
-		if d.binder.relationExists(catalog.Name{Schema: schema, Name: n.Name}) {
+		if d.binder.relationExists(catalog.QualifiedName{Schema: schema, Name: n.Name}) {
 			return false
 		}
 	}
@@ -169,7 +169,7 @@ func (d *definer) namesNew(n *ast.TableName) bool {
 
 // referencedColumns returns the columns that a foreign key references: the listed columns, or else the primary key.
 // A non-deferrable unique key must cover them.
-func (d *definer) referenced(con *ast.Constraint, parent *catalog.Table, count int) ([]int, error) {
+func (d *tableBuilder) referencedColumns(con *ast.Constraint, parent *catalog.Table, count int) ([]int, error) {
 	if con.RefColumns == nil {
 		key := parent.DeclaredKey()
 		if key == nil {

@@ -13,17 +13,17 @@ import (
 )
 
 // pendingGeneratedColumn is a generated column whose expression is bound once all columns are known.
-type pendingValue struct {
+type pendingGeneratedColumn struct {
 	column int
 	con    *ast.Constraint
 }
 
-func (d *definer) generated() error {
-	for _, g := range d.values {
+func (d *tableBuilder) bindPendingGenerated() error {
+	for _, g := range d.pendingGenerated {
 		c := &d.table.Columns[g.column]
-		x, err := d.binder.Expr(g.con.Expr, &bind.Clause{Name: "column generation expressions", Scope: bind.RowScope(d.table),
-			NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in column generation expression"),
-			NoParams:  pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a column generation expression")})
+		x, err := d.binder.Expr(g.con.Expr, &bind.ClauseContext{Name: "column generation expressions", Scope: bind.RowScope(d.table),
+			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in column generation expression"),
+			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a column generation expression")})
 		if err != nil {
 			return err
 		}
@@ -37,21 +37,21 @@ func (d *definer) generated() error {
 		if err != nil {
 			return bind.At(err, g.con.Expr)
 		}
-		if err := d.reproducible(x, g.con); err != nil {
+		if err := d.checkGenerationExpr(x, g.con); err != nil {
 			return err
 		}
-		c.Generated = &catalog.Default{Text: strings.TrimSpace(g.con.Text), Expr: expr.Append(nil, x)}
+		c.Generated = &catalog.DefaultExpr{Text: strings.TrimSpace(g.con.Text), Expr: expr.Append(nil, x)}
 	}
-	d.values = nil
+	d.pendingGenerated = nil
 	return nil
 }
 
 // checkGenerationExpr rejects a generation expression that is not immutable or that reads another generated column.
-func (d *definer) reproducible(x expr.Expr, con *ast.Constraint) error {
+func (d *tableBuilder) checkGenerationExpr(x expr.Expr, con *ast.Constraint) error {
 	used := map[int]bool{}
 	expr.Columns(x, used)
 	for i := range used {
-		waits := slices.ContainsFunc(d.values, func(g pendingValue) bool { return g.column == i })
+		waits := slices.ContainsFunc(d.pendingGenerated, func(g pendingGeneratedColumn) bool { return g.column == i })
 		if c := &d.table.Columns[i]; waits || c.Generated != nil {
 			return pgerror.New(pgerror.InvalidObjectDefinition, "cannot use generated column %q in column generation expression", c.Name).
 				WithDetail("A generated column cannot reference another generated column.").At(con.Expr.Position())
@@ -64,7 +64,7 @@ func (d *definer) reproducible(x expr.Expr, con *ast.Constraint) error {
 }
 
 // generatedFrom returns the generated columns that read a column.
-func (a *alterer) generatedFrom(column int) (list []int, err error) {
+func (a *tableAlterer) generatedFrom(column int) (list []int, err error) {
 	for i := range a.table.Columns {
 		if c := &a.table.Columns[i]; c.Generated != nil && !c.Dropped {
 			reads, err := readsColumn(c.Generated.Expr, column)
@@ -80,11 +80,11 @@ func (a *alterer) generatedFrom(column int) (list []int, err error) {
 }
 
 // dropGeneratedFrom drops the generated columns that read a column. It returns them together with their dependents.
-func (a *alterer) dropGeneratedFrom(column int) (list []dependent, err error) {
+func (a *tableAlterer) dropGeneratedFrom(column int) (list []dependentObject, err error) {
 	generated, err := a.generatedFrom(column)
 	for _, i := range generated {
 		list = append(list, a.binder.columnDependent(a.table, i))
-		more, err := a.takeColumn(i, true)
+		more, err := a.removeColumnAndDependents(i, true)
 		if err != nil {
 			return nil, err
 		}
@@ -94,54 +94,54 @@ func (a *alterer) dropGeneratedFrom(column int) (list []dependent, err error) {
 }
 
 // ownedSequenceUsers returns the domains and the defaults of other columns that use a sequence owned by the column.
-func (a *alterer) drawing(column int) (list []dependent, err error) {
+func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, err error) {
 	snap := a.binder.Config.Catalog
 	for _, seq := range snap.Sequences(a.base) {
 		if seq.Sequence.Owner.Column != column+1 {
 			continue
 		}
-		u := definitionUsers{a.binder, make(map[object.OID][]dependent)}
+		u := definitionUsage{a.binder, make(map[object.OID][]dependentObject)}
 		for _, d := range snap.Definitions {
 			if d.Domain != nil {
-				u.domain(d)
+				u.addDomain(d)
 			}
 		}
 		for _, base := range snap.Tables {
-			t := a.now(base)
+			t := a.currentTable(base)
 			for i := range t.Columns {
 				if c := &t.Columns[i]; (t != a.table || i != column) && !c.Dropped {
-					u.add(u.usedByDefault(c), func() dependent { return u.defaultDependent(t, i) })
+					u.add(u.usedByDefault(c), func() dependentObject { return u.defaultDependent(t, i) })
 				}
 			}
 			if err := u.Interrupted(); err != nil {
 				return nil, err
 			}
 		}
-		for _, x := range u.of[seq.OID] {
-			x.on = u.describedDefinition(seq)
+		for _, x := range u.usersByOID[seq.OID] {
+			x.dependsOn = u.describeDefinition(seq)
 			list = append(list, x)
 		}
 	}
-	slices.SortFunc(list, listedOrder)
+	slices.SortFunc(list, compareDependents)
 	return list, nil
 }
 
 // dropSequenceDefaults drops and returns the defaults of other columns that use a sequence owned by the column.
-func (a *alterer) dropDefaultsDrawing(column int, cascade bool) ([]dependent, error) {
-	list, err := a.drawing(column)
+func (a *tableAlterer) dropSequenceDefaults(column int, cascade bool) ([]dependentObject, error) {
+	list, err := a.ownedSequenceUsers(column)
 	for _, x := range list {
-		if !x.ofDomain {
-			c := &a.changing(a.binder.Config.Catalog.TableByOID(x.oid)).Columns[x.place]
+		if !x.inDomain {
+			c := &a.mutableTable(a.binder.Config.Catalog.TableByOID(x.oid)).Columns[x.position]
 			c.Serial, c.Sequence, c.Default = false, 0, nil
 		} else if cascade {
-			return nil, a.binder.Denied(errUsedByDomain(x))
+			return nil, a.binder.PrivilegeErrorOr(errUsedByDomain(x))
 		}
 	}
 	return list, err
 }
 
 // checkDefaultDependencies fails if a new default refers to a view or sequence that the same statement drops.
-func (a *alterer) defaultsStand() error {
+func (a *tableAlterer) checkDefaultDependencies() error {
 	gone := make(map[object.OID]string)
 	for _, ref := range a.plan.Drop.Tables {
 		gone[a.binder.Config.Catalog.Tables[ref.ID].OID] = ref.Name
@@ -156,7 +156,7 @@ func (a *alterer) defaultsStand() error {
 		c := &a.table.Columns[i]
 		needs := []object.OID{c.Sequence}
 		if c.Default != nil && (i >= len(a.base.Columns) || c.Default != a.base.Columns[i].Default) {
-			needs = c.Default.Needs
+			needs = c.Default.Dependencies
 		}
 		for _, id := range needs {
 			if name, ok := gone[id]; ok {
@@ -168,13 +168,13 @@ func (a *alterer) defaultsStand() error {
 }
 
 // dropExpression turns a generated column into an ordinary column.
-func (a *alterer) dropExpression(x *ast.AlterColumn, i int) error {
+func (a *tableAlterer) dropExpression(x *ast.AlterColumn, i int) error {
 	c := &a.table.Columns[i]
 	switch {
 	case c.Generated != nil:
 		c.Generated, a.changed = nil, true
 	case x.IfExists:
-		a.plan.Notices = append(a.plan.Notices, skipping("column %q of relation %q is not a stored generated column", c.Name, a.table.Name))
+		a.plan.Notices = append(a.plan.Notices, skipNotice("column %q of relation %q is not a stored generated column", c.Name, a.table.Name))
 	default:
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "column %q of relation %q is not a stored generated column", c.Name, a.table.Name)
 	}

@@ -16,7 +16,7 @@ import (
 
 // grant binds GRANT and REVOKE of privileges.
 func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
-	g := &granter{binder: b, stmt: s, actor: b.Config.Catalog.Actor(b.Config.Role), plan: &plan.Grant{}, at: make(map[object.OID]int)}
+	g := &grantBinder{binder: b, stmt: s, actor: b.Config.Catalog.Actor(b.Config.Role), plan: &plan.Grant{}, entryIndex: make(map[object.OID]int)}
 	g.Revoke, g.All, g.Option, g.Cascade = s.Revoke, len(s.Privileges) == 0, s.Option, s.Cascade
 	if s.By != nil {
 		by, err := b.roleID(*s.By)
@@ -28,7 +28,7 @@ func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
 		}
 	}
 	if !s.Revoke {
-		if err := b.checkRoom(); err != nil {
+		if err := b.checkCatalogCapacity(); err != nil {
 			return nil, err
 		}
 	}
@@ -36,7 +36,7 @@ func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
 	if g.Roles, err = b.grantees(s.Roles); err != nil {
 		return nil, err
 	}
-	if err := g.objects(); err != nil {
+	if err := g.bindObjects(); err != nil {
 		return nil, err
 	}
 	tag := "GRANT"
@@ -55,7 +55,7 @@ func (b *binder) grantees(names []ast.RoleName) (list []object.RoleID, err error
 		}
 		id := privilege.Public
 		if name.Name != "public" {
-			if id, err = b.holderID(name); err != nil {
+			if id, err = b.ownerOrGranteeID(name); err != nil {
 				return nil, err
 			}
 		}
@@ -68,24 +68,24 @@ func (b *binder) grantees(names []ast.RoleName) (list []object.RoleID, err error
 }
 
 // grantBinder binds a GRANT or REVOKE statement, one object at a time.
-type granter struct {
+type grantBinder struct {
 	catalog.Grant
-	binder *binder
-	stmt   *ast.Grant
-	actor  *catalog.Actor
-	plan   *plan.Grant
-	at     map[object.OID]int // position of each object's entry in plan.Change.Set
+	binder     *binder
+	stmt       *ast.Grant
+	actor      *catalog.Actor
+	plan       *plan.Grant
+	entryIndex map[object.OID]int // position of each object's entry in plan.Change.Set
 }
 
-func (g *granter) objects() error {
+func (g *grantBinder) bindObjects() error {
 	snap := g.binder.Config.Catalog
 	for _, name := range g.stmt.Tables {
-		t, err := g.binder.Named(name)
+		t, err := g.binder.LookupForDDL(name)
 		if err != nil {
-			return bind.Unplaced(err)
+			return bind.WithoutPosition(err)
 		}
 		if t.Sequence != nil {
-			if err := g.sequence(t.Sequence); err != nil {
+			if err := g.bindSequence(t.Sequence); err != nil {
 				return err
 			}
 			continue
@@ -96,7 +96,7 @@ func (g *granter) objects() error {
 		if t.Virtual != nil {
 			return pgerror.NotSupported("%s on tables of schema %s", map[bool]string{true: "REVOKE", false: "GRANT"}[g.Revoke], plan.VirtualSchema)
 		}
-		if err := g.table(t.Table); err != nil {
+		if err := g.bindTable(t.Table); err != nil {
 			return err
 		}
 	}
@@ -106,23 +106,23 @@ func (g *granter) objects() error {
 			if err != nil {
 				return err
 			}
-			if err := g.whole(id, catalog.DatabaseClass, name.Name); err != nil {
+			if err := g.bindObject(id, catalog.DatabaseClass, name.Name); err != nil {
 				return err
 			}
 			continue
 		}
 		schema := snap.Schema(name.Name)
 		if schema == nil {
-			return bind.NoSchema(name.Name)
+			return bind.UndefinedSchemaError(name.Name)
 		}
 		if g.stmt.On == ast.OnSchema {
-			if err := g.whole(schema.ID, catalog.SchemaClass, name.Name); err != nil {
+			if err := g.bindObject(schema.ID, catalog.SchemaClass, name.Name); err != nil {
 				return err
 			}
 			continue
 		}
-		g.binder.NeedSchema(schema.ID, privilege.Usage)
-		if err := g.allOf(schema); err != nil {
+		g.binder.RequireSchemaPrivilege(schema.ID, privilege.Usage)
+		if err := g.bindAllInSchema(schema); err != nil {
 			return err
 		}
 	}
@@ -130,12 +130,12 @@ func (g *granter) objects() error {
 }
 
 // bindAllInSchema binds ALL TABLES, ALL SEQUENCES or ALL ROUTINES IN SCHEMA.
-func (g *granter) allOf(schema *catalog.Schema) error {
+func (g *grantBinder) bindAllInSchema(schema *catalog.Schema) error {
 	if g.stmt.On == ast.OnRoutinesOfSchema {
-		return g.routinesOf(schema)
+		return g.bindAllRoutines(schema)
 	}
 	if g.stmt.On != ast.OnTablesOfSchema {
-		return g.sequencesOf(schema)
+		return g.bindAllSequences(schema)
 	}
 	var tables []*catalog.Table
 	for _, t := range g.binder.Config.Catalog.Tables {
@@ -145,19 +145,19 @@ func (g *granter) allOf(schema *catalog.Schema) error {
 	}
 	slices.SortFunc(tables, func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
 	for _, t := range tables {
-		if err := g.table(t); err != nil {
+		if err := g.bindTable(t); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (g *granter) sequencesOf(schema *catalog.Schema) error {
+func (g *grantBinder) bindAllSequences(schema *catalog.Schema) error {
 	for _, d := range g.binder.definitionsIn(schema.ID) {
 		if d.Sequence == nil {
 			continue
 		}
-		if err := g.sequence(d); err != nil {
+		if err := g.bindSequence(d); err != nil {
 			return err
 		}
 	}
@@ -165,9 +165,9 @@ func (g *granter) sequencesOf(schema *catalog.Schema) error {
 }
 
 // bindAllRoutines binds ALL ROUTINES IN SCHEMA. Only built-in routines exist, so there is nothing to change.
-func (g *granter) routinesOf(schema *catalog.Schema) error {
+func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 	for _, p := range g.stmt.Privileges {
-		if _, err := rightOf(&p, privilege.Execute, "function"); err != nil {
+		if _, err := parsePrivilege(&p, privilege.Execute, "function"); err != nil {
 			return err
 		}
 	}
@@ -178,11 +178,11 @@ func (g *granter) routinesOf(schema *catalog.Schema) error {
 }
 
 // bindSequence binds privileges on a sequence, which the statement may also name with ON TABLE.
-func (g *granter) sequence(seq *catalog.Definition) error {
+func (g *grantBinder) bindSequence(seq *catalog.Definition) error {
 	if g.stmt.On != ast.OnTable {
-		return g.whole(seq.OID, catalog.SequenceClass, seq.Name)
+		return g.bindObject(seq.OID, catalog.SequenceClass, seq.Name)
 	}
-	all, valid := catalog.SequenceClass.All(), catalog.TableClass.All()|catalog.SequenceClass.All()
+	all, valid := catalog.SequenceClass.AllPrivileges(), catalog.TableClass.AllPrivileges()|catalog.SequenceClass.AllPrivileges()
 	if g.Rights = 0; g.All {
 		g.Rights = all
 	}
@@ -190,7 +190,7 @@ func (g *granter) sequence(seq *catalog.Definition) error {
 		if p.Columns != nil {
 			return pgerror.NotSupported("privileges on columns of sequences")
 		}
-		one, err := rightOf(&p, valid, "relation")
+		one, err := parsePrivilege(&p, valid, "relation")
 		if err != nil {
 			return err
 		}
@@ -199,25 +199,25 @@ func (g *granter) sequence(seq *catalog.Definition) error {
 				Message: "sequence \"" + seq.Name + "\" only supports USAGE, SELECT, and UPDATE privileges"})
 		}
 	}
-	return g.change(seq.OID, catalog.SequenceClass, seq.Name)
+	return g.applyToEntry(seq.OID, catalog.SequenceClass, seq.Name)
 }
 
 // bindTable binds privileges on a table and its columns.
-func (g *granter) table(t *catalog.Table) error {
+func (g *grantBinder) bindTable(t *catalog.Table) error {
 	g.Rights, g.Columns, g.Table = 0, nil, t
 	if g.All {
-		g.Rights = catalog.TableClass.All()
+		g.Rights = catalog.TableClass.AllPrivileges()
 	}
 	for _, p := range g.stmt.Privileges {
 		if p.Columns == nil {
-			one, err := rightOf(&p, catalog.TableClass.All(), "table")
+			one, err := parsePrivilege(&p, catalog.TableClass.AllPrivileges(), "table")
 			if err != nil {
 				return err
 			}
 			g.Rights |= one
 			continue
 		}
-		one, err := rightOf(&p, catalog.OfColumns, "column")
+		one, err := parsePrivilege(&p, catalog.ColumnPrivileges, "column")
 		if err != nil {
 			return err
 		}
@@ -232,31 +232,31 @@ func (g *granter) table(t *catalog.Table) error {
 			g.Columns[i] |= one
 		}
 	}
-	return g.change(t.OID, catalog.TableClass, t.Name)
+	return g.applyToEntry(t.OID, catalog.TableClass, t.Name)
 }
 
 // bindObject binds privileges on an object that has no columns.
-func (g *granter) whole(id object.OID, c catalog.Class, name string) error {
+func (g *grantBinder) bindObject(id object.OID, c catalog.ObjectClass, name string) error {
 	g.Rights = 0
 	if g.All {
-		g.Rights = c.All()
+		g.Rights = c.AllPrivileges()
 	}
 	for _, p := range g.stmt.Privileges {
 		if p.Columns != nil {
 			return pgerror.New(pgerror.InvalidGrant, "column privileges are only valid for relations")
 		}
-		one, err := rightOf(&p, c.All(), c.String())
+		one, err := parsePrivilege(&p, c.AllPrivileges(), c.String())
 		if err != nil {
 			return err
 		}
 		g.Rights |= one
 	}
-	return g.change(id, c, name)
+	return g.applyToEntry(id, c, name)
 }
 
 // parsePrivilege returns the privilege that p names, which must be in valid. on names the kind of object in the
 // error message.
-func rightOf(p *ast.Privilege, valid privilege.Set, on string) (privilege.Set, error) {
+func parsePrivilege(p *ast.Privilege, valid privilege.Set, on string) (privilege.Set, error) {
 	if p.Name == "" {
 		return valid, nil
 	}
@@ -275,16 +275,16 @@ func rightOf(p *ast.Privilege, valid privilege.Set, on string) (privilege.Set, e
 }
 
 // applyToEntry applies the grant or revoke to an object's catalog entry and records the result in the plan.
-func (g *granter) change(id object.OID, c catalog.Class, name string) error {
+func (g *grantBinder) applyToEntry(id object.OID, c catalog.ObjectClass, name string) error {
 	if err := g.binder.Interrupted(); err != nil {
 		return err
 	}
 	g.Name = name
 	set := &g.plan.Change.Set
-	at, changed := g.at[id]
+	at, changed := g.entryIndex[id]
 	if !changed {
 		at = len(*set)
-		g.at[id] = at
+		g.entryIndex[id] = at
 		*set = append(*set, *g.binder.Config.Catalog.Entry(id, c))
 	}
 	next, warnings, err := g.actor.Grant(&(*set)[at], &g.Grant)

@@ -11,7 +11,7 @@ import (
 
 // alterColumnIdentity handles ALTER COLUMN ... ADD GENERATED ... AS IDENTITY, DROP IDENTITY, and changes to the
 // column's sequence.
-func (a *alterer) identity(x *ast.AlterColumn, i int) error {
+func (a *tableAlterer) alterColumnIdentity(x *ast.AlterColumn, i int) error {
 	t, c := a.table, &a.table.Columns[i]
 	wrong := func(format string) *pgerror.Error {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, format, c.Name, t.Name)
@@ -25,17 +25,17 @@ func (a *alterer) identity(x *ast.AlterColumn, i int) error {
 		return wrong("column %q of relation %q must be declared NOT NULL before identity can be added")
 	case x.Change == ast.AddIdentity:
 		a.changed = true
-		return a.value(c, &x.Identity)
+		return a.setValueSource(c, &x.Identity)
 	case !c.Identity && x.IfExists:
-		a.plan.Notices = append(a.plan.Notices, skipping("column %q of relation %q is not an identity column", c.Name, t.Name))
+		a.plan.Notices = append(a.plan.Notices, skipNotice("column %q of relation %q is not an identity column", c.Name, t.Name))
 		return nil
 	case !c.Identity:
 		return wrong("column %q of relation %q is not an identity column")
 	case x.Change == ast.DropIdentity:
-		if list, err := a.drawing(i); err != nil {
+		if list, err := a.ownedSequenceUsers(i); err != nil {
 			return err
 		} else if len(list) > 0 {
-			return a.binder.Denied(stillNeeded(list[0].on, list))
+			return a.binder.PrivilegeErrorOr(errHasDependents(list[0].dependsOn, list))
 		}
 		c.Serial, c.Identity, c.Always, c.Sequence, a.changed = false, false, false, 0, true
 		return nil
@@ -46,23 +46,23 @@ func (a *alterer) identity(x *ast.AlterColumn, i int) error {
 	if len(x.Identity.Sequence.Values) == 0 {
 		return nil
 	}
-	return a.alterIdentity(x, c, &x.Identity.Sequence)
+	return a.alterIdentitySequence(x, c, &x.Identity.Sequence)
 }
 
 // alterIdentitySequence applies options to the sequence of an identity column, on top of the statement's earlier
 // changes to it.
-func (a *alterer) alterIdentity(x *ast.AlterColumn, c *catalog.Column, o *ast.SequenceOptions) error {
+func (a *tableAlterer) alterIdentitySequence(x *ast.AlterColumn, c *catalog.Column, o *ast.SequenceOptions) error {
 	old := a.binder.Config.Catalog.SequenceOf(c)
 	if old == nil {
 		return pgerror.NotSupported("changing the sequence of a column added by the same statement").At(x.Position())
 	}
-	at := slices.IndexFunc(a.definitions, func(d catalog.Definition) bool { return d.OID == old.OID })
+	at := slices.IndexFunc(a.changedSequences, func(d catalog.Definition) bool { return d.OID == old.OID })
 	if at < 0 {
 		next, changed := *old, *old.Sequence
 		next.Sequence = &changed
-		at, a.definitions = len(a.definitions), append(a.definitions, next)
+		at, a.changedSequences = len(a.changedSequences), append(a.changedSequences, next)
 	}
-	return a.binder.applyOptions(a.definitions[at].Sequence, o, false)
+	return a.binder.applySequenceOptions(a.changedSequences[at].Sequence, o, false)
 }
 
 // alterSequenceAsTable binds an ALTER TABLE that names a sequence. pg_dump emits such statements.

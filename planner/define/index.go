@@ -21,24 +21,24 @@ import (
 
 // createIndex binds CREATE INDEX.
 func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Plan, error) {
-	base, err := b.Alterable(s.Table)
+	base, err := b.LookupAlterable(s.Table)
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	if base.IsView() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot create index on relation \"%s\"", base.Name).WithDetail("This operation is not supported for views.")
 	}
-	b.NeedOwner(base.OID, catalog.TableClass)
-	a := newAlterer(b, base)
+	b.RequireOwnership(base.OID, catalog.TableClass)
+	a := newTableAlterer(b, base)
 	p := &plan.Plan{Tag: "CREATE INDEX", Root: a.plan}
-	if s.Name != "" && b.relationExists(catalog.Name{Schema: base.Schema, Name: s.Name}) {
+	if s.Name != "" && b.relationExists(catalog.QualifiedName{Schema: base.Schema, Name: s.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name)
 		}
-		a.plan.None, a.plan.Notices = true, []plan.Notice{plan.ExistsNotice(s.Name)}
+		a.plan.NoOp, a.plan.Notices = true, []plan.Notice{plan.ExistsNotice(s.Name)}
 		return p, nil
 	}
-	if err := a.index(s); err != nil {
+	if err := a.defineIndex(s); err != nil {
 		return nil, err
 	}
 	a.changed = true
@@ -46,15 +46,15 @@ func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Pla
 }
 
 // relationExists reports whether a table, index or sequence has the name n.
-func (b *binder) relationExists(n catalog.Name) bool {
+func (b *binder) relationExists(n catalog.QualifiedName) bool {
 	of, _ := b.Config.Catalog.IndexNamed(n)
-	return of != nil || b.Config.Catalog.Names[n] != nil || b.Config.Catalog.Defined[n] != 0
+	return of != nil || b.Config.Catalog.TablesByName[n] != nil || b.Config.Catalog.DefinitionOIDs[n] != 0
 }
 
 // relationExists is like binder.relationExists, but takes into account the indexes that the statement has added or
 // dropped.
-func (d *definer) relationExists(name string) bool {
-	n := catalog.Name{Schema: d.table.Schema, Name: name}
+func (d *tableBuilder) relationExists(name string) bool {
+	n := catalog.QualifiedName{Schema: d.table.Schema, Name: name}
 	if of, _ := d.binder.Config.Catalog.IndexNamed(n); of != nil && of.OID == d.table.OID {
 		return d.table.HasIndex(name)
 	}
@@ -62,7 +62,7 @@ func (d *definer) relationExists(name string) bool {
 }
 
 // defineIndex adds the index that s describes to the table.
-func (a *alterer) index(s *ast.CreateIndex) error {
+func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	x := catalog.Index{Name: s.Name, Method: s.Method, Unique: s.Unique, NullsNotDistinct: s.Unique && s.NullsNotDistinct, Scope: catalog.IndexScope(s.Scope)}
 	switch x.Method {
 	case "":
@@ -87,40 +87,40 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 			return err
 		}
 		if x.Global() {
-			if err := indexable(k.Type); err != nil {
+			if err := checkIndexKeyType(k.Type); err != nil {
 				return err
 			}
 		}
 		if k.Column >= 0 {
 			names[i] = a.table.Columns[k.Column].Name
 		} else {
-			names[i] = keyName(s.Keys[i].Expr)
+			names[i] = exprKeyName(s.Keys[i].Expr)
 		}
 		x.Keys = append(x.Keys, k)
 	}
 	var err error
-	if x.Include, err = a.included(s.Include); err != nil {
+	if x.Include, err = a.includeColumns(s.Include); err != nil {
 		return err
 	}
 	if s.Where != nil {
-		if x.Where, err = a.rowExpression(s.Where, s.WhereText, true); err != nil {
+		if x.Where, err = a.bindIndexExpr(s.Where, s.WhereText, true); err != nil {
 			return err
 		}
 	}
 	if x.Name == "" {
-		x.Name = a.indexName(a.nameParts(names, x.Include), "idx")
+		x.Name = a.chooseIndexName(a.indexNameParts(names, x.Include), "idx")
 	}
-	if x.Reads, err = readsOf(&x); err != nil {
+	if x.Reads, err = indexReadColumns(&x); err != nil {
 		return err
 	}
 	if !x.Global() && index.New(a.table, &x) == nil {
-		a.noteUnused(&x, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
+		a.noticeUnusedIndex(&x, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
 	}
 	return a.addIndex(x)
 }
 
 // exprKeyName returns the part of a generated index name that stands for an expression key.
-func keyName(e ast.Expr) string {
+func exprKeyName(e ast.Expr) string {
 	if name := (ast.SelectItem{Expr: e}).Name(); name != "?column?" {
 		return name
 	}
@@ -128,7 +128,7 @@ func keyName(e ast.Expr) string {
 }
 
 // indexNameParts returns the names of an index's keys and included columns. Repeated names get a numeric suffix.
-func (d *definer) nameParts(keys []string, include []int) (parts []string) {
+func (d *tableBuilder) indexNameParts(keys []string, include []int) (parts []string) {
 	for _, c := range include {
 		keys = append(keys, d.table.Columns[c].Name)
 	}
@@ -143,9 +143,9 @@ func (d *definer) nameParts(keys []string, include []int) (parts []string) {
 }
 
 // includeColumns resolves the columns of an INCLUDE clause.
-func (d *definer) included(names []ast.Ident) (list []int, err error) {
+func (d *tableBuilder) includeColumns(names []ast.Ident) (list []int, err error) {
 	for _, name := range names {
-		i := d.find(name.Name)
+		i := d.findColumn(name.Name)
 		if i < 0 {
 			return nil, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", name.Name)
 		}
@@ -154,14 +154,14 @@ func (d *definer) included(names []ast.Ident) (list []int, err error) {
 	return list, nil
 }
 
-func (a *alterer) noteUnused(x *catalog.Index, why string) {
+func (a *tableAlterer) noticeUnusedIndex(x *catalog.Index, why string) {
 	a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion,
 		Message: fmt.Sprintf("index %q is in the catalog, but queries do not use it", x.Name), Detail: why})
 }
 
 // limitIndexCost stops maintaining entries for the newest local indexes if evaluating all index expressions would
 // take too long while a log entry is applied.
-func (a *alterer) limitIndexes() {
+func (a *tableAlterer) limitIndexCost() {
 	left := index.MaxNodes
 	for i := range a.table.Indexes {
 		x := &a.table.Indexes[i]
@@ -172,26 +172,26 @@ func (a *alterer) limitIndexes() {
 		case x.Global():
 			x.Ordered = false
 		default:
-			x.Costly = true
-			a.noteUnused(x, "The expressions and predicates of the table's indexes would take too long to evaluate for each row.")
+			x.TooCostly = true
+			a.noticeUnusedIndex(x, "The expressions and predicates of the table's indexes would take too long to evaluate for each row.")
 		}
 	}
 }
 
-func (a *alterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
+func (a *tableAlterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 	out := catalog.IndexKey{Column: -1, Operators: k.Operators, Descending: k.Desc, NullsFirst: k.Desc}
 	if k.Nulls != ast.NullsDefault {
 		out.NullsFirst = k.Nulls == ast.NullsFirst
 	}
 	if k.Column != "" {
-		if out.Column = a.find(k.Column); out.Column < 0 {
+		if out.Column = a.findColumn(k.Column); out.Column < 0 {
 			return out, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", k.Column)
 		}
 		out.Type = a.table.Columns[out.Column].Type
 		return out, nil
 	}
 	var err error
-	if out.Value, err = a.rowExpression(k.Expr, k.Text, false); err != nil {
+	if out.Value, err = a.bindIndexExpr(k.Expr, k.Text, false); err != nil {
 		return out, err
 	}
 	x, err := expr.Decode(out.Value.Expr)
@@ -205,12 +205,12 @@ func (a *alterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 }
 
 // bindIndexExpr binds an index predicate if condition is true, and a key expression otherwise.
-func (a *alterer) rowExpression(e ast.Expr, text string, condition bool) (*catalog.Condition, error) {
+func (a *tableAlterer) bindIndexExpr(e ast.Expr, text string, condition bool) (*catalog.StoredExpr, error) {
 	clause, what := "index expressions", "index expression"
 	if condition {
 		clause, what = "index predicates", "index predicate"
 	}
-	p := &bind.Clause{Name: clause, Scope: bind.RowScope(a.table), NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in %s", what),
+	p := &bind.ClauseContext{Name: clause, Scope: bind.RowScope(a.table), NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in %s", what),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in an %s", what)}
 	var x expr.Expr
 	var err error
@@ -228,8 +228,8 @@ func (a *alterer) rowExpression(e ast.Expr, text string, condition bool) (*catal
 	if !immutable(x) {
 		return nil, pgerror.New("42P17", "functions in %s must be marked IMMUTABLE", what)
 	}
-	encoded, err := bind.Stored(x)
-	return &catalog.Condition{Text: strings.TrimSpace(text), Expr: encoded}, err
+	encoded, err := bind.EncodeStoredExpr(x)
+	return &catalog.StoredExpr{Text: strings.TrimSpace(text), Expr: encoded}, err
 }
 
 // immutable reports whether x has the same value in every session and at all times. As in PostgreSQL, casts from
@@ -245,14 +245,14 @@ func immutable(x expr.Expr) bool {
 }
 
 // chooseIndexName generates an unused index name as PostgreSQL does.
-func (d *definer) indexName(columns []string, label string) string {
+func (d *tableBuilder) chooseIndexName(columns []string, label string) string {
 	names := constraintNames(d.table)
 	taken := func(name string) bool {
 		return names[name] || d.relationExists(name)
 	}
-	name := objectName(d.table.Name, strings.Join(columns, "_"), label)
+	name := makeObjectName(d.table.Name, strings.Join(columns, "_"), label)
 	for n := 1; taken(name); n++ {
-		name = objectName(d.table.Name, strings.Join(columns, "_"), label+strconv.Itoa(n))
+		name = makeObjectName(d.table.Name, strings.Join(columns, "_"), label+strconv.Itoa(n))
 	}
 	return name
 }
@@ -262,12 +262,12 @@ func (d *definer) indexName(columns []string, label string) string {
 const maxIndexes = 500
 
 // addIndex adds an index. A global index on an existing table is marked as still to be built.
-func (d *definer) addIndex(x catalog.Index) (err error) {
+func (d *tableBuilder) addIndex(x catalog.Index) (err error) {
 	if len(d.table.Indexes) >= maxIndexes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d indexes", maxIndexes)
 	}
 	x.Building, x.Ordered = x.Global() && d.table.ID != 0, x.Unique
-	x.Reads, err = readsOf(&x)
+	x.Reads, err = indexReadColumns(&x)
 	at := len(d.table.Indexes)
 	if x.Primary && d.table.ID == 0 { // the primary key comes first, regardless of statement order
 		at = 0
@@ -278,9 +278,9 @@ func (d *definer) addIndex(x catalog.Index) (err error) {
 
 // addUniqueConstraint adds a UNIQUE constraint or an index-backed primary key. In CREATE TABLE, a UNIQUE constraint
 // that duplicates the primary key or an earlier constraint is skipped.
-func (d *definer) unique(con *ast.Constraint, columns []int) error {
+func (d *tableBuilder) addUniqueConstraint(con *ast.Constraint, columns []int) error {
 	t := d.table
-	include, err := d.included(con.Include)
+	include, err := d.includeColumns(con.Include)
 	if err != nil {
 		return err
 	}
@@ -298,16 +298,16 @@ func (d *definer) unique(con *ast.Constraint, columns []int) error {
 		Deferrable: con.Deferrable, Deferred: con.Deferred, NullsNotDistinct: con.NullsNotDistinct, Include: include}
 	names := make([]string, len(columns))
 	for i, c := range columns {
-		if err := indexable(t.Columns[c].Type); err != nil {
+		if err := checkIndexKeyType(t.Columns[c].Type); err != nil {
 			return err
 		}
 		x.Keys, names[i] = append(x.Keys, catalog.IndexKey{Column: c, Type: t.Columns[c].Type}), t.Columns[c].Name
 	}
 	switch {
 	case x.Name == "" && x.Primary:
-		x.Name = d.indexName(nil, "pkey")
+		x.Name = d.chooseIndexName(nil, "pkey")
 	case x.Name == "":
-		x.Name = d.indexName(d.nameParts(names, include), "key")
+		x.Name = d.chooseIndexName(d.indexNameParts(names, include), "key")
 	case hasConstraint(t, x.Name):
 		return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", x.Name, t.Name)
 	case d.relationExists(x.Name):
@@ -318,12 +318,12 @@ func (d *definer) unique(con *ast.Constraint, columns []int) error {
 
 // dropIndex binds DROP INDEX.
 func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, error) {
-	b.Drops = true
-	var all []*alterer
+	b.IsDrop = true
+	var all []*tableAlterer
 	var notices []plan.Notice
 	for _, n := range s.Names {
-		a, x, err := b.indexOf(n, s.IfExists)
-		if _, missed := b.Named(n); a.table == nil && missed == nil {
+		a, x, err := b.lookupIndex(n, s.IfExists)
+		if _, missed := b.LookupForDDL(n); a.table == nil && missed == nil {
 			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not an index", n.Name)
 		}
 		switch {
@@ -333,10 +333,10 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 			notices = append(notices, a.plan.Notices...)
 			continue
 		case x == nil || x.Constraint:
-			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, b.Shown(a.base)).
-				WithHint("You can drop constraint %s on table %s instead.", n.Name, b.Shown(a.base))
+			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, b.DisplayTableName(a.base)).
+				WithHint("You can drop constraint %s on table %s instead.", n.Name, b.DisplayTableName(a.base))
 		}
-		if at := slices.IndexFunc(all, func(o *alterer) bool { return o.base == a.base }); at >= 0 {
+		if at := slices.IndexFunc(all, func(o *tableAlterer) bool { return o.base == a.base }); at >= 0 {
 			a = all[at]
 		} else {
 			all = append(all, a)
@@ -349,7 +349,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 			return nil, err
 		}
 	}
-	out := &plan.AlterTable{None: true}
+	out := &plan.AlterTable{NoOp: true}
 	for i, a := range all {
 		if err := a.finish(ctx); err != nil {
 			return nil, err
@@ -368,17 +368,17 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 }
 
 // removeIndex drops index i and the foreign keys that depend on it. Without cascade it fails if there are any.
-func (a *alterer) removeIndex(i int, cascade bool, what string) error {
+func (a *tableAlterer) removeIndex(i int, cascade bool, what string) error {
 	index := a.table.Indexes[i]
-	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool { return a.needsIndex(k, index.OID) }, "index "+index.Name)
-	if err := a.cascadeTo(needing, cascade, what); err != nil {
+	needing := a.dropReferencingKeys(func(k *catalog.ForeignKey) bool { return a.needsIndex(k, index.OID) }, "index "+index.Name)
+	if err := a.reportCascade(needing, cascade, what); err != nil {
 		return err
 	}
 	if a.table.Indexes[i].Primary {
 		if last := a.table.PrimaryKey[len(a.table.PrimaryKey)-1]; !a.table.Columns[last].Hidden {
 			return pgerror.NotSupported("dropping the primary key of a table with placement groups")
 		}
-		a.keyed = false
+		a.hasPrimaryKey = false
 	}
 	a.table.Indexes = slices.Delete(a.table.Indexes, i, i+1)
 	a.changed = true
@@ -387,7 +387,7 @@ func (a *alterer) removeIndex(i int, cascade bool, what string) error {
 
 // eachIndexExpr calls fn for each key expression and predicate of the table's indexes. fn may replace the
 // expression.
-func (a *alterer) indexExpressions(fn func(c **catalog.Condition) error) error {
+func (a *tableAlterer) eachIndexExpr(fn func(c **catalog.StoredExpr) error) error {
 	for i := range a.table.Indexes {
 		x := &a.table.Indexes[i]
 		x.Keys = slices.Clone(x.Keys)
@@ -404,13 +404,13 @@ func (a *alterer) indexExpressions(fn func(c **catalog.Condition) error) error {
 }
 
 // dropKeysOnColumn drops the indexes and foreign keys that use a column.
-func (a *alterer) dropRelations(column int, cascade bool) error {
+func (a *tableAlterer) dropKeysOnColumn(column int, cascade bool) error {
 	t := a.table
 	for i := len(t.Indexes) - 1; i >= 0; i-- {
 		if x := &t.Indexes[i]; !slices.Contains(x.Reads, column) && !slices.Contains(x.Include, column) {
 			continue
 		}
-		if err := a.removeIndex(i, cascade, "column "+t.Columns[column].Name+" of table "+a.binder.Shown(a.base)); err != nil {
+		if err := a.removeIndex(i, cascade, "column "+t.Columns[column].Name+" of table "+a.binder.DisplayTableName(a.base)); err != nil {
 			return err
 		}
 	}
@@ -419,9 +419,9 @@ func (a *alterer) dropRelations(column int, cascade bool) error {
 }
 
 // indexReadColumns returns the columns that the keys and the predicate of an index read, in ascending order.
-func readsOf(x *catalog.Index) ([]int, error) {
+func indexReadColumns(x *catalog.Index) ([]int, error) {
 	used := map[int]bool{}
-	conditions := []*catalog.Condition{x.Where}
+	conditions := []*catalog.StoredExpr{x.Where}
 	for i := range x.Keys {
 		if x.Keys[i].Column >= 0 {
 			used[x.Keys[i].Column] = true
@@ -443,9 +443,9 @@ func readsOf(x *catalog.Index) ([]int, error) {
 
 // alterIndex binds ALTER INDEX.
 func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan, error) {
-	a, x, err := b.indexOf(s.Name, s.IfExists)
+	a, x, err := b.lookupIndex(s.Name, s.IfExists)
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedObject {
-		err = pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.Qualified(s.Name))
+		err = pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(s.Name))
 	}
 	if err != nil || a.table == nil {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, err
@@ -453,8 +453,8 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 	if s.To.Name == "" {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
 	}
-	b.NeedSchema(a.table.Schema, privilege.Create)
-	if b.relationExists(catalog.Name{Schema: a.table.Schema, Name: s.To.Name}) {
+	b.RequireSchemaPrivilege(a.table.Schema, privilege.Create)
+	if b.relationExists(catalog.QualifiedName{Schema: a.table.Schema, Name: s.To.Name}) {
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.To.Name)
 	}
 	if x == nil || x.Constraint {
@@ -462,7 +462,7 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 			return nil, err
 		}
 	} else {
-		a.renameComments(catalog.IndexPart, x.Name, s.To.Name)
+		a.renameComments(catalog.IndexComment, x.Name, s.To.Name)
 		x.Name, a.changed = s.To.Name, true
 	}
 	return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
@@ -470,28 +470,28 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 
 // lookupIndex finds the index named n and returns a tableAlterer for its table. x is nil if n names the storage
 // key. If the index does not exist and ifExists is true, a.table is nil.
-func (b *binder) indexOf(n ast.TableName, ifExists bool) (a *alterer, x *catalog.Index, err error) {
-	schemas := b.Path()
+func (b *binder) lookupIndex(n ast.TableName, ifExists bool) (a *tableAlterer, x *catalog.Index, err error) {
+	schemas := b.SearchPath()
 	if n.Schema != "" {
 		schema := b.LookupSchema(n.Schema)
 		if schema == nil && ifExists {
-			return &alterer{plan: &plan.AlterTable{None: true, Notices: []plan.Notice{skipping("schema %q does not exist", n.Schema)}}}, nil, nil
+			return &tableAlterer{plan: &plan.AlterTable{NoOp: true, Notices: []plan.Notice{skipNotice("schema %q does not exist", n.Schema)}}}, nil, nil
 		}
 		if schema == nil {
-			return &alterer{}, nil, bind.NoSchema(n.Schema)
+			return &tableAlterer{}, nil, bind.UndefinedSchemaError(n.Schema)
 		}
 		schemas = schemas[:0:0]
 		schemas = append(schemas, schema.ID)
 	}
 	for _, schema := range schemas {
-		if t, _ := b.Config.Catalog.IndexNamed(catalog.Name{Schema: schema, Name: n.Name}); t != nil {
-			b.Use(t)
-			owner := catalog.Need{OID: t.OID, Class: catalog.TableClass, Owner: true}
-			if b.Drops {
-				owner.Within = t.Schema
+		if t, _ := b.Config.Catalog.IndexNamed(catalog.QualifiedName{Schema: schema, Name: n.Name}); t != nil {
+			b.DependOnTable(t)
+			owner := catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Owner: true}
+			if b.IsDrop {
+				owner.OwningSchema = t.Schema
 			}
-			b.NeedOf(owner)
-			a = newAlterer(b, t)
+			b.AddRequirement(owner)
+			a = newTableAlterer(b, t)
 			if i := slices.IndexFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Name == n.Name }); i >= 0 {
 				x = &a.table.Indexes[i]
 			}
@@ -499,8 +499,8 @@ func (b *binder) indexOf(n ast.TableName, ifExists bool) (a *alterer, x *catalog
 		}
 	}
 	if ifExists {
-		a = &alterer{plan: &plan.AlterTable{None: true, Notices: []plan.Notice{skipping("index %q does not exist", n.Name)}}}
+		a = &tableAlterer{plan: &plan.AlterTable{NoOp: true, Notices: []plan.Notice{skipNotice("index %q does not exist", n.Name)}}}
 		return a, nil, nil
 	}
-	return &alterer{}, nil, pgerror.New(pgerror.UndefinedObject, "index %q does not exist", n.Name)
+	return &tableAlterer{}, nil, pgerror.New(pgerror.UndefinedObject, "index %q does not exist", n.Name)
 }

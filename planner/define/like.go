@@ -11,8 +11,8 @@ import (
 
 // applyLike handles a LIKE clause. It copies the columns of the source table, and the properties that INCLUDING
 // selects, into the new table.
-func (d *definer) like(l *ast.LikeTable) error {
-	found, err := d.binder.Named(l.Name)
+func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
+	found, err := d.binder.LookupForDDL(l.Name)
 	if err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func (d *definer) like(l *ast.LikeTable) error {
 	if from == nil {
 		return pgerror.NotSupported("LIKE with a system relation").At(l.Position())
 	}
-	d.binder.Need(from.OID, privilege.Select, catalog.WholeTable)
+	d.binder.RequirePrivilege(from.OID, privilege.Select, catalog.WholeTable)
 	to := make(map[int]int, len(from.Columns))
 	for i := range from.Columns {
 		if c := &from.Columns[i]; !c.Dropped && !c.Hidden {
@@ -39,19 +39,19 @@ func (d *definer) like(l *ast.LikeTable) error {
 			return err
 		}
 		d.table.Columns = append(d.table.Columns, c)
-		d.likeComment(l, from, catalog.Comment{Part: catalog.ColumnPart, Column: i + 1}, catalog.Comment{Column: to[i] + 1})
+		d.likeComment(l, from, catalog.Comment{Target: catalog.ColumnComment, Column: i + 1}, catalog.Comment{Column: to[i] + 1})
 	}
 	if l.Constraints {
 		for _, c := range from.Checks {
 			if hasConstraint(d.table, c.Name) {
 				return pgerror.New(pgerror.DuplicateObject, "check constraint %q already exists", c.Name)
 			}
-			if c.Expr, err = moved(c.Expr, to); err != nil {
+			if c.Expr, err = remapColumns(c.Expr, to); err != nil {
 				return err
 			}
 			c.NotValid = false
 			d.table.Checks = append(d.table.Checks, c)
-			d.likeComment(l, from, catalog.Comment{Part: catalog.ConstraintPart, Name: c.Name}, catalog.Comment{Name: c.Name})
+			d.likeComment(l, from, catalog.Comment{Target: catalog.ConstraintComment, Name: c.Name}, catalog.Comment{Name: c.Name})
 		}
 	}
 	if l.Indexes {
@@ -62,13 +62,13 @@ func (d *definer) like(l *ast.LikeTable) error {
 
 // likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. to holds the column
 // number or the name of the copy.
-func (d *definer) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
+func (d *tableBuilder) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
 	if !l.Comments {
 		return
 	}
 	for _, c := range d.binder.Config.Catalog.Entry(from.OID, catalog.TableClass).Comments {
-		if c.Part == part.Part && c.Column == part.Column && c.Name == part.Name {
-			to.Part, to.Text = c.Part, c.Text
+		if c.Target == part.Target && c.Column == part.Column && c.Name == part.Name {
+			to.Target, to.Text = c.Target, c.Text
 			d.comments = append(d.comments, to)
 		}
 	}
@@ -76,9 +76,9 @@ func (d *definer) likeComment(l *ast.LikeTable, from *catalog.Table, part, to ca
 
 // likeColumn returns the new table's copy of column c. A serial column shares the original's sequence, and an
 // identity column gets its own.
-func (d *definer) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int) (catalog.Column, error) {
+func (d *tableBuilder) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int) (catalog.Column, error) {
 	out := catalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Domain: c.Domain, Collation: c.Collation}
-	if err := newColumnName(d.table, c.Name); err != nil {
+	if err := checkNewColumnName(d.table, c.Name); err != nil {
 		return out, err
 	}
 	var err error
@@ -98,20 +98,20 @@ func (d *definer) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int
 		}
 	case c.Generated != nil:
 		if l.Generated {
-			out.Generated = &catalog.Default{Text: c.Generated.Text}
-			out.Generated.Expr, err = moved(c.Generated.Expr, to)
+			out.Generated = &catalog.DefaultExpr{Text: c.Generated.Text}
+			out.Generated.Expr, err = remapColumns(c.Generated.Expr, to)
 		}
 	case l.Defaults:
 		out.Serial, out.Sequence = c.Serial, c.Sequence
 		if v := c.Default; v != nil { // recompute the dependencies: some may have been dropped with a column
-			out.Default = &catalog.Default{Text: v.Text, Expr: v.Expr, Needs: d.binder.needs(d.binder.usedIn(v.Expr))}
+			out.Default = &catalog.DefaultExpr{Text: v.Text, Expr: v.Expr, Dependencies: d.binder.dependencyOIDs(d.binder.usedByExprs(v.Expr))}
 		}
 	}
 	return out, err
 }
 
 // likeIndexes copies the primary key, UNIQUE constraints and indexes, and generates new names for them.
-func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]int) error {
+func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]int) error {
 	moveAll := func(columns []int) []int {
 		out := make([]int, len(columns))
 		for i, c := range columns {
@@ -120,7 +120,7 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 		return out
 	}
 	if !from.HiddenKey() {
-		if err := d.setKey(&ast.Constraint{Pos: l.Pos, Kind: ast.PrimaryKeyConstraint}, moveAll(from.PrimaryKey)); err != nil {
+		if err := d.setPrimaryKey(&ast.Constraint{Pos: l.Pos, Kind: ast.PrimaryKeyConstraint}, moveAll(from.PrimaryKey)); err != nil {
 			return err
 		}
 	}
@@ -131,11 +131,11 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 				con.Include = append(con.Include, ast.Ident{Name: from.Columns[c].Name})
 			}
 			if !x.Primary {
-				d.uniques = append(d.uniques, pendingKey{con, moveAll(x.Columns())})
+				d.pendingUniques = append(d.pendingUniques, pendingKey{con, moveAll(x.Columns())})
 				continue
 			}
 			con.Kind = ast.PrimaryKeyConstraint
-			if err := d.setKey(con, moveAll(x.Columns())); err != nil {
+			if err := d.setPrimaryKey(con, moveAll(x.Columns())); err != nil {
 				return err
 			}
 			continue
@@ -149,7 +149,7 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 				name = d.table.Columns[k.Column].Name
 			} else {
 				var err error
-				if k.Value, err = movedCondition(k.Value, to); err != nil {
+				if k.Value, err = remapCondition(k.Value, to); err != nil {
 					return err
 				}
 				if x, err := expr.Decode(k.Value.Expr); err == nil {
@@ -161,20 +161,20 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 			copied.Keys, names = append(copied.Keys, k), append(names, name)
 		}
 		var err error
-		if copied.Where, err = movedCondition(x.Where, to); err != nil {
+		if copied.Where, err = remapCondition(x.Where, to); err != nil {
 			return err
 		}
-		copied.Name = d.indexName(d.nameParts(names, copied.Include), "idx")
+		copied.Name = d.chooseIndexName(d.indexNameParts(names, copied.Include), "idx")
 		if err := d.addIndex(copied); err != nil {
 			return err
 		}
-		d.likeComment(l, from, catalog.Comment{Part: catalog.IndexPart, Name: x.Name}, catalog.Comment{Name: copied.Name})
+		d.likeComment(l, from, catalog.Comment{Target: catalog.IndexComment, Name: x.Name}, catalog.Comment{Name: copied.Name})
 	}
 	return nil
 }
 
 // remapColumns renumbers the columns of an encoded expression according to the map to.
-func moved(encoded []byte, to map[int]int) ([]byte, error) {
+func remapColumns(encoded []byte, to map[int]int) ([]byte, error) {
 	x, err := expr.Decode(encoded)
 	if err != nil {
 		return nil, err
@@ -182,13 +182,13 @@ func moved(encoded []byte, to map[int]int) ([]byte, error) {
 	if x, err = expr.MapColumns(x, func(i int) int { return to[i] }); err != nil {
 		return nil, err
 	}
-	return bind.Stored(x)
+	return bind.EncodeStoredExpr(x)
 }
 
-func movedCondition(c *catalog.Condition, to map[int]int) (*catalog.Condition, error) {
+func remapCondition(c *catalog.StoredExpr, to map[int]int) (*catalog.StoredExpr, error) {
 	if c == nil {
 		return nil, nil
 	}
-	encoded, err := moved(c.Expr, to)
-	return &catalog.Condition{Text: c.Text, Expr: encoded}, err
+	encoded, err := remapColumns(c.Expr, to)
+	return &catalog.StoredExpr{Text: c.Text, Expr: encoded}, err
 }

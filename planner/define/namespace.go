@@ -14,7 +14,7 @@ import (
 )
 
 // isSystemSchema reports whether id is a system schema, in which nothing can be created or changed.
-func systemSchema(id object.OID) bool {
+func isSystemSchema(id object.OID) bool {
 	return id == catalog.CatalogSchema || id == catalog.InformationSchema || id == catalog.ServerSchema
 }
 
@@ -22,21 +22,21 @@ func systemSchema(id object.OID) bool {
 func (b *binder) existingSchema(name ast.Ident) (*catalog.Schema, error) {
 	s := b.Config.Catalog.Schema(name.Name)
 	if s == nil {
-		return nil, bind.NoSchema(name.Name)
+		return nil, bind.UndefinedSchemaError(name.Name)
 	}
-	b.NeedOwner(s.ID, catalog.SchemaClass)
+	b.RequireOwnership(s.ID, catalog.SchemaClass)
 	return s, nil
 }
 
 // setSchemaTarget looks up the destination of SET SCHEMA. It rejects system schemas, because all databases share
 // them.
-func (b *binder) newSchemaOf(kind string, what catalog.Name, to string) (*catalog.Schema, error) {
+func (b *binder) setSchemaTarget(kind string, what catalog.QualifiedName, to string) (*catalog.Schema, error) {
 	switch schema := b.Config.Catalog.Schema(to); {
 	case to == "pg_temp", strings.HasPrefix(to, catalog.TemporaryPrefix), b.Config.Catalog.TemporarySchema(what.Schema):
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
 	case schema == nil:
-		return nil, bind.NoSchema(to)
-	case systemSchema(schema.ID):
+		return nil, bind.UndefinedSchemaError(to)
+	case isSystemSchema(schema.ID):
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to move %s %q to schema %q", kind, what.Name, to).
 			WithDetail("System catalog modifications are currently disallowed.")
 	default:
@@ -45,7 +45,7 @@ func (b *binder) newSchemaOf(kind string, what catalog.Name, to string) (*catalo
 }
 
 // checkNewSchemaName rejects names that PostgreSQL reserves.
-func newSchemaName(name string) error {
+func checkNewSchemaName(name string) error {
 	if strings.HasPrefix(name, "pg_") {
 		return pgerror.New("42939", "unacceptable schema name %q", name).WithDetail(`The prefix "pg_" is reserved for system schemas.`)
 	}
@@ -57,18 +57,18 @@ func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
 	name, owner := s.Name.Name, b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.holderID(*s.Owner); err != nil {
+		if owner, err = b.ownerOrGranteeID(*s.Owner); err != nil {
 			return nil, err
 		}
-		b.NeedMembership(owner)
+		b.RequireRoleMembership(owner)
 		if name == "" {
 			name = b.roleName(*s.Owner)
 		}
 	}
-	if err := newSchemaName(name); err != nil {
+	if err := checkNewSchemaName(name); err != nil {
 		return nil, err
 	}
-	b.NeedCreateSchema()
+	b.RequireCreateSchema()
 	out := &plan.ChangeSchema{Change: catalog.SchemaChange{Schema: catalog.Schema{Name: name, Database: b.Config.Catalog.Database}, Owner: owner}}
 	if b.Config.Catalog.Schema(name) != nil {
 		if !s.IfNotExists {
@@ -87,26 +87,26 @@ func (b *binder) alterSchema(s *ast.AlterSchema) (*plan.Plan, error) {
 	}
 	p := &plan.Plan{Tag: "ALTER SCHEMA"}
 	if s.Owner != nil {
-		change, err := b.newOwner(schema.ID, catalog.SchemaClass, *s.Owner)
+		change, err := b.changeOwner(schema.ID, catalog.SchemaClass, *s.Owner)
 		if err != nil {
 			return nil, err
 		}
 		if len(change.Change.Set) > 0 {
-			b.NeedCreateSchema()
+			b.RequireCreateSchema()
 		}
 		p.Root = change
 		return p, nil
 	}
-	b.NeedCreateSchema()
+	b.RequireCreateSchema()
 	next := *schema
 	next.Name = s.Rename.Name
 	switch {
 	case b.Config.Catalog.Schema(next.Name) != nil:
 		return nil, pgerror.New(pgerror.DuplicateSchema, "schema %q already exists", next.Name)
-	case systemSchema(schema.ID):
+	case isSystemSchema(schema.ID):
 		return nil, requiredBySystem("rename", schema.Name)
 	}
-	if err := newSchemaName(next.Name); err != nil {
+	if err := checkNewSchemaName(next.Name); err != nil {
 		return nil, err
 	}
 	p.Root = &plan.ChangeSchema{Change: catalog.SchemaChange{Schema: next}}
@@ -119,7 +119,7 @@ func requiredBySystem(verb, schema string) error {
 
 // dropSchema binds DROP SCHEMA.
 func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
-	d := drop{binder: b}
+	d := dropBuilder{binder: b}
 	for _, name := range s.Names {
 		if err := b.Interrupted(); err != nil {
 			return nil, err
@@ -127,43 +127,43 @@ func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
 		schema, err := b.existingSchema(name)
 		switch {
 		case err != nil && s.IfExists:
-			d.notices = append(d.notices, skipping("schema %q does not exist", name.Name))
+			d.notices = append(d.notices, skipNotice("schema %q does not exist", name.Name))
 			continue
 		case err != nil:
 			return nil, err
-		case systemSchema(schema.ID):
-			return nil, b.Denied(requiredBySystem("drop", schema.Name))
+		case isSystemSchema(schema.ID):
+			return nil, b.PrivilegeErrorOr(requiredBySystem("drop", schema.Name))
 		}
-		d.schema(schema)
+		d.addSchema(schema)
 	}
 	return d.plan("DROP SCHEMA", s.Cascade)
 }
 
 // dropBuilder collects the objects that a statement drops. It finds their dependents in the same way for every kind
 // of object. For example, a table is a dependent of its schema.
-type drop struct {
+type dropBuilder struct {
 	*binder
-	spec    catalog.Drop
-	roots   []dependent // the objects that the statement names
+	spec    catalog.DropRequest
+	roots   []dependentObject // the objects that the statement names
 	notices []plan.Notice
 }
 
-func (d *drop) table(t *catalog.Table) {
+func (d *dropBuilder) addTable(t *catalog.Table) {
 	if !slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
-		d.spec.Tables = append(d.spec.Tables, refOf(t))
+		d.spec.Tables = append(d.spec.Tables, tableRefOf(t))
 		d.roots = append(d.roots, d.tableDependent(t))
 	}
 }
 
-func (d *drop) schema(s *catalog.Schema) {
+func (d *dropBuilder) addSchema(s *catalog.Schema) {
 	if !slices.ContainsFunc(d.spec.Schemas, func(r catalog.SchemaRef) bool { return r.ID == s.ID }) {
 		d.spec.Schemas = append(d.spec.Schemas, catalog.SchemaRef{ID: s.ID, Version: s.Version})
-		d.roots = append(d.roots, dependent{dependentID: dependentID{oid: s.ID}, name: "schema " + s.Name, schema: s})
+		d.roots = append(d.roots, dependentObject{dependentID: dependentID{oid: s.ID}, name: "schema " + s.Name, schema: s})
 	}
 }
 
 // addDefinition adds a sequence, type or extension to the objects to drop.
-func (d *drop) definition(x *catalog.Definition) {
+func (d *dropBuilder) addDefinition(x *catalog.Definition) {
 	if !slices.Contains(d.spec.Definitions, x.Ref()) {
 		d.spec.Definitions = append(d.spec.Definitions, x.Ref())
 		d.roots = append(d.roots, d.definitionDependent(x))
@@ -171,61 +171,61 @@ func (d *drop) definition(x *catalog.Definition) {
 }
 
 // maxListedObjects is the maximum number of objects that a message lists.
-const mostListed = 100
+const maxListedObjects = 100
 
 // joinDetailLines joins the lines of a message detail, and truncates the list after maxListedObjects lines.
-func listed(lines []string) string {
-	if more := len(lines) - mostListed; more > 0 {
-		lines = append(lines[:mostListed:mostListed], fmt.Sprintf("and %d other objects", more))
+func joinDetailLines(lines []string) string {
+	if more := len(lines) - maxListedObjects; more > 0 {
+		lines = append(lines[:maxListedObjects:maxListedObjects], fmt.Sprintf("and %d other objects", more))
 	}
 	return strings.Join(lines, "\n")
 }
 
 // errUsedByDomain returns the error for a CASCADE that reaches a constraint or default of a domain.
-func errUsedByDomain(x dependent) *pgerror.Error {
-	return pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint or default first.")
+func errUsedByDomain(x dependentObject) *pgerror.Error {
+	return pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.dependsOn, x.name).WithHint("Drop the constraint or default first.")
 }
 
-func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
+func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 	list, err := d.dependentsOf(d.roots...)
 	if err != nil {
 		return nil, err
 	}
 	if len(list) > 0 && !cascade {
-		err := stillNeeded(d.roots[0].name, list)
+		err := errHasDependents(d.roots[0].name, list)
 		if len(d.roots) > 1 {
 			err.Message = "cannot drop desired object(s) because other objects depend on them"
 		}
-		return nil, d.Denied(err)
+		return nil, d.PrivilegeErrorOr(err)
 	}
 	for _, x := range list {
-		if x.ofDomain {
-			return nil, d.Denied(errUsedByDomain(x))
+		if x.inDomain {
+			return nil, d.PrivilegeErrorOr(errUsedByDomain(x))
 		}
 		if x.table != nil {
-			d.spec.Tables = append(d.spec.Tables, refOf(x.table))
-			d.Use(x.table)
+			d.spec.Tables = append(d.spec.Tables, tableRefOf(x.table))
+			d.DependOnTable(x.table)
 		}
 		if x.definition != nil {
 			d.spec.Definitions = append(d.spec.Definitions, x.definition.Ref())
 		}
 	}
 	altered, err := d.alterTables(list)
-	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascades(list)...)}}, err
+	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascadeNotices(list)...)}}, err
 }
 
 // errHasDependents returns the error for dropping an object that has dependents without CASCADE.
-func stillNeeded(what string, list []dependent) *pgerror.Error {
+func errHasDependents(what string, list []dependentObject) *pgerror.Error {
 	lines := make([]string, len(list))
 	for i, x := range list {
-		lines[i] = x.name + " depends on " + x.on
+		lines[i] = x.name + " depends on " + x.dependsOn
 	}
 	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop %s because other objects depend on it", what).
-		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+		WithDetail("%s", joinDetailLines(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
 // cascadeNotices returns the notice that lists the objects dropped by CASCADE, or nil if there are none.
-func cascades(list []dependent) []plan.Notice {
+func cascadeNotices(list []dependentObject) []plan.Notice {
 	lines := make([]string, len(list))
 	for i, x := range list {
 		lines[i] = "drop cascades to " + x.name
@@ -236,6 +236,6 @@ func cascades(list []dependent) []plan.Notice {
 	case 1:
 		return []plan.Notice{{Code: pgerror.SuccessfulCompletion, Message: lines[0]}}
 	}
-	return []plan.Notice{{Code: pgerror.SuccessfulCompletion, Detail: listed(lines),
+	return []plan.Notice{{Code: pgerror.SuccessfulCompletion, Detail: joinDetailLines(lines),
 		Message: fmt.Sprintf("drop cascades to %d other objects", len(lines))}}
 }

@@ -15,16 +15,16 @@ import (
 )
 
 // changeOwner binds OWNER TO. The change is empty if the role already owns the object.
-func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*plan.ChangeEntries, error) {
-	owner, err := b.holderID(name)
+func (b *binder) changeOwner(id object.OID, c catalog.ObjectClass, name ast.RoleName) (*plan.ChangePrivileges, error) {
+	owner, err := b.ownerOrGranteeID(name)
 	if err != nil {
 		return nil, err
 	}
-	b.NeedMembership(owner)
+	b.RequireRoleMembership(owner)
 	e := *b.Config.Catalog.Entry(id, c)
-	out := &plan.ChangeEntries{}
+	out := &plan.ChangePrivileges{}
 	if e.Owner != owner {
-		e.Give(owner)
+		e.ChangeOwner(owner)
 		out.Change.Set = []catalog.Entry{e}
 	}
 	return out, nil
@@ -32,26 +32,26 @@ func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*p
 
 // changeOwnerInSchema is changeOwner for an object in a schema. The new owner must have the CREATE privilege on the
 // schema, unless a superuser makes the change.
-func (b *binder) newOwnerIn(schema, id object.OID, c catalog.Class, name ast.RoleName) (*plan.ChangeEntries, error) {
-	change, err := b.newOwner(id, c, name)
+func (b *binder) changeOwnerInSchema(schema, id object.OID, c catalog.ObjectClass, name ast.RoleName) (*plan.ChangePrivileges, error) {
+	change, err := b.changeOwner(id, c, name)
 	if err != nil || len(change.Change.Set) == 0 || b.actor().Superuser {
 		return change, err
 	}
 	owner := b.Config.Catalog.Actor(change.Change.Set[0].Owner)
-	if denied := owner.Refuse(&catalog.Need{OID: schema, Class: catalog.SchemaClass, Rights: privilege.Create}); denied != nil {
-		return nil, b.Denied(denied)
+	if denied := owner.CheckPrivilege(&catalog.RequiredPrivilege{OID: schema, Class: catalog.SchemaClass, Rights: privilege.Create}); denied != nil {
+		return nil, b.PrivilegeErrorOr(denied)
 	}
 	return change, nil
 }
 
 // allEntries returns the catalog entries of all objects in OID order.
-func (b *binder) entries() []*catalog.Entry {
+func (b *binder) allEntries() []*catalog.Entry {
 	snap := b.Config.Catalog
 	all := maps.Clone(snap.Entries)
 	if all == nil {
 		all = make(map[object.OID]*catalog.Entry)
 	}
-	add := func(id object.OID, c catalog.Class) {
+	add := func(id object.OID, c catalog.ObjectClass) {
 		if all[id] == nil && id != 0 {
 			all[id] = snap.Entry(id, c)
 		}
@@ -67,42 +67,42 @@ func (b *binder) entries() []*catalog.Entry {
 	}
 	add(catalog.Database, catalog.DatabaseClass)
 	for i := range snap.Policies {
-		add(snap.Policies[i].OID, catalog.PolicyClass)
+		add(snap.Policies[i].OID, catalog.PlacementPolicyClass)
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b *catalog.Entry) int { return int(int64(a.OID) - int64(b.OID)) })
 }
 
 // databaseEntries returns the catalog entries of the objects in the current database and of the objects that all
 // databases share.
-func (b *binder) ownEntries() []*catalog.Entry {
+func (b *binder) databaseEntries() []*catalog.Entry {
 	snap, own := b.Config.Catalog, make(map[object.OID]bool)
 	for i := range snap.Schemas {
 		own[snap.Schemas[i].ID] = true
 	}
-	return slices.DeleteFunc(b.entries(), func(e *catalog.Entry) bool {
-		return e.Class != catalog.DatabaseClass && e.Class != catalog.PolicyClass && !own[snap.SchemaOf(e)]
+	return slices.DeleteFunc(b.allEntries(), func(e *catalog.Entry) bool {
+		return e.Class != catalog.DatabaseClass && e.Class != catalog.PlacementPolicyClass && !own[snap.SchemaOf(e)]
 	})
 }
 
 // describeEntry returns a description of an entry's object for messages, such as "table t".
-func (b *binder) described(e *catalog.Entry) string {
+func (b *binder) describeEntry(e *catalog.Entry) string {
 	if e.Class == catalog.TableClass {
 		if t := b.Config.Catalog.TableByOID(e.OID); t != nil {
-			return "table " + b.Shown(t)
+			return "table " + b.DisplayTableName(t)
 		}
 	}
 	if d := b.Config.Catalog.Definitions[e.OID]; d != nil {
-		return b.describedDefinition(d)
+		return b.describeDefinition(d)
 	}
 	if e.Class == catalog.DatabaseClass {
-		return "database " + b.Config.FirstDatabase
+		return "database " + b.Config.InitialDatabase
 	}
 	return e.Class.String() + " " + b.Config.Catalog.NameOf(e)
 }
 
 // describeDefaultPrivileges returns a description of default privileges for messages.
-func (b *binder) describedDefaults(of *catalog.Role, d *catalog.Defaults) string {
-	on := map[catalog.Class]string{catalog.TableClass: "relations", catalog.SequenceClass: "sequences", catalog.SchemaClass: "schemas"}
+func (b *binder) describeDefaultPrivileges(of *catalog.Role, d *catalog.DefaultPrivileges) string {
+	on := map[catalog.ObjectClass]string{catalog.TableClass: "relations", catalog.SequenceClass: "sequences", catalog.SchemaClass: "schemas"}
 	text := "default privileges on new " + on[d.Class] + " belonging to role " + of.Name
 	if d.Schema != 0 {
 		text += " in schema " + b.SchemaName(d.Schema)
@@ -112,7 +112,7 @@ func (b *binder) describedDefaults(of *catalog.Role, d *catalog.Defaults) string
 
 // checkRoleUnused fails if r owns an object or appears in an access control list, a default privilege or a row
 // security policy.
-func (b *binder) roleNeeded(r *catalog.Role) error {
+func (b *binder) checkRoleUnused(r *catalog.Role) error {
 	if self := b.Config.Catalog.Actor(b.Config.Role); r.ID == catalog.BootstrapRole || !self.Superuser && !self.CreateRole {
 		return nil // the drop is rejected elsewhere anyway
 	}
@@ -126,45 +126,45 @@ func (b *binder) roleNeeded(r *catalog.Role) error {
 			elsewhere[database]++
 		}
 	}
-	for _, e := range b.entries() {
+	for _, e := range b.allEntries() {
 		switch {
 		case e.Owner == r.ID:
-			add(snap.DatabaseOf(snap.SchemaOf(e)), "owner of "+b.described(e))
-		case e.Grants(r.ID):
-			add(snap.DatabaseOf(snap.SchemaOf(e)), "privileges for "+b.described(e))
+			add(snap.DatabaseOf(snap.SchemaOf(e)), "owner of "+b.describeEntry(e))
+		case e.MentionsRole(r.ID):
+			add(snap.DatabaseOf(snap.SchemaOf(e)), "privileges for "+b.describeEntry(e))
 		}
 	}
 	for i := range snap.Roles {
 		of := &snap.Roles[i]
-		for j := range of.Defaults {
-			switch d := &of.Defaults[j]; {
+		for j := range of.DefaultPrivileges {
+			switch d := &of.DefaultPrivileges[j]; {
 			case of.ID == r.ID:
-				add(d.Database, "owner of "+b.describedDefaults(of, d))
+				add(d.Database, "owner of "+b.describeDefaultPrivileges(of, d))
 			case d.ACL.Mentions(r.ID):
-				add(d.Database, "privileges for "+b.describedDefaults(of, d))
+				add(d.Database, "privileges for "+b.describeDefaultPrivileges(of, d))
 			}
 		}
 	}
-	b.eachPolicyOf(r.ID, func(t *catalog.Table, p *catalog.RowPolicy) {
-		add(snap.DatabaseOf(t.Schema), "target of policy "+p.Name+" on table "+b.Shown(t))
+	b.eachPolicyOf(r.ID, func(t *catalog.Table, p *catalog.RowSecurityPolicy) {
+		add(snap.DatabaseOf(t.Schema), "target of policy "+p.Name+" on table "+b.DisplayTableName(t))
 	})
 	for _, database := range slices.Sorted(maps.Keys(elsewhere)) {
 		what := "objects"
 		if elsewhere[database] == 1 {
 			what = "object"
 		}
-		in := b.described(&catalog.Entry{OID: database, Class: catalog.DatabaseClass})
+		in := b.describeEntry(&catalog.Entry{OID: database, Class: catalog.DatabaseClass})
 		lines = append(lines, fmt.Sprintf("%d %s in %s", elsewhere[database], what, in))
 	}
 	if len(lines) == 0 {
 		return nil
 	}
 	return pgerror.New(pgerror.DependentObjectsStillExist, "role \"%s\" cannot be dropped because some objects depend on it", r.Name).
-		WithDetail("%s", listed(lines))
+		WithDetail("%s", joinDetailLines(lines))
 }
 
 // eachPolicyOf calls fn for each row security policy that names the role, in table OID order.
-func (b *binder) eachPolicyOf(role object.RoleID, fn func(*catalog.Table, *catalog.RowPolicy)) {
+func (b *binder) eachPolicyOf(role object.RoleID, fn func(*catalog.Table, *catalog.RowSecurityPolicy)) {
 	tables := slices.SortedFunc(maps.Values(b.Config.Catalog.Tables), func(a, b *catalog.Table) int { return int(int64(a.OID) - int64(b.OID)) })
 	for _, t := range tables {
 		for i := range t.Security.Policies {
@@ -177,7 +177,7 @@ func (b *binder) eachPolicyOf(role object.RoleID, fn func(*catalog.Table, *catal
 
 // resolveOwnerRoles resolves the roles of REASSIGN OWNED or DROP OWNED. It rejects the bootstrap role, because the
 // system needs that role's objects.
-func (b *binder) ownersOf(names []ast.RoleName, verb string) (roles []object.RoleID, err error) {
+func (b *binder) resolveOwnerRoles(names []ast.RoleName, verb string) (roles []object.RoleID, err error) {
 	for _, name := range names {
 		id, err := b.roleID(name)
 		if err != nil {
@@ -186,7 +186,7 @@ func (b *binder) ownersOf(names []ast.RoleName, verb string) (roles []object.Rol
 		if id == catalog.BootstrapRole {
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot %s objects owned by role %s because they are required by the database system", verb, b.roleName(name))
 		}
-		b.NeedMember(id)
+		b.RequireRolePrivileges(id)
 		roles = append(roles, id)
 	}
 	return roles, nil
@@ -194,23 +194,23 @@ func (b *binder) ownersOf(names []ast.RoleName, verb string) (roles []object.Rol
 
 // reassignOwned binds REASSIGN OWNED.
 func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
-	roles, err := b.ownersOf(s.Roles, "reassign ownership of")
+	roles, err := b.resolveOwnerRoles(s.Roles, "reassign ownership of")
 	if err != nil {
 		return nil, err
 	}
-	to, err := b.holderID(s.To)
+	to, err := b.ownerOrGranteeID(s.To)
 	if err != nil {
 		return nil, err
 	}
-	b.NeedMember(to)
-	out := &plan.ChangeEntries{}
-	for _, e := range b.ownEntries() {
+	b.RequireRolePrivileges(to)
+	out := &plan.ChangePrivileges{}
+	for _, e := range b.databaseEntries() {
 		if slices.Contains(roles, e.Owner) && e.Owner != to {
 			next := *e
-			next.Give(to)
+			next.ChangeOwner(to)
 			out.Change.Set = append(out.Change.Set, next)
 			if e.Class == catalog.SchemaClass {
-				b.NeedCreateSchema()
+				b.RequireCreateSchema()
 			}
 		}
 	}
@@ -220,18 +220,18 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 // dropOwned binds DROP OWNED, which drops the objects that the roles own and revokes their privileges on other
 // objects.
 func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
-	roles, err := b.ownersOf(s.Roles, "drop")
+	roles, err := b.resolveOwnerRoles(s.Roles, "drop")
 	if err != nil {
 		return nil, err
 	}
-	d, actor := drop{binder: b}, b.Config.Catalog.Actor(b.Config.Role)
-	d.defaultsOf(roles)
-	for _, e := range b.ownEntries() {
+	d, actor := dropBuilder{binder: b}, b.Config.Catalog.Actor(b.Config.Role)
+	d.dropDefaultPrivileges(roles)
+	for _, e := range b.databaseEntries() {
 		if !slices.Contains(roles, e.Owner) || e.Class == catalog.DatabaseClass { // databases stay, as in PostgreSQL
 			others := slices.DeleteFunc(slices.Clone(roles), func(r object.RoleID) bool { return r == e.Owner })
-			if slices.ContainsFunc(others, e.Grants) {
+			if slices.ContainsFunc(others, e.MentionsRole) {
 				if err := d.revokeAll(actor, e, others); err != nil {
-					return nil, d.Denied(err)
+					return nil, d.PrivilegeErrorOr(err)
 				}
 			}
 			continue
@@ -239,15 +239,15 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 		switch e.Class {
 		case catalog.TableClass:
 			if t := b.Config.Catalog.TableByOID(e.OID); t != nil {
-				b.Use(t)
-				d.table(t)
+				b.DependOnTable(t)
+				d.addTable(t)
 			}
 		case catalog.SequenceClass, catalog.TypeClass, catalog.ExtensionClass:
 			if x := b.Config.Catalog.Definitions[e.OID]; x != nil && (x.Sequence == nil || x.Sequence.Owner.Table == 0) {
-				d.definition(x)
+				d.addDefinition(x)
 			}
 		case catalog.SchemaClass:
-			d.schema(b.Config.Catalog.SchemaByID(e.OID))
+			d.addSchema(b.Config.Catalog.SchemaByID(e.OID))
 		default:
 			return nil, pgerror.NotSupported("DROP OWNED BY a role that owns a placement policy").WithHint("Use DROP PLACEMENT POLICY to drop the policy first.")
 		}
@@ -255,25 +255,25 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	p, err := d.plan("DROP OWNED", s.Cascade)
 	if err == nil {
 		root := p.Root.(*plan.Drop)
-		d.freePolicies(actor, roles, root)
+		d.removeRolesFromPolicies(actor, roles, root)
 	}
 	return p, err
 }
 
 // revokeAll revokes the privileges that roles have on an object. If the actor does not own the object, it revokes only
 // the privileges that its own REVOKE ALL would.
-func (d *drop) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []object.RoleID) error {
+func (d *dropBuilder) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []object.RoleID) error {
 	if actor.Owns(e) {
 		next := *e
 		for _, r := range roles {
-			next.Deny(r)
+			next.RevokeAll(r)
 		}
 		d.spec.Entries = append(d.spec.Entries, next)
 		return nil
 	}
 	snap := d.Config.Catalog
 	next, warnings, err := actor.Grant(e, &catalog.Grant{Revoke: true, Name: snap.NameOf(e), Roles: roles,
-		Rights: e.Class.All(), All: true, Table: snap.TableByOID(e.OID), Cascade: true})
+		Rights: e.Class.AllPrivileges(), All: true, Table: snap.TableByOID(e.OID), Cascade: true})
 	if err != nil {
 		return err
 	}
@@ -287,7 +287,7 @@ func (d *drop) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []object.
 // removeRolesFromPolicies removes roles from the row security policies of the tables that root does not drop. A
 // policy with no other role is dropped. The policies of a table that the actor does not own stay unchanged, with a
 // warning. Otherwise a role could free itself from a restrictive policy.
-func (d *drop) freePolicies(actor *catalog.Actor, roles []object.RoleID, root *plan.Drop) {
+func (d *dropBuilder) removeRolesFromPolicies(actor *catalog.Actor, roles []object.RoleID, root *plan.Drop) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
 	reduced := root.Reduced
 	for _, t := range slices.SortedFunc(maps.Values(d.Config.Catalog.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) {
@@ -296,26 +296,26 @@ func (d *drop) freePolicies(actor *catalog.Actor, roles []object.RoleID, root *p
 			continue
 		}
 		if !actor.Owns(d.Config.Catalog.Entry(t.OID, catalog.TableClass)) {
-			root.Notices = append(root.Notices, d.keptInPolicies(t, roles)...)
+			root.Notices = append(root.Notices, d.policyRoleWarnings(t, roles)...)
 			continue
 		}
-		next := clone(t)
-		if at := slices.IndexFunc(reduced, func(a *plan.AlterTable) bool { return a.Spec.Base.ID == t.ID && !a.None }); at >= 0 {
+		next := cloneTable(t)
+		if at := slices.IndexFunc(reduced, func(a *plan.AlterTable) bool { return a.Spec.Base.ID == t.ID && !a.NoOp }); at >= 0 {
 			next = reduced[at].Spec.Table
 		} else {
-			d.Use(t)
-			root.Altered = append(root.Altered, catalog.Change{Base: refOf(t), Table: next})
+			d.DependOnTable(t)
+			root.Altered = append(root.Altered, catalog.TableChange{Base: tableRefOf(t), Table: next})
 		}
 		for i := range next.Security.Policies {
 			p := &next.Security.Policies[i]
 			p.Roles = slices.DeleteFunc(slices.Clone(p.Roles), ours)
 		}
-		next.Security.Policies = slices.DeleteFunc(next.Security.Policies, func(p catalog.RowPolicy) bool { return len(p.Roles) == 0 })
+		next.Security.Policies = slices.DeleteFunc(next.Security.Policies, func(p catalog.RowSecurityPolicy) bool { return len(p.Roles) == 0 })
 	}
 }
 
 // policyRoleWarnings returns a warning for each of the roles that remains in a row security policy of t.
-func (d *drop) keptInPolicies(t *catalog.Table, roles []object.RoleID) (warnings []plan.Notice) {
+func (d *dropBuilder) policyRoleWarnings(t *catalog.Table, roles []object.RoleID) (warnings []plan.Notice) {
 	for _, r := range roles {
 		for i := range t.Security.Policies {
 			if p := &t.Security.Policies[i]; slices.Contains(p.Roles, r) {
@@ -329,17 +329,17 @@ func (d *drop) keptInPolicies(t *catalog.Table, roles []object.RoleID) (warnings
 
 // dropDefaultPrivileges drops the default privileges that roles have defined in the current database, and revokes
 // the default privileges that other roles have granted to them.
-func (d *drop) defaultsOf(roles []object.RoleID) {
+func (d *dropBuilder) dropDefaultPrivileges(roles []object.RoleID) {
 	database := d.Config.Catalog.Database
 	for _, of := range d.Config.Catalog.Roles {
 		if !slices.ContainsFunc(roles, of.DefaultsMention) {
 			continue
 		}
 		for _, r := range roles {
-			of.DenyDefaults(r, database)
+			of.RevokeDefaults(r, database)
 		}
 		if slices.Contains(roles, of.ID) {
-			of.Defaults = slices.DeleteFunc(slices.Clone(of.Defaults), func(x catalog.Defaults) bool { return x.Database == database })
+			of.DefaultPrivileges = slices.DeleteFunc(slices.Clone(of.DefaultPrivileges), func(x catalog.DefaultPrivileges) bool { return x.Database == database })
 		}
 		d.spec.Roles = append(d.spec.Roles, of)
 	}

@@ -15,27 +15,27 @@ import (
 )
 
 // createPolicy binds CREATE PLACEMENT POLICY.
-func (b *binder) createPolicy(s *ast.CreatePolicy) (*plan.Plan, error) {
-	b.NeedMember(catalog.Admin)
-	if b.builtin(s.Name.Name) {
+func (b *binder) createPolicy(s *ast.CreatePlacementPolicy) (*plan.Plan, error) {
+	b.RequireRolePrivileges(catalog.Admin)
+	if b.isBuiltinPolicy(s.Name.Name) {
 		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name).WithDetail("It is built in.")
 	}
-	if b.policy(s.Name.Name) != nil {
+	if b.findPluginPolicy(s.Name.Name) != nil {
 		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name)
 	}
-	p := catalog.Policy{Name: s.Name.Name}
-	if err := setProgram(&p, &s.Program); err != nil {
+	p := catalog.PlacementPolicy{Name: s.Name.Name}
+	if err := setPlugin(&p, &s.Program); err != nil {
 		return nil, err
 	}
 	if err := setPolicyOptions(&p, s.Options); err != nil {
 		return nil, err
 	}
-	return &plan.Plan{Tag: "CREATE PLACEMENT POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Policy: p, Owner: b.Config.Role}}}, nil
+	return &plan.Plan{Tag: "CREATE PLACEMENT POLICY", Root: &plan.ChangePlacementPolicy{Change: catalog.PlacementPolicyChange{Policy: p, Owner: b.Config.Role}}}, nil
 }
 
 // alterPolicy binds ALTER PLACEMENT POLICY.
-func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
-	b.NeedMember(catalog.Admin)
+func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
+	b.RequireRolePrivileges(catalog.Admin)
 	base, err := b.existingPolicy(s.Name)
 	if err != nil {
 		return nil, err
@@ -43,13 +43,13 @@ func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
 	p := *base
 	p.Options = maps.Clone(p.Options)
 	if s.Program != nil {
-		if err := setProgram(&p, s.Program); err != nil {
+		if err := setPlugin(&p, s.Program); err != nil {
 			return nil, err
 		}
 		p.SHA256 = "" // the checksum belonged to the previous plugin
 	}
 	if s.Reset {
-		err = eachOption(s.Options, func(o *option) error {
+		err = eachOption(s.Options, func(o *optionItem) error {
 			switch o.Name {
 			case "sha256":
 				p.SHA256 = ""
@@ -66,13 +66,13 @@ func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &plan.Plan{Tag: "ALTER PLACEMENT POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Base: base.Version, Policy: p}}}, nil
+	return &plan.Plan{Tag: "ALTER PLACEMENT POLICY", Root: &plan.ChangePlacementPolicy{Change: catalog.PlacementPolicyChange{Base: base.Version, Policy: p}}}, nil
 }
 
 // dropPolicy binds DROP PLACEMENT POLICY. The oracle checks whether any table still uses the policy.
-func (b *binder) dropPolicy(s *ast.DropPolicy) (*plan.Plan, error) {
-	b.NeedMember(catalog.Admin)
-	out := &plan.ChangePolicy{Change: catalog.PolicyChange{Policy: catalog.Policy{Name: s.Name.Name}, Drop: true}}
+func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
+	b.RequireRolePrivileges(catalog.Admin)
+	out := &plan.ChangePlacementPolicy{Change: catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: s.Name.Name}, Drop: true}}
 	base, err := b.existingPolicy(s.Name)
 	switch e := pgerror.As(err); {
 	case s.IfExists && e != nil && e.Code == pgerror.UndefinedObject:
@@ -85,49 +85,49 @@ func (b *binder) dropPolicy(s *ast.DropPolicy) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "DROP PLACEMENT POLICY", Root: out}, nil
 }
 
-func (b *binder) builtin(policy string) bool {
-	return b.Config.Policies != nil && b.Config.Policies.Builtin(policy)
+func (b *binder) isBuiltinPolicy(policy string) bool {
+	return b.Config.PlacementPolicies != nil && b.Config.PlacementPolicies.Builtin(policy)
 }
 
 // findPluginPolicy returns the named placement policy that a plugin implements, or nil if there is none.
-func (b *binder) policy(name string) *catalog.Policy {
+func (b *binder) findPluginPolicy(name string) *catalog.PlacementPolicy {
 	all := b.Config.Catalog.Policies
-	if i := slices.IndexFunc(all, func(p catalog.Policy) bool { return p.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(all, func(p catalog.PlacementPolicy) bool { return p.Name == name }); i >= 0 {
 		return &all[i]
 	}
 	return nil
 }
 
 // existingPolicy looks up a placement policy that the statement alters or drops. Built-in policies are rejected.
-func (b *binder) existingPolicy(name ast.Ident) (*catalog.Policy, error) {
-	if b.builtin(name.Name) {
+func (b *binder) existingPolicy(name ast.Ident) (*catalog.PlacementPolicy, error) {
+	if b.isBuiltinPolicy(name.Name) {
 		return nil, pgerror.New(pgerror.WrongObjectType, "placement policy %q is built in", name.Name).
 			WithDetail("Only policies created with CREATE PLACEMENT POLICY can be altered or dropped.")
 	}
-	if p := b.policy(name.Name); p != nil {
+	if p := b.findPluginPolicy(name.Name); p != nil {
 		return p, nil
 	}
 	return nil, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name.Name)
 }
 
 // setPlugin sets the plugin of a placement policy. The value must be a file name without a directory.
-func setProgram(p *catalog.Policy, l *ast.Literal) error {
+func setPlugin(p *catalog.PlacementPolicy, l *ast.Literal) error {
 	if l.Text == "" || strings.HasPrefix(l.Text, ".") || strings.ContainsAny(l.Text, `/\`) {
 		return pgerror.New(pgerror.InvalidParameterValue, "%q is not a valid plugin name", l.Text).
 			WithHint("Specify the name of a file in the plugin directory of each node.").At(l.Position())
 	}
-	p.Program = l.Text
+	p.Plugin = l.Text
 	return nil
 }
 
 // setPolicyOptions merges options into those of a placement policy. It may modify p.Options in place.
-func setPolicyOptions(p *catalog.Policy, list []ast.Option) error {
-	return eachOption(list, func(o *option) (err error) {
+func setPolicyOptions(p *catalog.PlacementPolicy, list []ast.Option) error {
+	return eachOption(list, func(o *optionItem) (err error) {
 		switch o.Name {
 		case "sha256":
 			p.SHA256 = strings.ToLower(o.text)
 			if sum, err := hex.DecodeString(p.SHA256); err != nil || len(sum) != 32 {
-				return o.invalid("").WithHint("A SHA-256 checksum has 64 hexadecimal digits.")
+				return o.errInvalid("").WithHint("A SHA-256 checksum has 64 hexadecimal digits.")
 			}
 		case "plain_text":
 			p.PlainText, err = o.bool()
@@ -143,7 +143,7 @@ func setPolicyOptions(p *catalog.Policy, list []ast.Option) error {
 
 // alterPartition binds ALTER PARTITION.
 func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
-	b.NeedMember(catalog.Admin)
+	b.RequireRolePrivileges(catalog.Admin)
 	n, err := strconv.ParseUint(s.Partition.Text, 10, 32)
 	p := b.Config.Catalog.Partition(object.PartitionID(n))
 	if err != nil || p == nil {
@@ -151,9 +151,9 @@ func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
 			WithHint("Use SELECT partition FROM ssmr.partitions to list the partitions.").At(s.Partition.Position())
 	}
 	limits := p.PartitionLimits
-	change := func(o *option) error { return setLimit(&limits, o) }
+	change := func(o *optionItem) error { return setPartitionLimit(&limits, o) }
 	if s.Reset {
-		change = func(o *option) error { return resetLimit(&limits, o) }
+		change = func(o *optionItem) error { return resetPartitionLimit(&limits, o) }
 	}
 	if err := eachOption(s.Options, change); err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
 		Root: &plan.ChangePartition{Change: catalog.PartitionChange{Partition: p.ID, Base: &p.PartitionLimits, Limits: limits}}}, nil
 }
 
-func setLimit(l *catalog.PartitionLimits, o *option) (err error) {
+func setPartitionLimit(l *catalog.PartitionLimits, o *optionItem) (err error) {
 	switch o.Name {
 	case "labels":
 		l.Labels, err = o.labels()
@@ -173,12 +173,12 @@ func setLimit(l *catalog.PartitionLimits, o *option) (err error) {
 		accepting, err = o.bool()
 		l.Closed = !accepting
 	default:
-		err = unknownLimit(o)
+		err = unknownPartitionOption(o)
 	}
 	return err
 }
 
-func resetLimit(l *catalog.PartitionLimits, o *option) error {
+func resetPartitionLimit(l *catalog.PartitionLimits, o *optionItem) error {
 	switch o.Name {
 	case "labels":
 		l.Labels = nil
@@ -187,11 +187,11 @@ func resetLimit(l *catalog.PartitionLimits, o *option) error {
 	case "accepting":
 		l.Closed = false
 	default:
-		return unknownLimit(o)
+		return unknownPartitionOption(o)
 	}
 	return nil
 }
 
-func unknownLimit(o *option) error {
-	return o.unknown().WithHint("Valid partition options are labels, capacity and accepting.")
+func unknownPartitionOption(o *optionItem) error {
+	return o.errUnknown().WithHint("Valid partition options are labels, capacity and accepting.")
 }

@@ -19,18 +19,18 @@ import (
 const microsTo2000 = 946_684_800_000_000
 
 // roleChanges collects the roles that a statement changes.
-type roles struct {
+type roleChanges struct {
 	b       *binder
 	changed []catalog.Role
 	notices []plan.Notice
 }
 
-func (r *roles) plan(tag string) *plan.Plan {
+func (r *roleChanges) plan(tag string) *plan.Plan {
 	return &plan.Plan{Tag: tag, Root: &plan.ChangeRoles{Change: catalog.RoleChange{Set: r.changed}, Notices: r.notices}}
 }
 
 // mutableRole returns a modifiable copy of an existing role and includes it in the change.
-func (r *roles) take(name ast.RoleName) (*catalog.Role, error) {
+func (r *roleChanges) mutableRole(name ast.RoleName) (*catalog.Role, error) {
 	text := r.b.roleName(name)
 	if i := slices.IndexFunc(r.changed, func(c catalog.Role) bool { return c.Name == text }); i >= 0 {
 		return &r.changed[i], nil
@@ -75,7 +75,7 @@ func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 
 // ownerOrGranteeID is roleID for a role that is to own an object or hold privileges. A client whose user name has
 // no role acts as another role, so its own name resolves to that role.
-func (b *binder) holderID(name ast.RoleName) (object.RoleID, error) {
+func (b *binder) ownerOrGranteeID(name ast.RoleName) (object.RoleID, error) {
 	if text := b.roleName(name); text == b.Config.User && b.Config.Catalog.Role(text) == nil {
 		return b.Config.Role, nil
 	}
@@ -84,13 +84,13 @@ func (b *binder) holderID(name ast.RoleName) (object.RoleID, error) {
 
 // createRole binds CREATE ROLE.
 func (b *binder) createRole(s *ast.CreateRole) (*plan.Plan, error) {
-	if err := newRoleName(s.Name); err != nil {
+	if err := checkNewRoleName(s.Name); err != nil {
 		return nil, err
 	}
 	if b.Config.Catalog.Role(s.Name.Name) != nil {
 		return nil, pgerror.New(pgerror.DuplicateObject, "role \"%s\" already exists", s.Name.Name)
 	}
-	role := catalog.Role{Name: s.Name.Name, Login: s.Login, Connections: -1}
+	role := catalog.Role{Name: s.Name.Name, Login: s.Login, ConnectionLimit: -1}
 	for i := range s.Options {
 		switch o := &s.Options[i]; o.Kind {
 		case ast.RoleMembers, ast.RoleAdmins:
@@ -102,23 +102,23 @@ func (b *binder) createRole(s *ast.CreateRole) (*plan.Plan, error) {
 				if err != nil {
 					return nil, err
 				}
-				if err := mayHaveMembers(id); err != nil {
+				if err := checkMayHaveMembers(id); err != nil {
 					return nil, err
 				}
 				role.MemberOf = append(role.MemberOf, catalog.Membership{Role: id})
 			}
 		default:
-			if err := b.setRole(&role, o); err != nil {
+			if err := b.applyRoleOption(&role, o); err != nil {
 				return nil, err
 			}
 		}
 	}
-	r := &roles{b: b, changed: []catalog.Role{role}}
+	r := &roleChanges{b: b, changed: []catalog.Role{role}}
 	return r.plan("CREATE ROLE"), nil
 }
 
 // checkNewRoleName rejects reserved role names.
-func newRoleName(name ast.Ident) error {
+func checkNewRoleName(name ast.Ident) error {
 	for _, prefix := range []string{"pg_", "ssmr_"} {
 		if strings.HasPrefix(name.Name, prefix) {
 			return pgerror.New(pgerror.ReservedName, "role name \"%s\" is reserved", name.Name).WithDetail("Role names starting with \"%s\" are reserved.", prefix)
@@ -130,7 +130,7 @@ func newRoleName(name ast.Ident) error {
 	return nil
 }
 
-func (b *binder) setRole(r *catalog.Role, o *ast.RoleOption) (err error) {
+func (b *binder) applyRoleOption(r *catalog.Role, o *ast.RoleOption) (err error) {
 	switch o.Kind {
 	case ast.RoleSuperuser:
 		r.Superuser = o.On
@@ -147,11 +147,11 @@ func (b *binder) setRole(r *catalog.Role, o *ast.RoleOption) (err error) {
 	case ast.RoleBypassRLS:
 		r.BypassRLS = o.On
 	case ast.RoleConnectionLimit:
-		if r.Connections = int(o.Limit); o.Limit < -1 {
+		if r.ConnectionLimit = int(o.Limit); o.Limit < -1 {
 			return pgerror.New(pgerror.InvalidParameterValue, "invalid connection limit: %d", o.Limit)
 		}
 	case ast.RolePassword:
-		r.Secret, err = secretOf(o)
+		r.Secret, err = passwordSecret(o)
 	case ast.RoleValidUntil:
 		v, err := datum.ParseText(o.Text, datum.TimestampTZ, b.Config.Format)
 		if err != nil {
@@ -167,7 +167,7 @@ func (b *binder) setRole(r *catalog.Role, o *ast.RoleOption) (err error) {
 }
 
 // passwordSecret returns the secret to store for a password. Its errors never include the password.
-func secretOf(o *ast.RoleOption) (string, error) {
+func passwordSecret(o *ast.RoleOption) (string, error) {
 	if o.Null || o.Text == "" {
 		return "", nil
 	}
@@ -183,8 +183,8 @@ func secretOf(o *ast.RoleOption) (string, error) {
 
 // alterRole binds ALTER ROLE.
 func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
-	r := &roles{b: b}
-	role, err := r.take(s.Name)
+	r := &roleChanges{b: b}
+	role, err := r.mutableRole(s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
 		return nil, pgerror.New(pgerror.ReservedName, "role name \"%s\" is reserved", role.Name).WithDetail("Cannot alter reserved roles.")
 	}
 	if s.Rename != nil {
-		if err := newRoleName(*s.Rename); err != nil {
+		if err := checkNewRoleName(*s.Rename); err != nil {
 			return nil, err
 		}
 		if b.Config.Catalog.Role(s.Rename.Name) != nil {
@@ -204,7 +204,7 @@ func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
 		if err := b.checkRoleOption(role, s.Options[i].Kind); err != nil {
 			return nil, err
 		}
-		if err := b.setRole(role, &s.Options[i]); err != nil {
+		if err := b.applyRoleOption(role, &s.Options[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -212,7 +212,7 @@ func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
 }
 
 // checkRoleOption fails if the current role may not name an option in ALTER ROLE, even with the value that it already has.
-// catalog.Snapshot.MayChangeRoles checks the resulting change.
+// catalog.Snapshot.CheckRoleChange checks the resulting change.
 func (b *binder) checkRoleOption(role *catalog.Role, option ast.RoleOptionKind) error {
 	message := "permission denied"
 	switch by := b.actor(); {
@@ -235,7 +235,7 @@ func (b *binder) checkRoleOption(role *catalog.Role, option ast.RoleOptionKind) 
 func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 	change := catalog.SettingChange{Setting: catalog.Setting{Database: s.Database}}
 	if d := b.Config.Catalog.DatabaseNamed(s.Database); d != nil {
-		change.Of = d.OID
+		change.DatabaseOID = d.OID
 	}
 	tag := "ALTER ROLE"
 	if s.OfDatabase {
@@ -255,10 +255,10 @@ func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 			change.Keep = catalog.ReplicationSetting
 		}
 	case s.Reset != nil:
-		change.Name, _, err = b.Config.Setting(&ast.Set{Name: s.Reset.Name})
+		change.Name, _, err = b.Config.ParseSetting(&ast.Set{Name: s.Reset.Name})
 		change.Remove = true
 	default:
-		change.Name, change.Value, err = b.Config.Setting(s.Set)
+		change.Name, change.Value, err = b.Config.ParseSetting(s.Set)
 		change.Remove = s.Set.Values == nil
 	}
 	if err != nil {
@@ -277,11 +277,11 @@ func (b *binder) dropRole(s *ast.DropRole) (*plan.Plan, error) {
 		if err := b.Interrupted(); err != nil {
 			return nil, err
 		}
-		r := roles{b: b}
-		role, err := r.take(name)
+		r := roleChanges{b: b}
+		role, err := r.mutableRole(name)
 		switch {
 		case err == nil:
-			if err := b.roleNeeded(role); err != nil {
+			if err := b.checkRoleUnused(role); err != nil {
 				return nil, err
 			}
 			p.Change.Drop = append(p.Change.Drop, *role)
@@ -296,18 +296,18 @@ func (b *binder) dropRole(s *ast.DropRole) (*plan.Plan, error) {
 
 // grantRole binds GRANT and REVOKE of roles.
 func (b *binder) grantRole(s *ast.GrantRole) (*plan.Plan, error) {
-	r := &roles{b: b}
+	r := &roleChanges{b: b}
 	for _, name := range s.Roles {
 		id, err := b.roleID(name)
 		if err != nil {
 			return nil, err
 		}
 		for _, to := range s.Members {
-			member, err := r.take(to)
+			member, err := r.mutableRole(to)
 			if err != nil {
 				return nil, err
 			}
-			if err := mayHaveMembers(id); err != nil {
+			if err := checkMayHaveMembers(id); err != nil {
 				return nil, err
 			}
 			if member.ID == catalog.DatabaseOwner {
@@ -317,7 +317,7 @@ func (b *binder) grantRole(s *ast.GrantRole) (*plan.Plan, error) {
 				r.revoke(member, b.roleName(name), id, s.Admin)
 				continue
 			}
-			if b.Config.Catalog.Member(id, member.ID) {
+			if b.Config.Catalog.IsMember(id, member.ID) {
 				return nil, pgerror.New("0LP01", "role \"%s\" is a member of role \"%s\"", b.roleName(name), member.Name)
 			}
 			r.grant(member, b.roleName(name), id, s.Admin)
@@ -331,14 +331,14 @@ func (b *binder) grantRole(s *ast.GrantRole) (*plan.Plan, error) {
 
 // checkMayHaveMembers rejects explicit members of pg_database_owner, whose only member is the owner of the
 // database.
-func mayHaveMembers(id object.RoleID) error {
+func checkMayHaveMembers(id object.RoleID) error {
 	if id == catalog.DatabaseOwner {
 		return pgerror.New(pgerror.InvalidGrant, "role \"pg_database_owner\" cannot have explicit members")
 	}
 	return nil
 }
 
-func (r *roles) grant(member *catalog.Role, name string, id object.RoleID, admin bool) {
+func (r *roleChanges) grant(member *catalog.Role, name string, id object.RoleID, admin bool) {
 	i := slices.IndexFunc(member.MemberOf, func(m catalog.Membership) bool { return m.Role == id })
 	switch {
 	case i < 0:
@@ -350,7 +350,7 @@ func (r *roles) grant(member *catalog.Role, name string, id object.RoleID, admin
 	}
 }
 
-func (r *roles) revoke(member *catalog.Role, name string, id object.RoleID, admin bool) {
+func (r *roleChanges) revoke(member *catalog.Role, name string, id object.RoleID, admin bool) {
 	i := slices.IndexFunc(member.MemberOf, func(m catalog.Membership) bool { return m.Role == id })
 	switch {
 	case i < 0:

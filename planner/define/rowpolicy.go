@@ -18,55 +18,55 @@ import (
 const maxRowPolicies = 1000
 
 // alterRowSecurity binds a statement about a row security policy as a change to the table's descriptor.
-func (b *binder) alterSecurity(ctx context.Context, tag string, name ast.TableName, ifExists bool, change func(a *alterer) error) (*plan.Plan, error) {
+func (b *binder) alterRowSecurity(ctx context.Context, tag string, name ast.TableName, ifExists bool, change func(a *tableAlterer) error) (*plan.Plan, error) {
 	out := &plan.AlterTable{}
 	p := &plan.Plan{Tag: tag, Root: out}
-	base, err := b.Alterable(name)
+	base, err := b.LookupAlterable(name)
 	if err != nil {
-		if ifExists && missing(err) {
-			out.None = true
-			out.Notices = append(out.Notices, skipping("relation %q does not exist", name.Name))
+		if ifExists && isMissingRelation(err) {
+			out.NoOp = true
+			out.Notices = append(out.Notices, skipNotice("relation %q does not exist", name.Name))
 			return p, nil
 		}
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	if base.View != nil {
-		return nil, bind.NotTable(base.Name)
+		return nil, bind.NotTableError(base.Name)
 	}
-	b.NeedOwner(base.OID, catalog.TableClass)
-	a := &alterer{definer: definer{binder: b, table: clone(base), keyed: true}, base: base, plan: out}
+	b.RequireOwnership(base.OID, catalog.TableClass)
+	a := &tableAlterer{tableBuilder: tableBuilder{binder: b, table: cloneTable(base), hasPrimaryKey: true}, base: base, plan: out}
 	if err := change(a); err != nil {
 		return nil, err
 	}
 	return p, a.finish(ctx)
 }
 
-var rowCommands = map[string]catalog.RowCommand{
+var rowCommands = map[string]catalog.RowSecurityCommand{
 	"all": catalog.EveryCommand, "select": catalog.SelectRows, "insert": catalog.InsertRows, "update": catalog.UpdateRows, "delete": catalog.DeleteRows,
 }
 
 // createRowPolicy binds CREATE POLICY ... ON a table.
-func (b *binder) createRowPolicy(ctx context.Context, s *ast.CreateRowPolicy) (*plan.Plan, error) {
-	p := catalog.RowPolicy{Name: s.Name.Name, Command: rowCommands[s.Command], Restrictive: s.Restrictive}
+func (b *binder) createRowPolicy(ctx context.Context, s *ast.CreateRowSecurityPolicy) (*plan.Plan, error) {
+	p := catalog.RowSecurityPolicy{Name: s.Name.Name, Command: rowCommands[s.Command], Restrictive: s.Restrictive}
 	switch {
 	case s.Check != nil && (p.Command == catalog.SelectRows || p.Command == catalog.DeleteRows):
 		return nil, pgerror.New(pgerror.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
 	case s.Using != nil && p.Command == catalog.InsertRows:
 		return nil, pgerror.New(pgerror.SyntaxError, "only WITH CHECK expression allowed for INSERT")
 	}
-	return b.alterSecurity(ctx, "CREATE POLICY", s.Table, false, func(a *alterer) error {
-		if err := a.policyRules(&p, s.Roles, s.Using, s.Check); err != nil {
-			return b.Denied(err)
+	return b.alterRowSecurity(ctx, "CREATE POLICY", s.Table, false, func(a *tableAlterer) error {
+		if err := a.bindPolicyClauses(&p, s.Roles, s.Using, s.Check); err != nil {
+			return b.PrivilegeErrorOr(err)
 		}
 		if p.Roles == nil {
 			p.Roles = []object.RoleID{privilege.Public}
 		}
-		return b.Denied(a.addPolicy(p))
+		return b.PrivilegeErrorOr(a.addPolicy(p))
 	})
 }
 
 // addPolicy inserts a row security policy, keeping the list sorted by name.
-func (a *alterer) addPolicy(p catalog.RowPolicy) error {
+func (a *tableAlterer) addPolicy(p catalog.RowSecurityPolicy) error {
 	security := &a.table.Security
 	at, found := security.Policy(p.Name)
 	switch {
@@ -81,11 +81,11 @@ func (a *alterer) addPolicy(p catalog.RowPolicy) error {
 }
 
 // extractPolicy removes the named row security policy from the table and returns it.
-func (a *alterer) takePolicy(name ast.Ident) (catalog.RowPolicy, error) {
+func (a *tableAlterer) extractPolicy(name ast.Ident) (catalog.RowSecurityPolicy, error) {
 	security := &a.table.Security
 	at, found := security.Policy(name.Name)
 	if !found {
-		return catalog.RowPolicy{}, pgerror.New(pgerror.UndefinedObject, "policy \"%s\" for table \"%s\" does not exist", name.Name, a.table.Name)
+		return catalog.RowSecurityPolicy{}, pgerror.New(pgerror.UndefinedObject, "policy \"%s\" for table \"%s\" does not exist", name.Name, a.table.Name)
 	}
 	p := security.Policies[at]
 	security.Policies = slices.Delete(security.Policies, at, at+1)
@@ -94,7 +94,7 @@ func (a *alterer) takePolicy(name ast.Ident) (catalog.RowPolicy, error) {
 }
 
 // bindPolicyClauses binds those of the TO, USING and WITH CHECK clauses that are present, and stores them in p.
-func (a *alterer) policyRules(p *catalog.RowPolicy, roles []ast.RoleName, using, check *ast.Condition) (err error) {
+func (a *tableAlterer) bindPolicyClauses(p *catalog.RowSecurityPolicy, roles []ast.RoleName, using, check *ast.Condition) (err error) {
 	if len(roles) > 0 {
 		if p.Roles, err = a.binder.grantees(roles); err != nil {
 			return err
@@ -106,27 +106,27 @@ func (a *alterer) policyRules(p *catalog.RowPolicy, roles []ast.RoleName, using,
 		}
 	}
 	if using != nil {
-		if p.Using, err = a.binder.RowCondition(a.table, using); err != nil {
+		if p.Using, err = a.binder.RowSecurityCondition(a.table, using); err != nil {
 			return err
 		}
 	}
 	if check != nil {
-		if p.Check, err = a.binder.RowCondition(a.table, check); err != nil {
+		if p.Check, err = a.binder.RowSecurityCondition(a.table, check); err != nil {
 			return err
 		}
 	}
 	uses := a.binder.usedByPolicy(p)
 	for _, n := range p.Names() {
-		uses = append(uses, use{oid: n.Table})
+		uses = append(uses, objectUse{oid: n.Table})
 	}
-	p.Needs = a.binder.needs(uses)
+	p.Dependencies = a.binder.dependencyOIDs(uses)
 	return nil
 }
 
 // alterRowPolicy binds ALTER POLICY ... ON a table.
-func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowPolicy) (*plan.Plan, error) {
-	return b.alterSecurity(ctx, "ALTER POLICY", s.Table, false, func(a *alterer) error {
-		if refusal := b.Denied(nil); refusal != nil {
+func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowSecurityPolicy) (*plan.Plan, error) {
+	return b.alterRowSecurity(ctx, "ALTER POLICY", s.Table, false, func(a *tableAlterer) error {
+		if refusal := b.PrivilegeErrorOr(nil); refusal != nil {
 			return refusal
 		}
 		if s.Rename != nil {
@@ -134,11 +134,11 @@ func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowPolicy) (*pl
 				return policyExists(s.Rename.Name, a.table)
 			}
 		}
-		var next catalog.RowPolicy // the new clauses, which PostgreSQL checks first
-		if err := a.policyRules(&next, s.Roles, s.Using, s.Check); err != nil {
+		var next catalog.RowSecurityPolicy // the new clauses, which PostgreSQL checks first
+		if err := a.bindPolicyClauses(&next, s.Roles, s.Using, s.Check); err != nil {
 			return err
 		}
-		p, err := a.takePolicy(s.Name)
+		p, err := a.extractPolicy(s.Name)
 		switch {
 		case err != nil:
 			return err
@@ -148,7 +148,7 @@ func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowPolicy) (*pl
 			return pgerror.New(pgerror.SyntaxError, "only WITH CHECK expression allowed for INSERT")
 		}
 		if s.Rename != nil {
-			a.renameComments(catalog.PolicyPart, p.Name, s.Rename.Name)
+			a.renameComments(catalog.RowSecurityPolicyComment, p.Name, s.Rename.Name)
 			p.Name = s.Rename.Name
 		}
 		if next.Roles != nil {
@@ -164,11 +164,11 @@ func policyExists(name string, t *catalog.Table) error {
 }
 
 // dropRowPolicy binds DROP POLICY ... ON a table.
-func (b *binder) dropRowPolicy(ctx context.Context, s *ast.DropRowPolicy) (*plan.Plan, error) {
-	return b.alterSecurity(ctx, "DROP POLICY", s.Table, s.IfExists, func(a *alterer) error {
-		_, err := a.takePolicy(s.Name)
+func (b *binder) dropRowPolicy(ctx context.Context, s *ast.DropRowSecurityPolicy) (*plan.Plan, error) {
+	return b.alterRowSecurity(ctx, "DROP POLICY", s.Table, s.IfExists, func(a *tableAlterer) error {
+		_, err := a.extractPolicy(s.Name)
 		if err != nil && s.IfExists {
-			a.plan.Notices = append(a.plan.Notices, skipping("policy \"%s\" for relation \"%s\" does not exist", s.Name.Name, a.table.Name))
+			a.plan.Notices = append(a.plan.Notices, skipNotice("policy \"%s\" for relation \"%s\" does not exist", s.Name.Name, a.table.Name))
 			return nil
 		}
 		return err
@@ -176,7 +176,7 @@ func (b *binder) dropRowPolicy(ctx context.Context, s *ast.DropRowPolicy) (*plan
 }
 
 // setRowSecurity handles ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY.
-func (a *alterer) setRowSecurity(x *ast.SetRowSecurity) {
+func (a *tableAlterer) setRowSecurity(x *ast.SetRowSecurity) {
 	which := &a.table.Security.Enabled
 	if x.Force {
 		which = &a.table.Security.Forced
@@ -187,10 +187,10 @@ func (a *alterer) setRowSecurity(x *ast.SetRowSecurity) {
 
 // eachPolicyCondition calls fn for each USING and WITH CHECK condition of the table's row security policies. fn may
 // replace the condition.
-func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition) error) error {
+func (a *tableAlterer) eachPolicyCondition(fn func(p *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error) error {
 	for i := range a.table.Security.Policies {
 		p := &a.table.Security.Policies[i]
-		for _, c := range []**catalog.Condition{&p.Using, &p.Check} {
+		for _, c := range []**catalog.StoredExpr{&p.Using, &p.Check} {
 			if *c == nil {
 				continue
 			}
@@ -203,8 +203,8 @@ func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition
 }
 
 // removePolicy removes the named row security policy from t and reports whether it existed.
-func takePolicy(t *catalog.Table, name string) bool {
+func removePolicy(t *catalog.Table, name string) bool {
 	before := len(t.Security.Policies)
-	t.Security.Policies = slices.DeleteFunc(t.Security.Policies, func(p catalog.RowPolicy) bool { return p.Name == name })
+	t.Security.Policies = slices.DeleteFunc(t.Security.Policies, func(p catalog.RowSecurityPolicy) bool { return p.Name == name })
 	return len(t.Security.Policies) < before
 }

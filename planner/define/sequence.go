@@ -18,14 +18,14 @@ import (
 
 // createSequence binds CREATE SEQUENCE.
 func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
-	schema, err := b.newTableName(s.Name, s.Persistence, s.Position())
+	schema, err := b.relationCreationSchema(s.Name, s.Persistence, s.Position())
 	if err != nil {
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	}
 	out := &plan.ChangeDefinitions{}
 	p := &plan.Plan{Tag: "CREATE SEQUENCE", Root: out}
-	b.NeedSchema(schema, privilege.Create)
-	if b.relationExists(catalog.Name{Schema: schema, Name: s.Name.Name}) {
+	b.RequireSchemaPrivilege(schema, privilege.Create)
+	if b.relationExists(catalog.QualifiedName{Schema: schema, Name: s.Name.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
 		}
@@ -42,13 +42,13 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
 
 // namedSequence looks up a sequence. If it does not exist and ifExists is true, it returns a notice instead.
 func (b *binder) namedSequence(n ast.TableName, ifExists bool) (*catalog.Definition, *plan.Notice, error) {
-	t, err := b.Named(n)
+	t, err := b.LookupForDDL(n)
 	switch e := pgerror.As(err); {
-	case e != nil && ifExists && missing(err):
-		skipped := skipping(`relation "%s" does not exist`, bind.Qualified(n))
+	case e != nil && ifExists && isMissingRelation(err):
+		skipped := skipNotice(`relation "%s" does not exist`, bind.QualifiedName(n))
 		return nil, &skipped, nil
 	case err != nil:
-		return nil, nil, bind.Unplaced(err)
+		return nil, nil, bind.WithoutPosition(err)
 	case t.Sequence == nil:
 		return nil, nil, pgerror.New(pgerror.WrongObjectType, "%q is not a sequence", n.Name)
 	}
@@ -63,34 +63,34 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 		p.Root = &plan.ChangeDefinitions{Notices: noticesOf(skipped)}
 		return p, err
 	}
-	b.NeedOwner(old.OID, catalog.SequenceClass)
+	b.RequireOwnership(old.OID, catalog.SequenceClass)
 	next := *old
 	switch {
 	case s.Owner != nil:
-		change, err := b.newOwnerIn(old.Schema, old.OID, catalog.SequenceClass, *s.Owner)
+		change, err := b.changeOwnerInSchema(old.Schema, old.OID, catalog.SequenceClass, *s.Owner)
 		if err == nil && len(change.Change.Set) > 0 && old.Sequence.Owner.Table != 0 {
-			return nil, b.ownedSequence("cannot change owner of sequence \""+old.Name+"\"", old)
+			return nil, b.errOwnedSequence("cannot change owner of sequence \""+old.Name+"\"", old)
 		}
 		p.Root = change
 		return p, err
 	case s.Rename != nil:
 		next.Name = s.Rename.Name
-		b.NeedSchema(old.Schema, privilege.Create)
+		b.RequireSchemaPrivilege(old.Schema, privilege.Create)
 		if b.relationExists(next.FullName()) {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", next.Name)
 		}
 	case s.Schema != nil:
-		schema, err := b.newSchemaOf("sequence", old.FullName(), s.Schema.Name)
+		schema, err := b.setSchemaTarget("sequence", old.FullName(), s.Schema.Name)
 		if err != nil {
 			return nil, err
 		}
 		if old.Sequence.Owner.Table != 0 {
-			return nil, b.ownedSequence("cannot move an owned sequence into another schema", old)
+			return nil, b.errOwnedSequence("cannot move an owned sequence into another schema", old)
 		}
 		if next.Schema = schema.ID; b.relationExists(next.FullName()) && next.Schema != old.Schema {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", next.Name, schema.Name)
 		}
-		b.NeedSchema(schema.ID, privilege.Create)
+		b.RequireSchemaPrivilege(schema.ID, privilege.Create)
 	default:
 		changed := *old.Sequence
 		next.Sequence = &changed
@@ -110,7 +110,7 @@ func noticesOf(n *plan.Notice) []plan.Notice {
 }
 
 // errOwnedSequence returns the error for an operation that is not allowed on a sequence owned by a column.
-func (b *binder) ownedSequence(what string, d *catalog.Definition) error {
+func (b *binder) errOwnedSequence(what string, d *catalog.Definition) error {
 	message := pgerror.New(pgerror.FeatureNotSupported, "%s", what)
 	if t := b.Config.Catalog.TableByOID(d.Sequence.Owner.Table); t != nil {
 		message.WithDetail("Sequence %q is linked to table %q.", d.Name, t.Name)
@@ -121,7 +121,7 @@ func (b *binder) ownedSequence(what string, d *catalog.Definition) error {
 // setSequence applies all options, including OWNED BY, to d. It modifies d in place, so d must be the statement's
 // own copy. fresh is true for a new sequence.
 func (b *binder) setSequence(d *catalog.Definition, o *ast.SequenceOptions, fresh bool) error {
-	if err := b.applyOptions(d.Sequence, o, fresh); err != nil {
+	if err := b.applySequenceOptions(d.Sequence, o, fresh); err != nil {
 		return err
 	}
 	if o.Owner == nil {
@@ -142,9 +142,9 @@ func (b *binder) setSequence(d *catalog.Definition, o *ast.SequenceOptions, fres
 	if len(o.Owner) > 2 {
 		name.Schema = o.Owner[len(o.Owner)-3].Name
 	}
-	t, err := b.Alterable(name)
+	t, err := b.LookupAlterable(name)
 	if err != nil {
-		return bind.Unplaced(err)
+		return bind.WithoutPosition(err)
 	}
 	role := b.Config.Role
 	if !fresh {
@@ -158,14 +158,14 @@ func (b *binder) setSequence(d *catalog.Definition, o *ast.SequenceOptions, fres
 	}
 	i, err := bind.ColumnByName(t, column)
 	if err != nil {
-		return bind.Unplaced(err)
+		return bind.WithoutPosition(err)
 	}
 	d.Sequence.Owner = catalog.ColumnRef{Table: t.OID, Column: i + 1}
 	return nil
 }
 
 // applySequenceOptions applies the options that do not refer to other objects, following PostgreSQL's rules.
-func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh bool) error {
+func (b *binder) applySequenceOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh bool) error {
 	v, err := sequenceValues(o)
 	if err != nil {
 		return err
@@ -224,7 +224,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 	} else if fresh {
 		s.Start = s.Max
 	}
-	if err := s.Within("START", s.Start); err != nil {
+	if err := s.CheckBounds("START", s.Start); err != nil {
 		return err
 	}
 	_, again := v["again"]
@@ -232,7 +232,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 		if s.State, s.First = 0, s.Start; ok {
 			s.First = n
 		}
-		if err := s.Within("RESTART", s.First); err != nil {
+		if err := s.CheckBounds("RESTART", s.First); err != nil {
 			return err
 		}
 	}
@@ -280,8 +280,8 @@ func sequenceValues(o *ast.SequenceOptions) (map[string]int64, error) {
 }
 
 // serialSequence returns the definition of the sequence to create for a serial or identity column.
-func (d *definer) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*catalog.Definition, error) {
-	out := &catalog.Definition{Class: catalog.SequenceClass, Schema: d.table.Schema, Name: objectName(d.table.Name, c.Name, "seq"), Sequence: catalog.NewSequence(c.Type)}
+func (d *tableBuilder) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*catalog.Definition, error) {
+	out := &catalog.Definition{Class: catalog.SequenceClass, Schema: d.table.Schema, Name: makeObjectName(d.table.Name, c.Name, "seq"), Sequence: catalog.NewSequence(c.Type)}
 	d.binder.newSequences = append(d.binder.newSequences, out)
 	if o == nil {
 		return out, nil
@@ -295,11 +295,11 @@ func (d *definer) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*ca
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", out.Name)
 		}
 	}
-	return out, d.binder.applyOptions(out.Sequence, o, true)
+	return out, d.binder.applySequenceOptions(out.Sequence, o, true)
 }
 
 // nextvalSequence returns the sequence if e is just a call of nextval on an existing sequence, and nil otherwise.
-func (b *binder) drawsFrom(e ast.Expr) *catalog.Definition {
+func (b *binder) nextvalSequence(e ast.Expr) *catalog.Definition {
 	call, ok := e.(*ast.Call)
 	if !ok || call.Name != "nextval" || len(call.Args) != 1 {
 		return nil
@@ -329,17 +329,17 @@ func (b *binder) drawsFrom(e ast.Expr) *catalog.Definition {
 
 // dropSequence binds DROP SEQUENCE.
 func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
-	d := drop{binder: b}
+	d := dropBuilder{binder: b}
 	for _, n := range s.Names {
 		if err := b.Interrupted(); err != nil {
 			return nil, err
 		}
-		t, err := b.Named(n)
+		t, err := b.LookupForDDL(n)
 		switch {
-		case err != nil && s.IfExists && missing(err):
-			d.notices = append(d.notices, skipping("sequence %q does not exist", n.Name))
+		case err != nil && s.IfExists && isMissingRelation(err):
+			d.notices = append(d.notices, skipNotice("sequence %q does not exist", n.Name))
 			continue
-		case err != nil && missing(err):
+		case err != nil && isMissingRelation(err):
 			return nil, pgerror.New(pgerror.UndefinedTable, "sequence %q does not exist", n.Name)
 		case err != nil:
 			return nil, err
@@ -347,19 +347,19 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not a sequence", n.Name).WithHint("Use DROP TABLE to remove a table.")
 		}
 		seq := t.Sequence
-		b.NeedOf(catalog.Need{OID: seq.OID, Class: catalog.SequenceClass, Owner: true, Within: seq.Schema})
+		b.AddRequirement(catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass, Owner: true, OwningSchema: seq.Schema})
 		if of := b.Config.Catalog.TableByOID(seq.Sequence.Owner.Table); seq.Sequence.Identity && of != nil {
-			column := "column " + of.Columns[seq.Sequence.Owner.Column-1].Name + " of table " + b.Shown(of)
+			column := "column " + of.Columns[seq.Sequence.Owner.Column-1].Name + " of table " + b.DisplayTableName(of)
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop sequence %s because %s requires it", seq.Name, column).
 				WithHint("You can drop %s instead.", column)
 		}
-		d.definition(seq)
+		d.addDefinition(seq)
 	}
 	return d.plan("DROP SEQUENCE", s.Cascade)
 }
 
 // checkSequencesExist fails if a default names a sequence that neither exists nor is created by the statement.
-func (b *binder) sequencesExist() error {
+func (b *binder) checkSequencesExist() error {
 	for _, l := range b.namedSequences {
 		parts, _ := pgcatalog.SplitName(l.Text)
 		if len(parts) > 0 && slices.ContainsFunc(b.newSequences, func(d *catalog.Definition) bool { return d.Name == parts[len(parts)-1] }) {
@@ -374,7 +374,7 @@ func (b *binder) sequencesExist() error {
 
 // resolveSequenceOIDs replaces the sequence names in a default with OIDs, because sequences can be renamed and
 // other sessions have other search paths. A sequence that the statement has yet to create keeps its name.
-func (b *binder) numberSequences(x expr.Expr) (expr.Expr, error) {
+func (b *binder) resolveSequenceOIDs(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		call, ok := x.(*expr.Call)
 		if !ok || !expr.TakesSequence(call.Fn.Name) {

@@ -11,34 +11,34 @@ import (
 // of one definition and the total size are therefore limited. In addition, the oracle and every partition apply a
 // schema change in a few log entries, each of which decodes the definition at about 15 ns per byte.
 const (
-	maxDefinition  = 128 << 10
-	maxDefinitions = 128 << 20
+	maxDefinitionBytes = 128 << 10
+	maxCatalogBytes    = 128 << 20
 	// maxEncodedBytes limits a definition as encoded in the log. The encoding adds overhead to small fields, and
 	// some characters take six bytes.
-	maxEncoded = 3 * maxDefinition
+	maxEncodedBytes = 3 * maxDefinitionBytes
 )
 
 // checkTableSize fails if t's definition is too large or the catalog is full.
-func (b *binder) checkSize(t *catalog.Table) error {
-	if size := definitionSize(t); size > maxDefinition {
+func (b *binder) checkTableSize(t *catalog.Table) error {
+	if size := definitionSize(t); size > maxDefinitionBytes {
 		return errTooLarge(t, size)
 	}
-	if size := len(command.AppendTable(nil, t)); size > maxEncoded {
-		return errTooLarge(t, size*maxDefinition/maxEncoded+1)
+	if size := len(command.AppendTable(nil, t)); size > maxEncodedBytes {
+		return errTooLarge(t, size*maxDefinitionBytes/maxEncodedBytes+1)
 	}
-	return b.checkRoom()
+	return b.checkCatalogCapacity()
 }
 
 func errTooLarge(t *catalog.Table, size int) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "the definition of table %q is too large", t.Name).
-		WithDetail("Its defaults, constraints, policies and names total %d bytes, but the maximum is %d.", size, maxDefinition)
+		WithDetail("Its defaults, constraints, policies and names total %d bytes, but the maximum is %d.", size, maxDefinitionBytes)
 }
 
 // checkCatalogCapacity fails if the catalog is full. Statements that enlarge the catalog call it.
-func (b *binder) checkRoom() error {
-	if all := catalogSize(b.Config.Catalog); all > maxDefinitions {
+func (b *binder) checkCatalogCapacity() error {
+	if all := catalogSize(b.Config.Catalog); all > maxCatalogBytes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "the definitions of all tables and types are too large").
-			WithDetail("Including comments and privileges they total %d bytes, but the maximum is %d.", all, maxDefinitions)
+			WithDetail("Including comments and privileges they total %d bytes, but the maximum is %d.", all, maxCatalogBytes)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func definitionSize(t *catalog.Table) int {
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		size += len(c.Name) + len(c.Missing)
-		for _, value := range []*catalog.Default{c.Default, c.Generated} {
+		for _, value := range []*catalog.DefaultExpr{c.Default, c.Generated} {
 			if value != nil {
 				size += len(value.Text) + len(value.Expr)
 			}
@@ -120,7 +120,7 @@ func definitionSize(t *catalog.Table) int {
 	return size
 }
 
-func conditionSize(c *catalog.Condition) int {
+func conditionSize(c *catalog.StoredExpr) int {
 	if c == nil {
 		return 0
 	}
@@ -131,7 +131,7 @@ func conditionSize(c *catalog.Condition) int {
 	return size
 }
 
-func namesSize(n *catalog.NamedTable) int {
+func namesSize(n *catalog.ReferencedTable) int {
 	size := len(n.Name) + 8*len(n.Used)
 	for _, column := range n.Columns {
 		size += len(column)
@@ -141,7 +141,7 @@ func namesSize(n *catalog.NamedTable) int {
 
 // fold performs constant folding on an expression of a definition and checks the size of the result.
 func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
-	x, err := (&expr.Folder{Interrupt: b.Context}).Fold(x)
+	x, err := (&expr.ConstantFolder{Interrupt: b.Context}).Fold(x)
 	if err != nil {
 		return nil, err
 	}
@@ -151,18 +151,18 @@ func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
 // checkExprSize rejects an expression that is too large for any definition, before time is spent analyzing and
 // encoding it.
 func checkExprSize(x expr.Expr) error {
-	if expr.Size(x) > maxDefinition/2 { // each node encodes to at least two bytes
+	if expr.Size(x) > maxDefinitionBytes/2 { // each node encodes to at least two bytes
 		return errLargeExpr()
 	}
 	return nil
 }
 
 func errLargeExpr() error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").WithDetail("A definition can have at most %d bytes.", maxDefinition)
+	return pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").WithDetail("A definition can have at most %d bytes.", maxDefinitionBytes)
 }
 
 // textSize returns the size of a stored query text that is split at its name references.
-func textSize(parts []string, uses []catalog.NameUse) (size int) {
+func textSize(parts []string, uses []catalog.NameReference) (size int) {
 	for _, part := range parts {
 		size += len(part)
 	}

@@ -9,12 +9,12 @@ import (
 )
 
 // validateConstraint handles VALIDATE CONSTRAINT, which checks the rows that predate the constraint.
-func (a *alterer) validateConstraint(x *ast.ValidateConstraint) error {
+func (a *tableAlterer) validateConstraint(x *ast.ValidateConstraint) error {
 	t, name := a.table, x.Name.Name
-	if i := slices.IndexFunc(t.Checks, func(c catalog.Check) bool { return c.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(t.Checks, func(c catalog.CheckConstraint) bool { return c.Name == name }); i >= 0 {
 		if t.Checks[i].NotValid {
 			t.Checks[i].NotValid = false
-			a.fresh[name], a.changed = true, true
+			a.newChecks[name], a.changed = true, true
 		}
 		return nil
 	}

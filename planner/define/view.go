@@ -16,17 +16,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// viewQuery calls Binder.ViewQuery, but first rejects a view text that is too large to store.
+// viewQuery calls Binder.BindDefiningQuery, but first rejects a view text that is too large to store.
 func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
-	if t.View != nil && len(text) > 4*maxDefinition { // the stored form can be shorter, as names become OIDs
+	if t.View != nil && len(text) > 4*maxDefinitionBytes { // the stored form can be shorter, as names become OIDs
 		return nil, errTooLarge(t, len(text))
 	}
-	return b.ViewQuery(t, s, text, offset, names)
+	return b.BindDefiningQuery(t, s, text, offset, names)
 }
 
 // createView binds CREATE VIEW.
 func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan, error) {
-	schema, err := b.newTableName(s.Name, s.Persistence, s.Position())
+	schema, err := b.relationCreationSchema(s.Name, s.Persistence, s.Position())
 	if err != nil {
 		return nil, err
 	}
@@ -43,18 +43,18 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 	}
 	var notices []plan.Notice
 	if s.Persistence != ast.Temporary && b.readsTemporary(t.View) {
-		if schema, err = b.newTableName(s.Name, ast.Temporary, s.Position()); err != nil {
+		if schema, err = b.relationCreationSchema(s.Name, ast.Temporary, s.Position()); err != nil {
 			return nil, err
 		}
 		notices = append(notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: fmt.Sprintf("view \"%s\" will be a temporary view", t.Name)})
 	}
 	t.Schema = schema
-	old := b.Config.Catalog.Names[t.FullName()]
+	old := b.Config.Catalog.TablesByName[t.FullName()]
 	p := &plan.Plan{Tag: "CREATE VIEW"}
-	b.NeedSchema(schema, privilege.Create)
+	b.RequireSchemaPrivilege(schema, privilege.Create)
 	switch {
 	case old == nil && !b.relationExists(t.FullName()):
-		made, err := b.newRelation(ctx, t, columns, nil)
+		made, err := b.relationFromQuery(ctx, t, columns, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -78,8 +78,8 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 // readsTemporary reports whether a view reads temporary tables. Such a view is dropped with them when the session
 // ends.
 func (b *binder) readsTemporary(v *catalog.View) bool {
-	own := b.Config.Catalog.Schema(b.Config.Temporary)
-	return own != nil && slices.ContainsFunc(v.Names, func(n catalog.NamedTable) bool {
+	own := b.Config.Catalog.Schema(b.Config.TempSchema)
+	return own != nil && slices.ContainsFunc(v.Names, func(n catalog.ReferencedTable) bool {
 		t := b.Config.Catalog.TableByOID(n.Table)
 		return t != nil && t.Schema == own.ID
 	})
@@ -94,7 +94,7 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 		p.Tag, t.View = "CREATE MATERIALIZED VIEW", &catalog.View{Materialized: true, Populated: !s.Empty}
 	}
 	var err error
-	if t.Schema, err = b.newTableName(s.Name, s.Persistence, s.Position()); err != nil {
+	if t.Schema, err = b.relationCreationSchema(s.Name, s.Persistence, s.Position()); err != nil {
 		return nil, err
 	}
 	if b.relationExists(t.FullName()) {
@@ -114,95 +114,95 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 	if t.View != nil && b.readsTemporary(t.View) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "materialized views must not use temporary tables or views")
 	}
-	b.NeedSchema(t.Schema, privilege.Create)
-	p.Root, err = b.newRelation(ctx, t, columns, s.Options)
+	b.RequireSchemaPrivilege(t.Schema, privilege.Create)
+	p.Root, err = b.relationFromQuery(ctx, t, columns, s.Options)
 	return p, err
 }
 
 // refreshView binds the descriptor change of REFRESH MATERIALIZED VIEW, which records whether the view is
 // populated.
 func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
-	t, err := b.Alterable(s.Name)
+	t, err := b.LookupAlterable(s.Name)
 	switch {
 	case err != nil:
-		return nil, bind.Unplaced(err)
+		return nil, bind.WithoutPosition(err)
 	case t.View == nil:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "\"%s\" is not a materialized view", t.Name)
 	case !t.View.Materialized:
 		return nil, pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table or materialized view", t.Name)
 	}
-	b.NeedOwner(t.OID, catalog.TableClass)
+	b.RequireOwnership(t.OID, catalog.TableClass)
 	if s.Concurrently {
-		if err := b.refreshable(t, s.Empty); err != nil {
+		if err := b.checkConcurrentRefresh(t, s.Empty); err != nil {
 			return nil, err
 		}
 	}
-	out := &plan.AlterTable{None: t.View.Populated != s.Empty}
-	if !out.None {
-		next, v := clone(t), *t.View
+	out := &plan.AlterTable{NoOp: t.View.Populated != s.Empty}
+	if !out.NoOp {
+		next, v := cloneTable(t), *t.View
 		v.Populated = !s.Empty
 		next.View = &v
-		out.Spec = catalog.Change{Base: refOf(t), Table: next}
+		out.Spec = catalog.TableChange{Base: tableRefOf(t), Table: next}
 	}
 	return &plan.Plan{Tag: "REFRESH MATERIALIZED VIEW", Root: out}, nil
 }
 
 // checkConcurrentRefresh applies PostgreSQL's restrictions on REFRESH ... CONCURRENTLY. PostgreSQL needs a unique
 // index to compare the old and new rows.
-func (b *binder) refreshable(t *catalog.Table, empty bool) error {
+func (b *binder) checkConcurrentRefresh(t *catalog.Table, empty bool) error {
 	switch {
 	case empty:
-		return b.Denied(pgerror.New(pgerror.SyntaxError, "CONCURRENTLY and WITH NO DATA options cannot be used together"))
+		return b.PrivilegeErrorOr(pgerror.New(pgerror.SyntaxError, "CONCURRENTLY and WITH NO DATA options cannot be used together"))
 	case !t.View.Populated:
-		return b.Denied(pgerror.New(pgerror.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated"))
+		return b.PrivilegeErrorOr(pgerror.New(pgerror.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated"))
 	case !slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return x.Unique && x.Where == nil && x.Columns() != nil }):
-		return b.Denied(pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot refresh materialized view \"%s\" concurrently", b.Config.Catalog.SchemaName(t.Schema)+"."+t.Name).
+		return b.PrivilegeErrorOr(pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot refresh materialized view \"%s\" concurrently", b.Config.Catalog.SchemaName(t.Schema)+"."+t.Name).
 			WithHint("Create a unique index with no WHERE clause on one or more columns of the materialized view."))
 	}
 	return nil
 }
 
 // relationFromQuery completes the descriptor of a table or view whose columns come from a query.
-func (b *binder) newRelation(ctx context.Context, t *catalog.Table, columns []session.Column, options []ast.Option) (*plan.CreateTable, error) {
-	d := &definer{binder: b, table: t}
+func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, columns []session.Column, options []ast.Option) (*plan.CreateTable, error) {
+	d := &tableBuilder{binder: b, table: t}
 	for _, c := range columns {
-		if err := d.queryColumn(c); err != nil {
+		if err := d.addQueryColumn(c); err != nil {
 			return nil, err
 		}
 	}
 	if len(t.Columns) > maxColumns {
 		return nil, pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
-	if err := d.key(); err != nil {
+	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
-	o := placing{policy: "hash"}
+	o := placementOptions{policy: "hash"}
 	if err := o.set(options); err != nil {
 		return nil, err
 	}
 	t.Rules = o.rules
-	if err := b.place(ctx, t, o.policy, o.options); err != nil {
+	if err := b.setPlacement(ctx, t, o.policy, o.options); err != nil {
 		return nil, err
 	}
-	return &plan.CreateTable{Spec: catalog.TableSpec{Table: t, Owner: b.Config.Role}}, b.checkSize(t)
+	return &plan.CreateTable{Spec: catalog.TableSpec{Table: t, Owner: b.Config.Role}}, b.checkTableSize(t)
 }
 
 // addQueryColumn adds a column with the name and type of a query's output column.
-func (d *definer) queryColumn(c session.Column) error {
-	if err := newColumnName(d.table, c.Name); err != nil {
+func (d *tableBuilder) addQueryColumn(c session.Column) error {
+	if err := checkNewColumnName(d.table, c.Name); err != nil {
 		return err
 	}
 	if c.Type.IsPseudo() {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, c.Type)
 	}
 	d.table.Columns = append(d.table.Columns, catalog.Column{Name: c.Name, Type: c.Type})
-	d.declareLike(len(d.table.Columns)-1, c)
+	d.inheritDomainAndCollation(len(d.table.Columns)-1, c)
 	return nil
 }
 
 // inheritDomainAndCollation gives column i the domain and collation of the table column that the query reads it
 // from.
-func (d *definer) declareLike(i int, of session.Column) {
+func (d *tableBuilder) inheritDomainAndCollation(i int, of session.Column) {
 	c := &d.table.Columns[i]
 	c.Domain, c.Collation = nil, ""
 	from := d.binder.Config.Catalog.ColumnOf(object.OID(of.Table), int(of.Attribute))
@@ -217,43 +217,43 @@ func (d *definer) declareLike(i int, of session.Column) {
 
 // replaceView replaces the query of a view. The new query must keep the existing columns and may add more.
 func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []session.Column) (*plan.AlterTable, error) {
-	b.Use(old)
-	b.NeedOwner(old.OID, catalog.TableClass)
-	next := clone(old)
+	b.DependOnTable(old)
+	b.RequireOwnership(old.OID, catalog.TableClass)
+	next := cloneTable(old)
 	next.View = v
 	had := slices.DeleteFunc(slices.Clone(old.Columns), func(c catalog.Column) bool { return c.Hidden })
 	if len(columns) < len(had) {
-		return nil, b.Denied(pgerror.New(pgerror.InvalidTableDefinition, "cannot drop columns from view"))
+		return nil, b.PrivilegeErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot drop columns from view"))
 	}
 	for i, c := range had {
 		switch now := columns[i]; {
 		case now.Name != c.Name:
-			return nil, b.Denied(pgerror.New(pgerror.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", c.Name, now.Name).
+			return nil, b.PrivilegeErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", c.Name, now.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead."))
 		case now.Type != c.Type:
-			return nil, b.Denied(pgerror.New(pgerror.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s", c.Name, c.Type, now.Type))
+			return nil, b.PrivilegeErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s", c.Name, c.Type, now.Type))
 		}
 	}
-	d := &definer{binder: b, table: next}
+	d := &tableBuilder{binder: b, table: next}
 	for i, c := range had {
-		d.declareLike(slices.IndexFunc(next.Columns, func(o catalog.Column) bool { return o.Name == c.Name }), columns[i])
+		d.inheritDomainAndCollation(slices.IndexFunc(next.Columns, func(o catalog.Column) bool { return o.Name == c.Name }), columns[i])
 	}
 	for _, c := range columns[len(had):] {
-		if err := d.queryColumn(c); err != nil {
+		if err := d.addQueryColumn(c); err != nil {
 			return nil, err
 		}
 	}
 	if err := b.setWritable(next); err != nil {
 		return nil, err
 	}
-	return &plan.AlterTable{Spec: catalog.Change{Base: refOf(old), Table: next}}, b.checkSize(next)
+	return &plan.AlterTable{Spec: catalog.TableChange{Base: tableRefOf(old), Table: next}}, b.checkTableSize(next)
 }
 
 // setWritable determines whether a view is automatically updatable. It fails if the view has a CHECK OPTION but is
 // not updatable.
 func (b *binder) setWritable(t *catalog.Table) error {
 	var err error
-	if t.View.Writable, err = b.ViewWritable(t); t.View.Writable != nil || t.View.Check == catalog.NoCheck {
+	if t.View.Writable, err = b.UpdatableViewColumns(t); t.View.Writable != nil || t.View.Check == catalog.NoCheck {
 		return nil
 	}
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported {
@@ -264,13 +264,13 @@ func (b *binder) setWritable(t *catalog.Table) error {
 
 // alterTarget looks up the relation of an ALTER TABLE or ALTER VIEW, and checks that its kind supports every
 // action.
-func (b *binder) altered(s *ast.AlterTable) (*catalog.Table, error) {
-	t, err := b.Alterable(s.Table.Name)
+func (b *binder) alterTarget(s *ast.AlterTable) (*catalog.Table, error) {
+	t, err := b.LookupAlterable(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
 	if s.Kind != ast.PlainTable && t.Kind() != s.Kind.String() {
-		return nil, wrongKind(s.Kind, t.Name)
+		return nil, errWrongKind(s.Kind, t.Name)
 	}
 	if t.View == nil {
 		return t, nil
@@ -291,7 +291,7 @@ func (b *binder) altered(s *ast.AlterTable) (*catalog.Table, error) {
 
 // viewOptions parses the WITH (...) list and the CHECK OPTION of CREATE VIEW into v.
 func viewOptions(v *catalog.View, list []ast.Option, check string) error {
-	if err := eachOption(list, func(o *option) (err error) {
+	if err := eachOption(list, func(o *optionItem) (err error) {
 		switch o.Name {
 		case "security_barrier":
 			v.Barrier, err = o.bool()
@@ -306,18 +306,18 @@ func viewOptions(v *catalog.View, list []ast.Option, check string) error {
 					WithDetail("Valid values are \"local\" and \"cascaded\".")
 			}
 		default:
-			return o.unknown()
+			return o.errUnknown()
 		}
 		return err
 	}); err != nil {
-		return bind.Unplaced(err)
+		return bind.WithoutPosition(err)
 	}
 	v.Check = map[string]catalog.CheckOption{"local": catalog.LocalCheck, "cascaded": catalog.CascadedCheck}[check]
 	return nil
 }
 
 // setViewOptions handles ALTER VIEW ... SET (...) and RESET (...).
-func (a *alterer) setViewOptions(x *ast.SetOptions) error {
+func (a *tableAlterer) setViewOptions(x *ast.SetOptions) error {
 	v := *a.table.View
 	given := catalog.View{}
 	list := slices.Clone(x.Options)
@@ -347,12 +347,12 @@ func (a *alterer) setViewOptions(x *ast.SetOptions) error {
 
 // dependentViews returns the views that depend directly or indirectly on a column, in the order in which they would
 // be dropped.
-func (b *binder) readersOf(t *catalog.Table, column int) ([]dependent, error) {
+func (b *binder) dependentViews(t *catalog.Table, column int) ([]dependentObject, error) {
 	list, err := b.dependentsOf(b.columnDependent(t, column))
-	return slices.DeleteFunc(list, func(x dependent) bool { return x.table == nil }), err
+	return slices.DeleteFunc(list, func(x dependentObject) bool { return x.table == nil }), err
 }
 
 // errWrongKind returns the error for a relation that is not of the kind that the statement names.
-func wrongKind(kind ast.RelationKind, name string) *pgerror.Error {
+func errWrongKind(kind ast.RelationKind, name string) *pgerror.Error {
 	return pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a %s", name, kind)
 }

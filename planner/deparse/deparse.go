@@ -17,8 +17,8 @@ import (
 
 // Names formats object names, qualified as the session's search path requires.
 type Names interface {
-	catalog.Namer
-	datum.Names
+	catalog.NameFormatter
+	datum.CatalogNames
 }
 
 // View returns the text of a view's query, without a semicolon. It reports false if the query contains a construct
@@ -30,7 +30,7 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 			columns = append(columns, view.Columns[i].Name)
 		}
 	}
-	meant, err := bind.ViewMeanings(ctx, view, c)
+	meant, err := bind.BindViewQuery(ctx, view, c)
 	if err != nil {
 		return "", false
 	}
@@ -38,7 +38,7 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 	if err != nil {
 		return "", false
 	}
-	read, err := bind.QueryMeanings(ctx, text, c)
+	read, err := bind.BindQueryText(ctx, text, c)
 	if err != nil {
 		return "", false
 	}
@@ -58,32 +58,32 @@ const lineBreak = "\x00"
 
 var lineBreaks = regexp.MustCompile(" *" + lineBreak)
 
-func write(m *bind.Meanings, columns []string, names Names) (string, error) {
-	w := &writer{m: m, names: names, aliases: map[ast.TableExpr]string{}}
+func write(m *bind.QueryBindings, columns []string, names Names) (string, error) {
+	w := &queryWriter{m: m, names: names, aliases: map[ast.TableExpr]string{}}
 	text := w.query(m.Query, columns)
 	return lineBreaks.ReplaceAllString(text, "\n"), w.err
 }
 
-var errUnknown = errors.New("deparse: query contains an unsupported construct")
+var errUnsupported = errors.New("deparse: query contains an unsupported construct")
 
 // maxBytes limits the total size of all intermediate strings. The text of an inner part is copied once for each
 // enclosing part.
 const maxBytes = 8 << 20
 
 // queryWriter formats one query. Once err is set, the strings that it returns are meaningless.
-type writer struct {
-	m              *bind.Meanings
+type queryWriter struct {
+	m              *bind.QueryBindings
 	names          Names
 	indent         int
 	aliases        map[ast.TableExpr]string // the alias assigned to each FROM item
-	taken          []string                 // aliases of the current query and the enclosing queries
+	aliasesInScope []string                 // aliases of the current query and the enclosing queries
 	unnamed        *ast.Select              // the current subquery or right side of a set operation, whose column names are not visible
 	columns, parts int                      // numbers of column references and verbatim parts written so far
 	bytes          int
 	err            error
 }
 
-func (w *writer) fail(err error) string {
+func (w *queryWriter) fail(err error) string {
 	if w.err == nil {
 		w.err = err
 	}
@@ -91,9 +91,9 @@ func (w *writer) fail(err error) string {
 }
 
 // limitSize counts text toward maxBytes and returns it. It fails if the limit is exceeded.
-func (w *writer) counted(text string) string {
+func (w *queryWriter) limitSize(text string) string {
 	if w.bytes += len(text); w.bytes > maxBytes {
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	}
 	return text
 }
@@ -107,7 +107,7 @@ const (
 )
 
 // line starts a new line with the current indentation plus more spaces.
-func (w *writer) line(more int) string {
+func (w *queryWriter) line(more int) string {
 	n := max(w.indent, 0)
 	if n >= deepIndent {
 		n = (deepIndent + (n-deepIndent)/itemIndent) % deepIndent
@@ -116,14 +116,14 @@ func (w *writer) line(more int) string {
 }
 
 // clause starts a new line at the indentation of the current query's clauses, followed by text.
-func (w *writer) clause(more int, text string) string {
+func (w *queryWriter) clause(more int, text string) string {
 	w.indent -= queryIndent
 	defer func() { w.indent += queryIndent }()
 	return w.line(more) + text
 }
 
 // list joins the items of a select list or FROM clause, one per line.
-func (w *writer) list(items []string) string {
+func (w *queryWriter) list(items []string) string {
 	for i := 1; i < len(items); i++ {
 		if !strings.HasPrefix(items[i], lineBreak) {
 			items[i] = w.clause(itemIndent, items[i])
@@ -133,7 +133,7 @@ func (w *writer) list(items []string) string {
 }
 
 // joinFormatted formats each element of a list and joins the results with commas.
-func each[T any](list []T, write func(T) string) string {
+func joinFormatted[T any](list []T, write func(T) string) string {
 	texts := make([]string, len(list))
 	for i, x := range list {
 		texts[i] = write(x)
@@ -149,22 +149,22 @@ func when(holds bool, text string) string {
 }
 
 // query formats a query with the given output column names. If columns is nil, it uses the query's own names.
-func (w *writer) query(s *ast.Select, columns []string) string {
-	defer func(indent int, taken []string) { w.indent, w.taken = indent, taken }(w.indent, slices.Clip(w.taken))
+func (w *queryWriter) query(s *ast.Select, columns []string) string {
+	defer func(indent int, taken []string) { w.indent, w.aliasesInScope = indent, taken }(w.indent, slices.Clip(w.aliasesInScope))
 	names, types := w.m.Output(s)
 	if w.err != nil || len(s.Locking) > 0 || columns != nil && len(columns) != len(names) {
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	}
 	for _, e := range s.From {
-		w.name(e)
+		w.assignAliases(e)
 	}
-	text, out := w.with(s.With), &output{names: names}
+	text, out := w.with(s.With), &selectList{names: names}
 	switch {
 	case s.Op != ast.NoSetOp:
-		text += w.combined(s, columns)
+		text += w.setOperation(s, columns)
 	case s.Values != nil:
 		w.indent += queryIndent
-		text += " VALUES " + each(s.Values, func(row []ast.Expr) string {
+		text += " VALUES " + joinFormatted(s.Values, func(row []ast.Expr) string {
 			texts := make([]string, len(row))
 			for i := range min(len(row), len(types)) {
 				texts[i] = w.converted(row[i], types[i])
@@ -176,7 +176,7 @@ func (w *writer) query(s *ast.Select, columns []string) string {
 		if columns == nil {
 			columns = names
 		}
-		text += w.plain(s, out, columns, types)
+		text += w.simpleSelect(s, out, columns, types)
 	}
 	if len(s.OrderBy) > 0 {
 		text += w.clause(1, " ORDER BY ") + w.order(s.OrderBy, out)
@@ -190,20 +190,20 @@ func (w *writer) query(s *ast.Select, columns []string) string {
 	case s.Limit != nil:
 		text += w.clause(0, " LIMIT ") + w.value(s.Limit)
 	}
-	return w.counted(text)
+	return w.limitSize(text)
 }
 
-func (w *writer) with(with *ast.With) string {
+func (w *queryWriter) with(with *ast.With) string {
 	if with == nil {
 		return ""
 	}
 	w.indent += queryIndent
-	text := " WITH " + when(with.Recursive, "RECURSIVE ") + each(with.Tables, func(t ast.CTE) string {
+	text := " WITH " + when(with.Recursive, "RECURSIVE ") + joinFormatted(with.Tables, func(t ast.CTE) string {
 		s, ok := t.Query.(*ast.Select)
 		if !ok || t.Search != nil || t.Cycle != nil {
-			return w.fail(errUnknown)
+			return w.fail(errUnsupported)
 		}
-		return expr.QuoteIdent(t.Name) + when(t.Columns != nil, "("+each(t.Columns, quoted)+")") + " AS " +
+		return expr.QuoteIdent(t.Name) + when(t.Columns != nil, "("+joinFormatted(t.Columns, quoted)+")") + " AS " +
 			[...]string{"", "MATERIALIZED ", "NOT MATERIALIZED "}[t.Materialized] + "(" + w.line(0) + w.query(s, nil) + w.line(0) + ")"
 	})
 	w.indent -= queryIndent
@@ -213,7 +213,7 @@ func (w *writer) with(with *ast.With) string {
 func quoted(name ast.Ident) string { return expr.QuoteIdent(name.Name) }
 
 // setOperation formats UNION, INTERSECT and EXCEPT.
-func (w *writer) combined(s *ast.Select, columns []string) string {
+func (w *queryWriter) setOperation(s *ast.Select, columns []string) string {
 	side := func(q *ast.Select, chained bool) string {
 		defer func(around *ast.Select) { w.unnamed = around }(w.unnamed)
 		if q == s.Right || s == w.unnamed {
@@ -225,10 +225,10 @@ func (w *writer) combined(s *ast.Select, columns []string) string {
 		case q.Op == ast.NoSetOp:
 			return w.query(q, columns)
 		case chained:
-			return w.combined(q, columns)
+			return w.setOperation(q, columns)
 		}
 		w.indent += queryIndent
-		text := "(" + w.line(0) + w.combined(q, columns)
+		text := "(" + w.line(0) + w.setOperation(q, columns)
 		w.indent -= queryIndent
 		return text + w.line(0) + ")"
 	}
@@ -242,22 +242,22 @@ func (w *writer) combined(s *ast.Select, columns []string) string {
 	if !strings.HasPrefix(right, "("+lineBreak) {
 		right = w.line(0) + right
 	}
-	return w.counted(left + [...]string{"", "UNION ", "INTERSECT ", "EXCEPT "}[s.Op] + when(s.All, "ALL ") + right)
+	return w.limitSize(left + [...]string{"", "UNION ", "INTERSECT ", "EXCEPT "}[s.Op] + when(s.All, "ALL ") + right)
 }
 
 // selectList holds the output columns of a query, or the arguments of an aggregate, for clauses such as ORDER BY
 // that refer to them.
-type output struct {
+type selectList struct {
 	casts map[string]string // maps the text of an aggregate argument to its text with casts
 	names []string
 	items []func() (text string, name bool) // formats each column and reports whether it is a plain column name; nil for set operations and VALUES
 }
 
-func (w *writer) plain(s *ast.Select, out *output, columns []string, types []datum.Type) string {
+func (w *queryWriter) simpleSelect(s *ast.Select, out *selectList, columns []string, types []datum.Type) string {
 	var items []string
 	add := func(own string, write func() (string, bool)) {
 		if len(items) == len(columns) {
-			w.fail(errUnknown)
+			w.fail(errUnsupported)
 			return
 		}
 		text, _ := write()
@@ -274,11 +274,11 @@ func (w *writer) plain(s *ast.Select, out *output, columns []string, types []dat
 		}
 	}
 	if len(items) != len(columns) {
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	}
 	text := " SELECT" + when(s.Distinct, " DISTINCT")
 	if s.DistinctOn != nil {
-		text += " ON (" + each(s.DistinctOn, func(e ast.Expr) string { return w.key(e, out) }) + ")"
+		text += " ON (" + joinFormatted(s.DistinctOn, func(e ast.Expr) string { return w.key(e, out) }) + ")"
 	}
 	text += " " + w.list(items)
 	if s.From != nil {
@@ -292,20 +292,20 @@ func (w *writer) plain(s *ast.Select, out *output, columns []string, types []dat
 		text += w.clause(1, " WHERE ") + w.condition(s.Where)
 	}
 	if s.GroupBy != nil {
-		text += w.clause(1, " GROUP BY ") + when(s.GroupDistinct, "DISTINCT ") + each(s.GroupBy, func(e ast.Expr) string { return w.group(e, out) })
+		text += w.clause(1, " GROUP BY ") + when(s.GroupDistinct, "DISTINCT ") + joinFormatted(s.GroupBy, func(e ast.Expr) string { return w.group(e, out) })
 	}
 	if s.Having != nil {
 		text += w.clause(0, " HAVING ") + w.condition(s.Having)
 	}
 	if s.Windows != nil {
-		text += w.clause(1, " WINDOW ") + each(s.Windows, func(x ast.Window) string { return expr.QuoteIdent(x.Name) + " AS " + w.window(&x) })
+		text += w.clause(1, " WINDOW ") + joinFormatted(s.Windows, func(x ast.Window) string { return expr.QuoteIdent(x.Name) + " AS " + w.window(&x) })
 	}
 	return text
 }
 
 // key formats a grouping or sort key, which may refer to an output column. out is nil if the key cannot refer to
 // output columns.
-func (w *writer) key(e ast.Expr, out *output) string {
+func (w *queryWriter) key(e ast.Expr, out *selectList) string {
 	at := -1
 	if l, ok := e.(*ast.Literal); ok && l.Kind == ast.Integer && out != nil && out.casts == nil {
 		at, _ = strconv.Atoi(l.Text)
@@ -332,28 +332,28 @@ func (w *writer) key(e ast.Expr, out *output) string {
 	return "(" + text + ")"
 }
 
-func (w *writer) order(list []ast.SortItem, out *output) string {
-	return each(list, func(o ast.SortItem) string {
+func (w *queryWriter) order(list []ast.SortItem, out *selectList) string {
+	return joinFormatted(list, func(o ast.SortItem) string {
 		if o.Using.Name != "" {
-			return w.fail(errUnknown)
+			return w.fail(errUnsupported)
 		}
 		return w.key(o.Expr, out) + when(o.Desc, " DESC") +
 			when(o.Nulls == ast.NullsFirst && !o.Desc, " NULLS FIRST") + when(o.Nulls == ast.NullsLast && o.Desc, " NULLS LAST")
 	})
 }
 
-func (w *writer) group(e ast.Expr, out *output) string {
+func (w *queryWriter) group(e ast.Expr, out *selectList) string {
 	group := func(e ast.Expr) string { return w.group(e, out) }
 	switch e := e.(type) {
 	case *ast.Row:
 		if !e.Explicit {
-			return "(" + each(e.Args, group) + ")"
+			return "(" + joinFormatted(e.Args, group) + ")"
 		}
 	case *ast.GroupingSet:
 		if e.Kind != ast.Sets {
-			return [...]string{"", "ROLLUP", "CUBE"}[e.Kind] + "(" + each(e.Args, group) + ")"
+			return [...]string{"", "ROLLUP", "CUBE"}[e.Kind] + "(" + joinFormatted(e.Args, group) + ")"
 		}
-		return "GROUPING SETS (" + each(e.Args, func(set ast.Expr) string {
+		return "GROUPING SETS (" + joinFormatted(e.Args, func(set ast.Expr) string {
 			switch set.(type) {
 			case *ast.Row, *ast.GroupingSet:
 				return group(set)

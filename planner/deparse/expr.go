@@ -9,8 +9,8 @@ import (
 )
 
 // rebind binds an expression again, replacing the parts that this package formats with verbatim text.
-func (w *writer) bound(e ast.Expr) expr.Expr {
-	x, err := w.m.Again(e, w.part)
+func (w *queryWriter) rebind(e ast.Expr) expr.Expr {
+	x, err := w.m.Rebind(e, w.verbatimPart)
 	if err != nil {
 		w.fail(err)
 		return expr.NewNull()
@@ -18,34 +18,34 @@ func (w *writer) bound(e ast.Expr) expr.Expr {
 	return x
 }
 
-func (w *writer) text(x expr.Expr, err error) string {
+func (w *queryWriter) text(x expr.Expr, err error) string {
 	if err != nil {
 		return w.fail(err)
 	}
-	return w.counted(expr.Argument(x, w.names))
+	return w.limitSize(expr.DefinitionWithCasts(x, w.names))
 }
 
-func (w *writer) value(e ast.Expr) string { return w.text(w.bound(e), nil) }
+func (w *queryWriter) value(e ast.Expr) string { return w.text(w.rebind(e), nil) }
 
 // converted formats an expression with its implicit cast to a type.
-func (w *writer) converted(e ast.Expr, to datum.Type) string {
-	return w.text(expr.Coerce(w.bound(e), to.WithMod(-1), expr.Implicit))
+func (w *queryWriter) converted(e ast.Expr, to datum.Type) string {
+	return w.text(expr.Coerce(w.rebind(e), to.WithMod(-1), expr.Implicit))
 }
 
 // item formats an output column. An untyped literal is shown with a cast to its inferred type.
-func (w *writer) item(e ast.Expr, of datum.Type) string {
-	x := w.bound(e)
+func (w *queryWriter) item(e ast.Expr, of datum.Type) string {
+	x := w.rebind(e)
 	if x.Type() == datum.Unknown {
 		return w.text(expr.Coerce(x, of, expr.Implicit))
 	}
 	return w.text(x, nil)
 }
 
-func (w *writer) condition(e ast.Expr) string { return w.text(expr.CoerceBool(w.bound(e), "")) }
+func (w *queryWriter) condition(e ast.Expr) string { return w.text(expr.CoerceBool(w.rebind(e), "")) }
 
 // verbatimPart formats a subexpression and returns a verbatim node with its text. It returns nil for subexpressions
 // that package expr formats.
-func (w *writer) part(e ast.Expr) (expr.Expr, error) {
+func (w *queryWriter) verbatimPart(e ast.Expr) (expr.Expr, error) {
 	was := w.m.Bound[e]
 	if was == nil || w.err != nil {
 		return nil, w.err
@@ -55,35 +55,35 @@ func (w *writer) part(e ast.Expr) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if len(w.m.Columns[e]) != 1 {
-			return nil, errUnknown
+			return nil, errUnsupported
 		}
 		w.columns++
 		text, kind = w.column(w.m.Columns[e][0]), expr.VerbatimColumn
 	case *ast.Case:
-		text = w.branches(e, was.Type())
+		text = w.caseExpr(e, was.Type())
 	case *ast.Grouping:
-		text = "GROUPING(" + each(e.Args, w.value) + ")"
+		text = "GROUPING(" + joinFormatted(e.Args, w.value) + ")"
 	case *ast.Call:
 		if _, computed := was.(*expr.Column); !computed { // only calls that a separate plan stage computes are formatted here
 			return nil, nil
 		}
 		text = w.call(e)
 	case *ast.Subquery:
-		text, kind = w.inner(e.Query), expr.VerbatimQuery
+		text, kind = w.subquery(e.Query), expr.VerbatimQuery
 	case *ast.ArraySubquery:
-		text, kind = "ARRAY"+w.inner(e.Query), expr.VerbatimQuery
+		text, kind = "ARRAY"+w.subquery(e.Query), expr.VerbatimQuery
 	case *ast.Exists:
-		text, kind = "(EXISTS "+w.inner(e.Query)+")", expr.VerbatimQuery
+		text, kind = "(EXISTS "+w.subquery(e.Query)+")", expr.VerbatimQuery
 	case *ast.In:
 		if e.Query == nil {
 			return nil, nil
 		}
-		text, kind, not = w.compared(e.X, "=", false, e.Query), expr.VerbatimQuery, e.Not
+		text, kind, not = w.subqueryComparison(e.X, "=", false, e.Query), expr.VerbatimQuery, e.Not
 	case *ast.AnyAll:
 		if e.Query == nil {
 			return nil, nil
 		}
-		text, kind = w.compared(e.X, e.Op.Name, e.All, e.Query), expr.VerbatimQuery
+		text, kind = w.subqueryComparison(e.X, e.Op.Name, e.All, e.Query), expr.VerbatimQuery
 	default:
 		return nil, nil
 	}
@@ -96,7 +96,7 @@ func (w *writer) part(e ast.Expr) (expr.Expr, error) {
 }
 
 // subquery formats a subquery within an expression.
-func (w *writer) inner(s *ast.Select) string {
+func (w *queryWriter) subquery(s *ast.Select) string {
 	around := w.unnamed
 	defer func() { w.unnamed = around }()
 	w.unnamed = s
@@ -104,13 +104,13 @@ func (w *writer) inner(s *ast.Select) string {
 }
 
 // subqueryComparison formats an IN, ANY or ALL comparison of a value or row with a subquery.
-func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string {
+func (w *queryWriter) subqueryComparison(e ast.Expr, op string, all bool, s *ast.Select) string {
 	var left string
 	_, types := w.m.Output(s)
 	if row, ok := e.(*ast.Row); ok {
-		left = "(" + each(row.Args, w.value) + ")"
+		left = "(" + joinFormatted(row.Args, w.value) + ")"
 	} else if len(types) == 1 {
-		x, err := expr.NewOperator(op, w.bound(e), expr.NewColumn(0, types[0], ""))
+		x, err := expr.NewOperator(op, w.rebind(e), expr.NewColumn(0, types[0], ""))
 		if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 {
 			left = w.text(call.Args[0], err)
 			if _, converted := call.Args[0].(*expr.Cast); !converted && needsParentheses(e) {
@@ -120,7 +120,7 @@ func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string
 	}
 	switch {
 	case left == "":
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	case all:
 		op += " ALL"
 	case op == "=":
@@ -128,7 +128,7 @@ func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string
 	default:
 		op += " ANY"
 	}
-	return "(" + left + " " + op + " " + w.inner(s) + ")"
+	return "(" + left + " " + op + " " + w.subquery(s) + ")"
 }
 
 // needsParentheses reports whether PostgreSQL puts an expression in parentheses when it is compared with a subquery. It
@@ -142,18 +142,18 @@ func needsParentheses(e ast.Expr) bool {
 }
 
 // caseExpr formats a CASE expression.
-func (w *writer) branches(e *ast.Case, of datum.Type) string {
+func (w *queryWriter) caseExpr(e *ast.Case, of datum.Type) string {
 	text := w.line(0) + "CASE"
 	w.indent += itemIndent
 	var operand expr.Expr
 	if e.Operand != nil {
-		x, err := expr.ResolveUnknown(w.bound(e.Operand))
+		x, err := expr.ResolveUnknown(w.rebind(e.Operand))
 		if operand, text = x, text+" "+w.text(x, err); err != nil {
 			return ""
 		}
 	}
 	for _, b := range e.Whens {
-		text += w.line(0) + "WHEN " + w.branch(operand, b.Cond) + " THEN " + w.converted(b.Result, of)
+		text += w.line(0) + "WHEN " + w.whenClause(operand, b.Cond) + " THEN " + w.converted(b.Result, of)
 	}
 	if text += w.line(0) + "ELSE "; e.Else != nil {
 		text += w.converted(e.Else, of)
@@ -166,11 +166,11 @@ func (w *writer) branches(e *ast.Case, of datum.Type) string {
 
 // whenClause formats the condition of a WHEN clause or, if the CASE has an operand, the value that the operand is
 // compared with.
-func (w *writer) branch(operand expr.Expr, e ast.Expr) string {
+func (w *queryWriter) whenClause(operand expr.Expr, e ast.Expr) string {
 	if operand == nil {
 		return w.condition(e)
 	}
-	value := w.bound(e)
+	value := w.rebind(e)
 	x, _ := expr.NewOperator("=", operand, value)
 	if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 && value.Type() == datum.Unknown {
 		value = call.Args[1]
@@ -179,21 +179,21 @@ func (w *writer) branch(operand expr.Expr, e ast.Expr) string {
 }
 
 // call formats a call of an aggregate, a window function or a set-returning function.
-func (w *writer) call(e *ast.Call) string {
+func (w *queryWriter) call(e *ast.Call) string {
 	if e.ArgNames != nil || e.Variadic || e.Special {
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	}
 	args := make([]expr.Expr, len(e.Args))
 	for i := range args {
-		args[i] = w.bound(e.Args[i])
+		args[i] = w.rebind(e.Args[i])
 	}
-	out := &output{casts: map[string]string{}}
+	out := &selectList{casts: map[string]string{}}
 	if a, err := expr.NewAggregate(e.Name, e.Star, args, nil, false, nil); err == nil && len(a.Args) == len(args) {
 		for i, x := range a.Args {
 			out.casts[w.text(args[i], nil)], args[i] = w.text(x, nil), x
 		}
 	}
-	text := w.names.FunctionName(e.Name) + "(" + when(e.Distinct, "DISTINCT ") + when(e.Star, "*") + each(args, func(x expr.Expr) string { return w.text(x, nil) })
+	text := w.names.FunctionName(e.Name) + "(" + when(e.Distinct, "DISTINCT ") + when(e.Star, "*") + joinFormatted(args, func(x expr.Expr) string { return w.text(x, nil) })
 	if e.OrderBy != nil {
 		text += when(e.WithinGroup, ") WITHIN GROUP (") + when(!e.WithinGroup, " ") + "ORDER BY " + w.order(e.OrderBy, out)
 	}
@@ -209,26 +209,26 @@ func (w *writer) call(e *ast.Call) string {
 	return text + " OVER " + w.window(e.Over)
 }
 
-func (w *writer) window(x *ast.Window) string {
+func (w *queryWriter) window(x *ast.Window) string {
 	var parts []string
 	if x.Base != "" {
 		parts = append(parts, expr.QuoteIdent(x.Base))
 	}
 	if x.PartitionBy != nil {
-		parts = append(parts, "PARTITION BY "+each(x.PartitionBy, func(e ast.Expr) string { return w.key(e, nil) }))
+		parts = append(parts, "PARTITION BY "+joinFormatted(x.PartitionBy, func(e ast.Expr) string { return w.key(e, nil) }))
 	}
 	if x.OrderBy != nil {
 		parts = append(parts, "ORDER BY "+w.order(x.OrderBy, nil))
 	}
 	if x.Frame != ast.NoFrame {
-		parts = append(parts, [...]string{"", "RANGE", "ROWS", "GROUPS"}[x.Frame]+" BETWEEN "+w.end(x.Start)+" AND "+w.end(x.End)+
+		parts = append(parts, [...]string{"", "RANGE", "ROWS", "GROUPS"}[x.Frame]+" BETWEEN "+w.frameBound(x.Start)+" AND "+w.frameBound(x.End)+
 			[...]string{"", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"}[x.Exclude])
 	}
 	return "(" + strings.Join(parts, " ") + ")"
 }
 
 // frameBound formats the start or end of a window frame.
-func (w *writer) end(b ast.Bound) string {
+func (w *queryWriter) frameBound(b ast.Bound) string {
 	words := [...]string{"UNBOUNDED PRECEDING", " PRECEDING", "CURRENT ROW", " FOLLOWING", "UNBOUNDED FOLLOWING"}[b.Kind]
 	if b.Offset == nil {
 		return words

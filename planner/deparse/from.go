@@ -11,7 +11,7 @@ import (
 )
 
 // assignAliases assigns aliases that are unique in the current scope to a FROM item and the items nested in it.
-func (w *writer) name(e ast.TableExpr) {
+func (w *queryWriter) assignAliases(e ast.TableExpr) {
 	var wanted string
 	switch e := e.(type) {
 	case *ast.Table:
@@ -21,26 +21,26 @@ func (w *writer) name(e ast.TableExpr) {
 	case *ast.TableFunc:
 		wanted = cmp.Or(e.Alias, ast.SelectItem{Expr: e.Call}.Name())
 	case *ast.Join:
-		w.name(e.Left)
-		w.name(e.Right)
+		w.assignAliases(e.Left)
+		w.assignAliases(e.Right)
 		wanted = e.Alias
 	}
 	name := wanted
-	for n := 1; name != "" && slices.Contains(w.taken, name); n++ {
+	for n := 1; name != "" && slices.Contains(w.aliasesInScope, name); n++ {
 		name = wanted + "_" + strconv.Itoa(n)
 	}
-	w.aliases[e], w.taken = name, append(w.taken, name)
+	w.aliases[e], w.aliasesInScope = name, append(w.aliasesInScope, name)
 }
 
 // tableName returns the current name of a table, without its schema.
-func (w *writer) tableName(e *ast.Table) string {
+func (w *queryWriter) tableName(e *ast.Table) string {
 	if t := w.m.Tables[e]; t != nil {
 		return t.Name
 	}
 	return e.Name.Name
 }
 
-func (w *writer) column(r bind.Referent) string {
+func (w *queryWriter) column(r bind.ColumnOrigin) string {
 	name := "*"
 	if r.Name != "" {
 		name = expr.QuoteIdent(r.Name)
@@ -52,14 +52,14 @@ func (w *writer) column(r bind.Referent) string {
 }
 
 // alias formats the alias of a FROM item. If columns is true, it includes the column aliases.
-func (w *writer) alias(e ast.TableExpr, columns bool) string {
+func (w *queryWriter) alias(e ast.TableExpr, columns bool) string {
 	if w.aliases[e] == "" {
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	}
-	return " " + expr.QuoteIdent(w.aliases[e]) + when(columns, "("+each(w.m.Names[e], expr.QuoteIdent)+")")
+	return " " + expr.QuoteIdent(w.aliases[e]) + when(columns, "("+joinFormatted(w.m.Names[e], expr.QuoteIdent)+")")
 }
 
-func (w *writer) from(e ast.TableExpr) string {
+func (w *queryWriter) from(e ast.TableExpr) string {
 	switch e := e.(type) {
 	case *ast.Table:
 		name := when(e.Name.Schema != "" && e.Name.Schema != "pg_catalog", expr.QuoteIdent(e.Name.Schema)+".") + expr.QuoteIdent(e.Name.Name)
@@ -81,14 +81,14 @@ func (w *writer) from(e ast.TableExpr) string {
 			return when(e.Lateral || w.columns > before, "LATERAL ") + text + when(e.Ordinality, " WITH ORDINALITY") + w.alias(e, true)
 		}
 	case *ast.Join:
-		return w.counted(w.join(e))
+		return w.limitSize(w.join(e))
 	}
-	return w.fail(errUnknown)
+	return w.fail(errUnsupported)
 }
 
-func (w *writer) join(e *ast.Join) string {
+func (w *queryWriter) join(e *ast.Join) string {
 	if e.UsingAlias != "" {
-		return w.fail(errUnknown)
+		return w.fail(errUnsupported)
 	}
 	left, right, on := w.from(e.Left), w.from(e.Right), ""
 	if inner, ok := e.Right.(*ast.Join); ok && inner.Alias == "" {
@@ -97,7 +97,7 @@ func (w *writer) join(e *ast.Join) string {
 	words := [...]string{" JOIN ", " LEFT JOIN ", " RIGHT JOIN ", " FULL JOIN ", " JOIN "}[e.Kind]
 	switch merged := w.m.Merged[e]; {
 	case merged != nil:
-		on = " USING (" + each(merged, expr.QuoteIdent) + ")"
+		on = " USING (" + joinFormatted(merged, expr.QuoteIdent) + ")"
 	case e.On != nil:
 		on = " ON " + w.condition(e.On)
 	case words == " JOIN ":

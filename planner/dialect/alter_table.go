@@ -15,47 +15,47 @@ func (p *parser) drop() (ast.Statement, error) {
 		return p.dropPolicy()
 	case p.atRole():
 		return p.dropRole()
-	case next.word("schema"):
+	case next.isWord("schema"):
 		return p.dropSchema()
-	case next.word("database"):
+	case next.isWord("database"):
 		return p.dropDatabase()
-	case next.word("owned"):
+	case next.isWord("owned"):
 		return p.dropOwned()
-	case next.word("index"):
+	case next.isWord("index"):
 		return p.dropIndex()
-	case next.word("sequence"):
+	case next.isWord("sequence"):
 		return p.dropSequence()
-	case next.word("type"), next.word("domain"):
+	case next.isWord("type"), next.isWord("domain"):
 		return p.dropType()
-	case next.word("extension"):
+	case next.isWord("extension"):
 		return p.dropExtension()
 	}
 	d := &ast.DropTable{Pos: p.pos()}
 	var ok bool
 	if d.Kind, ok = p.relationKind(); !ok {
-		return p.otherObject("DROP")
+		return p.unsupportedObject("DROP")
 	}
 	var err error
-	d.IfExists, d.Names, d.Cascade, err = dropped(p, p.qualifiedName)
+	d.IfExists, d.Names, d.Cascade, err = parseDropList(p, p.qualifiedName)
 	return d, err
 }
 
 // truncate parses TRUNCATE.
 func (p *parser) truncate() (ast.Statement, error) {
 	t := &ast.Truncate{Pos: at(p.advance())}
-	p.word("table")
+	p.acceptWord("table")
 	for {
 		table, err := p.relation()
 		if err != nil {
 			return nil, err
 		}
 		t.Tables = append(t.Tables, *table)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			break
 		}
 	}
-	if !p.words("continue", "identity") {
-		t.RestartIdentity = p.words("restart", "identity")
+	if !p.acceptWords("continue", "identity") {
+		t.RestartIdentity = p.acceptWords("restart", "identity")
 	}
 	t.Cascade = p.dropBehavior()
 	return t, nil
@@ -68,29 +68,29 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterPolicy()
 	case p.atRole():
 		return p.alterRole()
-	case next.word("default") && p.peek(2).word("privileges"):
+	case next.isWord("default") && p.peek(2).isWord("privileges"):
 		return p.alterDefaults()
-	case next.word("database"):
+	case next.isWord("database"):
 		return p.alterDatabase()
-	case next.word("schema"):
+	case next.isWord("schema"):
 		return p.alterSchema()
-	case next.word("extension"):
+	case next.isWord("extension"):
 		return p.alterExtension()
-	case next.word("partition"):
+	case next.isWord("partition"):
 		return p.alterPartition()
-	case next.word("sequence"):
+	case next.isWord("sequence"):
 		return p.alterSequence()
-	case next.word("type"):
+	case next.isWord("type"):
 		return p.alterType()
-	case next.word("domain"):
+	case next.isWord("domain"):
 		return p.alterDomain()
-	case next.word("index"):
+	case next.isWord("index"):
 		return p.alterIndex()
 	}
 	a := &ast.AlterTable{Pos: p.pos()}
 	var ok bool
 	if a.Kind, ok = p.relationKind(); !ok {
-		return p.otherObject("ALTER")
+		return p.unsupportedObject("ALTER")
 	}
 	if p.atWord("all") {
 		p.i = len(p.toks) - 1
@@ -113,7 +113,7 @@ func (p *parser) alter() (ast.Statement, error) {
 			return nil, err
 		}
 		a.Actions = append(a.Actions, action)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return a, nil
 		}
 	}
@@ -125,16 +125,16 @@ func (p *parser) rename() (ast.AlterAction, error) {
 	var from, to ast.Ident
 	var err error
 	switch {
-	case p.word("to"):
+	case p.acceptWord("to"):
 		to, err = p.colID()
 		return &ast.RenameTable{Pos: at(t), To: to}, err
-	case p.word("constraint"):
+	case p.acceptWord("constraint"):
 		if from, to, err = p.fromTo(); err != nil {
 			return nil, err
 		}
 		return &ast.RenameConstraint{Pos: at(t), From: from, To: to}, nil
 	}
-	p.word("column")
+	p.acceptWord("column")
 	if from, to, err = p.fromTo(); err != nil {
 		return nil, err
 	}
@@ -161,58 +161,58 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	t := p.tok()
 	next := p.peek(1)
 	switch {
-	case t.word("add"):
+	case t.isWord("add"):
 		return p.alterAdd()
-	case t.word("drop") && !next.word("expression"):
+	case t.isWord("drop") && !next.isWord("expression"):
 		return p.alterDrop()
-	case p.words("alter", "constraint"):
+	case p.acceptWords("alter", "constraint"):
 		name, err := p.colID()
 		c := ast.Constraint{}
 		for p.deferrable(&c) {
 		}
 		return &ast.AlterConstraint{Pos: at(t), Name: name, Deferrable: c.Deferrable, Deferred: c.Deferred}, err
-	case t.word("alter"):
+	case t.isWord("alter"):
 		return p.alterColumn()
-	case (t.word("set") || t.word("reset")) && next.symbol("("):
+	case (t.isWord("set") || t.isWord("reset")) && next.isSymbol("("):
 		reset, options, err := p.setOrReset()
 		return &ast.SetOptions{Pos: at(t), Reset: reset, Options: options}, err
-	case p.words("set", "schema"):
+	case p.acceptWords("set", "schema"):
 		name, err := p.colID()
 		return &ast.SetSchema{Pos: at(t), Schema: name}, err
-	case p.words("cluster", "on"), p.words("replica", "identity", "using", "index"):
+	case p.acceptWords("cluster", "on"), p.acceptWords("replica", "identity", "using", "index"):
 		name, err := p.colID()
 		return &ast.SetStorage{Pos: at(t), Index: name}, err
-	case p.words("set", "without", "cluster"), p.words("set", "logged"), p.words("set", "unlogged"),
-		p.words("set", "without", "oids"), p.words("enable", "trigger", "user"), p.words("disable", "trigger", "user"),
-		p.words("replica", "identity", "default"), p.words("replica", "identity", "full"), p.words("replica", "identity", "nothing"):
+	case p.acceptWords("set", "without", "cluster"), p.acceptWords("set", "logged"), p.acceptWords("set", "unlogged"),
+		p.acceptWords("set", "without", "oids"), p.acceptWords("enable", "trigger", "user"), p.acceptWords("disable", "trigger", "user"),
+		p.acceptWords("replica", "identity", "default"), p.acceptWords("replica", "identity", "full"), p.acceptWords("replica", "identity", "nothing"):
 		return &ast.SetStorage{Pos: at(t)}, nil
-	case t.word("set") && next.word("tablespace") && p.peek(2).text == defaultTablespace:
+	case t.isWord("set") && next.isWord("tablespace") && p.peek(2).text == defaultTablespace:
 		p.i += 3
 		return &ast.SetStorage{Pos: at(t)}, nil
-	case p.words("enable", "trigger", "all"), p.words("disable", "trigger", "all"):
-		return &ast.SetTriggers{Pos: at(t), Disable: t.word("disable")}, nil
-	case p.words("owner", "to"):
+	case p.acceptWords("enable", "trigger", "all"), p.acceptWords("disable", "trigger", "all"):
+		return &ast.SetTriggers{Pos: at(t), Disable: t.isWord("disable")}, nil
+	case p.acceptWords("owner", "to"):
 		name, err := p.roleName()
 		return &ast.SetOwner{Pos: at(t), Owner: name}, err
-	case p.words("validate", "constraint"):
+	case p.acceptWords("validate", "constraint"):
 		name, err := p.colID()
 		return &ast.ValidateConstraint{Pos: at(t), Name: name}, err
 	case p.atAnyWord("alter", "drop", "set", "disable", "enable", "cluster", "owner", "force", "no",
 		"inherit", "of", "not", "replica", "attach", "detach", "options", "rename"):
-		return p.otherAction(2)
+		return p.unsupportedAction(2)
 	}
 	return nil, p.syntaxError()
 }
 
 // unsupportedAction skips an ALTER TABLE action that ssmr does not support. It names the action after its leading
 // keywords, of which it uses at most words.
-func (p *parser) otherAction(words int) (ast.AlterAction, error) {
+func (p *parser) unsupportedAction(words int) (ast.AlterAction, error) {
 	a := &ast.UnsupportedAction{Pos: p.pos(), What: "ALTER TABLE ..."}
 	for n := 0; n < words && p.tok().kind == kindKeyword; n++ {
 		a.What += " " + upper(p.advance().text)
 	}
 	for p.tok().kind != kindEnd && !p.atSymbol(",") {
-		if t := p.tok(); t.symbol("(") && t.match > 0 {
+		if t := p.tok(); t.isSymbol("(") && t.match > 0 {
 			p.i = int(t.match)
 		}
 		p.i++
@@ -228,7 +228,7 @@ func (p *parser) alterAdd() (ast.AlterAction, error) {
 		return &ast.AddConstraint{Pos: at(t), Constraint: c}, err
 	}
 	a := &ast.AddColumn{Pos: at(t)}
-	p.word("column")
+	p.acceptWord("column")
 	var err error
 	if a.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err
@@ -240,14 +240,14 @@ func (p *parser) alterAdd() (ast.AlterAction, error) {
 // alterDrop parses DROP of a column or a constraint.
 func (p *parser) alterDrop() (ast.AlterAction, error) {
 	t := p.advance()
-	if p.word("constraint") {
+	if p.acceptWord("constraint") {
 		d := &ast.DropConstraint{Pos: at(t), IfExists: p.ifExists()}
 		var err error
 		d.Name, err = p.colID()
 		d.Cascade = p.dropBehavior()
 		return d, err
 	}
-	p.word("column")
+	p.acceptWord("column")
 	d := &ast.DropColumn{Pos: at(t), IfExists: p.ifExists()}
 	var err error
 	d.Name, err = p.colID()
@@ -259,41 +259,41 @@ func (p *parser) alterDrop() (ast.AlterAction, error) {
 func (p *parser) alterColumn() (ast.AlterAction, error) {
 	start := p.i
 	a := &ast.AlterColumn{Pos: at(p.advance())}
-	p.word("column")
+	p.acceptWord("column")
 	var err error
 	if p.tok().kind == kindInteger { // an index column, referenced by number
 		p.i = start
-		return p.otherAction(1)
+		return p.unsupportedAction(1)
 	}
 	if a.Name, err = p.colID(); err != nil {
 		return nil, err
 	}
-	if ok, err := p.columnValues(a); ok || err != nil {
+	if ok, err := p.alterDefaultOrNotNull(a); ok || err != nil {
 		return a, err
 	}
 	switch {
-	case p.words("set", "statistics"):
-		a.Change = ast.SetStored
-		p.symbol("-")
+	case p.acceptWords("set", "statistics"):
+		a.Change = ast.SetColumnStorage
+		p.acceptSymbol("-")
 		if p.tok().kind != kindInteger {
 			return nil, p.syntaxError()
 		}
 		p.i++
-	case p.words("set", "storage"), p.words("set", "compression"):
-		a.Change = ast.SetStored
+	case p.acceptWords("set", "storage"), p.acceptWords("set", "compression"):
+		a.Change = ast.SetColumnStorage
 		_, err = p.label()
-	case p.atAnyWord("set", "reset") && p.peek(1).symbol("("): // column options, such as n_distinct
-		a.Change = ast.SetStored
+	case p.atAnyWord("set", "reset") && p.peek(1).isSymbol("("): // column options, such as n_distinct
+		a.Change = ast.SetColumnStorage
 		_, _, err = p.setOrReset()
-	case p.word("type"), p.words("set", "data", "type"):
+	case p.acceptWord("type"), p.acceptWords("set", "data", "type"):
 		a.Change = ast.SetType
-		err = p.newType(a)
+		err = p.alterColumnType(a)
 	default:
-		if ok, err := p.identity(a); ok || err != nil {
+		if ok, err := p.alterIdentity(a); ok || err != nil {
 			return a, err
 		}
 		if p.atAnyWord("set", "drop", "add", "reset") {
-			return p.otherAction(2)
+			return p.unsupportedAction(2)
 		}
 		return nil, p.syntaxError()
 	}
@@ -301,18 +301,18 @@ func (p *parser) alterColumn() (ast.AlterAction, error) {
 }
 
 // alterDefaultOrNotNull parses SET or DROP of DEFAULT or NOT NULL. It returns false if none of them comes next.
-func (p *parser) columnValues(a *ast.AlterColumn) (ok bool, err error) {
+func (p *parser) alterDefaultOrNotNull(a *ast.AlterColumn) (ok bool, err error) {
 	switch {
-	case p.words("set", "default"):
+	case p.acceptWords("set", "default"):
 		a.Change = ast.SetDefault
 		from := p.i
 		a.Expr, err = p.expr()
-		a.Text = p.between(from)
-	case p.words("drop", "default"):
+		a.Text = p.textSince(from)
+	case p.acceptWords("drop", "default"):
 		a.Change = ast.DropDefault
-	case p.words("set", "not", "null"):
+	case p.acceptWords("set", "not", "null"):
 		a.Change = ast.SetNotNull
-	case p.words("drop", "not", "null"):
+	case p.acceptWords("drop", "not", "null"):
 		a.Change = ast.DropNotNull
 	default:
 		return false, nil
@@ -321,22 +321,22 @@ func (p *parser) columnValues(a *ast.AlterColumn) (ok bool, err error) {
 }
 
 // alterColumnType parses the rest of ALTER COLUMN ... TYPE.
-func (p *parser) newType(a *ast.AlterColumn) error {
+func (p *parser) alterColumnType(a *ast.AlterColumn) error {
 	var err error
 	if a.Type, err = p.typeName(); err != nil {
 		return err
 	}
-	if p.word("collate") {
+	if p.acceptWord("collate") {
 		collation, err := p.qualifiedName()
 		if err != nil {
 			return err
 		}
 		a.Collation = &collation
 	}
-	if p.word("using") {
+	if p.acceptWord("using") {
 		from := p.i
 		a.Expr, err = p.expr()
-		a.Text = p.between(from)
+		a.Text = p.textSince(from)
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 
 // commentObjectKinds lists the kinds of objects that COMMENT ON identifies by a single, possibly qualified, name.
 // The kinds that belong to a schema come first.
-var commented = [][]string{
+var commentObjectKinds = [][]string{
 	{"table"}, {"view"}, {"materialized", "view"}, {"sequence"}, {"index"}, {"type"}, {"domain"},
 	{"schema"}, {"database"}, {"role"}, {"extension"},
 }
@@ -33,7 +33,7 @@ func (p *parser) comment() (ast.Statement, error) {
 	if err := p.expectWord("is"); err != nil {
 		return nil, err
 	}
-	if !p.word("null") {
+	if !p.acceptWord("null") {
 		c.Text, err = p.stringLiteral()
 	}
 	return c, err
@@ -41,17 +41,17 @@ func (p *parser) comment() (ast.Statement, error) {
 
 // commentTarget parses the object of COMMENT ON. It returns false if ssmr does not support that kind of object.
 func (p *parser) commentTarget(c *ast.Comment) (known bool, err error) {
-	for _, words := range commented {
-		if p.words(words...) {
+	for _, words := range commentObjectKinds {
+		if p.acceptWords(words...) {
 			c.On = strings.Join(words, " ")
 			c.Name, err = p.qualifiedName()
 			return true, err
 		}
 	}
 	switch {
-	case p.word("column"):
+	case p.acceptWord("column"):
 		c.On = "column"
-		names, err := p.dotted()
+		names, err := p.dottedNames()
 		if err != nil {
 			return false, err
 		}

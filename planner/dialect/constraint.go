@@ -7,7 +7,7 @@ import (
 
 // constraintName parses an optional CONSTRAINT name.
 func (p *parser) constraintName() (string, error) {
-	if !p.word("constraint") {
+	if !p.acceptWord("constraint") {
 		return "", nil
 	}
 	name, err := p.colID()
@@ -21,25 +21,25 @@ func (p *parser) columnConstraint() (c ast.Constraint, ok bool, err error) {
 		return c, false, err
 	}
 	switch {
-	case p.words("not", "null"):
+	case p.acceptWords("not", "null"):
 		c.Kind = ast.NotNullConstraint
-	case p.word("null"):
+	case p.acceptWord("null"):
 		c.Kind = ast.NullConstraint
-	case p.word("default"):
+	case p.acceptWord("default"):
 		c.Kind = ast.DefaultConstraint
 		start := p.i
 		c.Expr, err = p.basicExpr()
-		c.Text = p.between(start)
-	case p.word("unique"):
+		c.Text = p.textSince(start)
+	case p.acceptWord("unique"):
 		c.Kind = ast.UniqueConstraint
 		err = p.indexClauses(&c)
-	case p.words("primary", "key"):
+	case p.acceptWords("primary", "key"):
 		c.Kind = ast.PrimaryKeyConstraint
 		err = p.indexClauses(&c)
-	case p.word("check"):
+	case p.acceptWord("check"):
 		c.Kind = ast.CheckConstraint
 		err = p.checkExpr(&c)
-	case p.word("generated"):
+	case p.acceptWord("generated"):
 		err = p.generated(&c)
 	case p.atWord("references"):
 		c.Kind = ast.ForeignKeyConstraint
@@ -63,11 +63,11 @@ func (p *parser) constraintAttributes(list []ast.Constraint) bool {
 // of them comes next.
 func (p *parser) deferrable(c *ast.Constraint) bool {
 	switch {
-	case p.word("deferrable"):
+	case p.acceptWord("deferrable"):
 		c.Deferrable = true
-	case p.words("initially", "deferred"):
+	case p.acceptWords("initially", "deferred"):
 		c.Deferrable, c.Deferred = true, true
-	case p.words("not", "deferrable"), p.words("initially", "immediate"):
+	case p.acceptWords("not", "deferrable"), p.acceptWords("initially", "immediate"):
 	default:
 		return false
 	}
@@ -84,11 +84,11 @@ func (p *parser) checkExpr(c *ast.Constraint) error {
 	if c.Expr, err = p.expr(); err != nil {
 		return err
 	}
-	c.Text = p.between(start)
+	c.Text = p.textSince(start)
 	if err := p.expectSymbol(")"); err != nil {
 		return err
 	}
-	c.NoInherit = p.words("no", "inherit")
+	c.NoInherit = p.acceptWords("no", "inherit")
 	return nil
 }
 
@@ -96,18 +96,18 @@ func (p *parser) checkExpr(c *ast.Constraint) error {
 func (p *parser) generated(c *ast.Constraint) error {
 	when := p.pos()
 	switch {
-	case p.word("always"):
+	case p.acceptWord("always"):
 		c.Always = true
-	case p.words("by", "default"):
+	case p.acceptWords("by", "default"):
 	default:
 		return p.syntaxError()
 	}
 	if err := p.expectWord("as"); err != nil {
 		return err
 	}
-	if p.word("identity") {
+	if p.acceptWord("identity") {
 		c.Kind = ast.IdentityConstraint
-		if !p.symbol("(") {
+		if !p.acceptSymbol("(") {
 			return nil
 		}
 		if err := p.sequenceOptions(&c.Sequence); err != nil {
@@ -135,13 +135,13 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 			return err
 		}
 	}
-	if p.atWord("with") && p.peek(1).symbol("(") {
+	if p.atWord("with") && p.peek(1).isSymbol("(") {
 		p.i++
 		if _, err := p.options(); err != nil { // index storage parameters, which ssmr ignores
 			return err
 		}
 	}
-	if position := p.pos(); p.words("using", "index") && !p.wordAndName("tablespace", defaultTablespace) {
+	if position := p.pos(); p.acceptWords("using", "index") && !p.acceptWordAndName("tablespace", defaultTablespace) {
 		return p.unsupported(position, "USING INDEX")
 	}
 	return nil
@@ -150,8 +150,8 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 // nullsDistinct parses NULLS [NOT] DISTINCT, if it comes next.
 func (p *parser) nullsDistinct(not *bool) error {
 	switch {
-	case p.words("nulls", "distinct"):
-	case p.words("nulls", "not", "distinct"):
+	case p.acceptWords("nulls", "distinct"):
+	case p.acceptWords("nulls", "not", "distinct"):
 		*not = true
 	case p.atWord("nulls"):
 		return p.syntaxError()
@@ -172,21 +172,21 @@ func (p *parser) references(c *ast.Constraint) error {
 			return err
 		}
 	}
-	if p.word("match") {
+	if p.acceptWord("match") {
 		if p.atWord("partial") {
 			return p.unsupported(p.pos(), "MATCH PARTIAL")
 		}
-		if c.MatchFull = p.word("full"); !c.MatchFull {
+		if c.MatchFull = p.acceptWord("full"); !c.MatchFull {
 			if err := p.expectWord("simple"); err != nil {
 				return err
 			}
 		}
 	}
-	for position := p.pos(); p.word("on"); position = p.pos() {
+	for position := p.pos(); p.acceptWord("on"); position = p.pos() {
 		switch {
-		case p.word("delete"):
+		case p.acceptWord("delete"):
 			c.OnDelete, c.Sets, err = p.referentialAction()
-		case p.word("update"):
+		case p.acceptWord("update"):
 			var sets []ast.Ident
 			if c.OnUpdate, sets, err = p.referentialAction(); sets != nil {
 				return pgerror.New(pgerror.FeatureNotSupported, "a column list with %s is only supported for ON DELETE actions", upper(c.OnUpdate)).At(position.Position())
@@ -205,15 +205,15 @@ func (p *parser) references(c *ast.Constraint) error {
 // DEFAULT.
 func (p *parser) referentialAction() (action string, sets []ast.Ident, err error) {
 	switch {
-	case p.word("cascade"):
+	case p.acceptWord("cascade"):
 		return "cascade", nil, nil
-	case p.word("restrict"):
+	case p.acceptWord("restrict"):
 		return "restrict", nil, nil
-	case p.words("no", "action"):
+	case p.acceptWords("no", "action"):
 		return "no action", nil, nil
-	case p.words("set", "null"):
+	case p.acceptWords("set", "null"):
 		action = "set null"
-	case p.words("set", "default"):
+	case p.acceptWords("set", "default"):
 		action = "set default"
 	default:
 		return "", nil, p.syntaxError()
@@ -227,7 +227,7 @@ func (p *parser) referentialAction() (action string, sets []ast.Ident, err error
 // atTableConstraint reports whether a constraint of a table comes next.
 func (p *parser) atTableConstraint() bool {
 	return p.atAnyWord("constraint", "check", "unique", "primary", "foreign") ||
-		p.atWord("exclude") && (p.peek(1).word("using") || p.peek(1).symbol("("))
+		p.atWord("exclude") && (p.peek(1).isWord("using") || p.peek(1).isSymbol("("))
 }
 
 // tableConstraint parses a constraint of a table.
@@ -237,16 +237,16 @@ func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 		return c, err
 	}
 	switch {
-	case p.word("check"):
+	case p.acceptWord("check"):
 		c.Kind = ast.CheckConstraint
 		err = p.checkExpr(&c)
-	case p.word("unique"):
+	case p.acceptWord("unique"):
 		c.Kind = ast.UniqueConstraint
 		err = p.keyColumns(&c)
-	case p.words("primary", "key"):
+	case p.acceptWords("primary", "key"):
 		c.Kind = ast.PrimaryKeyConstraint
 		err = p.keyColumns(&c)
-	case p.words("foreign", "key"):
+	case p.acceptWords("foreign", "key"):
 		c.Kind = ast.ForeignKeyConstraint
 		if c.Columns, err = p.colIDs(); err == nil {
 			if !p.atWord("references") {
@@ -264,9 +264,9 @@ func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 	}
 	for {
 		switch {
-		case p.words("not", "valid"):
+		case p.acceptWords("not", "valid"):
 			c.NotValid = true
-		case p.words("no", "inherit"):
+		case p.acceptWords("no", "inherit"):
 			c.NoInherit = true
 		case p.deferrable(&c):
 		default:
@@ -277,7 +277,7 @@ func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 
 // keyColumns parses the columns of UNIQUE and PRIMARY KEY.
 func (p *parser) keyColumns(c *ast.Constraint) error {
-	if p.words("using", "index") {
+	if p.acceptWords("using", "index") {
 		name, err := p.colID()
 		c.Index = name.Name
 		return err
@@ -291,7 +291,7 @@ func (p *parser) keyColumns(c *ast.Constraint) error {
 	if c.Columns, err = p.colIDs(); err != nil {
 		return err
 	}
-	if p.word("include") {
+	if p.acceptWord("include") {
 		if c.Include, err = p.colIDs(); err != nil {
 			return err
 		}

@@ -16,13 +16,13 @@ func (p *parser) copy() (ast.Statement, error) {
 	if p.atWord("binary") {
 		c.Options = append(c.Options, ast.CopyOption{Pos: at(p.advance()), Name: "format", Given: true, Text: "binary"})
 	}
-	if err := p.copied(c); err != nil {
+	if err := p.copyTarget(c); err != nil {
 		return nil, err
 	}
-	if err := p.copyEnd(c); err != nil {
+	if err := p.copyEndpoint(c); err != nil {
 		return nil, err
 	}
-	if p.word("using") || p.atWord("delimiters") {
+	if p.acceptWord("using") || p.atWord("delimiters") {
 		if !p.atWord("delimiters") {
 			return nil, p.syntaxError()
 		}
@@ -30,14 +30,14 @@ func (p *parser) copy() (ast.Statement, error) {
 			return nil, err
 		}
 	}
-	with := p.word("with")
+	with := p.acceptWord("with")
 	if err := p.copyOptions(c); err != nil {
 		return nil, err
 	}
 	if with && len(c.Options) == 0 && p.tok().kind != kindEnd {
 		return nil, p.syntaxError()
 	}
-	if t := p.tok(); p.word("where") {
+	if t := p.tok(); p.acceptWord("where") {
 		var err error
 		if c.Where, err = p.expr(); err != nil {
 			return nil, err
@@ -50,8 +50,8 @@ func (p *parser) copy() (ast.Statement, error) {
 }
 
 // copyTarget parses the table or query of a COPY, followed by FROM or TO.
-func (p *parser) copied(c *ast.Copy) (err error) {
-	if p.symbol("(") {
+func (p *parser) copyTarget(c *ast.Copy) (err error) {
+	if p.acceptSymbol("(") {
 		if !p.atQueryStatement() && !p.atSymbol("(") {
 			return p.syntaxError()
 		}
@@ -71,7 +71,7 @@ func (p *parser) copied(c *ast.Copy) (err error) {
 			return err
 		}
 	}
-	if c.From = p.word("from"); c.From {
+	if c.From = p.acceptWord("from"); c.From {
 		return nil
 	}
 	return p.expectWord("to")
@@ -79,16 +79,16 @@ func (p *parser) copied(c *ast.Copy) (err error) {
 
 // copyEndpoint parses the source or destination of the data. As in PostgreSQL, STDIN and STDOUT are
 // interchangeable.
-func (p *parser) copyEnd(c *ast.Copy) error {
+func (p *parser) copyEndpoint(c *ast.Copy) error {
 	t := p.tok()
 	what := "COPY TO a file"
 	if c.From {
 		what = "COPY FROM a file"
 	}
 	switch {
-	case p.word("stdin"), p.word("stdout"):
+	case p.acceptWord("stdin"), p.acceptWord("stdout"):
 		return nil
-	case p.word("program"):
+	case p.acceptWord("program"):
 		what = "COPY with a program"
 		if p.tok().kind != kindString {
 			return p.syntaxError()
@@ -102,7 +102,7 @@ func (p *parser) copyEnd(c *ast.Copy) error {
 
 // copyOptions parses the options of COPY, in either the parenthesized or the old syntax.
 func (p *parser) copyOptions(c *ast.Copy) error {
-	if !p.symbol("(") {
+	if !p.acceptSymbol("(") {
 		for p.tok().kind != kindEnd && !p.atWord("where") {
 			if err := p.oldCopyOption(c); err != nil {
 				return err
@@ -122,7 +122,7 @@ func (p *parser) copyOptions(c *ast.Copy) error {
 			}
 		}
 		c.Options = append(c.Options, o)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return p.expectSymbol(")")
 		}
 	}
@@ -133,9 +133,9 @@ func (p *parser) copyValue(o *ast.CopyOption) (err error) {
 	o.Given = true
 	t := p.tok()
 	switch {
-	case p.symbol("*"):
+	case p.acceptSymbol("*"):
 		o.All = true
-	case t.symbol("("):
+	case t.isSymbol("("):
 		o.Columns, err = p.colIDs()
 	case t.isLabel(), t.kind == kindString, t.kind == kindInteger, t.kind == kindNumeric:
 		o.Text = t.text
@@ -151,24 +151,24 @@ func (p *parser) oldCopyOption(c *ast.Copy) (err error) {
 	t := p.tok()
 	o := ast.CopyOption{Pos: at(t), Name: t.text}
 	switch {
-	case p.word("binary"), p.word("csv"):
+	case p.acceptWord("binary"), p.acceptWord("csv"):
 		o.Name, o.Given, o.Text = "format", true, t.text
-	case p.word("header"), p.word("freeze"):
+	case p.acceptWord("header"), p.acceptWord("freeze"):
 	case p.atAnyWord("delimiter", "null", "quote", "escape", "encoding"):
 		return p.copyString(c, t.text)
-	case p.word("force"):
+	case p.acceptWord("force"):
 		switch {
-		case p.word("quote"):
+		case p.acceptWord("quote"):
 			o.Name = "force_quote"
-		case p.words("not", "null"):
+		case p.acceptWords("not", "null"):
 			o.Name = "force_not_null"
-		case p.word("null"):
+		case p.acceptWord("null"):
 			o.Name = "force_null"
 		default:
 			return p.syntaxError()
 		}
 		o.Given = true
-		if o.Name == "force_quote" && p.symbol("*") {
+		if o.Name == "force_quote" && p.acceptSymbol("*") {
 			o.All = true
 			break
 		}
@@ -177,7 +177,7 @@ func (p *parser) oldCopyOption(c *ast.Copy) (err error) {
 			if err != nil {
 				return err
 			}
-			if o.Columns = append(o.Columns, name); !p.symbol(",") {
+			if o.Columns = append(o.Columns, name); !p.acceptSymbol(",") {
 				break
 			}
 		}
@@ -191,7 +191,7 @@ func (p *parser) oldCopyOption(c *ast.Copy) (err error) {
 // copyString parses an old-style option with a string value, such as DELIMITER [AS] ','.
 func (p *parser) copyString(c *ast.Copy, name string) (err error) {
 	o := ast.CopyOption{Pos: at(p.advance()), Name: name, Given: true}
-	p.word("as")
+	p.acceptWord("as")
 	o.Text, err = p.stringLiteral()
 	c.Options = append(c.Options, o)
 	return err

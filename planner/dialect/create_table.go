@@ -13,51 +13,51 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.atRole() {
 		return p.createRole()
 	}
-	if p.peek(1).word("schema") {
+	if p.peek(1).isWord("schema") {
 		return p.createSchema()
 	}
-	if p.peek(1).word("database") {
+	if p.peek(1).isWord("database") {
 		return p.createDatabase()
 	}
-	if p.peek(1).word("extension") {
+	if p.peek(1).isWord("extension") {
 		return p.createExtension()
 	}
-	if p.peek(1).word("type") {
+	if p.peek(1).isWord("type") {
 		return p.createType()
 	}
-	if p.peek(1).word("domain") {
+	if p.peek(1).isWord("domain") {
 		return p.createDomain()
 	}
-	if p.peek(1).word("index") || p.peek(1).word("unique") && p.peek(2).word("index") {
+	if p.peek(1).isWord("index") || p.peek(1).isWord("unique") && p.peek(2).isWord("index") {
 		return p.createIndex()
 	}
 	if p.atCreateView() {
 		return p.createView()
 	}
-	if p.peek(1).word("materialized") && p.peek(2).word("view") {
+	if p.peek(1).isWord("materialized") && p.peek(2).isWord("view") {
 		return p.createMaterializedView()
 	}
 	c := &ast.CreateTable{Pos: p.pos()}
 	start := p.i
 	p.i++
 	switch {
-	case p.word("unlogged"):
+	case p.acceptWord("unlogged"):
 		c.Persistence = ast.Unlogged
 	case p.atAnyWord("temp", "temporary", "global", "local"):
-		if !p.word("global") {
-			p.word("local")
+		if !p.acceptWord("global") {
+			p.acceptWord("local")
 		}
-		if !p.word("temp") && !p.word("temporary") {
+		if !p.acceptWord("temp") && !p.acceptWord("temporary") {
 			return nil, p.syntaxError()
 		}
 		c.Persistence = ast.Temporary
 	}
-	if p.word("sequence") {
+	if p.acceptWord("sequence") {
 		return p.createSequence(c.Pos, c.Persistence)
 	}
-	if !p.word("table") {
+	if !p.acceptWord("table") {
 		p.i = start
-		return p.otherObject("CREATE")
+		return p.unsupportedObject("CREATE")
 	}
 	var err error
 	if c.IfNotExists, err = p.ifNotExists(); err != nil {
@@ -70,7 +70,7 @@ func (p *parser) create() (ast.Statement, error) {
 	case p.atWord("of"), p.atWord("partition"):
 		return nil, p.unsupported(p.pos(), "CREATE TABLE ... %s OF",
 			map[bool]string{true: "PARTITION", false: ""}[p.atWord("partition")])
-	case p.tableAs():
+	case p.atCreateTableAs():
 		return p.createTableAs(c)
 	}
 	if err := p.tableElements(c); err != nil {
@@ -81,19 +81,19 @@ func (p *parser) create() (ast.Statement, error) {
 
 // atCreateTableAs reports whether CREATE TABLE name is followed by AS, possibly after column names and other
 // clauses.
-func (p *parser) tableAs() bool {
+func (p *parser) atCreateTableAs() bool {
 	n := 0
 	if p.atSymbol("(") {
-		if t := p.peek(2); !t.symbol(",") && !t.symbol(")") || p.tok().match < 0 {
+		if t := p.peek(2); !t.isSymbol(",") && !t.isSymbol(")") || p.tok().match < 0 {
 			return false
 		}
 		n = int(p.tok().match) - p.i + 1
 	}
 	for ; p.peek(n).kind != kindEnd; n++ {
-		if p.peek(n).word("as") {
+		if p.peek(n).isWord("as") {
 			return true
 		}
-		if p.peek(n).symbol("(") && p.peek(n).match > 0 {
+		if p.peek(n).isSymbol("(") && p.peek(n).match > 0 {
 			if n == 0 {
 				return false
 			}
@@ -108,7 +108,7 @@ func (p *parser) tableElements(c *ast.CreateTable) error {
 	if err := p.expectSymbol("("); err != nil {
 		return err
 	}
-	if p.symbol(")") {
+	if p.acceptSymbol(")") {
 		return nil
 	}
 	for {
@@ -132,7 +132,7 @@ func (p *parser) tableElements(c *ast.CreateTable) error {
 			}
 			c.Columns = append(c.Columns, def)
 		}
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return p.expectSymbol(")")
 		}
 	}
@@ -146,7 +146,7 @@ func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 		return l, err
 	}
 	for p.atAnyWord("including", "excluding") {
-		on := p.advance().word("including")
+		on := p.advance().isWord("including")
 		switch option := p.advance(); option.text {
 		case "defaults":
 			l.Defaults = on
@@ -176,30 +176,30 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 	for {
 		position := p.pos()
 		switch {
-		case p.atWords("with", "("), p.atWord("with") && p.peek(1).symbol("("):
+		case p.atWords("with", "("), p.atWord("with") && p.peek(1).isSymbol("("):
 			p.i++
 			options, err := p.options()
 			if err != nil {
 				return err
 			}
 			c.Options = append(c.Options, options...)
-		case p.words("without", "oids"), p.wordAndName("using", "heap"), p.wordAndName("tablespace", defaultTablespace):
+		case p.acceptWords("without", "oids"), p.acceptWordAndName("using", "heap"), p.acceptWordAndName("tablespace", defaultTablespace):
 		case p.atWord("inherits"):
 			return p.unsupported(position, "INHERITS")
 		case p.atWord("partition"):
 			return p.unsupported(position, "PARTITION BY")
 		case p.atWord("using"):
 			return p.unsupported(position, "an access method of a table")
-		case p.words("on", "commit"):
+		case p.acceptWords("on", "commit"):
 			if c.Persistence != ast.Temporary && c.Name.Schema != "pg_temp" {
 				return pgerror.New(pgerror.InvalidTableDefinition, "ON COMMIT can only be used on temporary tables")
 			}
 			switch {
-			case p.word("drop"):
+			case p.acceptWord("drop"):
 				c.OnCommit = ast.DropAtCommit
-			case p.words("delete", "rows"):
+			case p.acceptWords("delete", "rows"):
 				c.OnCommit = ast.DeleteRows
-			case !p.words("preserve", "rows"):
+			case !p.acceptWords("preserve", "rows"):
 				return p.syntaxError()
 			}
 		case p.atWord("tablespace"):
@@ -215,7 +215,7 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 const defaultTablespace = "pg_default"
 
 // acceptWordAndName consumes the given keyword and name if both come next, and reports whether they did.
-func (p *parser) wordAndName(word, name string) bool {
+func (p *parser) acceptWordAndName(word, name string) bool {
 	if next := p.peek(1); !p.atWord(word) || !next.isLabel() || next.text != name {
 		return false
 	}
@@ -235,7 +235,7 @@ func (p *parser) columnDef() (ast.ColumnDef, error) {
 	}
 	for {
 		switch {
-		case p.word("collate"):
+		case p.acceptWord("collate"):
 			collation, err := p.qualifiedName()
 			if err != nil {
 				return def, err
@@ -245,7 +245,7 @@ func (p *parser) columnDef() (ast.ColumnDef, error) {
 			}
 			def.Collation = &collation
 			continue
-		case p.wordAndName("compression", "pglz"), p.wordAndName("compression", "lz4"), p.words("compression", "default"):
+		case p.acceptWordAndName("compression", "pglz"), p.acceptWordAndName("compression", "lz4"), p.acceptWords("compression", "default"):
 			continue
 		case p.atAnyWord("compression", "storage", "options"):
 			return def, p.unsupported(p.pos(), "%s of a column", upper(p.tok().text))
@@ -276,13 +276,13 @@ func (p *parser) options() ([]ast.Option, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.symbol("=") {
+		if p.acceptSymbol("=") {
 			if o.Value, err = p.optionValue(); err != nil {
 				return nil, err
 			}
 		}
 		list = append(list, o)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return list, p.expectSymbol(")")
 		}
 	}
@@ -298,7 +298,7 @@ func (p *parser) optionName() (ast.Option, error) {
 		return ast.Option{}, err
 	}
 	o := ast.Option{Pos: name.Pos, Name: name.Name}
-	if p.symbol(".") {
+	if p.acceptSymbol(".") {
 		second, err := p.label()
 		if err != nil {
 			return o, err
@@ -312,7 +312,7 @@ func (p *parser) optionName() (ast.Option, error) {
 func (p *parser) optionValue() (ast.Expr, error) {
 	t := p.tok()
 	switch {
-	case t.symbol("+"), t.symbol("-"), t.kind == kindInteger, t.kind == kindNumeric:
+	case t.isSymbol("+"), t.isSymbol("-"), t.kind == kindInteger, t.kind == kindNumeric:
 		return p.signedNumber()
 	case t.kind == kindString, t.isLabel():
 		p.i++
@@ -324,9 +324,9 @@ func (p *parser) optionValue() (ast.Expr, error) {
 // signedNumber parses a number that may have a sign.
 func (p *parser) signedNumber() (ast.Expr, error) {
 	first := p.tok()
-	negative := p.symbol("-")
+	negative := p.acceptSymbol("-")
 	if !negative {
-		p.symbol("+")
+		p.acceptSymbol("+")
 	}
 	t := p.tok()
 	kind := ast.Integer

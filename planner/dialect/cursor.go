@@ -15,7 +15,7 @@ func (p *parser) cursor() (ast.Statement, error) {
 		return p.fetch()
 	}
 	c := &ast.CloseCursor{Pos: at(p.advance())}
-	if p.word("all") {
+	if p.acceptWord("all") {
 		c.All = true
 		return c, nil
 	}
@@ -34,24 +34,24 @@ func (p *parser) declare() (ast.Statement, error) {
 	d.Name = name.Name
 	for !p.atWord("cursor") {
 		switch {
-		case p.words("no", "scroll"):
+		case p.acceptWords("no", "scroll"):
 			d.NoScroll = true
-		case p.word("scroll"):
+		case p.acceptWord("scroll"):
 			d.Scroll = true
-		case p.word("binary"):
+		case p.acceptWord("binary"):
 			d.Binary = true
-		case p.word("insensitive"):
+		case p.acceptWord("insensitive"):
 			d.Insensitive = true
-		case p.word("asensitive"):
+		case p.acceptWord("asensitive"):
 		default:
 			return nil, p.syntaxError()
 		}
 	}
 	p.i++
-	if p.words("with", "hold") {
+	if p.acceptWords("with", "hold") {
 		d.Hold = true
 	} else {
-		p.words("without", "hold")
+		p.acceptWords("without", "hold")
 	}
 	if err := p.expectWord("for"); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (p *parser) declare() (ast.Statement, error) {
 	if d.Query, err = p.selectStatement(); err != nil {
 		return nil, err
 	}
-	d.Text, d.Offset = p.between(start), int(p.toks[start].char)-1
+	d.Text, d.Offset = p.textSince(start), int(p.toks[start].char)-1
 	return d, nil
 }
 
@@ -74,8 +74,8 @@ func (p *parser) fetch() (ast.Statement, error) {
 	if err := p.fetchDirection(f); err != nil {
 		return nil, err
 	}
-	if !p.word("from") {
-		p.word("in")
+	if !p.acceptWord("from") {
+		p.acceptWord("in")
 	}
 	name, err := p.colID()
 	f.Cursor = name.Name
@@ -89,28 +89,28 @@ func (p *parser) fetchDirection(f *ast.Fetch) error {
 		return nil
 	}
 	switch {
-	case p.word("next"):
-	case p.word("prior"):
+	case p.acceptWord("next"):
+	case p.acceptWord("prior"):
 		f.Direction = ast.Backward
-	case p.word("first"):
+	case p.acceptWord("first"):
 		f.Direction = ast.Absolute
-	case p.word("last"):
+	case p.acceptWord("last"):
 		f.Direction, f.Count = ast.Absolute, -1
-	case p.word("absolute"):
+	case p.acceptWord("absolute"):
 		f.Direction = ast.Absolute
 		return p.fetchNumber(f)
-	case p.word("relative"):
+	case p.acceptWord("relative"):
 		f.Direction = ast.Relative
 		return p.fetchNumber(f)
-	case p.word("all"):
+	case p.acceptWord("all"):
 		f.All = true
-	case p.word("forward"):
+	case p.acceptWord("forward"):
 		return p.fetchForward(f)
-	case p.word("backward"):
+	case p.acceptWord("backward"):
 		f.Direction = ast.Backward
 		return p.fetchForward(f)
 	default:
-		if t := p.tok(); t.kind == kindInteger || t.symbol("-") || t.symbol("+") {
+		if t := p.tok(); t.kind == kindInteger || t.isSymbol("-") || t.isSymbol("+") {
 			return p.fetchNumber(f)
 		}
 	}
@@ -119,11 +119,11 @@ func (p *parser) fetchDirection(f *ast.Fetch) error {
 
 // fetchForward parses the optional count of FORWARD and BACKWARD.
 func (p *parser) fetchForward(f *ast.Fetch) error {
-	if p.word("all") {
+	if p.acceptWord("all") {
 		f.All = true
 		return nil
 	}
-	if t := p.tok(); t.kind == kindInteger || t.symbol("-") || t.symbol("+") {
+	if t := p.tok(); t.kind == kindInteger || t.isSymbol("-") || t.isSymbol("+") {
 		return p.fetchNumber(f)
 	}
 	return nil

@@ -14,10 +14,10 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 	if c.Name, err = p.colID(); err != nil {
 		return nil, err
 	}
-	p.word("with")
+	p.acceptWord("with")
 	for p.tok().kind != kindEnd {
-		if p.word("owner") {
-			p.symbol("=")
+		if p.acceptWord("owner") {
+			p.acceptSymbol("=")
 			owner, err := p.roleName()
 			if err != nil {
 				return nil, err
@@ -55,16 +55,16 @@ func (p *parser) atAlterableOption() bool {
 func (p *parser) databaseOption(verb string) error {
 	t := p.advance()
 	name := strings.ToLower(p.src[t.start:t.end])
-	if name == "connection" && p.word("limit") {
+	if name == "connection" && p.acceptWord("limit") {
 		name += " limit"
 	}
 	values, known := databaseOptions[name]
 	if !known {
 		return p.syntaxErrorAt(t)
 	}
-	p.symbol("=")
+	p.acceptSymbol("=")
 	start := p.tok()
-	p.symbol("-")
+	p.acceptSymbol("-")
 	end := p.advance()
 	if end.kind == kindEnd {
 		return p.syntaxErrorAt(end)
@@ -90,14 +90,14 @@ func (p *parser) dropDatabase() (ast.Statement, error) {
 	if d.Name, err = p.colID(); err != nil {
 		return nil, err
 	}
-	if with := p.word("with"); with || p.atSymbol("(") {
-		for more := p.symbol("("); more; more = p.symbol(",") {
+	if with := p.acceptWord("with"); with || p.atSymbol("(") {
+		for more := p.acceptSymbol("("); more; more = p.acceptSymbol(",") {
 			if err := p.expectWord("force"); err != nil {
 				return nil, err
 			}
 			d.Force = true
 		}
-		if !d.Force || !p.symbol(")") {
+		if !d.Force || !p.acceptSymbol(")") {
 			return nil, p.syntaxError()
 		}
 	}

@@ -14,7 +14,7 @@ func (p *parser) do() (ast.Statement, error) {
 	var body *token
 	for p.tok().kind != kindEnd {
 		switch t := p.tok(); {
-		case p.word("language"):
+		case p.acceptWord("language"):
 			name := p.tok()
 			if _, err := p.colID(); err != nil && name.kind != kindString {
 				return nil, err
@@ -34,7 +34,7 @@ func (p *parser) do() (ast.Statement, error) {
 	if body == nil {
 		return nil, p.syntaxError()
 	}
-	block, err := readBlock(p.pace.ctx, body.text)
+	block, err := parsePLpgSQL(p.canceler.ctx, body.text)
 	if err != nil {
 		if e := pgerror.As(err); e != nil {
 			e.Position = 0 // it is relative to the block, not the statement
@@ -47,15 +47,15 @@ func (p *parser) do() (ast.Statement, error) {
 
 // plpgsqlParser parses the subset of PL/pgSQL that DO supports. It uses the SQL lexer, because the tokens are
 // almost the same.
-type blockReader struct {
+type plpgsqlParser struct {
 	src   string
 	toks  []token
 	i     int
 	depth int
 }
 
-func readBlock(ctx context.Context, text string) (*ast.Block, error) {
-	r := &blockReader{src: text}
+func parsePLpgSQL(ctx context.Context, text string) (*ast.Block, error) {
+	r := &plpgsqlParser{src: text}
 	l := newLexer(ctx, text)
 	for {
 		t, err := l.next()
@@ -65,17 +65,17 @@ func readBlock(ctx context.Context, text string) (*ast.Block, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r.toks = l.keep(r.toks, t); t.kind == kindEnd {
+		if r.toks = l.appendToken(r.toks, t); t.kind == kindEnd {
 			break
 		}
 	}
-	if l.pace.err != nil {
-		return nil, l.pace.err
+	if l.canceler.err != nil {
+		return nil, l.canceler.err
 	}
-	if err := r.refuse("declare"); err != nil {
+	if err := r.rejectUnsupported("declare"); err != nil {
 		return nil, err
 	}
-	if !r.take("begin") {
+	if !r.accept("begin") {
 		return nil, r.syntaxError()
 	}
 	b, err := r.block()
@@ -85,17 +85,17 @@ func readBlock(ctx context.Context, text string) (*ast.Block, error) {
 	return b, err
 }
 
-func (r *blockReader) tok() *token { return &r.toks[r.i] }
+func (r *plpgsqlParser) tok() *token { return &r.toks[r.i] }
 
-func (r *blockReader) text(t *token) string { return r.src[t.start:t.end] }
+func (r *plpgsqlParser) text(t *token) string { return r.src[t.start:t.end] }
 
 // at reports whether the next token is the given word, ignoring case.
-func (r *blockReader) at(word string) bool {
+func (r *plpgsqlParser) at(word string) bool {
 	t := r.tok()
 	return (t.kind == kindIdent || t.kind == kindKeyword) && strings.EqualFold(r.text(t), word)
 }
 
-func (r *blockReader) take(word string) bool {
+func (r *plpgsqlParser) accept(word string) bool {
 	if !r.at(word) {
 		return false
 	}
@@ -103,7 +103,7 @@ func (r *blockReader) take(word string) bool {
 	return true
 }
 
-func (r *blockReader) syntaxError() error {
+func (r *plpgsqlParser) syntaxError() error {
 	t := r.tok()
 	if t.kind == kindEnd {
 		return pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
@@ -112,7 +112,7 @@ func (r *blockReader) syntaxError() error {
 }
 
 // rejectUnsupported returns a "not supported" error if the next token is one of words.
-func (r *blockReader) refuse(words ...string) error {
+func (r *plpgsqlParser) rejectUnsupported(words ...string) error {
 	for _, w := range words {
 		if r.at(w) {
 			return pgerror.NotSupported("%s in DO", strings.ToUpper(w))
@@ -121,8 +121,8 @@ func (r *blockReader) refuse(words ...string) error {
 	return nil
 }
 
-func (r *blockReader) semicolon() error {
-	if !r.tok().symbol(";") {
+func (r *plpgsqlParser) semicolon() error {
+	if !r.tok().isSymbol(";") {
 		return r.syntaxError()
 	}
 	r.i++
@@ -130,7 +130,7 @@ func (r *blockReader) semicolon() error {
 }
 
 // block parses a block from after its BEGIN through its END.
-func (r *blockReader) block() (*ast.Block, error) {
+func (r *plpgsqlParser) block() (*ast.Block, error) {
 	if r.depth++; r.depth > MaxDepth {
 		return nil, errTooDeep(int(r.tok().char))
 	}
@@ -140,8 +140,8 @@ func (r *blockReader) block() (*ast.Block, error) {
 	if b.Steps, err = r.steps("exception", "end"); err != nil {
 		return nil, err
 	}
-	if r.take("exception") {
-		for r.take("when") {
+	if r.accept("exception") {
+		for r.accept("when") {
 			h, err := r.handler()
 			if err != nil {
 				return nil, err
@@ -149,7 +149,7 @@ func (r *blockReader) block() (*ast.Block, error) {
 			b.Handlers = append(b.Handlers, h)
 		}
 	}
-	if !r.take("end") {
+	if !r.accept("end") {
 		return nil, r.syntaxError()
 	}
 	if r.tok().kind != kindEnd {
@@ -159,14 +159,14 @@ func (r *blockReader) block() (*ast.Block, error) {
 }
 
 // steps parses statements up to, but not including, one of the words in ends.
-func (r *blockReader) steps(ends ...string) (list []ast.BlockStep, err error) {
+func (r *plpgsqlParser) steps(ends ...string) (list []ast.BlockStep, err error) {
 	for {
 		for _, end := range ends {
 			if r.at(end) {
 				return list, nil
 			}
 		}
-		if r.take("null") {
+		if r.accept("null") {
 			if err := r.semicolon(); err != nil {
 				return nil, err
 			}
@@ -180,71 +180,71 @@ func (r *blockReader) steps(ends ...string) (list []ast.BlockStep, err error) {
 	}
 }
 
-func (r *blockReader) step() (s ast.BlockStep, err error) {
-	if err := r.refuse("declare", "for", "foreach", "while", "loop", "return", "case", "get", "assert", "exit", "continue",
+func (r *plpgsqlParser) step() (s ast.BlockStep, err error) {
+	if err := r.rejectUnsupported("declare", "for", "foreach", "while", "loop", "return", "case", "get", "assert", "exit", "continue",
 		"open", "fetch", "close", "move", "commit", "rollback"); err != nil {
 		return s, err
 	}
 	switch next := r.toks[min(r.i+1, len(r.toks)-1)]; {
-	case r.take("begin"):
+	case r.accept("begin"):
 		s.Block, err = r.block()
-	case r.take("if"):
+	case r.accept("if"):
 		s.Branches, err = r.branches()
-	case r.take("raise"):
+	case r.accept("raise"):
 		s.Raise, err = r.raise()
-	case r.take("perform"):
-		s.SQL, err = r.until(";")
+	case r.accept("perform"):
+		s.SQL, err = r.textUntil(";")
 		s.SQL = "SELECT " + s.SQL
-	case r.take("execute"):
-		if r.tok().kind != kindString || !r.toks[r.i+1].symbol(";") {
+	case r.accept("execute"):
+		if r.tok().kind != kindString || !r.toks[r.i+1].isSymbol(";") {
 			return s, pgerror.NotSupported("EXECUTE of a non-constant string in DO")
 		}
 		s.SQL = r.tok().text
 		r.i += 2
-	case next.symbol(":=") || next.symbol("=") || next.symbol("."):
+	case next.isSymbol(":=") || next.isSymbol("=") || next.isSymbol("."):
 		return s, pgerror.NotSupported("an assignment in DO")
 	case r.at("select"), r.at("values"), r.at("table"):
 		return s, pgerror.New(pgerror.SyntaxError, "query has no destination for result data").
 			WithHint("If you want to discard the results of a SELECT, use PERFORM instead.")
 	default:
-		s.SQL, err = r.until(";")
+		s.SQL, err = r.textUntil(";")
 	}
 	return s, err
 }
 
 // textUntil returns the source text up to end, which is a word or a semicolon, and consumes end. It ignores
 // occurrences of end inside parentheses.
-func (r *blockReader) until(end string) (string, error) {
+func (r *plpgsqlParser) textUntil(end string) (string, error) {
 	first, depth := r.i, 0
 	for ; ; r.i++ {
 		switch t := r.tok(); {
 		case t.kind == kindEnd:
 			return "", r.syntaxError()
-		case t.symbol("("):
+		case t.isSymbol("("):
 			depth++
-		case t.symbol(")"):
+		case t.isSymbol(")"):
 			depth--
-		case depth <= 0 && (t.symbol(end) || end != ";" && r.at(end)):
+		case depth <= 0 && (t.isSymbol(end) || end != ";" && r.at(end)):
 			if r.i == first {
 				return "", r.syntaxError()
 			}
 			r.i++
 			return r.src[r.toks[first].start:r.toks[r.i-2].end], nil
-		case t.symbol(";"):
+		case t.isSymbol(";"):
 			return "", r.syntaxError()
 		}
 	}
 }
 
 // branches parses an IF statement from after the IF through its END IF.
-func (r *blockReader) branches() (list []ast.Branch, err error) {
+func (r *plpgsqlParser) branches() (list []ast.Branch, err error) {
 	if r.depth++; r.depth > MaxDepth {
 		return nil, errTooDeep(int(r.tok().char))
 	}
 	defer func() { r.depth-- }()
-	for more := true; more; more = r.take("elsif") || r.take("elseif") {
+	for more := true; more; more = r.accept("elsif") || r.accept("elseif") {
 		var b ast.Branch
-		if b.Condition, err = r.until("then"); err != nil {
+		if b.Condition, err = r.textUntil("then"); err != nil {
 			return nil, err
 		}
 		b.Condition = "SELECT (" + b.Condition + ")::boolean"
@@ -253,14 +253,14 @@ func (r *blockReader) branches() (list []ast.Branch, err error) {
 		}
 		list = append(list, b)
 	}
-	if r.take("else") {
+	if r.accept("else") {
 		var b ast.Branch
 		if b.Steps, err = r.steps("end"); err != nil {
 			return nil, err
 		}
 		list = append(list, b)
 	}
-	if !r.take("end") || !r.take("if") {
+	if !r.accept("end") || !r.accept("if") {
 		return nil, r.syntaxError()
 	}
 	return list, r.semicolon()
@@ -268,7 +268,7 @@ func (r *blockReader) branches() (list []ast.Branch, err error) {
 
 // conditionCodes maps PL/pgSQL condition names to SQLSTATEs. It lists only the conditions that DO blocks have been
 // seen to use.
-var conditions = map[string]string{
+var conditionCodes = map[string]string{
 	"others": "", "duplicate_object": "42710", "duplicate_table": "42P07", "duplicate_column": "42701", "duplicate_schema": "42P06",
 	"duplicate_function": "42723", "duplicate_database": "42P04", "duplicate_alias": "42712", "undefined_object": "42704",
 	"undefined_table": "42P01", "undefined_column": "42703", "undefined_function": "42883", "invalid_schema_name": "3F000",
@@ -280,8 +280,8 @@ var conditions = map[string]string{
 }
 
 // handler parses an exception handler, starting after its WHEN.
-func (r *blockReader) handler() (h ast.Handler, err error) {
-	for more := true; more; more = r.take("or") {
+func (r *plpgsqlParser) handler() (h ast.Handler, err error) {
+	for more := true; more; more = r.accept("or") {
 		t := r.tok()
 		r.i = min(r.i+1, len(r.toks)-1)
 		if strings.EqualFold(r.text(t), "sqlstate") && r.tok().kind == kindString {
@@ -289,13 +289,13 @@ func (r *blockReader) handler() (h ast.Handler, err error) {
 			r.i++
 			continue
 		}
-		code, known := conditions[strings.ToLower(r.text(t))]
+		code, known := conditionCodes[strings.ToLower(r.text(t))]
 		if !known {
 			return h, pgerror.New(pgerror.UndefinedObject, "unrecognized exception condition \"%s\"", r.text(t))
 		}
 		h.Codes = append(h.Codes, code)
 	}
-	if !r.take("then") {
+	if !r.accept("then") {
 		return h, r.syntaxError()
 	}
 	h.Steps, err = r.steps("when", "end")

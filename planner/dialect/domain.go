@@ -10,7 +10,7 @@ func (p *parser) createDomain() (ast.Statement, error) {
 	if d.Name, err = p.qualifiedName(); err != nil {
 		return nil, err
 	}
-	p.word("as")
+	p.acceptWord("as")
 	if d.Type, err = p.typeName(); err != nil {
 		return nil, err
 	}
@@ -35,11 +35,11 @@ func (p *parser) alterDomain() (ast.Statement, error) {
 		return nil, err
 	}
 	switch {
-	case p.words("rename", "to"):
+	case p.acceptWords("rename", "to"):
 		err = readInto(&a.Rename, p.colID)
-	case p.words("set", "schema"):
+	case p.acceptWords("set", "schema"):
 		err = readInto(&a.Schema, p.colID)
-	case p.words("owner", "to"):
+	case p.acceptWords("owner", "to"):
 		err = readInto(&a.Owner, p.roleName)
 	default:
 		d := &ast.AlterDomain{Pos: a.Pos, Name: a.Name}
@@ -53,27 +53,27 @@ func (p *parser) alterDomain() (ast.Statement, error) {
 func (p *parser) domainAction() (ast.AlterAction, error) {
 	t := p.tok()
 	switch next := p.peek(1); {
-	case p.word("add"):
+	case p.acceptWord("add"):
 		c, err := p.tableConstraint()
 		return &ast.AddConstraint{Pos: at(t), Constraint: c}, err
-	case t.word("drop") && next.word("constraint"):
+	case t.isWord("drop") && next.isWord("constraint"):
 		return p.alterDrop()
-	case p.words("validate", "constraint"):
+	case p.acceptWords("validate", "constraint"):
 		name, err := p.colID()
 		return &ast.ValidateConstraint{Pos: at(t), Name: name}, err
-	case p.words("rename", "constraint"):
+	case p.acceptWords("rename", "constraint"):
 		from, err := p.colID()
 		if err != nil {
 			return nil, err
 		}
-		if !p.word("to") {
+		if !p.acceptWord("to") {
 			return nil, p.syntaxError()
 		}
 		to, err := p.colID()
 		return &ast.RenameConstraint{Pos: at(t), From: from, To: to}, err
 	}
 	a := &ast.AlterColumn{Pos: at(t)}
-	if ok, err := p.columnValues(a); ok || err != nil {
+	if ok, err := p.alterDefaultOrNotNull(a); ok || err != nil {
 		return a, err
 	}
 	return nil, p.syntaxError()

@@ -14,8 +14,8 @@ func (p *parser) explain() (ast.Statement, error) {
 			return nil, err
 		}
 	} else {
-		e.Analyze = p.word("analyze") || p.word("analyse")
-		e.Verbose = p.word("verbose")
+		e.Analyze = p.acceptWord("analyze") || p.acceptWord("analyse")
+		e.Verbose = p.acceptWord("verbose")
 	}
 	var err error
 	switch {
@@ -86,7 +86,7 @@ func (p *parser) explainOptions(e *ast.Explain) error {
 		default:
 			e.Options = append(e.Options, o)
 		}
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return p.expectSymbol(")")
 		}
 	}

@@ -38,8 +38,8 @@ func (p *parser) exprList() ([]ast.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = add(list, e)
-		if !p.symbol(",") {
+		list = appendDoubling(list, e)
+		if !p.acceptSymbol(",") {
 			return list, nil
 		}
 	}
@@ -47,7 +47,7 @@ func (p *parser) exprList() ([]ast.Expr, error) {
 
 // exprOrDefault parses a value in INSERT or UPDATE, which is an expression or DEFAULT.
 func (p *parser) exprOrDefault() (ast.Expr, error) {
-	if t := p.tok(); t.word("default") {
+	if t := p.tok(); t.isWord("default") {
 		p.i++
 		return &ast.Default{Pos: at(t)}, nil
 	}
@@ -90,26 +90,26 @@ func (p *parser) prefix(basic bool) (ast.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return sign(t, x), nil
-	case t.kind == kindOp, t.word("operator") && p.peek(1).symbol("("):
+		return applySign(t, x), nil
+	case t.kind == kindOp, t.isWord("operator") && p.peek(1).isSymbol("("):
 		op, err := p.operatorName()
 		if err != nil {
 			return nil, err
 		}
 		x, err := p.binary(levelAdd, basic)
 		return &ast.Unary{Pos: at(t), Op: op, X: x}, err
-	case t.word("not") && !basic:
+	case t.isWord("not") && !basic:
 		p.i++
 		x, err := p.binary(levelNot, false)
 		return &ast.Not{Pos: at(t), X: x}, err
-	case t.word("default"):
+	case t.isWord("default"):
 		return nil, p.errorf(at(t), "DEFAULT is not allowed in this context")
 	}
 	return p.primary()
 }
 
 // applySign applies a unary + or - to x. A minus sign is folded into a numeric literal, as in gram.y's doNegate.
-func sign(t *token, x ast.Expr) ast.Expr {
+func applySign(t *token, x ast.Expr) ast.Expr {
 	if l, ok := x.(*ast.Literal); ok && t.text == "-" && (l.Kind == ast.Integer || l.Kind == ast.Numeric) {
 		text := "-" + l.Text
 		if l.Text[0] == '-' {
@@ -148,7 +148,7 @@ func (p *parser) infixLevel(basic bool) int {
 func (p *parser) infixWordLevel(t *token, basic bool) int {
 	switch t.text {
 	case "operator":
-		if p.peek(1).symbol("(") {
+		if p.peek(1).isSymbol("(") {
 			return levelOp
 		}
 		return 0
@@ -168,16 +168,16 @@ func (p *parser) infixWordLevel(t *token, basic bool) int {
 	case "between", "in", "like", "ilike", "overlaps":
 		return levelRange
 	case "similar":
-		if p.peek(1).word("to") {
+		if p.peek(1).isWord("to") {
 			return levelRange
 		}
 	case "not":
 		switch next := p.peek(1); {
-		case next.word("between"), next.word("in"), next.word("like"), next.word("ilike"), next.word("similar"):
+		case next.isWord("between"), next.isWord("in"), next.isWord("like"), next.isWord("ilike"), next.isWord("similar"):
 			return levelRange
 		}
 	case "at":
-		if p.peek(1).word("time") {
+		if p.peek(1).isWord("time") {
 			return levelAt
 		}
 	case "collate":
@@ -227,7 +227,7 @@ func (p *parser) infix(left ast.Expr, level int, basic bool) (ast.Expr, error) {
 // logical parses a chain of ANDs or of ORs into a single node.
 func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
 	args := []ast.Expr{left}
-	for p.word(t.text) {
+	for p.acceptWord(t.text) {
 		right, err := p.binary(level+1, false)
 		if err != nil {
 			return nil, err
@@ -251,7 +251,7 @@ func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
 func (p *parser) operatorName() (ast.Operator, error) {
 	t := p.advance()
 	op := ast.Operator{Pos: at(t), Name: t.text}
-	if !t.word("operator") {
+	if !t.isWord("operator") {
 		return op, nil
 	}
 	if err := p.expectSymbol("("); err != nil {
@@ -294,9 +294,9 @@ func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
 	case "notnull":
 		return &ast.IsNull{Pos: at(t), X: left, Not: true}, nil
 	}
-	not := p.word("not")
+	not := p.acceptWord("not")
 	what := p.tok()
-	if p.words("distinct", "from") {
+	if p.acceptWords("distinct", "from") {
 		right, err := p.binary(levelIs+1, basic)
 		if err != nil {
 			return nil, err
@@ -312,15 +312,15 @@ func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
 	if basic {
 		return nil, p.syntaxError()
 	}
-	if p.word("null") {
+	if p.acceptWord("null") {
 		return &ast.IsNull{Pos: at(t), X: left, Not: not}, nil
 	}
 	truth := ast.True
 	switch {
-	case p.word("true"):
-	case p.word("false"):
+	case p.acceptWord("true"):
+	case p.acceptWord("false"):
 		truth = ast.False
-	case p.word("unknown"):
+	case p.acceptWord("unknown"):
 		truth = ast.Unknown
 	default:
 		return nil, p.syntaxError()
@@ -353,7 +353,7 @@ func (p *parser) rangeTest(left ast.Expr, t *token) (ast.Expr, error) {
 	p.i++
 	not := false
 	what := t
-	if t.word("not") {
+	if t.isWord("not") {
 		not = true
 		what = p.advance()
 	}
@@ -400,17 +400,17 @@ func (p *parser) like(left ast.Expr, t *token, not bool, kind ast.LikeKind) (ast
 		return nil, err
 	}
 	e := &ast.Like{Pos: at(t), Kind: kind, X: left, Pattern: pattern, Not: not}
-	if p.word("escape") {
+	if p.acceptWord("escape") {
 		if e.Escape, err = p.binary(levelRange+1, false); err != nil {
 			return nil, err
 		}
 	}
-	return e, p.refuseChain(levelRange)
+	return e, p.rejectChain(levelRange)
 }
 
 // rejectChain returns a syntax error if the next operator has the given precedence level. It is used for
 // non-associative levels.
-func (p *parser) refuseChain(level int) error {
+func (p *parser) rejectChain(level int) error {
 	if p.infixLevel(false) == level {
 		return p.syntaxError()
 	}
@@ -420,10 +420,10 @@ func (p *parser) refuseChain(level int) error {
 // betweenTest parses the bounds of BETWEEN.
 func (p *parser) betweenTest(left ast.Expr, t *token, not bool) (ast.Expr, error) {
 	e := &ast.Between{Pos: at(t), X: left, Not: not}
-	if p.word("symmetric") {
+	if p.acceptWord("symmetric") {
 		e.Symmetric = true
 	} else {
-		p.word("asymmetric")
+		p.acceptWord("asymmetric")
 	}
 	var err error
 	if e.Lo, err = p.basicExpr(); err != nil {
@@ -435,7 +435,7 @@ func (p *parser) betweenTest(left ast.Expr, t *token, not bool) (ast.Expr, error
 	if e.Hi, err = p.binary(levelRange+1, false); err != nil {
 		return nil, err
 	}
-	return e, p.refuseChain(levelRange)
+	return e, p.rejectChain(levelRange)
 }
 
 // in parses the list or the query of IN.
@@ -458,7 +458,7 @@ func (p *parser) in(left ast.Expr, t *token, not bool) (ast.Expr, error) {
 
 // atAnyAll reports whether ANY, SOME or ALL comes next, followed by an opening parenthesis.
 func (p *parser) atAnyAll() bool {
-	return p.atAnyWord("any", "some", "all") && p.peek(1).symbol("(")
+	return p.atAnyWord("any", "some", "all") && p.peek(1).isSymbol("(")
 }
 
 // anyAll parses ANY (...), SOME (...) or ALL (...) after an operator.

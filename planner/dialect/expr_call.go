@@ -19,14 +19,14 @@ func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
 		return nil, err
 	}
 	if t := p.tok(); t.kind == kindString && t.start > 0 {
-		return p.modifiedConstant(c, t)
+		return p.typedLiteralWithModifiers(c, t)
 	}
-	return c, p.afterCall(c)
+	return c, p.callClauses(c)
 }
 
 // typedLiteralWithModifiers handles type(n) 'string' for a type whose name is not a keyword. The type(n) part has
 // already been parsed as the call c.
-func (p *parser) modifiedConstant(c *ast.Call, text *token) (ast.Expr, error) {
+func (p *parser) typedLiteralWithModifiers(c *ast.Call, text *token) (ast.Expr, error) {
 	typ := ast.TypeName{Pos: c.Pos, Schema: c.Schema, Name: c.Name}
 	for _, arg := range c.Args {
 		l, ok := arg.(*ast.Literal)
@@ -49,26 +49,26 @@ func (p *parser) modifiedConstant(c *ast.Call, text *token) (ast.Expr, error) {
 // arguments parses a call's arguments and the closing parenthesis.
 func (p *parser) arguments(c *ast.Call) error {
 	switch {
-	case p.symbol(")"):
+	case p.acceptSymbol(")"):
 		return nil
-	case p.atSymbol("*") && p.peek(1).symbol(")"):
+	case p.atSymbol("*") && p.peek(1).isSymbol(")"):
 		p.i += 2
 		c.Star = true
 		return nil
-	case p.word("distinct"):
+	case p.acceptWord("distinct"):
 		c.Distinct = true
 	default:
-		p.word("all")
+		p.acceptWord("all")
 	}
 	for {
 		if c.Variadic {
 			return p.syntaxError() // only the last argument can be VARIADIC
 		}
-		c.Variadic = p.word("variadic")
+		c.Variadic = p.acceptWord("variadic")
 		if err := p.argument(c); err != nil {
 			return err
 		}
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			break
 		}
 	}
@@ -84,7 +84,7 @@ func (p *parser) arguments(c *ast.Call) error {
 // argument parses one argument, which may have a name.
 func (p *parser) argument(c *ast.Call) error {
 	name := ""
-	if next := p.peek(1); p.tok().isFunctionName() && (next.symbol("=>") || next.symbol(":=")) {
+	if next := p.peek(1); p.tok().isFunctionName() && (next.isSymbol("=>") || next.isSymbol(":=")) {
 		name = p.tok().text
 		p.i += 2
 	}
@@ -103,7 +103,7 @@ func (p *parser) argument(c *ast.Call) error {
 }
 
 // callClauses parses the optional WITHIN GROUP, FILTER and OVER clauses of a function call.
-func (p *parser) afterCall(c *ast.Call) error {
+func (p *parser) callClauses(c *ast.Call) error {
 	if p.atWords("within", "group") {
 		p.i += 2
 		if c.OrderBy != nil {
@@ -130,7 +130,7 @@ func (p *parser) afterCall(c *ast.Call) error {
 			return err
 		}
 	}
-	if p.atWord("filter") && p.peek(1).symbol("(") {
+	if p.atWord("filter") && p.peek(1).isSymbol("(") {
 		p.i += 2
 		if err := p.expectWord("where"); err != nil {
 			return err
@@ -143,7 +143,7 @@ func (p *parser) afterCall(c *ast.Call) error {
 			return err
 		}
 	}
-	if !p.word("over") {
+	if !p.acceptWord("over") {
 		return nil
 	}
 	if p.atSymbol("(") {
@@ -167,7 +167,7 @@ func (p *parser) window() (ast.Window, error) {
 		p.i++
 	}
 	var err error
-	if p.words("partition", "by") {
+	if p.acceptWords("partition", "by") {
 		if w.PartitionBy, err = p.exprList(); err != nil {
 			return w, err
 		}
@@ -186,19 +186,19 @@ func (p *parser) window() (ast.Window, error) {
 // frame parses an optional frame of a window.
 func (p *parser) frame(w *ast.Window) error {
 	switch {
-	case p.word("range"):
+	case p.acceptWord("range"):
 		w.Frame = ast.RangeFrame
-	case p.word("rows"):
+	case p.acceptWord("rows"):
 		w.Frame = ast.RowsFrame
-	case p.word("groups"):
+	case p.acceptWord("groups"):
 		w.Frame = ast.GroupsFrame
 	default:
 		return nil
 	}
-	between := p.word("between")
+	between := p.acceptWord("between")
 	start := p.pos()
 	var err error
-	if w.Start, err = p.bound(); err != nil {
+	if w.Start, err = p.frameBound(); err != nil {
 		return err
 	}
 	w.End = ast.Bound{Kind: ast.CurrentRow}
@@ -206,24 +206,24 @@ func (p *parser) frame(w *ast.Window) error {
 		if err := p.expectWord("and"); err != nil {
 			return err
 		}
-		if w.End, err = p.bound(); err != nil {
+		if w.End, err = p.frameBound(); err != nil {
 			return err
 		}
 	}
 	if err := p.checkFrame(w, start); err != nil {
 		return err
 	}
-	if !p.word("exclude") {
+	if !p.acceptWord("exclude") {
 		return nil
 	}
 	switch {
-	case p.words("current", "row"):
+	case p.acceptWords("current", "row"):
 		w.Exclude = ast.ExcludeCurrentRow
-	case p.word("group"):
+	case p.acceptWord("group"):
 		w.Exclude = ast.ExcludeGroup
-	case p.word("ties"):
+	case p.acceptWord("ties"):
 		w.Exclude = ast.ExcludeTies
-	case p.words("no", "others"):
+	case p.acceptWords("no", "others"):
 	default:
 		return p.syntaxError()
 	}
@@ -251,13 +251,13 @@ func (p *parser) checkFrame(w *ast.Window, start ast.Pos) error {
 }
 
 // frameBound parses the start or the end of a window frame.
-func (p *parser) bound() (ast.Bound, error) {
+func (p *parser) frameBound() (ast.Bound, error) {
 	switch {
-	case p.words("unbounded", "preceding"):
+	case p.acceptWords("unbounded", "preceding"):
 		return ast.Bound{Kind: ast.UnboundedPreceding}, nil
-	case p.words("unbounded", "following"):
+	case p.acceptWords("unbounded", "following"):
 		return ast.Bound{Kind: ast.UnboundedFollowing}, nil
-	case p.words("current", "row"):
+	case p.acceptWords("current", "row"):
 		return ast.Bound{Kind: ast.CurrentRow}, nil
 	}
 	e, err := p.expr()
@@ -265,9 +265,9 @@ func (p *parser) bound() (ast.Bound, error) {
 		return ast.Bound{}, err
 	}
 	switch {
-	case p.word("preceding"):
+	case p.acceptWord("preceding"):
 		return ast.Bound{Kind: ast.Preceding, Offset: e}, nil
-	case p.word("following"):
+	case p.acceptWord("following"):
 		return ast.Bound{Kind: ast.Following, Offset: e}, nil
 	}
 	return ast.Bound{}, p.syntaxError()
@@ -284,11 +284,11 @@ func (p *parser) orderBy() ([]ast.SortItem, error) {
 			return nil, err
 		}
 		switch {
-		case p.word("asc"):
-		case p.word("desc"):
+		case p.acceptWord("asc"):
+		case p.acceptWord("desc"):
 			item.Desc = true
-		case p.word("using"):
-			if t := p.tok(); t.kind != kindOp && t.kind != kindSymbol && !t.word("operator") ||
+		case p.acceptWord("using"):
+			if t := p.tok(); t.kind != kindOp && t.kind != kindSymbol && !t.isWord("operator") ||
 				t.kind == kindSymbol && !isOp(t.text[0]) {
 				return nil, p.syntaxError()
 			}
@@ -296,18 +296,18 @@ func (p *parser) orderBy() ([]ast.SortItem, error) {
 				return nil, err
 			}
 		}
-		if p.word("nulls") {
+		if p.acceptWord("nulls") {
 			switch {
-			case p.word("first"):
+			case p.acceptWord("first"):
 				item.Nulls = ast.NullsFirst
-			case p.word("last"):
+			case p.acceptWord("last"):
 				item.Nulls = ast.NullsLast
 			default:
 				return nil, p.syntaxError()
 			}
 		}
 		items = append(items, item)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return items, nil
 		}
 	}

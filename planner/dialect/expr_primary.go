@@ -65,11 +65,11 @@ func (p *parser) parenthesis() (ast.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.symbol(")") {
+	if p.acceptSymbol(")") {
 		return p.indirection(e)
 	}
 	args := []ast.Expr{e}
-	for p.symbol(",") {
+	for p.acceptSymbol(",") {
 		if e, err = p.expr(); err != nil {
 			return nil, err
 		}
@@ -89,8 +89,8 @@ func (p *parser) indirection(x ast.Expr) (ast.Expr, error) {
 			return nil, errTooDeep(int(t.char))
 		}
 		switch {
-		case p.symbol("."):
-			if p.symbol("*") {
+		case p.acceptSymbol("."):
+			if p.acceptSymbol("*") {
 				x = &ast.Field{Pos: at(t), X: x}
 				continue
 			}
@@ -101,7 +101,7 @@ func (p *parser) indirection(x ast.Expr) (ast.Expr, error) {
 			x = &ast.Field{Pos: at(t), X: x, Name: name.Name}
 		case p.atSymbol("["):
 			s := &ast.Subscript{Pos: at(t), X: x}
-			for p.symbol("[") {
+			for p.acceptSymbol("[") {
 				i, err := p.index()
 				if err != nil {
 					return nil, err
@@ -124,7 +124,7 @@ func (p *parser) index() (i ast.Index, err error) {
 			return i, err
 		}
 	}
-	if p.symbol(":") {
+	if p.acceptSymbol(":") {
 		i.Slice = true
 		i.Lower, i.At = i.At, nil
 		if !p.atSymbol("]") {
@@ -148,7 +148,7 @@ func (p *parser) name() (ast.Expr, error) {
 		p.i += 2
 	}
 	switch next := p.tok(); {
-	case next.symbol("("):
+	case next.isSymbol("("):
 		if len(parts) == 1 && !first.isFunctionName() || len(parts) > 1 && !first.isColID() {
 			return nil, p.syntaxErrorAt(next)
 		}
@@ -165,7 +165,7 @@ func (p *parser) name() (ast.Expr, error) {
 		return nil, p.syntaxError()
 	}
 	ref := &ast.ColumnRef{Pos: at(first), Parts: append([]string(nil), parts...)}
-	if p.atSymbol(".") && p.peek(1).symbol("*") {
+	if p.atSymbol(".") && p.peek(1).isSymbol("*") {
 		p.i += 2
 		ref.Star = true
 		if p.atSymbol(".") || p.atSymbol("[") {
@@ -209,7 +209,7 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 			return e, err
 		}
 	}
-	paren := p.peek(1).symbol("(")
+	paren := p.peek(1).isSymbol("(")
 	switch t.text {
 	case "null":
 		p.i++
@@ -232,7 +232,7 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 			return &ast.Exists{Pos: at(t), Query: query}, err
 		}
 	case "collation":
-		if p.peek(1).word("for") {
+		if p.peek(1).isWord("for") {
 			return nil, p.unsupported(at(t), "COLLATION FOR")
 		}
 	case "unique":
@@ -263,7 +263,7 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 func (p *parser) timeValue() (ast.Expr, error) {
 	t := p.advance()
 	v := &ast.Value{Pos: at(t), Name: t.text, Precision: -1}
-	if !p.symbol("(") {
+	if !p.acceptSymbol("(") {
 		return v, nil
 	}
 	n, err := p.integer()
@@ -299,7 +299,7 @@ func (p *parser) caseExpr() (ast.Expr, error) {
 	if e.Whens == nil {
 		return nil, p.syntaxError()
 	}
-	if p.word("else") {
+	if p.acceptWord("else") {
 		if e.Else, err = p.expr(); err != nil {
 			return nil, err
 		}
@@ -331,7 +331,7 @@ func (p *parser) arrayElements(t *token) (ast.Expr, error) {
 	if err := p.expectSymbol("["); err != nil {
 		return nil, err
 	}
-	if p.symbol("]") {
+	if p.acceptSymbol("]") {
 		return a, nil
 	}
 	nested := p.atSymbol("[")
@@ -346,8 +346,8 @@ func (p *parser) arrayElements(t *token) (ast.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.Elems = add(a.Elems, e)
-		if !p.symbol(",") {
+		a.Elems = appendDoubling(a.Elems, e)
+		if !p.acceptSymbol(",") {
 			return a, p.expectSymbol("]")
 		}
 	}
@@ -357,7 +357,7 @@ func (p *parser) arrayElements(t *token) (ast.Expr, error) {
 func (p *parser) rowExpr() (ast.Expr, error) {
 	r := &ast.Row{Pos: at(p.advance()), Explicit: true}
 	p.i++
-	if p.symbol(")") {
+	if p.acceptSymbol(")") {
 		return r, nil
 	}
 	var err error

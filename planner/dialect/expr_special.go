@@ -140,13 +140,13 @@ func (p *parser) position(t *token) (ast.Expr, error) {
 // substring parses SUBSTRING(x FROM a FOR b), its variants, and substring(x, a, b).
 func (p *parser) substring(t *token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "substring"}
-	x, err := p.plainOrNamed(c)
+	x, err := p.firstArgOrPlainCall(c)
 	if err != nil || x == nil {
 		return c, err
 	}
 	var from, length ast.Expr
 	switch {
-	case p.word("similar"):
+	case p.acceptWord("similar"):
 		if from, err = p.expr(); err != nil {
 			return nil, err
 		}
@@ -188,13 +188,13 @@ func (p *parser) substring(t *token) (ast.Expr, error) {
 // firstArgOrPlainCall parses and returns the first argument of a function that has both a special syntax and the
 // ordinary call syntax. If the call uses the ordinary syntax, it instead parses all arguments into c and returns
 // nil.
-func (p *parser) plainOrNamed(c *ast.Call) (ast.Expr, error) {
+func (p *parser) firstArgOrPlainCall(c *ast.Call) (ast.Expr, error) {
 	if p.atSymbol(")") {
 		return nil, nil
 	}
 	// Do not backtrack after parsing an argument: the work would double with each nesting level.
 	next := p.peek(1)
-	if !p.tok().isFunctionName() || !next.symbol("=>") && !next.symbol(":=") {
+	if !p.tok().isFunctionName() || !next.isSymbol("=>") && !next.isSymbol(":=") {
 		x, err := p.expr()
 		if err != nil {
 			return nil, err
@@ -203,7 +203,7 @@ func (p *parser) plainOrNamed(c *ast.Call) (ast.Expr, error) {
 			return x, nil
 		}
 		c.Args = []ast.Expr{x}
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return nil, nil
 		}
 	}
@@ -211,7 +211,7 @@ func (p *parser) plainOrNamed(c *ast.Call) (ast.Expr, error) {
 		if err := p.argument(c); err != nil {
 			return nil, err
 		}
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return nil, nil
 		}
 	}
@@ -220,7 +220,7 @@ func (p *parser) plainOrNamed(c *ast.Call) (ast.Expr, error) {
 // overlay parses OVERLAY(x PLACING y FROM a FOR b).
 func (p *parser) overlay(t *token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "overlay"}
-	x, err := p.plainOrNamed(c)
+	x, err := p.firstArgOrPlainCall(c)
 	if err != nil || x == nil {
 		return c, err
 	}
@@ -245,14 +245,14 @@ func (p *parser) overlay(t *token) (ast.Expr, error) {
 func (p *parser) trim(t *token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "btrim"}
 	switch {
-	case p.word("both"):
-	case p.word("leading"):
+	case p.acceptWord("both"):
+	case p.acceptWord("leading"):
 		c.Name = "ltrim"
-	case p.word("trailing"):
+	case p.acceptWord("trailing"):
 		c.Name = "rtrim"
 	}
 	var err error
-	if p.word("from") {
+	if p.acceptWord("from") {
 		c.Args, err = p.exprList()
 		return c, err
 	}
@@ -260,7 +260,7 @@ func (p *parser) trim(t *token) (ast.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.word("from") {
+	if p.acceptWord("from") {
 		if c.Args, err = p.exprList(); err != nil {
 			return nil, err
 		}
@@ -268,7 +268,7 @@ func (p *parser) trim(t *token) (ast.Expr, error) {
 		return c, nil
 	}
 	c.Args = []ast.Expr{first}
-	for p.symbol(",") {
+	for p.acceptSymbol(",") {
 		e, err := p.expr()
 		if err != nil {
 			return nil, err

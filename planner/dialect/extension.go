@@ -13,14 +13,14 @@ func (p *parser) createExtension() (ast.Statement, error) {
 	if c.Name, err = p.colID(); err != nil {
 		return nil, err
 	}
-	p.word("with")
+	p.acceptWord("with")
 	for {
 		switch {
-		case p.word("schema"):
+		case p.acceptWord("schema"):
 			err = readInto(&c.Schema, p.colID)
-		case p.word("version"):
+		case p.acceptWord("version"):
 			_, err = p.extensionVersion()
-		case !p.word("cascade"):
+		case !p.acceptWord("cascade"):
 			return c, nil
 		}
 		if err != nil {
@@ -34,7 +34,7 @@ func (p *parser) dropExtension() (ast.Statement, error) {
 	d := &ast.DropExtension{Pos: p.pos()}
 	p.i += 2
 	var err error
-	d.IfExists, d.Names, d.Cascade, err = dropped(p, p.colID)
+	d.IfExists, d.Names, d.Cascade, err = parseDropList(p, p.colID)
 	return d, err
 }
 
@@ -46,10 +46,10 @@ func (p *parser) alterExtension() (ast.Statement, error) {
 	if u.Name, err = p.colID(); err != nil {
 		return nil, err
 	}
-	if !p.word("update") {
-		return p.otherAlter(u.Pos, "EXTENSION")
+	if !p.acceptWord("update") {
+		return p.unsupportedAlter(u.Pos, "EXTENSION")
 	}
-	if p.word("to") {
+	if p.acceptWord("to") {
 		err = readInto(&u.Version, p.extensionVersion)
 	}
 	return u, err

@@ -10,7 +10,7 @@ func (s *skeleton) tableList() error {
 		if _, err := s.tableRef(); err != nil {
 			return err
 		}
-		if !s.symbol(",") {
+		if !s.acceptSymbol(",") {
 			return nil
 		}
 		s.emit(",")
@@ -18,7 +18,7 @@ func (s *skeleton) tableList() error {
 }
 
 func (s *skeleton) table(t ast.TableExpr) {
-	s.nameholder('t', len(s.tables))
+	s.namePlaceholder('t', len(s.tables))
 	s.tables = append(s.tables, t)
 }
 
@@ -81,7 +81,7 @@ func (s *skeleton) join(j ast.Join) {
 
 // joinCondition parses ON or USING.
 func (s *skeleton) joinCondition(j *ast.Join) (err error) {
-	if s.word("on") {
+	if s.acceptWord("on") {
 		if j.On, err = s.expr(); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (s *skeleton) joinCondition(j *ast.Join) (err error) {
 	if j.Using, err = s.colIDs(); err != nil {
 		return err
 	}
-	if s.word("as") {
+	if s.acceptWord("as") {
 		alias, err := s.colID()
 		if err != nil {
 			return err
@@ -109,20 +109,20 @@ func (s *skeleton) joinOperator() (j ast.Join, ok bool, err error) {
 	if !s.atAnyWord("natural", "cross", "join", "inner", "left", "right", "full") {
 		return j, false, nil
 	}
-	j.Natural = s.word("natural")
+	j.Natural = s.acceptWord("natural")
 	switch {
-	case !j.Natural && s.word("cross"):
+	case !j.Natural && s.acceptWord("cross"):
 		j.Kind = ast.CrossJoin
-	case s.word("inner"):
-	case s.word("left"):
+	case s.acceptWord("inner"):
+	case s.acceptWord("left"):
 		j.Kind = ast.LeftJoin
-		s.word("outer")
-	case s.word("right"):
+		s.acceptWord("outer")
+	case s.acceptWord("right"):
 		j.Kind = ast.RightJoin
-		s.word("outer")
-	case s.word("full"):
+		s.acceptWord("outer")
+	case s.acceptWord("full"):
 		j.Kind = ast.FullJoin
-		s.word("outer")
+		s.acceptWord("outer")
 	}
 	return j, true, s.expectWord("join")
 }
@@ -131,18 +131,18 @@ func (s *skeleton) joinOperator() (j ast.Join, ok bool, err error) {
 // whether the item was a parenthesized join without an alias.
 func (s *skeleton) tableFactor() (joined bool, err error) {
 	position := s.pos()
-	lateral := s.word("lateral")
+	lateral := s.acceptWord("lateral")
 	switch {
 	case s.atQuery(s.i):
 		return false, s.derivedTable(position, lateral)
 	case s.atSymbol("(") && !lateral:
 		named, err := s.joinInParentheses()
 		return !named, err
-	case s.atWord("rows") && s.peek(1).word("from") && s.peek(2).symbol("("):
+	case s.atWord("rows") && s.peek(1).isWord("from") && s.peek(2).isSymbol("("):
 		return false, s.rowsFrom(position, lateral)
 	case s.atWord("xmltable"):
 		return false, s.unsupported(position, "XMLTABLE")
-	case s.atFunction(), s.atValueWord(), s.atWord("cast"):
+	case s.atFunction(), s.atValueFunction(), s.atWord("cast"):
 		return false, s.tableFunction(position, lateral)
 	case lateral:
 		return false, s.syntaxError()
@@ -165,9 +165,9 @@ func (s *skeleton) tableFactor() (joined bool, err error) {
 func (p *parser) relation() (*ast.Table, error) {
 	t := &ast.Table{Pos: p.pos()}
 	var err error
-	if p.word("only") {
+	if p.acceptWord("only") {
 		t.Only = true
-		paren := p.symbol("(")
+		paren := p.acceptSymbol("(")
 		if t.Name, err = p.qualifiedName(); err != nil {
 			return nil, err
 		}
@@ -177,13 +177,13 @@ func (p *parser) relation() (*ast.Table, error) {
 		return t, nil
 	}
 	t.Name, err = p.qualifiedName()
-	p.symbol("*")
+	p.acceptSymbol("*")
 	return t, err
 }
 
 // alias parses an optional [AS] name [(columns)].
 func (p *parser) alias() (string, []ast.Ident, error) {
-	as := p.word("as")
+	as := p.acceptWord("as")
 	if t := p.tok(); !t.isColID() {
 		if as {
 			return "", nil, p.syntaxError()
@@ -255,15 +255,15 @@ func (p *parser) atFunction() bool {
 		return false
 	}
 	n := 1
-	for p.peek(n).symbol(".") && p.peek(n+1).isLabel() {
+	for p.peek(n).isSymbol(".") && p.peek(n+1).isLabel() {
 		n += 2
 	}
-	return p.peek(n).symbol("(")
+	return p.peek(n).isSymbol("(")
 }
 
 // atValueFunction reports whether the next token is a function that is written without parentheses, such as
 // current_user.
-func (p *parser) atValueWord() bool {
+func (p *parser) atValueFunction() bool {
 	return p.atAnyWord("current_date", "current_role", "current_user", "session_user", "user", "current_catalog",
 		"current_schema", "current_time", "current_timestamp", "localtime", "localtimestamp")
 }
@@ -292,14 +292,14 @@ func (s *skeleton) rowsFrom(position ast.Pos, lateral bool) error {
 	s.i += 3
 	for {
 		one := ast.TableFunc{Pos: s.pos()}
-		if !s.atFunction() && !s.atValueWord() {
+		if !s.atFunction() && !s.atValueFunction() {
 			return s.syntaxError()
 		}
 		var err error
 		if one.Call, err = s.functionInFrom(); err != nil {
 			return err
 		}
-		if s.word("as") {
+		if s.acceptWord("as") {
 			if !s.atSymbol("(") {
 				return s.syntaxError()
 			}
@@ -308,7 +308,7 @@ func (s *skeleton) rowsFrom(position ast.Pos, lateral bool) error {
 			}
 		}
 		f.RowsFrom = append(f.RowsFrom, one)
-		if !s.symbol(",") {
+		if !s.acceptSymbol(",") {
 			break
 		}
 	}
@@ -321,11 +321,11 @@ func (s *skeleton) rowsFrom(position ast.Pos, lateral bool) error {
 // functionAlias parses the optional WITH ORDINALITY and alias after a function in FROM, and adds the function to
 // the skeleton.
 func (s *skeleton) functionAlias(f *ast.TableFunc) (err error) {
-	if s.atWord("with") && s.peek(1).word("ordinality") {
+	if s.atWord("with") && s.peek(1).isWord("ordinality") {
 		s.i += 2
 		f.Ordinality = true
 	}
-	as := s.word("as")
+	as := s.acceptWord("as")
 	if as && s.atSymbol("(") {
 		f.ColumnDefs, err = s.columnDefList()
 		if err != nil {
@@ -339,7 +339,7 @@ func (s *skeleton) functionAlias(f *ast.TableFunc) (err error) {
 		s.i++
 		switch {
 		case !s.atSymbol("("):
-		case s.peek(2).symbol(",") || s.peek(2).symbol(")"):
+		case s.peek(2).isSymbol(",") || s.peek(2).isSymbol(")"):
 			f.Columns, err = s.colIDs()
 		default:
 			f.ColumnDefs, err = s.columnDefList()
@@ -367,7 +367,7 @@ func (p *parser) columnDefList() ([]ast.ColumnDef, error) {
 		if def.Type, err = p.typeName(); err != nil {
 			return nil, err
 		}
-		if p.word("collate") {
+		if p.acceptWord("collate") {
 			collation, err := p.qualifiedName()
 			if err != nil {
 				return nil, err
@@ -375,7 +375,7 @@ func (p *parser) columnDefList() ([]ast.ColumnDef, error) {
 			def.Collation = &collation
 		}
 		defs = append(defs, def)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return defs, p.expectSymbol(")")
 		}
 	}

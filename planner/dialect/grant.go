@@ -8,7 +8,7 @@ import (
 
 // grant parses GRANT and REVOKE. A statement that contains ON grants privileges; any other grants role membership.
 func (p *parser) grant() (ast.Statement, error) {
-	if slices.ContainsFunc(p.toks[p.i:], func(t token) bool { return t.word("on") }) {
+	if slices.ContainsFunc(p.toks[p.i:], func(t token) bool { return t.isWord("on") }) {
 		return p.grantPrivileges()
 	}
 	return p.grantRole()
@@ -21,7 +21,7 @@ func (p *parser) grantRole() (ast.Statement, error) {
 	toward := "to"
 	if g.Revoke {
 		toward = "from"
-		g.Admin = p.atWord("admin") && p.peek(1).word("option")
+		g.Admin = p.atWord("admin") && p.peek(1).isWord("option")
 		if g.Admin {
 			p.i += 2
 			if err := p.expectWord("for"); err != nil {
@@ -39,8 +39,8 @@ func (p *parser) grantRole() (ast.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !g.Revoke && p.word("with") {
-		if g.Admin = p.word("admin"); !g.Admin {
+	if !g.Revoke && p.acceptWord("with") {
+		if g.Admin = p.acceptWord("admin"); !g.Admin {
 			return nil, p.syntaxError()
 		}
 		if err := p.expectWord("option"); err != nil {
@@ -60,7 +60,7 @@ func (p *parser) grantRole() (ast.Statement, error) {
 func (p *parser) grantPrivileges() (ast.Statement, error) {
 	g := &ast.Grant{Pos: p.pos(), Revoke: p.atWord("revoke")}
 	p.i++
-	if g.Revoke && p.words("grant", "option", "for") {
+	if g.Revoke && p.acceptWords("grant", "option", "for") {
 		g.Option = true
 	}
 	var err error
@@ -70,7 +70,7 @@ func (p *parser) grantPrivileges() (ast.Statement, error) {
 	if err := p.expectWord("on"); err != nil {
 		return nil, err
 	}
-	if what, err := p.granted(g); err != nil {
+	if what, err := p.grantTarget(g); err != nil {
 		return nil, err
 	} else if what != "" {
 		p.i = len(p.toks) - 1
@@ -85,9 +85,9 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 	p.i += 3
 	var err error
 	for err == nil {
-		if p.words("in", "schema") {
+		if p.acceptWords("in", "schema") {
 			a.Schemas, err = p.names()
-		} else if p.words("for", "role") || p.words("for", "user") {
+		} else if p.acceptWords("for", "role") || p.acceptWords("for", "user") {
 			a.For, err = p.roleNames()
 		} else {
 			break
@@ -101,7 +101,7 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 		return nil, p.syntaxError()
 	}
 	p.i++
-	g.Option = g.Revoke && p.words("grant", "option", "for")
+	g.Option = g.Revoke && p.acceptWords("grant", "option", "for")
 	if g.Privileges, err = p.privileges(); err != nil {
 		return nil, err
 	}
@@ -109,14 +109,14 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 		return nil, err
 	}
 	switch t := p.advance(); {
-	case t.word("tables"):
-	case t.word("schemas"):
+	case t.isWord("tables"):
+	case t.isWord("schemas"):
 		g.On = ast.OnSchema
-	case t.word("sequences"):
+	case t.isWord("sequences"):
 		g.On = ast.OnSequence
-	case t.word("functions"), t.word("routines"):
+	case t.isWord("functions"), t.isWord("routines"):
 		g.On = ast.OnRoutinesOfSchema
-	case t.word("types"):
+	case t.isWord("types"):
 		return nil, p.unsupported(a.Pos, "ALTER DEFAULT PRIVILEGES ON %s", upper(t.text))
 	default:
 		return nil, p.syntaxErrorAt(t)
@@ -129,21 +129,21 @@ func (p *parser) grantees(g *ast.Grant) (err error) {
 	if err = p.expectWord(map[bool]string{true: "from", false: "to"}[g.Revoke]); err != nil {
 		return err
 	}
-	for more := true; more; more = p.symbol(",") {
-		p.word("group")
+	for more := true; more; more = p.acceptSymbol(",") {
+		p.acceptWord("group")
 		name, err := p.roleName()
 		if err != nil {
 			return err
 		}
 		g.Roles = append(g.Roles, name)
 	}
-	if !g.Revoke && p.word("with") {
+	if !g.Revoke && p.acceptWord("with") {
 		g.Option = true
 		if err = p.expectWord("grant", "option"); err != nil {
 			return err
 		}
 	}
-	if p.words("granted", "by") {
+	if p.acceptWords("granted", "by") {
 		by, err := p.roleName()
 		if err != nil {
 			return err
@@ -156,8 +156,8 @@ func (p *parser) grantees(g *ast.Grant) (err error) {
 
 // privileges parses a list of privileges. It returns an empty list for ALL without a column list.
 func (p *parser) privileges() (list []ast.Privilege, err error) {
-	if p.word("all") {
-		p.word("privileges")
+	if p.acceptWord("all") {
+		p.acceptWord("privileges")
 		if !p.atSymbol("(") {
 			return nil, nil
 		}
@@ -177,44 +177,44 @@ func (p *parser) privileges() (list []ast.Privilege, err error) {
 				return nil, err
 			}
 		}
-		if list = append(list, one); !p.symbol(",") {
+		if list = append(list, one); !p.acceptSymbol(",") {
 			return list, nil
 		}
 	}
 }
 
 // unsupportedGrantTargets lists the kinds of objects that GRANT accepts in PostgreSQL but not in ssmr.
-var grantableWithout = [][]string{
+var unsupportedGrantTargets = [][]string{
 	{"function"}, {"procedure"}, {"routine"}, {"domain"}, {"language"}, {"large", "object"}, {"parameter"},
 	{"tablespace"}, {"type"}, {"foreign", "data", "wrapper"}, {"foreign", "server"},
 }
 
 // allInSchemaTargets maps the kinds of objects in GRANT ON ALL ... IN SCHEMA to their grant targets.
-var allOfSchema = map[string]ast.GrantTarget{
+var allInSchemaTargets = map[string]ast.GrantTarget{
 	"tables": ast.OnTablesOfSchema, "sequences": ast.OnSequencesOfSchema,
 	"functions": ast.OnRoutinesOfSchema, "procedures": ast.OnRoutinesOfSchema, "routines": ast.OnRoutinesOfSchema,
 }
 
 // grantTarget parses the objects after ON. If ssmr does not support that kind of object, it returns the name of the
 // kind.
-func (p *parser) granted(g *ast.Grant) (what string, err error) {
+func (p *parser) grantTarget(g *ast.Grant) (what string, err error) {
 	names := func() (err error) {
 		g.Names, err = p.names()
 		return err
 	}
-	for kind, on := range allOfSchema {
-		if p.words("all", kind, "in", "schema") {
+	for kind, on := range allInSchemaTargets {
+		if p.acceptWords("all", kind, "in", "schema") {
 			g.On = on
 			return "", names()
 		}
 	}
 	switch {
-	case p.atWord("sequence") && !p.peek(1).word("to") && !p.peek(1).word("from") && !p.peek(1).symbol(",") && !p.peek(1).symbol("."):
+	case p.atWord("sequence") && !p.peek(1).isWord("to") && !p.peek(1).isWord("from") && !p.peek(1).isSymbol(",") && !p.peek(1).isSymbol("."):
 		p.i++
 		g.On = ast.OnSequence
 		g.Tables, err = p.qualifiedNames()
 		return "", err
-	case p.atWord("schema") && !p.peek(1).symbol(","):
+	case p.atWord("schema") && !p.peek(1).isSymbol(","):
 		p.i++
 		g.On = ast.OnSchema
 		return "", names()
@@ -223,15 +223,15 @@ func (p *parser) granted(g *ast.Grant) (what string, err error) {
 		g.On = ast.OnDatabase
 		return "", names()
 	}
-	for _, words := range grantableWithout {
-		if next := p.peek(len(words)); p.atWords(words...) && !next.word("to") && !next.word("from") && !next.symbol(",") && !next.symbol(".") {
+	for _, words := range unsupportedGrantTargets {
+		if next := p.peek(len(words)); p.atWords(words...) && !next.isWord("to") && !next.isWord("from") && !next.isSymbol(",") && !next.isSymbol(".") {
 			for _, w := range words {
 				what += " " + upper(w)
 			}
 			return what[1:], nil
 		}
 	}
-	p.word("table")
+	p.acceptWord("table")
 	g.Tables, err = p.qualifiedNames()
 	return "", err
 }

@@ -8,9 +8,9 @@ import (
 // createIndex parses CREATE [UNIQUE] INDEX.
 func (p *parser) createIndex() (ast.Statement, error) {
 	c := &ast.CreateIndex{Pos: at(p.advance())}
-	c.Unique = p.word("unique")
+	c.Unique = p.acceptWord("unique")
 	p.i++
-	p.word("concurrently") // every index build allows concurrent reads and writes
+	p.acceptWord("concurrently") // every index build allows concurrent reads and writes
 	var err error
 	if c.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err
@@ -27,11 +27,11 @@ func (p *parser) createIndex() (ast.Statement, error) {
 	if err := p.expectWord("on"); err != nil {
 		return nil, err
 	}
-	p.word("only")
+	p.acceptWord("only")
 	if c.Table, err = p.qualifiedName(); err != nil {
 		return nil, err
 	}
-	if p.word("using") {
+	if p.acceptWord("using") {
 		method, err := p.colID()
 		if err != nil {
 			return nil, err
@@ -57,12 +57,12 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 	case p.atSymbol("("):
 		p.i++
 		if k.Expr, err = p.expr(); err == nil {
-			k.Text = p.between(start + 1)
+			k.Text = p.textSince(start + 1)
 			err = p.expectSymbol(")")
 		}
-	case p.peek(1).symbol("("), p.peek(1).symbol("."):
+	case p.peek(1).isSymbol("("), p.peek(1).isSymbol("."):
 		k.Expr, err = p.basicExpr()
-		k.Text = p.between(start)
+		k.Text = p.textSince(start)
 	default:
 		var name ast.Ident
 		name, err = p.colID()
@@ -71,7 +71,7 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 	if err != nil {
 		return k, err
 	}
-	if p.word("collate") {
+	if p.acceptWord("collate") {
 		position := p.pos()
 		name, err := p.qualifiedName()
 		if err != nil {
@@ -92,13 +92,13 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 			return k, p.unsupported(p.pos(), "a parameter of an operator class")
 		}
 	}
-	if !p.word("asc") {
-		k.Desc = p.word("desc")
+	if !p.acceptWord("asc") {
+		k.Desc = p.acceptWord("desc")
 	}
 	switch {
-	case p.words("nulls", "first"):
+	case p.acceptWords("nulls", "first"):
 		k.Nulls = ast.NullsFirst
-	case p.words("nulls", "last"):
+	case p.acceptWords("nulls", "last"):
 		k.Nulls = ast.NullsLast
 	case p.atWord("nulls"):
 		return k, p.syntaxError()
@@ -108,7 +108,7 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 
 // indexTail parses the clauses after the column list of CREATE INDEX.
 func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
-	if p.word("include") {
+	if p.acceptWord("include") {
 		if c.Include, err = p.colIDs(); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 	if err := p.nullsDistinct(&c.NullsNotDistinct); err != nil {
 		return err
 	}
-	if p.word("with") {
+	if p.acceptWord("with") {
 		options, err := p.options() // storage parameters; only scope has an effect
 		if err != nil {
 			return err
@@ -137,15 +137,15 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 			}
 		}
 	}
-	if !p.wordAndName("tablespace", defaultTablespace) && p.atWord("tablespace") {
+	if !p.acceptWordAndName("tablespace", defaultTablespace) && p.atWord("tablespace") {
 		return p.unsupported(p.pos(), "TABLESPACE")
 	}
-	if !p.word("where") {
+	if !p.acceptWord("where") {
 		return nil
 	}
 	start := p.i
 	c.Where, err = p.expr()
-	c.WhereText = p.between(start)
+	c.WhereText = p.textSince(start)
 	return err
 }
 
@@ -153,9 +153,9 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 func (p *parser) dropIndex() (ast.Statement, error) {
 	d := &ast.DropIndex{Pos: p.pos()}
 	p.i += 2
-	p.word("concurrently")
+	p.acceptWord("concurrently")
 	var err error
-	d.IfExists, d.Names, d.Cascade, err = dropped(p, p.qualifiedName)
+	d.IfExists, d.Names, d.Cascade, err = parseDropList(p, p.qualifiedName)
 	return d, err
 }
 
@@ -164,7 +164,7 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 	r := &ast.AlterIndex{Pos: p.pos()}
 	p.i += 2
 	if p.atWord("all") {
-		return p.otherAlter(r.Pos, "INDEX")
+		return p.unsupportedAlter(r.Pos, "INDEX")
 	}
 	r.IfExists = p.ifExists()
 	var err error
@@ -172,10 +172,10 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 		return nil, err
 	}
 	switch {
-	case p.words("rename", "to"):
+	case p.acceptWords("rename", "to"):
 		r.To, err = p.colID()
 		return r, err
-	case p.atAnyWord("set", "reset") && p.peek(1).symbol("("):
+	case p.atAnyWord("set", "reset") && p.peek(1).isSymbol("("):
 		_, options, err := p.setOrReset()
 		for _, o := range options {
 			if o.Name == "scope" {
@@ -186,15 +186,15 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 	case p.atWords("set", "tablespace") && p.peek(2).text == defaultTablespace:
 		p.i += 3
 		return r, nil
-	case p.word("alter"): // the statistics target of an expression column
-		if p.word("column"); p.tok().kind != kindInteger {
+	case p.acceptWord("alter"): // the statistics target of an expression column
+		if p.acceptWord("column"); p.tok().kind != kindInteger {
 			return nil, p.syntaxError()
 		}
-		if p.i++; !p.words("set", "statistics") {
+		if p.i++; !p.acceptWords("set", "statistics") {
 			return nil, p.syntaxError()
 		}
 		_, err = p.signedNumber()
 		return r, err
 	}
-	return p.otherAlter(r.Pos, "INDEX")
+	return p.unsupportedAlter(r.Pos, "INDEX")
 }

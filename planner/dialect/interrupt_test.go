@@ -25,7 +25,7 @@ func (c *impatient) Err() error {
 // TestLongTokensCanBeEnded: the lexer looks at its context within a token, and wherever that ends, nothing is made of
 // the part that was read.
 func TestLongTokensCanBeEnded(t *testing.T) {
-	const long = 32 * lookBytes
+	const long = 32 * cancelCheckBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
 	for name, rest := range map[string]string{
 		"text": "'" + many("ä") + "'", "quotes": "'" + many("''") + "'", "escapes": "E'" + many(`\n`) + "'",
@@ -47,7 +47,7 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 			},
 		} {
 			all := &impatient{Context: t.Context(), patience: 1 << 30}
-			if err := read(all); err != nil || all.asked < 4 || all.asked < long/lookBytes-1 && name != "tokens" {
+			if err := read(all); err != nil || all.asked < 4 || all.asked < long/cancelCheckBytes-1 && name != "tokens" {
 				t.Errorf("%s of %s: %d looks; error: %v", how, name, all.asked, err)
 			}
 			for patience := all.asked - 1; patience >= 0; patience -= 1 + all.asked/8 {
@@ -62,7 +62,7 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 
 // TestTokensAcrossLooks: what lies where the lexer looks at its context is read as it is elsewhere.
 func TestTokensAcrossLooks(t *testing.T) {
-	for _, border := range []int{lookBytes, 16 * lookBytes} {
+	for _, border := range []int{cancelCheckBytes, 16 * cancelCheckBytes} {
 		for n := border - 24; n < border+24; n++ {
 			text := strings.Repeat("x", n) + "𝄞'"
 			for _, literal := range []string{"$tag$" + text + "$tag$", "'" + text + "''", "E'" + text + "''"} {

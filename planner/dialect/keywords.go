@@ -2,22 +2,22 @@ package dialect
 
 // keywordClass determines which kinds of names a keyword can serve as. The classes are those of PostgreSQL 15's
 // kwlist.h.
-type class uint8
+type keywordClass uint8
 
 const (
-	unreserved   class = iota + 1 // can be any name
-	columnName                    // can name a column, table and so on, but not a function or type
-	functionName                  // can only name a function or type
-	reserved                      // can be a name only after AS
-	classMask    class = 7
+	unreserved   keywordClass = iota + 1 // can be any name
+	columnName                           // can name a column, table and so on, but not a function or type
+	functionName                         // can only name a function or type
+	reserved                             // can be a name only after AS
+	classMask    keywordClass = 7
 	// needsAS marks a keyword that can be a column label only after AS.
-	needsAS class = 8
+	needsAS keywordClass = 8
 )
 
 // keyword is an SQL keyword and its class.
 type keyword struct {
 	word  string
-	class class
+	class keywordClass
 }
 
 // keywords lists the keywords of PostgreSQL 15. The words that ssmr adds (such as PIN and PLACEMENT) are not

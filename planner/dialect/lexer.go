@@ -10,35 +10,35 @@ import (
 
 // lexer splits text into tokens by the rules of PostgreSQL's scan.l, with standard_conforming_strings on.
 type lexer struct {
-	src  string
-	pos  int // offset of the next byte to read
-	char int // number of UTF-8 continuation bytes in src[:countedBytes]
-	seen int // length of the prefix of src that charAt has scanned
+	src               string
+	pos               int // offset of the next byte to read
+	continuationBytes int // number of UTF-8 continuation bytes in src[:countedBytes]
+	countedBytes      int // length of the prefix of src that charAt has scanned
 	// signsEnd is the end offset of the trailing + and - characters that were split off an operator. Each of them
 	// is a separate token.
-	signs int
+	signsEnd int
 	// limit is the offset in src at which the lexer next checks for cancellation. The check is based on bytes
 	// because a single token can be megabytes long.
-	limit int
-	pace  pace
+	limit    int
+	canceler cancelChecker
 }
 
 // cancelCheckBytes is the number of bytes that the lexer reads between two checks for cancellation.
-const lookBytes = 4 << 10
+const cancelCheckBytes = 4 << 10
 
 func newLexer(ctx context.Context, src string) lexer {
-	return lexer{src: src, limit: min(len(src), lookBytes), pace: pace{ctx: ctx}}
+	return lexer{src: src, limit: min(len(src), cancelCheckBytes), canceler: cancelChecker{ctx: ctx}}
 }
 
 // has reports whether the text has a byte at offset. Once cancellation has been detected, the text appears to end,
 // and next returns an error.
-func (l *lexer) has(offset int) bool { return offset < l.limit || l.look(offset) }
+func (l *lexer) has(offset int) bool { return offset < l.limit || l.extendLimit(offset) }
 
-func (l *lexer) look(offset int) bool {
-	if offset >= len(l.src) || l.pace.look() != nil {
+func (l *lexer) extendLimit(offset int) bool {
+	if offset >= len(l.src) || l.canceler.check() != nil {
 		return false
 	}
-	l.limit = min(len(l.src), offset+lookBytes)
+	l.limit = min(len(l.src), offset+cancelCheckBytes)
 	return true
 }
 
@@ -63,18 +63,18 @@ func (l *lexer) lineEnd(offset int) int {
 // charAt converts a byte offset to a 1-based character position. The offset must not be less than in any earlier
 // call.
 func (l *lexer) charAt(offset int) int {
-	for l.seen < offset {
-		end := min(offset, l.seen+lookBytes)
-		for _, c := range []byte(l.src[l.seen:end]) {
+	for l.countedBytes < offset {
+		end := min(offset, l.countedBytes+cancelCheckBytes)
+		for _, c := range []byte(l.src[l.countedBytes:end]) {
 			if c&0xC0 == 0x80 {
-				l.char++
+				l.continuationBytes++
 			}
 		}
-		if l.seen = end; end < offset && l.pace.look() != nil {
+		if l.countedBytes = end; end < offset && l.canceler.check() != nil {
 			break
 		}
 	}
-	return offset - l.char + 1
+	return offset - l.continuationBytes + 1
 }
 
 // charPosition converts a byte offset to a 1-based character position. It counts from the start of src, so it is
@@ -89,8 +89,8 @@ func charPosition(src string, offset int) int {
 // errorAt returns a syntax error at byte offset start that quotes src[start:end]. If the lexer was canceled, it
 // returns the cancellation error instead.
 func (l *lexer) errorAt(message string, start, end int) error {
-	if l.pace.err != nil {
-		return l.pace.err
+	if l.canceler.err != nil {
+		return l.canceler.err
 	}
 	return pgerror.New(pgerror.SyntaxError, "%s at or near \"%s\"", message, l.src[start:end]).
 		At(charPosition(l.src, start))
@@ -100,14 +100,14 @@ func (l *lexer) at(offset int) byte {
 	if offset < l.limit {
 		return l.src[offset]
 	}
-	return l.beyond(offset)
+	return l.atSlow(offset)
 }
 
 // atSlow is the rarely taken path of at. It is separate so that at can be inlined.
 //
 //go:noinline
-func (l *lexer) beyond(offset int) byte {
-	if l.look(offset) {
+func (l *lexer) atSlow(offset int) byte {
+	if l.extendLimit(offset) {
 		return l.src[offset]
 	}
 	return 0
@@ -119,7 +119,7 @@ func checkText(ctx context.Context, src string) error {
 		return errTooLong("bytes", MaxText)
 	}
 	for src != "" {
-		n := min(len(src), 16*lookBytes)
+		n := min(len(src), 16*cancelCheckBytes)
 		for end := n + utf8.UTFMax; n < min(len(src), end) && !utf8.RuneStart(src[n]); {
 			n++
 		}
@@ -196,8 +196,8 @@ func (l *lexer) next() (token, error) {
 	if err == nil && l.has(l.pos) {
 		err = l.scan(&t)
 	}
-	if t.end = int32(l.pos); l.pace.err != nil {
-		return token{}, l.pace.err
+	if t.end = int32(l.pos); l.canceler.err != nil {
+		return token{}, l.canceler.err
 	}
 	return t, err
 }
@@ -257,7 +257,7 @@ func (l *lexer) ident(t *token) {
 			return
 		}
 	}
-	if t.kind, t.text = kindIdent, cutIdent(raw); !lower {
+	if t.kind, t.text = kindIdent, truncateIdent(raw); !lower {
 		t.text = foldASCII(t.text)
 	}
 }
@@ -280,7 +280,7 @@ func foldASCII(s string) string {
 }
 
 // truncateIdent truncates an identifier to at most maxIdent bytes, at a character boundary, as PostgreSQL does.
-func cutIdent(s string) string {
+func truncateIdent(s string) string {
 	if len(s) <= maxIdent {
 		return s
 	}
@@ -355,8 +355,8 @@ func (l *lexer) dollar(t *token) error {
 		return l.errorAt("syntax error", start, start+1)
 	}
 	tag := l.src[start : end+1]
-	for i := end + 1; l.has(i); i += lookBytes + len(tag) {
-		if n := strings.Index(l.src[i:min(len(l.src), i+lookBytes+2*len(tag))], tag); n >= 0 {
+	for i := end + 1; l.has(i); i += cancelCheckBytes + len(tag) {
+		if n := strings.Index(l.src[i:min(len(l.src), i+cancelCheckBytes+2*len(tag))], tag); n >= 0 {
 			t.kind, t.text = kindString, l.src[end+1:i+n]
 			l.pos = i + n + len(tag)
 			return nil
@@ -369,7 +369,7 @@ func (l *lexer) dollar(t *token) error {
 // multi-character operator can end in + or - only if it contains a character that no standard SQL operator uses.
 func (l *lexer) operator(t *token) {
 	start := l.pos
-	if start < l.signs {
+	if start < l.signsEnd {
 		l.pos++
 		t.kind, t.text = kindSymbol, l.src[start:l.pos]
 		return
@@ -386,7 +386,7 @@ func (l *lexer) operator(t *token) {
 		}
 		end++
 	}
-	l.signs = end
+	l.signsEnd = end
 	for !special && end > start+1 && (l.src[end-1] == '+' || l.src[end-1] == '-') {
 		end--
 	}

@@ -61,7 +61,7 @@ const unterminatedString = "unterminated quoted string"
 
 // continuedString reads the string literal that starts at l.pos, including its continuations on later lines, and
 // returns the concatenated content. Each doubled quote becomes a single one.
-func (l *lexer) pieces(start int, unterminated string) (string, error) {
+func (l *lexer) continuedString(start int, unterminated string) (string, error) {
 	raw, err := l.quoted('\'', start, unterminated)
 	if err != nil {
 		return "", err
@@ -86,7 +86,7 @@ func (l *lexer) pieces(start int, unterminated string) (string, error) {
 // plainString reads '...', in which a backslash is an ordinary character.
 func (l *lexer) plainString(t *token) (err error) {
 	t.kind = kindString
-	t.text, err = l.pieces(l.pos, unterminatedString)
+	t.text, err = l.continuedString(l.pos, unterminatedString)
 	return err
 }
 
@@ -100,7 +100,7 @@ func (l *lexer) quotedIdent(t *token) error {
 	if raw == "" {
 		return l.errorAt("zero-length delimited identifier", start, l.pos)
 	}
-	t.kind, t.text = kindIdent, cutIdent(raw)
+	t.kind, t.text = kindIdent, truncateIdent(raw)
 	return nil
 }
 
@@ -116,12 +116,12 @@ func (l *lexer) bitString(t *token) error {
 		digits = "01"
 	}
 	l.pos++
-	text, err := l.pieces(start, what)
+	text, err := l.continuedString(start, what)
 	if err != nil {
 		return err
 	}
 	for i := range len(text) {
-		if err := l.pace.step(); err != nil {
+		if err := l.canceler.step(); err != nil {
 			return err
 		}
 		if strings.IndexByte(digits, text[i]) < 0 {
@@ -240,10 +240,10 @@ func (l *lexer) unicodeEscape(b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isLow(first) {
+	if isLowSurrogate(first) {
 		return nil, l.surrogateError(at)
 	}
-	if isHigh(first) {
+	if isHighSurrogate(first) {
 		if l.at(l.pos) != '\\' || l.at(l.pos+1)|0x20 != 'u' {
 			return nil, l.surrogateError(at)
 		}
@@ -251,10 +251,10 @@ func (l *lexer) unicodeEscape(b []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !isLow(second) {
+		if !isLowSurrogate(second) {
 			return nil, l.surrogateError(at)
 		}
-		first = pair(first, second)
+		first = combineSurrogates(first, second)
 	}
 	return l.appendUnicode(b, first, at)
 }
@@ -273,10 +273,10 @@ func (l *lexer) unicodeUnit() (rune, error) {
 	return value, nil
 }
 
-func isHigh(r rune) bool { return 0xD800 <= r && r <= 0xDBFF }
-func isLow(r rune) bool  { return 0xDC00 <= r && r <= 0xDFFF }
+func isHighSurrogate(r rune) bool { return 0xD800 <= r && r <= 0xDBFF }
+func isLowSurrogate(r rune) bool  { return 0xDC00 <= r && r <= 0xDFFF }
 
-func pair(high, low rune) rune { return (high-0xD800)<<10 + (low - 0xDC00) + 0x10000 }
+func combineSurrogates(high, low rune) rune { return (high-0xD800)<<10 + (low - 0xDC00) + 0x10000 }
 
 func (l *lexer) surrogateError(at int) error {
 	return pgerror.New(pgerror.SyntaxError, "invalid Unicode surrogate pair").At(charPosition(l.src, at))
@@ -293,7 +293,7 @@ func (l *lexer) appendUnicode(b []byte, r rune, at int) ([]byte, error) {
 func (l *lexer) unicodeString(t *token) error {
 	start := l.pos
 	l.pos += 2
-	raw, err := l.pieces(start, unterminatedString)
+	raw, err := l.continuedString(start, unterminatedString)
 	if err != nil {
 		return err
 	}
@@ -310,7 +310,7 @@ func (l *lexer) unicodeIdent(t *token) error {
 		return err
 	}
 	text, err := l.decodeUnicode(t.text, start)
-	t.text = cutIdent(text)
+	t.text = truncateIdent(text)
 	return err
 }
 
@@ -318,11 +318,11 @@ func (l *lexer) unicodeIdent(t *token) error {
 // never scans another U& literal, because that would look ahead recursively.
 func (l *lexer) uescape() (byte, error) {
 	rest, word := *l, token{}
-	defer func() { l.pace = rest.pace }()
+	defer func() { l.canceler = rest.canceler }()
 	if rest.skipSpace() == nil {
 		rest.ident(&word)
 	}
-	if !word.word("uescape") {
+	if !word.isWord("uescape") {
 		return '\\', nil
 	}
 	err := rest.skipSpace()
@@ -352,10 +352,10 @@ func (l *lexer) decodeUnicode(raw string, start int) (string, error) {
 	if strings.IndexByte(raw, esc) < 0 {
 		return raw, nil
 	}
-	inner := newLexer(l.pace.ctx, raw)
+	inner := newLexer(l.canceler.ctx, raw)
 	var b []byte
 	var high rune
-	defer func() { l.pace.err = cmp.Or(l.pace.err, inner.pace.err) }()
+	defer func() { l.canceler.err = cmp.Or(l.canceler.err, inner.canceler.err) }()
 	for inner.has(inner.pos) {
 		c := raw[inner.pos]
 		var r rune
@@ -388,11 +388,11 @@ func (l *lexer) decodeUnicode(raw string, start int) (string, error) {
 			r = value
 		}
 		switch {
-		case high != 0 && isLow(r):
-			r, high = pair(high, r), 0
-		case high != 0 || isLow(r):
+		case high != 0 && isLowSurrogate(r):
+			r, high = combineSurrogates(high, r), 0
+		case high != 0 || isLowSurrogate(r):
 			return "", l.surrogateError(start)
-		case isHigh(r):
+		case isHighSurrogate(r):
 			high = r
 			continue
 		}

@@ -105,7 +105,7 @@ func TestWeighingEnds(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	text := "SELECT 1" + strings.Repeat(", 1", 100_000)
-	if part, whole := Weight(ended, text), Weight(t.Context(), text); part > whole/10 {
+	if part, whole := EstimateMemory(ended, text), EstimateMemory(t.Context(), text); part > whole/10 {
 		t.Errorf("%d of %d bytes were weighed", part, whole)
 	}
 }

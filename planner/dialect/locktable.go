@@ -9,29 +9,29 @@ import (
 // lockTable parses LOCK TABLE.
 func (p *parser) lockTable() (ast.Statement, error) {
 	l := &ast.LockTable{Pos: at(p.advance()), Mode: ast.AccessExclusive}
-	p.word("table")
+	p.acceptWord("table")
 	for {
 		table, err := p.relation()
 		if err != nil {
 			return nil, err
 		}
-		if l.Tables = append(l.Tables, *table); !p.symbol(",") {
+		if l.Tables = append(l.Tables, *table); !p.acceptSymbol(",") {
 			break
 		}
 	}
-	if p.word("in") {
-		if !p.lockMode(l) || !p.word("mode") {
+	if p.acceptWord("in") {
+		if !p.lockMode(l) || !p.acceptWord("mode") {
 			return nil, p.syntaxError()
 		}
 	}
-	l.NoWait = p.word("nowait")
+	l.NoWait = p.acceptWord("nowait")
 	return l, nil
 }
 
 // lockMode parses a lock mode. If the name of one mode is a prefix of another, the longer name wins.
 func (p *parser) lockMode(l *ast.LockTable) bool {
 	for mode := ast.AccessExclusive; ; mode-- {
-		if words := strings.Fields(mode.String()); p.words(append(words, "mode")...) {
+		if words := strings.Fields(mode.String()); p.acceptWords(append(words, "mode")...) {
 			p.i--
 			l.Mode = mode
 			return true

@@ -36,7 +36,7 @@ func (p *parser) mergeStatement(with *ast.With) (ast.Statement, error) {
 		}
 	}
 	var source ast.Delete
-	if err := s.liftDelete(&source); err != nil {
+	if err := s.buildDelete(&source); err != nil {
 		return nil, err
 	}
 	m.Source = source.Using[0]
@@ -49,11 +49,11 @@ func (p *parser) mergeClause() (c ast.MergeClause, err error) {
 	if err := p.expectWord("when"); err != nil {
 		return c, err
 	}
-	c.New = p.word("not")
+	c.New = p.acceptWord("not")
 	if err := p.expectWord("matched"); err != nil {
 		return c, err
 	}
-	if p.word("and") {
+	if p.acceptWord("and") {
 		if c.And, err = p.expr(); err != nil {
 			return c, err
 		}
@@ -62,12 +62,12 @@ func (p *parser) mergeClause() (c ast.MergeClause, err error) {
 		return c, err
 	}
 	switch {
-	case p.words("do", "nothing"):
+	case p.acceptWords("do", "nothing"):
 	case c.New && p.atWord("insert"):
 		c.Insert, err = p.mergeInsert()
-	case !c.New && p.words("update", "set"):
+	case !c.New && p.acceptWords("update", "set"):
 		c.Set, err = p.assignments()
-	case !c.New && p.word("delete"):
+	case !c.New && p.acceptWord("delete"):
 		c.Delete = true
 	default:
 		err = p.syntaxError()
@@ -78,7 +78,7 @@ func (p *parser) mergeClause() (c ast.MergeClause, err error) {
 // mergeInsert parses INSERT [(columns)] [OVERRIDING ...] VALUES (...) or DEFAULT VALUES.
 func (p *parser) mergeInsert() (in *ast.Insert, err error) {
 	in = &ast.Insert{Pos: at(p.advance())}
-	if p.words("default", "values") {
+	if p.acceptWords("default", "values") {
 		return in, nil
 	}
 	if p.atSymbol("(") {
@@ -102,7 +102,7 @@ func (p *parser) mergeInsert() (in *ast.Insert, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if row = append(row, x); !p.symbol(",") {
+		if row = append(row, x); !p.acceptSymbol(",") {
 			break
 		}
 	}

@@ -12,13 +12,13 @@ func (p *parser) move() (ast.Statement, error) {
 		return p.fetch()
 	}
 	m := &ast.Move{Pos: at(p.advance())}
-	m.Group = p.word("group")
+	m.Group = p.acceptWord("group")
 	table, err := p.modifiedTable()
 	if err != nil {
 		return nil, err
 	}
 	m.Table = *table
-	if p.word("where") {
+	if p.acceptWord("where") {
 		if m.Where, err = p.expr(); err != nil {
 			return nil, err
 		}
@@ -27,8 +27,8 @@ func (p *parser) move() (ast.Statement, error) {
 	if err := p.expectWord("to"); err != nil {
 		return nil, err
 	}
-	if p.word("policy") {
-		if p.softWord("unpin") {
+	if p.acceptWord("policy") {
+		if p.acceptSoftKeyword("unpin") {
 			m.Pin = ast.WithoutPin
 		}
 		return m, nil
@@ -47,8 +47,8 @@ func (p *parser) move() (ast.Statement, error) {
 	if m.Partition, err = p.expr(); err != nil {
 		return nil, err
 	}
-	no := p.word("no")
-	switch pin := p.softWord("pin"); {
+	no := p.acceptWord("no")
+	switch pin := p.acceptSoftKeyword("pin"); {
 	case pin && no:
 		m.Pin = ast.WithoutPin
 	case pin:
@@ -62,10 +62,10 @@ func (p *parser) move() (ast.Statement, error) {
 func (p *parser) movesObjects() bool {
 	for i := p.i; i < len(p.toks); i++ {
 		t := &p.toks[i]
-		if t.word("where") || t.word("to") {
+		if t.isWord("where") || t.isWord("to") {
 			return true
 		}
-		if t.symbol("(") && t.match > 0 {
+		if t.isSymbol("(") && t.match > 0 {
 			i = int(t.match)
 		}
 	}

@@ -22,7 +22,7 @@ func Parse(ctx context.Context, text string) (ast.Statement, error) {
 		return nil, nil
 	}
 	stmt, err := p.statement()
-	if err = cmp.Or(p.pace.err, err); err != nil {
+	if err = cmp.Or(p.canceler.err, err); err != nil {
 		return nil, err
 	}
 	if err := p.expectEnd(); err != nil {
@@ -41,7 +41,7 @@ func (p *parser) statement() (ast.Statement, error) {
 	if p.atQueryStatement() {
 		p.intoTable.allowed = true
 		stmt, err := p.queryStatement()
-		if q, ok := stmt.(*ast.Select); ok && p.intoTable.there && err == nil {
+		if q, ok := stmt.(*ast.Select); ok && p.intoTable.present && err == nil {
 			return selectInto(q, &p.intoTable), nil
 		}
 		return stmt, err
@@ -90,11 +90,11 @@ func (p *parser) statement() (ast.Statement, error) {
 	case "lock":
 		return p.lockTable()
 	case "listen", "unlisten", "notify":
-		return p.channel()
+		return p.listenOrNotify()
 	case "reassign":
 		return p.reassignOwned()
 	case "grant", "revoke":
 		return p.grant()
 	}
-	return p.other()
+	return p.unsupportedStatement()
 }

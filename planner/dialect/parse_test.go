@@ -73,7 +73,7 @@ func TestSpacing(t *testing.T) {
 		var b strings.Builder
 		for i, tok := range toks {
 			b.WriteString(spacing)
-			if i > 0 && tok.kind == kindString && toks[i-1].word("nchar") {
+			if i > 0 && tok.kind == kindString && toks[i-1].isWord("nchar") {
 				b.Reset() // N'..' is one word for a reader, two for the lexer
 				b.WriteString(sql[:tok.start])
 			}

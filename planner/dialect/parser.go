@@ -16,7 +16,7 @@ type parser struct {
 	i    int
 	// depth is the depth in the syntax tree of the node being parsed.
 	depth     int
-	pace      pace
+	canceler  cancelChecker
 	intoTable intoClause
 }
 
@@ -26,26 +26,26 @@ func newParser(ctx context.Context, text string) (*parser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &parser{src: text, toks: toks, pace: pace{ctx: ctx}}, nil
+	return &parser{src: text, toks: toks, canceler: cancelChecker{ctx: ctx}}, nil
 }
 
 // cancelChecker lets long-running work check periodically whether its context was canceled.
-type pace struct {
+type cancelChecker struct {
 	ctx   context.Context
 	steps int
 	err   error // the cause of the cancellation, once it was detected
 }
 
-func (p *pace) look() error {
+func (p *cancelChecker) check() error {
 	if p.err == nil && p.ctx.Err() != nil {
 		p.err = context.Cause(p.ctx)
 	}
 	return p.err
 }
 
-func (p *pace) step() error {
+func (p *cancelChecker) step() error {
 	if p.steps++; p.steps&1023 == 0 {
-		return p.look()
+		return p.check()
 	}
 	return nil
 }
@@ -76,10 +76,10 @@ func at(t *token) ast.Pos { return ast.Pos(t.char) }
 // atWord and atSymbol report whether the given keyword or symbol comes next. acceptWord and acceptSymbol also
 // consume it.
 
-func (p *parser) atWord(w string) bool   { return p.tok().word(w) }
-func (p *parser) atSymbol(s string) bool { return p.tok().symbol(s) }
+func (p *parser) atWord(w string) bool   { return p.tok().isWord(w) }
+func (p *parser) atSymbol(s string) bool { return p.tok().isSymbol(s) }
 
-func (p *parser) word(w string) bool {
+func (p *parser) acceptWord(w string) bool {
 	if p.atWord(w) {
 		p.i++
 		return true
@@ -87,7 +87,7 @@ func (p *parser) word(w string) bool {
 	return false
 }
 
-func (p *parser) symbol(s string) bool {
+func (p *parser) acceptSymbol(s string) bool {
 	if p.atSymbol(s) {
 		p.i++
 		return true
@@ -98,7 +98,7 @@ func (p *parser) symbol(s string) bool {
 // atWords reports whether the given keywords come next, in this order.
 func (p *parser) atWords(words ...string) bool {
 	for n, w := range words {
-		if !p.peek(n).word(w) {
+		if !p.peek(n).isWord(w) {
 			return false
 		}
 	}
@@ -106,7 +106,7 @@ func (p *parser) atWords(words ...string) bool {
 }
 
 // acceptWords consumes the given keywords if they all come next, and reports whether they did.
-func (p *parser) words(words ...string) bool {
+func (p *parser) acceptWords(words ...string) bool {
 	if !p.atWords(words...) {
 		return false
 	}
@@ -130,7 +130,7 @@ func (p *parser) atAnyWord(words ...string) bool {
 
 func (p *parser) expectWord(words ...string) error {
 	for _, w := range words {
-		if !p.word(w) {
+		if !p.acceptWord(w) {
 			return p.syntaxError()
 		}
 	}
@@ -138,7 +138,7 @@ func (p *parser) expectWord(words ...string) error {
 }
 
 func (p *parser) expectSymbol(s string) error {
-	if !p.symbol(s) {
+	if !p.acceptSymbol(s) {
 		return p.syntaxError()
 	}
 	return nil
@@ -175,7 +175,7 @@ func (p *parser) unsupported(position ast.Pos, format string, args ...any) error
 // enter descends n levels in the syntax tree. It fails if the depth exceeds MaxDepth or the context was canceled.
 // The caller leaves the levels with p.depth -= n.
 func (p *parser) enter(n int) error {
-	if err := p.pace.step(); err != nil {
+	if err := p.canceler.step(); err != nil {
 		return err
 	}
 	if p.depth += n; p.depth > MaxDepth {
@@ -219,11 +219,11 @@ func (p *parser) colIDs() ([]ast.Ident, error) {
 // qualifiedName parses [[catalog.]schema.]name.
 func (p *parser) qualifiedName() (ast.TableName, error) {
 	first, err := p.colID()
-	if err = cmp.Or(err, p.pace.step()); err != nil {
+	if err = cmp.Or(err, p.canceler.step()); err != nil {
 		return ast.TableName{}, err
 	}
 	name := ast.TableName{Pos: first.Pos, Name: first.Name}
-	for n := 1; p.symbol("."); n++ {
+	for n := 1; p.acceptSymbol("."); n++ {
 		next, err := p.label()
 		if err != nil {
 			return name, err
@@ -241,10 +241,10 @@ func (p *parser) qualifiedName() (ast.TableName, error) {
 func listOf[T any](p *parser, one func() (T, error)) (list []T, err error) {
 	for {
 		item, err := one()
-		if err = cmp.Or(err, p.pace.step()); err != nil {
+		if err = cmp.Or(err, p.canceler.step()); err != nil {
 			return nil, err
 		}
-		if list = append(list, item); !p.symbol(",") {
+		if list = append(list, item); !p.acceptSymbol(",") {
 			return list, nil
 		}
 	}
@@ -279,10 +279,10 @@ func (p *parser) stringLiteral() (string, error) {
 
 // dropBehavior parses an optional CASCADE or RESTRICT and reports whether it was CASCADE.
 func (p *parser) dropBehavior() bool {
-	if p.word("cascade") {
+	if p.acceptWord("cascade") {
 		return true
 	}
-	p.word("restrict")
+	p.acceptWord("restrict")
 	return false
 }
 
@@ -294,14 +294,14 @@ func readInto[T any](to **T, read func() (T, error)) error {
 }
 
 // parseDropList parses the part of a DROP statement after the object kind: [IF EXISTS] names [CASCADE | RESTRICT].
-func dropped[N any](p *parser, name func() (N, error)) (ifExists bool, names []N, cascade bool, err error) {
+func parseDropList[N any](p *parser, name func() (N, error)) (ifExists bool, names []N, cascade bool, err error) {
 	ifExists = p.ifExists()
 	names, err = listOf(p, name)
 	return ifExists, names, err == nil && p.dropBehavior(), err
 }
 
 // ifExists parses an optional IF EXISTS.
-func (p *parser) ifExists() bool { return p.words("if", "exists") }
+func (p *parser) ifExists() bool { return p.acceptWords("if", "exists") }
 
 // ifNotExists parses IF NOT EXISTS, if that comes next.
 func (p *parser) ifNotExists() (bool, error) {
@@ -312,9 +312,9 @@ func (p *parser) ifNotExists() (bool, error) {
 }
 
 // textSince returns the source text from the token at index from through the last consumed token.
-func (p *parser) between(from int) string {
+func (p *parser) textSince(from int) string {
 	if from >= p.i {
 		return ""
 	}
-	return part(p.src, int(p.toks[from].start), int(p.toks[p.i-1].end))
+	return detachedSubstring(p.src, int(p.toks[from].start), int(p.toks[p.i-1].end))
 }

@@ -16,7 +16,7 @@ func (p *parser) prepared() (ast.Statement, error) {
 			return nil, err
 		}
 		e := &ast.Execute{Pos: at(t), Name: name.Name}
-		if p.symbol("(") {
+		if p.acceptSymbol("(") {
 			if e.Args, err = p.exprList(); err != nil {
 				return nil, err
 			}
@@ -27,7 +27,7 @@ func (p *parser) prepared() (ast.Statement, error) {
 	if p.atWord("prepare") && p.peek(1).kind != kindEnd {
 		p.i++
 	}
-	if p.word("all") {
+	if p.acceptWord("all") {
 		return &ast.Deallocate{Pos: at(t), All: true}, nil
 	}
 	name, err := p.colID()
@@ -45,7 +45,7 @@ func (p *parser) prepare(t *token) (ast.Statement, error) {
 		return nil, err
 	}
 	s := &ast.Prepare{Pos: at(t), Name: name.Name}
-	if p.symbol("(") {
+	if p.acceptSymbol("(") {
 		if s.Types, err = listOf(p, p.typeName); err != nil {
 			return nil, err
 		}
@@ -65,6 +65,6 @@ func (p *parser) prepare(t *token) (ast.Statement, error) {
 	default:
 		return nil, p.syntaxError()
 	}
-	s.Text, s.Offset = p.between(start), int(p.toks[start].char)-1
+	s.Text, s.Offset = p.textSince(start), int(p.toks[start].char)-1
 	return s, err
 }

@@ -6,16 +6,16 @@ import (
 
 // atQuery reports whether token i is a parenthesis that encloses a query, rather than an expression or a join.
 func (p *parser) atQuery(i int) bool {
-	if i+1 >= len(p.toks) || !p.toks[i].symbol("(") {
+	if i+1 >= len(p.toks) || !p.toks[i].isSymbol("(") {
 		return false
 	}
 	next := &p.toks[i+1]
 	switch {
-	case next.word("select"), next.word("with"), next.word("table"):
+	case next.isWord("select"), next.isWord("with"), next.isWord("table"):
 		return true
-	case next.word("values"):
-		return i+2 < len(p.toks) && p.toks[i+2].symbol("(")
-	case !next.symbol("("):
+	case next.isWord("values"):
+		return i+2 < len(p.toks) && p.toks[i+2].isSymbol("(")
+	case !next.isSymbol("("):
 		return false
 	}
 	end := int(next.match)
@@ -23,15 +23,15 @@ func (p *parser) atQuery(i int) bool {
 		return false
 	}
 	after := &p.toks[end+1]
-	return after.symbol(")") || isSetOp(after) || after.kind == kindKeyword && startsTail(after.text)
+	return after.isSymbol(")") || isSetOp(after) || after.kind == kindKeyword && startsTrailingClause(after.text)
 }
 
 func isSetOp(t *token) bool {
-	return t.word("union") || t.word("intersect") || t.word("except")
+	return t.isWord("union") || t.isWord("intersect") || t.isWord("except")
 }
 
 // startsTrailingClause reports whether the keyword w starts a clause that can follow the body of a query.
-func startsTail(w string) bool {
+func startsTrailingClause(w string) bool {
 	switch w {
 	case "order", "limit", "offset", "fetch", "for":
 		return true
@@ -66,7 +66,7 @@ func (p *parser) selectStatement() (*ast.Select, error) {
 	if _, err := s.query(queryParts{}, false); err != nil {
 		return nil, err
 	}
-	return s.liftSelect()
+	return s.buildSelect()
 }
 
 // query parses a query (WITH clause, body and trailing clauses) and adds it to the skeleton. If the query is the
@@ -91,7 +91,7 @@ func (s *skeleton) query(q queryParts, defaults bool) (queryParts, error) {
 	if err := s.body(&q, defaults); err != nil {
 		return q, err
 	}
-	if err := s.tail(&q); err != nil {
+	if err := s.trailingClauses(&q); err != nil {
 		return q, err
 	}
 	s.finish(q)
@@ -120,7 +120,7 @@ func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 		}
 		inner.with = q.with
 	}
-	if err := s.tail(&inner); err != nil {
+	if err := s.trailingClauses(&inner); err != nil {
 		return q, err
 	}
 	s.finish(inner)
@@ -130,17 +130,17 @@ func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 // setOpAhead looks ahead in the current query and returns the keyword of its next set operation, or "" if there is
 // none.
 func (s *skeleton) setOpAhead() string {
-	for i := s.i; i < len(s.toks) && s.pace.step() == nil; i++ { // after a cancellation, Parse returns the error
+	for i := s.i; i < len(s.toks) && s.canceler.step() == nil; i++ { // after a cancellation, Parse returns the error
 		t := &s.toks[i]
 		switch {
-		case t.symbol("(") || t.symbol("["):
+		case t.isSymbol("(") || t.isSymbol("["):
 			if t.match < 0 {
 				return ""
 			}
 			i = int(t.match)
-		case t.symbol(")"), t.word("returning"):
+		case t.isSymbol(")"), t.isWord("returning"):
 			return ""
-		case t.word("on") && i+1 < len(s.toks) && s.toks[i+1].word("conflict"):
+		case t.isWord("on") && i+1 < len(s.toks) && s.toks[i+1].isWord("conflict"):
 			return ""
 		case isSetOp(t):
 			return t.text
@@ -178,9 +178,9 @@ func (s *skeleton) body(q *queryParts, defaults bool) error {
 // ALL.
 func (s *skeleton) setOp(op ast.SetOp) queryParts {
 	s.i++
-	q := queryParts{op: op, all: s.word("all")}
+	q := queryParts{op: op, all: s.acceptWord("all")}
 	if !q.all {
-		s.word("distinct")
+		s.acceptWord("distinct")
 	}
 	s.emit(" union all ")
 	return q
@@ -255,12 +255,12 @@ func (s *skeleton) tableQuery() error {
 	s.emit("select ")
 	s.list([]ast.SelectItem{{Pos: position, Expr: &ast.ColumnRef{Pos: position, Star: true}}})
 	t := &ast.Table{Pos: s.pos()}
-	t.Only = s.word("only")
+	t.Only = s.acceptWord("only")
 	var err error
 	if t.Name, err = s.qualifiedName(); err != nil {
 		return err
 	}
-	s.symbol("*")
+	s.acceptSymbol("*")
 	s.emit(" from ")
 	s.table(t)
 	return nil
@@ -292,18 +292,18 @@ func (s *skeleton) valuesQuery(defaults bool) error {
 			if err != nil {
 				return err
 			}
-			row = add(row, e)
-			if !s.symbol(",") {
+			row = appendDoubling(row, e)
+			if !s.acceptSymbol(",") {
 				break
 			}
 		}
-		if rows = add(rows, row); len(row) != len(rows[0]) {
+		if rows = appendDoubling(rows, row); len(row) != len(rows[0]) {
 			return s.errorf(ast.Pos(row[0].Position()), "VALUES lists must all be the same length")
 		}
 		if err := s.expectSymbol(")"); err != nil {
 			return err
 		}
-		if !s.symbol(",") {
+		if !s.acceptSymbol(",") {
 			s.values = append(s.values, rows)
 			return nil
 		}
@@ -316,10 +316,10 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 	s.i++
 	into := s.intoTable.allowed
 	s.intoTable.allowed = false
-	if s.word("distinct") {
+	if s.acceptWord("distinct") {
 		s.emit("distinct ")
 		q.distinct = true
-		if s.word("on") {
+		if s.acceptWord("on") {
 			if err := s.expectSymbol("("); err != nil {
 				return err
 			}
@@ -332,7 +332,7 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 			}
 		}
 	} else {
-		s.word("all")
+		s.acceptWord("all")
 	}
 	if err := s.selectList(q); err != nil {
 		return err
@@ -342,13 +342,13 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 			return err
 		}
 	}
-	if s.word("from") {
+	if s.acceptWord("from") {
 		s.emit(" from ")
 		if err := s.tableList(); err != nil {
 			return err
 		}
 	}
-	if s.word("where") {
+	if s.acceptWord("where") {
 		if err := s.condition(" where "); err != nil {
 			return err
 		}
@@ -358,7 +358,7 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 			return err
 		}
 	}
-	if s.word("having") {
+	if s.acceptWord("having") {
 		if err := s.condition(" having "); err != nil {
 			return err
 		}
@@ -368,8 +368,8 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 
 // selectList parses a select list, which may be empty, and adds it to the skeleton.
 func (s *skeleton) selectList(q *queryParts) error {
-	if t := s.tok(); t.kind == kindEnd || t.symbol(")") || isSetOp(t) || t.kind == kindKeyword &&
-		(startsTail(t.text) || s.atAnyWord("from", "where", "group", "having", "window", "into")) {
+	if t := s.tok(); t.kind == kindEnd || t.isSymbol(")") || isSetOp(t) || t.kind == kindKeyword &&
+		(startsTrailingClause(t.text) || s.atAnyWord("from", "where", "group", "having", "window", "into")) {
 		if q.distinct {
 			return s.syntaxError()
 		}
@@ -396,14 +396,14 @@ func (p *parser) selectItems() ([]ast.SelectItem, error) {
 	var items []ast.SelectItem
 	for {
 		item := ast.SelectItem{Pos: p.pos()}
-		if p.symbol("*") {
+		if p.acceptSymbol("*") {
 			item.Expr = &ast.ColumnRef{Pos: item.Pos, Star: true}
 		} else {
 			var err error
 			if item.Expr, err = p.expr(); err != nil {
 				return nil, err
 			}
-			if p.word("as") {
+			if p.acceptWord("as") {
 				label, err := p.label()
 				if err != nil {
 					return nil, err
@@ -414,8 +414,8 @@ func (p *parser) selectItems() ([]ast.SelectItem, error) {
 				p.i++
 			}
 		}
-		items = add(items, item)
-		if !p.symbol(",") {
+		items = appendDoubling(items, item)
+		if !p.acceptSymbol(",") {
 			return items, nil
 		}
 	}
@@ -425,10 +425,10 @@ func (p *parser) selectItems() ([]ast.SelectItem, error) {
 func (s *skeleton) groupBy(q *queryParts) error {
 	s.emit(" group by ")
 	s.i += 2
-	if s.word("distinct") {
+	if s.acceptWord("distinct") {
 		q.groupDistinct = true
 	} else {
-		s.word("all")
+		s.acceptWord("all")
 	}
 	for {
 		e, err := s.groupingElement()
@@ -436,7 +436,7 @@ func (s *skeleton) groupBy(q *queryParts) error {
 			return err
 		}
 		s.expression(e)
-		if !s.symbol(",") {
+		if !s.acceptSymbol(",") {
 			return nil
 		}
 		s.emit(",")
@@ -452,10 +452,10 @@ func (p *parser) groupingElement() (ast.Expr, error) {
 	g := &ast.GroupingSet{Pos: p.pos()}
 	var err error
 	switch {
-	case p.atSymbol("(") && p.peek(1).symbol(")"):
+	case p.atSymbol("(") && p.peek(1).isSymbol(")"):
 		p.i += 2
 		return g, nil
-	case p.atAnyWord("rollup", "cube") && p.peek(1).symbol("("):
+	case p.atAnyWord("rollup", "cube") && p.peek(1).isSymbol("("):
 		g.Kind = ast.Cube
 		if p.advance().text == "rollup" {
 			g.Kind = ast.Rollup
@@ -477,7 +477,7 @@ func (p *parser) groupingElement() (ast.Expr, error) {
 				return nil, err
 			}
 			g.Args = append(g.Args, e)
-			if !p.symbol(",") {
+			if !p.acceptSymbol(",") {
 				return g, p.expectSymbol(")")
 			}
 		}
@@ -487,7 +487,7 @@ func (p *parser) groupingElement() (ast.Expr, error) {
 
 // windowClause parses WINDOW.
 func (s *skeleton) windowClause(q *queryParts) error {
-	if !s.word("window") {
+	if !s.acceptWord("window") {
 		return nil
 	}
 	for {
@@ -504,7 +504,7 @@ func (s *skeleton) windowClause(q *queryParts) error {
 		}
 		w.Pos, w.Name = name.Pos, name.Name
 		q.windows = append(q.windows, w)
-		if !s.symbol(",") {
+		if !s.acceptSymbol(",") {
 			return nil
 		}
 	}

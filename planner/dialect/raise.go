@@ -9,10 +9,10 @@ import (
 )
 
 // raise parses the rest of a RAISE statement: [level] ['text'] [USING option = 'text', ...].
-func (r *blockReader) raise() (*ast.Raise, error) {
+func (r *plpgsqlParser) raise() (*ast.Raise, error) {
 	x := &ast.Raise{Severity: "ERROR"}
 	for _, level := range [...]string{"debug", "log", "info", "notice", "warning", "exception"} {
-		if r.take(level) && level != "exception" {
+		if r.accept(level) && level != "exception" {
 			x.Severity = strings.ToUpper(level)
 		}
 	}
@@ -21,23 +21,23 @@ func (r *blockReader) raise() (*ast.Raise, error) {
 		given["message"] = strings.ReplaceAll(t.text, "%%", "%")
 		r.i++
 	}
-	if r.take("using") {
+	if r.accept("using") {
 		if err := r.raiseOptions(given); err != nil {
 			return nil, err
 		}
 	}
-	if len(given) == 0 || !r.tok().symbol(";") {
+	if len(given) == 0 || !r.tok().isSymbol(";") {
 		return nil, errComputedRaise()
 	}
 	condition, named := given["errcode"]
-	switch x.Code = conditions[condition]; {
+	switch x.Code = conditionCodes[condition]; {
 	case isSQLState(condition):
 		x.Code = condition
 	case named && x.Code == "":
 		return nil, pgerror.New(pgerror.UndefinedObject, "unrecognized exception condition \"%s\"", condition)
 	}
 	if x.Severity == "ERROR" && (x.Code == "" || x.Code == pgerror.SuccessfulCompletion) {
-		x.Code = conditions["raise_exception"]
+		x.Code = conditionCodes["raise_exception"]
 	}
 	x.Code = cmp.Or(x.Code, pgerror.SuccessfulCompletion)
 	if _, ok := given["message"]; !ok {
@@ -48,16 +48,16 @@ func (r *blockReader) raise() (*ast.Raise, error) {
 }
 
 // raiseOptions parses the options after USING and adds them to the map.
-func (r *blockReader) raiseOptions(given map[string]string) error {
+func (r *plpgsqlParser) raiseOptions(given map[string]string) error {
 	for {
 		name := strings.ToLower(r.text(r.tok()))
-		if !r.take("errcode") && !r.take("message") && !r.take("detail") && !r.take("hint") {
-			if err := r.refuse("column", "constraint", "datatype", "table", "schema"); err != nil {
+		if !r.accept("errcode") && !r.accept("message") && !r.accept("detail") && !r.accept("hint") {
+			if err := r.rejectUnsupported("column", "constraint", "datatype", "table", "schema"); err != nil {
 				return err
 			}
 			return r.syntaxError()
 		}
-		if !r.tok().symbol("=") && !r.tok().symbol(":=") {
+		if !r.tok().isSymbol("=") && !r.tok().isSymbol(":=") {
 			return r.syntaxError()
 		}
 		if r.i++; r.tok().kind != kindString {
@@ -67,7 +67,7 @@ func (r *blockReader) raiseOptions(given map[string]string) error {
 			return pgerror.New(pgerror.SyntaxError, "RAISE option already specified: %s", strings.ToUpper(name))
 		}
 		given[name] = r.tok().text
-		if r.i++; !r.tok().symbol(",") {
+		if r.i++; !r.tok().isSymbol(",") {
 			return nil
 		}
 		r.i++

@@ -24,6 +24,6 @@ func Redact(text, after string) string {
 		} else {
 			b.WriteString(text[t.start:t.end])
 		}
-		follows = t.word(after)
+		follows = t.isWord(after)
 	}
 }

@@ -9,12 +9,12 @@ import (
 // atRole reports whether the current CREATE, ALTER or DROP applies to a role.
 func (p *parser) atRole() bool {
 	next := p.peek(1)
-	return next.word("role") || next.word("group") || next.word("user") && !p.peek(2).word("mapping")
+	return next.isWord("role") || next.isWord("group") || next.isWord("user") && !p.peek(2).isWord("mapping")
 }
 
 // createRole parses CREATE ROLE, USER or GROUP.
 func (p *parser) createRole() (ast.Statement, error) {
-	c := &ast.CreateRole{Pos: p.pos(), Login: p.peek(1).word("user")}
+	c := &ast.CreateRole{Pos: p.pos(), Login: p.peek(1).isWord("user")}
 	p.i += 2
 	var err error
 	if c.Name, err = p.colID(); err != nil {
@@ -27,9 +27,9 @@ func (p *parser) createRole() (ast.Statement, error) {
 // alterRole parses ALTER ROLE or USER.
 func (p *parser) alterRole() (ast.Statement, error) {
 	a := &ast.AlterRole{Pos: p.pos()}
-	group := p.peek(1).word("group")
+	group := p.peek(1).isWord("group")
 	p.i += 2
-	if p.word("all") {
+	if p.acceptWord("all") {
 		return p.alterSettings(&ast.AlterSettings{Pos: a.Pos})
 	}
 	var err error
@@ -37,7 +37,7 @@ func (p *parser) alterRole() (ast.Statement, error) {
 		return nil, err
 	}
 	switch {
-	case p.words("rename", "to"):
+	case p.acceptWords("rename", "to"):
 		return a, readInto(&a.Rename, p.colID)
 	case p.atWord("set"), p.atWord("reset"), p.atWord("in"):
 		return p.alterSettings(&ast.AlterSettings{Pos: a.Pos, Role: &a.Name})
@@ -50,7 +50,7 @@ func (p *parser) alterRole() (ast.Statement, error) {
 
 // alterSettings parses [IN DATABASE name] SET ... or RESET ...
 func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
-	if p.word("in") {
+	if p.acceptWord("in") {
 		if err := p.expectWord("database"); err != nil {
 			return nil, err
 		}
@@ -63,7 +63,7 @@ func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 	if !p.atWord("set") && !p.atWord("reset") {
 		return nil, p.syntaxError()
 	}
-	if p.peek(1).word("local") {
+	if p.peek(1).isWord("local") {
 		return nil, p.syntaxErrorAt(p.peek(2))
 	}
 	setting, err := p.setting()
@@ -90,20 +90,20 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.Database = name.Name; p.atWord("reset") || p.atWord("set") && !p.peek(1).word("tablespace") {
+	if a.Database = name.Name; p.atWord("reset") || p.atWord("set") && !p.peek(1).isWord("tablespace") {
 		return p.alterSettings(a)
 	}
-	if p.words("owner", "to") {
+	if p.acceptWords("owner", "to") {
 		owner, err := p.roleName()
 		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Owner: owner}, err
 	}
-	if p.words("rename", "to") {
+	if p.acceptWords("rename", "to") {
 		to, err := p.colID()
 		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Rename: &to}, err
 	}
-	p.word("with")
+	p.acceptWord("with")
 	if !p.atAlterableOption() {
-		return p.otherAlter(a.Pos, "DATABASE")
+		return p.unsupportedAlter(a.Pos, "DATABASE")
 	}
 	for p.atAlterableOption() {
 		if err := p.databaseOption("ALTER"); err != nil {
@@ -126,9 +126,9 @@ func (p *parser) dropRole() (ast.Statement, error) {
 // roleName parses a reference to an existing role. CURRENT_USER, CURRENT_ROLE and SESSION_USER yield an empty name,
 // which is unambiguous because a quoted identifier cannot be empty.
 func (p *parser) roleName() (ast.RoleName, error) {
-	if t := p.tok(); t.word("current_user") || t.word("current_role") || t.word("session_user") {
+	if t := p.tok(); t.isWord("current_user") || t.isWord("current_role") || t.isWord("session_user") {
 		p.i++
-		return ast.RoleName{Ident: ast.Ident{Pos: at(t)}, Session: t.word("session_user")}, nil
+		return ast.RoleName{Ident: ast.Ident{Pos: at(t)}, Session: t.isWord("session_user")}, nil
 	}
 	name, err := p.colID()
 	return ast.RoleName{Ident: name}, err
@@ -137,13 +137,13 @@ func (p *parser) roleName() (ast.RoleName, error) {
 func (p *parser) roleNames() ([]ast.RoleName, error) { return listOf(p, p.roleName) }
 
 // booleanRoleOptions lists the role options that a NO prefix turns off, such as LOGIN and NOLOGIN.
-var roleSwitches = map[string]ast.RoleOptionKind{
+var booleanRoleOptions = map[string]ast.RoleOptionKind{
 	"superuser": ast.RoleSuperuser, "createdb": ast.RoleCreateDB, "createrole": ast.RoleCreateRole, "inherit": ast.RoleInherit,
 	"login": ast.RoleLogin, "replication": ast.RoleReplication, "bypassrls": ast.RoleBypassRLS,
 }
 
 func (p *parser) roleOptions() (list []ast.RoleOption, err error) {
-	p.word("with")
+	p.acceptWord("with")
 	seen := make(map[ast.RoleOptionKind]bool)
 	for p.tok().kind != kindEnd {
 		o, err := p.roleOption()
@@ -164,7 +164,7 @@ func (p *parser) roleOption() (o ast.RoleOption, err error) {
 	o.Pos = at(t)
 	word := strings.ToLower(p.src[t.start:t.end])
 	off, no := strings.CutPrefix(word, "no")
-	if kind, known := roleSwitches[off]; known {
+	if kind, known := booleanRoleOptions[off]; known {
 		p.i++
 		o.Kind, o.On = kind, !no
 		return o, nil
@@ -174,7 +174,7 @@ func (p *parser) roleOption() (o ast.RoleOption, err error) {
 	case "connection":
 		o.Kind = ast.RoleConnectionLimit
 		if err = p.expectWord("limit"); err == nil {
-			negative := p.symbol("-")
+			negative := p.acceptSymbol("-")
 			if o.Limit, err = p.integer(); negative {
 				o.Limit = -o.Limit
 			}
@@ -185,18 +185,18 @@ func (p *parser) roleOption() (o ast.RoleOption, err error) {
 				return o, err
 			}
 		}
-		if o.Null = p.word("null"); !o.Null {
+		if o.Null = p.acceptWord("null"); !o.Null {
 			o.Text, err = p.stringLiteral()
 		}
 	case "valid":
 		o.Kind = ast.RoleValidUntil
-		if !p.word("until") {
+		if !p.acceptWord("until") {
 			return o, p.syntaxError()
 		}
 		o.Text, err = p.stringLiteral()
 	case "in":
 		o.Kind = ast.RoleIn
-		if !p.word("role") && !p.word("group") {
+		if !p.acceptWord("role") && !p.acceptWord("group") {
 			return o, p.syntaxError()
 		}
 		o.Roles, err = p.roleNames()

@@ -26,11 +26,11 @@ func (p *parser) alterSequence() (ast.Statement, error) {
 		return nil, err
 	}
 	switch {
-	case p.words("rename", "to"):
+	case p.acceptWords("rename", "to"):
 		err = readInto(&a.Rename, p.colID)
-	case p.words("set", "schema"):
+	case p.acceptWords("set", "schema"):
 		err = readInto(&a.Schema, p.colID)
-	case p.words("owner", "to"):
+	case p.acceptWords("owner", "to"):
 		err = readInto(&a.Owner, p.roleName)
 	case p.atWord("set"):
 		return nil, p.unsupported(p.pos(), "ALTER SEQUENCE ... SET")
@@ -46,7 +46,7 @@ func (p *parser) dropSequence() (ast.Statement, error) {
 	d := &ast.DropSequence{Pos: p.pos()}
 	p.i += 2
 	var err error
-	d.IfExists, d.Names, d.Cascade, err = dropped(p, p.qualifiedName)
+	d.IfExists, d.Names, d.Cascade, err = parseDropList(p, p.qualifiedName)
 	return d, err
 }
 
@@ -68,33 +68,33 @@ func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) 
 	o := ast.Option{Pos: at(t), Name: t.text}
 	number := true
 	switch {
-	case p.word("start"):
-		p.word("with")
-	case p.word("increment"):
-		p.word("by")
-	case p.word("restart"):
-		number = p.word("with") || p.tok().kind == kindInteger || p.atSymbol("-") || p.atSymbol("+")
-	case p.word("maxvalue"), p.word("minvalue"), p.word("cache"):
-	case p.word("cycle"):
+	case p.acceptWord("start"):
+		p.acceptWord("with")
+	case p.acceptWord("increment"):
+		p.acceptWord("by")
+	case p.acceptWord("restart"):
+		number = p.acceptWord("with") || p.tok().kind == kindInteger || p.atSymbol("-") || p.atSymbol("+")
+	case p.acceptWord("maxvalue"), p.acceptWord("minvalue"), p.acceptWord("cache"):
+	case p.acceptWord("cycle"):
 		number = false
-	case p.word("no"):
+	case p.acceptWord("no"):
 		if !p.atAnyWord("maxvalue", "minvalue", "cycle") {
 			return false, p.syntaxError()
 		}
 		o.Name = "no " + p.advance().text
 		number = false
-	case p.word("as"):
+	case p.acceptWord("as"):
 		typ, err := p.typeName()
 		into.Type = &typ
 		return true, err
-	case p.words("owned", "by"):
+	case p.acceptWords("owned", "by"):
 		into.Owner = []ast.Ident{}
-		if p.word("none") {
+		if p.acceptWord("none") {
 			return true, nil
 		}
-		into.Owner, err = p.dotted()
+		into.Owner, err = p.dottedNames()
 		return true, err
-	case p.words("sequence", "name"):
+	case p.acceptWords("sequence", "name"):
 		name, err := p.qualifiedName()
 		into.Name = &name
 		return true, err
@@ -111,13 +111,13 @@ func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) 
 }
 
 // dottedNames parses a dot-separated list of names.
-func (p *parser) dotted() (names []ast.Ident, err error) {
+func (p *parser) dottedNames() (names []ast.Ident, err error) {
 	for {
 		name, err := p.label()
 		if err != nil {
 			return nil, err
 		}
-		if names = append(names, name); !p.symbol(".") {
+		if names = append(names, name); !p.acceptSymbol(".") {
 			return names, nil
 		}
 	}
@@ -125,32 +125,32 @@ func (p *parser) dotted() (names []ast.Ident, err error) {
 
 // alterIdentity parses ADD GENERATED, DROP IDENTITY, DROP EXPRESSION, or changes to the sequence of an identity
 // column. It returns false if none of them comes next.
-func (p *parser) identity(a *ast.AlterColumn) (ok bool, err error) {
+func (p *parser) alterIdentity(a *ast.AlterColumn) (ok bool, err error) {
 	at := p.pos()
 	switch {
-	case p.words("add", "generated"):
+	case p.acceptWords("add", "generated"):
 		a.Change, a.Identity.Pos = ast.AddIdentity, at
 		if err = p.generated(&a.Identity); err == nil && a.Identity.Kind != ast.IdentityConstraint {
 			err = p.syntaxError()
 		}
 		return true, err
-	case p.words("drop", "identity"):
+	case p.acceptWords("drop", "identity"):
 		a.Change, a.IfExists = ast.DropIdentity, p.ifExists()
 		return true, nil
-	case p.words("drop", "expression"):
+	case p.acceptWords("drop", "expression"):
 		a.Change, a.IfExists = ast.DropExpression, p.ifExists()
 		return true, nil
 	}
 	a.Change, a.Identity.Pos = ast.SetIdentity, at
 	for {
 		switch {
-		case p.words("set", "generated"):
-			if a.Identity.Always = p.word("always"); !a.Identity.Always && !p.words("by", "default") {
+		case p.acceptWords("set", "generated"):
+			if a.Identity.Always = p.acceptWord("always"); !a.Identity.Always && !p.acceptWords("by", "default") {
 				return false, p.syntaxError()
 			}
 			a.Identity.Kind, ok = ast.IdentityConstraint, true
 			continue
-		case p.atWord("set") && p.peek(1).word("default"), p.atWord("set") && p.peek(1).word("data"), p.atWord("set") && p.peek(1).word("not"):
+		case p.atWord("set") && p.peek(1).isWord("default"), p.atWord("set") && p.peek(1).isWord("data"), p.atWord("set") && p.peek(1).isWord("not"):
 			return ok, nil
 		case p.atWord("set"):
 			p.i++

@@ -11,13 +11,13 @@ func (p *parser) setting() (ast.Statement, error) {
 	if t.text == "set" {
 		return p.set(t)
 	}
-	if t.text == "show" && p.isSoft(p.tok(), "placement") && p.isSoft(p.peek(1), "history") {
+	if t.text == "show" && p.isSoftKeyword(p.tok(), "placement") && p.isSoftKeyword(p.peek(1), "history") {
 		p.i += 2
 		return p.placementHistory(t)
 	}
 	name, ok := p.specialSetting()
 	if !ok {
-		if p.word("all") {
+		if p.acceptWord("all") {
 			name = "all"
 		} else {
 			var err error
@@ -35,11 +35,11 @@ func (p *parser) setting() (ast.Statement, error) {
 // specialSetting parses a setting name that SHOW and RESET spell as several keywords, such as TIME ZONE.
 func (p *parser) specialSetting() (string, bool) {
 	switch {
-	case p.words("time", "zone"):
+	case p.acceptWords("time", "zone"):
 		return "timezone", true
-	case p.words("transaction", "isolation", "level"):
+	case p.acceptWords("transaction", "isolation", "level"):
 		return "transaction_isolation", true
-	case p.words("session", "authorization"):
+	case p.acceptWords("session", "authorization"):
 		return "session_authorization", true
 	}
 	return "", false
@@ -52,7 +52,7 @@ func (p *parser) settingName() (string, error) {
 		return "", err
 	}
 	s := foldASCII(name.Name)
-	for p.symbol(".") {
+	for p.acceptSymbol(".") {
 		next, err := p.colID()
 		if err != nil {
 			return "", err
@@ -66,13 +66,13 @@ func (p *parser) settingName() (string, error) {
 func (p *parser) setConstraints(pos ast.Pos) (ast.Statement, error) {
 	p.i++
 	s := &ast.SetConstraints{Pos: pos}
-	if !p.word("all") {
+	if !p.acceptWord("all") {
 		var err error
 		if s.Names, err = p.qualifiedNames(); err != nil {
 			return nil, err
 		}
 	}
-	if s.Deferred = p.word("deferred"); !s.Deferred && !p.word("immediate") {
+	if s.Deferred = p.acceptWord("deferred"); !s.Deferred && !p.acceptWord("immediate") {
 		return nil, p.syntaxError()
 	}
 	return s, nil
@@ -82,21 +82,21 @@ func (p *parser) setConstraints(pos ast.Pos) (ast.Statement, error) {
 func (p *parser) set(t *token) (ast.Statement, error) {
 	s := &ast.Set{Pos: at(t)}
 	switch {
-	case p.atWord("local") && !p.settingFollows():
+	case p.atWord("local") && !p.atSettingName():
 		p.i++
 		s.Scope = ast.LocalScope
-	case p.atWord("session") && !p.settingFollows():
-		if p.words("session", "characteristics", "as", "transaction") {
+	case p.atWord("session") && !p.atSettingName():
+		if p.acceptWords("session", "characteristics", "as", "transaction") {
 			modes, err := p.transactionModes(true)
 			return &ast.SetTransaction{Pos: at(t), Session: true, Modes: modes}, err
 		}
 		if !p.atWords("session", "authorization") {
 			p.i++
 		}
-	case p.atWord("constraints") && !p.settingFollows():
+	case p.atWord("constraints") && !p.atSettingName():
 		return p.setConstraints(s.Pos)
 	}
-	if p.atWord("transaction") && !p.settingFollows() {
+	if p.atWord("transaction") && !p.atSettingName() {
 		return p.setTransaction(t)
 	}
 	if special, err := p.setSpecial(s); special || err != nil {
@@ -109,10 +109,10 @@ func (p *parser) set(t *token) (ast.Statement, error) {
 	if p.atWords("from", "current") {
 		return nil, p.unsupported(p.pos(), "SET ... FROM CURRENT")
 	}
-	if !p.symbol("=") && !p.word("to") {
+	if !p.acceptSymbol("=") && !p.acceptWord("to") {
 		return nil, p.syntaxError()
 	}
-	if p.word("default") {
+	if p.acceptWord("default") {
 		return s, nil
 	}
 	for {
@@ -121,7 +121,7 @@ func (p *parser) set(t *token) (ast.Statement, error) {
 			return nil, err
 		}
 		s.Values = append(s.Values, v)
-		if !p.symbol(",") {
+		if !p.acceptSymbol(",") {
 			return s, nil
 		}
 	}
@@ -129,9 +129,9 @@ func (p *parser) set(t *token) (ast.Statement, error) {
 
 // atSettingName reports whether the current word is used as the name of a setting, that is, whether TO, = or a dot
 // follows it.
-func (p *parser) settingFollows() bool {
+func (p *parser) atSettingName() bool {
 	next := p.peek(1)
-	return next.word("to") || next.symbol("=") || next.symbol(".")
+	return next.isWord("to") || next.isSymbol("=") || next.isSymbol(".")
 }
 
 // settingValue parses a number, a string or a word.
@@ -148,28 +148,28 @@ func (p *parser) settingValue() (ast.Expr, error) {
 
 // setSpecial parses a form of SET that has special syntax, such as SET TIME ZONE, and reports whether it found one.
 func (p *parser) setSpecial(s *ast.Set) (bool, error) {
-	if p.settingFollows() {
+	if p.atSettingName() {
 		return false, nil
 	}
 	switch {
-	case p.words("time", "zone"):
+	case p.acceptWords("time", "zone"):
 		s.Name = "timezone"
 		return true, p.timeZoneValue(s)
-	case p.word("names"):
+	case p.acceptWord("names"):
 		s.Name = "client_encoding"
-		if p.word("default") || p.tok().kind == kindEnd {
+		if p.acceptWord("default") || p.tok().kind == kindEnd {
 			return true, nil
 		}
 		return true, p.setString(s, false)
-	case p.word("schema"):
+	case p.acceptWord("schema"):
 		s.Name = "search_path"
 		return true, p.setString(s, false)
-	case p.word("role"):
+	case p.acceptWord("role"):
 		s.Name = "role"
 		return true, p.setString(s, true)
-	case p.words("session", "authorization"):
+	case p.acceptWords("session", "authorization"):
 		s.Name = "session_authorization"
-		if p.word("default") {
+		if p.acceptWord("default") {
 			return true, nil
 		}
 		return true, p.setString(s, true)
@@ -195,7 +195,7 @@ func (p *parser) setString(s *ast.Set, word bool) error {
 
 // timeZoneValue parses the rest of SET TIME ZONE.
 func (p *parser) timeZoneValue(s *ast.Set) error {
-	if p.word("default") || p.word("local") {
+	if p.acceptWord("default") || p.acceptWord("local") {
 		return nil
 	}
 	if p.atWord("interval") {
@@ -225,7 +225,7 @@ func (p *parser) setTransaction(t *token) (ast.Statement, error) {
 	p.i++
 	s := &ast.SetTransaction{Pos: at(t)}
 	var err error
-	if p.word("snapshot") {
+	if p.acceptWord("snapshot") {
 		s.Snapshot, err = p.stringLiteral()
 		return s, err
 	}

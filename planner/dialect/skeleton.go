@@ -22,24 +22,24 @@ import (
 //	`c3`  column name 3
 type skeleton struct {
 	*parser
-	text  []byte
-	marks []mark
+	text     []byte
+	mappings []sourceMapping
 
-	exprs       []ast.Expr
-	items       [][]ast.SelectItem
-	values      [][][]ast.Expr
-	sorts       [][]ast.SortItem
-	assignments []ast.Assignment
-	tables      []ast.TableExpr
-	columns     []ast.Ident
-	parts       [][]ast.Index // parallel to columns; trailing entries without subscripts are omitted
-	joins       []ast.Join
-	queries     []queryParts
+	exprs            []ast.Expr
+	items            [][]ast.SelectItem
+	values           [][][]ast.Expr
+	sorts            [][]ast.SortItem
+	assignments      []ast.Assignment
+	tables           []ast.TableExpr
+	columns          []ast.Ident
+	columnSubscripts [][]ast.Index // parallel to columns; trailing entries without subscripts are omitted
+	joins            []ast.Join
+	queries          []queryParts
 }
 
 // sourceMapping records that the skeleton text starting at offset was generated from the token with the given
 // index.
-type mark struct {
+type sourceMapping struct {
 	offset int
 	token  int
 }
@@ -65,25 +65,25 @@ type queryParts struct {
 
 // newSkeleton returns an empty skeleton that continues parsing at p's current token.
 func newSkeleton(p *parser) *skeleton {
-	return &skeleton{parser: p, text: make([]byte, 0, 128), marks: make([]mark, 0, 16)}
+	return &skeleton{parser: p, text: make([]byte, 0, 128), mappings: make([]sourceMapping, 0, 16)}
 }
 
 // emit appends text to the skeleton and maps it to the current token.
 func (s *skeleton) emit(text string) {
-	s.marks = append(s.marks, mark{offset: len(s.text), token: s.i})
+	s.mappings = append(s.mappings, sourceMapping{offset: len(s.text), token: s.i})
 	s.text = append(s.text, text...)
 }
 
 // placeholder appends an expression placeholder, such as :e3.
 func (s *skeleton) placeholder(kind byte, n int) {
-	s.marks = append(s.marks, mark{offset: len(s.text), token: s.i})
+	s.mappings = append(s.mappings, sourceMapping{offset: len(s.text), token: s.i})
 	s.text = append(s.text, ':', kind)
 	s.text = strconv.AppendInt(s.text, int64(n), 10)
 }
 
 // namePlaceholder appends an identifier placeholder, such as `t3`.
-func (s *skeleton) nameholder(kind byte, n int) {
-	s.marks = append(s.marks, mark{offset: len(s.text), token: s.i})
+func (s *skeleton) namePlaceholder(kind byte, n int) {
+	s.mappings = append(s.mappings, sourceMapping{offset: len(s.text), token: s.i})
 	s.text = append(s.text, '`', kind)
 	s.text = strconv.AppendInt(s.text, int64(n), 10)
 	s.text = append(s.text, '`')
@@ -91,11 +91,11 @@ func (s *skeleton) nameholder(kind byte, n int) {
 
 // tokenAt returns the source token for a byte offset in the skeleton text.
 func (s *skeleton) tokenAt(offset int) *token {
-	n := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].offset >= offset })
+	n := sort.Search(len(s.mappings), func(i int) bool { return s.mappings[i].offset >= offset })
 	if n == 0 {
 		return &s.toks[0]
 	}
-	return &s.toks[s.marks[n-1].token]
+	return &s.toks[s.mappings[n-1].token]
 }
 
 // expression appends a placeholder for e.

@@ -56,7 +56,7 @@ func TestGrammarError(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	s.text = []byte("update t set a = 1")
-	if _, err := s.liftSelect(); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InternalError {
+	if _, err := s.buildSelect(); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InternalError {
 		t.Errorf("a tree of another kind: %v", err)
 	}
 }

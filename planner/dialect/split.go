@@ -13,15 +13,15 @@ import (
 
 // Split divides a query string into statements at the semicolons, and drops empty statements. It only tokenizes the
 // text, so Parse may still reject a statement that Split returns.
-func Split(ctx context.Context, query string) ([]session.Text, error) {
+func Split(ctx context.Context, query string) ([]session.StatementText, error) {
 	if err := checkText(ctx, query); err != nil {
 		return nil, err
 	}
 	l := newLexer(ctx, query)
-	if search := l; search.index(0, ';') < 0 && search.pace.err == nil {
+	if search := l; search.index(0, ';') < 0 && search.canceler.err == nil {
 		return splitOne(ctx, query)
 	}
-	var texts []session.Text
+	var texts []session.StatementText
 	first, last := token{}, token{}
 	words := 0
 	for {
@@ -30,12 +30,12 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 			return nil, err
 		}
 		end := t.kind == kindEnd
-		if end || t.symbol(";") {
+		if end || t.isSymbol(";") {
 			if words > 0 {
 				if !end {
 					last = t // errors at the end of a statement point at its semicolon
 				}
-				texts = append(texts, session.Text{SQL: part(query, int(first.start), int(last.end)), Offset: int(first.char) - 1})
+				texts = append(texts, session.StatementText{SQL: detachedSubstring(query, int(first.start), int(last.end)), Offset: int(first.char) - 1})
 			}
 			if end {
 				return texts, nil
@@ -54,17 +54,17 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 }
 
 // splitOne is the fast path of Split for a query without semicolons. It scans only up to the first token.
-func splitOne(ctx context.Context, query string) ([]session.Text, error) {
+func splitOne(ctx context.Context, query string) ([]session.StatementText, error) {
 	l := newLexer(ctx, query)
 	err := l.skipSpace()
 	offset := l.charAt(l.pos) - 1
-	if err = cmp.Or(l.pace.err, err); err != nil {
+	if err = cmp.Or(l.canceler.err, err); err != nil {
 		return nil, err
 	}
 	if l.pos == len(query) {
 		return nil, nil
 	}
-	return []session.Text{{SQL: part(query, l.pos, len(query)), Offset: offset}}, nil
+	return []session.StatementText{{SQL: detachedSubstring(query, l.pos, len(query)), Offset: offset}}, nil
 }
 
 // scanAll tokenizes one statement, which may be followed only by semicolons. It links each parenthesis and bracket
@@ -82,7 +82,7 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 		if err != nil {
 			return nil, err
 		}
-		if t.symbol(";") {
+		if t.isSymbol(";") {
 			if semicolon == nil && len(toks) > 0 {
 				semicolon = &token{kind: kindEnd, start: t.start, end: t.end, char: t.char, match: -1}
 			}
@@ -92,8 +92,8 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 			if semicolon != nil {
 				t = *semicolon
 			}
-			toks = l.keep(toks, t)
-			return toks, l.pace.err
+			toks = l.appendToken(toks, t)
+			return toks, l.canceler.err
 		}
 		if semicolon != nil {
 			return nil, pgerror.New(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
@@ -101,7 +101,7 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 		if len(toks) >= MaxTokens {
 			return nil, errTooLong("words", MaxTokens)
 		}
-		if len(text) > maxShared && len(t.text) < maxCopied && (t.kind == kindIdent || t.kind == kindString && len(toks) > 0 && !toks[0].word("insert")) {
+		if len(text) > maxRetainedBytes && len(t.text) < maxCopiedTokenBytes && (t.kind == kindIdent || t.kind == kindString && len(toks) > 0 && !toks[0].isWord("insert")) {
 			t.text = strings.Clone(t.text) // names and definitions outlive the statement; row values get encoded
 		}
 		if t.kind == kindSymbol && len(t.text) == 1 {
@@ -118,20 +118,20 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 				}
 			}
 		}
-		toks = l.keep(toks, t)
+		toks = l.appendToken(toks, t)
 	}
 }
 
 // appendToken appends t, the token that was just read, to toks. If the context is canceled while the slice grows,
 // it drops t, and the next call of next fails.
-func (l *lexer) keep(toks []token, t token) []token {
+func (l *lexer) appendToken(toks []token, t token) []token {
 	if len(toks) < cap(toks) {
 		return append(toks, t)
 	}
 	all := float64(len(toks)) * float64(len(l.src)) / float64(max(l.pos, 1)) // estimated total number of tokens
-	grown, err := turns.Grow(l.pace.ctx, toks, max(0, min(int(all*1.05), 4*len(toks))-len(toks))+16)
+	grown, err := turns.Grow(l.canceler.ctx, toks, max(0, min(int(all*1.05), 4*len(toks))-len(toks))+16)
 	if err != nil {
-		_ = l.pace.look()
+		_ = l.canceler.check()
 		return toks
 	}
 	return append(grown, t)
@@ -139,7 +139,7 @@ func (l *lexer) keep(toks []token, t token) []token {
 
 // appendDoubling appends to a list that may get long. It doubles the capacity, whereas append grows a large slice
 // by only a quarter.
-func add[T any](list []T, x T) []T {
+func appendDoubling[T any](list []T, x T) []T {
 	if len(list) == cap(list) {
 		list = slices.Grow(list, max(len(list), 1))
 	}
@@ -147,14 +147,14 @@ func add[T any](list []T, x T) []T {
 }
 
 const (
-	maxShared = 4 << 10 // how many extra bytes of a query a substring may keep in memory
-	maxCopied = 1 << 20 // longer tokens are not copied
+	maxRetainedBytes    = 4 << 10 // how many extra bytes of a query a substring may keep in memory
+	maxCopiedTokenBytes = 1 << 20 // longer tokens are not copied
 )
 
 // detachedSubstring returns query[start:end]. It makes a copy if the substring would otherwise keep a much larger
 // query in memory, because statements outlive the messages that carried them.
-func part(query string, start, end int) string {
-	if p := query[start:end]; len(query)-len(p) < maxShared {
+func detachedSubstring(query string, start, end int) string {
+	if p := query[start:end]; len(query)-len(p) < maxRetainedBytes {
 		return p
 	}
 	return strings.Clone(query[start:end])

@@ -12,7 +12,7 @@ import (
 )
 
 func TestSplit(t *testing.T) {
-	for query, want := range map[string][]session.Text{
+	for query, want := range map[string][]session.StatementText{
 		"":                     nil,
 		" \n ":                 nil,
 		";":                    nil,

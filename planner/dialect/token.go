@@ -1,26 +1,26 @@
 package dialect
 
 // tokenKind classifies a token.
-type kind uint8
+type tokenKind uint8
 
 const (
-	kindEnd     kind = iota
-	kindIdent        // a quoted identifier, or an unquoted one that is not a keyword
-	kindKeyword      // text is the keyword in lower case
-	kindInteger      // digits
-	kindNumeric      // a number with a decimal point or an exponent
-	kindString       // text is the decoded value
-	kindBits         // B'..'; text is the digits
-	kindHex          // X'..'; text is the digits
-	kindParam        // $n; text is the digits
-	kindOp           // a generic operator (Op in PostgreSQL's grammar)
-	kindSymbol       // punctuation, or an operator that has its own precedence level
+	kindEnd     tokenKind = iota
+	kindIdent             // a quoted identifier, or an unquoted one that is not a keyword
+	kindKeyword           // text is the keyword in lower case
+	kindInteger           // digits
+	kindNumeric           // a number with a decimal point or an exponent
+	kindString            // text is the decoded value
+	kindBits              // B'..'; text is the digits
+	kindHex               // X'..'; text is the digits
+	kindParam             // $n; text is the digits
+	kindOp                // a generic operator (Op in PostgreSQL's grammar)
+	kindSymbol            // punctuation, or an operator that has its own precedence level
 )
 
 // token is a lexical token of a statement. start and end are byte offsets in the text.
 type token struct {
-	kind  kind
-	class class // set only for keywords
+	kind  tokenKind
+	class keywordClass // set only for keywords
 	start int32
 	end   int32
 	char  int32 // 1-based character position
@@ -29,10 +29,10 @@ type token struct {
 }
 
 // isSymbol reports whether the token is the symbol s.
-func (t *token) symbol(s string) bool { return t.kind == kindSymbol && t.text == s }
+func (t *token) isSymbol(s string) bool { return t.kind == kindSymbol && t.text == s }
 
 // isWord reports whether the token is the keyword w.
-func (t *token) word(w string) bool { return t.kind == kindKeyword && t.text == w }
+func (t *token) isWord(w string) bool { return t.kind == kindKeyword && t.text == w }
 
 // isColID reports whether the token can name a column, a table or most other objects.
 func (t *token) isColID() bool {

@@ -31,14 +31,14 @@ func (p *parser) transaction() (ast.Statement, error) {
 		return &ast.Unsupported{Pos: at(t), What: upper(t.text) + " PREPARED"}, nil
 	}
 	p.workOrTransaction()
-	if t.text == "rollback" && p.word("to") {
+	if t.text == "rollback" && p.acceptWord("to") {
 		p.optionalSavepoint()
 		name, err := p.colID()
 		return &ast.RollbackTo{Pos: at(t), Name: name}, err
 	}
 	chain := false
-	if p.word("and") {
-		chain = !p.word("no")
+	if p.acceptWord("and") {
+		chain = !p.acceptWord("no")
 		if err := p.expectWord("chain"); err != nil {
 			return nil, err
 		}
@@ -50,8 +50,8 @@ func (p *parser) transaction() (ast.Statement, error) {
 }
 
 func (p *parser) workOrTransaction() {
-	if !p.word("work") {
-		p.word("transaction")
+	if !p.acceptWord("work") {
+		p.acceptWord("transaction")
 	}
 }
 
@@ -67,26 +67,26 @@ func (p *parser) transactionModes(required bool) (ast.TransactionModes, error) {
 	var m ast.TransactionModes
 	yes, no := true, false
 	for n := 0; ; n++ {
-		comma := n > 0 && p.symbol(",")
+		comma := n > 0 && p.acceptSymbol(",")
 		switch {
-		case p.word("isolation"):
+		case p.acceptWord("isolation"):
 			level, err := p.isolation()
 			if err != nil {
 				return m, err
 			}
 			m.Isolation = level
-		case p.word("read"):
+		case p.acceptWord("read"):
 			switch {
-			case p.word("only"):
+			case p.acceptWord("only"):
 				m.ReadOnly = &yes
-			case p.word("write"):
+			case p.acceptWord("write"):
 				m.ReadOnly = &no
 			default:
 				return m, p.syntaxError()
 			}
-		case p.word("deferrable"):
+		case p.acceptWord("deferrable"):
 			m.Deferrable = &yes
-		case p.word("not"):
+		case p.acceptWord("not"):
 			if err := p.expectWord("deferrable"); err != nil {
 				return m, err
 			}
@@ -106,12 +106,12 @@ func (p *parser) isolation() (ast.Isolation, error) {
 		return 0, err
 	}
 	switch {
-	case p.word("serializable"):
+	case p.acceptWord("serializable"):
 		return ast.Serializable, nil
-	case p.word("repeatable"):
+	case p.acceptWord("repeatable"):
 		return ast.RepeatableRead, p.expectWord("read")
-	case p.word("read"):
-		if p.word("uncommitted") {
+	case p.acceptWord("read"):
+		if p.acceptWord("uncommitted") {
 			return ast.ReadUncommitted, nil
 		}
 		return ast.ReadCommitted, p.expectWord("committed")

@@ -10,36 +10,36 @@ import (
 // atCreateView reports whether the statement creates a non-materialized view.
 func (p *parser) atCreateView() bool {
 	n := 1
-	if p.peek(n).word("or") && p.peek(n+1).word("replace") {
+	if p.peek(n).isWord("or") && p.peek(n+1).isWord("replace") {
 		n += 2
 	}
 	for _, w := range [...]string{"global", "local", "temp", "temporary", "recursive"} {
-		if p.peek(n).word(w) {
+		if p.peek(n).isWord(w) {
 			n++
 		}
 	}
-	return p.peek(n).word("view")
+	return p.peek(n).isWord("view")
 }
 
 // createView parses CREATE VIEW.
 func (p *parser) createView() (ast.Statement, error) {
 	v := &ast.CreateView{Pos: at(p.advance())}
-	v.Replace = p.words("or", "replace")
+	v.Replace = p.acceptWords("or", "replace")
 	recursive := false
-	for !p.word("view") {
-		if recursive = p.word("recursive"); !recursive {
+	for !p.acceptWord("view") {
+		if recursive = p.acceptWord("recursive"); !recursive {
 			v.Persistence = ast.Temporary
 			p.i++
 		}
 	}
 	var err error
-	if v.Name, v.Columns, err = p.createdName(); err != nil {
+	if v.Name, v.Columns, err = p.nameAndColumns(); err != nil {
 		return nil, err
 	}
 	if recursive && v.Columns == nil {
 		return nil, p.syntaxError()
 	}
-	if p.word("with") {
+	if p.acceptWord("with") {
 		if v.Options, err = p.options(); err != nil {
 			return nil, err
 		}
@@ -54,9 +54,9 @@ func (p *parser) createView() (ast.Statement, error) {
 		return v, p.recursiveView(v)
 	}
 	switch {
-	case p.words("with", "check", "option"), p.words("with", "cascaded", "check", "option"):
+	case p.acceptWords("with", "check", "option"), p.acceptWords("with", "cascaded", "check", "option"):
 		v.Check = "cascaded"
-	case p.words("with", "local", "check", "option"):
+	case p.acceptWords("with", "local", "check", "option"):
 		v.Check = "local"
 	}
 	return v, nil
@@ -72,7 +72,7 @@ func (p *parser) recursiveView(v *ast.CreateView) error {
 	}
 	view, columns := quoted(v.Name.Name), strings.Join(names, ", ")
 	v.Text, v.Offset = "WITH RECURSIVE "+view+" ("+columns+") AS ("+v.Text+") SELECT "+columns+" FROM "+view, 0
-	stmt, err := Parse(p.pace.ctx, v.Text)
+	stmt, err := Parse(p.canceler.ctx, v.Text)
 	if q, ok := stmt.(*ast.Select); ok {
 		v.Query = q
 	}
@@ -80,7 +80,7 @@ func (p *parser) recursiveView(v *ast.CreateView) error {
 }
 
 // nameAndColumns parses the name of a new relation and its optional column list.
-func (p *parser) createdName() (name ast.TableName, columns []ast.Ident, err error) {
+func (p *parser) nameAndColumns() (name ast.TableName, columns []ast.Ident, err error) {
 	if name, err = p.qualifiedName(); err == nil && p.atSymbol("(") {
 		columns, err = p.colIDs()
 	}
@@ -100,7 +100,7 @@ func (p *parser) definingQuery() (q *ast.Select, text string, offset int, err er
 	if q, err = p.selectStatement(); err != nil {
 		return nil, "", 0, err
 	}
-	return q, p.between(start), int(p.toks[start].char) - 1, nil
+	return q, p.textSince(start), int(p.toks[start].char) - 1, nil
 }
 
 // createTableAs parses the rest of CREATE TABLE ... AS, starting at the optional column list.
@@ -117,7 +117,7 @@ func (p *parser) createTableAs(c *ast.CreateTable) (ast.Statement, error) {
 	}
 	a.Options, a.OnCommit = c.Options, c.OnCommit
 	if !p.atWords("as", "execute") {
-		return p.filledBy(a)
+		return p.queryWithData(a)
 	}
 	p.i++
 	execute, err := p.prepared()
@@ -136,7 +136,7 @@ func (p *parser) createMaterializedView() (ast.Statement, error) {
 	if a.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err
 	}
-	if a.Name, a.Columns, err = p.createdName(); err != nil {
+	if a.Name, a.Columns, err = p.nameAndColumns(); err != nil {
 		return nil, err
 	}
 	rest := &ast.CreateTable{}
@@ -144,11 +144,11 @@ func (p *parser) createMaterializedView() (ast.Statement, error) {
 		return nil, err
 	}
 	a.Options = rest.Options
-	return p.filledBy(a)
+	return p.queryWithData(a)
 }
 
 // queryWithData parses AS query [WITH [NO] DATA].
-func (p *parser) filledBy(a *ast.CreateTableAs) (_ ast.Statement, err error) {
+func (p *parser) queryWithData(a *ast.CreateTableAs) (_ ast.Statement, err error) {
 	if a.Query, a.Text, a.Offset, err = p.definingQuery(); err != nil {
 		return nil, err
 	}
@@ -158,8 +158,8 @@ func (p *parser) filledBy(a *ast.CreateTableAs) (_ ast.Statement, err error) {
 
 // noData parses an optional WITH [NO] DATA and reports whether it was WITH NO DATA.
 func (p *parser) noData() bool {
-	p.words("with", "data")
-	return p.words("with", "no", "data")
+	p.acceptWords("with", "data")
+	return p.acceptWords("with", "no", "data")
 }
 
 // selectInto converts SELECT ... INTO to CREATE TABLE AS.
@@ -170,7 +170,7 @@ func selectInto(q *ast.Select, into *intoClause) ast.Statement {
 // intoClause is the INTO of a SELECT.
 type intoClause struct {
 	allowed     bool // true if the next SELECT may have an INTO clause
-	there       bool
+	present     bool
 	persistence ast.Persistence
 	name        ast.TableName
 }
@@ -182,14 +182,14 @@ func (s *skeleton) into(allowed bool) (err error) {
 	}
 	s.i++
 	c := &s.parser.intoTable
-	c.there = true
+	c.present = true
 	switch {
-	case s.word("unlogged"):
+	case s.acceptWord("unlogged"):
 		c.persistence = ast.Unlogged
-	case s.word("temp"), s.word("temporary"), s.words("local", "temp"), s.words("local", "temporary"):
+	case s.acceptWord("temp"), s.acceptWord("temporary"), s.acceptWords("local", "temp"), s.acceptWords("local", "temporary"):
 		c.persistence = ast.Temporary
 	}
-	s.word("table")
+	s.acceptWord("table")
 	c.name, err = s.qualifiedName()
 	return err
 }
@@ -201,7 +201,7 @@ func (p *parser) refreshView() (ast.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Concurrently = p.word("concurrently")
+	r.Concurrently = p.acceptWord("concurrently")
 	if r.Name, err = p.qualifiedName(); err != nil {
 		return nil, err
 	}
@@ -213,10 +213,10 @@ func (p *parser) refreshView() (ast.Statement, error) {
 // and consumes nothing, if none of them follows.
 func (p *parser) relationKind() (kind ast.RelationKind, ok bool) {
 	switch next := p.peek(1); {
-	case next.word("table"):
-	case next.word("view"):
+	case next.isWord("table"):
+	case next.isWord("view"):
 		kind = ast.PlainView
-	case next.word("materialized") && p.peek(2).word("view"):
+	case next.isWord("materialized") && p.peek(2).isWord("view"):
 		kind = ast.MaterializedView
 		p.i++
 	default:

@@ -9,7 +9,7 @@ import (
 )
 
 // vitessParser returns the shared Vitess parser, which is stateless.
-var grammar = sync.OnceValues(func() (*sqlparser.Parser, error) {
+var vitessParser = sync.OnceValues(func() (*sqlparser.Parser, error) {
 	return sqlparser.New(sqlparser.Options{})
 })
 
@@ -18,7 +18,7 @@ func (s *skeleton) parse() (stmt sqlparser.Statement, err error) {
 	if len(s.text) > maxSkeleton {
 		return nil, errTooComplex(int(s.toks[0].char))
 	}
-	g, err := grammar()
+	g, err := vitessParser()
 	if err != nil {
 		return nil, pgerror.New(pgerror.InternalError, "could not initialize the Vitess parser: %v", err)
 	}
@@ -26,7 +26,7 @@ func (s *skeleton) parse() (stmt sqlparser.Statement, err error) {
 	// Vitess panic. If it does panic, only this statement fails.
 	defer func() {
 		if r := recover(); r != nil {
-			stmt, err = nil, s.internal("panic: %v", r)
+			stmt, err = nil, s.internalError("panic: %v", r)
 		}
 	}()
 	stmt, err = g.ParseStrictDDL(string(s.text))
@@ -41,7 +41,7 @@ func (s *skeleton) parse() (stmt sqlparser.Statement, err error) {
 }
 
 // internalError returns an error that indicates a bug in this package, not a mistake in the statement.
-func (s *skeleton) internal(format string, args ...any) error {
+func (s *skeleton) internalError(format string, args ...any) error {
 	return pgerror.New(pgerror.InternalError, "unexpected result from the Vitess parser").
 		WithDetail(format, args...)
 }

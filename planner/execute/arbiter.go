@@ -13,38 +13,38 @@ import (
 )
 
 // conflictArbiter is a unique index that ON CONFLICT uses to detect conflicts.
-type arbiter struct {
-	*entries
-	ids   []object.ID                 // index entry of each new row; empty if the row has none
-	there map[object.ID][]datum.Datum // entries that exist, or that earlier rows of the statement will create
+type conflictArbiter struct {
+	*globalIndex
+	ids      []object.ID                 // index entry of each new row; empty if the row has none
+	existing map[object.ID][]datum.Datum // entries that exist, or that earlier rows of the statement will create
 }
 
 // arbitrate resolves ON CONFLICT for each row against the arbiter indexes. A row is either skipped, used as the
 // EXCLUDED row of an existing row, or inserted. The primary key of an inserted row must be free, unless the primary
 // key is also an arbiter. It returns the number of rows resolved (see writeInPasses).
-func (in *insertion) arbitrate(ctx context.Context, c *constraints) (int, error) {
+func (in *insertExecution) arbitrate(ctx context.Context, c *multiRowConstraints) (int, error) {
 	arbiters, err := in.arbiters(ctx, c)
-	if err != nil || len(in.made) == 0 {
+	if err != nil || len(in.newRows) == 0 {
 		return 0, err
 	}
-	ids := make([]object.ID, len(in.made))
-	for i := range in.made {
-		ids[i] = in.made[i].ID
+	ids := make([]object.ID, len(in.newRows))
+	for i := range in.newRows {
+		ids[i] = in.newRows[i].ID
 	}
-	keys, err := in.e.find(ctx, in.n.Table, nil, ids, 0)
+	keys, err := in.e.readByIDs(ctx, in.n.Table, nil, ids, 0)
 	if err != nil {
 		return 0, err
 	}
-	kept, changed := in.made[:0], make(map[object.ID]bool)
-	for i, row := range in.made {
-		if err := look(ctx, i); err != nil {
+	kept, changed := in.newRows[:0], make(map[object.ID]bool)
+	for i, row := range in.newRows {
+		if err := pollCancel(ctx, i); err != nil {
 			return 0, err
 		}
 		taken := keys[row.ID] != nil || changed[row.ID]
 		if taken && in.n.AnyKey {
 			continue
 		}
-		conflict, err := conflicting(arbiters, i)
+		conflict, err := conflictingRow(arbiters, i)
 		if err != nil {
 			return 0, err
 		}
@@ -52,7 +52,7 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) (int, error)
 		case conflict != "" && in.n.Conflict == command.ConflictSkips:
 			continue
 		case in.n.Conflict == command.ConflictUpdates && changed[cmp.Or(conflict, row.ID)]:
-			in.made = kept
+			in.newRows = kept
 			return i, nil
 		case conflict != "":
 			row.ID = conflict
@@ -61,27 +61,27 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) (int, error)
 		}
 		for _, a := range arbiters {
 			if id := a.ids[i]; id != "" && conflict == "" {
-				_, values, err := a.heldEntry(ctx, in.e, row.Values)
+				_, values, err := a.chargedEntry(ctx, in.e, row.Values)
 				if err != nil {
 					return 0, err
 				}
-				a.there[id] = values
+				a.existing[id] = values
 			}
 		}
 		kept, changed[row.ID] = append(kept, row), true
 	}
-	in.made = kept
+	in.newRows = kept
 	return len(ids), nil
 }
 
 // arbiters looks up and locks the entries that the new rows would have in the arbiter indexes of ON CONFLICT.
-func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbiter, err error) {
+func (in *insertExecution) arbiters(ctx context.Context, c *multiRowConstraints) (list []*conflictArbiter, err error) {
 	for _, x := range c.indexes {
-		if !in.n.Arbitrates(x) {
+		if !in.n.IsArbiter(x) {
 			continue
 		}
-		a := &arbiter{ids: make([]object.ID, len(in.made))}
-		if a.entries, err = newEntries(c.table, x); err != nil {
+		a := &conflictArbiter{ids: make([]object.ID, len(in.newRows))}
+		if a.globalIndex, err = newGlobalIndex(c.table, x); err != nil {
 			return nil, err
 		}
 		if x.Deferrable { // conflictingRow rejects every row that reaches this index
@@ -93,22 +93,22 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 			}
 		}
 		var ids []object.ID
-		for i := range in.made {
-			if err := look(ctx, i); err != nil {
+		for i := range in.newRows {
+			if err := pollCancel(ctx, i); err != nil {
 				return nil, err
 			}
-			if a.ids[i], _, err = a.heldEntry(ctx, in.e, in.made[i].Values); err != nil {
+			if a.ids[i], _, err = a.chargedEntry(ctx, in.e, in.newRows[i].Values); err != nil {
 				return nil, err
 			}
 			if a.ids[i] != "" {
 				ids = append(ids, a.ids[i])
 			}
 		}
-		if a.there, err = in.e.find(ctx, a.of, a.rowColumns(), ids, command.ForUpdate); err != nil {
+		if a.existing, err = in.e.readByIDs(ctx, a.entryTable, a.rowColumns(), ids, command.ForUpdate); err != nil {
 			return nil, err
 		}
 		if x.Building {
-			if err := a.searchRows(ctx, in.e, in.made); err != nil {
+			if err := a.searchRows(ctx, in.e, in.newRows); err != nil {
 				return nil, err
 			}
 		}
@@ -119,15 +119,15 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 
 // placeGroups assigns locations to the new placement groups of the rows, because an index entry without a location
 // cannot be locked.
-func (in *insertion) placeGroups(ctx context.Context) error {
-	known := func(row plan.Created) bool {
+func (in *insertExecution) placeGroups(ctx context.Context) error {
+	known := func(row plan.InsertedRow) bool {
 		l, ok := in.e.x.deps.Directory.Lookup(row.ID)
 		return ok && l.Partition != 0
 	}
-	if in.n.Table.Placement.Static || !slices.ContainsFunc(in.made, func(row plan.Created) bool { return !known(row) }) {
+	if in.n.Table.Placement.Static || !slices.ContainsFunc(in.newRows, func(row plan.InsertedRow) bool { return !known(row) }) {
 		return nil
 	}
-	defer func() { in.items, in.chosen, in.together = nil, nil, nil }() // some rows will be skipped
+	defer func() { in.items, in.chosen, in.groupFirstRow = nil, nil, nil }() // some rows will be skipped
 	if err := in.prepareCreate(ctx); err != nil {
 		return err
 	}
@@ -136,14 +136,14 @@ func (in *insertion) placeGroups(ctx context.Context) error {
 
 // conflictingRow returns the id of the row that conflicts with row i in an arbiter index, or an empty id if there
 // is none. As in PostgreSQL, a deferrable arbiter causes an error only if it has to be consulted.
-func conflicting(arbiters []*arbiter, i int) (object.ID, error) {
+func conflictingRow(arbiters []*conflictArbiter, i int) (object.ID, error) {
 	for _, a := range arbiters {
 		if a.index.Deferrable {
 			return "", command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, a.table, a.index.Name,
 				"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
 		}
-		if id := a.ids[i]; id != "" && a.there[id] != nil {
-			return a.rowOf(a.there[id])
+		if id := a.ids[i]; id != "" && a.existing[id] != nil {
+			return a.rowOf(a.existing[id])
 		}
 	}
 	return "", nil

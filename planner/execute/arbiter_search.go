@@ -13,15 +13,15 @@ import (
 
 // searchRows scans the table for keys that have no index entry. While the index is being built, existing rows may
 // have these keys. The entries are locked, so no row can gain or lose the keys during the scan.
-func (a *arbiter) searchRows(ctx context.Context, e *Execution, made []plan.Created) error {
+func (a *conflictArbiter) searchRows(ctx context.Context, e *Execution, made []plan.InsertedRow) error {
 	wanted := make(map[object.ID][]datum.Datum)
 	for i, id := range a.ids {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return err
 		}
-		if id != "" && a.there[id] == nil {
+		if id != "" && a.existing[id] == nil {
 			var err error
-			if _, wanted[id], err = a.heldEntry(ctx, e, made[i].Values); err != nil {
+			if _, wanted[id], err = a.chargedEntry(ctx, e, made[i].Values); err != nil {
 				return err
 			}
 		}
@@ -29,17 +29,17 @@ func (a *arbiter) searchRows(ctx context.Context, e *Execution, made []plan.Crea
 	if len(wanted) == 0 {
 		return nil
 	}
-	where, err := a.mayHave(ctx, wanted)
+	where, err := a.candidateFilter(ctx, wanted)
 	if err != nil {
 		return err
 	}
-	scan := &plan.Scan{Table: a.table, Program: plan.Program{Program: keyAnd(a.table, a.index.Reads)}}
-	planner := optimize.Planner{Folder: &expr.Folder{Interrupt: ctx}}
-	if scan.Access, err = planner.Restrict(&scan.Program, a.table, nil, where); err != nil {
+	scan := &plan.Scan{Table: a.table, Program: plan.PushdownExpr{PushdownExpr: projectKeyAndColumns(a.table, a.index.Reads)}}
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
+	if scan.Access, err = planner.ChooseAccess(&scan.Program, a.table, nil, where); err != nil {
 		return err
 	}
-	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodeProgram(&scan.Program.Program)
-	sub := e.step(ctx, e.tx)
+	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
+	sub := e.subExecution(ctx, e.tx)
 	defer sub.Close()
 	rows, err := sub.openScan(scan)
 	if err != nil {
@@ -51,18 +51,18 @@ func (a *arbiter) searchRows(ctx context.Context, e *Execution, made []plan.Crea
 		if err != nil || !ok {
 			return err
 		}
-		id, values, err := a.entry(&e.env, widened(a.table, a.index.Reads, row))
+		id, values, err := a.entry(&e.env, expandRow(a.table, a.index.Reads, row))
 		if err != nil {
 			return err
 		}
 		if wanted[id] != nil {
-			a.there[id] = values
+			a.existing[id] = values
 		}
 	}
 }
 
 // candidateFilter returns a condition that matches the rows of the wanted index entries, and few other rows.
-func (n *entries) mayHave(ctx context.Context, wanted map[object.ID][]datum.Datum) (expr.Expr, error) {
+func (n *globalIndex) candidateFilter(ctx context.Context, wanted map[object.ID][]datum.Datum) (expr.Expr, error) {
 	terms := make([]expr.Expr, len(n.keys))
 	for i, key := range n.keys {
 		var err error
@@ -81,7 +81,7 @@ func (n *entries) mayHave(ctx context.Context, wanted map[object.ID][]datum.Datu
 func oneOf(ctx context.Context, key expr.Expr, wanted map[object.ID][]datum.Datum, i int) (expr.Expr, error) {
 	list, null := make([]expr.Expr, 0, len(wanted)), false
 	for _, values := range wanted {
-		if err := look(ctx, len(list)); err != nil {
+		if err := pollCancel(ctx, len(list)); err != nil {
 			return nil, err
 		}
 		list, null = append(list, expr.NewConst(values[i], key.Type().WithMod(-1))), null || values[i].IsNull()

@@ -18,7 +18,7 @@ import (
 )
 
 // maxProblems limits the number of problems that CheckTable reports.
-const mostProblems = 100
+const maxProblems = 100
 
 // CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
 // reference. It reads them from one snapshot and compares in both directions. It returns one line per
@@ -33,21 +33,21 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 	if t.IsView() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table", t.Name)
 	}
-	e := x.execution(ctx, &plan.Plan{Tables: []*catalog.Table{t}, Needs: []catalog.Need{{OID: t.OID, Class: catalog.TableClass, Owner: true}}}, settings, nil)
+	e := x.execution(ctx, &plan.Plan{Tables: []*catalog.Table{t}, RequiredPrivileges: []catalog.RequiredPrivilege{{OID: t.OID, Class: catalog.TableClass, Owner: true}}}, settings, nil)
 	defer e.Close()
-	if err := e.permitted(ctx); err != nil {
+	if err := e.checkPrivileges(ctx); err != nil {
 		return nil, err
 	}
 	e.prepare()
-	kept, err := x.keepSnapshot(ctx)
+	kept, err := x.newSharedSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	kept.single = true
+	kept.perStatement = true
 	kept.users.Add(1)
 	e.snapshot = kept
 	c := &tableCheck{e: e, table: t}
-	if err := c.run(ctx); err != nil && err != errEnough {
+	if err := c.run(ctx); err != nil && err != errTooManyProblems {
 		return nil, interrupted(ctx, err)
 	}
 	return c.problems, nil
@@ -57,18 +57,18 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 type tableCheck struct {
 	e        *Execution
 	table    *catalog.Table
-	global   []*entries
-	parents  []*parents
+	global   []*globalIndex
+	parents  []*parentKeyResolver
 	problems []string
 }
 
-var errEnough = fmt.Errorf("execute: there are %d problems", mostProblems)
+var errTooManyProblems = fmt.Errorf("execute: there are %d problems", maxProblems)
 
 // addProblem records a problem. It returns an error, which ends the check, when maxProblems is reached.
-func (c *tableCheck) found(format string, args ...any) error {
+func (c *tableCheck) addProblem(format string, args ...any) error {
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))
-	if len(c.problems) == mostProblems {
-		return errEnough
+	if len(c.problems) == maxProblems {
+		return errTooManyProblems
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (c *tableCheck) run(ctx context.Context) error {
 		if x.Entries == 0 || x.Building {
 			continue
 		}
-		n, err := newEntries(c.table, x)
+		n, err := newGlobalIndex(c.table, x)
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (c *tableCheck) run(ctx context.Context) error {
 		if !k.Valid() {
 			continue
 		}
-		p, err := c.e.parentsOf(c.table, k)
+		p, err := c.e.newParentKeyResolver(c.table, k)
 		if err != nil {
 			return err
 		}
@@ -111,11 +111,11 @@ func (c *tableCheck) run(ctx context.Context) error {
 		return err
 	}
 	for _, n := range c.global {
-		columns := make([]int, len(n.of.Columns))
+		columns := make([]int, len(n.entryTable.Columns))
 		for i := range columns {
 			columns[i] = i
 		}
-		if err := c.rows(ctx, n.of, columns, func(ctx context.Context, rows [][]datum.Datum) error {
+		if err := c.rows(ctx, n.entryTable, columns, func(ctx context.Context, rows [][]datum.Datum) error {
 			return c.compareEntries(ctx, n, rows)
 		}); err != nil {
 			return err
@@ -130,13 +130,13 @@ func (c *tableCheck) run(ctx context.Context) error {
 // rows scans a table in key order and calls each with batches of a few hundred rows. Only the primary key and the
 // given columns are filled in. A key that occurs twice is recorded as a problem.
 func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, each func(context.Context, [][]datum.Datum) error) error {
-	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}, Order: make([]command.Order, len(t.PrimaryKey))}
+	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}, Order: make([]command.SortKey, len(t.PrimaryKey))}
 	for i := range scan.Order {
 		scan.Order[i].Column = i
 	}
-	scan.Program.Program = keyAnd(t, columns)
+	scan.Program.PushdownExpr = projectKeyAndColumns(t, columns)
 	scan.Program.OrderBy, scan.Program.KeyOrder = scan.Order, true
-	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodeProgram(&scan.Program.Program)
+	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
 	rows, err := c.e.openScan(scan)
 	if err != nil {
 		return err
@@ -144,8 +144,8 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 	defer rows.Close()
 	var last object.ID
 	for more := true; more; {
-		some := make([][]datum.Datum, 0, buildAtOnce)
-		for bytes := int64(0); len(some) < rowsAtOnce(t) && bytes < buildBytes; {
+		some := make([][]datum.Datum, 0, buildBatchRows)
+		for bytes := int64(0); len(some) < rowsPerBatch(t) && bytes < buildBytes; {
 			read, ok, err := rows.Next(ctx)
 			if err != nil {
 				return err
@@ -158,12 +158,12 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 				return err
 			}
 			if id == last {
-				if err := c.found("%s occurs twice in %s", c.keyOf(t, id), t.Name); err != nil {
+				if err := c.addProblem("%s occurs twice in %s", c.keyOf(t, id), t.Name); err != nil {
 					return err
 				}
 			}
 			last, bytes = id, bytes+operator.RowBytes(read)
-			some = append(some, widened(t, columns, read))
+			some = append(some, expandRow(t, columns, read))
 		}
 		if err := each(ctx, some); err != nil {
 			return err
@@ -174,7 +174,7 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 
 // expandRow converts a row read with projectKeyAndColumns to a full-width row, with each value at its column's
 // position.
-func widened(t *catalog.Table, columns []int, read []datum.Datum) []datum.Datum {
+func expandRow(t *catalog.Table, columns []int, read []datum.Datum) []datum.Datum {
 	row := make([]datum.Datum, len(t.Columns))
 	for i, k := range t.PrimaryKey {
 		row[k] = read[i]
@@ -224,7 +224,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 				return err
 			}
 		}
-		there, err := c.e.findInSnapshot(ctx, n.of, n.rowColumns(), ids)
+		there, err := c.e.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids)
 		if err != nil {
 			return err
 		}
@@ -232,9 +232,9 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			switch have := there[ids[i]]; {
 			case ids[i] == "":
 			case have == nil:
-				err = c.found("row %s has no entry in index \"%s\"", c.key(row), n.index.Name)
+				err = c.addProblem("row %s has no entry in index \"%s\"", c.key(row), n.index.Name)
 			case !slices.EqualFunc(have[len(n.keys):], values[i][len(n.keys):], datum.Equal):
-				err = c.found("row %s has no entry in index \"%s\": %s is that of another row", c.key(row), n.index.Name, n.key(values[i]))
+				err = c.addProblem("row %s has no entry in index \"%s\": %s is that of another row", c.key(row), n.index.Name, n.key(values[i]))
 			}
 			if err != nil {
 				return err
@@ -255,13 +255,13 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			}
 			orphan[i] = ids[i] == ""
 		}
-		there, err := c.e.findInSnapshot(ctx, p.in, nil, ids)
+		there, err := c.e.findInSnapshot(ctx, p.lookupTable, nil, ids)
 		if err != nil {
 			return err
 		}
 		for i, row := range rows {
 			if orphan[i] || ids[i] != "" && there[ids[i]] == nil {
-				if err := c.found("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.key.Name, p.table.Name); err != nil {
+				if err := c.addProblem("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.key.Name, p.table.Name); err != nil {
 					return err
 				}
 			}
@@ -271,7 +271,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 }
 
 // compareEntries checks that each entry of a global index has a matching row.
-func (c *tableCheck) compareEntries(ctx context.Context, n *entries, list [][]datum.Datum) error {
+func (c *tableCheck) compareEntries(ctx context.Context, n *globalIndex, list [][]datum.Datum) error {
 	ids := make([]object.ID, len(list))
 	for i, values := range list {
 		var err error
@@ -285,11 +285,11 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *entries, list [][]da
 	}
 	for i, values := range list {
 		if read := there[ids[i]]; read != nil {
-			id, _, err := n.entry(&c.e.env, widened(c.table, n.index.Reads, read))
+			id, _, err := n.entry(&c.e.env, expandRow(c.table, n.index.Reads, read))
 			if err != nil {
 				return err
 			}
-			wanted, err := plan.KeyOf(n.of, values)
+			wanted, err := plan.KeyOf(n.entryTable, values)
 			if err != nil {
 				return err
 			}
@@ -297,7 +297,7 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *entries, list [][]da
 				continue
 			}
 		}
-		if err := c.found("index \"%s\" has an entry without its row: %s", n.index.Name, n.key(values)); err != nil {
+		if err := c.addProblem("index \"%s\" has an entry without its row: %s", n.index.Name, n.key(values)); err != nil {
 			return err
 		}
 	}
@@ -308,7 +308,7 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *entries, list [][]da
 func (c *tableCheck) compareLocal(ctx context.Context) error {
 	x, t := c.e.x, c.table
 	for _, p := range c.e.snapshot.parts {
-		read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)}, CheckIndexes: true, Limit: mostProblems}
+		read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)}, CheckIndexes: true, Limit: maxProblems}
 		chunk, err := x.read(ctx, c.e.snapshot, p, t, &read, nil)
 		for ; err == nil; chunk, err = x.deps.Partitions.Next(ctx, p, chunk.Cursor) {
 			if err := c.mismatches(p, chunk); err != nil || chunk.Cursor.IsZero() {
@@ -321,17 +321,17 @@ func (c *tableCheck) compareLocal(ctx context.Context) error {
 				break
 			}
 		}
-		if err == errPinned {
-			return restarts(errImpatient("it has not received the table's descriptor"))
+		if err == errSnapshotTooOld {
+			return markRestartable(errRetryBudgetExhausted("it has not received the table's descriptor"))
 		}
 		if err != nil {
-			return lost(ctx, err)
+			return readError(ctx, err)
 		}
 	}
 	return nil
 }
 
-func (c *tableCheck) mismatches(p object.PartitionID, chunk *command.Chunk) error {
+func (c *tableCheck) mismatches(p object.PartitionID, chunk *command.ReadChunk) error {
 	if chunk.Err != nil {
 		return chunk.Err
 	}
@@ -347,9 +347,9 @@ func (c *tableCheck) mismatches(p object.PartitionID, chunk *command.Chunk) erro
 			}
 		}
 		if m.Missing {
-			err = c.found("row %s has no entry in index \"%s\", in partition %d", c.keyOf(c.table, m.ID), name, p)
+			err = c.addProblem("row %s has no entry in index \"%s\", in partition %d", c.keyOf(c.table, m.ID), name, p)
 		} else {
-			err = c.found("index \"%s\" has an entry without its row %s, in partition %d", name, c.keyOf(c.table, m.ID), p)
+			err = c.addProblem("index \"%s\" has an entry without its row %s, in partition %d", name, c.keyOf(c.table, m.ID), p)
 		}
 		if err != nil {
 			return err

@@ -18,7 +18,7 @@ func (f *fixture) write(kind command.WriteKind, t *catalog.Table, values ...datu
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	w := &command.Write{Kind: kind, Table: t.ID, Schema: t.Version, Targets: []command.Target{{ID: id}}, Program: command.EncodeProgram(&command.Program{})}
+	w := &command.Write{Kind: kind, Table: t.ID, Schema: t.Version, Targets: []command.Target{{ID: id}}, PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{})}
 	if kind == command.Create {
 		w.Targets[0].Row = datum.AppendRow(nil, values)
 	}
@@ -39,7 +39,7 @@ func TestCheckTable(t *testing.T) {
 	f.run("INSERT INTO p SELECT g, 'a' || g FROM generate_series(1, 700) AS g")
 	f.run("INSERT INTO c SELECT g, g, CASE WHEN g % 2 = 0 THEN 'a' || g END FROM generate_series(1, 700) AS g")
 	table := func(name string) *catalog.Table {
-		return f.w.Catalog().Names[catalog.Name{Schema: catalog.PublicSchema, Name: name}]
+		return f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: name}]
 	}
 	parent, child := table("p"), table("c")
 	check := func(t *testing.T, of *catalog.Table, want ...string) {

@@ -13,23 +13,23 @@ import (
 
 // errNotColocated means that a partition cannot join colocated tables, because part of a placement group is in
 // another partition at the moment. No row has been returned yet.
-var errApart = errors.New("a placement group is being moved")
+var errNotColocated = errors.New("a placement group is being moved")
 
 // colocatedRows returns the rows of a join of colocated tables. The join is pushed down to the partitions if
 // possible, and computed on this node otherwise.
 type colocatedRows struct {
-	e     *Execution
-	plan  *plan.Colocated
-	rows  operator.Rows
-	apart bool
-	begun bool // a row was returned, or the stream has ended
+	e        *Execution
+	plan     *plan.Colocated
+	rows     operator.Rows
+	separate bool
+	begun    bool // a row was returned, or the stream has ended
 }
 
 // openColocated opens a query over colocated tables.
 func (e *Execution) openColocated(s *plan.Colocated) (operator.Rows, error) {
 	r := &colocatedRows{e: e, plan: s}
-	if e.readsApart(s) {
-		r.apart = true
+	if e.readsSeparately(s) {
+		r.separate = true
 		return r, nil
 	}
 	var err error
@@ -40,14 +40,14 @@ func (e *Execution) openColocated(s *plan.Colocated) (operator.Rows, error) {
 // readsSeparately reports whether the join cannot be pushed down. That is the case if the reads of each table must
 // be recorded or traced, or if the transaction has written to one of the tables. It is also the case for stale
 // reads, which may see a partly completed move.
-func (e *Execution) readsApart(s *plan.Colocated) bool {
+func (e *Execution) readsSeparately(s *plan.Colocated) bool {
 	if e.settings.MaxStaleness > 0 || e.traces() {
 		return true
 	}
 	if e.tx == nil {
 		return false
 	}
-	scan, _ := plan.ScanOf(s.Joined)
+	scan, _ := plan.FirstScan(s.Joined)
 	if e.tx.snapshot != nil {
 		return e.snapshotOf(scan.Table) == nil || slices.ContainsFunc(scan.Joined, func(t *catalog.Table) bool { return e.snapshotOf(t) == nil })
 	}
@@ -56,8 +56,8 @@ func (e *Execution) readsApart(s *plan.Colocated) bool {
 
 // Next implements operator.Rows.
 func (r *colocatedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if r.rows == nil && r.apart && !r.begun {
-		if err := r.openApart(ctx); err != nil {
+	if r.rows == nil && r.separate && !r.begun {
+		if err := r.openSeparately(ctx); err != nil {
 			return nil, false, err
 		}
 	}
@@ -65,9 +65,9 @@ func (r *colocatedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, nil
 	}
 	row, ok, err := r.rows.Next(ctx)
-	if !r.begun && !r.apart && errors.Is(err, errApart) {
+	if !r.begun && !r.separate && errors.Is(err, errNotColocated) {
 		r.rows.Close()
-		r.rows, r.apart = nil, true
+		r.rows, r.separate = nil, true
 		return r.Next(ctx)
 	}
 	r.begun = true
@@ -75,9 +75,9 @@ func (r *colocatedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 }
 
 // openSeparately reads the tables individually, from one snapshot.
-func (r *colocatedRows) openApart(ctx context.Context) (err error) {
-	if err = r.e.takeInstant(ctx); err == nil {
-		r.rows, err = r.e.run.Open(r.plan.Apart)
+func (r *colocatedRows) openSeparately(ctx context.Context) (err error) {
+	if err = r.e.takeStatementSnapshot(ctx); err == nil {
+		r.rows, err = r.e.run.Open(r.plan.Separate)
 	}
 	return err
 }

@@ -29,9 +29,9 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	var err error
 	switch {
 	case t.ChangesSchema():
-		err = t.awaitingLocks(ctx, t.commitSchema)
-	case t.print.Writes() > 0 || !t.loads.none():
-		err = t.awaitingLocks(ctx, t.commit)
+		err = t.commitWithLockTimeout(ctx, t.commitSchema)
+	case t.readWriteSet.Writes() > 0 || !t.bulkLoads.none():
+		err = t.commitWithLockTimeout(ctx, t.commit)
 	default: // its reads are already known to be consistent
 		err = t.confirmLocks(ctx)
 	}
@@ -46,28 +46,28 @@ func (t *Transaction) Commit(ctx context.Context) error {
 
 // commitWithLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
 // with bulk loads the timeout applies only to acquiring their locks.
-func (t *Transaction) awaitingLocks(ctx context.Context, commit func(context.Context) error) error {
-	if t.loads.none() {
-		ctx, stop := lockTime(ctx, t.lockTime)
+func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(context.Context) error) error {
+	if t.bulkLoads.none() {
+		ctx, stop := withLockTimeout(ctx, t.lockTimeout)
 		defer stop()
 		return commit(ctx)
 	}
-	if err := t.lockLoads(ctx); err != nil {
+	if err := t.lockBulkLoads(ctx); err != nil {
 		return err
 	}
 	return commit(ctx)
 }
 
 func (t *Transaction) commit(ctx context.Context) error {
-	if t.locks.upholds && t.locks.lost {
+	if t.locks.foreignKeyRelies && t.locks.lost {
 		return t.LocksLost()
 	}
 	t.locks.awaitUnlocked()
-	objects := t.print.Objects()
+	objects := t.readWriteSet.Objects()
 	if t.opts.ReadCommitted {
-		objects = t.print.Written()
+		objects = t.readWriteSet.Written()
 	}
-	p, err := t.propose(ctx, nil, objects, t.print.Ranges(), true)
+	p, err := t.newRouter(ctx, nil, objects, t.readWriteSet.Ranges(), true)
 	if err != nil {
 		return err
 	}
@@ -80,36 +80,36 @@ func (t *Transaction) commit(ctx context.Context) error {
 		if err := p.place(ctx); err != nil {
 			return err
 		}
-		shares, err := p.shares(ctx)
+		shares, err := p.buildParts(ctx)
 		if err != nil {
 			return err
 		}
-		whole := &command.Transaction{Parts: t.relying(shares), Owner: t.locks.owner}
+		whole := &command.Transaction{Parts: t.attachLockGrants(shares), Owner: t.locks.owner}
 		var failed error
-		if !t.loads.none() {
-			t.addLoads(ctx, whole, &failed)
+		if !t.bulkLoads.none() {
+			t.attachBulkLoads(ctx, whole, &failed)
 		}
 		votes, err := t.x.deps.Partitions.Transact(ctx, whole)
 		if failed != nil {
 			return failed
 		}
 		if err != nil {
-			return unanswered(ctx, err)
+			return writeError(ctx, err)
 		}
-		done, err := p.take(ctx, whole.Parts, votes)
+		done, err := p.processVotes(ctx, whole.Parts, votes)
 		if err != nil {
 			return err
 		}
 		if done {
 			p.release()
-			t.x.replacer.add(t.print.Replaced())
+			t.x.relocator.add(t.readWriteSet.RelocationCandidates())
 			return nil
 		}
 	}
 }
 
 // release notifies the oracle of deleted ids, so that it can drop their directory entries.
-func (p *proposal) release() {
+func (p *txnRouter) release() {
 	var ids []object.ID
 	for _, b := range p.tables {
 		if b.table.Grouped() {

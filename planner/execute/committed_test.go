@@ -156,7 +156,7 @@ func TestAnomaliesOfReadCommitted(t *testing.T) {
 						done := make(chan error, 1)
 						waiting[who] = done
 						go func() { _, _, err := b.in(tx, sql); done <- err }()
-						for !slices.ContainsFunc(b.w.Held(), func(h locks.Held) bool { return h.Waiting }) {
+						for !slices.ContainsFunc(b.w.Held(), func(h locks.LockInfo) bool { return h.Waiting }) {
 							time.Sleep(time.Millisecond)
 						}
 					case want != "":

@@ -14,11 +14,11 @@ import (
 // multiRowConstraints lists the global indexes and foreign keys that a write to a table affects. Such a write runs
 // in a transaction. Index entries are maintained and foreign keys enforced after the rows are written, like
 // PostgreSQL's triggers.
-type constraints struct {
+type multiRowConstraints struct {
 	table     *catalog.Table
 	indexes   []*catalog.Index
 	keys      []*catalog.ForeignKey
-	referrers []catalog.Referrer
+	referrers []catalog.ReferencingKey
 	// columns are the columns whose old and new values partitions return for each row, in ascending order.
 	columns []int
 }
@@ -28,18 +28,18 @@ type constraints struct {
 type rowChange struct{ old, new []datum.Datum }
 
 // hadValues reports whether the old row already had the given values in the given columns.
-func (c rowChange) keeps(columns []int, values []datum.Datum) bool {
+func (c rowChange) hadValues(columns []int, values []datum.Datum) bool {
 	before, had := valuesOf(c.old, columns)
 	return had && slices.EqualFunc(before, values, datum.Equal)
 }
 
 // constrained reports whether the plan's write affects a global index or a foreign key.
 func (e *Execution) constrained() bool {
-	return e.constraintsOfRoot(e.plan.Executed().Root) != nil
+	return e.constraintsOfRoot(e.plan.ExecutedPlan().Root) != nil
 }
 
 // constraintsOfRoot calls constraintsOf for the table that a statement writes.
-func (e *Execution) constraintsOfRoot(root plan.Root) *constraints {
+func (e *Execution) constraintsOfRoot(root plan.Root) *multiRowConstraints {
 	switch r := root.(type) {
 	case *plan.Insert:
 		return e.constraintsOf(r.Table, command.Create, r.Program.Set)
@@ -53,8 +53,8 @@ func (e *Execution) constraintsOfRoot(root plan.Root) *constraints {
 
 // constraintsOf returns the multi-row constraints that a write affects, or nil if there are none. For an update,
 // the result depends on the assigned columns.
-func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *constraints {
-	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !hasEntries(t) || e.refills {
+func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *multiRowConstraints {
+	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !hasGlobalIndex(t) || e.inTableRewrite {
 		return nil
 	}
 	// Index entries contain the row's primary key, so changing it affects every index.
@@ -67,7 +67,7 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 		}
 		return hit
 	}
-	c := &constraints{table: t}
+	c := &multiRowConstraints{table: t}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Entries != 0 && touches(x.Reads, rekeys) {
 			c.indexes = append(c.indexes, x)
@@ -81,8 +81,8 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 		}
 	}
 	if triggers && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
-		for _, r := range e.catalog().Referrers(t) {
-			if touches(r.Key.To, false) {
+		for _, r := range e.catalog().ReferencingKeys(t) {
+			if touches(r.Key.ParentColumns, false) {
 				c.referrers = append(c.referrers, r)
 			}
 		}
@@ -103,22 +103,22 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 
 // requestColumns extends the write's projection, so that partitions also return the columns that the constraints
 // need.
-func (c *constraints) tell(w *writing, p command.Program) {
+func (c *multiRowConstraints) requestColumns(w *writeOperation, p command.PushdownExpr) {
 	p.Project = slices.Clone(p.Project)
 	behind := len(c.table.Columns) + len(catalog.SystemColumns)
 	for _, first := range []int{0, behind} {
 		for _, i := range c.columns {
 			if first == 0 || w.cmd.Kind != command.Delete {
-				w.output.told++
+				w.output.constraintColumns++
 				p.Project = append(p.Project, expr.NewColumn(first+i, c.table.Columns[i].Type, c.table.Columns[i].Name))
 			}
 		}
 	}
-	w.cmd.Program = command.EncodeProgram(&p)
+	w.cmd.PushdownExpr = command.EncodePushdownExpr(&p)
 }
 
 // changes decodes the old and new rows that partitions returned because of requestColumns.
-func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, error) {
+func (c *multiRowConstraints) changes(ctx context.Context, w *writeOperation) ([]rowChange, error) {
 	list := make([]rowChange, len(w.output.rows))
 	row := func(told []datum.Datum) []datum.Datum {
 		out := make([]datum.Datum, c.columns[len(c.columns)-1]+1)
@@ -131,14 +131,14 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 		return out
 	}
 	for i := range w.output.rows {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return nil, err
 		}
-		values, err := datum.DecodeTupleLong(ctx, w.output.rows[i].row, nil)
-		if err != nil || len(values) < w.output.told {
+		values, err := datum.DecodeTupleCancelable(ctx, w.output.rows[i].row, nil)
+		if err != nil || len(values) < w.output.constraintColumns {
 			return nil, interrupted(ctx, internalError("invalid row from partition: %v", err))
 		}
-		values = values[len(values)-w.output.told:]
+		values = values[len(values)-w.output.constraintColumns:]
 		if w.cmd.Kind == command.Delete {
 			list[i].old = row(values)
 		} else {
@@ -154,13 +154,13 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 // enforceConstraints maintains global indexes after a write and fails on a unique violation. Only the final state
 // of the rows is checked. Foreign key checks are queued for enforceForeignKeys, because another write of the same
 // statement may still insert the parent or delete the children.
-func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowChange) error {
+func (e *Execution) enforceConstraints(ctx context.Context, c *multiRowConstraints, changes []rowChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	for _, x := range c.indexes {
-		keep := e.keepEntries
-		if e.tx.defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && e.plan.Changes() {
+		keep := e.maintainIndexEntries
+		if e.tx.defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && e.plan.HasModifyingCTE() {
 			keep = e.deferEntries
 		}
 		if err := keep(ctx, c.table, x, changes); err != nil {
@@ -168,28 +168,28 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 		}
 	}
 	if len(c.keys)+len(c.referrers) > 0 {
-		e.unchecked = append(e.unchecked, uncheckedRows{c, changes})
+		e.unchecked = append(e.unchecked, pendingForeignKeyCheck{c, changes})
 	}
 	return nil
 }
 
 // pendingForeignKeyCheck is a set of row changes whose foreign keys have not been enforced yet.
-type uncheckedRows struct {
-	of      *constraints
+type pendingForeignKeyCheck struct {
+	of      *multiRowConstraints
 	changes []rowChange
 }
 
 // enforceForeignKeys enforces the foreign keys from and to the modified tables. It works breadth first, like
 // PostgreSQL's trigger queue. At each level, actions that modify rows run before NO ACTION and RESTRICT checks, so
 // that rows deleted by a cascade cause no violation.
-func (e *Execution) upholdKeys(ctx context.Context) error {
+func (e *Execution) enforceForeignKeys(ctx context.Context) error {
 	changed, followed := false, false
 	for len(e.unchecked) > 0 {
 		level := e.unchecked
 		e.unchecked = nil
 		for _, refuses := range []bool{false, true} {
 			for _, rows := range level {
-				if err := e.followParents(ctx, rows, refuses); err != nil {
+				if err := e.applyReferentialActions(ctx, rows, refuses); err != nil {
 					return err
 				}
 			}
@@ -197,14 +197,14 @@ func (e *Execution) upholdKeys(ctx context.Context) error {
 		changed = changed || len(e.unchecked) > 0
 		for _, rows := range level {
 			for _, k := range rows.of.keys {
-				if err := e.upholdKey(ctx, rows, k, changed || followed); err != nil {
+				if err := e.enforceForeignKey(ctx, rows, k, changed || followed); err != nil {
 					return err
 				}
 			}
 			followed = followed || len(rows.of.referrers) > 0 // cascades may have deleted rows of later writes
 		}
 	}
-	if changed && e.tx.single {
+	if changed && e.tx.singleStatement {
 		return e.tx.checkDeferred(ctx, false)
 	}
 	return nil
@@ -213,20 +213,20 @@ func (e *Execution) upholdKeys(ctx context.Context) error {
 // defersKey reports whether the check of a foreign key is deferred. A statement that is its own transaction defers
 // it only until its cascades have finished.
 func (e *Execution) defersKey(k *catalog.ForeignKey) bool {
-	return e.tx.defers(k.OID, k.Deferrable, k.Deferred) || e.tx.single && k.Deferred && len(e.unchecked) > 0
+	return e.tx.defers(k.OID, k.Deferrable, k.Deferred) || e.tx.singleStatement && k.Deferred && len(e.unchecked) > 0
 }
 
 // enforceForeignKey checks that the rows have parent rows, or queues the check if the key is deferred. changed is
 // true if referential actions may have modified the rows since they were written.
-func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalog.ForeignKey, changed bool) error {
+func (e *Execution) enforceForeignKey(ctx context.Context, rows pendingForeignKeyCheck, k *catalog.ForeignKey, changed bool) error {
 	t, defers := rows.of.table, e.defersKey(k)
 	if !defers {
-		if err := e.findParents(ctx, t, k, rows.changes); !changed || !withoutParent(err) {
+		if err := e.findParents(ctx, t, k, rows.changes); !changed || !isForeignKeyViolation(err) {
 			return err
 		}
 	}
 	for i, change := range rows.changes {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return err
 		}
 		var err error
@@ -235,7 +235,7 @@ func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalo
 		case defers:
 			err = e.deferKey(ctx, t, k, key)
 		default:
-			err = e.refuseOrphans(ctx, t, k, key)
+			err = e.rejectOrphans(ctx, t, k, key)
 		}
 		if err != nil {
 			return err

@@ -20,16 +20,16 @@ func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
 	table := &catalog.Table{OID: 1, Columns: make([]catalog.Column, 1), PrimaryKey: []int{0}}
-	w := &writing{}
-	w.cmd.Kind, w.output.told = command.Delete, 1
+	w := &writeOperation{}
+	w.cmd.Kind, w.output.constraintColumns = command.Delete, 1
 	for range 1000 {
-		w.output.rows = append(w.output.rows, returned{row: datum.AppendTuple(nil, []datum.Datum{datum.NewInt(1)})})
+		w.output.rows = append(w.output.rows, returnedRow{row: datum.AppendTuple(nil, []datum.Datum{datum.NewInt(1)})})
 	}
-	if _, err := (&constraints{table: table, columns: []int{0}}).changes(ctx, w); !errors.Is(err, cause) {
+	if _, err := (&multiRowConstraints{table: table, columns: []int{0}}).changes(ctx, w); !errors.Is(err, cause) {
 		t.Errorf("reading the changes: %v", err)
 	}
 	e := &Execution{}
-	if err := e.findParents(ctx, table, &catalog.ForeignKey{Parent: 1, To: []int{0}}, make([]rowChange, 1000)); !errors.Is(err, cause) {
+	if err := e.findParents(ctx, table, &catalog.ForeignKey{Parent: 1, ParentColumns: []int{0}}, make([]rowChange, 1000)); !errors.Is(err, cause) {
 		t.Errorf("looking for parents: %v", err)
 	}
 }
@@ -39,27 +39,27 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 	cause := errors.New("cancelled")
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
-	objects := make([]*footprint.Object, 1000)
+	objects := make([]*footprint.TrackedObject, 1000)
 	for i := range objects {
-		objects[i] = &footprint.Object{ID: object.NewID(1, []byte{byte(i)})}
+		objects[i] = &footprint.TrackedObject{ID: object.NewID(1, []byte{byte(i)})}
 	}
-	if _, err := (&Transaction{x: &Executor{}}).propose(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
+	if _, err := (&Transaction{x: &Executor{}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
 		t.Errorf("making a proposal: %v", err)
 	}
-	p := &proposal{t: &Transaction{print: footprint.New(0)}, tables: []*proposed{{objects: objects}}}
-	p.tables[0].items = make([]item, len(objects))
-	if _, err := p.shares(ctx); !errors.Is(err, cause) {
+	p := &txnRouter{t: &Transaction{readWriteSet: footprint.New(0)}, tables: []*txnTableRouter{{objects: objects}}}
+	p.tables[0].items = make([]targetObject, len(objects))
+	if _, err := p.buildParts(ctx); !errors.Is(err, cause) {
 		t.Errorf("making the parts of partitions: %v", err)
 	}
 	if _, err := (&Transaction{}).lockIn(ctx, 1, nil); !errors.Is(err, cause) {
 		t.Errorf("locking rows: %v", err)
 	}
-	read := keyRows{answers: []answer{{group: group{at: make([]int, len(objects))}, chunk: &command.Chunk{Revisions: make([]object.Revision, len(objects))}}}}
-	read.tx, read.items = &Transaction{print: footprint.New(0)}, []item{{own: true}}
+	read := pointReadRows{answers: []readResponse{{group: partitionBatch{at: make([]int, len(objects))}, chunk: &command.ReadChunk{Revisions: make([]object.Revision, len(objects))}}}}
+	read.tx, read.items = &Transaction{readWriteSet: footprint.New(0)}, []targetObject{{ownWrite: true}}
 	if err := read.noteReads(ctx); !errors.Is(err, cause) {
 		t.Errorf("noting what was read: %v", err)
 	}
-	if _, err := sorted(ctx, slices.Values(objects), func(a, b *footprint.Object) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
+	if _, err := sorted(ctx, slices.Values(objects), func(a, b *footprint.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
 		t.Errorf("sorting: %v", err)
 	}
 }

@@ -17,21 +17,21 @@ func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinition
 			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create database")
 		}
 	}
-	if err := e.changed(ctx, e.schema().ChangeDefinitions(ctx, c.Change)); err != nil {
+	if err := e.finishSchemaChange(ctx, e.schema().ChangeDefinitions(ctx, c.Change)); err != nil {
 		return err
 	}
 	public := catalog.Schema{Name: "public", Database: e.catalog().DatabaseNamed(c.Change.Set[0].Name).OID}
-	if err := e.changed(ctx, e.schema().ChangeSchema(ctx, catalog.SchemaChange{Schema: public, Owner: c.Change.Owner})); err != nil {
+	if err := e.finishSchemaChange(ctx, e.schema().ChangeSchema(ctx, catalog.SchemaChange{Schema: public, Owner: c.Change.Owner})); err != nil {
 		return err
 	}
-	entry := *e.catalog().Entry(e.catalog().In(public.Database).Schema(public.Name).ID, catalog.SchemaClass)
+	entry := *e.catalog().Entry(e.catalog().ForDatabase(public.Database).Schema(public.Name).ID, catalog.SchemaClass)
 	entry.Owner = catalog.DatabaseOwner
-	entry.ACL = privilege.List{
-		{Grantee: entry.Owner, Grantor: entry.Owner, Rights: catalog.SchemaClass.All()},
+	entry.ACL = privilege.ACL{
+		{Grantee: entry.Owner, Grantor: entry.Owner, Rights: catalog.SchemaClass.AllPrivileges()},
 		{Grantee: privilege.Public, Grantor: entry.Owner, Rights: privilege.Usage},
 	}
-	entry.Comments = []catalog.Comment{{Part: catalog.WholePart, Text: "standard public schema"}} // otherwise pg_dump emits a command to clear the comment
-	return e.changed(ctx, e.schema().ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}))
+	entry.Comments = []catalog.Comment{{Target: catalog.ObjectComment, Text: "standard public schema"}} // otherwise pg_dump emits a command to clear the comment
+	return e.finishSchemaChange(ctx, e.schema().ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}))
 }
 
 // changeSettings changes the default settings for sessions of a database.
@@ -39,5 +39,5 @@ func (e *Execution) changeSettings(ctx context.Context, changes []catalog.Settin
 	if len(changes) == 0 {
 		return nil
 	}
-	return e.changed(ctx, e.schema().ChangeRoles(ctx, catalog.RoleChange{Settings: changes}))
+	return e.finishSchemaChange(ctx, e.schema().ChangeRoles(ctx, catalog.RoleChange{Settings: changes}))
 }

@@ -52,7 +52,7 @@ type constraintModes struct {
 
 // defers reports whether a constraint is currently deferred beyond the end of the statement.
 func (t *Transaction) defers(constraint object.OID, deferrable, deferred bool) bool {
-	if t.single || !deferrable {
+	if t.singleStatement || !deferrable {
 		return false
 	}
 	if now, ok := t.modes.named[constraint]; ok {
@@ -66,7 +66,7 @@ func (t *Transaction) defers(constraint object.OID, deferrable, deferred bool) b
 
 // deferCheck records a pending check of a deferred constraint. It charges the memory immediately, because each of
 // many constraints keeps its own copy of the key.
-func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint object.OID, key deferredKey) error {
+func (e *Execution) deferCheck(ctx context.Context, table *catalog.Table, constraint object.OID, key deferredKey) error {
 	t := e.tx
 	if len(t.deferred) == 0 {
 		t.deferred = make(map[object.OID]*deferredConstraint)
@@ -82,16 +82,16 @@ func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint 
 		d.keys[key] = struct{}{}
 		t.deferredBytes += key.size()
 	}
-	return t.keep(ctx)
+	return t.chargeMemory(ctx)
 }
 
 // deferKey records a pending check of one foreign key value.
-func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key reference) error {
-	tuple, err := datum.AppendTupleLong(ctx, nil, key.values)
+func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
+	tuple, err := datum.AppendTupleCancelable(ctx, nil, key.values)
 	if err != nil {
 		return interrupted(ctx, err)
 	}
-	return e.later(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.lost})
+	return e.deferCheck(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.fromParent})
 }
 
 // SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
@@ -127,7 +127,7 @@ func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
 			return t.fail(errTableChanged(table.Name))
 		}
 		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {
-			return t.x.unasked(ctx, err)
+			return t.x.oracleError(ctx, err)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog
 // checkBeforeRewrite runs the pending checks of foreign keys whose columns are about to get new values or types,
 // which would make the recorded keys meaningless. It records a check even if no key is pending, so that ROLLBACK TO
 // discards keys recorded with the new types.
-func (t *Transaction) checkBeforeRefill(ctx context.Context, keys []object.OID) error {
+func (t *Transaction) checkBeforeRewrite(ctx context.Context, keys []object.OID) error {
 	for _, id := range keys {
 		d := cmp.Or(t.deferred[id], &deferredConstraint{})
 		if table, _, k := t.constraint(id, d.table); k != nil {
@@ -173,8 +173,8 @@ func (t *Transaction) checkBeforeRefill(ctx context.Context, keys []object.OID) 
 // noteChecked records that the pending checks of a constraint have passed.
 func (t *Transaction) noteChecked(id object.OID, d *deferredConstraint) {
 	delete(t.deferred, id)
-	t.checked = append(t.checked, checkedConstraint{d, id, t.print.Savepoints()})
-	t.releaseChecked(t.print.Savepoints())
+	t.checked = append(t.checked, checkedConstraint{d, id, t.readWriteSet.Savepoints()})
+	t.releaseChecked(t.readWriteSet.Savepoints())
 }
 
 // forget stops counting the memory of checks that are no longer needed.
@@ -235,10 +235,10 @@ func (t *Transaction) constraint(id, table object.OID) (_ *catalog.Table, x *cat
 }
 
 // newCheckExecution returns an execution for checking constraints on the given tables. The caller must close it.
-func (t *Transaction) checking(ctx context.Context, tables ...*catalog.Table) (*Execution, error) {
+func (t *Transaction) newCheckExecution(ctx context.Context, tables ...*catalog.Table) (*Execution, error) {
 	e := t.x.execution(ctx, &plan.Plan{Tables: tables}, t.deferredBy, t)
 	e.prepare()
-	if err := t.install(ctx, tables); err != nil {
+	if err := t.installDescriptors(ctx, tables); err != nil {
 		e.Close()
 		return nil, err
 	}
@@ -251,7 +251,7 @@ func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k 
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(keys, buildAtOnce) {
+	for some := range slices.Chunk(keys, buildBatchRows) {
 		if err := t.checkKeys(ctx, child, k, some); err != nil {
 			return err
 		}
@@ -263,7 +263,7 @@ func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k 
 // searches for rows that still reference them.
 func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []deferredKey) error {
 	parent := t.Catalog().TableByOID(k.Parent)
-	e, err := t.checking(ctx, child, parent)
+	e, err := t.newCheckExecution(ctx, child, parent)
 	if err != nil {
 		return err
 	}
@@ -271,20 +271,20 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 	if err := e.held.Add(ctx, int64(len(keys)*len(k.Columns))*datum.SlotBytes); err != nil {
 		return e.toClient(err)
 	}
-	list := make([]reference, len(keys))
+	list := make([]foreignKeyValue, len(keys))
 	for i, key := range keys {
-		values, err := datum.DecodeTupleLong(ctx, []byte(key.values), nil)
+		values, err := datum.DecodeTupleCancelable(ctx, []byte(key.values), nil)
 		if err != nil || len(values) != len(k.Columns) {
 			return interrupted(ctx, internalError("invalid deferred key: %v", err))
 		}
-		list[i] = reference{values, key.lost}
+		list[i] = foreignKeyValue{values, key.lost}
 	}
-	orphan, err := e.lockParents(ctx, child, k, len(list), func(i int) reference { return list[i] })
+	orphan, err := e.lockParents(ctx, child, k, len(list), func(i int) foreignKeyValue { return list[i] })
 	if orphan < 0 || err != nil {
 		return e.toClient(err)
 	}
 	for _, key := range list {
-		if err := e.refuseOrphans(ctx, child, k, key); err != nil {
+		if err := e.rejectOrphans(ctx, child, k, key); err != nil {
 			return e.toClient(err)
 		}
 	}
@@ -293,15 +293,15 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 
 // rejectOrphans fails if any row references a key that has no parent row. It looks for the parent first, because
 // that is cheap, and because rows deleted together with the parent are gone by then.
-func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key reference) error {
+func (e *Execution) rejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
 	if has, err := e.hasParent(ctx, child, k, key); has || err != nil {
 		return err
 	}
 	parent := e.catalog().TableByOID(k.Parent)
-	return e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: key.values, never: !key.lost})
+	return e.applyReferentialAction(ctx, parent, catalog.ReferencingKey{Table: child, Key: k}, catalog.NoAction, removedParentKey{old: key.values, neverExisted: !key.fromParent})
 }
 
-func withoutParent(err error) bool {
+func isForeignKeyViolation(err error) bool {
 	failed := pgerror.As(err)
 	return failed != nil && failed.Code == pgerror.ForeignKeyViolation
 }

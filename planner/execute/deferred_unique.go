@@ -19,19 +19,19 @@ import (
 // deferEntries is the deferred variant of maintainIndexEntries. It records the changed rows and their previous
 // index entries.
 func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
-	n, err := newEntries(t, x)
+	n, err := newGlobalIndex(t, x)
 	if err != nil {
 		return err
 	}
 	for i, c := range changes {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return err
 		}
-		old, _, err := n.heldEntry(ctx, e, c.old)
+		old, _, err := n.chargedEntry(ctx, e, c.old)
 		if err != nil {
 			return err
 		}
-		now, _, err := n.heldEntry(ctx, e, c.new)
+		now, _, err := n.chargedEntry(ctx, e, c.new)
 		if err != nil {
 			return err
 		}
@@ -47,10 +47,10 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 			continue
 		}
 		if old != "" {
-			err = e.later(ctx, t, x.OID, deferredKey{row: before, entry: old})
+			err = e.deferCheck(ctx, t, x.OID, deferredKey{row: before, entry: old})
 		}
 		if now != "" && err == nil {
-			err = e.later(ctx, t, x.OID, deferredKey{row: after})
+			err = e.deferCheck(ctx, t, x.OID, deferredKey{row: after})
 		}
 		if err != nil {
 			return err
@@ -74,26 +74,26 @@ func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 // checkRows checks a deferred unique constraint by updating the index entries of the changed rows. It deletes all
 // stale entries before it creates new ones.
 func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *catalog.Index, d *deferredConstraint) error {
-	e, err := t.checking(ctx, table)
+	e, err := t.newCheckExecution(ctx, table)
 	if err != nil {
 		return err
 	}
 	defer e.Close()
-	n, err := newEntries(table, x)
+	n, err := newGlobalIndex(table, x)
 	if err != nil {
 		return err
 	}
 	old, rows := make(map[object.ID]bool), make(map[object.ID]bool)
 	for k := range d.keys {
-		if err := look(ctx, len(rows)); err != nil {
+		if err := pollCancel(ctx, len(rows)); err != nil {
 			return err
 		}
 		// Skip rows that were rolled back to a savepoint, which are no longer locked, and rows of a rewritten
 		// table, which already has all its entries.
-		if _, own := t.print.Own(k.row); !own || k.row.Table() != table.ID {
+		if _, own := t.readWriteSet.OwnWrite(k.row); !own || k.row.Table() != table.ID {
 			continue
 		}
-		if rows[k.row] = true; k.entry != "" && k.entry.Table() == n.of.ID {
+		if rows[k.row] = true; k.entry != "" && k.entry.Table() == n.entryTable.ID {
 			old[k.entry] = true
 		}
 	}
@@ -101,7 +101,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(stale, buildAtOnce) {
+	for some := range slices.Chunk(stale, buildBatchRows) {
 		if err := e.dropStale(ctx, n, some); err != nil {
 			return e.toClient(err)
 		}
@@ -110,23 +110,23 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(written, rowsAtOnce(table)) {
-		there, err := e.find(ctx, table, x.Reads, some, 0)
+	for some := range slices.Chunk(written, rowsPerBatch(table)) {
+		there, err := e.readByIDs(ctx, table, x.Reads, some, 0)
 		if err != nil {
 			return err
 		}
 		var changes []rowChange
 		for _, id := range some {
 			if there[id] != nil {
-				changes = append(changes, rowChange{new: widened(table, x.Reads, there[id])})
+				changes = append(changes, rowChange{new: expandRow(table, x.Reads, there[id])})
 			}
 		}
-		missing, taken, err := e.withoutEntries(ctx, table, x, changes)
+		missing, taken, err := e.rowsWithoutEntries(ctx, table, x, changes)
 		if taken != nil {
 			return e.toClient(taken)
 		}
 		if err == nil {
-			err = e.keepEntries(ctx, table, x, missing)
+			err = e.maintainIndexEntries(ctx, table, x, missing)
 		}
 		if err != nil {
 			return e.toClient(err)
@@ -137,8 +137,8 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 
 // dropStale deletes those of the given index entries that no longer match their row. It considers only rows written
 // by this transaction; other transactions maintain their own entries.
-func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) error {
-	there, err := e.owners(ctx, n, ids)
+func (e *Execution) dropStale(ctx context.Context, n *globalIndex, ids []object.ID) error {
+	there, err := e.readEntryOwners(ctx, n, ids)
 	if err != nil {
 		return err
 	}
@@ -148,11 +148,11 @@ func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) 
 		if err != nil {
 			return err
 		}
-		if _, own := e.tx.print.Own(row); own {
+		if _, own := e.tx.readWriteSet.OwnWrite(row); own {
 			of[id] = row
 		}
 	}
-	rows, err := e.find(ctx, n.table, n.index.Reads, slices.Collect(maps.Values(of)), 0)
+	rows, err := e.readByIDs(ctx, n.table, n.index.Reads, slices.Collect(maps.Values(of)), 0)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) 
 	for id, row := range of {
 		has := object.ID("")
 		if rows[row] != nil {
-			if has, _, err = n.entry(&e.env, widened(n.table, n.index.Reads, rows[row])); err != nil {
+			if has, _, err = n.entry(&e.env, expandRow(n.table, n.index.Reads, rows[row])); err != nil {
 				return err
 			}
 		}

@@ -26,18 +26,18 @@ type Dependencies struct {
 	Sequences Sequences
 	// BeginCatalogTxn starts the catalog transaction that buffers a transaction's DDL. If it is nil, DDL is not
 	// allowed in transactions.
-	Draft func(object.TransactionID, object.RoleID) Draft
+	BeginCatalogTxn func(object.TransactionID, object.RoleID) CatalogTxn
 	// Await reports that waiter is waiting for holder, which holds a table exclusively. It returns 40P01 if that
 	// completes a deadlock. If it is nil, these deadlocks are not detected.
 	Await func(ctx context.Context, waiter, holder object.TransactionID) error
 	// ClaimTables calls Executor.ClaimTables on all reachable nodes. If it is nil, this is the only node.
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
 	Partitions  Partitions
-	Policies    Policies
+	Policies    PlacementPolicies
 	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.
-	Founder Founder
+	AtomicCreator AtomicCreator
 	// Trace records the objects that commands access. It may be nil.
-	Trace Trace
+	Trace AccessTracer
 	// Status provides the tables of schema ssmr. Nil fields in its results become NULL.
 	Status status.Source
 	// Clock provides the time for now() and for timeouts. If it is nil, the system clock is used.
@@ -68,21 +68,21 @@ type Directory interface {
 	// Lookup consults only the cache. Every statement calls it, so it must not block or allocate. For a static
 	// table, a hit is an object that is away from its home partition, and a miss means that the object is at home
 	// as far as this node knows.
-	Lookup(id object.ID) (catalog.Located, bool)
+	Lookup(id object.ID) (catalog.LocationInfo, bool)
 	// Locate returns the location of each id, in order. Cache misses are fetched from the oracle in one call, and
 	// the oracle's answers are never older than that call. A zero Location with Cached false is final: the
 	// directory had no entry at some point during the call.
-	Locate(ctx context.Context, ids []object.ID) ([]catalog.Located, error)
+	Locate(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error)
 	// Confirm is like Locate, but bypasses the cache and does a linearizable read on the oracle's leader. It
 	// updates the cache with the answers.
-	Confirm(ctx context.Context, ids []object.ID) ([]catalog.Located, error)
+	Confirm(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error)
 	// Assign gives a location to each id that has none; other ids keep their location. It returns the resulting
 	// locations in the order of the assignments. It is idempotent and may be retried after an error.
 	//
 	// SQLSTATE 40001 means that the table is being altered or was dropped, or that a partition may not receive an
 	// id because of limits that this node may not know yet. The caller then chooses partitions again with the
 	// latest catalog, or replans the statement.
-	Assign(ctx context.Context, assignments []catalog.Assignment) ([]object.Location, error)
+	Assign(ctx context.Context, assignments []catalog.LocationAssignment) ([]object.Location, error)
 	// Learn updates the cache with a partition's redirects for objects that it does not own. Zero locations, and
 	// versions older than the cached one, are ignored.
 	Learn(redirects []command.Redirect)
@@ -92,7 +92,7 @@ type Directory interface {
 	Release(ids []object.ID)
 	// History returns the retained placement history of an object, oldest first. It is empty if the directory has
 	// no entry. The read is linearizable.
-	History(ctx context.Context, id object.ID) ([]catalog.Placed, error)
+	History(ctx context.Context, id object.ID) ([]catalog.PlacementEvent, error)
 }
 
 // Schema executes DDL outside transactions. Each method returns once the oracle has logged the change, all
@@ -102,24 +102,24 @@ type Directory interface {
 // replanned. Other SQLSTATEs (42P07, 23502, 23514, ...) are for the client, and also mean that nothing changed. If
 // ctx ends or the oracle becomes unreachable, the error is 40003 and the change may still complete.
 type Schema interface {
-	SchemaChanges
+	TransactionalDDL
 	// ChangePolicy creates, replaces or drops a placement policy plugin. It fails with 2BP01 if a table uses the
 	// policy. ChangePartition replaces the limits of a partition. Neither change has to reach the partitions.
-	ChangePolicy(ctx context.Context, change catalog.PolicyChange) error
+	ChangePolicy(ctx context.Context, change catalog.PlacementPolicyChange) error
 	ChangePartition(ctx context.Context, change catalog.PartitionChange) error
 }
 
 // TransactionalDDL contains the schema changes that can be part of a transaction.
-type SchemaChanges interface {
+type TransactionalDDL interface {
 	// CreateTable creates a table and returns its descriptor. created is false if the table already existed and
 	// IfNotExists was set.
 	CreateTable(ctx context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error)
-	AlterTable(ctx context.Context, change catalog.Change) (*catalog.Table, error)
+	AlterTable(ctx context.Context, change catalog.TableChange) (*catalog.Table, error)
 	// ChangeDefinitions atomically creates and replaces sequences and similar catalog objects.
 	ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error
 	// Drop atomically removes tables, schemas and definitions.
-	Drop(ctx context.Context, drop catalog.Drop) error
-	TruncateTables(ctx context.Context, truncate catalog.Truncate) error
+	Drop(ctx context.Context, drop catalog.DropRequest) error
+	TruncateTables(ctx context.Context, truncate catalog.TruncateRequest) error
 	// ChangeRoles atomically creates, replaces and removes roles.
 	ChangeRoles(ctx context.Context, change catalog.RoleChange) error
 	// ChangeSchema creates or renames a schema.
@@ -134,8 +134,8 @@ type SchemaChanges interface {
 //
 // A CatalogTxn is not safe for concurrent use. It ends with Commit, Rollback, Abandon, or Prepare with alone set.
 // Calling Rollback after that is harmless.
-type Draft interface {
-	SchemaChanges
+type CatalogTxn interface {
+	TransactionalDDL
 	// Sequences gives access to the sequences that are visible to the transaction.
 	Sequences
 	// Catalog returns the node's latest catalog, overlaid with the uncommitted changes.
@@ -181,12 +181,12 @@ const MaxMoveBatch = 512
 type Sequences interface {
 	// AllocateSequence reserves between 1 and count values for this node. Unused values become gaps. It fails with
 	// 2200H if the sequence is exhausted.
-	AllocateSequence(ctx context.Context, sequence object.OID, count int) (catalog.Block, error)
+	AllocateSequence(ctx context.Context, sequence object.OID, count int) (catalog.SequenceBlock, error)
 	// RestartSequence sets the position of a sequence. After it returns, no node uses a value that it had reserved
 	// earlier.
-	RestartSequence(ctx context.Context, sequence object.OID, to catalog.Position) error
+	RestartSequence(ctx context.Context, sequence object.OID, to catalog.SequencePosition) error
 	// SequencePosition returns the position of a sequence. Values reserved by other nodes count as used.
-	SequencePosition(ctx context.Context, sequence object.OID) (catalog.Position, error)
+	SequencePosition(ctx context.Context, sequence object.OID) (catalog.SequencePosition, error)
 }
 
 // Partitions sends commands to partition leaders. Its methods find the leader, and retry until ctx ends while there
@@ -199,10 +199,10 @@ type Partitions interface {
 	Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error)
 	// Read starts a read. If the chunk's Cursor is not zero, there are more rows, and the cursor must be read to
 	// the end or closed.
-	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error)
+	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
 	// Next continues a read. It fails with SQLSTATE 40001 if the cursor was lost because its node failed or it was
 	// idle for too long. The statement must then be restarted.
-	Next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.Chunk, error)
+	Next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.ReadChunk, error)
 	// CloseCursor ends a read early, without waiting for an answer. Cursors that are not closed expire after an
 	// idle timeout.
 	CloseCursor(p object.PartitionID, c command.Cursor)
@@ -222,21 +222,21 @@ type Partitions interface {
 	Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error)
 	// Evaluate computes the effects that a Write would have on the latest state, or on the state given by its View.
 	// It waits for transactions that have staged changes to the same objects.
-	Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error)
-	// Near reports whether this node is believed to serve the partition itself. If so, a short request is faster
+	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
+	// LeadsLocally reports whether this node is believed to serve the partition itself. If so, a short request is faster
 	// inline than on another goroutine.
-	Near(p object.PartitionID) bool
+	LeadsLocally(p object.PartitionID) bool
 	// Validate compares a transaction's read set with the latest state. It neither changes nor locks anything.
-	Validate(ctx context.Context, p object.PartitionID, v *command.Validate) (*command.Validation, error)
+	Validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error)
 	// Snapshot pins the state of the given partitions at one instant during the call. The state includes all writes
 	// acknowledged before the call. The snapshot must be closed. It is lost if a node that holds part of it fails,
 	// or after an idle timeout, and its methods then fail with 40001.
 	Snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error)
 	// NewTransaction returns a new id under which a session's transaction takes locks, through Lock or through Read
-	// and Evaluate with View.Lock. The locks are kept in the memory of the partition leaders.
+	// and Evaluate with StateView.Lock. The locks are kept in the memory of the partition leaders.
 	NewTransaction() object.TransactionID
 	// Lock locks objects or key ranges for a transaction. It waits for them until ctx ends.
-	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockAnswer, error)
+	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error)
 	// UnlockObjects releases some locks of a running transaction. It waits until they are released, or at least
 	// until the release cannot affect locks that the transaction takes afterwards.
 	UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID)
@@ -249,38 +249,38 @@ type Snapshot interface {
 	// Read and Evaluate are like the methods of Partitions, but use the snapshot's state. They fill in the View's
 	// fields for pinned states, included transactions and outgoing moves. Use Partitions.Next to continue a chunk's
 	// cursor.
-	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error)
-	Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error)
-	// Keep retains the snapshot until Close even if it is idle, but no longer than the given duration. After that
+	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
+	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
+	// KeepAlive retains the snapshot until Close even if it is idle, but no longer than the given duration. After that
 	// its methods fail with 72000.
-	Keep(most time.Duration)
+	KeepAlive(most time.Duration)
 	// Close releases the snapshot without waiting. Open cursors remain valid.
 	Close()
 }
 
 // PlacementPolicies calls the placement policies of tables.
-type Policies interface {
+type PlacementPolicies interface {
 	// Place chooses a partition for each object of a table that is not static. It is called once per statement. The
-	// result is already checked: each partition exists and may receive the object (catalog.Rules,
+	// result is already checked: each partition exists and may receive the object (catalog.PlacementRules,
 	// catalog.PartitionLimits). If the policy gives no valid answer, the table's fallback policy is used. Place
 	// applies its own timeout. It fails with 55000 if no partition may receive the objects.
-	Place(ctx context.Context, request PlaceRequest) (Places, error)
+	Place(ctx context.Context, request PlacementRequest) (PlacementResult, error)
 	// RelocateColumns returns the indexes of the columns whose update requires asking the table's policy again. It
 	// is usually nil. Every update calls it, so it must not block.
-	ReplaceColumns(t *catalog.Table) []int
+	RelocateColumns(t *catalog.Table) []int
 	// Relocate asks the policy where updated objects belong. The request has Current and Bytes set, and Rows holds
 	// the updated rows. If the policy fails, the objects stay in place.
-	Replace(ctx context.Context, request PlaceRequest) (Places, error)
+	Relocate(ctx context.Context, request PlacementRequest) (PlacementResult, error)
 	// Allowed checks that a partition may receive objects of a table with about the given total size. If not, it
 	// returns a 55000 error with the reason.
 	Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error
 	// Check starts the plugin of a new or changed policy alongside the running one, and verifies that it accepts
 	// the tables that use the policy. The error is meant for the client.
-	Check(ctx context.Context, policy catalog.Policy) error
+	Check(ctx context.Context, policy catalog.PlacementPolicy) error
 }
 
 // PlacementResult is a placement policy's answer to a PlacementRequest.
-type Places struct {
+type PlacementResult struct {
 	Partitions []object.PartitionID // one per object, in request order
 	Reasons    []string             // one per object; nil if the policy gave no reasons
 	// Policy and Version identify the policy that chose: the table's own or its fallback.
@@ -291,7 +291,7 @@ type Places struct {
 }
 
 // PlacementRequest asks a placement policy to choose partitions for objects of one table.
-type PlaceRequest struct {
+type PlacementRequest struct {
 	Table *catalog.Table
 	// Rows has one row per object, with a value for each of Table.Columns.
 	Rows [][]datum.Datum
@@ -308,24 +308,24 @@ type PlaceRequest struct {
 	// Hint is the session's setting ssmr.hint.
 	Hint string
 	// Memory is charged for the data sent to the policy during the call. If it is nil, there is no limit.
-	Memory *memory.Hold
+	Memory *memory.Reservation
 }
 
 // AccessTracer records the objects that commands access, for simulating placement policies.
-type Trace interface {
+type AccessTracer interface {
 	// Touched is called once for each transaction or standalone statement that took effect, with its first 65,536
 	// accesses. It must not block or retain the slice. A row of INSERT ... ON CONFLICT is reported as created even
 	// if it existed. An update or delete by key may report objects that did not exist.
-	Touched(touches []Touch)
+	Touched(touches []ObjectAccess)
 }
 
 // ObjectAccess describes a command's access to one object or key range.
-type Touch struct {
+type ObjectAccess struct {
 	Table *catalog.Table
 	ID    object.ID // empty for a key range
 	// Span is the key range. The zero value means the whole table.
 	Span command.Span
-	Kind TouchKind
+	Kind AccessKind
 	// For a created object, Values has one value for each of Table.Columns. For an updated object, it has the new
 	// values of the columns in Set, which are only those that the statement sets independently of the row.
 	Values []datum.Datum
@@ -333,14 +333,14 @@ type Touch struct {
 }
 
 // AccessKind is the operation of an ObjectAccess.
-type TouchKind uint8
+type AccessKind uint8
 
 // The values of AccessKind.
 const (
-	TouchRead TouchKind = iota
-	TouchCreate
-	TouchUpdate
-	TouchDelete
+	AccessRead AccessKind = iota
+	AccessCreate
+	AccessUpdate
+	AccessDelete
 )
 
 // Clock provides the current time.

@@ -104,7 +104,7 @@ func TestLoadFollowsLocations(t *testing.T) {
 	if swept := f.w.Sweep(); swept != 2500 || store.Used() == 0 {
 		t.Fatalf("%d locations were given up, %d bytes are on disk", swept, store.Used())
 	}
-	f.w.Floor()
+	f.w.RaiseVersionFloor()
 	if err := tx.Commit(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -74,7 +74,7 @@
 // every new row a round trip to the oracle. The oracle records which policy chose each location and why. If the
 // fallback policy was used (PlacementResult.Notice), the client gets one warning per statement.
 //
-// The oracle enforces which objects a partition may receive (catalog.Rules, catalog.PartitionLimits). If it rejects
+// The oracle enforces which objects a partition may receive (catalog.PlacementRules, catalog.PartitionLimits). If it rejects
 // a placement, the executor refreshes the catalog and chooses again, a limited number of times. New objects of a
 // static table whose home partition is closed are rejected here (55000), based on the node's catalog. That check is
 // not atomic: an object that ON CONFLICT found there may be deleted and created again a moment later.
@@ -120,7 +120,7 @@
 // location, Commit therefore assigns a temporary one and releases it afterwards. It uses the id's home partition,
 // or another that accepts the table's objects. If no partition accepts them, the error is 55000.
 //
-// A write locks its objects in the call that evaluates it (View.Lock): it waits for the current holder and then
+// A write locks its objects in the call that evaluates it (StateView.Lock): it waits for the current holder and then
 // sees the latest row. The locks last until the transaction ends or rolls back to an earlier savepoint. Rows found
 // by a range search are locked and then read again. FOR UPDATE and the other locking clauses lock the rows that
 // they return (lockingScan, or rowLocker for joins). If these locks are lost, because the leader changed or this

@@ -25,12 +25,12 @@ func errNotFormed() *pgerror.Error {
 		WithHint("The cluster forms once its nodes have connected to each other. Try again.")
 }
 
-func errChased(what string) *pgerror.Error {
+func errCannotLocate(what string) *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "could not locate %s", what).
 		WithDetail("The statement did not take effect.").WithHint("The object is being moved; try again.")
 }
 
-func errImpatient(why string) *pgerror.Error {
+func errRetryBudgetExhausted(why string) *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "a partition could not execute the statement in time: %s", why).
 		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
@@ -41,7 +41,7 @@ func errExpired() *pgerror.Error {
 }
 
 // errUnknownOutcome returns the 40003 error for a write that got no answer.
-func unknownEffect(ctx context.Context, err error) error {
+func errUnknownOutcome(ctx context.Context, err error) error {
 	cause := err
 	if c := context.Cause(ctx); c != nil {
 		cause = c
@@ -63,14 +63,14 @@ func sorted[T any](ctx context.Context, values iter.Seq[T], compare func(a, b T)
 	var list []T
 	steps, err := 0, error(nil)
 	for v := range values {
-		if err := look(ctx, len(list)); err != nil {
+		if err := pollCancel(ctx, len(list)); err != nil {
 			return nil, err
 		}
 		list = append(list, v)
 	}
 	slices.SortFunc(list, func(a, b T) int {
 		if steps++; err == nil {
-			err = look(ctx, steps)
+			err = pollCancel(ctx, steps)
 		}
 		if err != nil {
 			return 0 // finish the sort quickly
@@ -81,36 +81,36 @@ func sorted[T any](ctx context.Context, values iter.Seq[T], compare func(a, b T)
 }
 
 // restartError wraps an error after which the statement can be restarted. It matches ErrRestart.
-type restart struct{ cause error }
+type restartError struct{ cause error }
 
 // Error returns the message that the client sees if the statement is not restarted.
-func (r *restart) Error() string { return r.cause.Error() }
+func (r *restartError) Error() string { return r.cause.Error() }
 
 // Unwrap returns the cause.
-func (r *restart) Unwrap() error { return r.cause }
+func (r *restartError) Unwrap() error { return r.cause }
 
 // Is reports whether target is ErrRestart.
-func (r *restart) Is(target error) bool { return target == ErrRestart }
+func (r *restartError) Is(target error) bool { return target == ErrRestart }
 
 // markRestartable makes a serialization failure match ErrRestart. It returns other errors unchanged.
-func restarts(err error) error {
-	if serialization(err) && !errors.Is(err, ErrReplan) && !errors.Is(err, ErrRestart) {
-		return &restart{err}
+func markRestartable(err error) error {
+	if isSerializationFailure(err) && !errors.Is(err, ErrReplan) && !errors.Is(err, ErrRestart) {
+		return &restartError{err}
 	}
 	return err
 }
 
 // restartOnDeadlock makes a deadlock error match ErrRestart. It is for a statement that was its own transaction and
 // has released its locks, which resolves the deadlock.
-func withoutLocks(err error) error {
+func restartOnDeadlock(err error) error {
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && !errors.Is(err, ErrRestart) {
-		return &restart{err}
+		return &restartError{err}
 	}
 	return err
 }
 
 // readError converts the error of an unanswered call that has no side effects, such as a read.
-func lost(ctx context.Context, err error) error { return restarts(interrupted(ctx, err)) }
+func readError(ctx context.Context, err error) error { return markRestartable(interrupted(ctx, err)) }
 
 // interrupted returns the cause of ctx if ctx has ended, and err otherwise. It is for operations that had no
 // effect.
@@ -123,7 +123,7 @@ func interrupted(ctx context.Context, err error) error {
 
 // pollCancel checks ctx on every 256th step and returns its cause if it has ended. Loops over many rows that never
 // block call it, so that cancellation stays prompt.
-func look(ctx context.Context, step int) error {
+func pollCancel(ctx context.Context, step int) error {
 	if step%256 == 255 && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -135,7 +135,7 @@ func look(ctx context.Context, step int) error {
 const maxPresized = 1 << 14
 
 // oracleError converts the error of an oracle call that got no answer and had no effect.
-func (x *Executor) unasked(ctx context.Context, err error) error {
+func (x *Executor) oracleError(ctx context.Context, err error) error {
 	if ctx.Err() != nil || pgerror.As(err) != nil {
 		return interrupted(ctx, err)
 	}
@@ -152,7 +152,7 @@ func notExecuted(err error) bool {
 }
 
 // isSerializationFailure reports whether err has SQLSTATE 40001.
-func serialization(err error) bool {
+func isSerializationFailure(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && e.Code == pgerror.SerializationFailure
 }
@@ -209,7 +209,7 @@ func errReadOnly(what string) *pgerror.Error {
 
 // addMemoryDetail appends an explanation to the detail of an out-of-memory or size limit error. It returns other
 // errors unchanged.
-func whyMemory(err error, why string) error {
+func addMemoryDetail(err error, why string) error {
 	e := pgerror.As(err)
 	if e == nil || why == "" || e.Code != pgerror.OutOfMemory && e.Code != pgerror.ProgramLimitExceeded {
 		return err

@@ -38,14 +38,14 @@ type Config struct {
 	MaxRounds int
 	// RetryBudget limits the total time that a command waits for an object that is being moved or for a busy
 	// partition. Default 10 s.
-	Patience time.Duration
+	RetryBudget time.Duration
 	// Parallelism limits the number of partitions that a statement calls concurrently. Default 16.
 	Parallelism int
 	// ChunkBytes limits the size of a chunk of rows from a partition. Default 128 KiB.
 	ChunkBytes int
 	// RelocateQueue limits the number of updated objects that are waiting for their placement policy to be asked
 	// again. Default 16384.
-	ReplaceQueue int
+	RelocateQueue int
 	// TransactionBytes limits the size of the read/write set that a transaction or standalone statement keeps on
 	// this node. Exceeding it gives SQLSTATE 54000. Default 512 MiB.
 	TransactionBytes int64
@@ -64,15 +64,15 @@ type Config struct {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	if c.MaxRounds < 0 || c.Patience < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 ||
-		c.ReplaceQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 {
+	if c.MaxRounds < 0 || c.RetryBudget < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 ||
+		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 {
 		return c, errors.New("execute: a limit is negative")
 	}
 	setDefault(&c.MaxRounds, 12)
-	setDefault(&c.Patience, 10*time.Second)
+	setDefault(&c.RetryBudget, 10*time.Second)
 	setDefault(&c.Parallelism, 16)
 	setDefault(&c.ChunkBytes, 128<<10)
-	setDefault(&c.ReplaceQueue, 16384)
+	setDefault(&c.RelocateQueue, 16384)
 	setDefault(&c.LookUpRows, 10_000)
 	setDefault(&c.SnapshotAge, 4*time.Hour)
 	setDefault(&c.TransactionBytes, 512<<20)
@@ -94,14 +94,14 @@ func setDefault[T comparable](field *T, value T) {
 
 // Executor runs the plans of all sessions on a node. It is safe for concurrent use.
 type Executor struct {
-	cfg      Config
-	deps     Dependencies
-	replacer *replacer
+	cfg       Config
+	deps      Dependencies
+	relocator *relocator
 	// statistics caches the planner's column statistics.
 	statistics *statistics.Cache
 	traffic    *traffic.Counter
-	uses       tablelocks.Locks
-	behind     background
+	tableLocks tablelocks.Locks
+	background backgroundTasks
 
 	locksLost atomic.Int64 // number of transactions that failed because they lost their locks
 }
@@ -121,8 +121,8 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		deps.Clock = systemClock{}
 	}
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
-	x.replacer = newReplacer(x)
-	x.behind.ctx, x.behind.stop = context.WithCancel(context.Background())
+	x.relocator = newRelocator(x)
+	x.background.ctx, x.background.stop = context.WithCancel(context.Background())
 	x.statistics = statistics.NewCache(statistics.Config{
 		Sample: x.statisticsOf, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
 		Exists: func(table object.OID) bool { return deps.Catalog.Catalog().TableByOID(table) != nil },
@@ -166,9 +166,9 @@ type Settings struct {
 	// Values, which is released before each row. An operator that keeps a value longer must charge for it
 	// separately.
 	Reserve func(bytes int64) error
-	Values  *memory.Hold
-	// TimeSlices schedules long-running expression evaluation (expr.Env.Turns).
-	Turns *turns.Turns
+	Values  *memory.Reservation
+	// TimeSlices schedules long-running expression evaluation (expr.Env.TimeSlices).
+	TimeSlices *turns.Scheduler
 	// LockTimeout limits how long the statement waits for locks. 0 means no limit.
 	LockTimeout time.Duration
 	// Restarts is the number of times that the statement or its transaction has been restarted.
@@ -196,7 +196,7 @@ type Settings struct {
 	Generated func(sequence object.OID, value int64)
 	// BuildProgress is called with the progress of an index build or constraint validation, and with nil at the
 	// end. Its argument is immutable. It may be called concurrently, and may be nil.
-	Builds func(*pgcatalog.Building)
+	BuildProgress func(*pgcatalog.BuildProgress)
 }
 
 const defaultWorkMem = 64 << 20

@@ -26,14 +26,14 @@ import (
 // fixture is an executor over a world in memory.
 type fixture struct {
 	t *testing.T
-	w *memory.World
+	w *memory.FakeCluster
 	x *execute.Executor
 	s execute.Settings
 }
 
 func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencies)) *fixture {
 	w := memory.New(4)
-	cfg := execute.Config{Patience: 100 * time.Millisecond, MaxRounds: 5}
+	cfg := execute.Config{RetryBudget: 100 * time.Millisecond, MaxRounds: 5}
 	deps := w.Dependencies()
 	for _, f := range edit {
 		f(&cfg, &deps)
@@ -62,7 +62,7 @@ func (f *fixture) startIn(ctx context.Context, sql string, tx *execute.Transacti
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), Policies: f.w})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -299,7 +299,7 @@ func TestDescriptorMissing(t *testing.T) {
 		"SELECT a FROM t", "SELECT a FROM t WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8, 9, 10)",
 		"UPDATE t SET a = a", "UPDATE t SET a = a WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8, 9, 10)",
 	} {
-		f.w.Forget(part, table.ID)
+		f.w.ForgetDescriptor(part, table.ID)
 		f.w.SetHook(func(step string, _ object.PartitionID) error {
 			if step == "install" {
 				return pgerror.New(pgerror.StatementCompletionUnknown, "no answer")
@@ -347,16 +347,16 @@ func TestCancelledPull(t *testing.T) {
 }
 
 func TestPolicyIsChecked(t *testing.T) {
-	for name, choose := range map[string]func(execute.PlaceRequest) ([]object.PartitionID, error){
-		"error":   func(execute.PlaceRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") },
-		"too few": func(execute.PlaceRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil },
-		"unknown partition": func(r execute.PlaceRequest) ([]object.PartitionID, error) {
+	for name, choose := range map[string]func(execute.PlacementRequest) ([]object.PartitionID, error){
+		"error":   func(execute.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") },
+		"too few": func(execute.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil },
+		"unknown partition": func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 			return make([]object.PartitionID, len(r.Rows)), nil
 		},
 	} {
 		f := newFixture(t)
 		calls := 0
-		f.w.Choose = func(r execute.PlaceRequest) ([]object.PartitionID, error) { calls++; return choose(r) }
+		f.w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) { calls++; return choose(r) }
 		f.run("INSERT INTO d VALUES (1, 1), (2, 2), (3, 3)")
 		if calls != 1 {
 			t.Errorf("%s: the policy was called %d times for one statement", name, calls)
@@ -376,20 +376,20 @@ type stubborn struct {
 	on bool
 }
 
-func refusal(id object.ID) *command.Refusal {
-	return &command.Refusal{Reason: command.Elsewhere, Objects: []command.Redirect{{ID: id}}}
+func refusal(id object.ID) *command.Rejection {
+	return &command.Rejection{Reason: command.WrongPartition, Objects: []command.Redirect{{ID: id}}}
 }
 
-func (s *stubborn) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (s *stubborn) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	if s.on {
-		return &command.Chunk{Refusal: refusal(r.Targets[0].ID)}, nil
+		return &command.ReadChunk{Rejection: refusal(r.Targets[0].ID)}, nil
 	}
 	return s.Partitions.Read(ctx, p, r)
 }
 
 func (s *stubborn) Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error) {
 	if s.on {
-		return &command.Result{Refusal: refusal(w.Targets[0].ID)}, nil
+		return &command.Result{Rejection: refusal(w.Targets[0].ID)}, nil
 	}
 	return s.Partitions.Write(ctx, p, w)
 }
@@ -430,7 +430,7 @@ type watched struct {
 	staleness []int64
 }
 
-func (w *watched) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (w *watched) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	w.staleness = append(w.staleness, r.MaxStaleness)
 	return w.Partitions.Read(ctx, p, r)
 }
@@ -537,7 +537,7 @@ func TestNextValues(t *testing.T) {
 	if err := f.w.ChangeDefinitions(context.Background(), catalog.DefinitionChange{Set: []catalog.Definition{name}}); err != nil {
 		t.Fatal(err)
 	}
-	sequence := f.w.Catalog().Defined[name.FullName()]
+	sequence := f.w.Catalog().DefinitionOIDs[name.FullName()]
 	values := make(chan int64, 1000)
 	for range 10 {
 		go func() {

@@ -28,31 +28,31 @@ type Execution struct {
 	tx       *Transaction // nil outside a transaction
 	// snapshot is the snapshot that all scans read. It belongs to the transaction, or to a statement with several
 	// scans. If it is nil, each scan reads the latest state.
-	snapshot *KeptSnapshot
-	source   *pgcatalog.Source // source of pg_catalog relations; nil until one is read
-	began    *catalog.Snapshot // the node's catalog when the statement began
-	env      expr.Env
-	seed     uint64 // chosen when a pushed-down expression first needs random values
-	run      operator.Runtime
-	rows     operator.Rows // nil if the statement returns no rows
-	affected int64
-	given    int64  // number of rows returned so far
-	facts    *facts // points to ownStats, or to the parent's stats in a sub-execution
-	own      facts
-	point    *keyRows    // reusable state for the first lookup by key; nil until then
-	touches  []Touch     // accesses to report to Dependencies.Trace
-	held     memory.Hold // memory charged by all stages, released by Close
-	cascades bool        // true while executing a foreign key's action
-	refills  bool        // true while rewriting a table (see rewriteTable)
-	ended    bool
-	outdated bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
+	snapshot            *SharedSnapshot
+	source              *pgcatalog.Source // source of pg_catalog relations; nil until one is read
+	startCatalog        *catalog.Snapshot // the node's catalog when the statement began
+	env                 expr.Env
+	seed                uint64 // chosen when a pushed-down expression first needs random values
+	run                 operator.Runtime
+	rows                operator.Rows // nil if the statement returns no rows
+	affected            int64
+	rowsReturned        int64      // number of rows returned so far
+	stats               *execStats // points to ownStats, or to the parent's stats in a sub-execution
+	ownStats            execStats
+	point               *pointReadRows     // reusable state for the first lookup by key; nil until then
+	touches             []ObjectAccess     // accesses to report to Dependencies.Trace
+	held                memory.Reservation // memory charged by all stages, released by Close
+	inReferentialAction bool               // true while executing a foreign key's action
+	inTableRewrite      bool               // true while rewriting a table (see rewriteTable)
+	ended               bool
+	outdated            bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
 	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
 	// the first rows that remain.
-	wantsOthers bool
-	drafts      []draftRead
-	failedIn    *catalog.Table // table of the first write that failed
+	restartLocksOtherRows bool
+	provisionalReads      []provisionalRead
+	failedIn              *catalog.Table // table of the first write that failed
 
-	unchecked []uncheckedRows // foreign key checks queued by writes and referential actions
+	unchecked []pendingForeignKeyCheck // foreign key checks queued by writes and referential actions
 }
 
 // Start begins executing a plan. A statement that modifies data is executed before Start returns. Result rows are
@@ -62,7 +62,7 @@ type Execution struct {
 // the enclosing transaction, or nil if the statement is its own transaction.
 func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *Settings, tx *Transaction) (*Execution, error) {
 	e := x.execution(ctx, p, settings, tx)
-	e.env.Params, e.began = params, x.deps.Catalog.Catalog()
+	e.env.Params, e.startCatalog = params, x.deps.Catalog.Catalog()
 	if err := e.start(ctx); err != nil {
 		e.touches = nil
 		e.Close()
@@ -72,27 +72,27 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 }
 
 func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settings, tx *Transaction) *Execution {
-	e := spareExecutions.Get().(*Execution)
+	e := executionPool.Get().(*Execution)
 	e.x, e.plan, e.settings, e.tx, e.held.Account = x, p, settings, tx, settings.Memory
-	e.facts = &e.own
-	e.env.Interrupt, e.env.Reserve, e.env.Cache, e.env.Turns = ctx, settings.Reserve, &e.held, settings.Turns
+	e.stats = &e.ownStats
+	e.env.Interrupt, e.env.Reserve, e.env.Cache, e.env.TimeSlices = ctx, settings.Reserve, &e.held, settings.TimeSlices
 	return e
 }
 
 // subExecution returns an execution for an internal step of e. The caller must close it.
-func (e *Execution) step(ctx context.Context, tx *Transaction) *Execution {
+func (e *Execution) subExecution(ctx context.Context, tx *Transaction) *Execution {
 	sub := e.x.execution(ctx, &plan.Plan{}, e.settings, tx)
-	sub.facts = e.facts
+	sub.stats = e.stats
 	sub.prepare()
 	return sub
 }
 
 func (e *Execution) start(ctx context.Context) error {
-	if err := e.permitted(ctx); err != nil {
+	if err := e.checkPrivileges(ctx); err != nil {
 		return err
 	}
 	if e.tx == nil && e.settings.ReadCommitted && e.plan.ReadsAndWrites() {
-		return e.aloneReadCommitted(ctx)
+		return e.runInOwnReadCommittedTxn(ctx)
 	}
 	return e.dispatch(ctx)
 }
@@ -108,15 +108,15 @@ func (e *Execution) dispatch(ctx context.Context) error {
 				return err
 			}
 			if !ChangesSchema(e.plan.Root) {
-				if err := e.tx.install(ctx, e.plan.Tables); err != nil {
+				if err := e.tx.installDescriptors(ctx, e.plan.Tables); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	e.prepare()
-	if e.tx == nil && (changesMore(e.plan.Root) || e.plan.ReadsAndWrites() || e.constrained() || e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0) {
-		return e.alone(ctx)
+	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constrained() || e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0) {
+		return e.runInOwnTxn(ctx)
 	}
 	if err := e.takeSnapshot(ctx); err != nil {
 		return err
@@ -125,19 +125,19 @@ func (e *Execution) dispatch(ctx context.Context) error {
 		return e.beginLocking(ctx)
 	}
 	if e.tx != nil && e.writesInSteps() {
-		return e.tx.wholly(func() error { return e.begin(ctx) })
+		return e.tx.withSavepoint(func() error { return e.begin(ctx) })
 	}
 	return e.begin(ctx)
 }
 
 // writesInSteps reports whether one step of the statement may fail after another has already written.
 func (e *Execution) writesInSteps() bool {
-	root := e.plan.Executed().Root
+	root := e.plan.ExecutedPlan().Root
 	_, modifies := root.(*plan.ModifyRows)
 	if n, inserts := root.(*plan.Insert); inserts {
 		modifies = n.Updates != nil
 	}
-	return modifies || e.plan.Changes() || e.constrained() || changesMore(root)
+	return modifies || e.plan.HasModifyingCTE() || e.constrained() || isMultiStepDDL(root)
 }
 
 // prepare initializes the expression environment and the operator runtime.
@@ -155,33 +155,33 @@ func (e *Execution) prepare() {
 // be canceled without effect. It excludes such a change if it also builds an index or foreign key, which would be
 // too much for one transaction. It also includes a change that may wait for a name while holding tables, because
 // deadlocks are detected only between transactions.
-func changesMore(root plan.Root) bool {
+func isMultiStepDDL(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.CreateTable:
 		return !r.Exists && slices.ContainsFunc(r.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 })
 	case *plan.Drop:
 		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:
-		return r.Relabelled != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
+		return r.EnumRename != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:
-		return r.Atomic || !r.Drop.None() || len(r.Altered) > 0 || r.Refill != nil || !r.None && (len(r.Definitions.Set) > 0 || r.Spec.Verifies() && !builds(r.Spec.Table))
+		return r.Atomic || !r.Drop.IsEmpty() || len(r.Altered) > 0 || r.PlanRewrite != nil || !r.NoOp && (len(r.Definitions.Set) > 0 || r.Spec.NeedsValidation() && !needsBuild(r.Spec.Table))
 	}
 	return false
 }
 
 // begin computes the hidden parameters, and then executes or opens the statement.
 func (e *Execution) begin(ctx context.Context) error {
-	if e.plan.Changes() {
-		return e.beginAll(ctx)
+	if e.plan.HasModifyingCTE() {
+		return e.beginWithCTEs(ctx)
 	}
-	if err := e.carryOut(ctx); err != nil {
+	if err := e.executePlan(ctx); err != nil {
 		return err
 	}
-	return e.upholdKeys(ctx)
+	return e.enforceForeignKeys(ctx)
 }
 
-func (e *Execution) carryOut(ctx context.Context) error {
-	if err := e.hidden(); err != nil {
+func (e *Execution) executePlan(ctx context.Context) error {
+	if err := e.computeHiddenParams(); err != nil {
 		return err
 	}
 	return e.root(ctx, e.plan.Root)
@@ -189,45 +189,45 @@ func (e *Execution) carryOut(ctx context.Context) error {
 
 // runInOwnTxn executes a statement in its own transaction. The statement is restarted on a read conflict or a
 // deadlock, so its rows are returned only after the commit.
-func (e *Execution) alone(ctx context.Context) (err error) {
-	e.beginAlone()
+func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
+	e.beginOwnTxn()
 	defer func() {
-		e.endAlone()
-		err = withoutLocks(err)
+		e.endOwnTxn()
+		err = restartOnDeadlock(err)
 	}()
 	if err := e.begin(ctx); errors.Is(err, errManyEntries) {
-		e.endAlone()
-		if err := e.takeInstant(ctx); err != nil {
+		e.endOwnTxn()
+		if err := e.takeStatementSnapshot(ctx); err != nil {
 			return err
 		}
 		return e.begin(ctx)
 	} else if err != nil {
 		return err
 	}
-	return e.commitAlone(ctx)
+	return e.commitOwnTxn(ctx)
 }
 
 // runInOwnReadCommittedTxn executes a statement in its own READ COMMITTED transaction. Unlike runInOwnTxn, it does
 // not validate the rows that the statement only read, so concurrent writers cannot starve it. If it loses its locks
 // or is chosen as the victim of a deadlock, it is restarted, because the client has seen nothing of it yet.
-func (e *Execution) aloneReadCommitted(ctx context.Context) error {
+func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 	e.tx = e.x.Begin(TransactionOptions{ReadCommitted: true, Memory: e.settings.Memory, Actor: e.settings.Actor})
-	defer e.endAlone()
+	defer e.endOwnTxn()
 	err := e.dispatch(ctx)
 	if err == nil {
-		err = e.commitAlone(ctx)
+		err = e.commitOwnTxn(ctx)
 	}
 	if e.tx.failed != nil {
-		err = restarts(err)
+		err = markRestartable(err)
 	}
-	return withoutLocks(err)
+	return restartOnDeadlock(err)
 }
 
 // commitOwnTxn computes the remaining rows of a statement that is its own transaction, and commits that
 // transaction.
-func (e *Execution) commitAlone(ctx context.Context) error {
-	if _, query := e.plan.Root.(*plan.Query); query && !e.plan.Changes() {
-		kept, err := e.run.Gather(ctx, e.rows)
+func (e *Execution) commitOwnTxn(ctx context.Context) error {
+	if _, query := e.plan.Root.(*plan.Query); query && !e.plan.HasModifyingCTE() {
+		kept, err := e.run.Materialize(ctx, e.rows)
 		if err != nil {
 			return err
 		}
@@ -237,12 +237,12 @@ func (e *Execution) commitAlone(ctx context.Context) error {
 }
 
 // beginOwnTxn starts a transaction for this statement alone. endOwnTxn rolls it back unless it was committed.
-func (e *Execution) beginAlone() {
+func (e *Execution) beginOwnTxn() {
 	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
-	e.tx.single, e.tx.lockTime = true, e.settings.LockTimeout
+	e.tx.singleStatement, e.tx.lockTimeout = true, e.settings.LockTimeout
 }
 
-func (e *Execution) endAlone() {
+func (e *Execution) endOwnTxn() {
 	if e.tx != nil {
 		e.tx.Rollback()
 		e.tx = nil
@@ -250,7 +250,7 @@ func (e *Execution) endAlone() {
 }
 
 // computeHiddenParams evaluates the hidden parameters in order, because a subquery may use the earlier ones.
-func (e *Execution) hidden() error {
+func (e *Execution) computeHiddenParams() error {
 	if len(e.plan.Hidden) == 0 {
 		return nil
 	}
@@ -280,7 +280,7 @@ func (e *Execution) hidden() error {
 
 // noteWriteError records the table of a failed write and returns err. The table is needed later, because the error
 // names it without its schema.
-func (e *Execution) wrote(t *catalog.Table, err error) error {
+func (e *Execution) noteWriteError(t *catalog.Table, err error) error {
 	if err != nil && e.failedIn == nil {
 		e.failedIn = t
 	}
@@ -291,7 +291,7 @@ func (e *Execution) wrote(t *catalog.Table, err error) error {
 // they always report schema public and include the failing row. toClient corrects the names and removes details
 // that the role may not read. Foreign key errors are created on this node and need no correction.
 func (e *Execution) toClient(err error) error {
-	err = e.catalog().NameTypes(err)
+	err = e.catalog().ResolveTypeNames(err)
 	failed := pgerror.As(err)
 	if failed == nil || failed.Table == "" || failed.Code == pgerror.ForeignKeyViolation {
 		return err
@@ -367,22 +367,22 @@ func (e *Execution) warnOfFallback(t *catalog.Table, notice string) {
 
 // checkPrivileges fails if the current role lacks a privilege that the plan needs. Before failing it refreshes the
 // catalog, in case the privilege was just granted. A revoked privilege may remain usable for a few seconds.
-func (e *Execution) permitted(ctx context.Context) error {
-	if len(e.plan.Needs) == 0 || e.settings.Actor == nil {
+func (e *Execution) checkPrivileges(ctx context.Context) error {
+	if len(e.plan.RequiredPrivileges) == 0 || e.settings.Actor == nil {
 		return nil
 	}
-	if ofNode := e.plan.Reads && len(e.plan.Tables) == 0; !ofNode { // ssmr.nodes must be readable while the oracle is down
+	if ofNode := e.plan.ReadOnly && len(e.plan.Tables) == 0; !ofNode { // ssmr.nodes must be readable while the oracle is down
 		if err := e.x.deps.Catalog.Current(ctx); err != nil {
-			return e.x.unasked(ctx, err)
+			return e.x.oracleError(ctx, err)
 		}
 	}
-	if e.refusal() == nil {
+	if e.missingPrivilege() == nil {
 		return nil
 	}
 	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
-		return e.x.unasked(ctx, err)
+		return e.x.oracleError(ctx, err)
 	}
-	if refusal := e.refusal(); refusal != nil {
+	if refusal := e.missingPrivilege(); refusal != nil {
 		return refusal
 	}
 	return nil
@@ -390,10 +390,10 @@ func (e *Execution) permitted(ctx context.Context) error {
 
 // missingPrivilege returns the error for the first required privilege that the role lacks according to the node's
 // catalog, or nil.
-func (e *Execution) refusal() *pgerror.Error {
+func (e *Execution) missingPrivilege() *pgerror.Error {
 	actor := e.settings.Actor()
-	for i := range e.plan.Needs {
-		if err := actor.Refuse(&e.plan.Needs[i]); err != nil {
+	for i := range e.plan.RequiredPrivileges {
+		if err := actor.CheckPrivilege(&e.plan.RequiredPrivileges[i]); err != nil {
 			return err
 		}
 	}
@@ -403,7 +403,7 @@ func (e *Execution) refusal() *pgerror.Error {
 func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	if e.tx != nil {
 		switch changes := ChangesSchema(root); {
-		case !changes && !partTakes(root), changes && e.x.deps.Draft == nil:
+		case !changes && !allowedInTransaction(root), changes && e.x.deps.BeginCatalogTxn == nil:
 			return errInBlock(tagOf(e.plan))
 		case changes && e.tx.opts.ReadOnly:
 			return errReadOnly(tagOf(e.plan))
@@ -413,14 +413,14 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	case *plan.Query:
 		var err error
 		e.rows, err = e.run.Open(r.Stage)
-		operator.PassOn(e.rows)
+		operator.AllowInPlaceDecoding(e.rows)
 		return err
 	case *plan.Insert:
-		return e.wrote(r.Table, e.insert(ctx, r))
+		return e.noteWriteError(r.Table, e.insert(ctx, r))
 	case *plan.Modify:
-		return e.wrote(r.Table, e.modify(ctx, r))
+		return e.noteWriteError(r.Table, e.modify(ctx, r))
 	case *plan.ModifyRows:
-		return e.wrote(r.Table, e.modifyRows(ctx, r))
+		return e.noteWriteError(r.Table, e.modifyRows(ctx, r))
 	case *plan.Move:
 		return e.move(ctx, r)
 	case *plan.Explain:
@@ -431,7 +431,7 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 		return e.drop(ctx, r)
 	case *plan.ChangeSchema:
 		return e.changeSchema(ctx, r)
-	case *plan.ChangeEntries:
+	case *plan.ChangePrivileges:
 		return e.changeEntries(ctx, r)
 	case *plan.Truncate:
 		return e.truncate(ctx, r)
@@ -444,7 +444,7 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 			return e.createDatabase(ctx, r)
 		}
 		return e.changeDefinitions(ctx, r)
-	case *plan.ChangePolicy:
+	case *plan.ChangePlacementPolicy:
 		return e.changePolicy(ctx, r)
 	case *plan.ChangePartition:
 		return e.changePartition(ctx, r)
@@ -468,7 +468,7 @@ func tagOf(p *plan.Plan) string {
 // be part of a transaction.
 func ChangesSchema(root plan.Root) bool {
 	switch root.(type) {
-	case *plan.CreateTable, *plan.Drop, *plan.ChangeSchema, *plan.ChangeEntries, *plan.Truncate, *plan.AlterTable, *plan.ChangeDefinitions, *plan.ChangeRoles, *plan.Grant:
+	case *plan.CreateTable, *plan.Drop, *plan.ChangeSchema, *plan.ChangePrivileges, *plan.Truncate, *plan.AlterTable, *plan.ChangeDefinitions, *plan.ChangeRoles, *plan.Grant:
 		return true
 	}
 	return false
@@ -476,7 +476,7 @@ func ChangesSchema(root plan.Root) bool {
 
 // allowedInTransaction reports whether a statement other than transactional DDL can run in a transaction. The
 // excluded statements go through the oracle's log and cannot be rolled back.
-func partTakes(root plan.Root) bool {
+func allowedInTransaction(root plan.Root) bool {
 	switch root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Explain, *plan.LockTable:
 		return true
@@ -500,28 +500,28 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	if err != nil {
 		e.ended, e.touches = true, nil
-		return nil, false, e.toClient(e.interrupted(err))
+		return nil, false, e.toClient(e.streamError(err))
 	}
 	if !ok {
 		e.ended = true
 		return nil, false, nil
 	}
-	e.given++
+	e.rowsReturned++
 	return row, true, nil
 }
 
 // streamError converts an error from the row stream, so that it requests a restart only if no row has been
 // returned.
-func (e *Execution) interrupted(err error) error {
+func (e *Execution) streamError(err error) error {
 	if e.tx != nil && e.tx.failed != nil {
 		return e.tx.failed
 	}
-	var r *restart
+	var r *restartError
 	switch {
-	case e.given == 0 && e.tx != nil:
+	case e.rowsReturned == 0 && e.tx != nil:
 		return err // restartable errors are already marked
-	case e.given == 0:
-		return restarts(err)
+	case e.rowsReturned == 0:
+		return markRestartable(err)
 	case errors.Is(err, ErrReplan):
 		return errSchemaChanged()
 	case errors.As(err, &r):
@@ -535,7 +535,7 @@ func (e *Execution) interrupted(err error) error {
 func (e *Execution) Tag(rows int64) string {
 	switch root := e.plan.Root.(type) {
 	case *plan.Query:
-		if root.History() {
+		if root.IsPlacementHistory() {
 			return e.plan.Tag
 		}
 		return e.plan.CountTag(rows)
@@ -548,17 +548,17 @@ func (e *Execution) Tag(rows int64) string {
 // Gather materializes a row stream of this execution, spilling to disk beyond work_mem. The result must be closed
 // before the execution is closed.
 func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Rows, error) {
-	return e.run.Gather(ctx, rows)
+	return e.run.Materialize(ctx, rows)
 }
 
 // TookEffect reports whether the statement has written and committed. If so, all of its rows have already been
 // computed.
 func (e *Execution) TookEffect() bool {
-	switch e.plan.Executed().Root.(type) {
+	switch e.plan.ExecutedPlan().Root.(type) {
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		return e.tx == nil
 	}
-	return e.tx == nil && e.plan.Changes()
+	return e.tx == nil && e.plan.HasModifyingCTE()
 }
 
 // Close ends the execution. It is idempotent.
@@ -568,17 +568,17 @@ func (e *Execution) Close() {
 		e.rows = nil
 	}
 	e.run.Close()
-	e.leaveInstant()
+	e.releaseSnapshot()
 	e.env.LimitWork(0) // drops cached values
 	e.held.Release()
 	if e.touches != nil {
-		e.told()
+		e.flushTrace()
 	}
 }
 
 // executionPool holds executions that are zeroed except for their reusable point read state. An Execution accounts
 // for half of the memory that a point read allocates.
-var spareExecutions = sync.Pool{New: func() any { return new(Execution) }}
+var executionPool = sync.Pool{New: func() any { return new(Execution) }}
 
 // Free closes e and may recycle it. Do not use e or its rows afterwards.
 func (e *Execution) Free() {
@@ -586,15 +586,15 @@ func (e *Execution) Free() {
 	point := e.point
 	unused := point != nil && e.rows == operator.Rows(point) && point.complete
 	if e.Close(); unused {
-		*point, *e = keyRows{}, Execution{point: point}
-		spareExecutions.Put(e)
+		*point, *e = pointReadRows{}, Execution{point: point}
+		executionPool.Put(e)
 	}
 }
 
 // context returns the parameters, format and random seed that a pushed-down expression needs.
-func (e *Execution) context(p *plan.Program) command.Context {
-	c := command.Context{Format: e.settings.FormatText}
-	if p.Params {
+func (e *Execution) context(p *plan.PushdownExpr) command.EvalContext {
+	c := command.EvalContext{Format: e.settings.FormatText}
+	if p.UsesParams {
 		c.Params = e.env.Params
 	}
 	if p.Volatile {

@@ -18,37 +18,37 @@ import (
 )
 
 // parentKeyResolver maps the values of a foreign key to the id of the parent row or of its unique index entry.
-type parents struct {
-	key     *catalog.ForeignKey
-	table   *catalog.Table
-	in      *catalog.Table // the parent table, or the entry table of its unique index
-	columns []int          // parent columns that form the key of lookupTable
-	casts   []expr.Expr    // one per foreign key column; nil if plan.Exact is sufficient
-	env     *expr.Env
+type parentKeyResolver struct {
+	key         *catalog.ForeignKey
+	table       *catalog.Table
+	lookupTable *catalog.Table // the parent table, or the entry table of its unique index
+	columns     []int          // parent columns that form the key of lookupTable
+	casts       []expr.Expr    // one per foreign key column; nil if plan.ConvertExact is sufficient
+	env         *expr.Env
 }
 
 // newParentKeyResolver returns the resolver for foreign key k of table t, or nil if the parent table has been
 // dropped.
-func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents, error) {
+func (e *Execution) newParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey) (*parentKeyResolver, error) {
 	parent := t
 	if k.Parent != t.OID {
 		if parent = e.catalog().TableByOID(k.Parent); parent == nil {
 			return nil, nil
 		}
 	}
-	x, ok := parent.UniqueKey(k.To)
+	x, ok := parent.UniqueKey(k.ParentColumns)
 	if !ok {
 		return nil, internalError("foreign key %q references columns that are not unique", k.Name)
 	}
-	p := &parents{key: k, table: parent, in: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &e.env}
+	p := &parentKeyResolver{key: k, table: parent, lookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &e.env}
 	if x != nil {
-		p.in, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
+		p.lookupTable, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
 		for i, at := range p.columns {
 			p.columns[i] = x.Keys[at].Column
 		}
 	}
 	for i, c := range k.Columns {
-		if from, to := &t.Columns[c], parent.Columns[k.To[i]].Type; !plan.Comparable(to, from.Type) {
+		if from, to := &t.Columns[c], parent.Columns[k.ParentColumns[i]].Type; !plan.Comparable(to, from.Type) {
 			var err error
 			if p.casts[i], err = plan.ReferredKey(expr.NewColumn(i, from.Type, from.Name), to); err != nil {
 				return nil, err
@@ -60,14 +60,14 @@ func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents
 
 // id returns the id of the object whose existence proves that key has a parent row. It is empty if no parent row
 // can have this key.
-func (p *parents) id(key reference) (object.ID, error) {
+func (p *parentKeyResolver) id(key foreignKeyValue) (object.ID, error) {
 	defer func(outer []datum.Datum) { p.env.Row = outer }(p.env.Row)
 	p.env.Row = key.values
 	ordered := make([]datum.Datum, len(p.columns))
 	for n, column := range p.columns {
-		at := slices.Index(p.key.To, column)
+		at := slices.Index(p.key.ParentColumns, column)
 		v := key.values[at]
-		if p.casts[at] != nil && !key.lost {
+		if p.casts[at] != nil && !key.fromParent {
 			var err error
 			if v, err = p.casts[at].Eval(p.env); outOfRange(err) {
 				return "", nil
@@ -76,11 +76,11 @@ func (p *parents) id(key reference) (object.ID, error) {
 			}
 		}
 		var exact bool
-		if ordered[n], exact = plan.Exact(v, p.table.Columns[column].Type); !exact {
+		if ordered[n], exact = plan.ConvertExact(v, p.table.Columns[column].Type); !exact {
 			return "", nil
 		}
 	}
-	return plan.KeyOf(p.in, ordered)
+	return plan.KeyOf(p.lookupTable, ordered)
 }
 
 func outOfRange(err error) bool {
@@ -89,24 +89,24 @@ func outOfRange(err error) bool {
 }
 
 // foreignKeyValue is one value of a foreign key, in the order of the key's columns.
-type reference struct {
-	values []datum.Datum // nil if there is nothing to check; a NULL element matches no parent
-	lost   bool          // the values come from a parent row and have the parent's column types
+type foreignKeyValue struct {
+	values     []datum.Datum // nil if there is nothing to check; a NULL element matches no parent
+	fromParent bool          // the values come from a parent row and have the parent's column types
 }
 
 // referenceOf returns the foreign key value that must be checked after a row change. An unchanged key needs no
 // check. Neither does a key with NULLs, unless MATCH FULL forbids mixing them with other values.
-func referenceOf(c rowChange, k *catalog.ForeignKey) reference {
-	if values, whole := valuesOf(c.new, k.Columns); whole && !c.keeps(k.Columns, values) {
-		return reference{values: values}
+func referenceOf(c rowChange, k *catalog.ForeignKey) foreignKeyValue {
+	if values, whole := valuesOf(c.new, k.Columns); whole && !c.hadValues(k.Columns, values) {
+		return foreignKeyValue{values: values}
 	} else if whole || c.new == nil || !k.MatchFull || !slices.ContainsFunc(k.Columns, func(i int) bool { return !c.new[i].IsNull() }) {
-		return reference{}
+		return foreignKeyValue{}
 	}
 	values := make([]datum.Datum, len(k.Columns))
 	for i, column := range k.Columns {
 		values[i] = c.new[column]
 	}
-	return reference{values: values}
+	return foreignKeyValue{values: values}
 }
 
 func hasNull(values []datum.Datum) bool {
@@ -115,7 +115,7 @@ func hasNull(values []datum.Datum) bool {
 
 // findParents checks that the changed rows have parent rows, and locks the parents.
 func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []rowChange) error {
-	orphan, err := e.lockParents(ctx, t, k, len(changes), func(i int) reference { return referenceOf(changes[i], k) })
+	orphan, err := e.lockParents(ctx, t, k, len(changes), func(i int) foreignKeyValue { return referenceOf(changes[i], k) })
 	if orphan < 0 || err != nil {
 		return err
 	}
@@ -123,24 +123,24 @@ func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalo
 }
 
 // hasParent calls lockParents for a single key.
-func (e *Execution) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key reference) (bool, error) {
-	orphan, err := e.lockParents(ctx, t, k, 1, func(int) reference { return key })
+func (e *Execution) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) (bool, error) {
+	orphan, err := e.lockParents(ctx, t, k, 1, func(int) foreignKeyValue { return key })
 	return orphan < 0, err
 }
 
 // lockParents locks the parent rows of n keys, and returns the index of the first key without a parent, or -1.
 // Until this transaction ends, others can update the parents but cannot delete them or change their keys.
-func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) reference) (orphan int, err error) {
-	p, err := e.parentsOf(t, k)
+func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (orphan int, err error) {
+	p, err := e.newParentKeyResolver(t, k)
 	if p == nil || err != nil {
 		return -1, err
 	}
-	if err := e.tx.reach(ctx, p.table); err != nil {
+	if err := e.tx.useRelatedTable(ctx, p.table); err != nil {
 		return -1, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
 	for i := range n {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return -1, err
 		}
 		r := key(i)
@@ -152,8 +152,8 @@ func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 		}
 		wanted = append(wanted, ids[i])
 	}
-	e.tx.locks.upholds = e.tx.locks.upholds || len(wanted) > 0
-	there, err := e.find(ctx, p.in, nil, wanted, command.ForKeyShare)
+	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || len(wanted) > 0
+	there, err := e.readByIDs(ctx, p.lookupTable, nil, wanted, command.ForKeyShare)
 	if err != nil {
 		return -1, err
 	}
@@ -198,31 +198,31 @@ func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 	}
 	names, texts := make([]string, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
-		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextLong(nil, &values[i], t.Columns[c].Type, e.env.Format, &e.env))
+		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextMetered(nil, &values[i], t.Columns[c].Type, e.env.Format, &e.env))
 	}
 	return command.KeyText(names, texts)
 }
 
 // removedParentKey is a referenced key that a parent row lost through a delete or an update.
-type lostKey struct {
-	old, new []datum.Datum // new is nil if the row was deleted
-	never    bool          // no parent is known to have had the key; old has the child's column types
+type removedParentKey struct {
+	old, new     []datum.Datum // new is nil if the row was deleted
+	neverExisted bool          // no parent is known to have had the key; old has the child's column types
 }
 
 // applyReferentialActions handles the child rows of parents that were deleted or got a new key. If refuses is true,
 // it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their changes
 // to e.unchecked.
-func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refuses bool) error {
+func (e *Execution) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, refuses bool) error {
 	for _, r := range rows.of.referrers {
-		list := lostKeys(rows.changes, r.Key)
+		list := removedParentKeys(rows.changes, r.Key)
 		if !refuses && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
 			var err error
-			if list, err = e.vacantFirst(ctx, r, list); err != nil {
+			if list, err = e.orderCascades(ctx, r, list); err != nil {
 				return err
 			}
 		}
 		for i, lost := range list {
-			if err := look(ctx, i); err != nil {
+			if err := pollCancel(ctx, i); err != nil {
 				return err
 			}
 			action := r.Key.OnDelete
@@ -233,9 +233,9 @@ func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refus
 			switch {
 			case refuses != (action <= catalog.Restrict):
 			case action == catalog.NoAction && e.defersKey(r.Key):
-				err = e.deferKey(ctx, r.Table, r.Key, reference{lost.old, true})
+				err = e.deferKey(ctx, r.Table, r.Key, foreignKeyValue{lost.old, true})
 			default:
-				err = e.followParent(ctx, rows.of.table, r, action, lost)
+				err = e.applyReferentialAction(ctx, rows.of.table, r, action, lost)
 			}
 			if err != nil {
 				return err
@@ -248,36 +248,36 @@ func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refus
 // orderCascades orders key changes so that child rows are cascaded to a new key only after the children of that
 // key's previous owner have left it (as in SET id = id - 1). Otherwise both sets of children would be merged and
 // cascaded together. Swapped keys have no such order, and are rejected as duplicates, as in PostgreSQL.
-func (e *Execution) vacantFirst(ctx context.Context, r catalog.Referrer, list []lostKey) ([]lostKey, error) {
-	if !slices.ContainsFunc(list, func(k lostKey) bool { return k.new != nil }) {
+func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey, list []removedParentKey) ([]removedParentKey, error) {
+	if !slices.ContainsFunc(list, func(k removedParentKey) bool { return k.new != nil }) {
 		return list, nil
 	}
-	p, err := e.parentsOf(r.Table, r.Key)
+	p, err := e.newParentKeyResolver(r.Table, r.Key)
 	if p == nil || err != nil {
 		return list, err
 	}
 	from, to := make(map[object.ID]int, len(list)), make([]object.ID, len(list))
 	for i, lost := range list {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return nil, err
 		}
-		old, err := p.id(reference{lost.old, true})
+		old, err := p.id(foreignKeyValue{lost.old, true})
 		if err == nil && lost.new != nil {
-			to[i], err = p.id(reference{lost.new, true})
+			to[i], err = p.id(foreignKeyValue{lost.new, true})
 		}
 		if err == nil {
-			err = e.held.Add(ctx, createdBytes+int64(len(old)+len(to[i])))
+			err = e.held.Add(ctx, insertRowOverhead+int64(len(old)+len(to[i])))
 		}
 		if err != nil {
 			return nil, err
 		}
 		from[old] = i
 	}
-	ordered, taken := make([]lostKey, 0, len(list)), make([]bool, len(list))
+	ordered, taken := make([]removedParentKey, 0, len(list)), make([]bool, len(list))
 	for first := range list {
 		start := len(ordered)
 		for i, more := first, true; more && !taken[i]; {
-			if err := look(ctx, len(ordered)); err != nil {
+			if err := pollCancel(ctx, len(ordered)); err != nil {
 				return nil, err
 			}
 			ordered, taken[i] = append(ordered, list[i]), true
@@ -290,13 +290,13 @@ func (e *Execution) vacantFirst(ctx context.Context, r catalog.Referrer, list []
 	return ordered, nil
 }
 
-func (e *Execution) errSwapped(p *parents, values []datum.Datum) error {
+func (e *Execution) errSwapped(p *parentKeyResolver, values []datum.Datum) error {
 	name := p.table.KeyName
-	if x, _ := p.table.UniqueKey(p.key.To); x != nil {
+	if x, _ := p.table.UniqueKey(p.key.ParentColumns); x != nil {
 		name = x.Name
 	}
 	failed := command.ConstraintError(pgerror.UniqueViolation, p.table, name, "duplicate key value violates unique constraint %q", name)
-	failed.Schema, failed.Detail = e.catalog().SchemaName(p.table.Schema), e.keyDetail(p.table, p.key.To, values)+" already exists."
+	failed.Schema, failed.Detail = e.catalog().SchemaName(p.table.Schema), e.keyDetail(p.table, p.key.ParentColumns, values)+" already exists."
 	return failed
 }
 
@@ -307,16 +307,16 @@ func identical(a, b datum.Datum) bool {
 	return datum.Equal(a, b) && bytes.Equal(datum.AppendDatum(x[:0], a), datum.AppendDatum(y[:0], b))
 }
 
-func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
+func removedParentKeys(changes []rowChange, k *catalog.ForeignKey) (list []removedParentKey) {
 	for _, c := range changes {
-		old, ok := valuesOf(c.old, k.To)
+		old, ok := valuesOf(c.old, k.ParentColumns)
 		if !ok {
 			continue
 		}
-		lost := lostKey{old: old}
+		lost := removedParentKey{old: old}
 		if c.new != nil {
-			lost.new = make([]datum.Datum, len(k.To))
-			for i, column := range k.To {
+			lost.new = make([]datum.Datum, len(k.ParentColumns))
+			for i, column := range k.ParentColumns {
 				lost.new[i] = c.new[column]
 			}
 			if slices.EqualFunc(old, lost.new, identical) {
@@ -329,17 +329,17 @@ func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
 }
 
 // referredBy returns the condition that a child row references the key. The key's values are the first parameters.
-func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Expr, error) {
+func (k *removedParentKey) referredBy(parent *catalog.Table, r catalog.ReferencingKey) (expr.Expr, error) {
 	terms := make([]expr.Expr, len(r.Key.Columns))
 	for i, c := range r.Key.Columns {
 		var err error
 		switch column := expr.NewColumn(c, r.Table.Columns[c].Type, r.Table.Columns[c].Name); {
 		case k.old[i].IsNull():
 			terms[i], err = expr.NewIsNull(column, false)
-		case k.never:
+		case k.neverExisted:
 			terms[i], err = expr.NewOperator("=", column, expr.NewParam(i, column.Type()))
 		default:
-			terms[i], err = plan.RefersTo(column, expr.NewParam(i, parent.Columns[r.Key.To[i]].Type))
+			terms[i], err = plan.RefersTo(column, expr.NewParam(i, parent.Columns[r.Key.ParentColumns[i]].Type))
 		}
 		if err != nil {
 			return nil, err
@@ -349,28 +349,28 @@ func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Ex
 }
 
 // applyReferentialAction applies a foreign key's action to the child rows that reference one removed key.
-func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey) error {
-	e.tx.locks.upholds = e.tx.locks.upholds || e.tx.opts.ReadCommitted
-	sub := e.step(ctx, e.tx)
+func (e *Execution) applyReferentialAction(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey) error {
+	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || e.tx.opts.ReadCommitted
+	sub := e.subExecution(ctx, e.tx)
 	defer sub.Close()
 	sub.env.Params = slices.Concat(lost.old, lost.new)
-	sub.cascades = true
+	sub.inReferentialAction = true
 	child := r.Table
-	if err := e.tx.reach(ctx, child); err != nil {
+	if err := e.tx.useRelatedTable(ctx, child); err != nil {
 		return err
 	}
 	where, err := lost.referredBy(parent, r)
 	if err != nil {
 		return err
 	}
-	planner := optimize.Planner{Folder: &expr.Folder{Interrupt: ctx}}
-	program := plan.Program{Params: true, Volatile: action == catalog.SetDefault}
-	access, err := planner.Restrict(&program, child, nil, where)
+	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}}
+	program := plan.PushdownExpr{UsesParams: true, Volatile: action == catalog.SetDefault}
+	access, err := planner.ChooseAccess(&program, child, nil, where)
 	if err != nil {
 		return err
 	}
 	if action <= catalog.Restrict {
-		return sub.refuseReferrers(ctx, parent, r, action, lost, &plan.Scan{Table: child, Access: access, Program: program})
+		return sub.rejectReferencingRows(ctx, parent, r, action, lost, &plan.Scan{Table: child, Access: access, Program: program})
 	}
 	m := &plan.Modify{Kind: command.Update, Table: child, Access: access, Program: program}
 	var serial []int
@@ -378,13 +378,13 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 		m.Kind = command.Delete
 	} else {
 		columns := r.Key.Columns
-		if lost.new == nil && r.Key.Sets != nil {
-			columns = r.Key.Sets
+		if lost.new == nil && r.Key.SetColumns != nil {
+			columns = r.Key.SetColumns
 		}
 		if action == catalog.SetDefault {
 			serial = slices.DeleteFunc(slices.Clone(columns), func(c int) bool { return !child.Columns[c].Serial })
 		}
-		set, err := sub.followed(r, action, parent, columns)
+		set, err := sub.actionAssignments(r, action, parent, columns)
 		if err == nil {
 			m.Program.Set, err = plan.WithGenerated(child, set)
 		}
@@ -395,17 +395,17 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	if len(serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
 		err = sub.updateOnNode(ctx, m, serial)
 	} else {
-		m.Program.Encoded = command.EncodeProgram(&m.Program.Program)
+		m.Program.Encoded = command.EncodePushdownExpr(&m.Program.PushdownExpr)
 		err = sub.modify(ctx, m)
 	}
 	if err != nil {
-		return e.wrote(child, err)
+		return e.noteWriteError(child, err)
 	}
 	stays := action == catalog.SetDefault // the default, or the new key after rounding, may equal the removed key
 	for _, rows := range sub.unchecked {
 		for _, c := range rows.changes {
 			values, whole := valuesOf(c.new, r.Key.Columns)
-			stays = stays || whole && c.keeps(r.Key.Columns, values)
+			stays = stays || whole && c.hadValues(r.Key.Columns, values)
 			if err := e.held.Add(ctx, operator.RowBytes(c.old)+operator.RowBytes(c.new)); err != nil {
 				return err
 			}
@@ -414,12 +414,12 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	if e.unchecked = append(e.unchecked, sub.unchecked...); !stays {
 		return nil
 	}
-	return e.followParent(ctx, parent, r, catalog.NoAction, lost)
+	return e.applyReferentialAction(ctx, parent, r, catalog.NoAction, lost)
 }
 
 // actionAssignments returns the assignments that CASCADE, SET NULL or SET DEFAULT makes to the given columns of
 // child rows.
-func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
+func (e *Execution) actionAssignments(r catalog.ReferencingKey, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
 	set := make([]command.Assignment, len(columns))
 	for i, c := range columns {
 		column := &r.Table.Columns[c]
@@ -427,7 +427,7 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 		var err error
 		switch {
 		case action == catalog.Cascade:
-			value := expr.NewParam(len(r.Key.To)+i, parent.Columns[r.Key.To[i]].Type)
+			value := expr.NewParam(len(r.Key.ParentColumns)+i, parent.Columns[r.Key.ParentColumns[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
 		case action == catalog.SetDefault && e.catalog().DefaultOf(column) != nil && !column.Serial:
 			set[i].Value, err = e.defaultOf(r.Table, column)
@@ -470,9 +470,9 @@ func (e *Execution) asOwnerOf(t *catalog.Table, fn func() error) error {
 
 // rejectReferencingRows fails if any row references a removed key. With NO ACTION this is allowed if another parent
 // row has the key now.
-func (e *Execution) refuseReferrers(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey, s *plan.Scan) error {
+func (e *Execution) rejectReferencingRows(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey, s *plan.Scan) error {
 	s.Program.Project, s.Columns = withKey(nil, r.Table), len(r.Table.PrimaryKey)
-	s.Program.Encoded = command.EncodeProgram(&s.Program.Program)
+	s.Program.Encoded = command.EncodePushdownExpr(&s.Program.PushdownExpr)
 	rows, err := e.openScan(s)
 	if err != nil {
 		return err
@@ -483,15 +483,15 @@ func (e *Execution) refuseReferrers(ctx context.Context, parent *catalog.Table, 
 		return err
 	}
 	if action == catalog.NoAction {
-		if has, err := e.hasParent(ctx, r.Table, r.Key, reference{lost.old, !lost.never}); has || err != nil {
+		if has, err := e.hasParent(ctx, r.Table, r.Key, foreignKeyValue{lost.old, !lost.neverExisted}); has || err != nil {
 			return err
 		}
 	}
-	if lost.never {
+	if lost.neverExisted {
 		return e.errNoParent(r.Table, r.Key, lost.old)
 	}
 	failed := e.errForeignKey(r.Table, r.Key,
 		"update or delete on table %q violates foreign key constraint %q on table %q", parent.Name, r.Key.Name, r.Table.Name)
-	failed.Detail = e.keyDetail(parent, r.Key.To, lost.old) + " is still referenced from table \"" + r.Table.Name + "\"."
+	failed.Detail = e.keyDetail(parent, r.Key.ParentColumns, lost.old) + " is still referenced from table \"" + r.Table.Name + "\"."
 	return failed
 }

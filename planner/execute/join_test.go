@@ -22,7 +22,7 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), Policies: f.w, Params: params})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w, Params: params})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -34,15 +34,15 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 func (f *fixture) join(left, right string, arrays []int) *plan.Plan {
 	f.t.Helper()
 	var params []datum.Type
-	var hidden []plan.Hidden
+	var hidden []plan.HiddenParam
 	if arrays != nil {
-		params, hidden = []datum.Type{datum.Int4Array}, []plan.Hidden{{Type: datum.Int4Array}}
+		params, hidden = []datum.Type{datum.Int4Array}, []plan.HiddenParam{{Type: datum.Int4Array}}
 	}
 	l, r := f.plan(left), f.plan(right, params...)
 	key := []expr.Expr{expr.NewColumn(0, datum.Int4, "id")}
-	return &plan.Plan{Tag: "SELECT", Hidden: hidden, Tables: append(l.Tables, r.Tables...), Reads: true, Root: &plan.Query{
+	return &plan.Plan{Tag: "SELECT", Hidden: hidden, Tables: append(l.Tables, r.Tables...), ReadOnly: true, Root: &plan.Query{
 		Stage: &plan.Join{Kind: plan.InnerJoin, Left: l.Root.(*plan.Query).Stage, Right: r.Root.(*plan.Query).Stage,
-			LeftKeys: key, RightKeys: key, Arrays: arrays}}}
+			LeftKeys: key, RightKeys: key, LookupParams: arrays}}}
 }
 
 func (f *fixture) execute(p *plan.Plan, tx *execute.Transaction) (out []string) {

@@ -31,19 +31,19 @@ type rowLocks struct {
 	savepoints []int
 	// keptForRestart is the number of locks at the end of order that a statement keeps when it is restarted.
 	// keptFromLastAttempt is that number as seen by the next attempt.
-	forNext, fromLast int
+	keptForRestart, keptFromLastAttempt int
 	// kept holds the locks from the previous attempt that the current attempt has not requested yet.
 	kept map[object.ID]bool
 	// ranges holds the partitions in which key ranges are locked. Range locks are held until the transaction ends.
 	ranges map[object.PartitionID]bool
 	// grants identifies the transaction's locks in each partition. clientRelies is true if the client requested
 	// locks (FOR UPDATE), and must therefore get an error if they are lost.
-	grants map[object.PartitionID]command.LockGrant
-	relies bool
+	grants       map[object.PartitionID]command.LockGrant
+	clientRelies bool
 	// foreignKeyRelies is true if a foreign key depends on the locks, so that COMMIT must fail if they were lost.
 	// READ COMMITTED searches for a parent's children only once, under the parent's lock, so a writer of a child
 	// row must hold a conflicting lock.
-	upholds bool
+	foreignKeyRelies bool
 	// lost is true if some of the locks in objects may have been lost.
 	lost bool
 	// unlocking is closed when a background unlock, left behind by a canceled statement, has finished. It is nil if
@@ -52,14 +52,14 @@ type rowLocks struct {
 }
 
 type heldLock struct {
-	mode command.RowLock
+	mode command.RowLockMode
 	in   object.PartitionID
 }
 
 // unlockSince releases the locks that were acquired after the given savepoint.
 func (t *Transaction) unlockSince(savepoints int) {
-	t.locks.savepoints, t.locks.forNext = t.locks.savepoints[:savepoints], 0
-	_ = t.unlockBut(context.Background(), t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
+	t.locks.savepoints, t.locks.keptForRestart = t.locks.savepoints[:savepoints], 0
+	_ = t.unlockExcept(context.Background(), t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
 }
 
 // keepLocks makes the current locks survive a rollback to the latest savepoint.
@@ -67,7 +67,7 @@ func (t *Transaction) keepLocks() { t.locks.savepoints[len(t.locks.savepoints)-1
 
 // unlockExcept releases the locks from position since in the acquisition order, except those for which keep returns
 // true. If ctx ends, it fails and the unprocessed locks stay held.
-func (t *Transaction) unlockBut(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
+func (t *Transaction) unlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	l := &t.locks
 	var byPartition map[object.PartitionID][]object.ID
 	kept, rest := l.order[:since], l.order[since:]
@@ -81,7 +81,7 @@ func (t *Transaction) unlockBut(ctx context.Context, since int, keep func(object
 			byPartition[held.in] = append(byPartition[held.in], id)
 			delete(l.objects, id)
 		}
-		err = look(ctx, i)
+		err = pollCancel(ctx, i)
 	}
 	l.order = append(kept, rest...)
 	return cmp.Or(t.unlockIn(ctx, byPartition), err)
@@ -125,7 +125,7 @@ func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.Parti
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer t.x.caught(new(error))
+		defer t.x.recoverPanic(new(error))
 		unlock()
 	}()
 	select {
@@ -156,17 +156,17 @@ func (l *rowLocks) hasIn(p object.PartitionID) bool {
 }
 
 // note records an acquired lock.
-func (l *rowLocks) note(id object.ID, mode command.RowLock, in object.PartitionID) {
+func (l *rowLocks) note(id object.ID, mode command.RowLockMode, in object.PartitionID) {
 	held, known := l.objects[id]
 	if !known {
 		l.order = append(l.order, id)
 	}
-	l.objects[id] = heldLock{mode.And(held.mode), in}
+	l.objects[id] = heldLock{mode.Stronger(held.mode), in}
 	delete(l.kept, id)
 }
 
 // lockRequest returns a request to lock the objects that a call addresses.
-func (t *Transaction) lockRequest(mode command.RowLock, wait command.LockWait) *command.LockRequest {
+func (t *Transaction) lockRequest(mode command.RowLockMode, wait command.LockWaitPolicy) *command.LockRequest {
 	return &command.LockRequest{Owner: t.owner(), Mode: mode, Wait: wait}
 }
 
@@ -190,24 +190,24 @@ func (t *Transaction) owner() object.TransactionID {
 }
 
 // recordLocks records that a partition has locked the items of a batch.
-func (t *Transaction) locked(g group, items []item, mode command.RowLock, grant command.LockGrant) error {
+func (t *Transaction) recordLocks(g partitionBatch, items []targetObject, mode command.RowLockMode, grant command.LockGrant) error {
 	for _, i := range g.at {
 		if id := items[i].ID; !t.opts.ReadCommitted && !t.locks.has(id, command.ForShare) {
-			t.print.Locked(id)
+			t.readWriteSet.MarkLocked(id)
 		}
 		t.locks.note(items[i].ID, mode, g.part)
 	}
-	return t.granted(g.part, grant)
+	return t.recordGrant(g.part, grant)
 }
 
 // fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
 // given grant. Those reads cannot have changed while the grant was valid.
-func (t *Transaction) guarded(standing command.LockGrant) (parts []object.PartitionID) {
+func (t *Transaction) fullyLockedPartitions(standing command.LockGrant) (parts []object.PartitionID) {
 	if standing == (command.LockGrant{}) || t.locks.lost {
 		return nil
 	}
 	for p, grant := range t.locks.grants {
-		if grant == standing && t.print.Guarded(p, func(id object.ID) bool { return t.locks.has(id, command.ForShare) }) {
+		if grant == standing && t.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return t.locks.has(id, command.ForShare) }) {
 			parts = append(parts, p)
 		}
 	}
@@ -216,13 +216,13 @@ func (t *Transaction) guarded(standing command.LockGrant) (parts []object.Partit
 
 // recordGrant records a partition's lock grant. A grant that differs from the previous one means that the earlier
 // locks were lost.
-func (t *Transaction) granted(p object.PartitionID, grant command.LockGrant) error {
+func (t *Transaction) recordGrant(p object.PartitionID, grant command.LockGrant) error {
 	before := t.locks.grants[p]
 	t.locks.grants[p] = grant
 	if before == (command.LockGrant{}) || before == grant {
 		return nil
 	}
-	if t.locks.lost = true; t.locks.relies {
+	if t.locks.lost = true; t.locks.clientRelies {
 		return t.LocksLost()
 	}
 	return nil
@@ -239,26 +239,26 @@ func (t *Transaction) LocksLost() error {
 // relyOn records that the transaction depends on a lock. A lock that is only implied by a write does not count,
 // because COMMIT validates the row anyway, except under READ COMMITTED.
 func (t *Transaction) relyOn(lock *plan.Lock) {
-	t.locks.relies = t.locks.relies || !lock.Implied || t.opts.ReadCommitted
+	t.locks.clientRelies = t.locks.clientRelies || !lock.Implied || t.opts.ReadCommitted
 }
 
 // ReliesOnLocks reports whether the client has requested locks (FOR UPDATE). They may protect something outside the
 // database, so the client must get an error if they are lost, even briefly.
-func (t *Transaction) ReliesOnLocks() bool { return t.locks.relies }
+func (t *Transaction) ReliesOnLocks() bool { return t.locks.clientRelies }
 
 // attachLockGrants adds the lock grants that the client or a foreign key relies on to the parts of a commit. It
 // adds parts for partitions that would otherwise not participate.
-func (t *Transaction) relying(shares []command.Share) []command.Share {
-	if !t.locks.relies && !t.locks.upholds {
+func (t *Transaction) attachLockGrants(shares []command.ParticipantPart) []command.ParticipantPart {
+	if !t.locks.clientRelies && !t.locks.foreignKeyRelies {
 		return shares
 	}
 	for p, grant := range t.locks.grants {
 		if grant == (command.LockGrant{}) {
 			continue
 		}
-		i := slices.IndexFunc(shares, func(s command.Share) bool { return s.Partition == p })
+		i := slices.IndexFunc(shares, func(s command.ParticipantPart) bool { return s.Partition == p })
 		if i < 0 {
-			i, shares = len(shares), append(shares, command.Share{Partition: p})
+			i, shares = len(shares), append(shares, command.ParticipantPart{Partition: p})
 		}
 		shares[i].Grant = grant
 	}
@@ -267,7 +267,7 @@ func (t *Transaction) relying(shares []command.Share) []command.Share {
 
 // confirmLocks verifies that the locks that the client relies on are still held.
 func (t *Transaction) confirmLocks(ctx context.Context) error {
-	if !t.locks.relies {
+	if !t.locks.clientRelies {
 		return nil
 	}
 	for p := range t.locks.grants {
@@ -275,7 +275,7 @@ func (t *Transaction) confirmLocks(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := t.granted(p, answer.Grant); err != nil {
+		if err := t.recordGrant(p, answer.Grant); err != nil {
 			return err
 		}
 	}
@@ -283,14 +283,14 @@ func (t *Transaction) confirmLocks(ctx context.Context) error {
 }
 
 // has reports whether an object is locked in the given mode or a stronger one.
-func (l *rowLocks) has(id object.ID, mode command.RowLock) bool {
+func (l *rowLocks) has(id object.ID, mode command.RowLockMode) bool {
 	held := l.objects[id].mode
-	return held != 0 && held.And(mode) == held
+	return held != 0 && held.Stronger(mode) == held
 }
 
 // exceedsLockLimit reports whether count more objects would exceed maxLocks, and must be written without locks.
 // READ COMMITTED and replayed transactions have no limit.
-func (t *Transaction) locksNoMore(count int) bool {
+func (t *Transaction) exceedsLockLimit(count int) bool {
 	return len(t.locks.objects)+count > maxLocks && !t.opts.ReadCommitted && !t.opts.Replay
 }
 
@@ -299,9 +299,9 @@ func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects
 
 // lockBatches locks items at their presumed locations, in ascending partition order. It is called before they are
 // read from a snapshot. If wait is LockSkips, skipped lists the objects that other transactions have locked.
-func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLock, wait command.LockWait) (skipped []object.ID, err error) {
+func (j *objectRouter) lockBatches(ctx context.Context, groups []partitionBatch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	groups = slices.Clone(groups)
-	slices.SortStableFunc(groups, func(a, b group) int { return int(a.part) - int(b.part) })
+	slices.SortStableFunc(groups, func(a, b partitionBatch) int { return int(a.part) - int(b.part) })
 	for _, g := range groups {
 		request := j.tx.lockRequest(mode, wait)
 		for _, i := range g.at {
@@ -311,7 +311,7 @@ func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLo
 		if err != nil {
 			return nil, err
 		}
-		got := group{part: g.part}
+		got := partitionBatch{part: g.part}
 		for n, i := range g.at {
 			if _, others := slices.BinarySearch(answer.Skipped, n); others {
 				skipped = append(skipped, request.IDs[n])
@@ -322,18 +322,18 @@ func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLo
 		if len(got.at) == 0 { // the grant covers only locks in other partitions, and may end with them
 			continue
 		}
-		if err := j.tx.locked(got, j.items, mode, answer.Grant); err != nil {
+		if err := j.tx.recordLocks(got, j.items, mode, answer.Grant); err != nil {
 			return nil, err
 		}
 	}
 	return skipped, nil
 }
 
-func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockAnswer, error) {
+func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockResponse, error) {
 	if ctx.Err() != nil { // a free lock never blocks, so check for cancellation here
 		return nil, interrupted(ctx, ctx.Err())
 	}
-	ctx, stop := lockTime(ctx, t.lockTime)
+	ctx, stop := withLockTimeout(ctx, t.lockTimeout)
 	defer stop()
 	answer, err := t.x.deps.Partitions.Lock(ctx, p, request)
 	if err != nil {
@@ -348,7 +348,7 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 // lockInOrder is like lockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
 // holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
 // in batches.
-func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, found foundIn, mode command.RowLock) error {
+func (t *Transaction) lockInOrder(ctx context.Context, f *execStats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode) error {
 	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
 	all, kept := ids, maps.Clone(t.locks.kept)
 	for most := len(ids); len(ids) > 0; {
@@ -392,13 +392,13 @@ func (t *Transaction) unlockOthers(ctx context.Context, since int, ids []object.
 	if err != nil {
 		return err
 	}
-	return t.unlockBut(ctx, since, func(id object.ID) bool { return keep[id] })
+	return t.unlockExcept(ctx, since, func(id object.ID) bool { return keep[id] })
 }
 
 func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 	set := make(map[object.ID]bool, min(len(ids), maxPresized))
 	for i, id := range ids {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return nil, err
 		}
 		set[id] = true
@@ -408,14 +408,14 @@ func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 
 // objectPartitions maps objects to the partitions in which a search found them. The directory cache may not know
 // these locations.
-type foundIn map[object.ID]object.PartitionID
+type objectPartitions map[object.ID]object.PartitionID
 
 // lockIDs locks objects in the partitions given by found, or otherwise at their presumed locations.
-func (t *Transaction) lockIDs(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, found foundIn, mode command.RowLock, wait command.LockWait) (skipped []object.ID, err error) {
+func (t *Transaction) lockIDs(ctx context.Context, f *execStats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	var j job
+	var j objectRouter
 	if err := j.begin(ctx, t.x, f, t, table, ids); err != nil {
 		return nil, err
 	}
@@ -427,11 +427,11 @@ func (t *Transaction) lockIDs(ctx context.Context, f *facts, table *catalog.Tabl
 	if err := j.locate(ctx); err != nil {
 		return nil, err
 	}
-	groups, err := j.groups(ctx, nil, maxLockTargets)
+	groups, err := j.partitionBatches(ctx, nil, maxLockTargets)
 	if err != nil {
 		return nil, err
 	}
-	return j.lockGroups(ctx, groups, mode, wait)
+	return j.lockBatches(ctx, groups, mode, wait)
 }
 
 func errNoWait(table string) *pgerror.Error {

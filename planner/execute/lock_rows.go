@@ -21,31 +21,31 @@ import (
 
 // maxOptimisticAttempts is the number of attempts after which a statement's scans lock every row that they read, so
 // that concurrent writers cannot starve it.
-const maxOptimistic = 4
+const maxOptimisticAttempts = 4
 
 // locksLater reports whether LockRows takes the locks, instead of the scans below it.
 func (e *Execution) locksLater(skips bool) bool {
-	return e.tx != nil && !e.tx.opts.ReadOnly && (skips || e.settings.Restarts < maxOptimistic)
+	return e.tx != nil && !e.tx.opts.ReadOnly && (skips || e.settings.Restarts < maxOptimisticAttempts)
 }
 
 // beginLocking is the variant of begin for a statement with a LockRows stage inside a transaction. All of the
 // statement's locks are held when it returns.
 func (e *Execution) beginLocking(ctx context.Context) error {
-	t, mark := e.tx, e.tx.print.Mark()
-	since, again := len(t.locks.order)-t.locks.fromLast, false
-	if t.locks.fromLast > 0 {
+	t, mark := e.tx, e.tx.readWriteSet.Mark()
+	since, again := len(t.locks.order)-t.locks.keptFromLastAttempt, false
+	if t.locks.keptFromLastAttempt > 0 {
 		var err error
 		if t.locks.kept, err = idSet(ctx, t.locks.order[since:]); err != nil {
 			return err
 		}
 		defer func() { t.locks.kept = nil }()
 	}
-	err := t.wholly(func() error {
+	err := t.withSavepoint(func() error {
 		err := e.begin(ctx)
 		if q, ok := e.plan.Root.(*plan.Query); ok && err == nil && !plan.LocksFirst(q.Stage) {
-			e.rows, err = e.run.Gather(ctx, e.rows)
+			e.rows, err = e.run.Materialize(ctx, e.rows)
 		}
-		if again = serialization(err) && (e.outdated || t.conflicted && e.settings.Restarts < maxOptimistic); again {
+		if again = isSerializationFailure(err) && (e.outdated || t.conflicted && e.settings.Restarts < maxOptimisticAttempts); again {
 			t.keepLocks()
 		}
 		return err
@@ -53,60 +53,60 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 	if !again || t.failed != nil && !t.conflicted {
 		return err
 	}
-	if e.wantsOthers || e.settings.Restarts+1 >= maxOptimistic { // keeping these locks could cause a deadlock
+	if e.restartLocksOtherRows || e.settings.Restarts+1 >= maxOptimisticAttempts { // keeping these locks could cause a deadlock
 		if err := t.unlockOthers(ctx, since, nil); err != nil {
 			return err
 		}
 	}
-	t.locks.forNext = len(t.locks.order) - since
+	t.locks.keptForRestart = len(t.locks.order) - since
 	t.failed, t.conflicted = nil, false
-	t.print.Forget(mark)
-	if conflict := t.finishRead(ctx, e.facts, nil); conflict != nil { // a conflict in the reads of earlier statements
+	t.readWriteSet.Forget(mark)
+	if conflict := t.finishRead(ctx, e.stats, nil); conflict != nil { // a conflict in the reads of earlier statements
 		return conflict
 	}
-	return restarts(err)
+	return markRestartable(err)
 }
 
 // openLockRows locks and materializes all rows of a LockRows stage.
 func (e *Execution) openLockRows(s *plan.LockRows) (operator.Rows, error) {
-	if !e.locksLater(s.Skips()) {
+	if !e.locksLater(s.SkipsLocked()) {
 		return e.run.Open(s.Input)
 	}
 	ctx := e.run.Context()
-	needed, err := s.Limit.Needed(&e.env)
+	needed, err := s.Limit.RowsNeeded(&e.env)
 	if err != nil {
 		return nil, err
 	}
-	e.wantsOthers = e.wantsOthers || s.Limit != nil && !e.tx.opts.ReadCommitted && !s.Tables[0].Scan.Access.Single()
+	e.restartLocksOtherRows = e.restartLocksOtherRows || s.Limit != nil && !e.tx.opts.ReadCommitted && !s.Tables[0].Scan.Access.IsSingleKey()
 	input, err := e.run.Open(s.Input)
 	if err != nil {
 		return nil, err
 	}
-	kept, err := e.run.Gather(ctx, &rowLocker{e: e, plan: s, input: input, needed: needed, memory: e.run.Memory("FOR UPDATE")})
+	kept, err := e.run.Materialize(ctx, &rowLocker{e: e, plan: s, input: input, needed: needed, memory: e.run.Memory("FOR UPDATE")})
 	if err != nil {
-		return nil, e.toldOfDrafts(ctx, err)
+		return nil, e.recordProvisionalReads(ctx, err)
 	}
-	return &lockedRows{Rows: kept, tx: e.tx, tables: s.Tables[:s.Locked()], turn: e.tx.print.Turn()}, nil
+	return &lockedRows{Rows: kept, tx: e.tx, tables: s.Tables[:s.NumLocked()], writeSeq: e.tx.readWriteSet.WriteSeq()}, nil
 }
 
 // lockedRows returns rows whose objects are locked. It skips rows that the transaction has modified before the
 // cursor reaches them.
 type lockedRows struct {
 	operator.Rows
-	tx     *Transaction
-	tables []plan.LockedTable
-	turn   uint64 // the transaction's write counter when the rows were read
+	tx       *Transaction
+	tables   []plan.LockedTable
+	writeSeq uint64 // the transaction's write counter when the rows were read
 }
 
 // Next implements operator.Rows.
 func (r *lockedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
 		row, ok, err := r.Rows.Next(ctx)
-		if !ok || r.tx.print.Turn() == r.turn {
+		if !ok || r.tx.readWriteSet.WriteSeq() == r.writeSeq {
 			return row, ok, err
 		}
 		ids, err := idsOf(r.tables, row)
-		if err != nil || !slices.ContainsFunc(ids, func(id object.ID) bool { return r.tx.print.WrittenSince(r.turn, id) }) {
+		if err != nil || !slices.ContainsFunc(ids, func(id object.ID) bool { return r.tx.readWriteSet.WrittenSince(r.writeSeq, id) }) {
 			return row, err == nil, err
 		}
 	}
@@ -148,14 +148,14 @@ func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for len(r.batch) == 0 {
 		if done := r.ended || r.needed == 0; done && r.changed != nil {
 			r.e.outdated = true
-			return nil, false, restarts(errConflict(r.changed, &command.Conflict{}))
+			return nil, false, markRestartable(errConflict(r.changed, &command.Conflict{}))
 		} else if done {
 			return nil, false, nil
 		}
 		if err := r.read(ctx); err != nil {
 			return nil, false, err
 		}
-		if err := r.take(ctx); err != nil {
+		if err := r.lockBatch(ctx); err != nil {
 			return nil, false, err
 		}
 		r.needed -= int64(len(r.batch))
@@ -183,7 +183,7 @@ func (r *rowLocker) read(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := r.memory.Need(ctx, operator.RowBytes(values)); err != nil {
+		if err := r.memory.Reserve(ctx, operator.RowBytes(values)); err != nil {
 			return err
 		}
 		r.batch = append(r.batch, joinedRow{operator.Clone(values), ids})
@@ -192,9 +192,9 @@ func (r *rowLocker) read(ctx context.Context) error {
 }
 
 // lockBatch locks the objects of the batch, table by table, and keeps only the rows whose objects were all locked.
-func (r *rowLocker) take(ctx context.Context) error {
+func (r *rowLocker) lockBatch(ctx context.Context) error {
 	tx := r.e.tx
-	locked, read, all := len(tx.locks.order), tx.print.Mark(), len(r.batch)
+	locked, read, all := len(tx.locks.order), tx.readWriteSet.Mark(), len(r.batch)
 	for i := range r.plan.Tables {
 		lock := r.plan.Tables[i].Scan.Lock
 		if len(r.batch) == 0 || lock == nil && tx.opts.ReadCommitted {
@@ -203,7 +203,7 @@ func (r *rowLocker) take(ctx context.Context) error {
 		if lock != nil {
 			tx.relyOn(lock)
 		}
-		if err := r.takeOf(ctx, i); err != nil {
+		if err := r.lockTableRows(ctx, i); err != nil {
 			return err
 		}
 	}
@@ -212,7 +212,7 @@ func (r *rowLocker) take(ctx context.Context) error {
 	}
 	returned := make(map[object.ID]bool)
 	for i, row := range r.batch {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return err
 		}
 		for _, id := range row.ids {
@@ -220,13 +220,13 @@ func (r *rowLocker) take(ctx context.Context) error {
 		}
 	}
 	keep := func(id object.ID) bool { return returned[id] }
-	tx.print.ForgetObjects(read, keep)
-	return tx.unlockBut(ctx, locked, keep)
+	tx.readWriteSet.ForgetObjects(read, keep)
+	return tx.unlockExcept(ctx, locked, keep)
 }
 
 // lockTableRows locks the batch's objects of one table and reads them again. It drops rows that SKIP LOCKED skips.
 // Under READ COMMITTED with a LIMIT, it also drops rows that no longer match, because later rows can replace them.
-func (r *rowLocker) takeOf(ctx context.Context, table int) error {
+func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 	e, t, rows := r.e, &r.plan.Tables[table], r.batch
 	s := t.Scan
 	var ids []object.ID
@@ -236,7 +236,7 @@ func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 			ids, seen[id] = append(ids, id), true
 		}
 	}
-	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, Program: s.Program.Encoded, Context: e.context(&s.Program),
+	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: e.context(&s.Program),
 		Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes}
 	found, err := e.readLocked(ctx, e.tx, s, ids, read, s.Columns, 0)
 	if err != nil {
@@ -249,16 +249,16 @@ func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 			return err
 		}
 		now, there := found[row.ids[table]]
-		if !there && (s.Lock.Skips() || r.plan.Limit != nil && e.tx.opts.ReadCommitted) {
+		if !there && (s.Lock.SkipsLocked() || r.plan.Limit != nil && e.tx.opts.ReadCommitted) {
 			continue
 		}
-		if was, err = datum.AppendTupleLong(ctx, was[:0], t.Row(row.values)); err == nil {
-			is, err = datum.AppendTupleLong(ctx, is[:0], now)
+		if was, err = datum.AppendTupleCancelable(ctx, was[:0], t.Row(row.values)); err == nil {
+			is, err = datum.AppendTupleCancelable(ctx, is[:0], now)
 		}
 		if err != nil {
 			return interrupted(ctx, err)
 		}
-		if _, own := e.tx.print.Own(row.ids[table]); !own && !bytes.Equal(was, is) {
+		if _, own := e.tx.readWriteSet.OwnWrite(row.ids[table]); !own && !bytes.Equal(was, is) {
 			r.changed = s.Table
 		}
 		r.batch = append(r.batch, row)
@@ -267,25 +267,25 @@ func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 }
 
 // provisionalRead is a range read that has not been added to the transaction's read set.
-type draftRead struct {
+type provisionalRead struct {
 	table  *catalog.Table
-	stream *stream
+	stream *partitionStream
 }
 
 // recordProvisionalReads handles an error from a LockRows stage. The error may reveal data from provisional reads,
 // so they are added to the read set and validated before the error is returned.
-func (e *Execution) toldOfDrafts(ctx context.Context, err error) error {
-	drafts := e.drafts
-	if p := pgerror.As(err); len(drafts) == 0 || p == nil || serialization(err) || ctx.Err() != nil {
+func (e *Execution) recordProvisionalReads(ctx context.Context, err error) error {
+	drafts := e.provisionalReads
+	if p := pgerror.As(err); len(drafts) == 0 || p == nil || isSerializationFailure(err) || ctx.Err() != nil {
 		return err
 	}
-	e.drafts = nil
+	e.provisionalReads = nil
 	for _, d := range drafts {
-		if !e.tx.noteRange(d.table, d.stream.noted, true) {
+		if !e.tx.noteRange(d.table, d.stream.readRange, true) {
 			return e.tx.conflict(&command.Conflict{Table: d.table.ID})
 		}
 	}
-	if conflict := e.tx.finishRead(ctx, e.facts, nil); conflict != nil {
+	if conflict := e.tx.finishRead(ctx, e.stats, nil); conflict != nil {
 		return conflict
 	}
 	return err

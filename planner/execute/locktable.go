@@ -16,7 +16,7 @@ import (
 )
 
 // noWaitTimeout is how long LOCK TABLE ... NOWAIT waits: just long enough for the request itself.
-const noWait = 100 * time.Millisecond
+const noWaitTimeout = 100 * time.Millisecond
 
 // lockTable executes LOCK TABLE. It locks the tables' whole key ranges, including rows that do not exist yet, until
 // the transaction ends.
@@ -32,7 +32,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 		return err
 	}
 	parts = slices.Sorted(slices.Values(parts))
-	e.tx.locks.relies = true
+	e.tx.locks.clientRelies = true
 	for _, table := range l.Tables {
 		if ctx.Err() != nil { // an uncontended lock request does not check ctx
 			return context.Cause(ctx)
@@ -40,7 +40,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 		ctx, stop := ctx, func() {}
 		if l.NoWait {
 			refused := pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on relation %q", table.Name)
-			ctx, stop = context.WithTimeoutCause(ctx, noWait, refused)
+			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, refused)
 		}
 		err := e.tx.lockRanges(ctx, parts, []command.Span{command.TableSpan(table.ID)}, l.Mode)
 		stop()
@@ -52,7 +52,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 }
 
 // lockRanges locks key ranges in each of the given partitions.
-func (t *Transaction) lockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLock) error {
+func (t *Transaction) lockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
 	for _, p := range parts {
 		if err := t.lockRangesIn(ctx, p, spans, mode); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (t *Transaction) lockRanges(ctx context.Context, parts []object.PartitionID
 	return nil
 }
 
-func (t *Transaction) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLock) error {
+func (t *Transaction) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
 	request := t.lockRequest(mode, command.LockWaits)
 	request.Spans = spans
 	answer, err := t.lockIn(ctx, p, request)
@@ -72,16 +72,16 @@ func (t *Transaction) lockRangesIn(ctx context.Context, p object.PartitionID, sp
 		t.locks.ranges = make(map[object.PartitionID]bool)
 	}
 	t.locks.ranges[p] = true
-	return t.granted(p, answer.Grant)
+	return t.recordGrant(p, answer.Grant)
 }
 
 // lockTablesExclusive prepares a schema change. It waits for the transactions that are using the tables, which can
 // continue and commit. No other transaction can start using the tables or lock their rows until release is called.
 // If the change is part of a transaction, the rows stay locked until that transaction ends.
-func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
+func (e *Execution) lockTablesExclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
 	var ids []object.TableID
 	for _, t := range tables {
-		if t != nil && e.tx.own(t.ID) == nil {
+		if t != nil && e.tx.ownedTable(t.ID) == nil {
 			ids = append(ids, t.ID)
 		}
 	}
@@ -99,18 +99,18 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 		return nil, err
 	}
 	slices.Sort(parts)
-	ctx, stop := lockTime(ctx, e.settings.LockTimeout)
+	ctx, stop := withLockTimeout(ctx, e.settings.LockTimeout)
 	defer stop()
 	if e.tx != nil {
 		lock := func(ctx context.Context) error { return e.tx.lockRanges(ctx, parts, spans, command.ForUpdate) }
-		if release, err = e.tx.unused(ctx, ids, parts, lock); err != nil {
+		if release, err = e.tx.claimTables(ctx, ids, parts, lock); err != nil {
 			return nil, err
 		}
-		e.x.uses.Note(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
+		e.x.tableLocks.UseNoWait(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
 		return release, nil
 	}
 	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
-		release, err = e.exclusiveAlone(ctx, ids, parts, spans)
+		release, err = e.lockTablesWithoutTxn(ctx, ids, parts, spans)
 		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= e.x.cfg.MaxRounds {
 			return release, err
 		}
@@ -118,13 +118,13 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 }
 
 // lockTablesWithoutTxn is one attempt of lockTablesExclusive for a schema change outside a transaction.
-func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
+func (e *Execution) lockTablesWithoutTxn(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
 	claims := e.x.Begin(TransactionOptions{})
 	var tx *Transaction
-	unclaim, err := claims.unused(ctx, ids, parts, func(ctx context.Context) error {
+	unclaim, err := claims.claimTables(ctx, ids, parts, func(ctx context.Context) error {
 		for {
 			tx = e.x.Begin(TransactionOptions{})
-			n, err := tx.lockAtOnce(ctx, parts, spans)
+			n, err := tx.lockRangesOrYield(ctx, parts, spans)
 			if err == nil {
 				return nil
 			}
@@ -147,16 +147,16 @@ func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, pa
 }
 
 // partialLockTimeout is how long a schema change that has locked a table in one Raft group waits for it in another.
-const holdsOthersUp = time.Second
+const partialLockTimeout = time.Second
 
 // lockRangesOrYield is like lockRanges, for a transaction that holds no other locks. It waits indefinitely only for
 // the first partition, because waiting for later ones while holding locks could deadlock. If a later partition
 // times out, n is its index, and the caller should retry with that partition first.
-func (t *Transaction) lockAtOnce(ctx context.Context, parts []object.PartitionID, spans []command.Span) (n int, err error) {
+func (t *Transaction) lockRangesOrYield(ctx context.Context, parts []object.PartitionID, spans []command.Span) (n int, err error) {
 	if err := t.lockRangesIn(ctx, parts[0], spans, command.ForUpdate); err != nil {
 		return 0, err
 	}
-	ctx, stop := context.WithTimeoutCause(ctx, holdsOthersUp, ErrLockTimeout)
+	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout, ErrLockTimeout)
 	defer stop()
 	for n := 1; n < len(parts); n++ {
 		if err := t.lockRangesIn(ctx, parts[n], spans, command.ForUpdate); err != nil {
@@ -168,21 +168,23 @@ func (t *Transaction) lockAtOnce(ctx context.Context, parts []object.PartitionID
 
 // ClaimTables records that a transaction on any node is about to alter tables. A claim without tables withdraws the
 // earlier claim. It returns the other transactions on this node that are using the tables.
-func (x *Executor) ClaimTables(c tablelocks.Claim) []object.TransactionID { return x.uses.Claim(c) }
+func (x *Executor) ClaimTables(c tablelocks.Claim) []object.TransactionID {
+	return x.tableLocks.Claim(c)
+}
 
 // TableLocks lists the claimed tables and the transactions that use them.
-func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.uses.List(node) }
+func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.tableLocks.List(node) }
 
 // useTables records that the transaction uses tables, and waits if another transaction is about to alter them. It
 // returns ErrReplan if a table has changed since planning. A node always learns of such a change before the claim
 // is released.
-func (t *Transaction) use(ctx context.Context, tables ...*catalog.Table) error {
-	if err := t.x.uses.Use(ctx, t.owner(), tables, t.Await); err != nil {
+func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) error {
+	if err := t.x.tableLocks.Use(ctx, t.owner(), tables, t.Await); err != nil {
 		return err
 	}
 	snap := t.Catalog()
 	for _, table := range tables {
-		if now := snap.Tables[table.ID]; (now == nil || now.Version > table.Version) && t.own(table.ID) == nil {
+		if now := snap.Tables[table.ID]; (now == nil || now.Version > table.Version) && t.ownedTable(table.ID) == nil {
 			return ErrReplan
 		}
 	}
@@ -191,14 +193,14 @@ func (t *Transaction) use(ctx context.Context, tables ...*catalog.Table) error {
 
 // useRelatedTable calls useTables for the table at the other end of a foreign key. The plan does not list that
 // table, so this also waits while another transaction holds it exclusively. t may be nil.
-func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
-	if t == nil || t.single {
+func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table) error {
+	if t == nil || t.singleStatement {
 		return nil
 	}
-	ctx, stop := lockTime(ctx, t.lockTime)
+	ctx, stop := withLockTimeout(ctx, t.lockTimeout)
 	defer stop()
 	for n := 1; ; n++ {
-		if err := t.use(ctx, table); err != nil || !table.Fenced {
+		if err := t.useTables(ctx, table); err != nil || !table.Fenced {
 			return err
 		}
 		if n%8 == 0 {
@@ -206,18 +208,18 @@ func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
 				return err
 			}
 		}
-		if err := sleep(ctx, min(time.Duration(n)*2*time.Millisecond, longestPause)); err != nil {
+		if err := sleep(ctx, min(time.Duration(n)*2*time.Millisecond, maxPause)); err != nil {
 			return err
 		}
 		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {
-			return t.x.unasked(ctx, err)
+			return t.x.oracleError(ctx, err)
 		}
 	}
 }
 
 // claimTables waits until no other transaction uses the tables, and calls lock to lock their rows in parts. Other
 // transactions cannot use the tables until release is called.
-func (t *Transaction) unused(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
+func (t *Transaction) claimTables(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
 	tell := t.x.deps.ClaimTables
 	if tell == nil {
 		tell = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return t.x.ClaimTables(c) }
@@ -225,14 +227,14 @@ func (t *Transaction) unused(ctx context.Context, tables []object.TableID, parts
 	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await, func(turn context.Context) error {
 		err := lock(turn)
 		if err != nil && turn.Err() != nil { // one attempt may be too short to detect a missing leader
-			return cmp.Or(t.leadersAnswer(ctx, parts), err)
+			return cmp.Or(t.checkLeaders(ctx, parts), err)
 		}
 		return err
 	})
 }
 
 // checkLeaders fails if a partition has no leader that can grant locks. It does not wait for any lock.
-func (t *Transaction) leadersAnswer(ctx context.Context, parts []object.PartitionID) error {
+func (t *Transaction) checkLeaders(ctx context.Context, parts []object.PartitionID) error {
 	for _, p := range parts {
 		if _, err := t.lockIn(ctx, p, t.lockRequest(command.ForUpdate, command.LockSkips)); err != nil {
 			return err

@@ -30,23 +30,23 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 	return e.modifyObjects(ctx, m, objects)
 }
 
-func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.Objects) error {
-	w := &writing{ranges: keyRanges{spans: objects.Spans}}
-	w.evaluation.yields = e.tx != nil && e.tx.opts.ReadCommitted && !e.cascades // a referential action must reach all rows
+func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys) error {
+	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
+	w.evaluation.failsOnMoreRows = e.tx != nil && e.tx.opts.ReadCommitted && !e.inReferentialAction // a referential action must reach all rows
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
-	w.updates.matter = m.Kind == command.Update && e.x.replaces(m.Table, m.Program.Set)
-	if e.tx == nil && returnsKeys(m, &objects, w.updates.matter) {
-		w.cmd.Program, w.output.key = returnKeys(m.Program.Program, m.Table), len(m.Table.PrimaryKey)
+	w.updates.enabled = m.Kind == command.Update && e.x.triggersRelocation(m.Table, m.Program.Set)
+	if e.tx == nil && returnsKeys(m, &objects, w.updates.enabled) {
+		w.cmd.PushdownExpr, w.output.keyColumns = returnKeys(m.Program.PushdownExpr, m.Table), len(m.Table.PrimaryKey)
 	}
 	c := e.constraintsOf(m.Table, m.Kind, m.Program.Set)
 	if c != nil {
-		c.tell(w, m.Program.Program)
+		c.requestColumns(w, m.Program.PushdownExpr)
 	}
 	w.output.wanted = m.Returning || c != nil
-	e.facts.resolved(len(objects.IDs), len(objects.Spans))
-	e.x.traffic.Note(m.Table, &objects)
+	e.stats.resolved(len(objects.IDs), len(objects.Spans))
+	e.x.traffic.Record(m.Table, &objects)
 	if e.traces() {
 		e.traceModify(m, &objects)
 	}
@@ -58,7 +58,7 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	}
 	if w.ranges.home = e.home(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true
-		e.facts.prefix(w.ranges.home)
+		e.stats.recordHomeOnly(w.ranges.home)
 	}
 	if err := w.run(ctx); err != nil {
 		return err
@@ -75,24 +75,24 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 // matchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
 // snapshot that the statement's subqueries use, or the latest state if there is none. The filter is evaluated again
 // once the objects are locked.
-func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.Objects) (found plan.Objects, err error) {
-	if o = e.inSnapshot(m.Table, o); len(o.Spans) == 0 {
+func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
+	if o = e.idsAsRanges(m.Table, o); len(o.Spans) == 0 {
 		return found, nil
 	}
-	program := keyAnd(m.Table, nil)
+	program := projectKeyAndColumns(m.Table, nil)
 	if program.Filter, err = withoutVolatile(m.Program.Filter); err != nil {
 		return found, err
 	}
 	read := command.Read{
 		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: m.Access.Lookup.Resolve(&e.env),
-		Program: command.EncodeProgram(&program), Context: e.context(&m.Program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes,
+		PushdownExpr: command.EncodePushdownExpr(&program), Context: e.context(&m.Program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes,
 	}
 	scan, err := e.scanHome(m.Table, read, len(program.Project), nil, &o)
 	if err != nil {
 		return found, err
 	}
 	defer scan.Close()
-	scan.from(e.snapshot)
+	scan.useSnapshot(e.snapshot)
 	for {
 		row, ok, err := scan.Next(ctx)
 		if err != nil {
@@ -106,7 +106,7 @@ func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.
 		if err != nil {
 			return found, err
 		}
-		if err := e.held.Add(ctx, createdBytes+int64(len(id))); err != nil {
+		if err := e.held.Add(ctx, insertRowOverhead+int64(len(id))); err != nil {
 			return found, err
 		}
 		found.IDs = append(found.IDs, id)
@@ -115,24 +115,24 @@ func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.
 
 // returnsKeys reports whether partitions must return the keys of the objects that they delete or update, so that
 // the ids can be released or relocated.
-func returnsKeys(m *plan.Modify, objects *plan.Objects, replaces bool) bool {
+func returnsKeys(m *plan.Modify, objects *plan.ResolvedKeys, replaces bool) bool {
 	if m.Table.Placement.Static {
 		return false
 	}
 	return m.Kind == command.Delete && objects.Spans != nil && !m.Table.Grouped() || replaces && (objects.Spans != nil || m.Program.Filter != nil)
 }
 
-func (e *Execution) traceModify(m *plan.Modify, objects *plan.Objects) {
-	like := Touch{Kind: TouchDelete}
+func (e *Execution) traceModify(m *plan.Modify, objects *plan.ResolvedKeys) {
+	like := ObjectAccess{Kind: AccessDelete}
 	if m.Kind == command.Update {
-		like.Kind = TouchUpdate
-		like.Set, like.Values = e.sets(&m.Program)
+		like.Kind = AccessUpdate
+		like.Set, like.Values = e.constantAssignments(&m.Program)
 	}
 	e.touch(m.Table, objects, like)
 }
 
 // returnKeys encodes a write's pushed-down expression with the primary key appended to its projection.
-func returnKeys(p command.Program, t *catalog.Table) []byte {
+func returnKeys(p command.PushdownExpr, t *catalog.Table) []byte {
 	p.Project = withKey(p.Project, t)
-	return command.EncodeProgram(&p)
+	return command.EncodePushdownExpr(&p)
 }

@@ -14,36 +14,36 @@ import (
 // modifyRows executes an UPDATE or DELETE of the rows that a query returns. It runs in a transaction, which detects
 // whether the query's result has changed by the time the rows are written.
 func (e *Execution) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
-	found := &foundRows{e: e, m: m, seen: map[object.ID]struct{}{}}
+	found := &rowsToModify{e: e, m: m, seen: map[object.ID]struct{}{}}
 	if err := found.read(ctx); err != nil {
 		return err
 	}
 	if e.outdated {
 		e.tx.keepLocks() // so that the rows cannot change again before the next attempt
-		return restarts(errConflict(m.Table, &command.Conflict{}))
+		return markRestartable(errConflict(m.Table, &command.Conflict{}))
 	}
-	defer e.present()()
+	defer e.readLatest()()
 	return found.write(ctx)
 }
 
 // write updates or deletes the collected rows.
-func (found *foundRows) write(ctx context.Context) error {
-	e, m, w := found.e, found.m, &writing{}
+func (found *rowsToModify) write(ctx context.Context) error {
+	e, m, w := found.e, found.m, &writeOperation{}
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, found.ids); err != nil {
 		return err
 	}
 	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
 		w.cmd.Kind, w.cmd.Conflict = command.Create, command.ConflictUpdates
-		w.updates.matter = e.x.replaces(m.Table, m.Program.Set)
+		w.updates.enabled = e.x.triggersRelocation(m.Table, m.Program.Set)
 		for i := range w.items {
 			w.items[i].Row = found.rows[i]
 		}
 	}
 	c := e.constraintsOf(m.Table, m.Kind, m.Program.Set)
 	if w.output.wanted = c != nil; c != nil {
-		c.tell(w, m.Program.Program)
+		c.requestColumns(w, m.Program.PushdownExpr)
 	}
-	e.facts.resolved(len(found.ids)+len(found.rekeyed.made), 0)
+	e.stats.resolved(len(found.ids)+len(found.rekeyed.made), 0)
 	if len(found.ids) > 0 {
 		if err := w.run(ctx); err != nil {
 			return err
@@ -56,24 +56,24 @@ func (found *foundRows) write(ctx context.Context) error {
 		return err
 	}
 	if m.Returning != nil {
-		e.rows = &operator.Kept{Rows: found.returned}
+		e.rows = &operator.BufferedRows{Rows: found.returned}
 	}
 	return nil
 }
 
 // rowsToModify collects the rows that a query has selected for an UPDATE or DELETE.
-type foundRows struct {
+type rowsToModify struct {
 	e        *Execution
 	m        *plan.ModifyRows
 	seen     map[object.ID]struct{}
 	ids      []object.ID
 	rows     [][]byte
-	rekeyed  rekeyed // rows whose primary key changes; they are not in ids
+	rekeyed  rekeyedRows // rows whose primary key changes; they are not in ids
 	returned [][]datum.Datum
 	size     int64
 }
 
-func (f *foundRows) read(ctx context.Context) error {
+func (f *rowsToModify) read(ctx context.Context) error {
 	source, err := f.e.run.Open(f.m.Source)
 	if err != nil {
 		return err
@@ -90,12 +90,12 @@ func (f *foundRows) read(ctx context.Context) error {
 	}
 }
 
-func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
+func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 	id, err := f.m.ID(row)
 	if err != nil {
 		return err
 	}
-	if _, twice := f.seen[id]; twice || !f.e.cascades && f.e.tx.print.Rewritten(f.e.tx.print.Object(id)) { // a referential action must reach all rows
+	if _, twice := f.seen[id]; twice || !f.e.inReferentialAction && f.e.tx.readWriteSet.WrittenByStatement(f.e.tx.readWriteSet.Object(id)) { // a referential action must reach all rows
 		if f.m.Once {
 			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")
@@ -115,10 +115,10 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 	if err != nil {
 		return err
 	}
-	if err := f.refuseInView(row); err != nil {
+	if err := f.checkViewOptions(row); err != nil {
 		return err
 	}
-	size := createdBytes + int64(len(id)+len(encoded))
+	size := insertRowOverhead + int64(len(id)+len(encoded))
 	if other, err := f.m.NewID(row); err != nil {
 		return err
 	} else if other == id {
@@ -148,14 +148,14 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 
 // checkViewOptions checks a new row against the WITH CHECK OPTION conditions that need a query per row. These
 // queries do not see the statement's own writes.
-func (f *foundRows) refuseInView(row []datum.Datum) error {
+func (f *rowsToModify) checkViewOptions(row []datum.Datum) error {
 	if f.m.Checks == nil {
 		return nil
 	}
-	defer f.e.tx.print.Past()()
+	defer f.e.tx.readWriteSet.ReadStatementSnapshot()()
 	env := &f.e.env
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = row[:len(f.m.Table.Columns)]
-	return command.RefuseInView(f.m.Checks, env, f.m.Table)
+	return command.CheckViewOptions(f.m.Checks, env, f.m.Table)
 }

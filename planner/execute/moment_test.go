@@ -279,7 +279,7 @@ func TestAbsentSinceLater(t *testing.T) {
 		b.run(fmt.Sprintf("DELETE FROM a WHERE id IN (5, %d)", apart))
 		b.giveUp(5)
 		if !b.w.Catalog().Relation("public", "a").Placement.Static { // somebody is about to create it there
-			if _, err := b.w.Assign(context.Background(), []catalog.Assignment{{ID: b.id(5), Partition: home}}); err != nil {
+			if _, err := b.w.Assign(context.Background(), []catalog.LocationAssignment{{ID: b.id(5), Partition: home}}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -298,7 +298,7 @@ type cursor struct {
 func newCursor(t *testing.T) *cursor {
 	f := newFixture(t)
 	f.w.ChunkRows = 3
-	f.w.Choose = func(r execute.PlaceRequest) (parts []object.PartitionID, _ error) {
+	f.w.Choose = func(r execute.PlacementRequest) (parts []object.PartitionID, _ error) {
 		for _, row := range r.Rows {
 			parts = append(parts, object.PartitionID((row[0].Int()-1)%4+1))
 		}
@@ -413,7 +413,7 @@ func (f *fixture) changeTable(name string) {
 	t := f.w.Catalog().Relation("public", name)
 	next := *t
 	next.Columns = append(slices.Clone(t.Columns), catalog.Column{Name: "x", Type: datum.Int4})
-	if _, err := f.w.AlterTable(context.Background(), catalog.Change{Base: refTo(t), Table: &next}); err != nil {
+	if _, err := f.w.AlterTable(context.Background(), catalog.TableChange{Base: refTo(t), Table: &next}); err != nil {
 		f.t.Errorf("%s: %v", name, err)
 	}
 }
@@ -428,10 +428,10 @@ func TestLocksInChangedTables(t *testing.T) {
 	for name, change := range map[string]func(*fixture) error{
 		"changed": func(f *fixture) error { f.changeTable("t"); return nil },
 		"emptied": func(f *fixture) error {
-			return f.w.TruncateTables(context.Background(), catalog.Truncate{Tables: []catalog.TableRef{refTo(f.w.Catalog().Relation("public", "t"))}})
+			return f.w.TruncateTables(context.Background(), catalog.TruncateRequest{Tables: []catalog.TableRef{refTo(f.w.Catalog().Relation("public", "t"))}})
 		},
 		"dropped": func(f *fixture) error {
-			return f.w.Drop(context.Background(), catalog.Drop{Tables: []catalog.TableRef{refTo(f.w.Catalog().Relation("public", "t"))}})
+			return f.w.Drop(context.Background(), catalog.DropRequest{Tables: []catalog.TableRef{refTo(f.w.Catalog().Relation("public", "t"))}})
 		},
 	} {
 		for id := range 8 { // some of them live beside the row of the other table

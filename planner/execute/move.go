@@ -23,15 +23,15 @@ type moveSearch struct {
 	snap *catalog.Snapshot
 	to   object.PartitionID // the destination; 0 if the placement policy decides
 	// policy calls the table's placement policy. decided is called with each object and its destination.
-	policy  func(context.Context, PlaceRequest) (Places, error)
-	decided func(ctx context.Context, c candidate, to object.PartitionID, by catalog.Origin) error
+	policy  func(context.Context, PlacementRequest) (PlacementResult, error)
+	decided func(ctx context.Context, c moveCandidate, to object.PartitionID, by catalog.PlacementOrigin) error
 
 	notice string // why the fallback policy was used; empty if it was not
 	// groups holds the placement groups found so far, if the statement moves whole groups.
-	groups map[object.ID]struct{}
-	memory memory.Hold // memory of groups, rows read by key, and policy requests
-	asks   []candidate // objects waiting for the next policy call
-	asked  int64       // total size of pending
+	groups       map[object.ID]struct{}
+	memory       memory.Reservation // memory of groups, rows read by key, and policy requests
+	pending      []moveCandidate    // objects waiting for the next policy call
+	pendingBytes int64              // total size of pending
 }
 
 const (
@@ -43,7 +43,7 @@ const (
 )
 
 // moveCandidate is an object that a MOVE statement has selected.
-type candidate struct {
+type moveCandidate struct {
 	id     object.ID
 	from   object.PartitionID
 	values []datum.Datum // the row's columns; set only if a policy decides
@@ -57,9 +57,9 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 		return err
 	}
 	defer search.memory.Release()
-	sum := &moveSum{}
-	mv := newMover(search, sum)
-	mv.waits = true
+	sum := &moveSummary{}
+	mv := newBatchMover(search, sum)
+	mv.waitsForLocks = true
 	err = mv.run(ctx, sum)
 	for _, other := range m.Others {
 		if search.m = other; err == nil {
@@ -67,13 +67,13 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 		}
 	}
 	e.affected = sum.moved
-	if err := sum.ended(err); err != nil {
+	if err := sum.finalError(err); err != nil {
 		return err
 	}
 	if search.notice != "" {
 		e.warnOfFallback(m.Table, search.notice)
 	}
-	sum.tell(e.settings)
+	sum.sendNotice(e.settings)
 	return nil
 }
 
@@ -104,11 +104,11 @@ func (e *Execution) newMoveSearch(m *plan.Move) (*moveSearch, error) {
 
 // resolve returns the ids or key ranges that the statement selects. If the statement gives both the exact objects
 // and their destination, they need not be read. resolve then processes them itself and sets all to true.
-func (s *moveSearch) resolve(ctx context.Context) (objects plan.Objects, all bool, err error) {
+func (s *moveSearch) resolve(ctx context.Context) (objects plan.ResolvedKeys, all bool, err error) {
 	if objects, err = s.m.Access.Resolve(&s.e.env); err != nil {
 		return objects, false, err
 	}
-	s.e.facts.resolved(len(objects.IDs), len(objects.Spans))
+	s.e.stats.resolved(len(objects.IDs), len(objects.Spans))
 	if s.to == 0 || s.m.Program.Filter != nil {
 		return objects, false, nil
 	}
@@ -119,12 +119,12 @@ func (s *moveSearch) resolve(ctx context.Context) (objects plan.Objects, all boo
 		}
 		ids = []object.ID{objects.Spans[0].Start}
 	}
-	s.e.leaveInstant()
+	s.e.releaseSnapshot()
 	for _, id := range ids {
 		if s.m.Groups {
 			id = s.m.Table.DirectoryID(id)
 		}
-		if err := s.consider(ctx, candidate{id: id}); err != nil {
+		if err := s.consider(ctx, moveCandidate{id: id}); err != nil {
 			return objects, false, err
 		}
 	}
@@ -132,15 +132,15 @@ func (s *moveSearch) resolve(ctx context.Context) (objects plan.Objects, all boo
 }
 
 // search reads the selected objects and decides on a destination for each.
-func (s *moveSearch) search(ctx context.Context, objects plan.Objects) error {
+func (s *moveSearch) search(ctx context.Context, objects plan.ResolvedKeys) error {
 	if err := s.gather(ctx, objects); err != nil {
 		return err
 	}
-	return s.ask(ctx)
+	return s.askPolicy(ctx)
 }
 
 // gather is like search, but leaves the last objects in pending instead of calling the policy for them.
-func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
+func (s *moveSearch) gather(ctx context.Context, objects plan.ResolvedKeys) error {
 	input, err := s.open(objects)
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 	defer input.Close()
 	for {
 		row, ok, err := input.Next(ctx)
-		s.e.leaveInstant() // the scan has started; a repeated search must see the completed moves
+		s.e.releaseSnapshot() // the scan has started; a repeated search must see the completed moves
 		if !ok {
 			return err
 		}
@@ -167,40 +167,40 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 func (s *moveSearch) reconsider(ctx context.Context, ids []object.ID) (err error) {
 	fixed := s.to != 0 || s.m.Table.Placement.Static
 	if slices.Sort(ids); !fixed && !s.m.Groups {
-		return s.search(ctx, plan.Objects{IDs: ids})
+		return s.search(ctx, plan.ResolvedKeys{IDs: ids})
 	}
 	for _, id := range ids {
 		if fixed {
-			err = s.consider(ctx, candidate{id: id})
+			err = s.consider(ctx, moveCandidate{id: id})
 		} else {
-			err = s.gather(ctx, plan.Objects{Spans: []command.Span{command.GroupSpan(s.m.Table.ID, id)}, Home: true})
+			err = s.gather(ctx, plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(s.m.Table.ID, id)}, Home: true})
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return s.ask(ctx)
+	return s.askPolicy(ctx)
 }
 
 // open reads the selected rows, each followed by a column with its current partition.
-func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
-	p := s.m.Program.Program
+func (s *moveSearch) open(objects plan.ResolvedKeys) (operator.Rows, error) {
+	p := s.m.Program.PushdownExpr
 	t := s.m.Table
 	p.Project = append(append([]expr.Expr(nil), p.Project...), expr.NewColumn(len(t.Columns)+catalog.PartitionColumn,
 		catalog.SystemColumns[catalog.PartitionColumn].Type, catalog.SystemColumns[catalog.PartitionColumn].Name))
 	read := command.Read{
-		Table: t.ID, Schema: t.Version, Program: command.EncodeProgram(&p),
+		Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&p),
 		Context: s.e.context(&s.m.Program), Limit: -1, ChunkBytes: s.e.x.cfg.ChunkBytes,
 	}
 	if s.e.snapshot != nil { // read the same snapshot as the subqueries
-		objects = s.e.inSnapshot(t, objects)
+		objects = s.e.idsAsRanges(t, objects)
 	}
 	if objects.Spans == nil {
 		if len(objects.IDs) == 0 {
-			return operator.None{}, nil
+			return operator.EmptyRows{}, nil
 		}
-		r := &keyRows{read: read, width: len(p.Project), held: &s.memory}
-		if err := r.begin(s.e.env.Interrupt, s.e.x, s.e.facts, nil, t, objects.IDs); err != nil {
+		r := &pointReadRows{read: read, width: len(p.Project), held: &s.memory}
+		if err := r.begin(s.e.env.Interrupt, s.e.x, s.e.stats, nil, t, objects.IDs); err != nil {
 			return nil, err
 		}
 		return r, nil
@@ -212,28 +212,28 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 		if s.e.snapshot != nil && !slices.Contains(s.e.snapshot.parts, id) {
 			continue
 		}
-		if id != s.to || s.repins() { // objects at the destination need no move
+		if id != s.to || s.changesPins() { // objects at the destination need no move
 			parts = append(parts, id)
 		}
 	}
-	s.e.facts.takesPart(parts)
+	s.e.stats.recordPartitions(parts)
 	scan := s.e.scan(t, read, len(p.Project), nil, parts)
-	scan.from(s.e.snapshot)
+	scan.useSnapshot(s.e.snapshot)
 	return scan, nil
 }
 
-func (s *moveSearch) candidate(row []datum.Datum) (candidate, error) {
+func (s *moveSearch) candidate(row []datum.Datum) (moveCandidate, error) {
 	last := len(row) - 1
-	c := candidate{from: object.PartitionID(row[last].Int())}
+	c := moveCandidate{from: object.PartitionID(row[last].Int())}
 	key := row[:last]
 	if s.to != 0 && s.m.Groups {
 		var err error
-		c.id, err = plan.GroupOf(s.m.Table, key)
+		c.id, err = plan.PlacementGroupID(s.m.Table, key)
 		return c, err
 	}
 	if s.to == 0 {
 		c.values = operator.Clone(row[:last])
-		encoded, err := datum.AppendRowLong(s.e.env.Interrupt, nil, c.values)
+		encoded, err := datum.AppendRowCancelable(s.e.env.Interrupt, nil, c.values)
 		if err != nil {
 			return c, err
 		}
@@ -253,7 +253,7 @@ func (s *moveSearch) candidate(row []datum.Datum) (candidate, error) {
 }
 
 // consider decides on an object's destination, or queues the object for the next policy call.
-func (s *moveSearch) consider(ctx context.Context, c candidate) error {
+func (s *moveSearch) consider(ctx context.Context, c moveCandidate) error {
 	if s.m.Groups {
 		if _, known := s.groups[c.id]; known {
 			return nil
@@ -268,25 +268,25 @@ func (s *moveSearch) consider(ctx context.Context, c candidate) error {
 	}
 	switch {
 	case s.to != 0:
-		return s.decided(ctx, c, s.to, s.byHand())
+		return s.decided(ctx, c, s.to, s.manualOrigin())
 	case s.m.Table.Placement.Static:
-		by := catalog.Origin{User: s.e.settings.user(), Policy: s.m.Table.Placement.Policy, Reason: HomeReason}
+		by := catalog.PlacementOrigin{User: s.e.settings.user(), Policy: s.m.Table.Placement.Policy, Reason: HomeReason}
 		return s.decided(ctx, c, s.snap.Home(s.m.Table, c.id).Partition, by)
 	}
-	s.asks, s.asked = append(s.asks, c), s.asked+c.bytes
-	if len(s.asks) < MaxMoveBatch && s.asked < moveBytes {
+	s.pending, s.pendingBytes = append(s.pending, c), s.pendingBytes+c.bytes
+	if len(s.pending) < MaxMoveBatch && s.pendingBytes < moveBytes {
 		return nil
 	}
-	return s.ask(ctx)
+	return s.askPolicy(ctx)
 }
 
 // askPolicy calls the placement policy for the pending objects.
-func (s *moveSearch) ask(ctx context.Context) error {
-	if len(s.asks) == 0 {
+func (s *moveSearch) askPolicy(ctx context.Context) error {
+	if len(s.pending) == 0 {
 		return nil
 	}
-	request := PlaceRequest{Table: s.m.Table, Hint: s.e.settings.Hint, Memory: &s.memory}
-	for _, c := range s.asks {
+	request := PlacementRequest{Table: s.m.Table, Hint: s.e.settings.Hint, Memory: &s.memory}
+	for _, c := range s.pending {
 		request.Rows = append(request.Rows, c.values)
 		request.Homes = append(request.Homes, s.snap.Home(s.m.Table, c.id).Partition)
 		request.Current = append(request.Current, c.from)
@@ -299,8 +299,8 @@ func (s *moveSearch) ask(ctx context.Context) error {
 	if places.Notice != "" {
 		s.notice = places.Notice
 	}
-	asks := s.asks
-	s.asks, s.asked = nil, 0
+	asks := s.pending
+	s.pending, s.pendingBytes = nil, 0
 	for i, c := range asks {
 		if err := s.decided(ctx, c, places.Partitions[i], places.origin(s.e.settings.user(), i)); err != nil {
 			return err
@@ -311,7 +311,9 @@ func (s *moveSearch) ask(ctx context.Context) error {
 
 // changesPins reports whether the statement pins or unpins objects. If so, it also affects objects that are already
 // at the destination.
-func (s *moveSearch) repins() bool { return s.m.Pin != catalog.KeepPins }
+func (s *moveSearch) changesPins() bool { return s.m.Pin != catalog.KeepPins }
 
 // manualOrigin returns the origin that is recorded for a move to an explicit partition.
-func (s *moveSearch) byHand() catalog.Origin { return catalog.Origin{User: s.e.settings.user()} }
+func (s *moveSearch) manualOrigin() catalog.PlacementOrigin {
+	return catalog.PlacementOrigin{User: s.e.settings.user()}
+}

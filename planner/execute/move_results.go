@@ -12,26 +12,26 @@ import (
 )
 
 // moveSummary counts the outcomes of a MOVE.
-type moveSum struct {
+type moveSummary struct {
 	moved  int64
-	left   int64 // objects whose move failed
+	failed int64 // objects whose move failed
 	pinned int64 // objects that were not moved because a user has pinned them
 	// canceled counts placement groups whose move was reverted, because another request wants them in their
 	// original partition.
-	returned int64
+	canceled int64
 }
 
-func (s *moveSum) took(_ *catalog.MoveRequest, results []catalog.MoveResult) (barred bool) {
+func (s *moveSummary) record(_ *catalog.MoveRequest, results []catalog.MoveResult) (barred bool) {
 	for _, r := range results {
 		switch r {
 		case catalog.Moved:
 			s.moved++
 		case catalog.MoveUnknown, catalog.Deferred:
-			s.left++
+			s.failed++
 		case catalog.Pinned:
 			s.pinned++
 		case catalog.MoveCancelled:
-			s.returned++
+			s.canceled++
 		case catalog.Barred:
 			barred = true
 		}
@@ -40,7 +40,7 @@ func (s *moveSum) took(_ *catalog.MoveRequest, results []catalog.MoveResult) (ba
 }
 
 // sendNotice notifies the client of objects that stayed in place because they are pinned.
-func (s *moveSum) tell(client *Settings) {
+func (s *moveSummary) sendNotice(client *Settings) {
 	if s.pinned == 0 {
 		return
 	}
@@ -52,12 +52,12 @@ func (s *moveSum) tell(client *Settings) {
 }
 
 // finalError returns the statement's error, if any, with the number of completed moves in its detail.
-func (s *moveSum) ended(err error) error {
-	if err == nil && s.returned > 0 {
+func (s *moveSummary) finalError(err error) error {
+	if err == nil && s.canceled > 0 {
 		err = pgerror.New(pgerror.QueryCanceled, "the move was cancelled: the placement groups stay where they are").
 			WithHint("Another MOVE GROUP requested their current partition, or was cancelled.")
 	}
-	if err == nil && s.left > 0 {
+	if err == nil && s.failed > 0 {
 		err = pgerror.New(pgerror.SerializationFailure, "some objects could not be moved").
 			WithDetail("No objects were moved.").
 			WithHint("Try again. SELECT * FROM ssmr.moves shows the reason.")
@@ -84,19 +84,19 @@ func (s *moveSum) ended(err error) error {
 }
 
 // moveDryRun counts the objects and bytes that a MOVE would transfer, by route.
-type dryRun map[route]*plan.FactMove
+type moveDryRun map[moveRoute]*plan.PlannedMove
 
 // moveRoute is a pair of source and destination partitions.
-type route struct{ from, to object.PartitionID }
+type moveRoute struct{ from, to object.PartitionID }
 
 // newMoveDryRun makes a search count objects instead of moving them.
-func newDryRun(s *moveSearch) dryRun {
-	d, place := dryRun{}, s.policy
-	s.policy = func(ctx context.Context, request PlaceRequest) (Places, error) {
+func newMoveDryRun(s *moveSearch) moveDryRun {
+	d, place := moveDryRun{}, s.policy
+	s.policy = func(ctx context.Context, request PlacementRequest) (PlacementResult, error) {
 		request.DryRun, request.Shifts = true, d.shifts()
 		return place(ctx, request)
 	}
-	s.decided = func(_ context.Context, c candidate, to object.PartitionID, _ catalog.Origin) error {
+	s.decided = func(_ context.Context, c moveCandidate, to object.PartitionID, _ catalog.PlacementOrigin) error {
 		if to != 0 && c.from != to {
 			d.count(c, to)
 		}
@@ -105,11 +105,11 @@ func newDryRun(s *moveSearch) dryRun {
 	return d
 }
 
-func (d dryRun) count(c candidate, to object.PartitionID) {
-	r := route{c.from, to}
+func (d moveDryRun) count(c moveCandidate, to object.PartitionID) {
+	r := moveRoute{c.from, to}
 	f := d[r]
 	if f == nil {
-		f = &plan.FactMove{From: c.from, To: to}
+		f = &plan.PlannedMove{From: c.from, To: to}
 		d[r] = f
 	}
 	f.Objects++
@@ -117,7 +117,7 @@ func (d dryRun) count(c candidate, to object.PartitionID) {
 }
 
 // shifts returns the number of bytes by which each partition would grow, given the moves counted so far.
-func (d dryRun) shifts() map[object.PartitionID]int64 {
+func (d moveDryRun) shifts() map[object.PartitionID]int64 {
 	shifts := make(map[object.PartitionID]int64)
 	for _, f := range d {
 		shifts[f.From] -= f.Bytes

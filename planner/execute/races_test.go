@@ -105,7 +105,7 @@ var events = []event{
 	{name: "schema change", act: func(b *bank) { b.changeTable("a") }, fails: true},
 	{name: "descriptor missing", act: func(b *bank) {
 		for p := range 3 {
-			b.w.Forget(object.PartitionID(p+1), b.id(1).Table())
+			b.w.ForgetDescriptor(object.PartitionID(p+1), b.id(1).Table())
 		}
 	}},
 	{name: "given up", act: func(b *bank) { b.giveUp(70, 80, 81, 82, 83) }},

@@ -12,7 +12,7 @@ import (
 // give up for that.
 type refusing struct {
 	execute.Partitions
-	reason command.Reason
+	reason command.RejectionReason
 	times  int
 }
 
@@ -22,9 +22,9 @@ func (r *refusing) Transact(ctx context.Context, t *command.Transaction) ([]*com
 	}
 	votes := make([]*command.Vote, len(t.Parts))
 	for i := range votes {
-		votes[i] = &command.Vote{Refusal: &command.Refusal{Reason: command.Aborted}}
+		votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
 	}
-	votes[0].Refusal.Reason = r.reason
+	votes[0].Rejection.Reason = r.reason
 	r.times--
 	return votes, nil
 }
@@ -33,9 +33,9 @@ func (r *refusing) Transact(ctx context.Context, t *command.Transaction) ([]*com
 // where it waits for another transaction to be concluded.
 func TestRefusedForNow(t *testing.T) {
 	const rounds = 3
-	for reason, times := range map[command.Reason]int{
-		command.Busy: 1, command.Locked: 1, command.RowLocked: 1, command.Aborted: 1, command.Withdrawn: 1, command.Outdated: 1,
-		command.Awaited: 5 * rounds,
+	for reason, times := range map[command.RejectionReason]int{
+		command.Busy: 1, command.Locked: 1, command.RowLocked: 1, command.Aborted: 1, command.Cancelled: 1, command.EvaluationStale: 1,
+		command.NotArrived: 5 * rounds,
 	} {
 		b := newBank(t, "chosen")
 		deps := b.w.Dependencies()

@@ -17,50 +17,50 @@ import (
 // current partition, and the oracle transfers the old id's history and pin to the new id.
 
 // previousRowLocation is a row's id and partition before its primary key changed.
-type formerRow struct {
+type previousRowLocation struct {
 	id   object.ID
 	part object.PartitionID
 }
 
 // rekeyedIDOverhead is the memory that a transaction needs to remember a row's new id, excluding the id itself.
-const heirOverhead = 32
+const rekeyedIDOverhead = 32
 
 // rekeyedRows collects the rows whose primary key an UPDATE changes.
-type rekeyed struct {
+type rekeyedRows struct {
 	gone    []object.ID
-	made    []plan.Created
+	made    []plan.InsertedRow
 	changes []rowChange
 }
 
 // add checks and adds a row from the statement's query, with its old and new ids.
-func (r *rekeyed) add(f *foundRows, from, to object.ID, row []datum.Datum, encoded []byte) error {
+func (r *rekeyedRows) add(f *rowsToModify, from, to object.ID, row []datum.Datum, encoded []byte) error {
 	t, env := f.m.Table, &f.e.env
 	row = slices.Clone(row)
 	values, old := row[:len(t.Columns):len(t.Columns)], row[f.m.OldRow:]
 	outer := env.Row
 	env.Row = values
-	err := command.RefuseRow(f.m.Program.Checks, false, env, t.Name)
+	err := command.CheckRowSecurity(f.m.Program.Checks, false, env, t.Name)
 	if err == nil {
-		err = command.RefuseInView(f.m.Program.Checks, env, t)
+		err = command.CheckViewOptions(f.m.Program.Checks, env, t)
 	}
 	env.Row = outer
 	if err != nil {
 		return err
 	}
 	r.gone = append(r.gone, from)
-	r.made = append(r.made, plan.Created{ID: to, Row: encoded, Values: values})
+	r.made = append(r.made, plan.InsertedRow{ID: to, Row: encoded, Values: values})
 	r.changes = append(r.changes, rowChange{old: old, new: values})
 	return nil
 }
 
 // rekey deletes all rows under their old keys before it creates them under the new ones, so that one row can take
 // over another's key.
-func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) error {
+func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
 	if len(r.made) == 0 {
 		return nil
 	}
 	made := make(map[object.ID]bool, len(r.made))
-	var twice *plan.Created // the smallest duplicate, so that the error does not depend on response order
+	var twice *plan.InsertedRow // the smallest duplicate, so that the error does not depend on response order
 	for i := range r.made {
 		row := &r.made[i]
 		if made[row.ID] && (twice == nil || row.ID < twice.ID) {
@@ -71,21 +71,21 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 	if twice != nil {
 		return command.DuplicateKey(t, twice.Values, e.env.Format)
 	}
-	w := &writing{}
-	if err := w.prepare(ctx, e, t, command.Delete, &plan.Program{}, r.gone); err != nil {
+	w := &writeOperation{}
+	if err := w.prepare(ctx, e, t, command.Delete, &plan.PushdownExpr{}, r.gone); err != nil {
 		return err
 	}
 	if err := w.run(ctx); err != nil {
 		return err
 	}
-	in := &insertion{e: e, n: &plan.Insert{Table: t}, made: r.made}
+	in := &insertExecution{e: e, n: &plan.Insert{Table: t}, newRows: r.made}
 	if !t.Placement.Static && !t.Grouped() {
-		in.former = make([]formerRow, len(r.made))
+		in.former = make([]previousRowLocation, len(r.made))
 		for i := range w.items {
 			it := &w.items[i]
 			heir := r.made[it.rank].ID
-			in.former[it.rank] = formerRow{it.ID, it.part}
-			e.tx.heirs, e.tx.heirBytes = append(e.tx.heirs, heir), e.tx.heirBytes+heirOverhead+int64(len(heir))
+			in.former[it.rank] = previousRowLocation{it.ID, it.part}
+			e.tx.rekeyedIDs, e.tx.rekeyedBytes = append(e.tx.rekeyedIDs, heir), e.tx.rekeyedBytes+rekeyedIDOverhead+int64(len(heir))
 		}
 	}
 	return in.create(ctx, nil)
@@ -112,8 +112,8 @@ func (e *Execution) updateOnNode(ctx context.Context, m *plan.Modify, serial []i
 		s.Value = expr.NewColumn(len(old)+len(catalog.SystemColumns)+s.Column, c.Type, c.Name)
 		rows.Program.Set = append(rows.Program.Set, s)
 	}
-	scan.Program.Encoded, rows.Program.Encoded = command.EncodeProgram(&scan.Program.Program), command.EncodeProgram(&rows.Program.Program)
-	if err := rows.UseRules(); err != nil {
+	scan.Program.Encoded, rows.Program.Encoded = command.EncodePushdownExpr(&scan.Program.PushdownExpr), command.EncodePushdownExpr(&rows.Program.PushdownExpr)
+	if err := rows.DecodeRules(); err != nil {
 		return err
 	}
 	return e.modifyRows(ctx, rows)

@@ -15,20 +15,20 @@ import (
 
 // writeOutput collects the rows that partitions return from a write. The RETURNING columns are followed by internal
 // columns, in the order of the fields that count them.
-type output struct {
-	wanted bool
-	placed int // number of placement policy columns (see relocationCandidates.asPlaced)
-	key    int // number of primary key columns, which identify the changed objects
-	told   int // number of columns requested for constraints
+type writeOutput struct {
+	wanted            bool
+	placementColumns  int // number of placement policy columns (see relocationCandidates.asPlaced)
+	keyColumns        int // number of primary key columns, which identify the changed objects
+	constraintColumns int // number of columns requested for constraints
 
-	rows  []returned
-	held  *memory.Hold // the execution's memory, which is charged for rows
-	bytes int64        // total size of rows; counted only in a transaction
-	most  int          // largest number of array elements in one row; also charged
+	rows        []returnedRow
+	held        *memory.Reservation // the execution's memory, which is charged for rows
+	bytes       int64               // total size of rows; counted only in a transaction
+	maxElements int                 // largest number of array elements in one row; also charged
 }
 
 // returnedRow is an encoded output row with its position in the statement.
-type returned struct {
+type returnedRow struct {
 	rank int
 	row  []byte
 }
@@ -37,32 +37,32 @@ type returned struct {
 // statement is known if every object returned a row or the rows include their keys. Otherwise the rows stay in the
 // partition's order. The memory limit applies only in a transaction. Outside one, the statement has already taken
 // effect, and partitions limit the size of their results.
-func (w *writing) keep(ctx context.Context, g group, result *command.Result) error {
+func (w *writeOperation) collectOutput(ctx context.Context, g partitionBatch, result *command.Result) error {
 	w.affected += result.Affected
 	o := &w.output
 	if !o.wanted {
 		return nil
 	}
 	exact := len(result.Rows) == len(g.at)
-	size, most, left := int64(0), o.most, g.at
+	size, most, left := int64(0), o.maxElements, g.at
 	for n, row := range result.Rows {
 		rank := 1 << 30
 		if exact {
 			rank = w.items[g.at[n]].rank
-		} else if o.key > 0 && len(left) > 0 {
+		} else if o.keyColumns > 0 && len(left) > 0 {
 			id, _, _ := o.idOf(w.table, row) // a decoding error is reported when the row is decoded for the client
 			for len(left) > 1 && w.items[left[0]].ID != id {
 				left = left[1:]
 			}
 			rank = w.items[left[0]].rank
 		}
-		o.rows = append(o.rows, returned{rank, row})
+		o.rows = append(o.rows, returnedRow{rank, row})
 		size += int64(len(row)) + 48
-		o.most = max(o.most, datum.TupleElements(row))
+		o.maxElements = max(o.maxElements, datum.TupleElements(row))
 	}
-	arrays := int64(o.most-most) * datum.SlotBytes
+	arrays := int64(o.maxElements-most) * datum.SlotBytes
 	if w.tx == nil {
-		o.held.Count(size + arrays)
+		o.held.ForceAdd(size + arrays)
 		return nil
 	}
 	if o.bytes += size; o.bytes > w.x.cfg.TransactionBytes {
@@ -72,26 +72,26 @@ func (w *writing) keep(ctx context.Context, g group, result *command.Result) err
 }
 
 // returning returns the RETURNING rows in statement order, cut to the given number of columns.
-func (o *output) returning(columns int) operator.Rows {
-	slices.SortStableFunc(o.rows, func(a, b returned) int { return a.rank - b.rank })
-	r := &encodedRows{width: columns + o.placed + o.key + o.told, rows: make([][]byte, len(o.rows))}
+func (o *writeOutput) returning(columns int) operator.Rows {
+	slices.SortStableFunc(o.rows, func(a, b returnedRow) int { return a.rank - b.rank })
+	r := &encodedRows{width: columns + o.placementColumns + o.keyColumns + o.constraintColumns, rows: make([][]byte, len(o.rows))}
 	for i := range o.rows {
 		r.rows[i] = o.rows[i].row
 	}
 	if r.width > columns {
-		return operator.Cut(r, columns)
+		return operator.TrimColumns(r, columns)
 	}
 	return r
 }
 
 // release notifies the oracle of deleted objects that have directory entries. The oracle keeps an entry if its
 // object exists after all.
-func (w *writing) release(g group, result *command.Result) {
+func (w *writeOperation) release(g partitionBatch, result *command.Result) {
 	if w.cmd.Kind != command.Delete || result.Affected == 0 || w.table.Grouped() {
 		return
 	}
 	var ids []object.ID
-	if w.output.key > 0 {
+	if w.output.keyColumns > 0 {
 		for _, row := range result.Rows {
 			if id, _, err := w.output.idOf(w.table, row); err == nil {
 				ids = append(ids, id)
@@ -110,9 +110,9 @@ func (w *writing) release(g group, result *command.Result) {
 
 // relocationCandidates tracks the objects that a write has updated, if the table's placement policy must be asked
 // about them again.
-type updates struct {
+type relocationCandidates struct {
 	// enabled is true if the write sets a column that can trigger relocation.
-	matter bool
+	enabled bool
 	// ids lists the updated objects. In a transaction they are tracked by the read/write set instead.
 	ids []object.ID
 	// asPlaced reports whether an object still matches the placement that the policy has just chosen for it, and so
@@ -121,14 +121,14 @@ type updates struct {
 }
 
 // noteUpdates records the objects that a partition has updated, for relocation.
-func (w *writing) noteUpdates(g group, result *command.Result) {
+func (w *writeOperation) noteUpdates(g partitionBatch, result *command.Result) {
 	u := &w.updates
 	switch {
-	case !u.matter || w.tx != nil || result.Affected == 0:
-	case w.output.key > 0:
+	case !u.enabled || w.tx != nil || result.Affected == 0:
+	case w.output.keyColumns > 0:
 		for _, row := range result.Rows {
 			id, values, err := w.output.idOf(w.table, row)
-			if err == nil && (u.asPlaced == nil || !u.asPlaced(id, values[len(values)-w.output.placed:])) {
+			if err == nil && (u.asPlaced == nil || !u.asPlaced(id, values[len(values)-w.output.placementColumns:])) {
 				u.ids = append(u.ids, id)
 			}
 		}
@@ -143,15 +143,15 @@ func (w *writing) noteUpdates(g group, result *command.Result) {
 
 // idOf decodes an output row that includes the primary key. It returns the object id and the columns before the
 // key.
-func (o *output) idOf(t *catalog.Table, row []byte) (object.ID, []datum.Datum, error) {
+func (o *writeOutput) idOf(t *catalog.Table, row []byte) (object.ID, []datum.Datum, error) {
 	values, err := datum.DecodeTuple(row, nil)
 	if err != nil {
 		return "", nil, internalError("invalid row from partition: %w", err)
 	}
-	n := len(values) - o.key - o.told
+	n := len(values) - o.keyColumns - o.constraintColumns
 	if n < 0 {
 		return "", nil, internalError("row from partition is too short")
 	}
-	id, err := plan.KeyOf(t, values[n:n+o.key])
+	id, err := plan.KeyOf(t, values[n:n+o.keyColumns])
 	return id, values[:n], err
 }

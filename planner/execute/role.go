@@ -10,7 +10,7 @@ import (
 // changeRoles creates, alters and drops roles, after checking that the current role may do so.
 func (e *Execution) changeRoles(ctx context.Context, c *plan.ChangeRoles) error {
 	if e.settings.Actor != nil {
-		if err := e.catalog().MayChangeRoles(e.settings.Actor().Role, &c.Change); err != nil {
+		if err := e.catalog().CheckRoleChange(e.settings.Actor().Role, &c.Change); err != nil {
 			return err
 		}
 	}
@@ -23,22 +23,22 @@ func (e *Execution) changeRoles(ctx context.Context, c *plan.ChangeRoles) error 
 		}
 	}
 	if len(c.Change.Set)+len(c.Change.Drop)+len(c.Change.Settings) > 0 {
-		if err := e.changed(ctx, e.schema().ChangeRoles(ctx, c.Change)); err != nil {
+		if err := e.finishSchemaChange(ctx, e.schema().ChangeRoles(ctx, c.Change)); err != nil {
 			return err
 		}
 	}
-	return e.tell(c.Notices)
+	return e.sendNotices(c.Notices)
 }
 
 // grant executes GRANT and REVOKE.
 func (e *Execution) grant(ctx context.Context, g *plan.Grant) error {
 	if len(g.Change.Set) > 0 {
-		if err := e.changed(ctx, e.schema().ChangeEntries(ctx, g.Change)); err != nil {
+		if err := e.finishSchemaChange(ctx, e.schema().ChangeEntries(ctx, g.Change)); err != nil {
 			return err
 		}
 	}
 	if len(g.Defaults.Set) > 0 {
-		if err := e.changed(ctx, e.schema().ChangeRoles(ctx, g.Defaults)); err != nil {
+		if err := e.finishSchemaChange(ctx, e.schema().ChangeRoles(ctx, g.Defaults)); err != nil {
 			return err
 		}
 	}

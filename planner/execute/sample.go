@@ -40,7 +40,7 @@ func (x *Executor) Statistics() *statistics.Cache { return x.statistics }
 
 // statisticsOf samples a table and computes its statistics. It is a statistics.Sampler.
 func (x *Executor) statisticsOf(ctx context.Context, t *catalog.Table, rows float64, stale bool) (_ *statistics.Table, err error) {
-	defer x.caught(&err)
+	defer x.recoverPanic(&err)
 	staleness := int64(0)
 	if stale {
 		staleness = sampleStaleness
@@ -49,11 +49,11 @@ func (x *Executor) statisticsOf(ctx context.Context, t *catalog.Table, rows floa
 	if err != nil {
 		return nil, interrupted(ctx, err)
 	}
-	return statistics.Of(sample, rows, len(t.Columns), func() error { return context.Cause(ctx) })
+	return statistics.Compute(sample, rows, len(t.Columns), func() error { return context.Cause(ctx) })
 }
 
 // tableSampler reads a sample of a table's rows from all partitions.
-type sampling struct {
+type tableSampler struct {
 	x       *Executor
 	table   *catalog.Table
 	program []byte
@@ -65,7 +65,7 @@ type sampling struct {
 // sample reads runs of rows, starting at keys that are spread evenly over each partition's key range. Its cost does
 // not grow with the table.
 func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64) (statistics.Sample, error) {
-	var p command.Program
+	var p command.PushdownExpr
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		var x expr.Expr = expr.NewColumn(i, c.Type, c.Name)
@@ -74,7 +74,7 @@ func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64
 		}
 		p.Project = append(p.Project, x)
 	}
-	s := &sampling{x: x, table: t, program: command.EncodeProgram(&p), staleness: staleness}
+	s := &tableSampler{x: x, table: t, program: command.EncodePushdownExpr(&p), staleness: staleness}
 	parts := x.deps.Catalog.Catalog().Partitions
 	out := statistics.Sample{Whole: true}
 	for i := range parts {
@@ -99,7 +99,7 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 		return 0, err
 	}
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)},
-		Program: command.EncodeProgram(&command.Program{Aggregates: []*expr.Aggregate{count}})}
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})}
 	for _, p := range x.deps.Catalog.Catalog().Partitions {
 		chunk, err := x.read(ctx, nil, p.ID, t, read, nil)
 		for {
@@ -126,7 +126,7 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 }
 
 // partition samples about share rows from one partition. whole is true if these are all of its rows.
-func (s *sampling) partition(ctx context.Context, p object.PartitionID, share int) (runs [][][]datum.Datum, whole bool, err error) {
+func (s *tableSampler) partition(ctx context.Context, p object.PartitionID, share int) (runs [][][]datum.Datum, whole bool, err error) {
 	all := command.TableSpan(s.table.ID)
 	first, ended, err := s.run(ctx, p, all, share, false)
 	if err != nil || ended {
@@ -136,7 +136,7 @@ func (s *sampling) partition(ctx context.Context, p object.PartitionID, share in
 	if err != nil || len(last) == 0 || len(first) == 0 {
 		return nil, false, err
 	}
-	places, err := s.places(first[0], last[0], share/sampleRun)
+	places, err := s.startKeys(first[0], last[0], share/sampleRun)
 	if err != nil {
 		return nil, false, err
 	}
@@ -163,10 +163,10 @@ func (s *sampling) partition(ctx context.Context, p object.PartitionID, share in
 
 // run reads rows from the start of a span, or from its end if reverse is true. ended is true if the span has no
 // more rows.
-func (s *sampling) run(ctx context.Context, p object.PartitionID, span command.Span, most int, reverse bool) (rows [][]datum.Datum, ended bool, err error) {
+func (s *tableSampler) run(ctx context.Context, p object.PartitionID, span command.Span, most int, reverse bool) (rows [][]datum.Datum, ended bool, err error) {
 	chunk, err := s.x.read(ctx, nil, p, s.table, &command.Read{
 		Table: s.table.ID, Schema: s.table.Version, Spans: []command.Span{span}, Reverse: reverse,
-		Program: s.program, Limit: int64(most), MaxStaleness: s.staleness,
+		PushdownExpr: s.program, Limit: int64(most), MaxStaleness: s.staleness,
 	}, nil)
 	switch {
 	case err != nil:
@@ -192,7 +192,7 @@ func (s *sampling) run(ctx context.Context, p object.PartitionID, span command.S
 }
 
 // startKeys returns count keys between two rows, evenly spaced in the first key column in which the rows differ.
-func (s *sampling) places(first, last []datum.Datum, count int) ([]object.ID, error) {
+func (s *tableSampler) startKeys(first, last []datum.Datum, count int) ([]object.ID, error) {
 	for n, c := range s.table.PrimaryKey {
 		a, b := first[c], last[c]
 		if a.Kind() != datum.KindInt {
@@ -203,7 +203,7 @@ func (s *sampling) places(first, last []datum.Datum, count int) ([]object.ID, er
 		}
 		short := *s.table // a copy of the table whose key ends at this column
 		short.PrimaryKey = s.table.PrimaryKey[:n+1]
-		part := &sampling{table: &short}
+		part := &tableSampler{table: &short}
 		row := slices.Clone(first)
 		out := make([]object.ID, count)
 		for i := range out {
@@ -215,12 +215,12 @@ func (s *sampling) places(first, last []datum.Datum, count int) ([]object.ID, er
 		}
 		return out, nil
 	}
-	return s.placesByBytes(first, last, count)
+	return s.startKeysByBytes(first, last, count)
 }
 
 // startKeysByBytes is the fallback of startKeys for non-integer keys. It interpolates the first eight bytes after
 // the common prefix of the encoded keys.
-func (s *sampling) placesByBytes(first, last []datum.Datum, count int) ([]object.ID, error) {
+func (s *tableSampler) startKeysByBytes(first, last []datum.Datum, count int) ([]object.ID, error) {
 	from, err := s.key(first)
 	if err != nil {
 		return nil, err
@@ -247,7 +247,7 @@ func (s *sampling) placesByBytes(first, last []datum.Datum, count int) ([]object
 	return out, nil
 }
 
-func (s *sampling) key(row []datum.Datum) (object.ID, error) {
+func (s *tableSampler) key(row []datum.Datum) (object.ID, error) {
 	key := make([]datum.Datum, len(s.table.PrimaryKey))
 	for i, c := range s.table.PrimaryKey {
 		key[i] = row[c]

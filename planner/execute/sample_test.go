@@ -26,7 +26,7 @@ func TestAnalyze(t *testing.T) {
 		if rows, err := f.x.Analyze(context.Background(), table); err != nil || float64(rows) != c.rows {
 			t.Fatalf("%d rows, want %v: %v", rows, c.rows, err)
 		}
-		s := f.x.Statistics().Known(table)
+		s := f.x.Statistics().Peek(table)
 		if s == nil || f.x.Statistics().Version() == before {
 			t.Fatalf("%s has no statistics", c.table)
 		}

@@ -16,26 +16,26 @@ import (
 )
 
 // fetchResult is the result of fetching one chunk of a partitionStream.
-type fetched struct {
-	s     *stream
-	chunk *command.Chunk
+type fetchResult struct {
+	s     *partitionStream
+	chunk *command.ReadChunk
 	err   error
 }
 
 // partitionStream is the part of a scan that reads one partition. At most one chunk is prefetched while another is
 // being returned.
-type stream struct {
-	part    object.PartitionID
-	read    command.Read
-	cursor  command.Cursor // cursor for the next chunk; owned by the fetching goroutine
-	arrived chan fetched
-	flying  bool // a chunk is being fetched or is waiting in arrived
-	chunk   *command.Chunk
-	at      int
-	size    int64            // memory size of chunk
-	large   memory.Hold      // memory of an oversized prefetched chunk; owned by the fetching goroutine
-	told    bool             // the first chunk's change report was passed to the transaction
-	noted   *footprint.Range // the range read so far, for the transaction's read set
+type partitionStream struct {
+	part            object.PartitionID
+	read            command.Read
+	cursor          command.Cursor // cursor for the next chunk; owned by the fetching goroutine
+	arrived         chan fetchResult
+	inFlight        bool // a chunk is being fetched or is waiting in arrived
+	chunk           *command.ReadChunk
+	at              int
+	size            int64                   // memory size of chunk
+	large           memory.Reservation      // memory of an oversized prefetched chunk; owned by the fetching goroutine
+	changesReported bool                    // the first chunk's change report was passed to the transaction
+	readRange       *footprint.TrackedRange // the range read so far, for the transaction's read set
 }
 
 // scanRows reads key ranges from several partitions in parallel, all from one snapshot. The snapshot is released
@@ -43,52 +43,52 @@ type stream struct {
 type scanRows struct {
 	x       *Executor
 	run     *operator.Runtime
-	f       *facts
+	f       *execStats
 	tx      *Transaction // nil outside a transaction
 	table   *catalog.Table
 	width   int
-	streams []*stream
-	order   []command.Order // merge order; nil to return rows as they arrive
+	streams []*partitionStream
+	order   []command.SortKey // merge order; nil to return rows as they arrive
 	// provisional keeps the scan's reads out of the transaction's read set until addToReadSet is called.
-	draft   bool
-	drafts  *[]draftRead // collects the provisional reads; may be nil
-	inPlace bool         // see DecodeInPlace
+	provisional      bool
+	provisionalReads *[]provisionalRead // collects the provisional reads; may be nil
+	inPlace          bool               // see DecodeInPlace
 	// addsPartition appends a column with the source partition to each row.
-	tellsPartition bool
+	addsPartition bool
 	// home and useAllPartitions are set if the objects may share a home partition. home finds that partition for
 	// the single stream, and useAllPartitions replaces the stream with one per partition.
-	home       func(context.Context) (at object.PartitionID, nowhere bool)
-	everywhere func() error
+	home             func(context.Context) (at object.PartitionID, nowhere bool)
+	useAllPartitions func() error
 	// short is the plan's hint that the previous scan was short. It may be nil.
 	short   *atomic.Bool
 	scanned atomic.Int64 // number of objects that partitions have examined
 
-	begun  bool
-	life   context.Context // context of background fetches, from the first row until Close
-	cancel context.CancelFunc
-	wait   sync.WaitGroup
-	slots  chan struct{}
-	shared chan fetched // receives the chunks of all streams if order is nil
-	flying int
-	pinned Snapshot     // nil for the latest state of a single partition, and for stale reads
-	kept   bool         // true if pinned is the transaction's snapshot
-	unread atomic.Int32 // number of streams that have not yet read from pinned
-	reads  uint64       // the transaction's read counter after this scan's latest read
-	behind bool         // the transaction's other reads may not be valid at the scan's instant
-	now    *stream      // the stream whose chunk is being returned
-	row    []datum.Datum
-	merged operator.Rows // merges the streams in order; nil until first used
-	held   *memory.Hold  // the execution's memory
-	size   int64         // bytes that this scan has charged to held
+	begun           bool
+	fetchCtx        context.Context // context of background fetches, from the first row until Close
+	cancel          context.CancelFunc
+	wait            sync.WaitGroup
+	slots           chan struct{}
+	shared          chan fetchResult // receives the chunks of all streams if order is nil
+	inFlight        int
+	pinned          Snapshot         // nil for the latest state of a single partition, and for stale reads
+	txnSnapshot     bool             // true if pinned is the transaction's snapshot
+	unread          atomic.Int32     // number of streams that have not yet read from pinned
+	reads           uint64           // the transaction's read counter after this scan's latest read
+	needsValidation bool             // the transaction's other reads may not be valid at the scan's instant
+	current         *partitionStream // the stream whose chunk is being returned
+	row             []datum.Datum
+	merged          operator.Rows       // merges the streams in order; nil until first used
+	held            *memory.Reservation // the execution's memory
+	size            int64               // bytes that this scan has charged to held
 
 	fetchers *memory.Account // always empty; fetching goroutines open their own accounts from it
 }
 
 // scan returns a scan of key ranges in the given partitions.
-func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order []command.Order, parts []object.PartitionID) *scanRows {
-	r := &scanRows{x: e.x, run: &e.run, f: e.facts, tx: e.tx, table: t, width: width, order: order, held: &e.held}
+func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order []command.SortKey, parts []object.PartitionID) *scanRows {
+	r := &scanRows{x: e.x, run: &e.run, f: e.stats, tx: e.tx, table: t, width: width, order: order, held: &e.held}
 	for _, p := range parts {
-		s := &stream{part: p, read: read}
+		s := &partitionStream{part: p, read: read}
 		s.read.Context.Reseed(uint64(p))
 		r.streams = append(r.streams, s)
 	}
@@ -96,10 +96,10 @@ func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order [
 }
 
 // useSnapshot makes the scan read a snapshot of its statement or transaction. If s is nil, the scan takes its own.
-func (r *scanRows) from(s *KeptSnapshot) {
+func (r *scanRows) useSnapshot(s *SharedSnapshot) {
 	if s != nil {
-		r.pinned, r.kept = s, !s.single
-		if r.kept {
+		r.pinned, r.txnSnapshot = s, !s.perStatement
+		if r.txnSnapshot {
 			r.tx = nil // a snapshot transaction records no reads and has no writes
 		}
 	}
@@ -111,7 +111,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 	if len(r.streams) == 0 {
 		return nil
 	}
-	if r.everywhere != nil {
+	if r.useAllPartitions != nil {
 		if err := r.atHome(ctx); err != nil || len(r.streams) <= 1 {
 			return err
 		}
@@ -131,15 +131,15 @@ func (r *scanRows) begin(ctx context.Context) error {
 		if err := r.hold(ctx, int64(len(parts)*r.x.cfg.ChunkBytes)); err != nil {
 			return err
 		}
-		r.fetchers = r.held.Account.Beside()
+		r.fetchers = r.held.Account.OpenSibling()
 	}
-	r.life, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	r.fetchCtx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	r.slots = make(chan struct{}, r.x.cfg.Parallelism)
-	r.shared = make(chan fetched, len(r.streams))
+	r.shared = make(chan fetchResult, len(r.streams))
 	for _, s := range r.streams {
 		s.arrived = r.shared
 		if r.order != nil {
-			s.arrived = make(chan fetched, 1)
+			s.arrived = make(chan fetchResult, 1)
 		}
 		if r.tx != nil {
 			var err error
@@ -164,8 +164,8 @@ func (r *scanRows) begin(ctx context.Context) error {
 	if r.tx == nil {
 		return nil
 	}
-	r.reads = r.tx.print.Reads()
-	if r.draft {
+	r.reads = r.tx.readWriteSet.Reads()
+	if r.provisional {
 		return nil
 	}
 	return r.finishBegin(ctx, parts)
@@ -179,19 +179,19 @@ const shortScan = 512
 func (r *scanRows) fetchAll(ctx context.Context) {
 	last := len(r.streams) - 1
 	for _, s := range r.streams[:last] {
-		if r.short != nil && r.short.Load() && r.scanned.Load() <= shortScan && r.x.deps.Partitions.Near(s.part) {
-			r.fetchHere(ctx, s)
+		if r.short != nil && r.short.Load() && r.scanned.Load() <= shortScan && r.x.deps.Partitions.LeadsLocally(s.part) {
+			r.fetchInline(ctx, s)
 		} else {
 			r.fetch(s)
 		}
 	}
-	r.fetchHere(ctx, r.streams[last]) // the caller would only wait otherwise
+	r.fetchInline(ctx, r.streams[last]) // the caller would only wait otherwise
 }
 
 // gather waits for the first chunk of every partition. No row is returned before that, so the statement can be
 // restarted if a partition's pinned state is gone or is older than the table's descriptor.
 func (r *scanRows) gather(ctx context.Context) error {
-	all := make([]fetched, 0, len(r.streams))
+	all := make([]fetchResult, 0, len(r.streams))
 	for _, s := range r.streams {
 		select {
 		case got := <-s.arrived:
@@ -204,12 +204,12 @@ func (r *scanRows) gather(ctx context.Context) error {
 		switch {
 		case got.err != nil:
 			return got.err
-		case got.chunk.Refusal != nil || got.chunk.Conflict != nil:
+		case got.chunk.Rejection != nil || got.chunk.Conflict != nil:
 			return r.note(ctx, got.s, got.chunk)
 		}
 	}
 	for _, got := range all {
-		r.tell(got.s, got.chunk)
+		r.reportChanges(got.s, got.chunk)
 	}
 	for _, got := range all { // an error counts only if earlier reads are still valid
 		if got.chunk.Err != nil {
@@ -226,58 +226,58 @@ func (r *scanRows) gather(ctx context.Context) error {
 }
 
 // fetch fetches a stream's next chunk in the background. The stream's channel must have space for the result.
-func (r *scanRows) fetch(s *stream) {
+func (r *scanRows) fetch(s *partitionStream) {
 	r.wait.Add(1)
-	s.flying = true
-	r.flying++
+	s.inFlight = true
+	r.inFlight++
 	go func() {
 		defer r.wait.Done()
 		growStack()
-		r.get(r.life, s)
+		r.get(r.fetchCtx, s)
 	}()
 }
 
 // fetchInline is like fetch, but runs on the caller's goroutine.
-func (r *scanRows) fetchHere(ctx context.Context, s *stream) {
-	s.flying = true
-	r.flying++
+func (r *scanRows) fetchInline(ctx context.Context, s *partitionStream) {
+	s.inFlight = true
+	r.inFlight++
 	r.get(ctx, s)
 }
 
-func (r *scanRows) get(ctx context.Context, s *stream) {
+func (r *scanRows) get(ctx context.Context, s *partitionStream) {
 	select {
 	case r.slots <- struct{}{}:
 		defer func() { <-r.slots }()
 	case <-ctx.Done():
-		s.arrived <- fetched{s: s, err: context.Cause(ctx)}
+		s.arrived <- fetchResult{s: s, err: context.Cause(ctx)}
 		return
 	}
 	chunk, err := r.chunk(ctx, s)
 	if err == nil {
 		err = r.holdLarge(ctx, s, chunk)
 	}
-	s.arrived <- fetched{s, chunk, err}
+	s.arrived <- fetchResult{s, chunk, err}
 }
 
 // holdLarge charges the memory of a prefetched chunk if large rows make it exceed the scan's reservation.
-func (r *scanRows) holdLarge(ctx context.Context, s *stream, chunk *command.Chunk) error {
+func (r *scanRows) holdLarge(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
 	size := chunkBytes(chunk)
 	if size <= max(2*int64(r.x.cfg.ChunkBytes), memory.SmallBytes) {
 		return nil
 	}
-	s.large.Account = r.fetchers.Beside()
+	s.large.Account = r.fetchers.OpenSibling()
 	return s.large.Add(ctx, size)
 }
 
 // release releases the memory that holdLarge charged.
-func (s *stream) release() {
+func (s *partitionStream) release() {
 	s.large.Release()
 	s.large.Account.Close()
 }
 
 // chunk asks a partition for a stream's next chunk.
-func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, err error) {
-	defer r.x.caught(&err)
+func (r *scanRows) chunk(ctx context.Context, s *partitionStream) (chunk *command.ReadChunk, err error) {
+	defer r.x.recoverPanic(&err)
 	if s.cursor.IsZero() {
 		chunk, err = r.x.read(ctx, r.pinned, s.part, r.table, &s.read, r.f)
 		if r.pinned != nil && r.unread.Add(-1) == 0 {
@@ -289,12 +289,12 @@ func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, 
 		}
 	}
 	switch {
-	case err != nil && r.kept:
+	case err != nil && r.txnSnapshot:
 		return nil, r.lostSnapshot(ctx, s.part, err)
-	case errors.Is(err, errPinned):
-		return nil, restarts(errImpatient("it has not received the table's descriptor"))
+	case errors.Is(err, errSnapshotTooOld):
+		return nil, markRestartable(errRetryBudgetExhausted("it has not received the table's descriptor"))
 	case err != nil:
-		return nil, lost(ctx, err)
+		return nil, readError(ctx, err)
 	}
 	s.cursor = chunk.Cursor
 	r.scanned.Add(chunk.Scanned)
@@ -302,15 +302,15 @@ func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, 
 }
 
 // receive waits for a chunk of s, or of any stream if s is nil.
-func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
+func (r *scanRows) receive(ctx context.Context, s *partitionStream) (*partitionStream, error) {
 	from := r.shared
 	if s != nil {
 		from = s.arrived
 	}
 	select {
 	case got := <-from:
-		got.s.flying = false
-		r.flying--
+		got.s.inFlight = false
+		r.inFlight--
 		got.s.release()
 		if got.err != nil {
 			return nil, got.err
@@ -318,7 +318,7 @@ func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
 		if err := r.note(ctx, got.s, got.chunk); err != nil {
 			return nil, err
 		}
-		if err := r.show(ctx, got.s, got.chunk); err != nil {
+		if err := r.setChunk(ctx, got.s, got.chunk); err != nil {
 			return nil, err
 		}
 		if !got.s.cursor.IsZero() {
@@ -331,7 +331,7 @@ func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
 }
 
 // setChunk replaces a stream's current chunk and adjusts the charged memory.
-func (r *scanRows) show(ctx context.Context, s *stream, chunk *command.Chunk) error {
+func (r *scanRows) setChunk(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
 	size := chunkBytes(chunk)
 	err := r.hold(ctx, size-s.size)
 	if err == nil {
@@ -349,7 +349,7 @@ func (r *scanRows) hold(ctx context.Context, bytes int64) error {
 }
 
 // chunkBytes returns the memory size of a chunk's rows.
-func chunkBytes(c *command.Chunk) int64 { return rowsBytes(c.Rows) }
+func chunkBytes(c *command.ReadChunk) int64 { return rowsBytes(c.Rows) }
 
 // rowsBytes returns the memory size of encoded rows, plus the memory needed to decode the arrays of the largest
 // one.
@@ -363,13 +363,13 @@ func rowsBytes(rows [][]byte) int64 {
 
 // advance ensures that a stream has an unread row, fetching chunks as needed. It returns false at the end of the
 // stream.
-func (r *scanRows) advance(ctx context.Context, s *stream) (bool, error) {
+func (r *scanRows) advance(ctx context.Context, s *partitionStream) (bool, error) {
 	for {
 		if s.chunk != nil && s.at < len(s.chunk.Rows) {
 			return true, nil
 		}
 		switch {
-		case s.flying:
+		case s.inFlight:
 			if _, err := r.receive(ctx, s); err != nil {
 				return false, err
 			}
@@ -381,7 +381,7 @@ func (r *scanRows) advance(ctx context.Context, s *stream) (bool, error) {
 				err = r.note(ctx, s, chunk)
 			}
 			if err == nil {
-				err = r.show(ctx, s, chunk)
+				err = r.setChunk(ctx, s, chunk)
 			}
 			if err != nil {
 				return false, err
@@ -400,8 +400,8 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	case len(r.streams) == 0:
 		return nil, false, nil
 	case len(r.streams) == 1:
-		r.now = r.streams[0]
-		if ok, err := r.advance(ctx, r.now); !ok {
+		r.current = r.streams[0]
+		if ok, err := r.advance(ctx, r.current); !ok {
 			return nil, false, err
 		}
 		return r.take(ctx)
@@ -415,33 +415,33 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 		return r.merged.Next(ctx)
 	}
-	for r.now == nil || r.now.at >= len(r.now.chunk.Rows) {
-		if r.flying == 0 {
+	for r.current == nil || r.current.at >= len(r.current.chunk.Rows) {
+		if r.inFlight == 0 {
 			return nil, false, nil
 		}
 		var err error
-		if r.now, err = r.receive(ctx, nil); err != nil {
+		if r.current, err = r.receive(ctx, nil); err != nil {
 			return nil, false, err
 		}
 	}
 	return r.take(ctx)
 }
 
-// DecodeInPlace implements operator.Encoded.
+// DecodeInPlace implements operator.InPlaceDecoder.
 func (r *scanRows) DecodeInPlace() { r.inPlace = true }
 
 // take decodes the next row of the current stream.
 func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
 	var err error
-	r.row, err = r.decode(ctx, r.now, r.row)
+	r.row, err = r.decode(ctx, r.current, r.row)
 	return r.row, err == nil, err
 }
 
 // decode decodes the next row of a stream, reusing the buffer room.
-func (r *scanRows) decode(ctx context.Context, s *stream, room []datum.Datum) ([]datum.Datum, error) {
+func (r *scanRows) decode(ctx context.Context, s *partitionStream, room []datum.Datum) ([]datum.Datum, error) {
 	row, err := decodeRow(ctx, s.chunk.Rows[s.at], room, r.width, r.inPlace)
 	s.at++
-	if r.tellsPartition {
+	if r.addsPartition {
 		row = append(row, datum.NewInt(int64(s.part)))
 	}
 	return row, err
@@ -450,7 +450,7 @@ func (r *scanRows) decode(ctx context.Context, s *stream, room []datum.Datum) ([
 // streamRows adapts one partitionStream as an input of an ordered merge.
 type streamRows struct {
 	scan   *scanRows
-	stream *stream
+	stream *partitionStream
 	row    []datum.Datum
 }
 
@@ -484,6 +484,6 @@ func (r *scanRows) Close() {
 			r.x.deps.Partitions.CloseCursor(s.part, s.cursor)
 		}
 	}
-	r.streams, r.flying, r.now, r.begun = nil, 0, nil, true
+	r.streams, r.inFlight, r.current, r.begun = nil, 0, nil, true
 	_ = r.hold(context.Background(), -r.size) // releasing memory cannot fail
 }

@@ -18,7 +18,7 @@ func TestScanAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.Catalog(), Policies: f.w})
+	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w})
 	if err != nil {
 		t.Fatal(err)
 	}

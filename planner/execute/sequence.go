@@ -16,15 +16,15 @@ func (x *Executor) NextValue(ctx context.Context, tx *Transaction, sequence obje
 }
 
 // RestartSequence sets the position of a sequence.
-func (x *Executor) RestartSequence(ctx context.Context, tx *Transaction, sequence object.OID, to catalog.Position) error {
+func (x *Executor) RestartSequence(ctx context.Context, tx *Transaction, sequence object.OID, to catalog.SequencePosition) error {
 	return schemaError(ctx, x.sequences(tx).RestartSequence(ctx, sequence, to))
 }
 
 // SequencePosition returns the position of a sequence.
-func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequence object.OID) (catalog.Position, error) {
+func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequence object.OID) (catalog.SequencePosition, error) {
 	p, err := x.sequences(tx).SequencePosition(ctx, sequence)
 	if err != nil {
-		err = x.unasked(ctx, err)
+		err = x.oracleError(ctx, err)
 	}
 	return p, err
 }
@@ -40,7 +40,7 @@ func (e *Execution) sequencesFit(ctx context.Context, set []catalog.Definition) 
 		if err != nil {
 			return err
 		}
-		if err := s.Within("RESTART", p.Last); err != nil {
+		if err := s.CheckBounds("RESTART", p.Last); err != nil {
 			return err
 		}
 	}
@@ -49,17 +49,17 @@ func (e *Execution) sequencesFit(ctx context.Context, set []catalog.Definition) 
 
 // sequences returns the sequences that are visible to tx, which may be nil.
 func (x *Executor) sequences(tx *Transaction) Sequences {
-	if tx != nil && tx.draft != nil {
-		return tx.draft
+	if tx != nil && tx.catalogTxn != nil {
+		return tx.catalogTxn
 	}
 	return x.deps.Sequences
 }
 
 // values allocates up to n consecutive values of a sequence.
-func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.OID, n int) (catalog.Block, error) {
+func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.OID, n int) (catalog.SequenceBlock, error) {
 	values, err := x.sequences(tx).AllocateSequence(ctx, sequence, n)
 	if err != nil {
-		err = x.unasked(ctx, err)
+		err = x.oracleError(ctx, err)
 	}
 	return values, err
 }
@@ -81,26 +81,26 @@ func (e *Execution) sequenceRow(ctx context.Context, sequence object.OID) ([][]d
 }
 
 // reservedSequenceValues holds the values of a column's sequence that a statement has allocated but not used yet.
-type drawn struct {
+type reservedSequenceValues struct {
 	column int
-	catalog.Block
+	catalog.SequenceBlock
 }
 
 // maxReservedValues limits the number of sequence values that a statement allocates at once.
-const maxDrawn = 1 << 14
+const maxReservedValues = 1 << 14
 
 // nextSerial returns the next value of a column's sequence. It allocates all the values that the statement needs at
 // once, so that its rows get consecutive values despite concurrent inserts.
-func (in *insertion) draw(ctx context.Context, column int) (int64, error) {
-	at := slices.IndexFunc(in.drawn, func(d drawn) bool { return d.column == column })
+func (in *insertExecution) nextSerial(ctx context.Context, column int) (int64, error) {
+	at := slices.IndexFunc(in.reserved, func(d reservedSequenceValues) bool { return d.column == column })
 	if at < 0 {
-		at = len(in.drawn)
-		in.drawn = append(in.drawn, drawn{column: column})
+		at = len(in.reserved)
+		in.reserved = append(in.reserved, reservedSequenceValues{column: column})
 	}
-	d := &in.drawn[at]
+	d := &in.reserved[at]
 	if d.N == 0 {
 		var err error
-		if d.Block, err = in.e.x.values(ctx, in.e.tx, in.n.Table.Columns[column].Sequence, min(in.serials(column), maxDrawn)); err != nil {
+		if d.SequenceBlock, err = in.e.x.values(ctx, in.e.tx, in.n.Table.Columns[column].Sequence, min(in.remainingSerials(column), maxReservedValues)); err != nil {
 			return 0, err
 		}
 	}
@@ -108,7 +108,7 @@ func (in *insertion) draw(ctx context.Context, column int) (int64, error) {
 }
 
 // remainingSerials counts the rows, from the current one on, that need a value from a column's sequence.
-func (in *insertion) serials(column int) (n int) {
+func (in *insertExecution) remainingSerials(column int) (n int) {
 	for _, row := range in.n.Rows[in.row:] {
 		if row[column] == nil {
 			n++

@@ -19,13 +19,13 @@ func (e *Execution) OpenSource(s plan.Stage) (operator.Rows, error) {
 		return e.openColocated(s)
 	case *plan.LockRows:
 		return e.openLockRows(s)
-	case *plan.Virtual:
+	case *plan.VirtualScan:
 		if s.Table.Kind == plan.CatalogRelation {
 			return &catalogRows{e: e, table: s.Table}, nil
 		}
 		return &virtualRows{e: e, table: s.Table}, nil
-	case *plan.Changed:
-		return &changedRows{e: e, root: s.Root}, nil
+	case *plan.ModifyingCTE:
+		return &modifyingCTERows{e: e, root: s.Root}, nil
 	case *plan.PlacementHistory:
 		return e.openHistory(s)
 	case *plan.CopyInput:
@@ -46,32 +46,32 @@ func (e *Execution) TableRows(ctx context.Context, t *catalog.Table) (int64, boo
 
 // openScan opens a read of a table from its partitions, by key or by key range.
 func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
-	later := s.Above != nil && e.locksLater(s.Above.Skips())
-	locks, draft := s.Lock != nil && !later, later && s.Draft && !e.tx.opts.ReadCommitted
+	later := s.LockedBy != nil && e.locksLater(s.LockedBy.SkipsLocked())
+	locks, draft := s.Lock != nil && !later, later && s.Provisional && !e.tx.opts.ReadCommitted
 	objects, err := e.objects(s.Access, locks)
 	if err != nil {
 		return nil, err
 	}
-	e.facts.resolved(len(objects.IDs), len(objects.Spans))
-	e.x.traffic.Note(s.Table, &objects)
+	e.stats.resolved(len(objects.IDs), len(objects.Spans))
+	e.x.traffic.Record(s.Table, &objects)
 	if e.traces() {
-		e.touch(s.Table, &objects, Touch{Kind: TouchRead})
+		e.touch(s.Table, &objects, ObjectAccess{Kind: AccessRead})
 	}
 	from := e.snapshotOf(s.Table)
 	if from != nil || s.Joined != nil || draft || locks && s.Order != nil {
-		objects = e.inSnapshot(s.Table, objects)
+		objects = e.idsAsRanges(s.Table, objects)
 	}
-	first, err := s.Limit.Needed(&e.env)
+	first, err := s.Limit.RowsNeeded(&e.env)
 	if err != nil {
 		return nil, err
 	}
 	read := command.Read{
 		Table: s.Table.ID, Schema: s.Table.Version, Reverse: s.Reverse,
-		Program: s.Program.Encoded, Context: e.context(&s.Program), Limit: first,
+		PushdownExpr: s.Program.Encoded, Context: e.context(&s.Program), Limit: first,
 		ChunkBytes: e.x.cfg.ChunkBytes,
 	}
 	if s.Filters != nil && (e.tx == nil || from != nil) { // a transaction would have to store the filters and send them at COMMIT
-		read.Context.Params = e.run.Filtered(s)
+		read.Context.Params = e.run.ParamsWithFilters(s)
 	}
 	if e.tx == nil {
 		read.MaxStaleness = e.settings.MaxStaleness.Milliseconds()
@@ -82,19 +82,19 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	switch {
 	case len(objects.IDs) > 0:
 		if e.point == nil {
-			e.point = new(keyRows)
+			e.point = new(pointReadRows)
 		}
 		r := e.point
 		if r.x != nil { // another scan of this statement is using e.point
-			r = new(keyRows)
+			r = new(pointReadRows)
 		}
-		if err := r.begin(e.env.Interrupt, e.x, e.facts, e.tx, s.Table, objects.IDs); err != nil {
+		if err := r.begin(e.env.Interrupt, e.x, e.stats, e.tx, s.Table, objects.IDs); err != nil {
 			return nil, err
 		}
 		r.read, r.width, r.held = read, s.Columns, &e.held
 		return r, nil
 	case len(objects.Spans) == 0:
-		return operator.None{}, nil
+		return operator.EmptyRows{}, nil
 	}
 	read.Spans, read.Lookup = objects.Spans, s.Access.Lookup.Resolve(&e.env)
 	order := s.Order
@@ -106,12 +106,12 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	scan.from(from)
+	scan.useSnapshot(from)
 	if draft {
-		scan.draft, scan.drafts = true, &e.drafts
+		scan.provisional, scan.provisionalReads = true, &e.provisionalReads
 	}
 	if s.Joined == nil {
-		scan.short = &s.Short
+		scan.short = &s.RecentlyShort
 	}
 	if s.Order != nil && order == nil { // each partition returns its top rows, unsorted
 		return e.run.Sort(scan, s.Order, first), nil
@@ -129,7 +129,7 @@ func (e *Execution) partitions() ([]object.PartitionID, error) {
 	for i := range parts {
 		parts[i] = snap.Partitions[i].ID
 	}
-	e.facts.takesPart(parts)
+	e.stats.recordPartitions(parts)
 	return parts, nil
 }
 
@@ -139,6 +139,6 @@ func (e *Execution) readable(t *catalog.Table) ([]object.PartitionID, error) {
 	if from == nil {
 		return e.partitions()
 	}
-	e.facts.takesPart(from.parts)
+	e.stats.recordPartitions(from.parts)
 	return from.parts, nil
 }

@@ -15,7 +15,7 @@ const maxTouches = 1 << 16
 func (e *Execution) traces() bool { return e.x.deps.Trace != nil }
 
 // touch records an access to each of the objects and ranges, using like as the template.
-func (e *Execution) touch(t *catalog.Table, objects *plan.Objects, like Touch) {
+func (e *Execution) touch(t *catalog.Table, objects *plan.ResolvedKeys, like ObjectAccess) {
 	like.Table = t
 	for _, id := range objects.IDs {
 		like.ID = id
@@ -31,7 +31,7 @@ func (e *Execution) touch(t *catalog.Table, objects *plan.Objects, like Touch) {
 	}
 }
 
-func (e *Execution) touched(t Touch) {
+func (e *Execution) touched(t ObjectAccess) {
 	if len(e.touches) < maxTouches {
 		e.touches = append(e.touches, t)
 	}
@@ -39,7 +39,7 @@ func (e *Execution) touched(t Touch) {
 
 // flushTrace reports the accesses of a finished statement to the tracer. In a transaction they are buffered until
 // commit.
-func (e *Execution) told() {
+func (e *Execution) flushTrace() {
 	touches := e.touches
 	e.touches = nil
 	switch {
@@ -53,7 +53,7 @@ func (e *Execution) told() {
 
 // constantAssignments returns the columns that an update sets to values that do not depend on the row, and those
 // values.
-func (e *Execution) sets(p *plan.Program) (columns []int, values []datum.Datum) {
+func (e *Execution) constantAssignments(p *plan.PushdownExpr) (columns []int, values []datum.Datum) {
 	if p.Volatile {
 		return nil, nil
 	}

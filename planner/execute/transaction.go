@@ -46,11 +46,11 @@ type TransactionOptions struct {
 // error, even after a rollback to a savepoint. Other statement errors leave the transaction as it was before the
 // statement. It is up to the session to require a ROLLBACK or ROLLBACK TO after them.
 type Transaction struct {
-	x     *Executor
-	opts  TransactionOptions
-	print *footprint.Footprint
+	x            *Executor
+	opts         TransactionOptions
+	readWriteSet *footprint.ReadWriteSet
 	// catalogVersion is the version of the node's catalog when the latest statement began.
-	entered uint64
+	catalogVersion uint64
 	// failed is the error that prevents the transaction from continuing, or nil. ended is true after commit or
 	// rollback.
 	failed error
@@ -59,20 +59,20 @@ type Transaction struct {
 	conflicted bool
 	// singleStatement is true if the transaction consists of one statement, so the client has not seen any of its
 	// reads.
-	single bool
+	singleStatement bool
 	// neverWrites is true if the transaction cannot become writable again. It then reads snapshot, starting with
 	// its first statement.
-	readsOnly bool
-	snapshot  *KeptSnapshot
+	neverWrites bool
+	snapshot    *SharedSnapshot
 	// readsNewest is true once a statement has started without a snapshot. That statement may be a cursor that has
 	// not read anything yet.
 	readsNewest bool
 
-	locks    rowLocks
-	lockTime time.Duration // lock_timeout of the latest statement
+	locks       rowLocks
+	lockTimeout time.Duration // lock_timeout of the latest statement
 
-	draft Draft // nil until the transaction changes the schema
-	marks []int // position of catalogTxn at each savepoint
+	catalogTxn CatalogTxn // nil until the transaction changes the schema
+	marks      []int      // position of catalogTxn at each savepoint
 	// installed holds, for each table that catalogTxn has changed, the descriptor version that all partitions have
 	// received.
 	installed map[object.TableID]object.SchemaVersion
@@ -84,25 +84,25 @@ type Transaction struct {
 	modes         constraintModes
 	savedModes    []constraintModes // value of modes at each savepoint
 
-	loads loads
+	bulkLoads bulkLoadSet
 	// rekeyedIDs holds the new ids of rows whose primary key changed, because these ids may have inherited pins. It
 	// includes changes that were rolled back to a savepoint.
-	heirs     []object.ID
-	heirBytes int64
+	rekeyedIDs   []object.ID
+	rekeyedBytes int64
 
-	touches []Touch     // accesses to report to Dependencies.Trace
-	held    memory.Hold // memory charged for readWriteSet
-	events  notify.Events
+	touches []ObjectAccess     // accesses to report to Dependencies.Trace
+	held    memory.Reservation // memory charged for readWriteSet
+	events  notify.EventBuffer
 }
 
 // Events returns the LISTEN and NOTIFY actions that take effect when the transaction commits.
-func (t *Transaction) Events() *notify.Events { return &t.events }
+func (t *Transaction) Events() *notify.EventBuffer { return &t.events }
 
 // Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	setDefault(&opts.MaxBytes, x.cfg.TransactionBytes)
-	return &Transaction{x: x, opts: opts, print: footprint.New(opts.MaxBytes), readsOnly: opts.ReadOnly, entered: x.deps.Catalog.Catalog().Version,
-		held: memory.Hold{Account: opts.Memory}, events: notify.Events{Memory: memory.Hold{Account: opts.Memory}}}
+	return &Transaction{x: x, opts: opts, readWriteSet: footprint.New(opts.MaxBytes), neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version,
+		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 }
 
 // maxSavepoints limits the number of savepoints that a transaction can have at one time.
@@ -123,30 +123,30 @@ func (t *Transaction) ID() object.TransactionID { return t.owner() }
 func (t *Transaction) Unlock() {
 	if !t.locks.owner.IsZero() {
 		t.x.deps.Partitions.Unlock(t.locks.owner)
-		t.x.uses.Leave(t.locks.owner)
-		t.locks = rowLocks{savepoints: make([]int, len(t.locks.savepoints)), relies: t.locks.relies, upholds: t.locks.upholds, lost: true}
+		t.x.tableLocks.Release(t.locks.owner)
+		t.locks = rowLocks{savepoints: make([]int, len(t.locks.savepoints)), clientRelies: t.locks.clientRelies, foreignKeyRelies: t.locks.foreignKeyRelies, lost: true}
 	}
 }
 
 // end releases all resources of the transaction.
 func (t *Transaction) end() {
 	t.ended = true
-	if t.draft != nil {
-		t.draft.Rollback()
-		t.draft = nil
+	if t.catalogTxn != nil {
+		t.catalogTxn.Rollback()
+		t.catalogTxn = nil
 	}
 	if t.snapshot != nil {
-		t.snapshot.leave()
+		t.snapshot.unref()
 		t.snapshot = nil
 	}
 	t.Unlock()
-	if len(t.heirs) > 0 { // the oracle keeps the entries of objects that exist
-		t.x.deps.Directory.Release(t.heirs)
-		t.heirs, t.heirBytes = nil, 0
+	if len(t.rekeyedIDs) > 0 { // the oracle keeps the entries of objects that exist
+		t.x.deps.Directory.Release(t.rekeyedIDs)
+		t.rekeyedIDs, t.rekeyedBytes = nil, 0
 	}
-	t.print, t.touches = footprint.New(t.opts.MaxBytes), nil
+	t.readWriteSet, t.touches = footprint.New(t.opts.MaxBytes), nil
 	t.deferred, t.checked, t.deferredBytes = nil, nil, 0
-	t.loads.close()
+	t.bulkLoads.close()
 	t.held.Release()
 	t.events.Memory.Release()
 }
@@ -154,7 +154,7 @@ func (t *Transaction) end() {
 // Savepoint creates a savepoint, which hides any earlier one with the same name. It fails with 54000 if there are
 // too many.
 func (t *Transaction) Savepoint(name string) error {
-	if t.print.Savepoints() >= maxSavepoints {
+	if t.readWriteSet.Savepoints() >= maxSavepoints {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction can have at most %d savepoints", maxSavepoints)
 	}
 	t.mark(name)
@@ -162,7 +162,7 @@ func (t *Transaction) Savepoint(name string) error {
 }
 
 func (t *Transaction) mark(name string) {
-	t.print.Savepoint(name)
+	t.readWriteSet.Savepoint(name)
 	t.locks.savepoints = append(t.locks.savepoints, len(t.locks.order))
 	t.savedModes = append(t.savedModes, t.modes)
 	t.markSchema()
@@ -171,7 +171,7 @@ func (t *Transaction) mark(name string) {
 
 // withSavepoint calls write and rolls back its changes if it fails, so that a restarted statement does not see its
 // own rows.
-func (t *Transaction) wholly(write func() error) error {
+func (t *Transaction) withSavepoint(write func() error) error {
 	const name = "\x00" // clients cannot use this name
 	t.mark(name)
 	err := write()
@@ -186,31 +186,31 @@ func (t *Transaction) wholly(write func() error) error {
 // removes later savepoints. The savepoint itself remains, and so does the read set. It fails with 3B001 if the
 // savepoint does not exist.
 func (t *Transaction) RollbackTo(name string) error {
-	if !t.print.RollbackTo(name) {
+	if !t.readWriteSet.RollbackTo(name) {
 		return errNoSavepoint(name)
 	}
-	t.unlockSince(t.print.Savepoints())
-	t.loads.rollbackTo(t.print.Savepoints())
-	t.deferAgain(t.print.Savepoints())
-	t.savedModes = t.savedModes[:t.print.Savepoints()]
+	t.unlockSince(t.readWriteSet.Savepoints())
+	t.bulkLoads.rollbackTo(t.readWriteSet.Savepoints())
+	t.deferAgain(t.readWriteSet.Savepoints())
+	t.savedModes = t.savedModes[:t.readWriteSet.Savepoints()]
 	t.modes = t.savedModes[len(t.savedModes)-1]
-	t.backToMark()
-	t.events.RollbackTo(t.print.Savepoints())
+	t.rollBackSchemaToSavepoint()
+	t.events.RollbackTo(t.readWriteSet.Savepoints())
 	return nil
 }
 
 // Release removes the latest savepoint with the given name and all later ones, keeping their writes. It fails with
 // 3B001 if the savepoint does not exist.
 func (t *Transaction) Release(name string) error {
-	if !t.print.Release(name) {
+	if !t.readWriteSet.Release(name) {
 		return errNoSavepoint(name)
 	}
-	t.locks.savepoints = t.locks.savepoints[:t.print.Savepoints()]
-	t.marks = t.marks[:t.print.Savepoints()]
-	t.loads.release(t.print.Savepoints())
-	t.releaseChecked(t.print.Savepoints())
-	t.savedModes = t.savedModes[:t.print.Savepoints()]
-	t.events.Release(t.print.Savepoints())
+	t.locks.savepoints = t.locks.savepoints[:t.readWriteSet.Savepoints()]
+	t.marks = t.marks[:t.readWriteSet.Savepoints()]
+	t.bulkLoads.release(t.readWriteSet.Savepoints())
+	t.releaseChecked(t.readWriteSet.Savepoints())
+	t.savedModes = t.savedModes[:t.readWriteSet.Savepoints()]
+	t.events.Release(t.readWriteSet.Savepoints())
 	return nil
 }
 
@@ -221,7 +221,7 @@ func errNoSavepoint(name string) error {
 // Empty reports whether the transaction has not read, written or locked anything yet, so that SET TRANSACTION is
 // still allowed.
 func (t *Transaction) Empty() bool {
-	return t.print.Empty() && t.loads.none() && len(t.locks.grants) == 0 && t.snapshot == nil && t.draft == nil
+	return t.readWriteSet.Empty() && t.bulkLoads.none() && len(t.locks.grants) == 0 && t.snapshot == nil && t.catalogTxn == nil
 }
 
 // ReadOnly reports whether the transaction is currently read-only.
@@ -231,8 +231,8 @@ func (t *Transaction) ReadOnly() bool { return t.opts.ReadOnly }
 // rolled back later.
 func (t *Transaction) SetReadOnly(on bool) {
 	t.opts.ReadOnly = on
-	if t.print.Savepoints() == 0 {
-		t.readsOnly = on
+	if t.readWriteSet.Savepoints() == 0 {
+		t.neverWrites = on
 	}
 }
 
@@ -244,30 +244,30 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	case t.ended:
 		return internalError("cannot execute a statement in a transaction that has ended")
 	}
-	if t.draft != nil && t.draft.Failed() != nil {
-		return t.fail(t.draft.Failed())
+	if t.catalogTxn != nil && t.catalogTxn.Failed() != nil {
+		return t.fail(t.catalogTxn.Failed())
 	}
-	t.entered = t.x.deps.Catalog.Catalog().Version
-	t.lockTime, t.locks.fromLast, t.locks.forNext = settings.LockTimeout, t.locks.forNext, 0
+	t.catalogVersion = t.x.deps.Catalog.Catalog().Version
+	t.lockTimeout, t.locks.keptFromLastAttempt, t.locks.keptForRestart = settings.LockTimeout, t.locks.keptForRestart, 0
 	for _, table := range p.Tables {
-		if !t.print.Uses(table) {
+		if !t.readWriteSet.CanUseTable(table) {
 			return t.fail(errTableChanged(table.Name))
 		}
 	}
 	if len(p.Tables) == 0 || ChangesSchema(p.Root) {
 		return nil
 	}
-	ctx, stop := lockTime(ctx, t.lockTime)
+	ctx, stop := withLockTimeout(ctx, t.lockTimeout)
 	defer stop()
-	return t.use(ctx, p.Tables...)
+	return t.useTables(ctx, p.Tables...)
 }
 
 // fail marks the transaction as failed and returns its first failure. Its locks are held until it is rolled back.
 func (t *Transaction) fail(err error) error {
 	if t.failed == nil {
 		t.failed = err
-		if t.single {
-			t.failed = restarts(err)
+		if t.singleStatement {
+			t.failed = markRestartable(err)
 		}
 	}
 	return t.failed
@@ -279,9 +279,9 @@ func (t *Transaction) conflict(c *command.Conflict) error {
 	if t.opts.ReadCommitted {
 		return t.LocksLost()
 	}
-	table := t.print.Table(c.Table)
+	table := t.readWriteSet.Table(c.Table)
 	if table == nil && c.ID != "" {
-		table = t.print.Table(c.ID.Table())
+		table = t.readWriteSet.Table(c.ID.Table())
 	}
 	if table != nil && !mayRead(t.opts.Actor, table, table.PrimaryKey) {
 		c = &command.Conflict{Table: c.Table}
@@ -291,8 +291,8 @@ func (t *Transaction) conflict(c *command.Conflict) error {
 }
 
 // chargeMemory updates the memory charged for the transaction's state. It fails if a limit is exceeded.
-func (t *Transaction) keep(ctx context.Context) error {
-	if err := t.full(); err != nil {
+func (t *Transaction) chargeMemory(ctx context.Context) error {
+	if err := t.checkSize(); err != nil {
 		return err
 	}
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes())
@@ -300,30 +300,30 @@ func (t *Transaction) keep(ctx context.Context) error {
 
 // bytes returns the approximate memory size of the transaction's state.
 func (t *Transaction) bytes() int64 {
-	bytes := t.print.Bytes() + t.deferredBytes + t.heirBytes + t.loads.bytes
-	if t.draft != nil {
-		bytes += t.draft.Bytes()
+	bytes := t.readWriteSet.Bytes() + t.deferredBytes + t.rekeyedBytes + t.bulkLoads.bytes
+	if t.catalogTxn != nil {
+		bytes += t.catalogTxn.Bytes()
 	}
 	return bytes
 }
 
-func (t *Transaction) full() error {
-	if t.bytes() > t.print.Max() {
-		return errTooLarge("the transaction", t.print.Max())
+func (t *Transaction) checkSize() error {
+	if t.bytes() > t.readWriteSet.Max() {
+		return errTooLarge("the transaction", t.readWriteSet.Max())
 	}
 	return nil
 }
 
 // viewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All
 // batches of a partition are read from one snapshot, so only the last one carries the validation.
-func (t *Transaction) viewOf(ctx context.Context, g group, targets []command.Target) (v command.View, err error) {
-	v = command.View{Overlay: t.print.OverlayOf(targets), Track: !t.opts.ReadCommitted}
+func (t *Transaction) viewOf(ctx context.Context, g partitionBatch, targets []command.Target) (v command.StateView, err error) {
+	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: !t.opts.ReadCommitted}
 	switch {
 	case !v.Track:
 	case g.more:
-		t.print.Due(g.part, targets)
+		t.readWriteSet.MarkPending(g.part, targets)
 	default:
-		v.Checks, v.Since, err = t.print.ViewOf(ctx, g.part, targets)
+		v.Checks, v.Since, err = t.readWriteSet.ChecksForObjects(ctx, g.part, targets)
 	}
 	return v, err
 }
@@ -331,72 +331,72 @@ func (t *Transaction) viewOf(ctx context.Context, g group, targets []command.Tar
 // rangeView returns the View for reading key ranges in partition p: the transaction's own writes and the earlier
 // reads to validate. If home is true, the view includes all own writes in spans, regardless of their presumed
 // location. objects is true if the caller will call noteRead for the objects in the ranges.
-func (t *Transaction) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.View, err error) {
+func (t *Transaction) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.StateView, err error) {
 	shownIn := p
 	if home {
 		shownIn = 0
 	}
-	if v.Overlay, err = t.print.Overlay(ctx, table.ID, spans, shownIn); err == nil && !t.opts.ReadCommitted {
+	if v.Overlay, err = t.readWriteSet.Overlay(ctx, table.ID, spans, shownIn); err == nil && !t.opts.ReadCommitted {
 		v.Track = true
-		v.Checks, v.Since, err = t.print.RangeView(ctx, p, objects)
+		v.Checks, v.Since, err = t.readWriteSet.ChecksForRanges(ctx, p, objects)
 	}
 	return v, err
 }
 
 // recordChanges processes a partition's report of the changes that may affect the transaction's earlier reads
 // there.
-func (t *Transaction) told(p object.PartitionID, changes *command.Changes) {
+func (t *Transaction) recordChanges(p object.PartitionID, changes *command.ChangeList) {
 	if !t.opts.ReadCommitted {
-		t.print.Told(p, changes)
+		t.readWriteSet.RecordChanges(p, changes)
 	}
 }
 
 // noteRead adds an object, and the columns of it that were used, to the read set.
-func (t *Transaction) noteRead(table *catalog.Table, it *item, revision object.Revision, used command.Used) error {
-	if it.own {
+func (t *Transaction) noteRead(table *catalog.Table, it *targetObject, revision object.Revision, used command.UsedColumns) error {
+	if it.ownWrite {
 		return nil
 	}
-	if !t.print.Use(table) {
+	if !t.readWriteSet.UseTable(table) {
 		return t.fail(errTableChanged(table.Name))
 	}
 	if t.opts.ReadCommitted {
-		t.print.Reread(it.ID, it.place(), revision)
-	} else if !t.print.Read(it.ID, it.place(), revision, used) {
+		t.readWriteSet.Reread(it.ID, it.place(), revision)
+	} else if !t.readWriteSet.Read(it.ID, it.place(), revision, used) {
 		return t.conflict(&command.Conflict{ID: it.ID, Table: table.ID})
 	}
-	return t.full()
+	return t.checkSize()
 }
 
 // noteRange adds key ranges to the read set. It returns false if they were read before and have changed.
-func (t *Transaction) noteRange(table *catalog.Table, r *footprint.Range, whole bool) bool {
-	return t.opts.ReadCommitted || t.print.Use(table) && t.print.AddRange(r, whole)
+func (t *Transaction) noteRange(table *catalog.Table, r *footprint.TrackedRange, whole bool) bool {
+	return t.opts.ReadCommitted || t.readWriteSet.UseTable(table) && t.readWriteSet.AddRange(r, whole)
 }
 
 // learn applies a partition's redirects to the objects in the read/write set.
 func (t *Transaction) learn(redirects []command.Redirect) {
 	for _, r := range redirects {
-		t.print.Follow(r.ID, footprint.Place{Location: r.Location, Arriving: true})
+		t.readWriteSet.UpdateLocation(r.ID, footprint.Place{Location: r.Location, Arriving: true})
 	}
 }
 
 // finishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
 // the partitions that are up to date as of this read, because they reported their changes or are known to have
 // none.
-func (t *Transaction) finishRead(ctx context.Context, f *facts, parts []object.PartitionID) error {
-	_, err := t.findMoment(ctx, f, parts)
+func (t *Transaction) finishRead(ctx context.Context, f *execStats, parts []object.PartitionID) error {
+	_, err := t.advanceReadView(ctx, f, parts)
 	return err
 }
 
 // advanceReadView is like finishRead, for a caller that keeps reading at the same instant. later is true if the
 // reads could only be validated at a later instant, so earlier reads may have been different at the caller's
 // instant.
-func (t *Transaction) findMoment(ctx context.Context, f *facts, parts []object.PartitionID) (later bool, err error) {
-	if err := t.keep(ctx); err != nil || t.opts.ReadCommitted {
+func (t *Transaction) advanceReadView(ctx context.Context, f *execStats, parts []object.PartitionID) (later bool, err error) {
+	if err := t.chargeMemory(ctx); err != nil || t.opts.ReadCommitted {
 		return false, err
 	}
-	t.print.Advance()
+	t.readWriteSet.AdvanceReadView()
 	if later, err = t.validate(ctx, f, parts); err == nil {
-		t.print.Proven(t.entered)
+		t.readWriteSet.MarkConsistent(t.catalogVersion)
 	}
 	return later, err
 }
@@ -404,19 +404,19 @@ func (t *Transaction) findMoment(ctx context.Context, f *facts, parts []object.P
 // finishPointRead is like finishRead, for objects that were read by id. It also adds the ids without a location to
 // the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
 // transaction's read view. For standing, see fullyLockedPartitions.
-func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, standing command.LockGrant) error {
+func (t *Transaction) finishPointRead(ctx context.Context, j *objectRouter, groups []partitionBatch, standing command.LockGrant) error {
 	for i := range j.items {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return err
 		}
-		if it := &j.items[i]; it.nowhere {
-			if err := t.noteRead(j.table, it, 0, command.Used{}); err != nil {
+		if it := &j.items[i]; it.noLocation {
+			if err := t.noteRead(j.table, it, 0, command.UsedColumns{}); err != nil {
 				return err
 			}
 		}
 	}
-	if len(groups) == 1 && t.print.Holds(t.x.deps.Catalog.Catalog().Version) {
-		return t.keep(ctx)
+	if len(groups) == 1 && t.readWriteSet.IsConsistent(t.x.deps.Catalog.Catalog().Version) {
+		return t.chargeMemory(ctx)
 	}
-	return t.finishRead(ctx, j.f, append(partsOf(groups), t.guarded(standing)...))
+	return t.finishRead(ctx, j.f, append(partitionsOf(groups), t.fullyLockedPartitions(standing)...))
 }

@@ -29,14 +29,14 @@ func newBank(t *testing.T, placement string) *bank {
 	w := memory.New(3)
 	deps := w.Dependencies()
 	if placement == "founded" {
-		deps.Founder, placement = w, "chosen"
+		deps.AtomicCreator, placement = w, "chosen"
 	}
-	x, err := execute.New(execute.Config{Patience: 300 * time.Millisecond, MaxRounds: 8}, deps)
+	x, err := execute.New(execute.Config{RetryBudget: 300 * time.Millisecond, MaxRounds: 8}, deps)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b := &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &expr.Session{}}}}
-	b.w.Choose = func(r execute.PlaceRequest) ([]object.PartitionID, error) {
+	b.w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
 			out[i] = object.PartitionID(row[0].Int()%3 + 1)

@@ -14,22 +14,22 @@ import (
 // writeInPasses writes the rows of INSERT ... ON CONFLICT, usually in a single pass. PostgreSQL processes rows one
 // by one. A row that conflicts with the same row as an earlier one therefore waits for the next pass, because the
 // earlier write may free the key.
-func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
-	e, rest := in.e, in.made
-	done, err := in.nextTurn(ctx, c)
+func (in *insertExecution) writeInPasses(ctx context.Context, c *multiRowConstraints) error {
+	e, rest := in.e, in.newRows
+	done, err := in.nextPass(ctx, c)
 	if err != nil {
 		return err
 	}
 	if done == len(rest) {
-		return in.writeTurn(ctx, c)
+		return in.writePass(ctx, c)
 	}
-	if !e.plan.Changes() {
-		defer e.tx.print.Begin()()
-		e.tx.print.Present()
+	if !e.plan.HasModifyingCTE() {
+		defer e.tx.readWriteSet.BeginStatementSnapshot()()
+		e.tx.readWriteSet.ReadLatest()
 	}
 	var returned []operator.Rows
 	for n, affected := in.n, int64(0); ; {
-		if err := in.writeTurn(ctx, c); err != nil {
+		if err := in.writePass(ctx, c); err != nil {
 			return err
 		}
 		if affected += e.affected; n.Returning {
@@ -40,8 +40,8 @@ func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
 			return nil
 		}
 		// Limit the pass, so that at most twice as many rows are examined in vain as are written.
-		*in = insertion{e: e, n: n, made: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice}
-		if done, err = in.nextTurn(ctx, c); err != nil {
+		*in = insertExecution{e: e, n: n, newRows: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice}
+		if done, err = in.nextPass(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -49,31 +49,31 @@ func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
 
 // nextPass reduces newRows to the rows that can be written together, and returns the number of input rows that this
 // pass consumes.
-func (in *insertion) nextTurn(ctx context.Context, c *constraints) (int, error) {
+func (in *insertExecution) nextPass(ctx context.Context, c *multiRowConstraints) (int, error) {
 	if in.arbitrated {
 		return in.arbitrate(ctx, c)
 	}
-	all := in.made
-	for in.made = all[:0]; len(in.made) < len(all) && !in.repeated(all[len(in.made)].ID); {
-		in.made = all[:len(in.made)+1]
+	all := in.newRows
+	for in.newRows = all[:0]; len(in.newRows) < len(all) && !in.repeated(all[len(in.newRows)].ID); {
+		in.newRows = all[:len(in.newRows)+1]
 	}
-	return len(in.made), nil
+	return len(in.newRows), nil
 }
 
 // rewritten reports whether a row conflicts with one that another pass or another part of the same statement has
 // created or updated.
-func (e *Execution) rewritten(row plan.Created) bool {
-	o := e.tx.print.Object(row.ID)
-	return e.tx.print.Rewritten(o) && o.Kind == command.EffectPut
+func (e *Execution) rewritten(row plan.InsertedRow) bool {
+	o := e.tx.readWriteSet.Object(row.ID)
+	return e.tx.readWriteSet.WrittenByStatement(o) && o.Kind == command.EffectPut
 }
 
 // upsert executes an INSERT ... ON CONFLICT DO UPDATE that may change primary keys, and so move rows to other
 // placement groups. It looks up the existing rows, updates them as UPDATE does, and creates the others.
-func (in *insertion) upsert(ctx context.Context) error {
+func (in *insertExecution) upsert(ctx context.Context) error {
 	e, n, t := in.e, in.n, in.n.Table
-	ids := make([]object.ID, len(in.made))
-	for i := range in.made {
-		ids[i] = in.made[i].ID
+	ids := make([]object.ID, len(in.newRows))
+	for i := range in.newRows {
+		ids[i] = in.newRows[i].ID
 	}
 	var columns []int
 	for i := range len(t.Columns) + len(catalog.SystemColumns) {
@@ -81,7 +81,7 @@ func (in *insertion) upsert(ctx context.Context) error {
 			columns = append(columns, i)
 		}
 	}
-	there, err := e.find(ctx, t, columns, ids, command.ForUpdate)
+	there, err := e.readByIDs(ctx, t, columns, ids, command.ForUpdate)
 	if err != nil {
 		return err
 	}
@@ -89,13 +89,13 @@ func (in *insertion) upsert(ctx context.Context) error {
 	if n.Returning {
 		m.Returning = n.Program.Project
 	}
-	found := &foundRows{e: e, m: &m, seen: map[object.ID]struct{}{}}
-	var missing []plan.Created
+	found := &rowsToModify{e: e, m: &m, seen: map[object.ID]struct{}{}}
+	var missing []plan.InsertedRow
 	var order []bool // for each returned row, whether it was inserted
-	for _, row := range in.made {
+	for _, row := range in.newRows {
 		have := there[row.ID]
 		if have == nil {
-			if err := found.refuseInView(row.Values); err != nil {
+			if err := found.checkViewOptions(row.Values); err != nil {
 				return err
 			}
 			missing, order = append(missing, row), append(order, true)
@@ -105,8 +105,8 @@ func (in *insertion) upsert(ctx context.Context) error {
 		for n, i := range columns {
 			was[i] = have[len(t.PrimaryKey)+n]
 		}
-		end := e.tx.print.Past() // subqueries in SET do not see the statement's own writes
-		updated, err := n.Updated(&e.env, was, row.Values)
+		end := e.tx.readWriteSet.ReadStatementSnapshot() // subqueries in SET do not see the statement's own writes
+		updated, err := n.UpsertRow(&e.env, was, row.Values)
 		end()
 		if err != nil {
 			return err
@@ -127,10 +127,10 @@ func (in *insertion) upsert(ctx context.Context) error {
 	}
 	updated := e.affected
 	create := &plan.Insert{Table: t, Returning: n.Returning}
-	create.Program.Project, create.Program.Params, create.Program.Volatile = n.Program.Project, n.Program.Params, n.Program.Volatile
+	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
 	create.Program.Checks = n.Program.Checks
-	create.Program.Encoded = command.EncodeProgram(&create.Program.Program)
-	in.n, in.made, e.rows = create, missing, nil
+	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
+	in.n, in.newRows, e.rows = create, missing, nil
 	if err := in.write(ctx, e.constraintsOf(t, command.Create, nil)); err != nil {
 		return err
 	}
@@ -138,18 +138,18 @@ func (in *insertion) upsert(ctx context.Context) error {
 	if !n.Returning {
 		return nil
 	}
-	e.rows = &upserted{order: order, updated: found.returned, created: e.rows}
+	e.rows = &upsertReturningRows{order: order, updated: found.returned, created: e.rows}
 	return nil
 }
 
 // upsertReturningRows interleaves the RETURNING rows of inserted and updated rows in statement order.
-type upserted struct {
+type upsertReturningRows struct {
 	order   []bool // for each remaining row, whether it was inserted
 	updated [][]datum.Datum
 	created operator.Rows
 }
 
-func (r *upserted) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+func (r *upsertReturningRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if len(r.order) == 0 {
 		return nil, false, nil
 	}
@@ -163,4 +163,4 @@ func (r *upserted) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-func (r *upserted) Close() { r.created.Close() }
+func (r *upsertReturningRows) Close() { r.created.Close() }

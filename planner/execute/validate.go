@@ -21,35 +21,35 @@ const maxValidations = 5
 // comparison, and the other partitions are asked again. (An object with an unchanged revision never differed.) For
 // ids without a location, the oracle is asked before the partitions, and the time of its answer is the candidate
 // instant. later is true if the proven instant is not the one at which held was read.
-func (t *Transaction) validate(ctx context.Context, f *facts, held []object.PartitionID) (later bool, err error) {
-	doubt := t.print.InDoubt()
+func (t *Transaction) validate(ctx context.Context, f *execStats, held []object.PartitionID) (later bool, err error) {
+	doubt := t.readWriteSet.InDoubt()
 	if doubt {
 		held, later = nil, true
 	}
 	for range maxValidations {
-		u := t.print.Unproven(held, doubt)
+		u := t.readWriteSet.PendingValidation(held, doubt)
 		if len(u.Objects)+len(u.Partitions) == 0 {
 			return later, nil
 		}
 		if err := t.compare(ctx, f, &u); err != nil {
 			return false, err
 		}
-		later = later || len(u.Fleeting) > 0
-		switch doubted := t.print.InDoubt(); {
-		case len(u.Fleeting) == 0:
+		later = later || len(u.MayHaveReverted) > 0
+		switch doubted := t.readWriteSet.InDoubt(); {
+		case len(u.MayHaveReverted) == 0:
 			held, doubt = slices.Concat(held, u.Partitions), false
-		case len(u.Fleeting) == 1 && !doubted:
-			held, doubt = u.Fleeting, false
+		case len(u.MayHaveReverted) == 1 && !doubted:
+			held, doubt = u.MayHaveReverted, false
 		default:
 			held, doubt = nil, doubted
 		}
 	}
-	return true, t.compareAtOnce(ctx, f)
+	return true, t.compareInSnapshot(ctx, f)
 }
 
 // compare asks partitions for their changes, and compares the reads that these may affect.
-func (t *Transaction) compare(ctx context.Context, f *facts, u *footprint.Unproven) error {
-	p, err := t.propose(ctx, f, u.Objects, u.Ranges, false)
+func (t *Transaction) compare(ctx context.Context, f *execStats, u *footprint.PendingValidation) error {
+	p, err := t.newRouter(ctx, f, u.Objects, u.Ranges, false)
 	if err != nil {
 		return err
 	}
@@ -57,43 +57,43 @@ func (t *Transaction) compare(ctx context.Context, f *facts, u *footprint.Unprov
 		if err := p.place(ctx); err != nil {
 			return err
 		}
-		shares, err := p.shares(ctx)
+		shares, err := p.buildParts(ctx)
 		if err != nil {
 			return err
 		}
-		questions := make([]command.Validate, len(shares), len(shares)+len(u.Partitions))
+		questions := make([]command.ValidateRequest, len(shares), len(shares)+len(u.Partitions))
 		for i := range shares {
 			questions[i].Part = shares[i].Part
 		}
 		at := make([]int, len(u.Partitions)) // index in questions for each of u.Partitions
 		for n, p := range u.Partitions {
-			i := slices.IndexFunc(shares, func(s command.Share) bool { return s.Partition == p })
+			i := slices.IndexFunc(shares, func(s command.ParticipantPart) bool { return s.Partition == p })
 			if i < 0 {
-				i, shares, questions = len(shares), append(shares, command.Share{Partition: p}), append(questions, command.Validate{})
+				i, shares, questions = len(shares), append(shares, command.ParticipantPart{Partition: p}), append(questions, command.ValidateRequest{})
 			}
 			at[n], questions[i].Since = i, u.Since[n]
 		}
-		answers, err := t.ask(ctx, shares, func(ctx context.Context, i int) (*command.Validation, error) {
+		answers, err := t.validateParts(ctx, shares, func(ctx context.Context, i int) (*command.ValidateResult, error) {
 			return t.x.deps.Partitions.Validate(ctx, shares[i].Partition, &questions[i])
 		})
 		if err != nil {
 			return err
 		}
-		if done, err := p.take(ctx, shares, votesOf(answers)); err != nil {
+		if done, err := p.processVotes(ctx, shares, votesOf(answers)); err != nil {
 			return err
 		} else if !done {
 			continue
 		}
 		for n, p := range u.Partitions {
-			t.print.Told(p, &answers[at[n]].Changes)
+			t.readWriteSet.RecordChanges(p, &answers[at[n]].Changes)
 		}
 		return nil
 	}
 }
 
 // compareInSnapshot compares the whole read set with one snapshot.
-func (t *Transaction) compareAtOnce(ctx context.Context, f *facts) error {
-	p, err := t.propose(ctx, f, t.print.Objects(), t.print.Ranges(), false)
+func (t *Transaction) compareInSnapshot(ctx context.Context, f *execStats) error {
+	p, err := t.newRouter(ctx, f, t.readWriteSet.Objects(), t.readWriteSet.Ranges(), false)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (t *Transaction) compareAtOnce(ctx context.Context, f *facts) error {
 		if err := p.place(ctx); err != nil {
 			return err
 		}
-		shares, err := p.shares(ctx)
+		shares, err := p.buildParts(ctx)
 		if err != nil {
 			return err
 		}
@@ -111,45 +111,45 @@ func (t *Transaction) compareAtOnce(ctx context.Context, f *facts) error {
 		}
 		snapshot, err := t.x.deps.Partitions.Snapshot(ctx, parts)
 		if err != nil {
-			return lost(ctx, err)
+			return readError(ctx, err)
 		}
-		answers, err := t.ask(ctx, shares, func(ctx context.Context, i int) (*command.Validation, error) {
+		answers, err := t.validateParts(ctx, shares, func(ctx context.Context, i int) (*command.ValidateResult, error) {
 			return validateIn(ctx, snapshot, &shares[i])
 		})
 		snapshot.Close()
 		if err != nil {
 			return err
 		}
-		if done, err := p.take(ctx, shares, votesOf(answers)); err != nil {
+		if done, err := p.processVotes(ctx, shares, votesOf(answers)); err != nil {
 			return err
 		} else if !done {
 			continue
 		}
 		for i, p := range parts {
-			t.print.Told(p, &answers[i].Changes)
+			t.readWriteSet.RecordChanges(p, &answers[i].Changes)
 		}
 		return nil
 	}
 }
 
 // validateIn compares one partition's part of the read set with a snapshot, using a read without targets.
-func validateIn(ctx context.Context, snapshot Snapshot, s *command.Share) (*command.Validation, error) {
+func validateIn(ctx context.Context, snapshot Snapshot, s *command.ParticipantPart) (*command.ValidateResult, error) {
 	if len(s.Part.Tables) == 0 {
-		return &command.Validation{}, nil
+		return &command.ValidateResult{}, nil
 	}
 	first := s.Part.Tables[0]
 	chunk, err := snapshot.Read(ctx, s.Partition, &command.Read{
-		Table: first.Table, Schema: first.Schema, Limit: -1, View: command.View{Track: true, Checks: &s.Part},
+		Table: first.Table, Schema: first.Schema, Limit: -1, View: command.StateView{Track: true, Checks: &s.Part},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &command.Validation{
-		Vote: command.Vote{Refusal: chunk.Refusal, Err: chunk.Err, Conflict: chunk.Conflict}, Changes: chunk.Changes,
+	return &command.ValidateResult{
+		Vote: command.Vote{Rejection: chunk.Rejection, Err: chunk.Err, Conflict: chunk.Conflict}, Changes: chunk.Changes,
 	}, nil
 }
 
-func votesOf(answers []*command.Validation) []*command.Vote {
+func votesOf(answers []*command.ValidateResult) []*command.Vote {
 	votes := make([]*command.Vote, len(answers))
 	for i, a := range answers {
 		votes[i] = &a.Vote
@@ -158,13 +158,13 @@ func votesOf(answers []*command.Validation) []*command.Vote {
 }
 
 // maxInlineObjects is the number of objects that can be compared in less time than it takes to start a goroutine.
-const maxShort = 16
+const maxInlineObjects = 16
 
 // validateParts calls compare for each part. The calls run in parallel, except for small parts of local partitions.
-func (t *Transaction) ask(ctx context.Context, shares []command.Share, compare func(context.Context, int) (*command.Validation, error)) ([]*command.Validation, error) {
-	answers, errs := make([]*command.Validation, len(shares)), make([]error, len(shares))
+func (t *Transaction) validateParts(ctx context.Context, shares []command.ParticipantPart, compare func(context.Context, int) (*command.ValidateResult, error)) ([]*command.ValidateResult, error) {
+	answers, errs := make([]*command.ValidateResult, len(shares)), make([]error, len(shares))
 	one := func(i int) {
-		defer t.x.caught(&errs[i])
+		defer t.x.recoverPanic(&errs[i])
 		answers[i], errs[i] = compare(ctx, i)
 	}
 	var wait sync.WaitGroup
@@ -172,8 +172,8 @@ func (t *Transaction) ask(ctx context.Context, shares []command.Share, compare f
 	var here []int
 	for i := range shares {
 		s := &shares[i]
-		short := len(s.Part.Effects) <= maxShort && len(s.Part.Ranges) == 0
-		if short && t.x.deps.Partitions.Near(s.Partition) || i == len(shares)-1 { // run the last part inline, since the caller would only wait
+		short := len(s.Part.Effects) <= maxInlineObjects && len(s.Part.Ranges) == 0
+		if short && t.x.deps.Partitions.LeadsLocally(s.Partition) || i == len(shares)-1 { // run the last part inline, since the caller would only wait
 			here = append(here, i)
 			continue
 		}
@@ -193,7 +193,7 @@ func (t *Transaction) ask(ctx context.Context, shares []command.Share, compare f
 	wait.Wait()
 	for _, err := range errs {
 		if err != nil {
-			return nil, lost(ctx, err)
+			return nil, readError(ctx, err)
 		}
 	}
 	return answers, nil

@@ -13,18 +13,18 @@ import (
 // writeOperation is an atomic write to one table, addressed by object ids (the router's items) or by key ranges. It
 // is a single command if it affects one partition, and otherwise a distributed transaction (transact). Inside a
 // Transaction it is buffered until commit (evaluateInTxn).
-type writing struct {
-	job
-	cmd      command.Write // the fields of the command that are the same for all partitions
-	lockTime time.Duration // limit for lock waits; 0 means no limit
-	ranges   keyRanges     // used instead of items for a write by key range
-	placer   placer        // places new objects; nil if their key determines their partition
+type writeOperation struct {
+	objectRouter
+	cmd         command.Write // the fields of the command that are the same for all partitions
+	lockTimeout time.Duration // limit for lock waits; 0 means no limit
+	ranges      keyRanges     // used instead of items for a write by key range
+	placer      objectPlacer  // places new objects; nil if their key determines their partition
 
 	affected   int64
-	output     output
-	updates    updates
-	evaluation evaluation
-	single     singleWrite
+	output     writeOutput
+	updates    relocationCandidates
+	evaluation evaluationState
+	single     singleWriteBuffers
 }
 
 // keyRanges holds the key ranges in which a write searches for its objects.
@@ -34,58 +34,58 @@ type keyRanges struct {
 }
 
 // singleWriteBuffers provides backing arrays, so that a write of one object needs no allocation.
-type singleWrite struct {
-	group  [1]group
+type singleWriteBuffers struct {
+	group  [1]partitionBatch
 	target [1]command.Target
 }
 
 // objectPlacer assigns locations to objects that are being created.
-type placer interface {
+type objectPlacer interface {
 	// assignPlaces assigns a location to each item that satisfies which. count is the number of such items.
-	assignPlaces(ctx context.Context, count int, which func(*item) bool) error
+	assignPlaces(ctx context.Context, count int, which func(*targetObject) bool) error
 	// tryAtomicCreate tries to place and create all items in one step. If done is false, nothing was written.
-	foundAtOnce(ctx context.Context) (done bool, err error)
+	tryAtomicCreate(ctx context.Context) (done bool, err error)
 }
 
 // prepare initializes a write of the given ids, or of key ranges if the caller sets w.ranges.
-func (w *writing) prepare(ctx context.Context, e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.Program, ids []object.ID) error {
-	w.lockTime, w.output.held = e.settings.LockTimeout, &e.held
-	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, Program: p.Encoded, Context: e.context(p)}
-	return w.begin(ctx, e.x, e.facts, e.tx, t, ids)
+func (w *writeOperation) prepare(ctx context.Context, e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.PushdownExpr, ids []object.ID) error {
+	w.lockTimeout, w.output.held = e.settings.LockTimeout, &e.held
+	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: e.context(p)}
+	return w.begin(ctx, e.x, e.stats, e.tx, t, ids)
 }
 
 // finish enforces constraints, sets the affected row count and queues relocations after a write. others lists rows
 // that the statement changed through other writes. c may be nil.
-func (w *writing) finish(ctx context.Context, e *Execution, c *constraints, others []rowChange) error {
+func (w *writeOperation) finish(ctx context.Context, e *Execution, c *multiRowConstraints, others []rowChange) error {
 	if c != nil {
 		changes, err := c.changes(ctx, w)
 		if err != nil {
 			return err
 		}
-		if err := e.uphold(ctx, c, append(changes, others...)); err != nil {
+		if err := e.enforceConstraints(ctx, c, append(changes, others...)); err != nil {
 			return err
 		}
 	}
 	e.affected = w.affected + int64(len(others))
-	e.x.replacer.add(w.updates.ids)
+	e.x.relocator.add(w.updates.ids)
 	return nil
 }
 
 // run executes the write, or buffers it if there is a transaction.
-func (w *writing) run(ctx context.Context) error {
+func (w *writeOperation) run(ctx context.Context) error {
 	if w.tx != nil {
-		return w.compute(ctx)
+		return w.evaluateInTxn(ctx)
 	}
-	ctx, stop := lockTime(ctx, w.lockTime)
+	ctx, stop := withLockTimeout(ctx, w.lockTimeout)
 	defer stop()
 	if w.ranges.spans != nil {
-		return w.overSpans(ctx)
+		return w.writeRanges(ctx)
 	}
-	return w.overItems(ctx)
+	return w.writeByIDs(ctx)
 }
 
 // writeByIDs executes a write of objects addressed by id, in as many rounds as it takes to locate them.
-func (w *writing) overItems(ctx context.Context) error {
+func (w *writeOperation) writeByIDs(ctx context.Context) error {
 	var pinned []object.ID
 	defer func() {
 		if len(pinned) > 0 {
@@ -93,30 +93,30 @@ func (w *writing) overItems(ctx context.Context) error {
 		}
 	}()
 	if w.placer != nil {
-		if done, err := w.placer.foundAtOnce(ctx); done || err != nil {
+		if done, err := w.placer.tryAtomicCreate(ctx); done || err != nil {
 			return err
 		}
 	}
-	var groups []group
+	var groups []partitionBatch
 	for {
 		if err := w.place(ctx); err != nil {
 			return err
 		}
 		var err error
-		if pinned, err = w.pin(ctx, pinned); err != nil {
+		if pinned, err = w.assignTemporaryLocations(ctx, pinned); err != nil {
 			return err
 		}
 		if len(w.items) == 1 {
 			if w.items[0].done {
 				return nil
 			}
-			w.single.group[0] = group{part: w.items[0].part, at: zeroIndex[:]}
+			w.single.group[0] = partitionBatch{part: w.items[0].part, at: zeroIndex[:]}
 			groups = w.single.group[:]
-		} else if groups, err = w.groups(ctx, groups, len(w.items)); len(groups) == 0 {
+		} else if groups, err = w.partitionBatches(ctx, groups, len(w.items)); len(groups) == 0 {
 			return err
 		}
-		w.f.asked(w.table, w.items, groups)
-		if len(groups) == 1 && w.certain() {
+		w.f.recordRound(w.table, w.items, groups)
+		if len(groups) == 1 && w.singleCommandSuffices() {
 			err = w.writePart(ctx, groups[0])
 		} else {
 			err = w.transact(ctx, groups)
@@ -124,7 +124,7 @@ func (w *writing) overItems(ctx context.Context) error {
 		if err != nil || !w.unfinished() {
 			return err
 		}
-		if err := w.next(ctx); err != nil {
+		if err := w.nextRound(ctx); err != nil {
 			return err
 		}
 	}
@@ -134,7 +134,7 @@ func (w *writing) overItems(ctx context.Context) error {
 // That holds for a single object, for creates, and for objects that are addressed at their home partition.
 // Otherwise an object may have moved since the oracle located it, and a plain command would still write the others.
 // A transaction is rejected as a whole in that case.
-func (w *writing) certain() bool {
+func (w *writeOperation) singleCommandSuffices() bool {
 	if len(w.items) == 1 || w.cmd.Kind == command.Create {
 		return true
 	}
@@ -147,21 +147,21 @@ func (w *writing) certain() bool {
 }
 
 // allPartitionBatches returns one batch without items for each partition, for a write by key range.
-func (w *writing) everywhere() []group {
-	groups := make([]group, 0, len(w.snap.Partitions))
+func (w *writeOperation) allPartitionBatches() []partitionBatch {
+	groups := make([]partitionBatch, 0, len(w.snap.Partitions))
 	for i := range w.snap.Partitions {
-		groups = append(groups, group{part: w.snap.Partitions[i].ID})
+		groups = append(groups, partitionBatch{part: w.snap.Partitions[i].ID})
 	}
-	w.f.asked(w.table, nil, groups)
+	w.f.recordRound(w.table, nil, groups)
 	return groups
 }
 
 // place determines the partition in which each item is written.
-func (w *writing) place(ctx context.Context) error {
+func (w *writeOperation) place(ctx context.Context) error {
 	if w.placer == nil {
 		err := w.locate(ctx)
 		if err == nil && w.cmd.Kind == command.Create {
-			err = w.closedHome(ctx)
+			err = w.rejectClosedHome(ctx)
 		}
 		return err
 	}
@@ -170,15 +170,15 @@ func (w *writing) place(ctx context.Context) error {
 	missing := 0
 	var old []int
 	for i := range w.items {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return err
 		}
 		it := &w.items[i]
-		if it.done || it.part != 0 && !it.doubt {
+		if it.done || it.part != 0 && !it.needsConfirm {
 			continue
 		}
 		missing++
-		if it.doubt {
+		if it.needsConfirm {
 			continue
 		}
 		if l, ok := w.x.deps.Directory.Lookup(it.ID); ok && l.Partition != 0 {
@@ -186,7 +186,7 @@ func (w *writing) place(ctx context.Context) error {
 				old = append(old, i)
 				continue
 			}
-			it.follow(l.Location, plan.FromCache, l.Arriving)
+			it.setLocation(l.Location, plan.FromCache, l.Arriving)
 			missing--
 		}
 	}
@@ -200,25 +200,25 @@ func (w *writing) place(ctx context.Context) error {
 	if missing == 0 {
 		return nil
 	}
-	return w.placer.assignPlaces(ctx, missing, func(it *item) bool { return it.part == 0 || it.doubt })
+	return w.placer.assignPlaces(ctx, missing, func(it *targetObject) bool { return it.part == 0 || it.needsConfirm })
 }
 
 // confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
 // descriptor. Such a location may date from when the table was static, so the directory may have no entry. Items
 // that do have an entry usually exist, and the policy is not asked about them. It returns the number of these
 // items.
-func (w *writing) confirmOld(ctx context.Context, at []int) (found int, err error) {
+func (w *writeOperation) confirmOld(ctx context.Context, at []int) (found int, err error) {
 	ids := make([]object.ID, len(at))
 	for n, i := range at {
 		ids[n] = w.items[i].ID
 	}
-	located, err := w.leader(ctx, ids)
+	located, err := w.askOracleLeader(ctx, ids)
 	if err != nil {
 		return 0, err
 	}
 	for n, i := range at {
 		if l := located[n]; l.Partition != 0 {
-			w.items[i].follow(l.Location, plan.FromOracle, l.Arriving)
+			w.items[i].setLocation(l.Location, plan.FromOracle, l.Arriving)
 			found++
 		}
 	}
@@ -228,14 +228,14 @@ func (w *writing) confirmOld(ctx context.Context, at []int) (found int, err erro
 // assignTemporaryLocations assigns a location to ids that have none, if the write also addresses objects that do.
 // All objects must be seen at one instant, and only a partition can verify that an object is absent. The ids are
 // appended to pinned even on failure, and the caller must release them.
-func (w *writing) pin(ctx context.Context, pinned []object.ID) ([]object.ID, error) {
+func (w *writeOperation) assignTemporaryLocations(ctx context.Context, pinned []object.ID) ([]object.ID, error) {
 	var nowhere []int
 	live := false
 	for i := range w.items {
-		if err := look(ctx, i); err != nil {
+		if err := pollCancel(ctx, i); err != nil {
 			return pinned, err
 		}
-		if w.items[i].nowhere {
+		if w.items[i].noLocation {
 			nowhere = append(nowhere, i)
 		} else if !w.items[i].done {
 			live = true
@@ -244,10 +244,10 @@ func (w *writing) pin(ctx context.Context, pinned []object.ID) ([]object.ID, err
 	if !live || len(nowhere) == 0 {
 		return pinned, nil
 	}
-	at, _, err := w.assign(ctx, w.tx, func(int) (assignments []catalog.Assignment, _ []int, err error) {
-		assignments = make([]catalog.Assignment, len(nowhere))
+	at, _, err := w.assign(ctx, w.tx, func(int) (assignments []catalog.LocationAssignment, _ []int, err error) {
+		assignments = make([]catalog.LocationAssignment, len(nowhere))
 		for n, i := range nowhere {
-			if assignments[n], err = shelter(w.snap, w.table, w.items[i].ID); err != nil {
+			if assignments[n], err = temporaryAssignment(w.snap, w.table, w.items[i].ID); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -261,13 +261,13 @@ func (w *writing) pin(ctx context.Context, pinned []object.ID) ([]object.ID, err
 }
 
 // writePart executes the write as a single command in one partition.
-func (w *writing) writePart(ctx context.Context, g group) error {
+func (w *writeOperation) writePart(ctx context.Context, g partitionBatch) error {
 	cmd := &w.cmd
 	if len(w.items) == 1 {
 		w.single.target[0] = w.items[0].Target
 		cmd.Targets = w.single.target[:]
 	} else {
-		part, err := w.part(ctx, g)
+		part, err := w.commandFor(ctx, g)
 		if err != nil {
 			return err
 		}
@@ -277,20 +277,20 @@ func (w *writing) writePart(ctx context.Context, g group) error {
 	switch {
 	case err != nil:
 		return err
-	case result.Refusal != nil:
-		w.refused(g, result.Refusal)
+	case result.Rejection != nil:
+		w.handleRejection(g, result.Rejection)
 		return nil
 	}
 	if len(result.Absent) > 0 {
-		if _, err := w.absent(ctx, g, result.Absent); err != nil {
+		if _, err := w.handleAbsent(ctx, g, result.Absent); err != nil {
 			return err
 		}
 	}
-	return w.take(ctx, g, result)
+	return w.recordResult(ctx, g, result)
 }
 
 // commandFor builds the command for one batch.
-func (w *writing) part(ctx context.Context, g group) (*command.Write, error) {
+func (w *writeOperation) commandFor(ctx context.Context, g partitionBatch) (*command.Write, error) {
 	part := w.cmd
 	part.Context.Reseed(uint64(g.part))
 	if part.Spans = w.ranges.spans; w.ranges.spans != nil {
@@ -299,24 +299,24 @@ func (w *writing) part(ctx context.Context, g group) (*command.Write, error) {
 	part.Context.Reseed(uint64(g.at[0])) // a partition may receive several batches
 	part.Targets = make([]command.Target, len(g.at))
 	for n, i := range g.at {
-		if err := look(ctx, n); err != nil {
+		if err := pollCancel(ctx, n); err != nil {
 			return nil, err
 		}
 		part.Targets[n] = w.items[i].Target
 		// If one object is not at its cached location, the others must not be written.
-		part.Targets[n].Unsure = w.cmd.Kind != command.Create && w.items[i].from == plan.FromCache && !w.items[i].own
+		part.Targets[n].MaybeStale = w.cmd.Kind != command.Create && w.items[i].from == plan.FromCache && !w.items[i].ownWrite
 	}
 	return &part, nil
 }
 
 // recordResult records the result of a write that a partition has executed.
-func (w *writing) take(ctx context.Context, g group, result *command.Result) error {
-	w.f.wrote(g, result)
+func (w *writeOperation) recordResult(ctx context.Context, g partitionBatch, result *command.Result) error {
+	w.f.recordWrite(g, result)
 	w.release(g, result)
 	w.noteUpdates(g, result)
 	for _, i := range g.at {
 		it := &w.items[i]
 		it.done, it.retry = !it.retry, false
 	}
-	return w.keep(ctx, g, result)
+	return w.collectOutput(ctx, g, result)
 }

@@ -7,7 +7,7 @@ import (
 
 // SubqueryExpr is the query of an expr.Subquery. The expression's arguments supply the values of Params, followed
 // by those of Operands.
-type Expression struct {
+type SubqueryExpr struct {
 	Kind  plan.SubqueryKind
 	Query *Select
 	// Params are the values from the outer row that Query refers to.

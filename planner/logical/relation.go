@@ -23,11 +23,11 @@ type Table struct {
 	// RowSecurityFilter is the condition that row security imposes, or nil. It refers to the table's columns by
 	// position. It stays with the scan and runs before all other conditions, because no other expression may be
 	// evaluated on a hidden row.
-	Secure expr.Expr
+	RowSecurityFilter expr.Expr
 }
 
 // ComputedRows is a relation that the coordinator produces, such as VALUES, a function or a table in schema ssmr.
-type Rows struct {
+type ComputedRows struct {
 	Base  ColumnID
 	Stage plan.Stage
 	Outer
@@ -73,7 +73,7 @@ type Outer struct {
 }
 
 func (*Table) relation()        {}
-func (*Rows) relation()         {}
+func (*ComputedRows) relation() {}
 func (*Subquery) relation()     {}
 func (*SetOperation) relation() {}
 func (*Windows) relation()      {}

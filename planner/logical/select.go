@@ -31,7 +31,7 @@ type Select struct {
 	Limit    *plan.Limit // Input is unset; nil without LIMIT or OFFSET
 	// SecurityBarrier marks a security_barrier view. No expression that could leak data is evaluated on the rows
 	// that the view filters out.
-	Barrier bool
+	SecurityBarrier bool
 }
 
 // Column is a column of a query's result.
@@ -49,8 +49,8 @@ type SortKey struct {
 }
 
 // RenumberColumns returns a copy of the query in which each reference to a column of From is mapped through number.
-func (q *Select) OverColumns(stop expr.Interrupter, number func(ColumnID) int) (*Select, error) {
-	return q.Rewrite(func(x expr.Expr) (expr.Expr, error) { return expr.MapColumnsWithin(stop, x, number) })
+func (q *Select) RenumberColumns(stop expr.Interrupter, number func(ColumnID) int) (*Select, error) {
+	return q.Rewrite(func(x expr.Expr) (expr.Expr, error) { return expr.MapColumnsInterruptible(stop, x, number) })
 }
 
 // Rewrite returns a copy of the query in which change has been applied to each expression over the columns of From.
@@ -80,7 +80,7 @@ func (q *Select) Rewrite(change func(expr.Expr) (expr.Expr, error)) (*Select, er
 }
 
 // AnyExpr reports whether holds returns true for any expression over the columns of From.
-func (q *Select) Any(holds func(expr.Expr) bool) bool {
+func (q *Select) AnyExpr(holds func(expr.Expr) bool) bool {
 	found := false
 	_, _ = q.Rewrite(func(x expr.Expr) (expr.Expr, error) {
 		found = found || holds(x)

@@ -16,13 +16,13 @@ func leakproof(x expr.Expr) bool {
 		switch x := x.(type) {
 		case *expr.Column, *expr.Const, *expr.Param, *expr.And, *expr.Or, *expr.Not, *expr.IsNull, *expr.BoolTest:
 		case *expr.In:
-			ok = ok && compares("=", x.Left)
+			ok = ok && isSafeComparison("=", x.Left)
 		case *expr.Between:
-			ok = ok && compares("<", x.Arg)
+			ok = ok && isSafeComparison("<", x.Arg)
 		case *expr.AnyAll:
-			ok = ok && compares(x.Op, x.Left)
+			ok = ok && isSafeComparison(x.Op, x.Left)
 		case *expr.Call:
-			ok = ok && len(x.Args) == 2 && compares(x.Op, x.Args[0])
+			ok = ok && len(x.Args) == 2 && isSafeComparison(x.Op, x.Args[0])
 		case *expr.Cast:
 			from := x.Arg.Type()
 			ok = ok && x.Context == expr.Implicit && x.Typ.Mod < 0 && (from.IsString() && x.Typ.IsString() || from.IsInteger() && x.Typ.IsNumeric())

@@ -11,24 +11,24 @@ import (
 
 // build creates the stages for the join tree n of query q. The output includes the columns that identify the rows
 // of the locked tables.
-func (j *joining) build(n node, q *logical.Select, locked []*leaf) (*part, error) {
+func (j *joinPlanner) build(n joinNode, q *logical.Select, locked []*relationLeaf) (*subplan, error) {
 	j.needed, j.scans = map[logical.ColumnID]*expr.Column{}, map[*logical.Table][]*plan.Scan{}
-	j.wantsFirst = q.Limit != nil && !q.Grouped && len(q.Order) == 0
+	j.mayStopEarly = q.Limit != nil && !q.Grouped && len(q.Order) == 0
 	for _, l := range locked {
-		for _, c := range identifying(l.rel.(*logical.Table)) {
-			j.need(c)
+		for _, c := range identifyingColumns(l.rel.(*logical.Table)) {
+			j.markNeeded(c)
 		}
 	}
-	if _, err := q.Rewrite(func(x expr.Expr) (expr.Expr, error) { j.need(x); return x, nil }); err != nil {
+	if _, err := q.Rewrite(func(x expr.Expr) (expr.Expr, error) { j.markNeeded(x); return x, nil }); err != nil {
 		return nil, err
 	}
-	j.needAll(n)
-	return j.part(n)
+	j.markTreeNeeded(n)
+	return j.planNode(n)
 }
 
 // markNeeded records the columns of an expression that the coordinator evaluates.
-func (j *joining) need(x expr.Expr) {
-	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // if cancelled, the next planning step fails
+func (j *joinPlanner) markNeeded(x expr.Expr) {
+	_ = expr.WalkInterruptible(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // if cancelled, the next planning step fails
 		if c, ok := e.(*expr.Column); ok {
 			j.needed[c.Index] = c
 		}
@@ -36,101 +36,101 @@ func (j *joining) need(x expr.Expr) {
 	})
 }
 
-func (j *joining) needAll(n node) {
+func (j *joinPlanner) markTreeNeeded(n joinNode) {
 	conds := func(list []condition) {
 		for _, c := range list {
-			j.need(c.Expr)
+			j.markNeeded(c.Expr)
 		}
 	}
 	switch n := n.(type) {
-	case *leaf:
-		for _, w := range n.waiting {
-			j.need(w.value.Expr)
+	case *relationLeaf:
+		for _, w := range n.lateralParams {
+			j.markNeeded(w.value.Expr)
 		}
 		_, table := n.rel.(*logical.Table)
 		for _, c := range n.conds {
-			if !table || !Remote(c.Expr) {
-				j.need(c.Expr)
+			if !table || !CanPushDown(c.Expr) {
+				j.markNeeded(c.Expr)
 			}
 		}
-	case *group:
+	case *innerJoin:
 		conds(n.conds)
 		for _, item := range n.items {
-			j.needAll(item)
+			j.markTreeNeeded(item)
 		}
 	case *outerJoin:
 		conds(n.on)
-		j.needAll(n.left)
-		j.needAll(n.right)
+		j.markTreeNeeded(n.left)
+		j.markTreeNeeded(n.right)
 	}
 }
 
-func (j *joining) part(n node) (*part, error) {
-	if err := j.planner.step(); err != nil {
+func (j *joinPlanner) planNode(n joinNode) (*subplan, error) {
+	if err := j.planner.countStep(); err != nil {
 		return nil, err
 	}
 	switch n := n.(type) {
-	case *leaf:
-		return j.leafPart(n, nil)
-	case *group:
-		return j.groupPart(n)
+	case *relationLeaf:
+		return j.planLeaf(n, nil)
+	case *innerJoin:
+		return j.planInnerJoin(n)
 	case *outerJoin:
-		if found, err := j.lookUpLeft(n); found != nil || err != nil {
+		if found, err := j.reverseSemiJoin(n); found != nil || err != nil {
 			return found, err
 		}
-		left, err := j.part(n.left)
+		left, err := j.planNode(n.left)
 		if err != nil {
 			return nil, err
 		}
-		return j.joined(n.kind, left, n.right, n.on)
+		return j.planJoin(n.kind, left, n.right, n.on)
 	}
 	return nil, nil
 }
 
 // planLeaf creates the stages for one relation. more holds conditions to apply in addition to the relation's own.
-func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
-	p := &part{planner: j.planner, of: l.self, waiting: slices.Clone(l.waiting)}
+func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, error) {
+	p := &subplan{planner: j.planner, relations: l.self, lateralParams: slices.Clone(l.lateralParams)}
 	conds := append(l.conds[:len(l.conds):len(l.conds)], more...)
 	if t, ok := l.rel.(*logical.Table); ok {
-		p.rows = j.size(l) * selectivity(more)
-		err := j.tablePart(p, t, conds)
-		if l.first != nil && err == nil {
-			p.readFirst(l.first)
+		p.rows = j.estimateRows(l) * defaultSelectivity(more)
+		err := j.planTable(p, t, conds)
+		if l.topN != nil && err == nil {
+			p.applyTopN(l.topN)
 		} else if scan := scanBelow(p.stage); scan != nil && scan.Lock == nil {
-			p.sources = []source{{scan, t.Base, -1, l.self, p.rows}}
+			p.filterable = []filterableScan{{scan, t.Base, -1, l.self, p.rows}}
 		}
-		j.planner.expect(p.stage, p.rows)
+		j.planner.recordEstimate(p.stage, p.rows)
 		return p, err
 	}
 	var err error
-	p.rows = j.size(l) * selectivity(more)
+	p.rows = j.estimateRows(l) * defaultSelectivity(more)
 	switch r := l.rel.(type) {
-	case *logical.Rows:
+	case *logical.ComputedRows:
 		p.stage = r.Stage
-		p.own(r.Base, p.stage.Width(), j)
+		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.Subquery:
-		if p.stage, conds, err = j.planner.within(r, conds); err != nil {
+		if p.stage, conds, err = j.planner.planDerivedTable(r, conds); err != nil {
 			return nil, err
 		}
-		p.own(r.Base, len(r.Query.Output), j)
-		if !volatile(r.Query) {
-			p.sources = j.sourcesOf(p.stage, r.Base, l.self)
+		p.setAllColumns(r.Base, len(r.Query.Output), j)
+		if !isVolatileQuery(r.Query) {
+			p.filterable = j.filterableScans(p.stage, r.Base, l.self)
 		}
 	case *logical.SetOperation:
 		if p.stage, err = j.planner.setOperation(r); err != nil {
 			return nil, err
 		}
-		p.own(r.Base, p.stage.Width(), j)
+		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.Windows:
 		if p.stage, conds, err = j.planner.windows(r, conds); err != nil {
 			return nil, err
 		}
-		p.own(r.Base, p.stage.Width(), j)
-	case *logical.Reference:
-		if p.stage, err = j.planner.reference(r); err != nil {
+		p.setAllColumns(r.Base, p.stage.Width(), j)
+	case *logical.CTEReference:
+		if p.stage, err = j.planner.planCTEReference(r); err != nil {
 			return nil, err
 		}
-		p.own(r.Base, p.stage.Width(), j)
+		p.setAllColumns(r.Base, p.stage.Width(), j)
 	default:
 		return nil, errRelation(r)
 	}
@@ -139,7 +139,7 @@ func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
 }
 
 // setAllColumns assigns column ids, starting at base, to a stage that outputs every column of its relation.
-func (p *part) own(base logical.ColumnID, width int, j *joining) {
+func (p *subplan) setAllColumns(base logical.ColumnID, width int, j *joinPlanner) {
 	p.columns = make([]*expr.Column, width)
 	for i := range p.columns {
 		if p.columns[i] = j.needed[base+i]; p.columns[i] == nil {
@@ -149,10 +149,10 @@ func (p *part) own(base logical.ColumnID, width int, j *joining) {
 }
 
 // planTable scans the needed columns of a table. Conditions are pushed down if possible.
-func (j *joining) tablePart(p *part, t *logical.Table, conds []condition) error {
+func (j *joinPlanner) planTable(p *subplan, t *logical.Table, conds []condition) error {
 	var here, there []condition
 	for _, c := range conds {
-		if Remote(c.Expr) {
+		if CanPushDown(c.Expr) {
 			there = append(there, c)
 		} else {
 			here = append(here, c)
@@ -166,14 +166,14 @@ func (j *joining) tablePart(p *part, t *logical.Table, conds []condition) error 
 	if err != nil {
 		return err
 	}
-	return j.read(p, t, scan, here)
+	return j.projectScan(p, t, scan, here)
 }
 
 // scanOf returns a scan of the rows of t that satisfy where. The condition refers to columns by id.
-func (j *joining) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
+func (j *joinPlanner) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	if where != nil && t.Base != 0 {
 		var err error
-		if where, err = expr.MapColumnsWithin(j.planner.Folder.Interrupt, where, func(id logical.ColumnID) int { return id - t.Base }); err != nil {
+		if where, err = expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, where, func(id logical.ColumnID) int { return id - t.Base }); err != nil {
 			return nil, err
 		}
 	}
@@ -185,7 +185,7 @@ func (j *joining) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) 
 }
 
 // projectScan makes a scan return the needed columns, and applies the conditions in here on the coordinator.
-func (j *joining) read(p *part, t *logical.Table, scan *plan.Scan, here []condition) error {
+func (j *joinPlanner) projectScan(p *subplan, t *logical.Table, scan *plan.Scan, here []condition) error {
 	for i := range len(t.Table.Columns) + len(catalog.SystemColumns) {
 		if c := j.needed[t.Base+i]; c != nil {
 			p.columns = append(p.columns, c)

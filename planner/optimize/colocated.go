@@ -12,15 +12,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// planColocated plans a query whose tables share placement groups (catalog.Group) and are joined on the group
+// planColocated plans a query whose tables share placement groups (catalog.PlacementGroup) and are joined on the group
 // columns. Each partition joins its own rows. It returns nil if the tables are not colocated in this way, or if the
 // query needs work that partitions cannot do.
-func (j *joining) colocated(n node, q *logical.Select) (plan.Stage, error) {
-	c := &chain{joining: j}
-	if asksByRow(q) || asks(q) || !c.add(n) || len(c.links) < 2 {
+func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, error) {
+	c := &colocatedJoin{joinPlanner: j}
+	if hasCoordinatorExpr(q) || hasSubqueryOrCoordinatorExpr(q) || !c.add(n) || len(c.tables) < 2 {
 		return nil, nil
 	}
-	q, err := q.OverColumns(c.planner.Folder.Interrupt, c.position)
+	q, err := q.RenumberColumns(c.planner.Folder.Interrupt, c.position)
 	if err != nil {
 		return nil, err
 	}
@@ -33,47 +33,47 @@ func (j *joining) colocated(n node, q *logical.Select) (plan.Stage, error) {
 		limit := *q.Limit // the fallback plan needs its own Limit
 		q.Limit = &limit
 	}
-	line := &pipeline{planner: j.planner, q: q, scan: scan, stage: scan}
+	line := &pipelineBuilder{planner: j.planner, q: q, scan: scan, stage: scan}
 	return line.build(), nil
 }
 
 // colocatedJoin is a sequence of tables that a partition joins in order.
-type chain struct {
-	*joining
-	links []link
-	of    leaves
-	width int // number of columns in the joined row
+type colocatedJoin struct {
+	*joinPlanner
+	tables    []colocatedTable
+	relations relationSet
+	width     int // number of columns in the joined row
 }
 
 // colocatedTable is one table of a colocatedJoin. The first table is scanned, and the others are joined to it.
-type link struct {
-	*leaf
+type colocatedTable struct {
+	*relationLeaf
 	table *catalog.Table
 	base  int // position of its first column in the joined row
 	join  command.Join
 }
 
 // maxColocatedTables is the maximum number of inner-joined tables among which the first table is chosen.
-const maxColocated = 8
+const maxColocatedTables = 8
 
 // add appends the tables of a join tree. It returns false if the partitions cannot join them.
-func (c *chain) add(n node) bool {
+func (c *colocatedJoin) add(n joinNode) bool {
 	if l := onlyTable(n); l != nil {
-		return c.read(l)
+		return c.addFirstTable(l)
 	}
 	switch n := n.(type) {
 	case *outerJoin:
 		right := onlyTable(n.right)
 		return n.kind != plan.FullJoin && right != nil && c.add(n.left) && c.join(n.kind, right, n.on)
-	case *group:
-		return c.addGroup(n)
+	case *innerJoin:
+		return c.addInnerJoin(n)
 	}
 	return false
 }
 
 // addInnerJoin appends the items of an inner join. It starts with the item that is not a plain table, if there is
 // one, and otherwise with the table that minimizes the rows examined.
-func (c *chain) addGroup(g *group) bool {
+func (c *colocatedJoin) addInnerJoin(g *innerJoin) bool {
 	first := -1
 	for i, item := range g.items {
 		if onlyTable(item) != nil {
@@ -85,10 +85,10 @@ func (c *chain) addGroup(g *group) bool {
 		first = i
 	}
 	if first < 0 {
-		if len(g.items) > maxColocated {
+		if len(g.items) > maxColocatedTables {
 			return false
 		}
-		first = c.cheapest(g)
+		first = c.cheapestFirstTable(g)
 	}
 	if first < 0 || !c.add(g.items[first]) {
 		return false
@@ -96,11 +96,11 @@ func (c *chain) addGroup(g *group) bool {
 	rest := slices.Delete(slices.Clone(g.items), first, first+1)
 	conds := slices.Clone(g.conds)
 	for len(rest) > 0 {
-		at := slices.IndexFunc(rest, func(item node) bool {
+		at := slices.IndexFunc(rest, func(item joinNode) bool {
 			l := onlyTable(item)
 			var on, later []condition
 			for _, x := range conds {
-				if x.of.meets(l.self) && x.of.within(c.with(l)) {
+				if x.relations.overlaps(l.self) && x.relations.subsetOf(c.relationsWith(l)) {
 					on = append(on, x)
 				} else {
 					later = append(later, x)
@@ -117,19 +117,19 @@ func (c *chain) addGroup(g *group) bool {
 		}
 		rest = slices.Delete(rest, at, at+1)
 	}
-	return len(conds) == 0 || c.where(conds)
+	return len(conds) == 0 || c.addPostFilter(conds)
 }
 
 // relationsWith returns the relations added so far, plus l.
-func (c *chain) with(l *leaf) (all leaves) {
-	all.addAll(c.of)
+func (c *colocatedJoin) relationsWith(l *relationLeaf) (all relationSet) {
+	all.addAll(c.relations)
 	all.addAll(l.self)
 	return all
 }
 
 // cheapestFirstTable returns the index of the item to scan first, or -1 if the partitions cannot read one of the
 // tables.
-func (c *chain) cheapest(g *group) int {
+func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 	looked, found := make([]float64, len(g.items)), make([]float64, len(g.items))
 	for i, item := range g.items {
 		l := onlyTable(item)
@@ -141,7 +141,7 @@ func (c *chain) cheapest(g *group) int {
 		if err != nil {
 			return -1
 		}
-		looked[i], found[i] = scan.Access.FoundRows(c.planner.tableRows(scan.Table)), c.planner.estimate(scan)
+		looked[i], found[i] = scan.Access.EstimateRows(c.planner.tableRows(scan.Table)), c.planner.estimateScanRows(scan)
 	}
 	best, least := -1, 0.0
 	for i := range looked {
@@ -159,32 +159,34 @@ func (c *chain) cheapest(g *group) int {
 }
 
 // canInclude reports whether a table can take part in the colocated join.
-func (c *chain) suits(l *leaf) bool {
+func (c *colocatedJoin) canInclude(l *relationLeaf) bool {
 	t := l.rel.(*logical.Table)
-	return t.Lock == nil && t.Table.Grouped() && len(l.waiting) == 0 && thereToo(l.conds) &&
-		(len(c.links) == 0 || c.links[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
+	return t.Lock == nil && t.Table.Grouped() && len(l.lateralParams) == 0 && canPushDownAll(l.conds) &&
+		(len(c.tables) == 0 || c.tables[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
 }
 
 // canPushDownAll reports whether the partitions can evaluate all the conditions, any number of times.
-func thereToo(conds []condition) bool {
+func canPushDownAll(conds []condition) bool {
 	return !slices.ContainsFunc(conds, func(x condition) bool {
-		return !Remote(x.Expr) || expr.HasSubquery(x.Expr) || expr.VolatilityOf(x.Expr) == expr.Volatile
+		return !CanPushDown(x.Expr) || expr.HasSubquery(x.Expr) || expr.VolatilityOf(x.Expr) == expr.Volatile
 	})
 }
 
-func (c *chain) read(l *leaf) bool { return c.suits(l) && c.take(l, command.Join{}) }
+func (c *colocatedJoin) addFirstTable(l *relationLeaf) bool {
+	return c.canInclude(l) && c.appendTable(l, command.Join{})
+}
 
-func (c *chain) take(l *leaf, join command.Join) bool {
+func (c *colocatedJoin) appendTable(l *relationLeaf, join command.Join) bool {
 	t := l.rel.(*logical.Table).Table
-	c.links = append(c.links, link{leaf: l, table: t, base: c.width, join: join})
-	c.of.addAll(l.self)
+	c.tables = append(c.tables, colocatedTable{relationLeaf: l, table: t, base: c.width, join: join})
+	c.relations.addAll(l.self)
 	c.width += len(t.Columns) + len(catalog.SystemColumns)
 	return true
 }
 
 // join appends a table if its rows can match only rows of the same placement group, and reports whether it did.
-func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
-	if !c.suits(l) || !thereToo(on) || !c.sameGroup(l, on) {
+func (c *colocatedJoin) join(kind plan.JoinKind, l *relationLeaf, on []condition) bool {
+	if !c.canInclude(l) || !canPushDownAll(on) || !c.samePlacementGroup(l, on) {
 		return false
 	}
 	t := l.rel.(*logical.Table).Table
@@ -195,15 +197,15 @@ func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 	var pairs []pair
 	var rest []condition
 	for _, x := range on {
-		if c.implied(x, l) {
+		if c.impliedByGroup(x, l) {
 			continue
 		}
-		left, right := c.equalSides(x, c.of, l.self)
-		if right == nil || !hasKeys(left.Type()) {
+		left, right := c.equalSides(x, c.relations, l.self)
+		if right == nil || !equalByKeyEncoding(left.Type()) {
 			rest = append(rest, x)
 			continue
 		}
-		place, ok := c.keyPlace(right, l)
+		place, ok := c.keyPosition(right, l)
 		if !ok {
 			place = math.MaxInt32
 		}
@@ -211,14 +213,14 @@ func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 	}
 	slices.SortStableFunc(pairs, func(a, b pair) int { return a.place - b.place })
 	join := command.Join{Kind: kind, Table: t.ID, Schema: t.Version, Base: c.width}
-	c.take(l, join)
-	to := &c.links[len(c.links)-1].join
+	c.appendTable(l, join)
+	to := &c.tables[len(c.tables)-1].join
 	for i, p := range pairs {
-		left, err := expr.MapColumnsWithin(c.planner.Folder.Interrupt, p.left, c.position)
+		left, err := expr.MapColumnsInterruptible(c.planner.Folder.Interrupt, p.left, c.position)
 		if err != nil {
 			return false
 		}
-		right, err := expr.MapColumnsWithin(c.planner.Folder.Interrupt, p.right, c.position)
+		right, err := expr.MapColumnsInterruptible(c.planner.Folder.Interrupt, p.right, c.position)
 		if err != nil {
 			return false
 		}
@@ -228,36 +230,36 @@ func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 		}
 	}
 	var err error
-	to.Cond, err = c.over(rest)
+	to.Cond, err = c.combineConditions(rest)
 	return err == nil
 }
 
 // addPostFilter makes the last join discard the rows that do not satisfy conds. It reports whether that is
 // possible.
-func (c *chain) where(conds []condition) bool {
-	to := &c.links[len(c.links)-1].join
-	if len(c.links) < 2 || to.Where != nil || !thereToo(conds) {
+func (c *colocatedJoin) addPostFilter(conds []condition) bool {
+	to := &c.tables[len(c.tables)-1].join
+	if len(c.tables) < 2 || to.Where != nil || !canPushDownAll(conds) {
 		return false
 	}
 	var err error
-	to.Where, err = c.over(conds)
+	to.Where, err = c.combineConditions(conds)
 	return err == nil
 }
 
-func (c *chain) over(conds []condition) (expr.Expr, error) {
+func (c *colocatedJoin) combineConditions(conds []condition) (expr.Expr, error) {
 	x, err := c.planner.allOf(conds)
 	if err != nil || x == nil {
 		return nil, err
 	}
-	return expr.MapColumnsWithin(c.planner.Folder.Interrupt, x, c.position)
+	return expr.MapColumnsInterruptible(c.planner.Folder.Interrupt, x, c.position)
 }
 
 // samePlacementGroup reports whether rows that match under the conditions agree in every placement group column.
-func (c *chain) sameGroup(l *leaf, on []condition) bool {
+func (c *colocatedJoin) samePlacementGroup(l *relationLeaf, on []condition) bool {
 	for k := range l.rel.(*logical.Table).Table.Placement.Group.Columns {
 		if !slices.ContainsFunc(on, func(x condition) bool {
-			return slices.ContainsFunc(c.links, func(other link) bool { return c.equates(x, l, other.leaf, k) })
-		}) && !c.fixed(l, k) {
+			return slices.ContainsFunc(c.tables, func(other colocatedTable) bool { return c.equatesGroupColumn(x, l, other.relationLeaf, k) })
+		}) && !c.sameGroupConstant(l, k) {
 			return false
 		}
 	}
@@ -265,9 +267,9 @@ func (c *chain) sameGroup(l *leaf, on []condition) bool {
 }
 
 // impliedByGroup reports whether x is true for all rows of the same placement group.
-func (c *chain) implied(x condition, l *leaf) bool {
-	for k := range c.links[0].table.Placement.Group.Columns {
-		if c.equates(x, l, c.links[0].leaf, k) {
+func (c *colocatedJoin) impliedByGroup(x condition, l *relationLeaf) bool {
+	for k := range c.tables[0].table.Placement.Group.Columns {
+		if c.equatesGroupColumn(x, l, c.tables[0].relationLeaf, k) {
 			return true
 		}
 	}
@@ -275,13 +277,13 @@ func (c *chain) implied(x condition, l *leaf) bool {
 }
 
 // equatesGroupColumn reports whether x is an equality between the k-th placement group columns of a and b.
-func (c *chain) equates(x condition, a, b *leaf, k int) bool {
+func (c *colocatedJoin) equatesGroupColumn(x condition, a, b *relationLeaf, k int) bool {
 	call, ok := x.Expr.(*expr.Call)
 	if !ok || call.Op != "=" || len(call.Args) != 2 || call.Args[0].Type().Kind() != call.Args[1].Type().Kind() {
 		return false
 	}
-	is := func(x expr.Expr, l *leaf) bool {
-		place, ok := c.keyPlace(x, l)
+	is := func(x expr.Expr, l *relationLeaf) bool {
+		place, ok := c.keyPosition(x, l)
 		return ok && place == k
 	}
 	return is(call.Args[0], a) && is(call.Args[1], b) || is(call.Args[1], a) && is(call.Args[0], b)
@@ -289,11 +291,11 @@ func (c *chain) equates(x condition, a, b *leaf, k int) bool {
 
 // sameGroupConstant reports whether the conditions on l and on the first table set the k-th placement group column
 // to the same constant.
-func (c *chain) fixed(l *leaf, k int) bool {
-	first := c.links[0].leaf
+func (c *colocatedJoin) sameGroupConstant(l *relationLeaf, k int) bool {
+	first := c.tables[0].relationLeaf
 	for _, x := range l.conds {
 		for _, y := range first.conds {
-			if v, w := c.value(x, l, k), c.value(y, first, k); v != nil && w != nil && expr.Same(v, w) {
+			if v, w := c.groupColumnConstant(x, l, k), c.groupColumnConstant(y, first, k); v != nil && w != nil && expr.Same(v, w) {
 				return true
 			}
 		}
@@ -302,12 +304,12 @@ func (c *chain) fixed(l *leaf, k int) bool {
 }
 
 // groupColumnConstant returns the constant that x equates with the k-th placement group column of l, or nil.
-func (c *chain) value(x condition, l *leaf, k int) expr.Expr {
+func (c *colocatedJoin) groupColumnConstant(x condition, l *relationLeaf, k int) expr.Expr {
 	call, ok := x.Expr.(*expr.Call)
-	if !ok || call.Op != "=" || len(call.Args) != 2 || !constant(call.Args[1]) {
+	if !ok || call.Op != "=" || len(call.Args) != 2 || !isRuntimeConstant(call.Args[1]) {
 		return nil
 	}
-	if place, ok := c.keyPlace(call.Args[0], l); !ok || place != k {
+	if place, ok := c.keyPosition(call.Args[0], l); !ok || place != k {
 		return nil
 	}
 	return call.Args[1]
@@ -315,22 +317,22 @@ func (c *chain) value(x condition, l *leaf, k int) expr.Expr {
 
 // keyPosition returns the position in l's primary key of the column that x refers to. It returns false unless the
 // values of x have the same key encoding as the column.
-func (c *chain) keyPlace(x expr.Expr, l *leaf) (int, bool) {
-	if of := c.condition(x).of; of.empty() || !of.within(l.self) {
+func (c *colocatedJoin) keyPosition(x expr.Expr, l *relationLeaf) (int, bool) {
+	if of := c.condition(x).relations; of.empty() || !of.subsetOf(l.self) {
 		return 0, false
 	}
 	t := l.rel.(*logical.Table)
-	own, err := expr.MapColumnsWithin(c.planner.Folder.Interrupt, x, func(id logical.ColumnID) int { return id - t.Base })
+	own, err := expr.MapColumnsInterruptible(c.planner.Folder.Interrupt, x, func(id logical.ColumnID) int { return id - t.Base })
 	if err != nil {
 		return 0, false
 	}
 	place, ok := keyColumn(t.Table, own)
-	return place, ok && hasKeys(x.Type()) && t.Table.Columns[t.Table.PrimaryKey[place]].Type.Kind() == x.Type().Kind()
+	return place, ok && equalByKeyEncoding(x.Type()) && t.Table.Columns[t.Table.PrimaryKey[place]].Type.Kind() == x.Type().Kind()
 }
 
 // equalByKeyEncoding reports whether values of type t are equal exactly if their key encodings (datum.AppendKey)
 // are equal.
-func hasKeys(t datum.Type) bool {
+func equalByKeyEncoding(t datum.Type) bool {
 	switch t.Kind() {
 	case datum.KindInt, datum.KindBool, datum.KindBytes, datum.KindUUID, datum.KindDate, datum.KindTime,
 		datum.KindTimestamp, datum.KindTimestampTZ, datum.KindNumeric:
@@ -342,27 +344,27 @@ func hasKeys(t datum.Type) bool {
 }
 
 // position returns the position of a column in the joined row.
-func (c *chain) position(id logical.ColumnID) int {
-	l := c.joining.of(id)
-	for i := range c.links {
-		if c.links[i].leaf == l {
-			return c.links[i].base + id - l.rel.(*logical.Table).Base
+func (c *colocatedJoin) position(id logical.ColumnID) int {
+	l := c.joinPlanner.leafOf(id)
+	for i := range c.tables {
+		if c.tables[i].relationLeaf == l {
+			return c.tables[i].base + id - l.rel.(*logical.Table).Base
 		}
 	}
 	return -1
 }
 
 // scan returns a scan of the first table with the other tables joined to it.
-func (c *chain) scan() (*plan.Scan, error) {
-	where, err := c.planner.allOf(c.links[0].conds)
+func (c *colocatedJoin) scan() (*plan.Scan, error) {
+	where, err := c.planner.allOf(c.tables[0].conds)
 	if err != nil {
 		return nil, err
 	}
-	scan, err := c.scanOf(c.links[0].rel.(*logical.Table), where)
+	scan, err := c.scanOf(c.tables[0].rel.(*logical.Table), where)
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range c.links[1:] {
+	for _, l := range c.tables[1:] {
 		if l.join.Filter, err = c.filter(l); err != nil {
 			return nil, err
 		}
@@ -373,25 +375,25 @@ func (c *chain) scan() (*plan.Scan, error) {
 }
 
 // filter returns the condition that the rows of a joined table must satisfy, including row security.
-func (c *chain) filter(l link) (expr.Expr, error) {
-	secure := l.rel.(*logical.Table).Secure
+func (c *colocatedJoin) filter(l colocatedTable) (expr.Expr, error) {
+	secure := l.rel.(*logical.Table).RowSecurityFilter
 	if secure != nil {
 		var err error
-		if secure, err = expr.MapColumnsWithin(c.planner.Folder.Interrupt, secure, func(i int) int { return l.base + i }); err != nil {
+		if secure, err = expr.MapColumnsInterruptible(c.planner.Folder.Interrupt, secure, func(i int) int { return l.base + i }); err != nil {
 			return nil, err
 		}
 	}
-	guards, err := c.planner.terms(secure)
+	guards, err := c.planner.foldedConjuncts(secure)
 	if err != nil {
 		return nil, err
 	}
-	where, err := c.over(l.conds)
+	where, err := c.combineConditions(l.conds)
 	if err != nil {
 		return nil, err
 	}
-	terms, err := c.planner.terms(where)
+	terms, err := c.planner.foldedConjuncts(where)
 	if err != nil {
 		return nil, err
 	}
-	return c.planner.guarded(guards, terms)
+	return c.planner.securedFilter(guards, terms)
 }

@@ -15,10 +15,10 @@ import (
 
 const (
 	// defaultRelationRows is the assumed row count of a relation about which nothing is known.
-	unknownRows = 1000
+	defaultRelationRows = 1000
 	// minTableRows is the minimum assumed row count of a table without statistics. A cached plan is reused after
 	// the table has grown.
-	leastRows = 10_000
+	minTableRows = 10_000
 	// lookUpCost is the cost of fetching one row by its key, in scanned rows.
 	lookUpCost = 48
 	// indexLookUpCost is the cost of one lookup by index or by key prefix across all partitions, in scanned rows.
@@ -35,12 +35,12 @@ func (p *Planner) tableRows(t *catalog.Table) float64 {
 		rows, known = p.Rows(t)
 	}
 	if !known {
-		return leastRows
+		return minTableRows
 	}
 	if s := p.statistics(t); s != nil { // queries are replanned when the statistics change
 		return max(float64(rows), 1)
 	}
-	return max(float64(rows), leastRows)
+	return max(float64(rows), minTableRows)
 }
 
 // prefixLookUpCost returns the cost, in scanned rows, of finding the rows with one key prefix.
@@ -52,10 +52,10 @@ func (p *Planner) prefixLookUpCost(t *logical.Table) float64 {
 }
 
 // fullScanCost returns the cost of reading a whole table, in scanned rows.
-func (p *Planner) readingAll(t *logical.Table) float64 {
+func (p *Planner) fullScanCost(t *logical.Table) float64 {
 	rows := p.tableRows(t.Table)
 	if t.Lock != nil {
-		return locking(rows)
+		return lockedReadCost(rows)
 	}
 	return rows
 }
@@ -63,7 +63,7 @@ func (p *Planner) readingAll(t *logical.Table) float64 {
 // lockedReadCost returns the cost of reading rows of a table that the query locks, in rows scanned from an unlocked
 // table. Other transactions also write that table, and they conflict with every row that was read, including rows
 // that the join discards.
-func locking(rows float64) float64 { return (rows/2 + min(rows, 1000)) * lookUpCost }
+func lockedReadCost(rows float64) float64 { return (rows/2 + min(rows, 1000)) * lookUpCost }
 
 // statistics returns the statistics of a table, or nil if there are none.
 func (p *Planner) statistics(t *catalog.Table) *statistics.Table {
@@ -74,75 +74,75 @@ func (p *Planner) statistics(t *catalog.Table) *statistics.Table {
 }
 
 // recordEstimate records a stage's estimated row count for EXPLAIN.
-func (p *Planner) expect(s plan.Stage, rows float64) {
+func (p *Planner) recordEstimate(s plan.Stage, rows float64) {
 	if p.Estimates != nil && s != nil {
 		p.Estimates[s] = rows
 	}
 }
 
 // estimateScanRows estimates the rows that a scan returns, without using statistics.
-func (p *Planner) estimate(s *plan.Scan) float64 {
-	rows := s.Access.FoundRows(p.tableRows(s.Table))
+func (p *Planner) estimateScanRows(s *plan.Scan) float64 {
+	rows := s.Access.EstimateRows(p.tableRows(s.Table))
 	if s.Program.Filter != nil {
-		rows *= plan.Passes(s.Program.Filter)
+		rows *= plan.Selectivity(s.Program.Filter)
 	}
 	return rows
 }
 
-func selectivity(conds []condition) float64 {
+func defaultSelectivity(conds []condition) float64 {
 	share := 1.0
 	for _, c := range conds {
-		share *= plan.Passes(c.Expr)
+		share *= plan.Selectivity(c.Expr)
 	}
 	return share
 }
 
 // estimateRows estimates the number of rows that a join tree node produces.
-func (j *joining) size(n node) float64 {
+func (j *joinPlanner) estimateRows(n joinNode) float64 {
 	switch n := n.(type) {
-	case *leaf:
-		if n.sized != len(n.conds)+1 { // conditions are never removed, so their count identifies them
-			n.sized, n.rows = len(n.conds)+1, j.leafRows(n)
-			if n.first != nil {
-				n.rows = min(n.rows, n.first.rows)
+	case *relationLeaf:
+		if n.rowsStamp != len(n.conds)+1 { // conditions are never removed, so their count identifies them
+			n.rowsStamp, n.rows = len(n.conds)+1, j.leafRows(n)
+			if n.topN != nil {
+				n.rows = min(n.rows, n.topN.rows)
 			}
 		}
 		return n.rows
-	case *group:
+	case *innerJoin:
 		rows := 1.0
 		for _, item := range n.items {
-			rows *= j.size(item)
+			rows *= j.estimateRows(item)
 		}
-		return max(rows*j.matching(n.conds), 1)
+		return max(rows*j.joinSelectivity(n.conds), 1)
 	case *outerJoin:
-		return j.joinedRows(n.kind, j.size(n.left), j.size(n.right), n.on)
+		return j.joinedRows(n.kind, j.estimateRows(n.left), j.estimateRows(n.right), n.on)
 	}
-	return unknownRows
+	return defaultRelationRows
 }
 
-func (j *joining) leafRows(l *leaf) float64 {
+func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 	t, ok := l.rel.(*logical.Table)
 	if !ok {
-		return max(j.relationRows(l.rel)*selectivity(l.conds), 1)
+		return max(j.relationRows(l.rel)*defaultSelectivity(l.conds), 1)
 	}
 	if s := j.planner.statistics(t.Table); s != nil {
-		return max(j.planner.tableRows(t.Table)*j.planner.share(t, s, l.conds), 1)
+		return max(j.planner.tableRows(t.Table)*j.planner.sampleSelectivity(t, s, l.conds), 1)
 	}
 	where, err := j.planner.allOf(l.conds)
 	if err != nil {
-		return unknownRows
+		return defaultRelationRows
 	}
 	scan, err := j.scanOf(t, where)
 	if err != nil {
-		return unknownRows
+		return defaultRelationRows
 	}
-	return j.planner.estimate(scan)
+	return j.planner.estimateScanRows(scan)
 }
 
 // relationRows estimates the number of rows of a relation that is not a table.
-func (j *joining) relationRows(r logical.Relation) float64 {
+func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	switch r := r.(type) {
-	case *logical.Rows:
+	case *logical.ComputedRows:
 		if v, ok := r.Stage.(*plan.Values); ok {
 			return float64(len(v.Rows))
 		}
@@ -152,56 +152,56 @@ func (j *joining) relationRows(r logical.Relation) float64 {
 		return j.queryRows(r.Left) + j.queryRows(r.Right)
 	case *logical.Windows:
 		return j.queryRows(r.Query)
-	case *logical.Reference:
+	case *logical.CTEReference:
 		if r.Working { // assume that each iteration adds as many rows as the base query
-			return j.namedRows(r.With.Base)
+			return j.cteRows(r.With.Base)
 		}
 		if r.With.Query != nil {
-			return j.namedRows(r.With.Query)
+			return j.cteRows(r.With.Query)
 		}
 	}
-	return unknownRows
+	return defaultRelationRows
 }
 
 // cteRows is queryRows for a WITH query. The result is memoized. If each query references the previous one twice,
 // the number of paths to the first is exponential.
-func (j *joining) namedRows(q *logical.Select) float64 {
+func (j *joinPlanner) cteRows(q *logical.Select) float64 {
 	p := j.planner
-	rows, known := p.named[q]
+	rows, known := p.cteRowCache[q]
 	if !known {
 		rows = min(j.queryRows(q), math.MaxInt64)
-		if p.named == nil {
-			p.named = make(map[*logical.Select]float64)
+		if p.cteRowCache == nil {
+			p.cteRowCache = make(map[*logical.Select]float64)
 		}
-		p.named[q] = rows
+		p.cteRowCache[q] = rows
 	}
 	return rows
 }
 
 // queryRows estimates the number of rows that a query returns.
-func (j *joining) queryRows(q *logical.Select) float64 {
+func (j *joinPlanner) queryRows(q *logical.Select) float64 {
 	var rows float64
 	if t, ok := q.From.(*logical.Table); ok {
-		l := &leaf{rel: t}
+		l := &relationLeaf{rel: t}
 		if q.Where != nil {
 			l.conds = []condition{{Expr: q.Where}}
 		}
 		rows = j.leafRows(l)
 	} else if rows = j.relationRows(q.From); q.Where != nil {
-		rows *= plan.Passes(q.Where)
+		rows *= plan.Selectivity(q.Where)
 	}
 	if q.Grouped && len(q.Groups) == 0 {
 		rows = 1
 	}
 	if q.Limit != nil && q.Limit.Count != nil {
-		rows = min(rows, j.planner.wanted(q.Limit))
+		rows = min(rows, j.planner.limitRows(q.Limit))
 	}
 	return max(rows, 1)
 }
 
 // joinedRows estimates the number of rows that a join returns.
-func (j *joining) joinedRows(kind plan.JoinKind, left, right float64, on []condition) float64 {
-	rows := left * right * j.matching(on)
+func (j *joinPlanner) joinedRows(kind plan.JoinKind, left, right float64, on []condition) float64 {
+	rows := left * right * j.joinSelectivity(on)
 	switch kind {
 	case plan.SemiJoin:
 		return max(min(rows, left/2), 1)
@@ -216,22 +216,22 @@ func (j *joining) joinedRows(kind plan.JoinKind, left, right float64, on []condi
 }
 
 // joinSelectivity estimates the fraction of row pairs that satisfy the join conditions.
-func (j *joining) matching(on []condition) float64 {
+func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 	share := 1.0
-	var equal []equality
+	var equal []columnEquality
 	for _, c := range on {
-		if j.planner.alive() != nil { // if cancelled, the next planning step fails
+		if j.planner.checkCancelled() != nil { // if cancelled, the next planning step fails
 			break
 		}
-		if c.of.empty() {
+		if c.relations.empty() {
 			continue
 		}
-		e, ok := j.equality(c)
+		e, ok := j.asColumnEquality(c)
 		if !ok {
-			share *= plan.Passes(c.Expr)
+			share *= plan.Selectivity(c.Expr)
 			continue
 		}
-		i := slices.IndexFunc(equal, func(o equality) bool { return o.left == e.left && o.right == e.right })
+		i := slices.IndexFunc(equal, func(o columnEquality) bool { return o.left == e.left && o.right == e.right })
 		if i < 0 {
 			equal = append(equal, e)
 			continue
@@ -240,30 +240,30 @@ func (j *joining) matching(on []condition) float64 {
 		equal[i].rightColumns = append(equal[i].rightColumns, e.rightColumns...)
 	}
 	for _, e := range equal {
-		share /= max(j.values(e.left, e.leftColumns), j.values(e.right, e.rightColumns), 1)
+		share /= max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns), 1)
 	}
 	return share
 }
 
 // columnEquality holds equalities between the columns of two relations. The relation with the lower number is on
 // the left. A column index is -1 if the operand is not a stored table column.
-type equality struct {
-	left, right               *leaf
+type columnEquality struct {
+	left, right               *relationLeaf
 	leftColumns, rightColumns []int
 }
 
-func (j *joining) equality(c condition) (e equality, ok bool) {
+func (j *joinPlanner) asColumnEquality(c condition) (e columnEquality, ok bool) {
 	call, isCall := c.Expr.(*expr.Call)
 	if !isCall || call.Op != "=" || len(call.Args) != 2 {
 		return e, false
 	}
-	side := func(x expr.Expr) (*leaf, int) {
+	side := func(x expr.Expr) (*relationLeaf, int) {
 		own := -1
 		if cast, ok := x.(*expr.Cast); ok {
 			x = cast.Arg
 		}
 		if column, ok := x.(*expr.Column); ok {
-			l := j.of(column.Index)
+			l := j.leafOf(column.Index)
 			if l == nil {
 				return nil, -1
 			}
@@ -272,8 +272,8 @@ func (j *joining) equality(c condition) (e equality, ok bool) {
 			}
 			return l, own
 		}
-		if of := j.condition(x).of; !of.empty() {
-			return j.all[of.first()], own
+		if of := j.condition(x).relations; !of.empty() {
+			return j.leaves[of.first()], own
 		}
 		return nil, own
 	}
@@ -285,20 +285,20 @@ func (j *joining) equality(c condition) (e equality, ok bool) {
 	if l.number > r.number {
 		l, lc, r, rc = r, rc, l, lc
 	}
-	return equality{l, r, []int{lc}, []int{rc}}, true
+	return columnEquality{l, r, []int{lc}, []int{rc}}, true
 }
 
 // distinctValues estimates the number of distinct value combinations in the given columns of a relation.
-func (j *joining) values(l *leaf, columns []int) float64 {
+func (j *joinPlanner) distinctValues(l *relationLeaf, columns []int) float64 {
 	t, ok := l.rel.(*logical.Table)
 	if q, sub := l.rel.(*logical.Subquery); sub && q.Query.Grouped {
-		return j.size(l)
+		return j.estimateRows(l)
 	}
 	if !ok {
-		return min(j.size(l), unknownRows)
+		return min(j.estimateRows(l), defaultRelationRows)
 	}
 	rows := j.planner.tableRows(t.Table)
-	if isKey(t.Table, columns) {
+	if coversUniqueKey(t.Table, columns) {
 		return rows
 	}
 	s := j.planner.statistics(t.Table)
@@ -307,14 +307,14 @@ func (j *joining) values(l *leaf, columns []int) float64 {
 		if s != nil && c >= 0 {
 			values *= max(s.Columns[c].Distinct, 1)
 		} else {
-			values *= statistics.UnknownValues
+			values *= statistics.DefaultDistinct
 		}
 	}
 	return min(values, rows)
 }
 
 // coversUniqueKey reports whether columns include the whole primary key or all keys of a unique index.
-func isKey(t *catalog.Table, columns []int) bool {
+func coversUniqueKey(t *catalog.Table, columns []int) bool {
 	has := func(c int) bool { return slices.Contains(columns, c) }
 	all := func(list []int) bool {
 		return len(list) > 0 && !slices.ContainsFunc(list, func(c int) bool { return !has(c) })

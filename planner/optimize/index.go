@@ -15,38 +15,38 @@ import (
 
 // findLookup returns the local index lookup that examines the fewest rows for the conjunction of terms. It returns
 // nil if no index is better than the key access a.
-func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Lookup) {
-	if a.Entries != nil || a.Keys() || len(terms) == 0 {
+func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.IndexLookup) {
+	if a.Entries != nil || a.IsPointLookup() || len(terms) == 0 {
 		return nil
 	}
 	rows := p.tableRows(a.Table)
-	least := a.FoundRows(rows)
+	least := a.EstimateRows(rows)
 	if best = p.indexLookup(a.Table, terms, rows, least); best != nil {
-		least = best.FoundRows(rows)
+		least = best.EstimateRows(rows)
 	}
-	for or, beside := range firstOrs(terms) {
+	for or, beside := range candidateOrs(terms) {
 		if l := p.orLookup(a.Table, or, beside, rows, least); l != nil {
-			best, least = l, l.FoundRows(rows)
+			best, least = l, l.EstimateRows(rows)
 		}
 	}
 	return best
 }
 
 // indexLookup returns the best lookup through a single index, or nil if none finds fewer than least rows.
-func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best *plan.Lookup) {
+func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best *plan.IndexLookup) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if p.alive() != nil || index.New(t, x) == nil {
+		if p.checkCancelled() != nil || index.New(t, x) == nil {
 			continue
 		}
-		given, ok := impliedBy(t, x, terms)
+		given, ok := predicateImplied(t, x, terms)
 		if !ok {
 			continue
 		}
-		by, over := keyedBy(p.Folder.Interrupt, t, x, terms)
+		by, over := indexAsTable(p.Folder.Interrupt, t, x, terms)
 		keys, _ := p.findKeys(by, over, true)
-		if found := keys.FoundRows(rows); !keys.All && found < least {
-			best, least = &plan.Lookup{Index: x, Keys: keys, Given: given}, found
+		if found := keys.EstimateRows(rows); !keys.All && found < least {
+			best, least = &plan.IndexLookup{Index: x, Keys: keys, Preconditions: given}, found
 		}
 	}
 	return best
@@ -54,18 +54,18 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least f
 
 // maxOrBranches limits both the lookups that replace one OR and the number of ORs tried per condition. Each OR is
 // tried together with all the other terms.
-const maxOr = 16
+const maxOrBranches = 16
 
 // candidateOrs yields the ORs in terms whose branches are worth analyzing, each with the remaining terms.
-func firstOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
+func candidateOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 	return func(yield func(*expr.Or, []expr.Expr) bool) {
 		tried := 0
 		for i, term := range terms {
 			or, ok := term.(*expr.Or)
-			if !ok || len(or.Args) > maxOr {
+			if !ok || len(or.Args) > maxOrBranches {
 				continue
 			}
-			if tried++; tried > maxOr || !yield(or, slices.Delete(slices.Clone(terms), i, i+1)) {
+			if tried++; tried > maxOrBranches || !yield(or, slices.Delete(slices.Clone(terms), i, i+1)) {
 				return
 			}
 		}
@@ -74,22 +74,22 @@ func firstOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 
 // orLookup returns a union of index or primary key lookups, one per branch of an OR whose sibling terms must also
 // hold. It returns nil if a branch has no lookup, or if the lookups together find least rows or more.
-func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, rows, least float64) *plan.Lookup {
-	all := &plan.Lookup{}
+func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, rows, least float64) *plan.IndexLookup {
+	all := &plan.IndexLookup{}
 	for _, x := range or.Args {
-		if p.alive() != nil {
+		if p.checkCancelled() != nil {
 			return nil
 		}
 		terms := slices.Concat(conjuncts(x), beside)
-		one := &plan.Lookup{}
-		if one.Keys, _ = p.findKeys(t, terms, false); !one.Keys.Keys() {
+		one := &plan.IndexLookup{}
+		if one.Keys, _ = p.findKeys(t, terms, false); !one.Keys.IsPointLookup() {
 			one = p.indexLookup(t, terms, rows, least)
 		}
 		if one == nil {
 			return nil
 		}
 		all.Or = append(all.Or, one)
-		if least -= one.FoundRows(rows); least <= 0 {
+		if least -= one.EstimateRows(rows); least <= 0 {
 			return nil
 		}
 	}
@@ -98,7 +98,7 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, ro
 
 // orderLookup makes the partitions read the first rows of an order from an index with that order. It prefers the
 // index that the scan already uses. wanted is the estimated number of rows needed.
-func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float64) {
+func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted float64) {
 	a := s.Access
 	if !a.All {
 		return
@@ -109,9 +109,9 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float6
 	}
 	if l := a.Lookup; l != nil {
 		if l.Or == nil {
-			indexOrder(l, a.Table, keys, order)
+			matchIndexOrder(l, a.Table, keys, order)
 		}
-		if l.Order > 0 || !p.fewInOrder(s, wanted) {
+		if l.Order > 0 || !p.preferOrderedIndex(s, wanted) {
 			return
 		}
 	}
@@ -120,9 +120,9 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float6
 		if x.Where != nil || index.New(a.Table, x) == nil {
 			continue
 		}
-		by, _ := keyedBy(nil, a.Table, x, nil)
-		l := &plan.Lookup{Index: x, Keys: &plan.Access{Table: by, All: true}}
-		if indexOrder(l, a.Table, keys, order); l.Order > 0 {
+		by, _ := indexAsTable(nil, a.Table, x, nil)
+		l := &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}}
+		if matchIndexOrder(l, a.Table, keys, order); l.Order > 0 {
 			a.Lookup = l
 			return
 		}
@@ -131,20 +131,20 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float6
 
 // preferOrderedIndex reports whether reading in index order until wanted rows pass the filter is clearly cheaper
 // than examining all matching rows. Every partition searches for that many rows.
-func (p *Planner) fewInOrder(s *plan.Scan, wanted float64) bool {
+func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 	known := p.statistics(s.Table)
 	if known == nil {
 		return false
 	}
 	const partitions, sure = 4, 4
-	share := p.share(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
+	share := p.sampleSelectivity(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
 	return sure*partitions*wanted/share < p.tableRows(s.Table)*share
 }
 
 // matchIndexOrder records in l how many leading index keys provide the order, forwards or backwards. These are the
 // keys fixed to one value and at least one more. The NULLs of the first unfixed key may sort at the opposite end.
-func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []command.Order) {
-	by, keys := keyedBy(nil, t, l.Index, keys)
+func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, order []command.SortKey) {
+	by, keys := indexAsTable(nil, t, l.Index, keys)
 	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
 	n, reverse, apart := fixed, false, false
 	for i, o := range order {
@@ -164,13 +164,13 @@ func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []comm
 		n, reverse = n+1, o.Descending
 	}
 	if n > fixed {
-		l.Order, l.Reverse, l.NullsApart, l.Fixed = n, reverse, apart, fixed
+		l.Order, l.Reverse, l.NullsReversed, l.Fixed = n, reverse, apart, fixed
 	}
 }
 
 // indexAsTable returns a copy of t whose primary key is the keys of index x followed by t's own key. Each
 // expression key becomes an extra column, which also replaces that expression in the returned terms.
-func keyedBy(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Table, []expr.Expr) {
+func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Table, []expr.Expr) {
 	by := *t
 	by.ID, by.PrimaryKey, by.Placement = object.TableID(x.OID), nil, catalog.Placement{}
 	by.Columns = append(slices.Clip(t.Columns), catalog.SystemColumns[:]...)
@@ -186,9 +186,9 @@ func keyedBy(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []
 		if err != nil {
 			continue
 		}
-		value, terms = unnamed(nil, value), slices.Clone(terms)
+		value, terms = stripColumnNames(nil, value), slices.Clone(terms)
 		for i, term := range terms {
-			if terms[i], err = expr.RewriteWithin(stop, unnamed(stop, term), func(e expr.Expr) (expr.Expr, error) {
+			if terms[i], err = expr.RewriteInterruptible(stop, stripColumnNames(stop, term), func(e expr.Expr) (expr.Expr, error) {
 				if expr.Equal(e, value) {
 					return expr.NewColumn(column, k.Type, ""), nil
 				}
@@ -203,15 +203,15 @@ func keyedBy(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []
 }
 
 // equalIgnoringNames reports whether two expressions over a table are equal apart from column names.
-func alike(a, b expr.Expr) bool {
+func equalIgnoringNames(a, b expr.Expr) bool {
 	if a.Type().OID != b.Type().OID || expr.Size(a) != expr.Size(b) {
 		return false
 	}
-	return expr.Equal(unnamed(nil, a), unnamed(nil, b))
+	return expr.Equal(stripColumnNames(nil, a), stripColumnNames(nil, b))
 }
 
-func unnamed(stop expr.Interrupter, e expr.Expr) expr.Expr {
-	out, err := expr.RewriteWithin(stop, e, func(e expr.Expr) (expr.Expr, error) {
+func stripColumnNames(stop expr.Interrupter, e expr.Expr) expr.Expr {
+	out, err := expr.RewriteInterruptible(stop, e, func(e expr.Expr) (expr.Expr, error) {
 		if c, ok := e.(*expr.Column); ok {
 			return expr.NewColumn(c.Index, c.Typ, ""), nil
 		}
@@ -225,7 +225,7 @@ func unnamed(stop expr.Interrupter, e expr.Expr) expr.Expr {
 
 // predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
 // row. given holds conditions on parameters that must be true for the implication to hold.
-func impliedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
+func predicateImplied(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	if x.Where == nil {
 		return nil, true
 	}
@@ -251,13 +251,13 @@ func impliedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (given []e
 // implies reports whether term implies c, provided that the conditions in given are true. It recognizes comparisons
 // that differ only in a value, tests of boolean columns, and IS NOT NULL on a compared column.
 func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
-	if alike(term, c) {
+	if equalIgnoringNames(term, c) {
 		return nil, true
 	}
 	switch c := c.(type) {
 	case *expr.IsNull:
 		column, isColumn := c.Arg.(*expr.Column)
-		return nil, c.Not && isColumn && rejects(term, func(i int) bool { return i == column.Index })
+		return nil, c.Not && isColumn && rejectsNulls(term, func(i int) bool { return i == column.Index })
 	case *expr.Column:
 		value := comparedWith(term, c)
 		return []expr.Expr{value}, value != nil
@@ -270,8 +270,8 @@ func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 		return []expr.Expr{not}, err == nil
 	case *expr.Call:
 		call, same := term.(*expr.Call)
-		if !same || c.Op == "" || len(c.Args) != 2 || call.Fn.ID != c.Fn.ID || !alike(call.Args[0], c.Args[0]) ||
-			!constant(call.Args[1]) || !constant(c.Args[1]) {
+		if !same || c.Op == "" || len(c.Args) != 2 || call.Fn.ID != c.Fn.ID || !equalIgnoringNames(call.Args[0], c.Args[0]) ||
+			!isRuntimeConstant(call.Args[1]) || !isRuntimeConstant(c.Args[1]) {
 			return nil, false
 		}
 		equal, err := expr.NewIsDistinct(call.Args[1], c.Args[1], true)
@@ -283,7 +283,7 @@ func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 // comparedWith returns the constant that term equates with e, or nil if there is none.
 func comparedWith(term, e expr.Expr) expr.Expr {
 	call, ok := term.(*expr.Call)
-	if !ok || call.Op != "=" || len(call.Args) != 2 || !alike(call.Args[0], e) || !constant(call.Args[1]) {
+	if !ok || call.Op != "=" || len(call.Args) != 2 || !equalIgnoringNames(call.Args[0], e) || !isRuntimeConstant(call.Args[1]) {
 		return nil
 	}
 	return call.Args[1]
@@ -292,7 +292,7 @@ func comparedWith(term, e expr.Expr) expr.Expr {
 // IsArbiterIndex reports whether the unique index x matches an ON CONFLICT target. columns and values must be
 // exactly its keys, in any order, and where must imply its predicate. where is nil if the target has no WHERE
 // clause.
-func Arbitrates(t *catalog.Table, x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
+func IsArbiterIndex(t *catalog.Table, x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
 	found := make([]bool, len(values))
 	for i := range x.Keys {
 		k := &x.Keys[i]
@@ -308,7 +308,7 @@ func Arbitrates(t *catalog.Table, x *catalog.Index, columns []int, values []expr
 		}
 		there := false
 		for j, v := range values {
-			if alike(v, value) {
+			if equalIgnoringNames(v, value) {
 				found[j], there = true, true
 			}
 		}
@@ -326,7 +326,7 @@ func Arbitrates(t *catalog.Table, x *catalog.Index, columns []int, values []expr
 	if where != nil {
 		terms = conjuncts(where)
 	}
-	given, ok := impliedBy(t, x, terms)
+	given, ok := predicateImplied(t, x, terms)
 	return ok && !slices.ContainsFunc(given, func(e expr.Expr) bool {
 		e, err := expr.Fold(e)
 		c, isConst := e.(*expr.Const)

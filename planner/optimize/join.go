@@ -10,46 +10,46 @@ import (
 
 // DisabledJoins selects join methods to avoid, like PostgreSQL's settings enable_hashjoin, enable_mergejoin and
 // enable_nestloop. A lookup join counts as a nested loop.
-type Disabled struct{ HashJoin, MergeJoin, NestedLoop bool }
+type DisabledJoins struct{ HashJoin, MergeJoin, NestedLoop bool }
 
 // nestedLoopOnly reports whether joins must use lookups or pairwise comparison regardless of cost.
-func (d Disabled) onlyLoops() bool { return d.HashJoin && d.MergeJoin && !d.NestedLoop }
+func (d DisabledJoins) nestedLoopOnly() bool { return d.HashJoin && d.MergeJoin && !d.NestedLoop }
 
 // applyParams pairs an Apply stage with the parameters that its bindings set.
-type applied struct {
+type applyParams struct {
 	stage  *plan.Apply
 	params []*expr.Param
 }
 
 // planJoin joins the subplan left with the join tree node n, and records the row estimate.
-func (j *joining) joined(kind plan.JoinKind, left *part, n node, on []condition) (*part, error) {
-	rows := j.joinedRows(kind, left.rows, j.size(n), on)
-	p, err := j.joinedBy(kind, left, n, on)
+func (j *joinPlanner) planJoin(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (*subplan, error) {
+	rows := j.joinedRows(kind, left.rows, j.estimateRows(n), on)
+	p, err := j.chooseJoinMethod(kind, left, n, on)
 	if err == nil {
 		p.rows = rows
-		j.planner.expect(p.stage, rows)
+		j.planner.recordEstimate(p.stage, rows)
 	}
 	return p, err
 }
 
 // chooseJoinMethod uses a lookup join if one applies, and otherwise reads the whole right side.
-func (j *joining) joinedBy(kind plan.JoinKind, left *part, n node, on []condition) (*part, error) {
-	if found, err := j.foundJoin(kind, left, n, on); found != nil || err != nil {
+func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (*subplan, error) {
+	if found, err := j.tryLookUpJoins(kind, left, n, on); found != nil || err != nil {
 		return found, err
 	}
-	right, err := j.part(n)
+	right, err := j.planNode(n)
 	if err != nil {
 		return nil, err
 	}
-	return j.pair(kind, left, right, on)
+	return j.joinSubplans(kind, left, right, on)
 }
 
 // tryLookUpJoins plans a join that reads only the right rows that match left rows. It returns nil if the right side
 // must be read in full. If n is itself an outer join, its left input is looked up and its right input is joined
 // afterwards.
-func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []condition) (found *part, err error) {
+func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (found *subplan, err error) {
 	switch n := n.(type) {
-	case *leaf:
+	case *relationLeaf:
 		if t, ok := n.rel.(*logical.Table); kind == plan.FullJoin || j.planner.Disabled.NestedLoop && (!ok || t.Lock == nil) {
 			return nil, nil
 		}
@@ -57,99 +57,99 @@ func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []conditi
 			found, err = j.indexJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
-			found, err = j.endsJoin(kind, left, n, on)
+			found, err = j.minMaxJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
-			found, err = j.groupedJoin(kind, left, n, on)
+			found, err = j.groupedLookUpJoin(kind, left, n, on)
 		}
 	case *outerJoin:
 		right := n.right.relations()
-		if kind != plan.InnerJoin || n.kind == plan.FullJoin || slices.ContainsFunc(on, func(c condition) bool { return c.of.meets(right) }) {
+		if kind != plan.InnerJoin || n.kind == plan.FullJoin || slices.ContainsFunc(on, func(c condition) bool { return c.relations.overlaps(right) }) {
 			return nil, nil
 		}
-		if found, err = j.foundJoin(kind, left, n.left, on); found != nil && err == nil {
-			return j.joined(n.kind, found, n.right, n.on)
+		if found, err = j.tryLookUpJoins(kind, left, n.left, on); found != nil && err == nil {
+			return j.planJoin(n.kind, found, n.right, n.on)
 		}
 	}
 	return found, err
 }
 
-func (j *joining) pair(kind plan.JoinKind, left, right *part, on []condition) (*part, error) {
-	params, bind, err := left.bound(right)
+func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on []condition) (*subplan, error) {
+	params, bind, err := left.bindLateralParams(right)
 	if err != nil {
 		return nil, err
 	}
 	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows {
 		left, right = right, left // the right side is held in memory
 	}
-	both := j.both(kind, left, right, on)
+	both := j.combinedSubplan(kind, left, right, on)
 	if len(bind) > 0 {
-		cond, err := both.cond(on)
+		cond, err := both.combineConditions(on)
 		if err != nil {
 			return nil, err
 		}
-		both.stage = j.planner.apply(&plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond}, params)
-	} else if both.stage, err = j.independent(kind, left, right, both, on); err != nil {
+		both.stage = j.planner.registerApply(&plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond}, params)
+	} else if both.stage, err = j.uncorrelatedJoin(kind, left, right, both, on); err != nil {
 		return nil, err
 	}
 	if kind.LeftOnly() {
-		both.columns, both.at = left.columns, nil
+		both.columns, both.positions = left.columns, nil
 	}
 	return both, nil
 }
 
 // combinedSubplan returns the subplan for a join of left and right, without a stage. It has the columns of both
 // sides, because the join conditions use both.
-func (j *joining) both(kind plan.JoinKind, left, right *part, on []condition) *part {
-	both := &part{planner: j.planner, columns: append(left.columns[:len(left.columns):len(left.columns)], right.columns...)}
-	both.waiting = append(left.waiting[:len(left.waiting):len(left.waiting)], right.waiting...)
-	both.sources = slices.Concat(left.sources, right.sources)
-	both.of.addAll(left.of)
-	both.of.addAll(right.of)
+func (j *joinPlanner) combinedSubplan(kind plan.JoinKind, left, right *subplan, on []condition) *subplan {
+	both := &subplan{planner: j.planner, columns: append(left.columns[:len(left.columns):len(left.columns)], right.columns...)}
+	both.lateralParams = append(left.lateralParams[:len(left.lateralParams):len(left.lateralParams)], right.lateralParams...)
+	both.filterable = slices.Concat(left.filterable, right.filterable)
+	both.relations.addAll(left.relations)
+	both.relations.addAll(right.relations)
 	both.rows = j.joinedRows(kind, left.rows, right.rows, on)
 	return both
 }
 
-func (p *Planner) apply(s *plan.Apply, params []*expr.Param) *plan.Apply {
-	p.applied = append(p.applied, applied{s, params})
+func (p *Planner) registerApply(s *plan.Apply, params []*expr.Param) *plan.Apply {
+	p.applyStages = append(p.applyStages, applyParams{s, params})
 	return s
 }
 
-func (p *part) cond(conds []condition) (expr.Expr, error) {
+func (p *subplan) combineConditions(conds []condition) (expr.Expr, error) {
 	cond, err := p.planner.allOf(conds)
 	if err != nil || cond == nil {
 		return nil, err
 	}
-	return p.over(cond)
+	return p.toPositions(cond)
 }
 
 // uncorrelatedJoin joins two subplans that do not refer to each other's rows. The equalities in on become the join
 // keys.
-func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []condition) (*plan.Join, error) {
+func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *subplan, on []condition) (*plan.Join, error) {
 	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
 	var rest []condition
 	var keys []joinKey
 	for _, c := range on {
-		if err := j.planner.alive(); err != nil {
+		if err := j.planner.checkCancelled(); err != nil {
 			return nil, err
 		}
-		l, r := j.equalSides(c, left.of, right.of)
-		if l == nil || j.planner.Disabled.onlyLoops() {
+		l, r := j.equalSides(c, left.relations, right.relations)
+		if l == nil || j.planner.Disabled.nestedLoopOnly() {
 			rest = append(rest, c)
 			continue
 		}
 		keys = append(keys, joinKey{c, l, r})
-		l, err := left.over(l)
+		l, err := left.toPositions(l)
 		if err != nil {
 			return nil, err
 		}
-		if r, err = right.over(r); err != nil {
+		if r, err = right.toPositions(r); err != nil {
 			return nil, err
 		}
 		s.LeftKeys, s.RightKeys = append(s.LeftKeys, l), append(s.RightKeys, r)
 	}
 	var err error
-	if s.Cond, err = both.cond(rest); err != nil || len(keys) == 0 {
+	if s.Cond, err = both.combineConditions(rest); err != nil || len(keys) == 0 {
 		return s, err
 	}
 	off := j.planner.Disabled
@@ -157,11 +157,11 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 	if mayMerge && off.HashJoin && (mergeScans(s) || mergeSorted(s)) {
 		return s, nil
 	}
-	var filter *keyFilter
+	var filter *bloomCandidate
 	if kind == plan.InnerJoin || kind == plan.SemiJoin {
 		filter = j.bestFilter(keys, left, right)
 	}
-	if (filter == nil || !filter.expected) && mayMerge && right.rows >= manyKept && mergeScans(s) || filter == nil {
+	if (filter == nil || !filter.likelyUseful) && mayMerge && right.rows >= minMergeJoinRows && mergeScans(s) || filter == nil {
 		return s, j.filterRight(s, keys, left, right)
 	}
 	s.Filter, err = j.planner.addFilter(keys, filter)
@@ -170,21 +170,21 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 
 // equalSides returns the operands of an equality between the relations in left and those in right, coerced to a
 // common type. It returns nil if c is not such an equality.
-func (j *joining) equalSides(c condition, left, right leaves) (l, r expr.Expr) {
+func (j *joinPlanner) equalSides(c condition, left, right relationSet) (l, r expr.Expr) {
 	call, ok := c.Expr.(*expr.Call)
 	if !ok || call.Op != "=" || len(call.Args) != 2 || expr.VolatilityOf(call) == expr.Volatile || expr.HasSubquery(call) {
 		return nil, nil
 	}
 	l, r = call.Args[0], call.Args[1]
-	of := j.condition(l).of
+	of := j.condition(l).relations
 	if of.empty() {
 		return nil, nil
 	}
-	if !of.within(left) {
+	if !of.subsetOf(left) {
 		l, r = r, l
 	}
-	lof, rof := j.condition(l).of, j.condition(r).of
-	if lof.empty() || rof.empty() || !lof.within(left) || !rof.within(right) {
+	lof, rof := j.condition(l).relations, j.condition(r).relations
+	if lof.empty() || rof.empty() || !lof.subsetOf(left) || !rof.subsetOf(right) {
 		return nil, nil
 	}
 	t, err := expr.CommonType(typesOf(l, r), "=")

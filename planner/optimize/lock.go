@@ -15,7 +15,7 @@ import (
 // scan reads without locks, and a plan.LockRows stage locks the remaining rows.
 
 // lockOf returns the locking clause of a relation, or nil if it has none.
-func (l *leaf) lockOf() *plan.Lock {
+func (l *relationLeaf) lockOf() *plan.Lock {
 	if t, ok := l.rel.(*logical.Table); ok {
 		return t.Lock
 	}
@@ -23,28 +23,28 @@ func (l *leaf) lockOf() *plan.Lock {
 }
 
 // tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again. drafts is the
-// subset whose scans are tentative (plan.Scan.Draft), so that only the returned rows enter the read set. It returns
+// subset whose scans are tentative (plan.Scan.Provisional), so that only the returned rows enter the read set. It returns
 // nil if the scans can do the locking themselves.
-func (j *joining) lockedLater(tree node, q *logical.Select) (tables []*leaf, drafts leaves) {
-	var skipping leaves
+func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (tables []*relationLeaf, drafts relationSet) {
+	var skipping relationSet
 	drops := q.Limit != nil
-	for number := range surely(tree).each {
-		l := j.all[number]
+	for number := range nonNullableRelations(tree).each {
+		l := j.leaves[number]
 		if l.lockOf() == nil {
 			continue
 		}
 		tables = append(tables, l)
-		drops = drops || !j.keepsAll(tree, l) || slices.ContainsFunc(l.conds, func(c condition) bool { return !Remote(c.Expr) })
-		if l.lockOf().Skips() {
+		drops = drops || !j.preservesRows(tree, l) || slices.ContainsFunc(l.conds, func(c condition) bool { return !CanPushDown(c.Expr) })
+		if l.lockOf().SkipsLocked() {
 			skipping.add(number)
 		}
 	}
 	if len(tables) == 0 || !drops && len(tables) == 1 {
 		return nil, nil
 	}
-	drafts = j.determined(tree, skipping)
+	drafts = j.addUniquelyJoined(tree, skipping)
 	for number := range drafts.each {
-		if l := j.all[number]; l.lockOf() == nil {
+		if l := j.leaves[number]; l.lockOf() == nil {
 			tables = append(tables, l)
 		}
 	}
@@ -53,12 +53,12 @@ func (j *joining) lockedLater(tree node, q *logical.Select) (tables []*leaf, dra
 
 // addUniquelyJoined adds to known the tables that are joined to it on a unique key, transitively. Each has exactly
 // one row per row of the known relations.
-func (j *joining) determined(tree node, known leaves) leaves {
+func (j *joinPlanner) addUniquelyJoined(tree joinNode, known relationSet) relationSet {
 	conds := innerConditions(tree)
 	for more := !known.empty(); more; {
 		more = false
-		for number := range surely(tree).each {
-			l := j.all[number]
+		for number := range nonNullableRelations(tree).each {
+			l := j.leaves[number]
 			t, ok := l.rel.(*logical.Table)
 			if !ok || known.has(number) {
 				continue
@@ -66,7 +66,7 @@ func (j *joining) determined(tree node, known leaves) leaves {
 			var key []int
 			for _, c := range conds {
 				_, own := j.equalSides(c, known, l.self)
-				if column := keptColumn(own); column != nil && !slices.Contains(key, column.Index-t.Base) {
+				if column := underlyingColumn(own); column != nil && !slices.Contains(key, column.Index-t.Base) {
 					key = append(key, column.Index-t.Base)
 				}
 			}
@@ -80,13 +80,13 @@ func (j *joining) determined(tree node, known leaves) leaves {
 }
 
 // innerConditions returns the join conditions that are true for every row of a join tree.
-func innerConditions(n node) (conds []condition) {
+func innerConditions(n joinNode) (conds []condition) {
 	switch n := n.(type) {
 	case *outerJoin:
 		if n.kind != plan.FullJoin {
 			return innerConditions(n.left)
 		}
-	case *group:
+	case *innerJoin:
 		conds = slices.Clone(n.conds)
 		for _, item := range n.items {
 			conds = append(conds, innerConditions(item)...)
@@ -97,12 +97,12 @@ func innerConditions(n node) (conds []condition) {
 
 // identifyingColumns returns the columns needed to read a row again. These are its key and, if the whole row must
 // be unchanged, its revision.
-func identifying(t *logical.Table) (columns []*expr.Column) {
+func identifyingColumns(t *logical.Table) (columns []*expr.Column) {
 	for _, k := range t.Table.PrimaryKey {
 		c := &t.Table.Columns[k]
 		columns = append(columns, expr.NewColumn(t.Base+k, c.Type, c.Name))
 	}
-	if t.Lock != nil && t.Lock.Judged {
+	if t.Lock != nil && t.Lock.RequiresUnchanged {
 		c := &catalog.SystemColumns[catalog.RevisionColumn]
 		columns = append(columns, expr.NewColumn(t.Base+len(t.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
 	}
@@ -111,30 +111,30 @@ func identifying(t *logical.Table) (columns []*expr.Column) {
 
 // returnsAllLookedUpRows reports whether s is a join that looks up rows of a locked table by key and returns every
 // row that it finds.
-func keepsFound(s plan.Stage) bool {
+func returnsAllLookedUpRows(s plan.Stage) bool {
 	join, ok := s.(*plan.Join)
-	if !ok || join.Arrays == nil || join.Cond != nil || join.Kind != plan.InnerJoin {
+	if !ok || join.LookupParams == nil || join.Cond != nil || join.Kind != plan.InnerJoin {
 		return false
 	}
 	scan, ok := join.Right.(*plan.Scan)
-	return ok && scan.Lock != nil && scan.Access.Keys()
+	return ok && scan.Lock != nil && scan.Access.IsPointLookup()
 }
 
 // pendingRowLocks is a LockRows stage that has not been inserted into the plan yet.
-type rowLocking struct {
+type pendingRowLocks struct {
 	stage   *plan.LockRows
 	columns [][]expr.Expr // for each locked table, its columns in the joined row
 }
 
 // lockRows moves the locking of the given tables from their scans to a stage above the join.
-func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocking, error) {
-	out := &rowLocking{stage: &plan.LockRows{}}
+func (j *joinPlanner) lockRows(tables []*relationLeaf, drafts relationSet, rows *subplan) (*pendingRowLocks, error) {
+	out := &pendingRowLocks{stage: &plan.LockRows{}}
 	for _, l := range tables {
 		t := l.rel.(*logical.Table)
 		for _, scan := range j.scans[t] {
-			scan.Above, scan.Draft = out.stage, drafts.has(l.number)
+			scan.LockedBy, scan.Provisional = out.stage, drafts.has(l.number)
 		}
-		where, err := j.planner.allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !Remote(c.Expr) }))
+		where, err := j.planner.allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) }))
 		if err != nil {
 			return nil, err
 		}
@@ -142,9 +142,9 @@ func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocki
 		if err != nil {
 			return nil, err
 		}
-		columns := identifying(t)
+		columns := identifyingColumns(t)
 		for _, id := range slices.Sorted(maps.Keys(j.needed)) {
-			if j.of(id) == l && !slices.ContainsFunc(columns, func(c *expr.Column) bool { return c.Index == id }) {
+			if j.leafOf(id) == l && !slices.ContainsFunc(columns, func(c *expr.Column) bool { return c.Index == id }) {
 				columns = append(columns, j.needed[id])
 			}
 		}
@@ -162,7 +162,7 @@ func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocki
 }
 
 // appendLockColumns extends the projection rows with the columns that locking needs.
-func (r *rowLocking) carry(rows []expr.Expr) []expr.Expr {
+func (r *pendingRowLocks) appendLockColumns(rows []expr.Expr) []expr.Expr {
 	places := map[int]int{}
 	for at, x := range rows {
 		if c, ok := x.(*expr.Column); ok {
@@ -183,7 +183,7 @@ func (r *rowLocking) carry(rows []expr.Expr) []expr.Expr {
 }
 
 // lockAll locks every row of the join before grouping.
-func (p *pipeline) lockAll() {
+func (p *pipelineBuilder) lockAll() {
 	for i, columns := range p.locks.columns {
 		t := &p.locks.stage.Tables[i]
 		for _, x := range columns {
@@ -194,16 +194,16 @@ func (p *pipeline) lockAll() {
 }
 
 // lockFirst sorts the rows and locks as many as the query's LIMIT needs.
-func (p *pipeline) lockFirst(order []command.Order) {
+func (p *pipelineBuilder) lockFirst(order []command.SortKey) {
 	if len(order) > 0 {
 		p.stage = &plan.Sort{Input: p.stage, Order: order} // a full sort, because locking may skip the first rows
 	}
 	if l := p.q.Limit; l == nil || !l.WithTies { // only the Limit stage knows the ties, so they are locked above it
-		p.lock(p.bounded())
+		p.lock(p.countLimit())
 	}
 }
 
-func (p *pipeline) lock(limit *plan.Limit) {
+func (p *pipelineBuilder) lock(limit *plan.Limit) {
 	s := p.locks.stage
 	s.Input, s.Limit = p.stage, limit
 	p.stage, p.locks = s, nil

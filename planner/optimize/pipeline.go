@@ -11,26 +11,26 @@ import (
 
 // pipelineBuilder holds the stages built so far for one query. Work that the partitions can do is pushed into the
 // scan, and the rest becomes stages above it. scan is non-nil only while no stage has been added above it.
-type pipeline struct {
+type pipelineBuilder struct {
 	planner *Planner
 	q       *logical.Select
 	stage   plan.Stage
 	scan    *plan.Scan
 	// aggregated is true if stage already computes the query's aggregates.
 	aggregated bool
-	locks      *rowLocking // nil if no LockRows stage remains to be inserted
+	locks      *pendingRowLocks // nil if no LockRows stage remains to be inserted
 }
 
 // build adds the stages for all clauses that are evaluated after FROM and WHERE.
-func (p *pipeline) build() plan.Stage {
+func (p *pipelineBuilder) build() plan.Stage {
 	q := p.q
-	rows, order := sortedRows(q)
+	rows, order := projectionAndOrder(q)
 	switch {
 	case p.locks == nil:
 	case q.Grouped || q.Distinct || len(q.On) > 0:
 		p.lockAll()
 	default:
-		rows = p.locks.carry(rows)
+		rows = p.locks.appendLockColumns(rows)
 	}
 	if q.Grouped && !p.aggregated {
 		p.aggregate()
@@ -59,37 +59,37 @@ func (p *pipeline) build() plan.Stage {
 	if len(q.On) > 0 {
 		p.cutFront(len(q.On), len(q.Output))
 	} else if len(rows) > len(q.Output) {
-		p.stage = &plan.Cut{Input: p.stage, Columns: len(q.Output)}
+		p.stage = &plan.TrimColumns{Input: p.stage, Columns: len(q.Output)}
 	}
 	return p.stage
 }
 
 // projectionAndOrder returns the expressions of the rows to sort, and the order as columns of those rows. The
 // DISTINCT ON expressions come first, then the output columns, then the expressions that only ORDER BY uses.
-func sortedRows(q *logical.Select) ([]expr.Expr, []command.Order) {
-	on, rows := expr.List{Exprs: q.On}, expr.List{Exprs: slices.Clone(q.On)}
+func projectionAndOrder(q *logical.Select) ([]expr.Expr, []command.SortKey) {
+	on, rows := expr.IndexedList{Exprs: q.On}, expr.IndexedList{Exprs: slices.Clone(q.On)}
 	for _, c := range q.Output {
 		rows.Exprs = append(rows.Exprs, c.Expr)
 	}
-	order := make([]command.Order, len(q.Order))
+	order := make([]command.SortKey, len(q.Order))
 	for i, k := range q.Order {
 		column := len(q.On) + k.Column
 		if k.Column < 0 {
-			column = rows.Place(k.Expr)
+			column = rows.FindOrAppend(k.Expr)
 		} else if at := on.Find(q.Output[k.Column].Expr); at >= 0 {
 			column = at
 		}
-		order[i] = command.Order{Column: column, Descending: k.Descending, NullsFirst: k.NullsFirst}
+		order[i] = command.SortKey{Column: column, Descending: k.Descending, NullsFirst: k.NullsFirst}
 	}
 	return rows.Exprs, order
 }
 
 // aggregate adds grouping and aggregation. The partitions compute partial aggregates if every aggregate can be
 // merged from partial states.
-func (p *pipeline) aggregate() {
+func (p *pipelineBuilder) aggregate() {
 	q := p.q
 	stage := &plan.Aggregate{Groups: q.Groups, GroupCount: len(q.Groups), Aggregates: q.Aggregates, Sets: q.Sets}
-	if p.scan != nil && (p.scan.Lock != nil || p.scan.Joined != nil || !p.end(stage)) {
+	if p.scan != nil && (p.scan.Lock != nil || p.scan.Joined != nil || !p.optimizeMinMax(stage)) {
 		if p.scan.Lock == nil && mergeable(q.Aggregates) { // locked rows must reach the coordinator individually
 			stage.Partial, stage.Groups = true, nil
 			p.scan.Program.GroupBy, p.scan.Program.Aggregates = q.Groups, q.Aggregates
@@ -98,7 +98,7 @@ func (p *pipeline) aggregate() {
 				p.scan.Columns += a.PartialWidth()
 			}
 		} else {
-			p.inputs(stage)
+			p.projectAggregateInputs(stage)
 		}
 	}
 	stage.Input = p.stage
@@ -116,13 +116,13 @@ func mergeable(calls []*expr.Aggregate) bool {
 
 // projectAggregateInputs makes the partitions send the inputs of the grouping keys and aggregates, and rewrites
 // stage to read them.
-func (p *pipeline) inputs(stage *plan.Aggregate) {
-	var send expr.List
+func (p *pipelineBuilder) projectAggregateInputs(stage *plan.Aggregate) {
+	var send expr.IndexedList
 	over := func(x expr.Expr) expr.Expr {
 		if _, constant := x.(*expr.Const); constant {
 			return x
 		}
-		return expr.NewColumn(send.Place(x), x.Type(), expr.ColumnLabel(x))
+		return expr.NewColumn(send.FindOrAppend(x), x.Type(), expr.ColumnLabel(x))
 	}
 	groups := make([]expr.Expr, len(stage.Groups))
 	for i, g := range stage.Groups {
@@ -141,18 +141,18 @@ func (p *pipeline) inputs(stage *plan.Aggregate) {
 }
 
 // project computes the expressions in rows, in the partitions if the scan is still the top stage.
-func (p *pipeline) project(rows []expr.Expr) {
+func (p *pipelineBuilder) project(rows []expr.Expr) {
 	if p.scan != nil {
 		p.scan.Program.Project, p.scan.Columns = rows, len(rows)
 		return
 	}
-	if identity(rows, p.stage.Width()) {
+	if isIdentityProjection(rows, p.stage.Width()) {
 		return
 	}
 	p.stage = &plan.Project{Input: p.stage, Exprs: rows}
 }
 
-func identity(rows []expr.Expr, width int) bool {
+func isIdentityProjection(rows []expr.Expr, width int) bool {
 	if len(rows) != width {
 		return false
 	}
@@ -165,9 +165,9 @@ func identity(rows []expr.Expr, width int) bool {
 }
 
 // distinct removes duplicate rows. If possible, the partitions remove their own duplicates first.
-func (p *pipeline) distinct(order []command.Order) {
+func (p *pipelineBuilder) distinct(order []command.SortKey) {
 	if p.scan != nil {
-		if one(p.scan) {
+		if atMostOneRow(p.scan) {
 			p.sort(order)
 			return
 		}
@@ -179,11 +179,11 @@ func (p *pipeline) distinct(order []command.Order) {
 }
 
 // distinctOn keeps the first of each set of rows that are equal in the leading DISTINCT ON columns.
-func (p *pipeline) distinctOn(order []command.Order) {
+func (p *pipelineBuilder) distinctOn(order []command.SortKey) {
 	if len(order) > 0 {
 		for i := range p.q.On { // make equal rows adjacent
-			if !slices.ContainsFunc(order, func(o command.Order) bool { return o.Column == i }) {
-				order = append(order, command.Order{Column: i})
+			if !slices.ContainsFunc(order, func(o command.SortKey) bool { return o.Column == i }) {
+				order = append(order, command.SortKey{Column: i})
 			}
 		}
 		p.stage = &plan.Sort{Input: p.stage, Order: order}
@@ -191,7 +191,7 @@ func (p *pipeline) distinctOn(order []command.Order) {
 	p.stage, p.scan = &plan.Distinct{Input: p.stage, Columns: len(p.q.On)}, nil
 }
 
-func (p *pipeline) cutFront(from, count int) {
+func (p *pipelineBuilder) cutFront(from, count int) {
 	exprs := make([]expr.Expr, count)
 	for i := range exprs {
 		exprs[i] = expr.NewColumn(from+i, p.q.Output[i].Expr.Type(), p.q.Output[i].Name)
@@ -201,58 +201,58 @@ func (p *pipeline) cutFront(from, count int) {
 
 // sort orders the rows by reading in key order, by merging rows that the partitions have sorted, or by sorting on
 // the coordinator.
-func (p *pipeline) sort(order []command.Order) {
+func (p *pipelineBuilder) sort(order []command.SortKey) {
 	s := p.scan
 	if s == nil {
 		if len(order) > 0 {
-			p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
+			p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.countLimit()}
 		}
 		return
 	}
-	s.Limit = p.bounded()
+	s.Limit = p.countLimit()
 	if a, l := s.Access, s.Lock; l != nil && a.Entries != nil && !a.Index.Unique && (l.Wait == command.LockSkips || s.Limit != nil && len(order) > 0) {
 		// Do not use the index. It would lock every row that it finds instead of only the first ones, or add
 		// skipped rows to the read set.
 		a.Entries, a.Index = nil, nil
 	}
-	if len(order) == 0 || one(s) {
+	if len(order) == 0 || atMostOneRow(s) {
 		return
 	}
-	waits := s.Lock != nil && s.Lock.Wait == command.LockWaits && s.Above == nil
-	if s.Access.Keys() || s.Access.Entries != nil { // rows arrive in the order in which partitions answer
-		if reverse, ok := keyOrder(s, order); waits && (reverse || !ok) {
+	waits := s.Lock != nil && s.Lock.Wait == command.LockWaits && s.LockedBy == nil
+	if s.Access.IsPointLookup() || s.Access.Entries != nil { // rows arrive in the order in which partitions answer
+		if reverse, ok := matchesKeyOrder(s, order); waits && (reverse || !ok) {
 			s.Order = order // lock in this order instead of key order
 		}
 		s.Limit = nil
-		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
+		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.countLimit()}
 		return
 	}
 	reverse, ok := false, false
 	if s.Joined == nil {
-		reverse, ok = keyOrder(s, order)
+		reverse, ok = matchesKeyOrder(s, order)
 	}
 	switch {
 	case ok:
 		s.Program.OrderBy, s.Program.KeyOrder, s.Reverse, s.Order = order, true, reverse, order
-	case p.bounded() != nil:
+	case p.countLimit() != nil:
 		s.Program.OrderBy, s.Order = order, order
 		if s.Joined == nil {
-			s.Reverse = fromEnd(s, order)
-			p.planner.orderLookup(s, order, p.planner.wanted(s.Limit))
+			s.Reverse = startsWithReverseKey(s, order)
+			p.planner.orderLookup(s, order, p.planner.limitRows(s.Limit))
 		}
 	default:
 		if waits {
 			s.Order = order // lock in this order
 		}
 		s.Limit = nil
-		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
+		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.countLimit()}
 	}
 }
 
-func one(s *plan.Scan) bool { return s.Access.Single() && s.Joined == nil }
+func atMostOneRow(s *plan.Scan) bool { return s.Access.IsSingleKey() && s.Joined == nil }
 
 // countLimit returns the query's limit if it sets a fixed maximum number of rows, and nil otherwise.
-func (p *pipeline) bounded() *plan.Limit {
+func (p *pipelineBuilder) countLimit() *plan.Limit {
 	if l := p.q.Limit; l != nil && l.Count != nil && !l.WithTies {
 		return l
 	}
@@ -261,7 +261,7 @@ func (p *pipeline) bounded() *plan.Limit {
 
 // matchesKeyOrder reports whether order is the primary key order or its reverse. Key columns that are fixed to one
 // value may be omitted.
-func keyOrder(s *plan.Scan, order []command.Order) (reverse, ok bool) {
+func matchesKeyOrder(s *plan.Scan, order []command.SortKey) (reverse, ok bool) {
 	fixed := s.Access.FixedColumns()
 	next := 0
 	for _, o := range order {
@@ -286,7 +286,7 @@ func keyOrder(s *plan.Scan, order []command.Order) (reverse, ok bool) {
 
 // startsWithReverseKey reports whether an order that is not the key order begins with the reversed key order. A
 // partition that scans backwards can then stop early.
-func fromEnd(s *plan.Scan, order []command.Order) bool {
+func startsWithReverseKey(s *plan.Scan, order []command.SortKey) bool {
 	fixed := s.Access.FixedColumns()
 	for _, o := range order {
 		if at, isKey := keyColumn(s.Table, s.Program.Project[o.Column]); !isKey || at >= fixed {

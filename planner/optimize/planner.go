@@ -13,7 +13,7 @@ import (
 // Planner plans the queries of one statement. The binder obtains column ids, outer parameters and subquery numbers
 // from it. Once all types are known, the binder calls Query for each query and then Finish.
 type Planner struct {
-	Folder *expr.Folder
+	Folder *expr.ConstantFolder
 	// Rows returns the row count of a table, if it is known. Rows may be nil.
 	Rows func(*catalog.Table) (rows int64, ok bool)
 	// Statistics returns the statistics of a table, or nil if it has none. Statistics may be nil.
@@ -22,7 +22,7 @@ type Planner struct {
 	// executions. Peek may be nil.
 	Peek func(*expr.Param) (datum.Datum, bool)
 	// Disabled lists the join methods to use only if no other method applies.
-	Disabled Disabled
+	Disabled DisabledJoins
 	// Estimates, if not nil, receives the estimated row count of each stage.
 	Estimates map[plan.Stage]float64
 	// Grow, if not nil, is called with the number of expression nodes that are about to be copied. An error aborts
@@ -30,75 +30,75 @@ type Planner struct {
 	// many queries.
 	Grow func(nodes int) error
 	// HasJoins is set if a join order was chosen, so that the plan depends on the inputs above.
-	Joins bool
+	HasJoins bool
 	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
 	// them.
-	Programs []*plan.Program
+	Programs []*plan.PushdownExpr
 
-	nextColumn  logical.ColumnID
-	expressions []*logical.Expression
-	outer       int
-	applied     []applied
-	lookUps     []lookUp
-	filters     []*expr.Param // parameters of semi-join filters
-	shared      []plan.Stage
-	sharedNames []string
-	with        map[*logical.With]int // index in shared of each WITH query
-	working     map[*logical.With]int // number of each recursive query
-	recursions  int
+	nextColumn      logical.ColumnID
+	subqueries      []*logical.SubqueryExpr
+	outerParamCount int
+	applyStages     []applyParams
+	lookUps         []lookUpJoinParams
+	filters         []*expr.Param // parameters of semi-join filters
+	shared          []plan.Stage
+	sharedNames     []string
+	sharedIndex     map[*logical.CTE]int // index in shared of each WITH query
+	workingTables   map[*logical.CTE]int // number of each recursive query
+	recursions      int
 
-	named      map[*logical.Select]float64 // see cteRows
-	correlated map[*logical.Select]bool    // queries created by decorrelateAggregate
+	cteRowCache  map[*logical.Select]float64 // see cteRows
+	decorrelated map[*logical.Select]bool    // queries created by decorrelateAggregate
 
-	steps      int  // see countStep
-	locksRows  bool // a plan.LockRows stage was created
-	attempting bool // inside a plan.Attempt; nested queries are not planned twice as well
+	steps       int  // see countStep
+	locksRows   bool // a plan.LockRows stage was created
+	speculating bool // inside a plan.SpeculativeLimit; nested queries are not planned twice as well
 }
 
 // outerParamBase is the first temporary index of outer parameters. NumberOuterParams assigns the final indexes once
 // all other parameters are known.
-const outerBase = 1 << 24
+const outerParamBase = 1 << 24
 
 // NewColumnIDs allocates count consecutive column ids and returns the first.
-func (p *Planner) Columns(count int) logical.ColumnID {
+func (p *Planner) NewColumnIDs(count int) logical.ColumnID {
 	first := p.nextColumn
 	p.nextColumn += count
 	return first
 }
 
 // NewOuterParam creates a parameter that holds a value from an outer row.
-func (p *Planner) Outer(t datum.Type) *expr.Param {
-	x := expr.NewParam(outerBase+p.outer, t)
+func (p *Planner) NewOuterParam(t datum.Type) *expr.Param {
+	x := expr.NewParam(outerParamBase+p.outerParamCount, t)
 	x.Outer = true
-	p.outer++
+	p.outerParamCount++
 	return x
 }
 
 // AddSubquery registers the query of an expr.Subquery and returns its number.
-func (p *Planner) Expression(e *logical.Expression) int {
+func (p *Planner) AddSubquery(e *logical.SubqueryExpr) int {
 	if e.Kind == plan.ExistsSubquery {
-		e.Query = p.anyRow(e.Query)
+		e.Query = p.simplifyExists(e.Query)
 	}
-	p.expressions = append(p.expressions, e)
-	return len(p.expressions) - 1
+	p.subqueries = append(p.subqueries, e)
+	return len(p.subqueries) - 1
 }
 
 // MarkSubqueryRepeated records that a subquery may appear in several places.
-func (p *Planner) Repeats(number int) { p.expressions[number].Repeated = true }
+func (p *Planner) MarkSubqueryRepeated(number int) { p.subqueries[number].Repeated = true }
 
 // SubqueryCount returns the number of registered subqueries.
-func (p *Planner) Expressions() int { return len(p.expressions) }
+func (p *Planner) SubqueryCount() int { return len(p.subqueries) }
 
 // TruncateSubqueries discards all registered subqueries except the first but. Nothing may refer to the discarded
 // ones.
-func (p *Planner) Forget(but int) { p.expressions = p.expressions[:but] }
+func (p *Planner) TruncateSubqueries(but int) { p.subqueries = p.subqueries[:but] }
 
 // Finish plans the subqueries in expressions and stores them in out. All parameters of the plan except the outer
 // ones must already exist.
 func (p *Planner) Finish(out *plan.Plan) error {
-	out.Subqueries = make([]plan.Subquery, len(p.expressions))
-	for i := len(p.expressions) - 1; i >= 0; i-- { // backwards: a query may decorrelate nested ones, which have lower numbers
-		e := p.expressions[i]
+	out.Subqueries = make([]plan.Subquery, len(p.subqueries))
+	for i := len(p.subqueries) - 1; i >= 0; i-- { // backwards: a query may decorrelate nested ones, which have lower numbers
+		e := p.subqueries[i]
 		if e.Joined {
 			continue
 		}
@@ -106,7 +106,7 @@ func (p *Planner) Finish(out *plan.Plan) error {
 		if err != nil {
 			return err
 		}
-		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, KeepsLast: e.KeepsLast, Repeatable: len(e.Params) > 0 && p.Repeatable(e.Query)}
+		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, KeepsLast: e.KeepsLast, Deterministic: len(e.Params) > 0 && p.Repeatable(e.Query)}
 	}
 	out.Shared, out.SharedNames, out.LocksRows = p.shared, p.sharedNames, p.locksRows
 	return nil
@@ -114,16 +114,16 @@ func (p *Planner) Finish(out *plan.Plan) error {
 
 // NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns those
 // parameters. The indexes start at others, the number of all other parameters.
-func (p *Planner) Number(out *plan.Plan, others int) []plan.Hidden {
-	var hidden []plan.Hidden
+func (p *Planner) NumberOuterParams(out *plan.Plan, others int) []plan.HiddenParam {
+	var hidden []plan.HiddenParam
 	number := func(x *expr.Param) int {
-		if x.Index >= outerBase {
+		if x.Index >= outerParamBase {
 			x.Index = others + len(hidden)
-			hidden = append(hidden, plan.Hidden{Type: x.Typ})
+			hidden = append(hidden, plan.HiddenParam{Type: x.Typ})
 		}
 		return x.Index
 	}
-	for i, e := range p.expressions {
+	for i, e := range p.subqueries {
 		if e.Joined {
 			continue
 		}
@@ -133,14 +133,14 @@ func (p *Planner) Number(out *plan.Plan, others int) []plan.Hidden {
 			s.Params = append(s.Params, number(x))
 		}
 	}
-	for _, a := range p.applied {
+	for _, a := range p.applyStages {
 		for i, x := range a.params {
 			a.stage.Bind[i].Param = number(x)
 		}
 	}
 	for _, l := range p.lookUps {
 		for _, x := range l.arrays {
-			l.stage.Arrays = append(l.stage.Arrays, number(x))
+			l.stage.LookupParams = append(l.stage.LookupParams, number(x))
 		}
 	}
 	for _, x := range p.filters {
@@ -154,16 +154,16 @@ func (p *Planner) Number(out *plan.Plan, others int) []plan.Hidden {
 const maxSteps = 1 << 16
 
 // countStep counts one planning step. It fails if there are too many steps or planning was cancelled.
-func (p *Planner) step() error {
+func (p *Planner) countStep() error {
 	if p.steps++; p.steps > maxSteps {
 		return pgerror.New("54001", "statement is too complex").
 			WithHint("Mark WITH queries that are referenced more than once as MATERIALIZED, so that they are planned only once.")
 	}
-	return p.alive()
+	return p.checkCancelled()
 }
 
 // countNodes reports expression nodes to Grow.
-func (p *Planner) grow(nodes int) error {
+func (p *Planner) countNodes(nodes int) error {
 	if p.Grow == nil {
 		return nil
 	}
@@ -171,7 +171,7 @@ func (p *Planner) grow(nodes int) error {
 }
 
 // checkCancelled returns an error if planning was cancelled.
-func (p *Planner) alive() error {
+func (p *Planner) checkCancelled() error {
 	if p.Folder.Interrupt == nil {
 		return nil
 	}

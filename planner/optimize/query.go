@@ -10,36 +10,36 @@ import (
 
 // Query returns the stages that compute the result of q.
 func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
-	if err := p.step(); err != nil {
+	if err := p.countStep(); err != nil {
 		return nil, err
 	}
-	if err := p.grow(q.Size()); err != nil {
+	if err := p.countNodes(q.Size()); err != nil {
 		return nil, err
 	}
-	if early, columns, err := postpone(q); early != nil || err != nil {
+	if early, columns, err := postponeProjections(q); early != nil || err != nil {
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(columns, p.asksTogether) {
-			return p.overPage(early, columns)
+		if slices.ContainsFunc(columns, p.hasDecorrelatableSubquery) {
+			return p.planAboveLimit(early, columns)
 		}
 		stage, err := p.Query(early)
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
-	if t, ok := q.From.(*logical.Table); ok && !asks(q) {
-		return p.overTable(q, t, q.Where)
+	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) {
+		return p.planSingleTable(q, t, q.Where)
 	}
-	j := &joining{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
-	tree, err := j.tree(q.From, false)
+	j := &joinPlanner{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
+	tree, err := j.buildTree(q.From, false)
 	if err != nil {
 		return nil, err
 	}
-	where, err := j.conditions(q.Where)
+	where, err := j.splitConditions(q.Where)
 	if err != nil {
 		return nil, err
 	}
 	where, late := j.lateConditions(where)
-	top := &group{conds: where}
+	top := &innerJoin{conds: where}
 	top.add(tree)
 	if tree, err = j.pushDown(top); err != nil {
 		return nil, err
@@ -49,79 +49,79 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		return nil, err
 	}
 	q.Where = nil // its conditions are now in the join tree
-	if tree, q, err = j.joinPerRow(tree, q, late); err != nil {
+	if tree, q, err = j.decorrelateSubqueries(tree, q, late); err != nil {
 		return nil, err
 	}
-	if l := onlyTable(tree); l != nil && !asksByRow(q) {
+	if l := onlyTable(tree); l != nil && !hasCoordinatorExpr(q) {
 		cond, err := p.allOf(l.conds)
 		if err != nil {
 			return nil, err
 		}
-		return p.overTable(q, l.rel.(*logical.Table), cond)
+		return p.planSingleTable(q, l.rel.(*logical.Table), cond)
 	}
-	joined, err := j.colocated(tree, q)
+	joined, err := j.planColocated(tree, q)
 	if err != nil {
 		return nil, err
 	}
-	apart, err := j.ordered(tree, q)
+	apart, err := j.planTopNJoin(tree, q)
 	if joined == nil || err != nil {
 		return apart, err
 	}
-	return &plan.Colocated{Joined: joined, Apart: apart}, nil
+	return &plan.Colocated{Joined: joined, Separate: apart}, nil
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.
-func (j *joining) answer(tree node, q *logical.Select) (plan.Stage, error) {
-	locked, drafts := j.lockedLater(tree, q)
+func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stage, error) {
+	locked, drafts := j.tablesLockedAboveJoin(tree, q)
 	rows, err := j.build(tree, q, locked)
 	if err != nil {
 		return nil, err
 	}
-	var locks *rowLocking
-	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || !keepsFound(rows.stage)) {
+	var locks *pendingRowLocks
+	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || !returnsAllLookedUpRows(rows.stage)) {
 		if locks, err = j.lockRows(locked, drafts, rows); err != nil {
 			return nil, err
 		}
 	}
-	if q, err = q.OverColumns(j.planner.Folder.Interrupt, rows.position); err != nil {
+	if q, err = q.RenumberColumns(j.planner.Folder.Interrupt, rows.position); err != nil {
 		return nil, err
 	}
-	line := &pipeline{planner: j.planner, q: q, stage: rows.stage, locks: locks}
+	line := &pipelineBuilder{planner: j.planner, q: q, stage: rows.stage, locks: locks}
 	return line.build(), nil
 }
 
 // hasSubqueryOrCoordinatorExpr reports whether the per-row expressions of q contain a subquery or need the session
 // for each row.
-func asks(q *logical.Select) bool {
-	return q.Any(func(x expr.Expr) bool { return expr.HasSubquery(x) || !Remote(x) })
+func hasSubqueryOrCoordinatorExpr(q *logical.Select) bool {
+	return q.AnyExpr(func(x expr.Expr) bool { return expr.HasSubquery(x) || !CanPushDown(x) })
 }
 
 // hasCoordinatorExpr reports whether q has per-row expressions that only the coordinator can evaluate.
-func asksByRow(q *logical.Select) bool {
-	return q.Any(func(x expr.Expr) bool { return !Remote(x) })
+func hasCoordinatorExpr(q *logical.Select) bool {
+	return q.AnyExpr(func(x expr.Expr) bool { return !CanPushDown(x) })
 }
 
 // planSingleTable creates the stages of a query over one table. It pushes as much work as possible to the
 // partitions.
-func (p *Planner) overTable(q *logical.Select, t *logical.Table, where expr.Expr) (plan.Stage, error) {
+func (p *Planner) planSingleTable(q *logical.Select, t *logical.Table, where expr.Expr) (plan.Stage, error) {
 	if t.Base != 0 {
 		own := func(id logical.ColumnID) int { return id - t.Base }
 		var err error
-		if q, err = q.OverColumns(p.Folder.Interrupt, own); err != nil {
+		if q, err = q.RenumberColumns(p.Folder.Interrupt, own); err != nil {
 			return nil, err
 		}
 		if where != nil {
-			if where, err = expr.MapColumnsWithin(p.Folder.Interrupt, where, own); err != nil {
+			if where, err = expr.MapColumnsInterruptible(p.Folder.Interrupt, where, own); err != nil {
 				return nil, err
 			}
 		}
 	}
-	row, err := p.ends(q, t, where)
+	row, err := p.planMultiMinMax(q, t, where)
 	if err != nil {
 		return nil, err
 	}
 	if row != nil {
-		line := &pipeline{planner: p, q: q, stage: row, aggregated: true}
+		line := &pipelineBuilder{planner: p, q: q, stage: row, aggregated: true}
 		return line.build(), nil
 	}
 	scan, err := p.scan(t, where)
@@ -132,9 +132,9 @@ func (p *Planner) overTable(q *logical.Select, t *logical.Table, where expr.Expr
 	if s := p.statistics(t.Table); s != nil && p.Estimates != nil && where != nil {
 		own := *t
 		own.Base = 0
-		p.expect(scan, p.tableRows(t.Table)*p.share(&own, s, []condition{{Expr: where}}))
+		p.recordEstimate(scan, p.tableRows(t.Table)*p.sampleSelectivity(&own, s, []condition{{Expr: where}}))
 	}
-	line := &pipeline{planner: p, q: q, scan: scan, stage: scan}
+	line := &pipelineBuilder{planner: p, q: q, scan: scan, stage: scan}
 	return line.build(), nil
 }
 
@@ -143,7 +143,7 @@ func (p *Planner) overTable(q *logical.Select, t *logical.Table, where expr.Expr
 func (p *Planner) scan(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	scan := &plan.Scan{Table: t.Table, Lock: t.Lock}
 	var err error
-	if scan.Access, err = p.Restrict(&scan.Program, t.Table, t.Secure, where); err == nil {
+	if scan.Access, err = p.ChooseAccess(&scan.Program, t.Table, t.RowSecurityFilter, where); err == nil {
 		scan.Access.Alias = t.Alias
 	}
 	return scan, err
@@ -151,9 +151,9 @@ func (p *Planner) scan(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 
 // onlyTable returns the single table that a join tree consists of, provided that all its conditions can be pushed
 // down. Otherwise it returns nil.
-func onlyTable(n node) *leaf {
+func onlyTable(n joinNode) *relationLeaf {
 	for {
-		g, ok := n.(*group)
+		g, ok := n.(*innerJoin)
 		if !ok {
 			break
 		}
@@ -162,7 +162,7 @@ func onlyTable(n node) *leaf {
 		}
 		n = g.items[0]
 	}
-	l, ok := n.(*leaf)
+	l, ok := n.(*relationLeaf)
 	if !ok {
 		return nil
 	}
@@ -170,7 +170,7 @@ func onlyTable(n node) *leaf {
 		return nil
 	}
 	for _, c := range l.conds {
-		if !Remote(c.Expr) {
+		if !CanPushDown(c.Expr) {
 			return nil
 		}
 	}
@@ -179,8 +179,8 @@ func onlyTable(n node) *leaf {
 
 // CanPushDown reports whether a partition can evaluate x. A subquery in x runs beforehand on the coordinator, so it
 // must be uncorrelated and evaluated unconditionally. The same applies to values that only the session can supply.
-func Remote(x expr.Expr) bool {
-	ok := !expr.NeedsSessionByRow(x) && !expr.AsksSession(x)
+func CanPushDown(x expr.Expr) bool {
+	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x)
 	expr.Walk(x, func(e expr.Expr) bool {
 		switch e := e.(type) {
 		case *expr.Subquery:
@@ -204,5 +204,5 @@ func (p *Planner) allOf(conds []condition) (expr.Expr, error) {
 	for i, c := range slices.SortedStableFunc(slices.Values(conds), func(a, b condition) int { return a.rank - b.rank }) {
 		list[i] = c.Expr
 	}
-	return expr.NewAndWithin(p.Folder.Interrupt, p.guardsFirst(list))
+	return expr.NewAndInterruptible(p.Folder.Interrupt, p.orderTermsByCost(list))
 }

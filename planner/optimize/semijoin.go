@@ -10,7 +10,7 @@ import (
 
 // semiJoin converts an EXISTS, NOT EXISTS, IN or = ANY subquery condition into a semi-join or anti-join. It returns
 // nil if the condition must stay as it is. The caller sets the left side.
-func (j *joining) semiJoin(c condition) (*outerJoin, error) {
+func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 	x, kind := c.Expr, plan.SemiJoin
 	if not, ok := x.(*expr.Not); ok {
 		x, kind = not.Arg, plan.AntiJoin
@@ -19,9 +19,9 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 	if !ok {
 		return nil, nil
 	}
-	e := j.planner.expressions[value.Number]
+	e := j.planner.subqueries[value.Number]
 	joins := e.Kind == plan.ExistsSubquery || e.Kind == plan.AnySubquery && kind == plan.SemiJoin
-	if !joins || e.Repeated || len(value.Args) == 0 || c.of.empty() {
+	if !joins || e.Repeated || len(value.Args) == 0 || c.relations.empty() {
 		return nil, nil
 	}
 	q := *e.Query
@@ -32,17 +32,17 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 		q.Output = nil
 	}
 	// The subquery may refer to the outer row only in its conditions.
-	if err := j.planner.alive(); err != nil {
+	if err := j.planner.checkCancelled(); err != nil {
 		return nil, err
 	}
-	if len(e.Params) > 0 && !(canMerge(&q, false, func(int) bool { return false }) && innerOnly(q.From)) {
+	if len(e.Params) > 0 && !(canPullUp(&q, false, func(int) bool { return false }) && innerOnly(q.From)) {
 		return nil, nil
 	}
 	for i, p := range append(e.Params[:len(e.Params):len(e.Params)], e.Operands...) {
 		j.params[p] = value.Args[i]
 	}
 	out := &outerJoin{kind: kind}
-	if err := j.semiSide(out, e, &q); err != nil {
+	if err := j.buildSemiJoinRight(out, e, &q); err != nil {
 		return nil, err
 	}
 	e.Joined = true
@@ -58,37 +58,37 @@ func innerOnly(r logical.Relation) bool {
 		return r.Kind == plan.InnerJoin && innerOnly(r.Left) && innerOnly(r.Right)
 	case *logical.Table:
 		return true
-	case *logical.Reference:
-		return !r.With.Dependent
+	case *logical.CTEReference:
+		return !r.With.Correlated
 	}
 	return false
 }
 
 // buildSemiJoinRight sets the right side and the join conditions of out from the subquery q.
-func (j *joining) semiSide(out *outerJoin, e *logical.Expression, q *logical.Select) error {
-	base := j.planner.Columns(len(q.Output))
+func (j *joinPlanner) buildSemiJoinRight(out *outerJoin, e *logical.SubqueryExpr, q *logical.Select) error {
+	base := j.planner.NewColumnIDs(len(q.Output))
 	var err error
-	if out.right, err = j.subquery(&logical.Subquery{Base: base, Query: q}, false); err != nil || e.Test == nil {
+	if out.right, err = j.pullUpSubquery(&logical.Subquery{Base: base, Query: q}, false); err != nil || e.Test == nil {
 		return err
 	}
-	test, err := expr.MapColumnsWithin(j.planner.Folder.Interrupt, e.Test, func(i int) int { return base + i })
+	test, err := expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, e.Test, func(i int) int { return base + i })
 	if err != nil {
 		return err
 	}
-	out.on, err = j.conditions(test)
+	out.on, err = j.splitConditions(test)
 	return err
 }
 
 // extractLeftConditions removes and returns the conditions of a semi-join's right side that refer only to the left
 // side. A left row that fails them cannot match, so they can filter the left side first.
-func (n *outerJoin) ofLeft() []condition {
+func (n *outerJoin) extractLeftConditions() []condition {
 	conds := ownConditions(n.right)
 	if conds == nil {
 		conds = &n.on
 	}
 	var out []condition
 	*conds = slices.DeleteFunc(*conds, func(c condition) bool {
-		ofLeft := !c.of.empty() && !c.of.meets(n.right.relations()) && expr.VolatilityOf(c.Expr) != expr.Volatile
+		ofLeft := !c.relations.empty() && !c.relations.overlaps(n.right.relations()) && expr.VolatilityOf(c.Expr) != expr.Volatile
 		if ofLeft {
 			out = append(out, c)
 		}
@@ -98,11 +98,11 @@ func (n *outerJoin) ofLeft() []condition {
 }
 
 // ownConditions returns the filter conditions of an innerJoin or a leaf, and nil for an outerJoin.
-func ownConditions(n node) *[]condition {
+func ownConditions(n joinNode) *[]condition {
 	switch n := n.(type) {
-	case *group:
+	case *innerJoin:
 		return &n.conds
-	case *leaf:
+	case *relationLeaf:
 		return &n.conds
 	}
 	return nil
@@ -110,14 +110,14 @@ func ownConditions(n node) *[]condition {
 
 // pushJoin attaches a semi-join to the item that has all the left-side columns that it needs. It returns false if
 // there is no such item.
-func (g *group) pushJoin(semi *outerJoin) bool {
-	var left leaves
+func (g *innerJoin) pushJoin(semi *outerJoin) bool {
+	var left relationSet
 	for _, c := range semi.on {
-		left.addAll(c.of)
+		left.addAll(c.relations)
 	}
 	if conds := ownConditions(semi.right); conds != nil {
 		for _, c := range *conds {
-			left.addAll(c.of)
+			left.addAll(c.relations)
 		}
 	}
 	right := semi.right.relations()
@@ -127,7 +127,7 @@ func (g *group) pushJoin(semi *outerJoin) bool {
 		}
 	}
 	for i, item := range g.items {
-		if left.within(item.relations()) {
+		if left.subsetOf(item.relations()) {
 			semi.left = item
 			semi.all.addAll(item.relations())
 			g.items[i] = semi
@@ -139,14 +139,14 @@ func (g *group) pushJoin(semi *outerJoin) bool {
 
 // reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side. It
 // returns nil if reading the left side first is cheaper.
-func (j *joining) lookUpLeft(n *outerJoin) (*part, error) {
-	if _, ok := n.left.(*leaf); !ok || n.kind != plan.SemiJoin || len(n.on) == 0 {
+func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
+	if _, ok := n.left.(*relationLeaf); !ok || n.kind != plan.SemiJoin || len(n.on) == 0 {
 		return nil, nil
 	}
 	var keys []*expr.Column
 	for _, c := range n.on {
 		_, right := j.equalSides(c, n.left.relations(), n.right.relations())
-		column := keptColumn(right)
+		column := underlyingColumn(right)
 		if column == nil {
 			return nil, nil
 		}
@@ -154,11 +154,11 @@ func (j *joining) lookUpLeft(n *outerJoin) (*part, error) {
 			keys = append(keys, column)
 		}
 	}
-	s := newSearch(j, &group{items: []node{n.left, n.right}, conds: n.on, all: n.all}, nil)
-	if len(s.lookUps[0]) == 0 || s.best()[0] == 0 {
+	s := newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
+	if len(s.lookUps[0]) == 0 || s.bestOrder()[0] == 0 {
 		return nil, nil
 	}
-	right, err := j.part(n.right)
+	right, err := j.planNode(n.right)
 	if err != nil {
 		return nil, err
 	}
@@ -166,10 +166,10 @@ func (j *joining) lookUpLeft(n *outerJoin) (*part, error) {
 	for i, k := range keys {
 		list[i] = k.At(right.position(k.Index))
 	}
-	if !identity(list, right.stage.Width()) {
+	if !isIdentityProjection(list, right.stage.Width()) {
 		right.stage = &plan.Project{Input: right.stage, Exprs: list}
 	}
 	right.stage = &plan.Distinct{Input: right.stage, Columns: len(keys)}
-	right.columns, right.at = keys, nil
-	return j.joined(plan.InnerJoin, right, n.left, n.on)
+	right.columns, right.positions = keys, nil
+	return j.planJoin(plan.InnerJoin, right, n.left, n.on)
 }

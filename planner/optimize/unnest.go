@@ -15,33 +15,33 @@ import (
 //
 // unnest adds the grouped relation to g and returns the conditions that replace c. It returns nil if c must stay as
 // it is.
-func (j *joining) unnest(g *group, c condition) ([]condition, error) {
+func (j *joinPlanner) unnest(g *innerJoin, c condition) ([]condition, error) {
 	value := j.onlySubquery(c.Expr)
-	if value == nil || c.of.empty() || !c.of.within(g.all) {
+	if value == nil || c.relations.empty() || !c.relations.subsetOf(g.all) {
 		return nil, nil
 	}
-	e := j.planner.expressions[value.Number]
+	e := j.planner.subqueries[value.Number]
 	if e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped {
 		return nil, nil
 	}
-	groups, err := j.planner.groupsOf(e.Query, e.Params)
-	if groups == nil || err != nil || slices.ContainsFunc(groups.Query.Aggregates, counts) {
+	groups, err := j.planner.decorrelateAggregate(e.Query, e.Params)
+	if groups == nil || err != nil || slices.ContainsFunc(groups.Query.Aggregates, isCountAggregate) {
 		return nil, err
 	}
-	result, err := groups.value(e.Query.Output[0].Expr)
+	result, err := groups.rewriteOutput(e.Query.Output[0].Expr)
 	if err != nil {
 		return nil, err
 	}
-	test, err := expr.RewriteWithin(j.planner.Folder.Interrupt, c.Expr, func(x expr.Expr) (expr.Expr, error) {
+	test, err := expr.RewriteInterruptible(j.planner.Folder.Interrupt, c.Expr, func(x expr.Expr) (expr.Expr, error) {
 		if _, ok := x.(*expr.Subquery); ok {
 			return result, nil
 		}
 		return x, nil
 	})
-	if err != nil || !rejects(test, func(column int) bool { return column >= groups.Base }) {
+	if err != nil || !rejectsNulls(test, func(column int) bool { return column >= groups.Base }) {
 		return nil, err
 	}
-	conds, err := groups.on()
+	conds, err := groups.joinConditions()
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 	for i, p := range e.Params {
 		j.params[p] = value.Args[i]
 	}
-	n, err := j.leaf(&groups.Subquery, groups.Base)
+	n, err := j.addLeaf(&groups.Subquery, groups.Base)
 	if err != nil {
 		return nil, err
 	}
@@ -68,18 +68,18 @@ func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 
 // groupedSubquery is a decorrelated aggregate subquery, used as a relation in FROM. Its rows are grouped by the
 // expressions that were equated with the outer row.
-type grouped struct {
+type groupedSubquery struct {
 	logical.Subquery
-	asked []expr.Expr // the outer value that each grouping key must equal
+	outerKeys []expr.Expr // the outer value that each grouping key must equal
 }
 
 // decorrelateAggregate rewrites q, which refers to the outer row through params, as a grouped query. It returns nil
 // if q uses params other than in equalities, or if q could fail on rows that match no outer row.
-func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, error) {
-	if len(params) == 0 || len(q.Groups) > 0 || q.Sets != nil || q.Having != nil || q.Limit != nil || len(q.On) > 0 || !innerOnly(q.From) || knows(q.From, params) {
+func (p *Planner) decorrelateAggregate(q *logical.Select, params []*expr.Param) (*groupedSubquery, error) {
+	if len(params) == 0 || len(q.Groups) > 0 || q.Sets != nil || q.Having != nil || q.Limit != nil || len(q.On) > 0 || !innerOnly(q.From) || joinUsesParams(q.From, params) {
 		return nil, nil
 	}
-	if !p.selects(q, params) {
+	if !p.conditionsCannotFail(q, params) {
 		return nil, nil
 	}
 	for _, a := range q.Aggregates {
@@ -87,13 +87,13 @@ func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, e
 		case "rank", "dense_rank", "percent_rank", "cume_dist": // not NULL for empty input
 			return nil, nil
 		}
-		if slices.ContainsFunc(a.Exprs(), func(x expr.Expr) bool { return mentions(x, params) || !p.cannotFail(x, params) }) {
+		if slices.ContainsFunc(a.Exprs(), func(x expr.Expr) bool { return usesParams(x, params) || !p.cannotFail(x, params) }) {
 			return nil, nil
 		}
 	}
 	inner := *q
 	inner.Grouped, inner.Order, inner.Distinct = true, nil, false
-	outer, ok, err := correlation(&inner, params)
+	outer, ok, err := extractCorrelation(&inner, params)
 	if !ok || err != nil {
 		return nil, err
 	}
@@ -104,23 +104,23 @@ func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, e
 	for i, a := range inner.Aggregates {
 		inner.Output = append(inner.Output, logical.Column{Expr: expr.NewColumn(len(inner.Groups)+i, a.Typ, ""), Name: a.Fn.Name})
 	}
-	if p.correlated == nil {
-		p.correlated = map[*logical.Select]bool{}
+	if p.decorrelated == nil {
+		p.decorrelated = map[*logical.Select]bool{}
 	}
-	p.correlated[&inner] = true
-	return &grouped{logical.Subquery{Base: p.Columns(len(inner.Output)), Query: &inner}, outer}, nil
+	p.decorrelated[&inner] = true
+	return &groupedSubquery{logical.Subquery{Base: p.NewColumnIDs(len(inner.Output)), Query: &inner}, outer}, nil
 }
 
 // column returns output column i. The grouping keys come first, followed by the aggregates.
-func (g *grouped) column(i int) *expr.Column {
+func (g *groupedSubquery) column(i int) *expr.Column {
 	c := g.Query.Output[i]
 	return expr.NewColumn(g.Base+i, c.Expr.Type(), c.Name)
 }
 
 // joinConditions returns the equalities that match an outer row with its group.
-func (g *grouped) on() ([]expr.Expr, error) {
-	conds := make([]expr.Expr, len(g.asked))
-	for i, x := range g.asked {
+func (g *groupedSubquery) joinConditions() ([]expr.Expr, error) {
+	conds := make([]expr.Expr, len(g.outerKeys))
+	for i, x := range g.outerKeys {
 		var err error
 		if conds[i], err = expr.NewOperator("=", x, g.column(i)); err != nil {
 			return nil, err
@@ -131,14 +131,14 @@ func (g *grouped) on() ([]expr.Expr, error) {
 
 // rewriteOutput converts an expression over the original query's aggregates into one over the joined row. A count
 // becomes 0 if no group matches.
-func (g *grouped) value(x expr.Expr) (expr.Expr, error) {
+func (g *groupedSubquery) rewriteOutput(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		c, ok := x.(*expr.Column)
 		if !ok {
 			return x, nil
 		}
 		column := g.column(len(g.Query.Groups) + c.Index)
-		if a := g.Query.Aggregates[c.Index]; counts(a) {
+		if a := g.Query.Aggregates[c.Index]; isCountAggregate(a) {
 			return expr.NewCoalesce(nil, column, expr.NewConst(datum.NewInt(0), a.Typ))
 		}
 		return column, nil
@@ -146,7 +146,7 @@ func (g *grouped) value(x expr.Expr) (expr.Expr, error) {
 }
 
 // onlySubquery returns the subquery in x if there is exactly one and it is correlated. Otherwise it returns nil.
-func (j *joining) onlySubquery(x expr.Expr) *expr.Subquery {
+func (j *joinPlanner) onlySubquery(x expr.Expr) *expr.Subquery {
 	var found *expr.Subquery
 	count := 0
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -165,13 +165,13 @@ func (j *joining) onlySubquery(x expr.Expr) *expr.Subquery {
 // extractCorrelation removes from q's WHERE clause the equalities that refer to the outer row, and groups q by
 // their inner operands. It returns the outer operands. ok is false if the clause refers to the outer row in any
 // other way.
-func correlation(q *logical.Select, params []*expr.Param) (outer []expr.Expr, ok bool, err error) {
+func extractCorrelation(q *logical.Select, params []*expr.Param) (outer []expr.Expr, ok bool, err error) {
 	if q.Where == nil {
 		return nil, false, nil
 	}
 	var rest []expr.Expr
 	for _, c := range conjuncts(q.Where) {
-		if !mentions(c, params) {
+		if !usesParams(c, params) {
 			rest = append(rest, c)
 			continue
 		}
@@ -180,10 +180,10 @@ func correlation(q *logical.Select, params []*expr.Param) (outer []expr.Expr, ok
 			return nil, false, nil
 		}
 		in, out := call.Args[0], call.Args[1]
-		if mentions(in, params) {
+		if usesParams(in, params) {
 			in, out = out, in
 		}
-		if mentions(in, params) || expr.HasColumns(out) || !expr.HasColumns(in) || !hashable(in, out) {
+		if usesParams(in, params) || expr.HasColumns(out) || !expr.HasColumns(in) || !hashable(in, out) {
 			return nil, false, nil
 		}
 		q.Groups, outer = append(q.Groups, in), append(outer, out)
@@ -194,7 +194,7 @@ func correlation(q *logical.Select, params []*expr.Param) (outer []expr.Expr, ok
 	return outer, len(outer) > 0, err
 }
 
-func mentions(x expr.Expr, params []*expr.Param) bool {
+func usesParams(x expr.Expr, params []*expr.Param) bool {
 	found := false
 	expr.Walk(x, func(x expr.Expr) bool {
 		p, ok := x.(*expr.Param)
@@ -205,10 +205,12 @@ func mentions(x expr.Expr, params []*expr.Param) bool {
 }
 
 // joinUsesParams reports whether a join condition in r uses one of params.
-func knows(r logical.Relation, params []*expr.Param) bool {
+func joinUsesParams(r logical.Relation, params []*expr.Param) bool {
 	join, ok := r.(*logical.Join)
-	return ok && (join.On != nil && mentions(join.On, params) || knows(join.Left, params) || knows(join.Right, params))
+	return ok && (join.On != nil && usesParams(join.On, params) || joinUsesParams(join.Left, params) || joinUsesParams(join.Right, params))
 }
 
 // isCountAggregate reports whether an aggregate is 0, rather than NULL, for empty input.
-func counts(a *expr.Aggregate) bool { return a.Fn.Name == "count" || a.Fn.Name == "regr_count" }
+func isCountAggregate(a *expr.Aggregate) bool {
+	return a.Fn.Name == "count" || a.Fn.Name == "regr_count"
+}

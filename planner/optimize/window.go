@@ -16,8 +16,8 @@ func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Sta
 	q := r.Query
 	for _, c := range conds {
 		var inner *logical.Select
-		if ofPartitions(r, c.Expr) {
-			if inner, err = p.pushed(q, r.Base, c.Expr); err != nil {
+		if usesOnlyPartitionByColumns(r, c.Expr) {
+			if inner, err = p.pushIntoQuery(q, r.Base, c.Expr); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -30,11 +30,11 @@ func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Sta
 	if stage, err = p.Query(q); err != nil {
 		return nil, nil, err
 	}
-	var sorted []command.Order
+	var sorted []command.SortKey
 	for _, w := range r.Windows {
-		order := make([]command.Order, 0, len(w.Partition)+len(w.Order))
+		order := make([]command.SortKey, 0, len(w.Partition)+len(w.Order))
 		for _, c := range w.Partition {
-			order = append(order, command.Order{Column: c})
+			order = append(order, command.SortKey{Column: c})
 		}
 		order = append(order, w.Order...)
 		if len(order) > len(sorted) || !slices.Equal(order, sorted[:len(order)]) {
@@ -49,7 +49,7 @@ func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Sta
 
 // usesOnlyPartitionByColumns reports whether cond refers only to columns in the PARTITION BY clause of every
 // window.
-func ofPartitions(r *logical.Windows, cond expr.Expr) bool {
+func usesOnlyPartitionByColumns(r *logical.Windows, cond expr.Expr) bool {
 	ok := expr.HasColumns(cond)
 	expr.Walk(cond, func(x expr.Expr) bool {
 		if c, column := x.(*expr.Column); column {

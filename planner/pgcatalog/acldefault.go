@@ -12,13 +12,13 @@ import (
 // are the object type codes of acldefault.
 var defaultRights = map[string]struct{ public, owner privilege.Set }{
 	"c": {},
-	"r": {owner: catalog.TableClass.All()},
-	"s": {owner: catalog.SequenceClass.All()},
-	"d": {privilege.Temporary | privilege.Connect, catalog.DatabaseClass.All()},
+	"r": {owner: catalog.TableClass.AllPrivileges()},
+	"s": {owner: catalog.SequenceClass.AllPrivileges()},
+	"d": {privilege.Temporary | privilege.Connect, catalog.DatabaseClass.AllPrivileges()},
 	"f": {privilege.Execute, privilege.Execute},
 	"l": {privilege.Usage, privilege.Usage},
 	"L": {owner: privilege.Select | privilege.Update},
-	"n": {owner: catalog.SchemaClass.All()},
+	"n": {owner: catalog.SchemaClass.AllPrivileges()},
 	"p": {owner: privilege.SetParameter | privilege.AlterSystem},
 	"t": {owner: privilege.Create},
 	"F": {owner: privilege.Usage},
@@ -28,14 +28,14 @@ var defaultRights = map[string]struct{ public, owner privilege.Set }{
 
 // aclExplodeColumn returns the function that computes one output column of aclexplode, as an array with one element
 // for each privilege of each ACL item.
-func aclPart(t datum.Type, part func(it *privilege.Item, right privilege.Set) datum.Datum) catalogFunction {
+func aclExplodeColumn(t datum.Type, part func(it *privilege.ACLItem, right privilege.Set) datum.Datum) catalogFunction {
 	return func(s *Source, a []datum.Datum) (datum.Datum, error) {
 		var list []datum.Datum
 		for _, x := range a[0].Array().Elems {
 			if x.IsNull() {
 				return datum.Null, pgerror.New(pgerror.NullValueNotAllowed, "ACL arrays must not contain null values")
 			}
-			it := privilege.ReadItem(x.Text(), s.roleNamed)
+			it := privilege.ParseACLItem(x.Text(), s.roleNamed)
 			for _, right := range it.Rights.Each() {
 				list = append(list, part(&it, right))
 			}
@@ -58,12 +58,12 @@ func aclDefault(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if !ok {
 		return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "unrecognized object type abbreviation: %s", a[0].Text())
 	}
-	owner, list := object.RoleID(oidOf(a[1])), privilege.List{}
+	owner, list := object.RoleID(oidOf(a[1])), privilege.ACL{}
 	if rights.public != 0 {
-		list = append(list, privilege.Item{Grantee: privilege.Public, Grantor: owner, Rights: rights.public})
+		list = append(list, privilege.ACLItem{Grantee: privilege.Public, Grantor: owner, Rights: rights.public})
 	}
 	if rights.owner != 0 {
-		list = append(list, privilege.Item{Grantee: owner, Grantor: owner, Rights: rights.owner})
+		list = append(list, privilege.ACLItem{Grantee: owner, Grantor: owner, Rights: rights.owner})
 	}
 	return s.acl(list), nil
 }

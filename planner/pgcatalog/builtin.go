@@ -18,23 +18,23 @@ import (
 var builtinFiles embed.FS
 
 // builtinRows is the parsed content of one file in builtinFiles.
-type builtin struct {
+type builtinRows struct {
 	rows  [][]datum.Datum
 	byOID map[uint32][]datum.Datum
 }
 
-var readBuiltins sync.Map // maps relation names to *builtinRows
+var builtinCache sync.Map // maps relation names to *builtinRows
 
 // builtins returns the built-in rows of a relation. It parses the relation's file on first use.
-func builtins(relation string) *builtin {
-	if b, ok := readBuiltins.Load(relation); ok {
-		return b.(*builtin)
+func builtins(relation string) *builtinRows {
+	if b, ok := builtinCache.Load(relation); ok {
+		return b.(*builtinRows)
 	}
-	b, _ := readBuiltins.LoadOrStore(relation, readBuiltin(relation))
-	return b.(*builtin)
+	b, _ := builtinCache.LoadOrStore(relation, readBuiltin(relation))
+	return b.(*builtinRows)
 }
 
-func readBuiltin(name string) *builtin {
+func readBuiltin(name string) *builtinRows {
 	text, err := builtinFiles.ReadFile("builtin/" + name + ".tsv")
 	r := cmp.Or(relations().byName["pg_catalog."+name], relations().byName["information_schema."+name])
 	if err != nil || r == nil {
@@ -42,9 +42,9 @@ func readBuiltin(name string) *builtin {
 	}
 	lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 	columns := strings.Split(lines[0], "\t")
-	b := &builtin{byOID: make(map[uint32][]datum.Datum, len(lines))}
+	b := &builtinRows{byOID: make(map[uint32][]datum.Datum, len(lines))}
 	for _, line := range lines[1:] {
-		row := append([]datum.Datum(nil), r.zero...)
+		row := append([]datum.Datum(nil), r.defaultRow...)
 		for i, value := range strings.Split(line, "\t") {
 			if value == `\N` {
 				continue
@@ -63,31 +63,31 @@ func readBuiltin(name string) *builtin {
 }
 
 // emitBuiltin emits the built-in rows of the relation. It returns false if the consumer wants no more rows.
-func (r *rows) passBuiltin() bool {
+func (r *rowEmitter) emitBuiltin() bool {
 	b := builtins(r.relation.Name)
-	if oid, ok := r.wanted("oid"); ok {
-		return b.byOID[oid] == nil || r.passRow(b.byOID[oid])
+	if oid, ok := r.filterValue("oid"); ok {
+		return b.byOID[oid] == nil || r.emitRow(b.byOID[oid])
 	}
 	for _, row := range b.rows {
-		if !r.passRow(row) {
+		if !r.emitRow(row) {
 			return false
 		}
 	}
 	return true
 }
 
-func (r *rows) passRow(row []datum.Datum) bool {
+func (r *rowEmitter) emitRow(row []datum.Datum) bool {
 	copy(r.row, row)
-	return r.pass()
+	return r.emit()
 }
 
-func onlyBuiltin(r *rows) { r.passBuiltin() }
+func onlyBuiltin(r *rowEmitter) { r.emitBuiltin() }
 
 // typeRow is a row of pg_type.
 type typeRow []datum.Datum
 
 // builtinTypeRow returns the pg_type row of a built-in type, or nil if there is none.
-func typeOf(oid uint32) typeRow { return builtins("pg_type").byOID[oid] }
+func builtinTypeRow(oid uint32) typeRow { return builtins("pg_type").byOID[oid] }
 
 func (t typeRow) get(column string) datum.Datum {
 	if t == nil {

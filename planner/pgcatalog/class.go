@@ -21,7 +21,7 @@ const (
 )
 
 // pgClass computes pg_class.
-func pgClass(r *rows) {
+func pgClass(r *rowEmitter) {
 	for _, c := range r.classesOf("oid") {
 		r.set("oid", integer(c.oid))
 		r.set("relname", text(c.name))
@@ -55,7 +55,7 @@ func pgClass(r *rows) {
 				r.set("relreplident", text("d"))
 			}
 		case indexKind:
-			r.set("relam", integer(methods[indexOf(c).Method]))
+			r.set("relam", integer(accessMethodOIDs[indexOf(c).Method]))
 			r.set("relfilenode", integer(c.oid))
 		case sequenceKind:
 			r.set("relfilenode", integer(c.oid))
@@ -63,13 +63,13 @@ func pgClass(r *rows) {
 			r.set("reltuples", datum.NewFloat(1))
 			r.set("relacl", r.acl(r.entryOf(c).ACL))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
-func (r *rows) tableClass(c *class) {
+func (r *rowEmitter) tableClass(c *classRow) {
 	r.set("relreplident", text("d"))
 	if c.table.View != nil {
 		r.set("relhasrules", yes)
@@ -102,7 +102,7 @@ func placementOptions(t *catalog.Table) datum.Datum {
 }
 
 // ownerOf returns the role that owns a relation.
-func (s *Source) ownerOf(c *class) object.RoleID {
+func (s *Source) ownerOf(c *classRow) object.RoleID {
 	if c.system != nil {
 		return catalog.BootstrapRole
 	}
@@ -111,13 +111,13 @@ func (s *Source) ownerOf(c *class) object.RoleID {
 
 // acl returns an access control list as an aclitem array. It returns NULL if no privilege was ever granted or
 // revoked.
-func (s *Source) acl(l privilege.List) datum.Datum {
+func (s *Source) acl(l privilege.ACL) datum.Datum {
 	if l == nil {
 		return datum.Null
 	}
 	items := make([]datum.Datum, len(l))
 	for i, it := range l {
-		if all := catalog.TableClass.All(); it.Grantee == it.Grantor || it.Rights&all == all { // clients do not know the MOVE privilege
+		if all := catalog.TableClass.AllPrivileges(); it.Grantee == it.Grantor || it.Rights&all == all { // clients do not know the MOVE privilege
 			it.Rights, it.Grantable = it.Rights&^privilege.Move, it.Grantable&^privilege.Move
 		}
 		items[i] = text(it.Text(s.roleName))
@@ -126,7 +126,7 @@ func (s *Source) acl(l privilege.List) datum.Datum {
 }
 
 // attribute describes a column of a relation for pg_attribute.
-type column struct {
+type attribute struct {
 	number     int
 	name       string
 	typ        datum.Type
@@ -138,22 +138,22 @@ type column struct {
 	identity   string
 	missing    bool
 	generated  bool
-	acl        privilege.List
+	acl        privilege.ACL
 }
 
 // columnsOf returns the columns of a relation, including dropped columns but not system columns.
-func (s *Source) columnsOf(c *class) []column {
+func (s *Source) columnsOf(c *classRow) []attribute {
 	switch {
 	case c.system != nil:
-		var list []column
+		var list []attribute
 		for i, x := range c.system.Columns {
 			if !x.Hidden {
-				list = append(list, column{number: i + 1, name: x.Name, typ: x.Type, notNull: c.system.notNull[i]})
+				list = append(list, attribute{number: i + 1, name: x.Name, typ: x.Type, notNull: c.system.notNull[i]})
 			}
 		}
 		return list
 	case c.kind == sequenceKind:
-		return []column{
+		return []attribute{
 			{number: 1, name: "last_value", typ: datum.Int8, notNull: true},
 			{number: 2, name: "log_cnt", typ: datum.Int8, notNull: true},
 			{number: 3, name: "is_called", typ: datum.Bool, notNull: true},
@@ -165,14 +165,14 @@ func (s *Source) columnsOf(c *class) []column {
 }
 
 // systemColumns are the columns that every table has in PostgreSQL. Their attribute numbers are negative.
-var systemColumns = []column{
+var systemColumns = []attribute{
 	{number: -6, name: "tableoid", typ: datum.OID, notNull: true}, {number: -5, name: "cmax", typ: datum.CID, notNull: true},
 	{number: -4, name: "xmax", typ: datum.XID, notNull: true}, {number: -3, name: "cmin", typ: datum.CID, notNull: true},
 	{number: -2, name: "xmin", typ: datum.XID, notNull: true}, {number: -1, name: "ctid", typ: datum.TID, notNull: true},
 }
 
 // systemColumnsOf returns the system columns of a relation. Views and indexes have none.
-func (s *Source) systemColumnsOf(c *class) []column {
+func (s *Source) systemColumnsOf(c *classRow) []attribute {
 	if c.kind == viewKind || c.kind == indexKind {
 		return nil
 	}
@@ -187,8 +187,8 @@ func (s *Source) systemColumnsOf(c *class) []column {
 }
 
 // plainColumn returns an attribute with only the number, name and declared type of a table column.
-func plainColumn(number int, c *catalog.Column) column {
-	x := column{number: number, name: c.Name, typ: c.Type}
+func plainColumn(number int, c *catalog.Column) attribute {
+	x := attribute{number: number, name: c.Name, typ: c.Type}
 	if c.Domain != nil && c.Domain.Array {
 		x.typ = c.Domain.Type()
 	} else if c.Domain != nil {
@@ -197,9 +197,9 @@ func plainColumn(number int, c *catalog.Column) column {
 	return x
 }
 
-func (s *Source) tableColumns(t *catalog.Table) []column {
+func (s *Source) tableColumns(t *catalog.Table) []attribute {
 	grants := s.Entry(t.OID, catalog.TableClass).Columns
-	list := make([]column, 0, len(t.Columns))
+	list := make([]attribute, 0, len(t.Columns))
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if c.Hidden && !slices.ContainsFunc(t.Columns[i+1:], func(c catalog.Column) bool { return !c.Hidden }) {
@@ -222,7 +222,7 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 }
 
 // pgAttribute computes pg_attribute.
-func pgAttribute(r *rows) {
+func pgAttribute(r *rowEmitter) {
 	for _, c := range r.classesOf("attrelid") {
 		for _, a := range slices.Concat(r.systemColumnsOf(c), r.columnsOf(c)) {
 			r.set("attrelid", integer(c.oid))
@@ -266,7 +266,7 @@ func pgAttribute(r *rows) {
 			if a.acl != nil {
 				r.set("attacl", r.acl(a.acl))
 			}
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -274,7 +274,7 @@ func pgAttribute(r *rows) {
 }
 
 // pgAttrdef computes pg_attrdef.
-func pgAttrdef(r *rows) {
+func pgAttrdef(r *rowEmitter) {
 	for _, c := range r.classesOf("adrelid") {
 		if c.kind != tableKind && c.kind != viewKind || c.table == nil {
 			continue
@@ -284,11 +284,11 @@ func pgAttrdef(r *rows) {
 			if def == "" {
 				continue
 			}
-			r.set("oid", integer(partOID(c.table, firstDefault+part(i))))
+			r.set("oid", integer(partOID(c.table, firstDefault+tablePart(i))))
 			r.set("adrelid", integer(c.oid))
 			r.set("adnum", integer(i+1))
 			r.set("adbin", text(def))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -296,7 +296,7 @@ func pgAttrdef(r *rows) {
 }
 
 // pgSequence computes pg_sequence.
-func pgSequence(r *rows) {
+func pgSequence(r *rowEmitter) {
 	for _, c := range r.classesOf("seqrelid") {
 		if c.kind != sequenceKind {
 			continue
@@ -310,7 +310,7 @@ func pgSequence(r *rows) {
 		r.set("seqmin", integer(seq.Min))
 		r.set("seqcache", integer(seq.Cache))
 		r.set("seqcycle", datum.NewBool(seq.Cycle))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

@@ -41,7 +41,7 @@ func (s *Source) comments() (list []comment) {
 }
 
 // catalogOIDOf returns the OID of the system catalog that lists objects of class c.
-func classOf(c catalog.Class) uint32 {
+func catalogOIDOf(c catalog.ObjectClass) uint32 {
 	switch c {
 	case catalog.SchemaClass:
 		return namespaceRelation
@@ -58,35 +58,35 @@ func classOf(c catalog.Class) uint32 {
 // commentOf converts a stored comment to a pg_description row. ok is false if the commented object no longer
 // exists.
 func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok bool) {
-	x = comment{object: uint32(e.OID), class: classOf(e.Class), column: c.Column, text: c.Text}
-	if c.Part == catalog.WholePart {
-		return x, s.here(e)
+	x = comment{object: uint32(e.OID), class: catalogOIDOf(e.Class), column: c.Column, text: c.Text}
+	if c.Target == catalog.ObjectComment {
+		return x, s.existsInDatabase(e)
 	}
 	table := s.class(x.object)
 	if table == nil || table.table == nil {
 		return x, false
 	}
 	t := table.table
-	switch c.Part {
-	case catalog.ColumnPart:
+	switch c.Target {
+	case catalog.ColumnComment:
 		return x, c.Column <= len(t.Columns) && !t.Columns[c.Column-1].Dropped
-	case catalog.ConstraintPart:
+	case catalog.ConstraintComment:
 		x.class, x.object = constraintRelation, constraintNamed(t, c.Name)
-	case catalog.IndexPart:
-		if index := s.classNamed(catalog.Name{Schema: t.Schema, Name: c.Name}); index != nil && index.kind == indexKind {
+	case catalog.IndexComment:
+		if index := s.classNamed(catalog.QualifiedName{Schema: t.Schema, Name: c.Name}); index != nil && index.kind == indexKind {
 			return comment{object: index.oid, class: classRelation, text: c.Text}, true
 		}
 		return x, false
-	case catalog.PolicyPart:
+	case catalog.RowSecurityPolicyComment:
 		i, found := t.Security.Policy(c.Name)
-		x.class, x.object = policyRelation, partOID(t, firstPolicy+part(i))
+		x.class, x.object = policyRelation, partOID(t, firstPolicy+tablePart(i))
 		return x, found
 	}
 	return x, x.object != 0
 }
 
 // existsInDatabase reports whether the object that e describes exists in the current database.
-func (s *Source) here(e *catalog.Entry) bool {
+func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 	switch e.Class {
 	case catalog.DatabaseClass:
 		return true
@@ -110,7 +110,7 @@ func constraintNamed(t *catalog.Table, name string) uint32 {
 }
 
 // pgDescription computes pg_description.
-func pgDescription(r *rows) {
+func pgDescription(r *rowEmitter) {
 	given := make(map[uint32]bool)
 	for _, c := range r.comments() {
 		if c.class == databaseRelation {
@@ -121,24 +121,24 @@ func pgDescription(r *rows) {
 		r.set("classoid", integer(c.class))
 		r.set("objsubid", integer(c.column))
 		r.set("description", text(c.text))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 	for _, row := range builtins("pg_description").rows {
-		if !given[uint32(row[0].Int())] && !r.passRow(row) {
+		if !given[uint32(row[0].Int())] && !r.emitRow(row) {
 			return
 		}
 	}
 }
 
 // pgShdescription computes pg_shdescription, which holds the comments on roles and databases.
-func pgShdescription(r *rows) {
+func pgShdescription(r *rowEmitter) {
 	pass := func(id, class uint32, description string) bool {
 		r.set("objoid", integer(id))
 		r.set("classoid", integer(class))
 		r.set("description", text(description))
-		return description == "" || r.pass()
+		return description == "" || r.emit()
 	}
 	for i := range r.Roles {
 		if !pass(uint32(r.Roles[i].ID), authRelation, r.Roles[i].Comment) {
@@ -176,7 +176,7 @@ func (s *Source) descriptionOf(id uint32, class uint32, column int) datum.Datum 
 func objDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 	class := uint32(0)
 	if len(a) > 1 {
-		found := s.classNamed(catalog.Name{Schema: catalog.CatalogSchema, Name: a[1].Text()})
+		found := s.classNamed(catalog.QualifiedName{Schema: catalog.CatalogSchema, Name: a[1].Text()})
 		if found == nil {
 			return datum.Null, nil
 		}

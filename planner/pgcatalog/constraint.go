@@ -46,14 +46,14 @@ func (s *Source) defaultOf(t *catalog.Table, column int) string {
 
 func nodeTree(encoded []byte, given string) string {
 	if _, err := strconv.ParseFloat(given, 64); err == nil {
-		return numberShown(given) // use the original text; the encoded value was rounded to the column type
+		return formatNumber(given) // use the original text; the encoded value was rounded to the column type
 	}
 	return "{" + hex.EncodeToString(encoded)
 }
 
 // formatNumber formats a numeric literal for a definition. A negative number is quoted and cast to the type that
 // its digits imply.
-func numberShown(number string) string {
+func formatNumber(number string) string {
 	n, err := strconv.ParseInt(number, 10, 64)
 	switch {
 	case number[0] != '-':
@@ -67,7 +67,7 @@ func numberShown(number string) string {
 }
 
 // exprText returns the SQL text of a pg_node_tree.
-func (s *Source) definition(tree string, pretty bool) string {
+func (s *Source) exprText(tree string, pretty bool) string {
 	digits, encoded := strings.CutPrefix(tree, "{")
 	if !encoded {
 		return tree
@@ -83,36 +83,36 @@ func (s *Source) definition(tree string, pretty bool) string {
 	return expr.Definition(x, pretty, s)
 }
 
-func (s *Source) definitionOf(encoded []byte, pretty bool) string {
-	return s.definition(nodeTree(encoded, ""), pretty)
+func (s *Source) encodedExprText(encoded []byte, pretty bool) string {
+	return s.exprText(nodeTree(encoded, ""), pretty)
 }
 
 // pgConstraint computes pg_constraint.
-func pgConstraint(r *rows) {
+func pgConstraint(r *rowEmitter) {
 	for _, c := range r.classesOf("conrelid") {
 		if c.kind != tableKind || c.table == nil {
 			continue
 		}
 		t := c.table
 		if !t.HiddenKey() {
-			r.constraint(t, keyConstraint, t.KeyName, "p", t.PrimaryKey)
+			r.setTableConstraint(t, keyConstraint, t.KeyName, "p", t.PrimaryKey)
 			r.set("conindid", integer(partOID(t, keyIndex)))
 			r.set("connoinherit", yes)
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
 		for i := range t.Checks {
 			check := &t.Checks[i]
-			r.constraint(t, firstCheck+part(i), check.Name, "c", expr.StoredColumns(check.Expr))
+			r.setTableConstraint(t, firstCheck+tablePart(i), check.Name, "c", expr.StoredColumns(check.Expr))
 			r.set("conbin", text(nodeTree(check.Expr, "")))
 			r.set("convalidated", datum.NewBool(!check.NotValid))
 			r.set("connoinherit", datum.NewBool(check.NoInherit))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
-		if !r.relationConstraints(t) {
+		if !r.emitMultiRowConstraints(t) {
 			return
 		}
 	}
@@ -126,7 +126,7 @@ func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
 			return
 		}
 		for i := range t.Checks {
-			if !yield(partOID(t, firstCheck+part(i)), t.Checks[i].Name) {
+			if !yield(partOID(t, firstCheck+tablePart(i)), t.Checks[i].Name) {
 				return
 			}
 		}
@@ -144,13 +144,13 @@ func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
 }
 
 // setTableConstraint sets the pg_constraint columns that are common to all table constraints.
-func (r *rows) constraint(t *catalog.Table, p part, name, kind string, columns []int) {
-	r.constraintOf(partOID(t, p), t.Schema, name, kind)
+func (r *rowEmitter) setTableConstraint(t *catalog.Table, p tablePart, name, kind string, columns []int) {
+	r.setConstraint(partOID(t, p), t.Schema, name, kind)
 	r.set("conrelid", integer(t.OID))
-	r.set("conkey", numbers(columns))
+	r.set("conkey", attnumArray(columns))
 }
 
-func (r *rows) constraintOf(oid uint32, schema object.OID, name, kind string) {
+func (r *rowEmitter) setConstraint(oid uint32, schema object.OID, name, kind string) {
 	r.set("oid", integer(oid))
 	r.set("conname", text(name))
 	r.set("connamespace", integer(schema))
@@ -163,7 +163,7 @@ func (r *rows) constraintOf(oid uint32, schema object.OID, name, kind string) {
 }
 
 // attnumArray converts 0-based column indexes to an array of attribute numbers.
-func numbers(columns []int) datum.Datum {
+func attnumArray(columns []int) datum.Datum {
 	list := make([]datum.Datum, len(columns))
 	for i, c := range columns {
 		list[i] = integer(c + 1)
@@ -189,7 +189,7 @@ func operatorClass(method, name string, t datum.Type) uint32 {
 	index := relations().byName["pg_catalog.pg_opclass"].index
 	var found uint32
 	for _, row := range builtins("pg_opclass").rows {
-		if int(row[index["opcmethod"]].Int()) != methods[method] {
+		if int(row[index["opcmethod"]].Int()) != accessMethodOIDs[method] {
 			continue
 		}
 		if name != "" && row[index["opcname"]].Text() == name {

@@ -34,23 +34,23 @@ type dependency struct {
 }
 
 // pgDepend computes pg_depend.
-func pgDepend(r *rows) {
+func pgDepend(r *rowEmitter) {
 	tables := r.dependentTables()
-	if r.err != nil || !r.depend(r.serverDependencies()) {
+	if r.err != nil || !r.emitDependencies(r.serverDependencies()) {
 		return
 	}
 	for _, t := range tables {
-		if !r.depend(r.dependencies(t)) {
+		if !r.emitDependencies(r.dependencies(t)) {
 			return
 		}
 	}
 	for _, c := range r.classes {
-		if c.kind == sequenceKind && !r.depend(dependenciesOf(c.definition)) {
+		if c.kind == sequenceKind && !r.emitDependencies(sequenceDependencies(c.definition)) {
 			return
 		}
 	}
 	for _, d := range r.types() {
-		if !r.depend(r.typeDependencies(d)) {
+		if !r.emitDependencies(r.typeDependencies(d)) {
 			return
 		}
 	}
@@ -65,7 +65,7 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	if d.Domain == nil {
 		return list
 	}
-	if base := s.Type(d.Domain.Below()); base != nil { // otherwise pg_dump orders the types by name
+	if base := s.Type(d.Domain.UnderlyingType()); base != nil { // otherwise pg_dump orders the types by name
 		list = append(list, dependency{typeRelation, oid, 0, typeRelation, uint32(base.OID), 0, "n"})
 	}
 	for i, c := range d.Domain.Checks {
@@ -78,7 +78,7 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 
 // defaultDependencies returns the dependencies of an object on the relations that its default expression d names. d
 // may be nil.
-func (s *Source) defaultDependencies(class, object uint32, d *catalog.Default) (list []dependency) {
+func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExpr) (list []dependency) {
 	if d == nil {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (s *Source) serverDependencies() []dependency {
 	return list
 }
 
-func (r *rows) depend(list []dependency) bool {
+func (r *rowEmitter) emitDependencies(list []dependency) bool {
 	for _, d := range list {
 		r.set("classid", integer(d.class))
 		r.set("objid", integer(d.object))
@@ -135,7 +135,7 @@ func (r *rows) depend(list []dependency) bool {
 		r.set("refobjid", integer(d.on))
 		r.set("refobjsubid", integer(d.onColumn))
 		r.set("deptype", text(d.kind))
-		if !r.pass() {
+		if !r.emit() {
 			return false
 		}
 	}
@@ -143,7 +143,7 @@ func (r *rows) depend(list []dependency) bool {
 }
 
 // sequenceDependencies returns the dependencies of a sequence on its schema and on the column that owns it.
-func dependenciesOf(d *catalog.Definition) []dependency {
+func sequenceDependencies(d *catalog.Definition) []dependency {
 	list := []dependency{{classRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}
 	if of := d.Sequence.Owner; of.Table != 0 {
 		kind := "a"
@@ -156,11 +156,11 @@ func dependenciesOf(d *catalog.Definition) []dependency {
 }
 
 // dependentTables returns the tables that can contribute pg_depend rows matching the query's filter, in OID order.
-func (r *rows) dependentTables() []*catalog.Table {
-	if c := r.class(r.wantedOID("objid")); c != nil && c.table != nil {
+func (r *rowEmitter) dependentTables() []*catalog.Table {
+	if c := r.class(r.filterOID("objid")); c != nil && c.table != nil {
 		return []*catalog.Table{c.table}
 	}
-	on, ok := r.wanted("refobjid")
+	on, ok := r.filterValue("refobjid")
 	if !ok {
 		return r.tablesAndViews()
 	}
@@ -183,7 +183,7 @@ func (r *rows) dependentTables() []*catalog.Table {
 }
 
 // tablesAndViews returns the user-defined tables and views, in OID order.
-func (x *Index) tablesAndViews() (list []*catalog.Table) {
+func (x *SnapshotIndex) tablesAndViews() (list []*catalog.Table) {
 	x.build()
 	for _, c := range x.classes {
 		if c.table != nil && uint32(c.table.OID) == c.oid {
@@ -210,18 +210,18 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		if s.defaultOf(t, i) == "" {
 			continue
 		}
-		def := partOID(t, firstDefault+part(i))
+		def := partOID(t, firstDefault+tablePart(i))
 		list = append(list, dependency{attrdefRelation, def, 0, classRelation, table, i + 1, "a"})
 		if c.Serial {
 			list = append(list, dependency{attrdefRelation, def, 0, classRelation, uint32(c.Sequence), 0, "n"})
 		}
 		list = append(list, s.defaultDependencies(attrdefRelation, def, c.Default)...)
 		if c.Generated != nil {
-			list = append(list, onColumns(attrdefRelation, def, table, expr.StoredColumns(c.Generated.Expr), "n")...)
+			list = append(list, columnDependencies(attrdefRelation, def, table, expr.StoredColumns(c.Generated.Expr), "n")...)
 		}
 	}
 	if !t.HiddenKey() {
-		list = append(list, onColumns(constraintRelation, partOID(t, keyConstraint), table, t.PrimaryKey, "a")...)
+		list = append(list, columnDependencies(constraintRelation, partOID(t, keyConstraint), table, t.PrimaryKey, "a")...)
 		list = append(list, dependency{classRelation, partOID(t, keyIndex), 0, constraintRelation, partOID(t, keyConstraint), 0, "i"})
 	}
 	for i := range t.Indexes {
@@ -231,21 +231,21 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 			object, class = constraintOID(x), constraintRelation
 			list = append(list, dependency{classRelation, uint32(x.OID), 0, constraintRelation, object, 0, "i"})
 		}
-		list = append(list, onColumns(class, object, table, x.Reads, "a")...)
+		list = append(list, columnDependencies(class, object, table, x.Reads, "a")...)
 	}
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
 		for n, c := range k.Columns {
 			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, table, c + 1, "a"},
-				dependency{constraintRelation, uint32(k.OID), 0, classRelation, uint32(k.Parent), k.To[n] + 1, "n"})
+				dependency{constraintRelation, uint32(k.OID), 0, classRelation, uint32(k.Parent), k.ParentColumns[n] + 1, "n"})
 		}
 		if parent := s.TableByOID(k.Parent); parent != nil {
-			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, referredIndex(parent, k), 0, "n"})
+			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, referencedIndex(parent, k), 0, "n"})
 		}
 	}
 	for i := range t.Checks {
 		for _, kind := range [...]string{"a", "n"} {
-			list = append(list, onColumns(constraintRelation, partOID(t, firstCheck+part(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
+			list = append(list, columnDependencies(constraintRelation, partOID(t, firstCheck+tablePart(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
 		}
 	}
 	for i := range t.Security.Policies {
@@ -259,7 +259,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 
 // columnDependencies returns the dependencies of an object on the given columns of a table. The columns are 0-based
 // indexes.
-func onColumns(class, object, table uint32, columns []int, kind string) (list []dependency) {
+func columnDependencies(class, object, table uint32, columns []int, kind string) (list []dependency) {
 	for _, c := range columns {
 		list = append(list, dependency{class, object, 0, classRelation, table, c + 1, kind})
 	}

@@ -16,7 +16,7 @@ var kindNames = map[byte]string{
 }
 
 // objectIdentity describes an object that pg_depend refers to. If the object no longer exists, only kind is set.
-type identified struct {
+type objectIdentity struct {
 	kind, schema string
 	name         string // empty if schema and name do not identify the object uniquely
 	identity     string // machine-readable; independent of the search path
@@ -25,7 +25,7 @@ type identified struct {
 
 // identityFunction returns a catalog function that yields one field of an objectIdentity. It implements
 // pg_describe_object and the columns of pg_identify_object.
-func identifiedPart(part func(identified) string) catalogFunction {
+func identityFunction(part func(objectIdentity) string) catalogFunction {
 	return func(s *Source, a []datum.Datum) (datum.Datum, error) {
 		x, err := s.identify(oidOf(a[0]), oidOf(a[1]), int(a[2].Int()))
 		return textOrNull(part(x)), err
@@ -33,7 +33,7 @@ func identifiedPart(part func(identified) string) catalogFunction {
 }
 
 // identify describes the object with the given OID in the system catalog whose OID is relation.
-func (s *Source) identify(relation, oid uint32, column int) (identified, error) {
+func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, error) {
 	switch relation {
 	case classRelation:
 		return s.identifyClass(s.class(oid), column), nil
@@ -57,25 +57,25 @@ func (s *Source) identify(relation, oid uint32, column int) (identified, error) 
 				return identifyShared("extension", x.Name), nil
 			}
 		}
-		return identified{kind: "extension"}, nil
+		return objectIdentity{kind: "extension"}, nil
 	}
-	return identified{}, pgerror.NotSupported("describing objects in the system catalog with OID %d", relation)
+	return objectIdentity{}, pgerror.NotSupported("describing objects in the system catalog with OID %d", relation)
 }
 
 // identifyShared describes an object that does not belong to a schema. name is empty if the object no longer
 // exists.
-func identifyShared(kind, name string) identified {
+func identifyShared(kind, name string) objectIdentity {
 	if name == "" {
-		return identified{kind: kind}
+		return objectIdentity{kind: kind}
 	}
-	return identified{kind: kind, name: expr.QuoteIdent(name), identity: expr.QuoteIdent(name), description: kind + " " + name}
+	return objectIdentity{kind: kind, name: expr.QuoteIdent(name), identity: expr.QuoteIdent(name), description: kind + " " + name}
 }
 
-func (s *Source) identifyClass(c *class, column int) identified {
+func (s *Source) identifyClass(c *classRow, column int) objectIdentity {
 	if c == nil || column < 0 || column > len(s.columnsOf(c)) {
-		return identified{kind: "relation"}
+		return objectIdentity{kind: "relation"}
 	}
-	x := identified{kind: kindNames[c.kind], schema: expr.QuoteIdent(s.SchemaName(c.schema)), name: expr.QuoteIdent(c.name)}
+	x := objectIdentity{kind: kindNames[c.kind], schema: expr.QuoteIdent(s.SchemaName(c.schema)), name: expr.QuoteIdent(c.name)}
 	x.identity, x.description = x.schema+"."+x.name, x.kind+" "+s.className(c.oid)
 	if column > 0 {
 		name := s.columnsOf(c)[column-1].name
@@ -84,8 +84,8 @@ func (s *Source) identifyClass(c *class, column int) identified {
 	return x
 }
 
-func (s *Source) identifyType(oid uint32) identified {
-	x, t := identified{kind: "type"}, datum.Type{OID: oid, Mod: -1}
+func (s *Source) identifyType(oid uint32) objectIdentity {
+	x, t := objectIdentity{kind: "type"}, datum.Type{OID: oid, Mod: -1}
 	if s.typeName(oid) == "" {
 		return x
 	}
@@ -105,11 +105,11 @@ func (s *Source) identifyType(oid uint32) identified {
 	return x
 }
 
-func (s *Source) identifyFunction(f *function) identified {
+func (s *Source) identifyFunction(f *function) objectIdentity {
 	if f == nil {
-		return identified{kind: "routine"}
+		return objectIdentity{kind: "routine"}
 	}
-	x := identified{kind: "function", schema: expr.QuoteIdent(s.SchemaName(s.schemaOf(f)))}
+	x := objectIdentity{kind: "function", schema: expr.QuoteIdent(s.SchemaName(s.schemaOf(f)))}
 	if f.aggregate {
 		x.kind = "aggregate"
 	}
@@ -122,30 +122,30 @@ func (s *Source) identifyFunction(f *function) identified {
 	return x
 }
 
-func (s *Source) identifyConstraint(oid uint32) identified {
+func (s *Source) identifyConstraint(oid uint32) objectIdentity {
 	if t := s.tableOfConstraint(oid); t != nil {
 		for id, name := range constraintsOf(t) {
 			if id == oid {
 				on := s.identifyClass(s.class(uint32(t.OID)), 0)
-				return identified{"table constraint", on.schema, "", expr.QuoteIdent(name) + " on " + on.identity, "constraint " + name + " on " + on.description}
+				return objectIdentity{"table constraint", on.schema, "", expr.QuoteIdent(name) + " on " + on.identity, "constraint " + name + " on " + on.description}
 			}
 		}
 	}
 	if d, check := s.domainCheck(oid); check != nil {
 		on := s.identifyType(uint32(d.OID))
-		return identified{"domain constraint", on.schema, "", expr.QuoteIdent(check.Name) + " on " + on.identity, "constraint " + check.Name}
+		return objectIdentity{"domain constraint", on.schema, "", expr.QuoteIdent(check.Name) + " on " + on.identity, "constraint " + check.Name}
 	}
-	return identified{kind: "constraint"}
+	return objectIdentity{kind: "constraint"}
 }
 
 // identifyPart describes a column default, the rule of a view, or a row security policy.
-func (s *Source) identifyPart(relation, oid uint32) identified {
-	x := identified{kind: map[uint32]string{attrdefRelation: "default value", rewriteRelation: "rule", policyRelation: "policy"}[relation]}
+func (s *Source) identifyPart(relation, oid uint32) objectIdentity {
+	x := objectIdentity{kind: map[uint32]string{attrdefRelation: "default value", rewriteRelation: "rule", policyRelation: "policy"}[relation]}
 	t := s.tableOfPart(oid)
 	if t == nil {
 		return x
 	}
-	c, p, name := s.class(uint32(t.OID)), part(oid-partOID(t, 0)), ""
+	c, p, name := s.class(uint32(t.OID)), tablePart(oid-partOID(t, 0)), ""
 	switch column := int(p - firstDefault); {
 	case relation == attrdefRelation && p >= firstDefault && column < len(t.Columns) && s.defaultOf(t, column) != "":
 		of := s.identifyClass(c, column+1)

@@ -10,7 +10,7 @@ func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datu
 	base := s.typeRow(d.Domain.Base.OID)
 	array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
 	values := map[string]datum.Datum{
-		"typname": text(d.Name), "typtype": text("d"), "typarray": integer(array.OID), "typbasetype": integer(d.Domain.Below().OID), "typtypmod": integer(d.Domain.Below().Mod),
+		"typname": text(d.Name), "typtype": text("d"), "typarray": integer(array.OID), "typbasetype": integer(d.Domain.UnderlyingType().OID), "typtypmod": integer(d.Domain.UnderlyingType().Mod),
 		"typnotnull": datum.NewBool(d.Domain.NotNull()), "typinput": integer(2597), "typreceive": integer(2598),
 	}
 	for _, same := range [...]string{"typlen", "typbyval", "typalign", "typstorage", "typcategory", "typcollation", "typoutput", "typsend", "typdelim"} {
@@ -18,7 +18,7 @@ func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datu
 	}
 	if def := d.Domain.Default; def != nil {
 		tree := nodeTree(def.Expr, def.Text)
-		values["typdefaultbin"], values["typdefault"] = text(tree), text(s.definition(tree, false))
+		values["typdefaultbin"], values["typdefault"] = text(tree), text(s.exprText(tree, false))
 	}
 	set(values)
 }
@@ -34,17 +34,17 @@ func (s *Source) domains() (list []*catalog.Definition) {
 }
 
 // domainConstraints emits the pg_constraint rows for the CHECK constraints of domains.
-func (r *rows) domainConstraints() {
+func (r *rowEmitter) domainConstraints() {
 	for _, d := range r.domains() {
 		for i, c := range d.Domain.Checks {
 			if c.Name == "" {
 				continue
 			}
-			r.constraintOf(enumValueOID(d, i), d.Schema, c.Name, "c")
+			r.setConstraint(enumValueOID(d, i), d.Schema, c.Name, "c")
 			r.set("contypid", integer(d.OID))
 			r.set("conbin", text(nodeTree(c.Expr, "")))
 			r.set("convalidated", datum.NewBool(!c.NotValid))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -52,7 +52,7 @@ func (r *rows) domainConstraints() {
 }
 
 // domainCheck finds a domain's CHECK constraint by its OID in pg_constraint.
-func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.Check) {
+func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.CheckConstraint) {
 	for _, d := range s.domains() {
 		for i := range d.Domain.Checks {
 			if enumValueOID(d, i) == oid {
@@ -64,32 +64,32 @@ func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.Check) {
 }
 
 // infoDomains computes information_schema.domains.
-func infoDomains(r *rows) {
+func infoDomains(r *rowEmitter) {
 	for _, d := range r.domains() {
-		r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
-		r.typeColumns(d.Domain.Below())
+		r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
+		r.setTypeColumns(d.Domain.UnderlyingType())
 		if def := d.Domain.Default; def != nil {
-			r.set("domain_default", text(r.definition(nodeTree(def.Expr, def.Text), false)))
+			r.set("domain_default", text(r.exprText(nodeTree(def.Expr, def.Text), false)))
 		}
 		r.set("dtd_identifier", text("1"))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoDomainConstraints computes information_schema.domain_constraints.
-func infoDomainConstraints(r *rows) {
+func infoDomainConstraints(r *rowEmitter) {
 	for _, d := range r.domains() {
 		for _, c := range d.Domain.Checks {
 			if c.Name == "" {
 				continue
 			}
-			r.inSchema("constraint", r.SchemaName(d.Schema), c.Name)
-			r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
+			r.setQualifiedName("constraint", r.SchemaName(d.Schema), c.Name)
+			r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
 			r.set("is_deferrable", yesOrNo(false))
 			r.set("initially_deferred", yesOrNo(false))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}

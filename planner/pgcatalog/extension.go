@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// FunctionName implements catalog.Namer and expr.ExtensionNames.
+// FunctionName implements catalog.NameFormatter and expr.ExtensionNames.
 func (s *Source) FunctionName(name string) string {
 	if name == "gen_random_uuid" { // also exists in pg_catalog
 		return name
@@ -41,7 +41,7 @@ var operatorClassExtensions = map[string]string{
 }
 
 // pgExtension computes pg_extension.
-func pgExtension(r *rows) {
+func pgExtension(r *rowEmitter) {
 	for _, x := range catalog.Extensions() {
 		d := r.Extension(x.Name)
 		if d == nil {
@@ -52,14 +52,14 @@ func pgExtension(r *rows) {
 		r.set("extowner", integer(r.Entry(d.OID, d.Class).Owner))
 		r.set("extnamespace", integer(d.Schema))
 		r.set("extversion", text(x.Version))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgAvailableExtensionVersions computes pg_available_extension_versions.
-func pgAvailableExtensionVersions(r *rows) {
+func pgAvailableExtensionVersions(r *rowEmitter) {
 	for _, x := range slices.Backward(catalog.Extensions()) {
 		r.set("name", text(x.Name))
 		r.set("version", text(x.Version))
@@ -68,7 +68,7 @@ func pgAvailableExtensionVersions(r *rows) {
 		r.set("trusted", yes)
 		r.set("relocatable", no)
 		r.set("comment", text(x.About))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -76,7 +76,7 @@ func pgAvailableExtensionVersions(r *rows) {
 
 // pgAvailableExtensions computes the view pg_available_extensions and the function of the same name. The function
 // has no installed_version column.
-func pgAvailableExtensions(r *rows) {
+func pgAvailableExtensions(r *rowEmitter) {
 	_, installed := r.relation.index["installed_version"]
 	for _, x := range slices.Backward(catalog.Extensions()) {
 		r.set("name", text(x.Name))
@@ -85,7 +85,7 @@ func pgAvailableExtensions(r *rows) {
 			r.set("installed_version", text(x.Version))
 		}
 		r.set("comment", text(x.About))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

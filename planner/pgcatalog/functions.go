@@ -30,17 +30,17 @@ func (s *Source) Call(function string, args []datum.Datum) (datum.Datum, error) 
 type catalogFunction = func(s *Source, a []datum.Datum) (datum.Datum, error)
 
 // constantFunction returns a catalog function that always returns v.
-func always(v datum.Datum) catalogFunction {
+func constantFunction(v datum.Datum) catalogFunction {
 	return func(*Source, []datum.Datum) (datum.Datum, error) { return v, nil }
 }
 
 // catalogFunctions maps function names to their implementations.
 var catalogFunctions = map[string]catalogFunction{
 	"acldefault":                aclDefault,
-	"aclexplode.grantor":        aclPart(datum.OID, func(it *privilege.Item, _ privilege.Set) datum.Datum { return integer(it.Grantor) }),
-	"aclexplode.grantee":        aclPart(datum.OID, func(it *privilege.Item, _ privilege.Set) datum.Datum { return integer(it.Grantee) }),
-	"aclexplode.privilege_type": aclPart(datum.Text, func(_ *privilege.Item, right privilege.Set) datum.Datum { return text(right.String()) }),
-	"aclexplode.is_grantable": aclPart(datum.Bool, func(it *privilege.Item, right privilege.Set) datum.Datum {
+	"aclexplode.grantor":        aclExplodeColumn(datum.OID, func(it *privilege.ACLItem, _ privilege.Set) datum.Datum { return integer(it.Grantor) }),
+	"aclexplode.grantee":        aclExplodeColumn(datum.OID, func(it *privilege.ACLItem, _ privilege.Set) datum.Datum { return integer(it.Grantee) }),
+	"aclexplode.privilege_type": aclExplodeColumn(datum.Text, func(_ *privilege.ACLItem, right privilege.Set) datum.Datum { return text(right.String()) }),
+	"aclexplode.is_grantable": aclExplodeColumn(datum.Bool, func(it *privilege.ACLItem, right privilege.Set) datum.Datum {
 		return datum.NewBool(it.Grantable&right != 0)
 	}),
 	"col_description":                    columnDescription,
@@ -50,55 +50,55 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_char_to_encoding":                encodingNumber,
 	"pg_collation_is_visible":            isBuiltin("pg_collation"),
 	"pg_column_is_updatable":             isTable,
-	"pg_conversion_is_visible":           always(datum.Null),
+	"pg_conversion_is_visible":           constantFunction(datum.Null),
 	"pg_current_logfile":                 currentLogfile,
-	"pg_describe_object":                 identifiedPart(func(x identified) string { return x.description }),
+	"pg_describe_object":                 identityFunction(func(x objectIdentity) string { return x.description }),
 	"pg_encoding_to_char":                encodingName,
 	"pg_function_is_visible":             functionVisible,
 	"pg_get_constraintdef":               constraintDefinition,
 	"pg_get_expr":                        storedExpression,
-	"pg_get_function_arg_default":        always(datum.Null),
+	"pg_get_function_arg_default":        constantFunction(datum.Null),
 	"pg_get_function_arguments":          functionArguments,
 	"pg_get_function_identity_arguments": functionArguments,
 	"pg_get_function_result":             functionResult,
-	"pg_get_function_sqlbody":            always(datum.Null),
+	"pg_get_function_sqlbody":            constantFunction(datum.Null),
 	"pg_get_functiondef":                 functionDefinition,
 	"pg_get_indexdef":                    indexDefinition,
-	"pg_get_partition_constraintdef":     always(datum.Null),
-	"pg_get_partkeydef":                  always(datum.Null),
-	"pg_get_replica_identity_index":      always(datum.Null),
+	"pg_get_partition_constraintdef":     constantFunction(datum.Null),
+	"pg_get_partkeydef":                  constantFunction(datum.Null),
+	"pg_get_replica_identity_index":      constantFunction(datum.Null),
 	"pg_get_ruledef":                     ruleDefinition,
-	"pg_get_statisticsobjdef":            always(datum.Null),
-	"pg_get_statisticsobjdef_columns":    always(datum.Null),
-	"pg_get_triggerdef":                  always(datum.Null),
+	"pg_get_statisticsobjdef":            constantFunction(datum.Null),
+	"pg_get_statisticsobjdef_columns":    constantFunction(datum.Null),
+	"pg_get_triggerdef":                  constantFunction(datum.Null),
 	"pg_get_userbyid":                    userByID,
 	"pg_get_viewdef":                     getViewDefinition,
-	"pg_identify_object.identity":        identifiedPart(func(x identified) string { return x.identity }),
-	"pg_identify_object.name":            identifiedPart(func(x identified) string { return x.name }),
-	"pg_identify_object.schema":          identifiedPart(func(x identified) string { return x.schema }),
-	"pg_identify_object.type":            identifiedPart(func(x identified) string { return x.kind }),
+	"pg_identify_object.identity":        identityFunction(func(x objectIdentity) string { return x.identity }),
+	"pg_identify_object.name":            identityFunction(func(x objectIdentity) string { return x.name }),
+	"pg_identify_object.schema":          identityFunction(func(x objectIdentity) string { return x.schema }),
+	"pg_identify_object.type":            identityFunction(func(x objectIdentity) string { return x.kind }),
 	"pg_index_column_has_property":       indexColumnHasProperty,
 	"pg_index_has_property":              indexHasProperty,
 	"pg_indexam_has_property":            methodHasProperty,
 	"pg_is_other_temp_schema":            isOtherTemporary,
-	"pg_my_temp_schema":                  func(s *Source, _ []datum.Datum) (datum.Datum, error) { return integer(s.temporary()), nil },
+	"pg_my_temp_schema":                  func(s *Source, _ []datum.Datum) (datum.Datum, error) { return integer(s.tempSchemaOID()), nil },
 	"pg_opclass_is_visible":              isBuiltin("pg_opclass"),
 	"pg_operator_is_visible":             isBuiltin("pg_operator"),
 	"pg_opfamily_is_visible":             isBuiltin("pg_opfamily"),
-	"pg_partition_root":                  always(datum.Null),
-	"pg_relation_filepath":               always(datum.Null),
+	"pg_partition_root":                  constantFunction(datum.Null),
+	"pg_relation_filepath":               constantFunction(datum.Null),
 	"pg_relation_filenode":               func(_ *Source, a []datum.Datum) (datum.Datum, error) { return a[0], nil },
 	"pg_relation_is_updatable":           relationIsUpdatable,
 	"pg_relation_is_publishable":         isTable,
 	"pg_sequence_last_value":             sequenceLastValue,
-	"pg_statistics_obj_is_visible":       always(datum.Null),
+	"pg_statistics_obj_is_visible":       constantFunction(datum.Null),
 	"pg_table_is_visible":                tableIsVisible,
-	"pg_tablespace_location":             always(datum.NewText("")),
-	"pg_ts_config_is_visible":            always(datum.Null),
-	"pg_ts_dict_is_visible":              always(datum.Null),
-	"pg_ts_parser_is_visible":            always(datum.Null),
-	"pg_ts_template_is_visible":          always(datum.Null),
-	"pg_trigger_depth":                   always(datum.NewInt(0)),
+	"pg_tablespace_location":             constantFunction(datum.NewText("")),
+	"pg_ts_config_is_visible":            constantFunction(datum.Null),
+	"pg_ts_dict_is_visible":              constantFunction(datum.Null),
+	"pg_ts_parser_is_visible":            constantFunction(datum.Null),
+	"pg_ts_template_is_visible":          constantFunction(datum.Null),
+	"pg_trigger_depth":                   constantFunction(datum.NewInt(0)),
 	"pg_type_is_visible":                 typeIsVisible,
 	"row_security_active":                rowSecurityActive,
 	"shobj_description":                  sharedDescription,
@@ -111,22 +111,22 @@ var catalogFunctions = map[string]catalogFunction{
 	"_pg_numeric_precision":       typeMeasure("numeric_precision"),
 	"_pg_numeric_precision_radix": typeMeasure("numeric_precision_radix"),
 	"_pg_numeric_scale":           typeMeasure("numeric_scale"),
-	"_pg_truetypid":               belowDomain("atttypid", "typbasetype", datum.OID),
-	"_pg_truetypmod":              belowDomain("atttypmod", "typtypmod", datum.Int4),
+	"_pg_truetypid":               trueTypeFunction("atttypid", "typbasetype", datum.OID),
+	"_pg_truetypmod":              trueTypeFunction("atttypmod", "typtypmod", datum.Int4),
 
 	// ssmr does not track these values.
-	"age":                         always(datum.NewInt(0)),
-	"mxid_age":                    always(datum.NewInt(0)),
-	"pg_stat_clear_snapshot":      always(text("")),
-	"pg_stat_get_blocks_fetched":  always(datum.Null),
-	"pg_stat_get_blocks_hit":      always(datum.Null),
-	"pg_stat_get_numscans":        always(datum.Null),
-	"pg_stat_get_tuples_fetched":  always(datum.Null),
-	"pg_stat_get_tuples_returned": always(datum.Null),
+	"age":                         constantFunction(datum.NewInt(0)),
+	"mxid_age":                    constantFunction(datum.NewInt(0)),
+	"pg_stat_clear_snapshot":      constantFunction(text("")),
+	"pg_stat_get_blocks_fetched":  constantFunction(datum.Null),
+	"pg_stat_get_blocks_hit":      constantFunction(datum.Null),
+	"pg_stat_get_numscans":        constantFunction(datum.Null),
+	"pg_stat_get_tuples_fetched":  constantFunction(datum.Null),
+	"pg_stat_get_tuples_returned": constantFunction(datum.Null),
 
 	"pg_database_size":       databaseSize,
 	"pg_tablespace_size":     tablespaceSize,
-	"pg_indexes_size":        always(datum.NewInt(0)), // rows are stored in key order
+	"pg_indexes_size":        constantFunction(datum.NewInt(0)), // rows are stored in key order
 	"pg_relation_size":       relationSize,
 	"pg_table_size":          relationSize,
 	"pg_total_relation_size": relationSize,
@@ -155,7 +155,7 @@ func sequenceLastValue(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if c == nil || c.definition == nil || s.LastValue == nil {
 		return datum.Null, nil
 	}
-	if !s.mayRead(c) {
+	if !s.mayReadSequence(c) {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for sequence %s", c.name)
 	}
 	return s.LastValue(c.definition.OID)
@@ -195,7 +195,7 @@ func rowSecurityActive(s *Source, a []datum.Datum) (datum.Datum, error) {
 		}
 		c = s.class(oid)
 	}
-	return datum.NewBool(s.Actor != nil && c != nil && c.table != nil && s.Actor.Secured(c.table)), nil
+	return datum.NewBool(s.Actor != nil && c != nil && c.table != nil && s.Actor.RowSecurityApplies(c.table)), nil
 }
 
 // toReg implements to_regclass and the other to_reg* functions. It returns NULL if the named object does not exist.
@@ -243,7 +243,7 @@ func userByID(s *Source, a []datum.Datum) (datum.Datum, error) {
 
 // storedExpression implements pg_get_expr.
 func storedExpression(s *Source, a []datum.Datum) (datum.Datum, error) {
-	return text(s.definition(a[0].Text(), pretty(a, 2))), nil
+	return text(s.exprText(a[0].Text(), pretty(a, 2))), nil
 }
 
 // pretty reports whether the optional Boolean argument at the given index is present and true.
@@ -255,20 +255,20 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	t := s.tableOfPart(oid)
 	if t == nil {
 		if _, c := s.domainCheck(oid); c != nil {
-			def := "CHECK (" + s.definitionOf(c.Expr, pretty(a, 1)) + ")"
+			def := "CHECK (" + s.encodedExprText(c.Expr, pretty(a, 1)) + ")"
 			if c.NotValid {
 				def += " NOT VALID"
 			}
 			return text(def), nil
 		}
-		return s.relationDefinition(oid), nil
+		return s.multiRowConstraintDefinition(oid), nil
 	}
 	if oid == partOID(t, keyConstraint) {
 		return text("PRIMARY KEY (" + columnNames(t, t.PrimaryKey) + ")"), nil
 	}
 	for i := range t.Checks {
-		if oid == partOID(t, firstCheck+part(i)) {
-			d := "CHECK (" + s.definitionOf(t.Checks[i].Expr, pretty(a, 1)) + ")"
+		if oid == partOID(t, firstCheck+tablePart(i)) {
+			d := "CHECK (" + s.encodedExprText(t.Checks[i].Expr, pretty(a, 1)) + ")"
 			if t.Checks[i].NoInherit {
 				d += " NO INHERIT"
 			}
@@ -289,30 +289,30 @@ func relationSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	case c.table == nil || c.kind != tableKind && c.kind != matviewKind:
 		return integer(0), nil
 	}
-	return s.bytesOf([]*catalog.Table{c.table})
+	return s.totalSize([]*catalog.Table{c.table})
 }
 
 // databaseSize implements pg_database_size.
 func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	var in *catalog.Snapshot
-	need := catalog.Need{Class: catalog.DatabaseClass, Rights: privilege.Connect}
+	need := catalog.RequiredPrivilege{Class: catalog.DatabaseClass, Rights: privilege.Connect}
 	s.eachDatabase(func(oid object.OID, name string) bool {
 		if a[0].Kind() == datum.KindText && a[0].Text() == name || a[0].Kind() == datum.KindInt && oidOf(a[0]) == uint32(oid) {
 			need.OID = oid
-			if in = s.In(0); oid != catalog.Database {
-				in = s.In(oid)
+			if in = s.ForDatabase(0); oid != catalog.Database {
+				in = s.ForDatabase(oid)
 			}
 		}
 		return in == nil
 	})
 	switch {
 	case in != nil:
-		if !s.mayWatch(nil) {
-			if denied := s.Actor.Refuse(&need); denied != nil {
+		if !s.mayMonitor(nil) {
+			if denied := s.Actor.CheckPrivilege(&need); denied != nil {
 				return datum.Null, denied
 			}
 		}
-		return s.bytesOf(slices.DeleteFunc(s.allTables(), func(t *catalog.Table) bool { return in.SchemaByID(t.Schema) == nil }))
+		return s.totalSize(slices.DeleteFunc(s.allTables(), func(t *catalog.Table) bool { return in.SchemaByID(t.Schema) == nil }))
 	case a[0].Kind() == datum.KindText:
 		return datum.Null, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", a[0].Text())
 	}
@@ -323,10 +323,10 @@ func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 // see.
 func tablespaceSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	const globalOID = 1664
-	if global := a[0].Kind() == datum.KindText && a[0].Text() == "pg_global" || a[0].Kind() == datum.KindInt && oidOf(a[0]) == globalOID; global && !s.mayWatch(nil) {
+	if global := a[0].Kind() == datum.KindText && a[0].Text() == "pg_global" || a[0].Kind() == datum.KindInt && oidOf(a[0]) == globalOID; global && !s.mayMonitor(nil) {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for tablespace pg_global")
 	}
-	return s.bytesOf(s.allTables())
+	return s.totalSize(s.allTables())
 }
 
 // currentLogfile implements pg_current_logfile. The log goes to stderr, so there is no file.
@@ -344,7 +344,7 @@ func (s *Source) allTables() (list []*catalog.Table) {
 	return list
 }
 
-func (s *Source) bytesOf(tables []*catalog.Table) (datum.Datum, error) {
+func (s *Source) totalSize(tables []*catalog.Table) (datum.Datum, error) {
 	sum := int64(0)
 	for _, t := range tables {
 		if s.Size == nil {
@@ -380,7 +380,7 @@ type functionIndex struct {
 var functionsIndex = sync.OnceValue(func() *functionIndex {
 	x := &functionIndex{make(map[uint32]*function), make(map[string][]*function)}
 	index := relations().byName["pg_catalog.pg_proc"].index
-	source := &Source{Index: &Index{Snapshot: &catalog.Snapshot{}}}
+	source := &Source{SnapshotIndex: &SnapshotIndex{Snapshot: &catalog.Snapshot{}}}
 	for row := range source.Rows(context.Background(), Lookup("pg_catalog", "pg_proc"), nil) {
 		f := &function{
 			oid: uint32(row[0].Int()), name: row[1].Text(), result: uint32(row[index["prorettype"]].Int()),
@@ -413,7 +413,7 @@ func (s *Source) functionsNamed(name string, schemas ...object.OID) []*function 
 
 // schemaOf returns the schema of a function, or 0 if the function belongs to an extension that is not installed.
 func (s *Source) schemaOf(f *function) object.OID {
-	if f.oid < firstOwnFunction {
+	if f.oid < firstCustomFunctionOID {
 		return catalog.CatalogSchema
 	}
 	if d := s.Extension(expr.ExtensionOf(f.name)); d != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // indexOf returns the index that c represents. For the table's primary key, it constructs a descriptor.
-func indexOf(c *class) *catalog.Index {
+func indexOf(c *classRow) *catalog.Index {
 	if c.index != nil {
 		return c.index
 	}
@@ -21,12 +21,12 @@ func indexOf(c *class) *catalog.Index {
 }
 
 // accessMethodOIDs maps the names of index access methods to their OIDs.
-var methods = map[string]int{"btree": btreeMethod, "hash": 405, "gist": 783, "gin": 2742, "brin": 3580, "spgist": 4000}
+var accessMethodOIDs = map[string]int{"btree": btreeMethod, "hash": 405, "gist": 783, "gin": 2742, "brin": 3580, "spgist": 4000}
 
 // indexColumns returns the columns of an index for pg_attribute.
-func indexColumns(c *class) []column {
+func indexColumns(c *classRow) []attribute {
 	x := indexOf(c)
-	list := make([]column, 0, len(x.Keys)+len(x.Include))
+	list := make([]attribute, 0, len(x.Keys)+len(x.Include))
 	for i, k := range x.Keys {
 		if k.Column >= 0 {
 			list = append(list, plainColumn(i+1, &c.table.Columns[k.Column]))
@@ -38,7 +38,7 @@ func indexColumns(c *class) []column {
 				name = f
 			}
 		}
-		list = append(list, column{number: i + 1, name: name, typ: k.Type})
+		list = append(list, attribute{number: i + 1, name: name, typ: k.Type})
 	}
 	for _, i := range x.Include {
 		list = append(list, plainColumn(len(list)+1, &c.table.Columns[i]))
@@ -47,7 +47,7 @@ func indexColumns(c *class) []column {
 }
 
 // indexesOf returns the pg_class rows of a table's indexes, starting with the primary key.
-func (s *Source) indexesOf(t *catalog.Table) (list []*class) {
+func (s *Source) indexesOf(t *catalog.Table) (list []*classRow) {
 	if !t.HiddenKey() {
 		list = append(list, s.class(partOID(t, keyIndex)))
 	}
@@ -58,9 +58,9 @@ func (s *Source) indexesOf(t *catalog.Table) (list []*class) {
 }
 
 // pgIndex computes pg_index.
-func pgIndex(r *rows) {
+func pgIndex(r *rowEmitter) {
 	classes := r.classesOf("indexrelid")
-	if oid, ok := r.wanted("indrelid"); ok {
+	if oid, ok := r.filterValue("indrelid"); ok {
 		classes = nil
 		if c := r.class(oid); c != nil && c.table != nil && (c.kind == tableKind || c.kind == matviewKind) {
 			classes = r.indexesOf(c.table)
@@ -94,10 +94,10 @@ func pgIndex(r *rows) {
 				option |= 2
 			}
 			if k.Value != nil {
-				values = append(values, r.definitionOf(k.Value.Expr, false))
+				values = append(values, r.encodedExprText(k.Value.Expr, false))
 			}
 			keys = append(keys, integer(k.Column+1))
-			collation := typeOf(k.Type.OID).get("typcollation")
+			collation := builtinTypeRow(k.Type.OID).get("typcollation")
 			if k.Column >= 0 && c.table.Columns[k.Column].Collation != "" {
 				collation = integer(collationNamed(c.table.Columns[k.Column].Collation))
 			}
@@ -108,17 +108,17 @@ func pgIndex(r *rows) {
 		for _, i := range x.Include {
 			keys = append(keys, integer(i+1))
 		}
-		r.set("indkey", datum.NewVector(datum.Int2Vector, keys))
-		r.set("indcollation", datum.NewVector(datum.OIDVector, collations))
-		r.set("indclass", datum.NewVector(datum.OIDVector, classes))
-		r.set("indoption", datum.NewVector(datum.Int2Vector, options))
+		r.set("indkey", datum.NewCatalogVector(datum.Int2Vector, keys))
+		r.set("indcollation", datum.NewCatalogVector(datum.OIDVector, collations))
+		r.set("indclass", datum.NewCatalogVector(datum.OIDVector, classes))
+		r.set("indoption", datum.NewCatalogVector(datum.Int2Vector, options))
 		if values != nil {
 			r.set("indexprs", text(strings.Join(values, ", ")))
 		}
 		if x.Where != nil {
 			r.set("indpred", text(nodeTree(x.Where.Expr, "")))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -130,7 +130,7 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 	var key string
 	if k.Column >= 0 {
 		key = expr.QuoteIdent(t.Columns[k.Column].Name)
-	} else if key = s.definitionOf(k.Value.Expr, pretty); !isCall(k.Value.Expr) {
+	} else if key = s.encodedExprText(k.Value.Expr, pretty); !isCall(k.Value.Expr) {
 		key = "(" + key + ")"
 	}
 	if bare {
@@ -181,7 +181,7 @@ func indexDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 
 // indexDefinition returns the CREATE INDEX statement for an index. If full is set, the table name is always
 // schema-qualified and expressions keep all their parentheses.
-func (s *Source) indexDefinition(c *class, full bool) string {
+func (s *Source) indexDefinition(c *classRow, full bool) string {
 	table, x := s.class(uint32(c.table.OID)), indexOf(c)
 	var b strings.Builder
 	b.WriteString("CREATE ")
@@ -204,7 +204,7 @@ func (s *Source) indexDefinition(c *class, full bool) string {
 		b.WriteString(" WITH (scope='" + string(x.Scope) + "')")
 	}
 	if x.Where != nil {
-		b.WriteString(" WHERE " + s.definitionOf(x.Where.Expr, !full))
+		b.WriteString(" WHERE " + s.encodedExprText(x.Where.Expr, !full))
 	}
 	return b.String()
 }
@@ -221,7 +221,7 @@ func columnNames(t *catalog.Table, columns []int) string {
 func (s *Source) foreignKeyDefinition(t *catalog.Table, k *catalog.ForeignKey) string {
 	parent := s.TableByOID(k.Parent)
 	d := "FOREIGN KEY (" + columnNames(t, k.Columns) + ") REFERENCES " +
-		s.qualified(parent.Schema, parent.Name, s.visible(s.class(uint32(parent.OID)))) + "(" + columnNames(parent, k.To) + ")"
+		s.qualified(parent.Schema, parent.Name, s.visible(s.class(uint32(parent.OID)))) + "(" + columnNames(parent, k.ParentColumns) + ")"
 	if k.MatchFull {
 		d += " MATCH FULL"
 	}
@@ -230,11 +230,11 @@ func (s *Source) foreignKeyDefinition(t *catalog.Table, k *catalog.ForeignKey) s
 	}
 	if k.OnDelete != catalog.NoAction {
 		d += " ON DELETE " + k.OnDelete.String()
-		if k.Sets != nil {
-			d += " (" + columnNames(t, k.Sets) + ")"
+		if k.SetColumns != nil {
+			d += " (" + columnNames(t, k.SetColumns) + ")"
 		}
 	}
-	d += checked(k.Deferrable, k.Deferred)
+	d += deferrableClause(k.Deferrable, k.Deferred)
 	if !k.Valid() {
 		d += " NOT VALID"
 	}
@@ -243,7 +243,7 @@ func (s *Source) foreignKeyDefinition(t *catalog.Table, k *catalog.ForeignKey) s
 
 // deferrableClause returns the DEFERRABLE clause of a constraint definition, or "" if the constraint is not
 // deferrable.
-func checked(deferrable, deferred bool) string {
+func deferrableClause(deferrable, deferred bool) string {
 	switch {
 	case deferred:
 		return " DEFERRABLE INITIALLY DEFERRED"
@@ -255,7 +255,7 @@ func checked(deferrable, deferred bool) string {
 
 // multiRowConstraintDefinition returns the definition of a foreign key or of a constraint that is enforced by a
 // unique index. It returns NULL if no such constraint has the OID.
-func (s *Source) relationDefinition(oid uint32) datum.Datum {
+func (s *Source) multiRowConstraintDefinition(oid uint32) datum.Datum {
 	t := s.tableOfConstraint(oid)
 	if t == nil {
 		return datum.Null
@@ -270,7 +270,7 @@ func (s *Source) relationDefinition(oid uint32) datum.Datum {
 			if len(x.Include) > 0 {
 				kind += " INCLUDE (" + columnNames(t, x.Include) + ")"
 			}
-			return text(kind + checked(x.Deferrable, x.Deferred))
+			return text(kind + deferrableClause(x.Deferrable, x.Deferred))
 		}
 	}
 	for _, k := range s.foreignKeys(t) {
@@ -304,7 +304,7 @@ func constraintOID(x *catalog.Index) uint32 { return uint32(x.Entries) }
 
 // emitMultiRowConstraints emits the pg_constraint rows for a table's foreign keys and for the constraints that are
 // enforced by unique indexes.
-func (r *rows) relationConstraints(t *catalog.Table) (more bool) {
+func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if !x.Constraint {
@@ -314,34 +314,34 @@ func (r *rows) relationConstraints(t *catalog.Table) (more bool) {
 		if x.Primary {
 			kind = "p"
 		}
-		r.constraint(t, 0, x.Name, kind, x.Columns())
+		r.setTableConstraint(t, 0, x.Name, kind, x.Columns())
 		r.set("oid", integer(constraintOID(x)))
 		r.set("conindid", integer(x.OID))
 		r.set("condeferrable", datum.NewBool(x.Deferrable))
 		r.set("condeferred", datum.NewBool(x.Deferred))
 		r.set("connoinherit", yes)
-		if !r.pass() {
+		if !r.emit() {
 			return false
 		}
 	}
 	for _, k := range r.foreignKeys(t) {
-		r.constraint(t, 0, k.Name, "f", k.Columns)
+		r.setTableConstraint(t, 0, k.Name, "f", k.Columns)
 		parent := r.TableByOID(k.Parent)
 		r.set("oid", integer(k.OID))
 		r.set("convalidated", datum.NewBool(k.Valid()))
 		r.set("condeferrable", datum.NewBool(k.Deferrable))
 		r.set("condeferred", datum.NewBool(k.Deferred))
 		r.set("confrelid", integer(parent.OID))
-		r.set("confkey", numbers(k.To))
+		r.set("confkey", attnumArray(k.ParentColumns))
 		r.set("confupdtype", text(actionLetters[k.OnUpdate]))
 		r.set("confdeltype", text(actionLetters[k.OnDelete]))
-		if k.Sets != nil {
-			r.set("confdelsetcols", numbers(k.Sets))
+		if k.SetColumns != nil {
+			r.set("confdelsetcols", attnumArray(k.SetColumns))
 		}
 		r.set("confmatchtype", text(map[bool]string{true: "f", false: "s"}[k.MatchFull]))
 		r.set("connoinherit", yes)
-		r.set("conindid", integer(referredIndex(parent, k)))
-		if !r.pass() {
+		r.set("conindid", integer(referencedIndex(parent, k)))
+		if !r.emit() {
 			return false
 		}
 	}
@@ -349,8 +349,8 @@ func (r *rows) relationConstraints(t *catalog.Table) (more bool) {
 }
 
 // referencedIndex returns the OID of the index on the parent table that a foreign key references.
-func referredIndex(parent *catalog.Table, k *catalog.ForeignKey) uint32 {
-	if x, _ := parent.UniqueKey(k.To); x != nil {
+func referencedIndex(parent *catalog.Table, k *catalog.ForeignKey) uint32 {
+	if x, _ := parent.UniqueKey(k.ParentColumns); x != nil {
 		return uint32(x.OID)
 	}
 	return partOID(parent, keyIndex)

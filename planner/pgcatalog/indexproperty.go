@@ -35,7 +35,7 @@ func hasProperty(known, method, name string) datum.Datum {
 }
 
 func methodHasProperty(_ *Source, a []datum.Datum) (datum.Datum, error) {
-	for name, oid := range methods {
+	for name, oid := range accessMethodOIDs {
 		if uint32(oid) == oidOf(a[0]) {
 			return hasProperty(methodProperties, name, a[1].Text()), nil
 		}

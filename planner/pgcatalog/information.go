@@ -14,13 +14,15 @@ import (
 // column naming conventions, so the helpers below can set the columns of any of them.
 
 // setQualifiedName sets the columns <what>_catalog, <what>_schema and <what>_name.
-func (r *rows) inSchema(what, schema, name string) {
+func (r *rowEmitter) setQualifiedName(what, schema, name string) {
 	r.set(what+"_catalog", text(r.Database))
 	r.set(what+"_schema", text(schema))
 	r.set(what+"_name", text(name))
 }
 
-func (r *rows) ofClass(what string, c *class) { r.inSchema(what, r.SchemaName(c.schema), c.name) }
+func (r *rowEmitter) setRelationName(what string, c *classRow) {
+	r.setQualifiedName(what, r.SchemaName(c.schema), c.name)
+}
 
 func yesOrNo(b bool) datum.Datum {
 	if b {
@@ -30,10 +32,10 @@ func yesOrNo(b bool) datum.Datum {
 }
 
 // rightsOn returns the privileges that the current role has on a relation.
-func (s *Source) rightsOn(c *class) privilege.Set {
+func (s *Source) rightsOn(c *classRow) privilege.Set {
 	switch {
 	case s.Actor == nil || s.Actor.Superuser:
-		return catalog.TableClass.All()
+		return catalog.TableClass.AllPrivileges()
 	case c.system != nil:
 		return privilege.Select
 	}
@@ -42,7 +44,7 @@ func (s *Source) rightsOn(c *class) privilege.Set {
 
 // hasAnyPrivilege reports whether the current role owns a relation, or has one of the given privileges on the
 // relation or on the given column. catalog.NoColumn stands for any column.
-func (s *Source) hasAny(c *class, rights privilege.Set, column int) bool {
+func (s *Source) hasAnyPrivilege(c *classRow, rights privilege.Set, column int) bool {
 	if s.rightsOn(c)&rights != 0 || s.owns(c) {
 		return true
 	}
@@ -50,7 +52,7 @@ func (s *Source) hasAny(c *class, rights privilege.Set, column int) bool {
 		return false
 	}
 	for i, grants := range s.entryOf(c).Columns {
-		if (i == column || column == catalog.NoColumn && i >= 0 && !c.table.Columns[i].Dropped) && grants.Of(s.Actor.Has)&rights != 0 {
+		if (i == column || column == catalog.NoColumn && i >= 0 && !c.table.Columns[i].Dropped) && grants.PrivilegesOf(s.Actor.HasPrivilegesOf)&rights != 0 {
 			return true
 		}
 	}
@@ -58,7 +60,7 @@ func (s *Source) hasAny(c *class, rights privilege.Set, column int) bool {
 }
 
 // entryOf returns the catalog entry (owner and privileges) of a table or sequence.
-func (s *Source) entryOf(c *class) *catalog.Entry {
+func (s *Source) entryOf(c *classRow) *catalog.Entry {
 	if c.definition != nil {
 		return s.Entry(c.definition.OID, c.definition.Class)
 	}
@@ -67,11 +69,11 @@ func (s *Source) entryOf(c *class) *catalog.Entry {
 
 // accessibleRelations returns the relations of the given kinds that the current role owns or has any privilege on.
 // It omits the temporary relations of other sessions.
-func (r *rows) known(kinds ...byte) (list []*class) {
-	own := r.temporary()
+func (r *rowEmitter) accessibleRelations(kinds ...byte) (list []*classRow) {
+	own := r.tempSchemaOID()
 	for _, c := range r.classesOf("") {
 		for _, k := range kinds {
-			if c.kind == k && r.hasAny(c, ^privilege.Set(0), catalog.NoColumn) && (c.schema == own || !r.TemporarySchema(c.schema)) {
+			if c.kind == k && r.hasAnyPrivilege(c, ^privilege.Set(0), catalog.NoColumn) && (c.schema == own || !r.TemporarySchema(c.schema)) {
 				list = append(list, c)
 			}
 		}
@@ -80,9 +82,9 @@ func (r *rows) known(kinds ...byte) (list []*class) {
 }
 
 // infoTables computes information_schema.tables.
-func infoTables(r *rows) {
-	for _, c := range r.known(tableKind, viewKind) {
-		r.ofClass("table", c)
+func infoTables(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
+		r.setRelationName("table", c)
 		kind := "BASE TABLE"
 		if c.kind == viewKind {
 			kind = "VIEW"
@@ -90,20 +92,20 @@ func infoTables(r *rows) {
 		r.set("table_type", text(kind))
 		r.set("is_insertable_into", yesOrNo(c.writable()))
 		r.set("is_typed", yesOrNo(false))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoColumns computes information_schema.columns.
-func infoColumns(r *rows) {
-	for _, c := range r.known(tableKind, viewKind) {
+func infoColumns(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
-			if a.dropped || !r.hasAny(c, catalog.OfColumns, a.number-1) {
+			if a.dropped || !r.hasAnyPrivilege(c, catalog.ColumnPrivileges, a.number-1) {
 				continue
 			}
-			r.ofClass("table", c)
+			r.setRelationName("table", c)
 			r.set("column_name", text(a.name))
 			r.set("ordinal_position", integer(a.number))
 			d := r.Definitions[a.domain]
@@ -113,14 +115,14 @@ func infoColumns(r *rows) {
 				if a.generated {
 					value = "generation_expression"
 				}
-				r.set(value, textOrNull(r.definition(r.defaultOf(c.table, a.number-1), false)))
+				r.set(value, textOrNull(r.exprText(r.defaultOf(c.table, a.number-1), false)))
 			}
-			r.typeColumns(a.typ)
+			r.setTypeColumns(a.typ)
 			if a.collation != "" {
-				r.inSchema("collation", "pg_catalog", a.collation)
+				r.setQualifiedName("collation", "pg_catalog", a.collation)
 			}
 			if d != nil {
-				r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
+				r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
 			}
 			r.set("dtd_identifier", text(strconv.Itoa(a.number)))
 			r.set("is_self_referencing", yesOrNo(false))
@@ -131,7 +133,7 @@ func infoColumns(r *rows) {
 			}
 			r.set("is_generated", text(map[bool]string{true: "ALWAYS", false: "NEVER"}[a.generated]))
 			r.set("is_updatable", yesOrNo(c.writable() && (c.kind == tableKind || slices.Contains(c.table.View.Writable, a.number-1))))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -140,17 +142,17 @@ func infoColumns(r *rows) {
 
 // infoColumnUdtUsage computes information_schema.column_udt_usage, which lists the column types of the tables that
 // the current role owns.
-func infoColumnUdtUsage(r *rows) {
-	for _, c := range r.known(tableKind, viewKind) {
+func infoColumnUdtUsage(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
 			if a.dropped || !r.owns(c) {
 				continue
 			}
-			r.ofClass("table", c)
+			r.setRelationName("table", c)
 			r.set("column_name", text(a.name))
 			schema, name := r.udtName(a.typ)
-			r.inSchema("udt", schema, name)
-			if !r.pass() {
+			r.setQualifiedName("udt", schema, name)
+			if !r.emit() {
 				return
 			}
 		}
@@ -170,41 +172,41 @@ func (s *Source) udtName(t datum.Type) (schema, name string) {
 }
 
 // integerText returns an integer as text, which is how information_schema represents sequence parameters.
-func number64(n int64) datum.Datum { return text(strconv.FormatInt(n, 10)) }
+func integerText(n int64) datum.Datum { return text(strconv.FormatInt(n, 10)) }
 
-func (r *rows) identity(t *catalog.Table, a column) {
+func (r *rowEmitter) identity(t *catalog.Table, a attribute) {
 	r.set("identity_generation", text(map[string]string{"a": "ALWAYS", "d": "BY DEFAULT"}[a.identity]))
 	d := r.SequenceOf(&t.Columns[a.number-1])
 	if d == nil {
 		return
 	}
-	r.set("identity_start", number64(d.Sequence.Start))
-	r.set("identity_increment", number64(d.Sequence.Increment))
-	r.set("identity_minimum", number64(d.Sequence.Min))
-	r.set("identity_maximum", number64(d.Sequence.Max))
+	r.set("identity_start", integerText(d.Sequence.Start))
+	r.set("identity_increment", integerText(d.Sequence.Increment))
+	r.set("identity_minimum", integerText(d.Sequence.Min))
+	r.set("identity_maximum", integerText(d.Sequence.Max))
 	r.set("identity_cycle", yesOrNo(d.Sequence.Cycle))
 }
 
 // setTypeNames sets the columns for a type's SQL standard name (data_type) and its PostgreSQL name (udt_*).
-func (r *rows) typeNames(t datum.Type) {
+func (r *rowEmitter) setTypeNames(t datum.Type) {
 	name := standardName(t)
 	schema, udt := r.udtName(t)
-	if t.OfUser() && !t.IsArray() {
+	if t.IsUserDefined() && !t.IsArray() {
 		name = "USER-DEFINED"
 	}
 	r.set("data_type", text(name))
-	r.inSchema("udt", schema, udt)
+	r.setQualifiedName("udt", schema, udt)
 }
 
 // setTypeColumns sets the columns that describe a type: its names, length and precision.
-func (r *rows) typeColumns(t datum.Type) {
-	r.typeNames(t)
+func (r *rowEmitter) setTypeColumns(t datum.Type) {
+	r.setTypeNames(t)
 	typeMeasures(t, r.set)
 }
 
 // infoConstraint is a constraint as information_schema presents it.
 type infoConstraint struct {
-	table   *class
+	table   *classRow
 	name    string
 	kind    string // "PRIMARY KEY", "UNIQUE", "FOREIGN KEY" or "CHECK"
 	columns []int
@@ -213,8 +215,8 @@ type infoConstraint struct {
 	index   *catalog.Index
 }
 
-func (r *rows) constraints() (list []infoConstraint) {
-	for _, c := range r.known(tableKind) {
+func (r *rowEmitter) constraints() (list []infoConstraint) {
+	for _, c := range r.accessibleRelations(tableKind) {
 		if c.table == nil {
 			continue
 		}
@@ -231,7 +233,7 @@ func (r *rows) constraints() (list []infoConstraint) {
 		}
 		for i := range c.table.Checks {
 			check := &c.table.Checks[i]
-			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), "(" + r.definitionOf(check.Expr, false) + ")", nil, nil})
+			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), "(" + r.encodedExprText(check.Expr, false) + ")", nil, nil})
 		}
 		for i := range c.table.Columns {
 			if col := &c.table.Columns[i]; col.NotNull && !col.Dropped && !col.Hidden {
@@ -244,13 +246,13 @@ func (r *rows) constraints() (list []infoConstraint) {
 }
 
 // infoTableConstraints computes information_schema.table_constraints.
-func infoTableConstraints(r *rows) {
+func infoTableConstraints(r *rowEmitter) {
 	for _, con := range r.constraints() {
-		if !r.hasAny(con.table, ^privilege.Select, catalog.NoColumn) {
+		if !r.hasAnyPrivilege(con.table, ^privilege.Select, catalog.NoColumn) {
 			continue
 		}
-		r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
-		r.ofClass("table", con.table)
+		r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
+		r.setRelationName("table", con.table)
 		r.set("constraint_type", text(con.kind))
 		r.set("is_deferrable", yesOrNo(con.key != nil && con.key.Deferrable || con.index != nil && con.index.Deferrable))
 		r.set("initially_deferred", yesOrNo(con.key != nil && con.key.Deferred || con.index != nil && con.index.Deferred))
@@ -258,31 +260,31 @@ func infoTableConstraints(r *rows) {
 		if con.kind == "UNIQUE" {
 			r.set("nulls_distinct", yesOrNo(!con.index.NullsNotDistinct))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoKeyColumnUsage computes information_schema.key_column_usage.
-func infoKeyColumnUsage(r *rows) {
+func infoKeyColumnUsage(r *rowEmitter) {
 	for _, con := range r.constraints() {
 		if con.kind == "CHECK" {
 			continue
 		}
 		for i, k := range con.columns {
-			if !r.hasAny(con.table, catalog.OfColumns, k) {
+			if !r.hasAnyPrivilege(con.table, catalog.ColumnPrivileges, k) {
 				continue
 			}
-			r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
-			r.ofClass("table", con.table)
+			r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
+			r.setRelationName("table", con.table)
 			r.set("column_name", text(con.table.table.Columns[k].Name))
 			r.set("ordinal_position", integer(i+1))
 			if con.key != nil {
-				_, columns := r.referred(con.key)
-				r.set("position_in_unique_constraint", integer(slices.Index(columns, con.key.To[i])+1))
+				_, columns := r.referencedConstraint(con.key)
+				r.set("position_in_unique_constraint", integer(slices.Index(columns, con.key.ParentColumns[i])+1))
 			}
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -291,32 +293,32 @@ func infoKeyColumnUsage(r *rows) {
 
 // infoConstraintColumnUsage computes information_schema.constraint_column_usage for the tables that the current
 // role owns.
-func infoConstraintColumnUsage(r *rows) {
+func infoConstraintColumnUsage(r *rowEmitter) {
 	for _, con := range r.constraints() {
 		if !r.owns(con.table) {
 			continue
 		}
 		table, columns := con.table, con.columns
 		if con.key != nil {
-			table, columns = r.class(uint32(con.key.Parent)), con.key.To
+			table, columns = r.class(uint32(con.key.Parent)), con.key.ParentColumns
 		}
 		for _, k := range columns {
-			r.ofClass("table", table)
+			r.setRelationName("table", table)
 			r.set("column_name", text(table.table.Columns[k].Name))
-			r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
-			if !r.pass() {
+			r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
+			if !r.emit() {
 				return
 			}
 		}
 	}
 }
 
-func (s *Source) owns(c *class) bool {
+func (s *Source) owns(c *classRow) bool {
 	return s.Actor == nil || s.Actor.Superuser || c.table != nil && s.Actor.Owns(s.entryOf(c))
 }
 
 // infoConstraintTableUsage computes information_schema.constraint_table_usage.
-func infoConstraintTableUsage(r *rows) {
+func infoConstraintTableUsage(r *rowEmitter) {
 	for _, con := range r.constraints() {
 		if con.kind == "CHECK" || !r.owns(con.table) {
 			continue
@@ -325,50 +327,50 @@ func infoConstraintTableUsage(r *rows) {
 		if con.key != nil {
 			table = r.class(uint32(con.key.Parent))
 		}
-		r.ofClass("table", table)
-		r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
-		if !r.pass() {
+		r.setRelationName("table", table)
+		r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // referencedConstraint returns the name and the columns of the constraint that a foreign key references.
-func (s *Source) referred(k *catalog.ForeignKey) (name string, columns []int) {
+func (s *Source) referencedConstraint(k *catalog.ForeignKey) (name string, columns []int) {
 	parent := s.TableByOID(k.Parent)
-	if x, _ := parent.UniqueKey(k.To); x != nil {
+	if x, _ := parent.UniqueKey(k.ParentColumns); x != nil {
 		return x.Name, x.Columns()
 	}
 	return parent.KeyName, parent.PrimaryKey
 }
 
 // infoReferentialConstraints computes information_schema.referential_constraints.
-func infoReferentialConstraints(r *rows) {
+func infoReferentialConstraints(r *rowEmitter) {
 	for _, con := range r.constraints() {
-		if con.key == nil || !r.hasAny(con.table, ^privilege.Select, catalog.NoColumn) {
+		if con.key == nil || !r.hasAnyPrivilege(con.table, ^privilege.Select, catalog.NoColumn) {
 			continue
 		}
-		name, _ := r.referred(con.key)
-		r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
-		r.inSchema("unique_constraint", r.SchemaName(r.TableByOID(con.key.Parent).Schema), name)
+		name, _ := r.referencedConstraint(con.key)
+		r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
+		r.setQualifiedName("unique_constraint", r.SchemaName(r.TableByOID(con.key.Parent).Schema), name)
 		r.set("match_option", text(map[bool]string{true: "FULL", false: "NONE"}[con.key.MatchFull]))
 		r.set("update_rule", text(con.key.OnUpdate.String()))
 		r.set("delete_rule", text(con.key.OnDelete.String()))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoCheckConstraints computes information_schema.check_constraints.
-func infoCheckConstraints(r *rows) {
+func infoCheckConstraints(r *rowEmitter) {
 	for _, con := range r.constraints() {
 		if con.kind != "CHECK" || !r.owns(con.table) {
 			continue
 		}
-		r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
+		r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
 		r.set("check_clause", text(con.clause))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -377,9 +379,9 @@ func infoCheckConstraints(r *rows) {
 			if c.Name == "" || r.Actor != nil && !r.Actor.Owns(r.Entry(d.OID, d.Class)) {
 				continue
 			}
-			r.inSchema("constraint", r.SchemaName(d.Schema), c.Name)
-			r.set("check_clause", text("("+r.definitionOf(c.Expr, false)+")"))
-			if !r.pass() {
+			r.setQualifiedName("constraint", r.SchemaName(d.Schema), c.Name)
+			r.set("check_clause", text("("+r.encodedExprText(c.Expr, false)+")"))
+			if !r.emit() {
 				return
 			}
 		}
@@ -388,7 +390,7 @@ func infoCheckConstraints(r *rows) {
 
 // infoSchemata computes information_schema.schemata, which lists the schemas that the current role owns or has a
 // privilege on.
-func infoSchemata(r *rows) {
+func infoSchemata(r *rowEmitter) {
 	for _, schema := range r.Schemas {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
 		if r.Actor != nil && !r.Actor.Owns(e) && r.Actor.Rights(e)&privilege.Create == 0 && r.Actor.Rights(e)&privilege.Usage == 0 {
@@ -397,38 +399,38 @@ func infoSchemata(r *rows) {
 		r.set("catalog_name", text(r.Database))
 		r.set("schema_name", text(schema.Name))
 		r.set("schema_owner", text(r.roleName(e.Owner)))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoSequences computes information_schema.sequences, which omits the sequences of identity columns.
-func infoSequences(r *rows) {
-	for _, c := range r.known(sequenceKind) {
+func infoSequences(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(sequenceKind) {
 		seq := c.definition.Sequence
 		if seq.Identity {
 			continue
 		}
 		t := seq.Type
-		r.ofClass("sequence", c)
+		r.setRelationName("sequence", c)
 		r.set("data_type", text(t.String()))
 		r.set("numeric_precision", integer(8*t.Len()))
 		r.set("numeric_precision_radix", integer(2))
 		r.set("numeric_scale", integer(0))
-		r.set("start_value", number64(seq.Start))
-		r.set("minimum_value", number64(seq.Min))
-		r.set("maximum_value", number64(seq.Max))
-		r.set("increment", number64(seq.Increment))
+		r.set("start_value", integerText(seq.Start))
+		r.set("minimum_value", integerText(seq.Min))
+		r.set("maximum_value", integerText(seq.Max))
+		r.set("increment", integerText(seq.Increment))
 		r.set("cycle_option", yesOrNo(seq.Cycle))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoCatalogName computes information_schema.information_schema_catalog_name.
-func infoCatalogName(r *rows) {
+func infoCatalogName(r *rowEmitter) {
 	r.set("catalog_name", text(r.Database))
-	r.pass()
+	r.emit()
 }

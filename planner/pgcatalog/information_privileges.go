@@ -17,14 +17,14 @@ type grant struct {
 }
 
 // isEnabledRole reports whether the session has the privileges of a role.
-func (r *rows) enabled(role object.RoleID) bool {
-	return r.Actor == nil || r.Actor.Superuser || r.Actor.Has(role)
+func (r *rowEmitter) isEnabledRole(role object.RoleID) bool {
+	return r.Actor == nil || r.Actor.Superuser || r.Actor.HasPrivilegesOf(role)
 }
 
 // grantsOf returns the grants in acl that the current role may see, limited to the privileges in the set among.
-func (r *rows) grantsOf(acl privilege.List, among privilege.Set, owner object.RoleID) (list []grant) {
+func (r *rowEmitter) grantsOf(acl privilege.ACL, among privilege.Set, owner object.RoleID) (list []grant) {
 	for _, it := range acl {
-		if it.Grantee != privilege.Public && !r.enabled(it.Grantee) && !r.enabled(it.Grantor) {
+		if it.Grantee != privilege.Public && !r.isEnabledRole(it.Grantee) && !r.isEnabledRole(it.Grantor) {
 			continue
 		}
 		for _, right := range (it.Rights & among).Each() {
@@ -35,12 +35,12 @@ func (r *rows) grantsOf(acl privilege.List, among privilege.Set, owner object.Ro
 }
 
 // emitGrant sets the grantor, grantee and privilege columns and emits the row.
-func (r *rows) passGrant(g grant) bool { return r.passGrantAs(g, g.right.String()) }
+func (r *rowEmitter) emitGrant(g grant) bool { return r.emitGrantAs(g, g.right.String()) }
 
 // emitGrantAs is like emitGrant, for a privilege that has a different name in the SQL standard. The role_* views
 // omit the privileges that other roles have granted to PUBLIC.
-func (r *rows) passGrantAs(g grant, name string) bool {
-	if strings.HasPrefix(r.relation.Name, "role_") && !r.enabled(g.grantor) && (g.grantee == privilege.Public || !r.enabled(g.grantee)) {
+func (r *rowEmitter) emitGrantAs(g grant, name string) bool {
+	if strings.HasPrefix(r.relation.Name, "role_") && !r.isEnabledRole(g.grantor) && (g.grantee == privilege.Public || !r.isEnabledRole(g.grantee)) {
 		return !r.ended
 	}
 	r.set("grantor", text(r.roleName(g.grantor)))
@@ -50,20 +50,20 @@ func (r *rows) passGrantAs(g grant, name string) bool {
 	}
 	r.set("privilege_type", text(name))
 	r.set("is_grantable", yesOrNo(g.grantable))
-	return r.pass()
+	return r.emit()
 }
 
 // tableGrants computes information_schema.table_privileges and role_table_grants. It omits MOVE, which is not a
 // standard privilege.
-func tableGrants(r *rows) {
-	for _, c := range r.known(tableKind, viewKind) {
+func tableGrants(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		if c.table == nil {
 			continue
 		}
 		for _, g := range r.grantsOf(r.entryOf(c).Privileges(), ^privilege.Move, r.ownerOf(c)) {
-			r.ofClass("table", c)
+			r.setRelationName("table", c)
 			r.set("with_hierarchy", yesOrNo(g.right == privilege.Select))
-			if !r.passGrant(g) {
+			if !r.emitGrant(g) {
 				return
 			}
 		}
@@ -72,9 +72,9 @@ func tableGrants(r *rows) {
 
 // columnGrants computes information_schema.column_privileges and role_column_grants, which list the privileges
 // granted on a column or on its table.
-func columnGrants(r *rows) {
+func columnGrants(r *rowEmitter) {
 	const ofColumns = privilege.Select | privilege.Insert | privilege.Update | privilege.References
-	for _, c := range r.known(tableKind, viewKind) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		if c.table == nil {
 			continue
 		}
@@ -84,9 +84,9 @@ func columnGrants(r *rows) {
 				if a.dropped || slices.Contains(grants[:i], g) {
 					continue
 				}
-				r.ofClass("table", c)
+				r.setRelationName("table", c)
 				r.set("column_name", text(a.name))
-				if !r.passGrant(g) {
+				if !r.emitGrant(g) {
 					return
 				}
 			}
@@ -95,19 +95,19 @@ func columnGrants(r *rows) {
 }
 
 // publicUsageGrants returns the grants on an object that every role may use, such as a type or a function.
-func (r *rows) usableByAll(owner object.RoleID) []grant {
-	return r.grantsOf(privilege.List{
+func (r *rowEmitter) publicUsageGrants(owner object.RoleID) []grant {
+	return r.grantsOf(privilege.ACL{
 		{Grantee: privilege.Public, Grantor: owner, Rights: privilege.Usage}, {Grantee: owner, Grantor: owner, Rights: privilege.Usage},
 	}, privilege.Usage, owner)
 }
 
 // usageGrants computes information_schema.usage_privileges and role_usage_grants.
-func usageGrants(r *rows) {
+func usageGrants(r *rowEmitter) {
 	pass := func(kind string, schema object.OID, name string, grants ...grant) bool {
 		for _, g := range grants {
-			r.inSchema("object", r.SchemaName(schema), name)
+			r.setQualifiedName("object", r.SchemaName(schema), name)
 			r.set("object_type", text(kind))
-			if !r.passGrant(g) {
+			if !r.emitGrant(g) {
 				return false
 			}
 		}
@@ -119,11 +119,11 @@ func usageGrants(r *rows) {
 		}
 	}
 	for _, d := range r.domains() {
-		if !pass("DOMAIN", d.Schema, d.Name, r.usableByAll(r.Entry(d.OID, d.Class).Owner)...) {
+		if !pass("DOMAIN", d.Schema, d.Name, r.publicUsageGrants(r.Entry(d.OID, d.Class).Owner)...) {
 			return
 		}
 	}
-	for _, c := range r.known(sequenceKind) {
+	for _, c := range r.accessibleRelations(sequenceKind) {
 		if !pass("SEQUENCE", c.schema, c.name, r.grantsOf(r.entryOf(c).Privileges(), privilege.Usage, r.ownerOf(c))...) {
 			return
 		}
@@ -132,14 +132,14 @@ func usageGrants(r *rows) {
 
 // typeGrants computes information_schema.udt_privileges and role_udt_grants, which list the privileges on the row
 // types of tables.
-func typeGrants(r *rows) {
+func typeGrants(r *rowEmitter) {
 	for _, c := range r.classesOf("") {
 		if c.table == nil || c.kind == indexKind {
 			continue
 		}
-		for _, g := range r.usableByAll(r.ownerOf(c)) {
-			r.ofClass("udt", c)
-			if !r.passGrantAs(g, "TYPE USAGE") {
+		for _, g := range r.publicUsageGrants(r.ownerOf(c)) {
+			r.setRelationName("udt", c)
+			if !r.emitGrantAs(g, "TYPE USAGE") {
 				return
 			}
 		}
@@ -147,13 +147,13 @@ func typeGrants(r *rows) {
 }
 
 // routineGrants computes information_schema.routine_privileges and role_routine_grants.
-func routineGrants(r *rows) {
-	grants := r.usableByAll(catalog.BootstrapRole)
+func routineGrants(r *rowEmitter) {
+	grants := r.publicUsageGrants(catalog.BootstrapRole)
 	for _, f := range functions() {
 		for _, g := range grants {
-			r.routine(&f)
-			r.inSchema("routine", r.SchemaName(catalog.CatalogSchema), f.Name)
-			if !r.passGrantAs(g, "EXECUTE") {
+			r.setSpecificName(&f)
+			r.setQualifiedName("routine", r.SchemaName(catalog.CatalogSchema), f.Name)
+			if !r.emitGrantAs(g, "EXECUTE") {
 				return
 			}
 		}

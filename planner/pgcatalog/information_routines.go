@@ -9,23 +9,23 @@ import (
 )
 
 // setSpecificName sets the specific_* columns, which identify the function f.
-func (r *rows) routine(f *expr.Signature) {
-	r.inSchema("specific", r.SchemaName(catalog.CatalogSchema), specificName(f))
+func (r *rowEmitter) setSpecificName(f *expr.Signature) {
+	r.setQualifiedName("specific", r.SchemaName(catalog.CatalogSchema), specificName(f))
 }
 
 // specificName returns a name that distinguishes a function from its overloads, by appending its OID.
 func specificName(f *expr.Signature) string { return f.Name + "_" + strconv.Itoa(int(f.ID)) }
 
 // infoRoutines computes information_schema.routines.
-func infoRoutines(r *rows) {
+func infoRoutines(r *rowEmitter) {
 	for _, f := range functions() {
-		r.routine(&f)
-		r.inSchema("routine", r.SchemaName(catalog.CatalogSchema), f.Name)
+		r.setSpecificName(&f)
+		r.setQualifiedName("routine", r.SchemaName(catalog.CatalogSchema), f.Name)
 		if f.Kind != expr.AggregateSignature {
 			r.set("routine_type", text("FUNCTION"))
 		}
 		r.set("data_type", text(standardName(f.Result)))
-		r.inSchema("type_udt", r.SchemaName(catalog.CatalogSchema), f.Result.Name())
+		r.setQualifiedName("type_udt", r.SchemaName(catalog.CatalogSchema), f.Result.Name())
 		r.set("dtd_identifier", text("0"))
 		r.set("routine_body", text("EXTERNAL"))
 		r.set("external_language", text("INTERNAL"))
@@ -35,25 +35,25 @@ func infoRoutines(r *rows) {
 		r.set("is_null_call", yesOrNo(f.Strict))
 		r.set("schema_level_routine", yesOrNo(true))
 		r.set("security_type", text("INVOKER"))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoParameters computes information_schema.parameters.
-func infoParameters(r *rows) {
+func infoParameters(r *rowEmitter) {
 	for _, f := range functions() {
 		for i, t := range f.Args {
-			r.routine(&f)
+			r.setSpecificName(&f)
 			r.set("ordinal_position", integer(i+1))
 			r.set("parameter_mode", text("IN"))
 			r.set("is_result", yesOrNo(false))
 			r.set("as_locator", yesOrNo(false))
 			r.set("data_type", text(standardName(t)))
-			r.inSchema("udt", r.SchemaName(catalog.CatalogSchema), t.Name())
+			r.setQualifiedName("udt", r.SchemaName(catalog.CatalogSchema), t.Name())
 			r.set("dtd_identifier", text(strconv.Itoa(i+1)))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -73,13 +73,13 @@ func standardName(t datum.Type) string {
 
 // infoEnabledRoles computes information_schema.enabled_roles, which lists the roles whose privileges the session
 // has.
-func infoEnabledRoles(r *rows) {
+func infoEnabledRoles(r *rowEmitter) {
 	for i := range r.Roles {
-		if r.Actor != nil && !r.Actor.Superuser && !r.Actor.Has(r.Roles[i].ID) {
+		if r.Actor != nil && !r.Actor.Superuser && !r.Actor.HasPrivilegesOf(r.Roles[i].ID) {
 			continue
 		}
 		r.set("role_name", text(r.Roles[i].Name))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -88,10 +88,10 @@ func infoEnabledRoles(r *rows) {
 // infoApplicableRoles computes information_schema.applicable_roles, which lists the memberships of the session's
 // roles. It also computes administrable_role_authorizations, which lists only the memberships with the admin
 // option.
-func infoApplicableRoles(r *rows) {
+func infoApplicableRoles(r *rowEmitter) {
 	for i := range r.Roles {
 		role := &r.Roles[i]
-		if r.Actor != nil && !r.Actor.Superuser && !r.Actor.Has(role.ID) {
+		if r.Actor != nil && !r.Actor.Superuser && !r.Actor.HasPrivilegesOf(role.ID) {
 			continue
 		}
 		for _, m := range role.MemberOf {
@@ -101,7 +101,7 @@ func infoApplicableRoles(r *rows) {
 			r.set("grantee", text(role.Name))
 			r.set("role_name", text(r.roleName(m.Role)))
 			r.set("is_grantable", yesOrNo(m.Admin))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}

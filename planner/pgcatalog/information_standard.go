@@ -2,8 +2,8 @@ package pgcatalog
 
 // infoImplementation computes information_schema.sql_implementation_info. The constant rows come from the built-in
 // file, and two more rows are derived from the session's settings.
-func infoImplementation(r *rows) {
-	if !r.passBuiltin() || r.Session.Settings == nil {
+func infoImplementation(r *rowEmitter) {
+	if !r.emitBuiltin() || r.Session.Settings == nil {
 		return
 	}
 	levels := map[string]int{"read uncommitted": 1, "read committed": 2, "repeatable read": 4, "serializable": 8} // the codes of SQL/CLI
@@ -22,7 +22,7 @@ func infoImplementation(r *rows) {
 		default:
 			continue
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

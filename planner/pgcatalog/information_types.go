@@ -64,23 +64,23 @@ func typeMeasure(column string) catalogFunction {
 }
 
 // trueTypeFunction implements _pg_truetypid and _pg_truetypmod. The returned function takes a pg_attribute row and
-// a pg_type row. It returns the type's field ofDomain if the type is a domain, and the attribute's field ofColumn
+// a pg_type row. It returns the type's field ofDomain if the type is a domain, and the attribute's field substituteColumn
 // otherwise.
-func belowDomain(ofColumn, ofDomain string, result datum.Type) catalogFunction {
+func trueTypeFunction(ofColumn, ofDomain string, result datum.Type) catalogFunction {
 	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
-		kind, err := field(a[1], "typtype", datum.QuotedChar)
+		kind, err := recordField(a[1], "typtype", datum.QuotedChar)
 		if err != nil {
 			return datum.Null, err
 		}
 		if !kind.IsNull() && kind.Text() == "d" {
-			return field(a[1], ofDomain, result)
+			return recordField(a[1], ofDomain, result)
 		}
-		return field(a[0], ofColumn, result)
+		return recordField(a[0], ofColumn, result)
 	}
 }
 
 // recordField returns the field of a record that has the given name and type.
-func field(row datum.Datum, name string, t datum.Type) (datum.Datum, error) {
+func recordField(row datum.Datum, name string, t datum.Type) (datum.Datum, error) {
 	of, fields := row.Record()
 	if i := slices.Index(of.Names, name); i >= 0 && of.Types[i].Is(t) {
 		return fields[i], nil

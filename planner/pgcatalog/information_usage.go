@@ -9,8 +9,8 @@ import (
 
 // infoColumnColumnUsage computes information_schema.column_column_usage, which lists the columns that generated
 // columns depend on.
-func infoColumnColumnUsage(r *rows) {
-	for _, c := range r.known(tableKind) {
+func infoColumnColumnUsage(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(tableKind) {
 		if c.table == nil || !r.owns(c) {
 			continue
 		}
@@ -19,10 +19,10 @@ func infoColumnColumnUsage(r *rows) {
 				continue
 			}
 			for _, i := range expr.StoredColumns(generated.Generated.Expr) {
-				r.ofClass("table", c)
+				r.setRelationName("table", c)
 				r.set("column_name", text(c.table.Columns[i].Name))
 				r.set("dependent_column", text(generated.Name))
-				if !r.pass() {
+				if !r.emit() {
 					return
 				}
 			}
@@ -31,17 +31,17 @@ func infoColumnColumnUsage(r *rows) {
 }
 
 // infoColumnDomainUsage computes information_schema.column_domain_usage.
-func infoColumnDomainUsage(r *rows) {
-	for _, c := range r.known(tableKind, viewKind) {
+func infoColumnDomainUsage(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
 			d := r.Definitions[a.domain]
 			if a.dropped || d == nil {
 				continue
 			}
-			r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
-			r.ofClass("table", c)
+			r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
+			r.setRelationName("table", c)
 			r.set("column_name", text(a.name))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -49,20 +49,20 @@ func infoColumnDomainUsage(r *rows) {
 }
 
 // infoDomainUdtUsage computes information_schema.domain_udt_usage, which lists the base types of domains.
-func infoDomainUdtUsage(r *rows) {
+func infoDomainUdtUsage(r *rowEmitter) {
 	for _, d := range r.domains() {
-		schema, name := r.udtName(d.Domain.Below())
-		r.inSchema("udt", schema, name)
-		r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
-		if !r.pass() {
+		schema, name := r.udtName(d.Domain.UnderlyingType())
+		r.setQualifiedName("udt", schema, name)
+		r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoViewColumnUsage computes information_schema.view_column_usage for the tables that the current role owns.
-func infoViewColumnUsage(r *rows) {
-	for _, c := range r.known(viewKind) {
+func infoViewColumnUsage(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(viewKind) {
 		if c.table == nil {
 			continue
 		}
@@ -75,10 +75,10 @@ func infoViewColumnUsage(r *rows) {
 				if !slices.Contains(n.Used, a.number-1) {
 					continue
 				}
-				r.ofClass("view", c)
-				r.ofClass("table", table)
+				r.setRelationName("view", c)
+				r.setRelationName("table", table)
 				r.set("column_name", text(a.name))
-				if !r.pass() {
+				if !r.emit() {
 					return
 				}
 			}
@@ -88,14 +88,14 @@ func infoViewColumnUsage(r *rows) {
 
 // infoDataTypePrivileges computes information_schema.data_type_privileges, which lists the columns and domains
 // whose types the current role may see.
-func infoDataTypePrivileges(r *rows) {
+func infoDataTypePrivileges(r *rowEmitter) {
 	pass := func(schema, name, kind string, number int) bool {
-		r.inSchema("object", schema, name)
+		r.setQualifiedName("object", schema, name)
 		r.set("object_type", text(kind))
 		r.set("dtd_identifier", text(strconv.Itoa(number)))
-		return r.pass()
+		return r.emit()
 	}
-	for _, c := range r.known(tableKind, viewKind) {
+	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
 			if !a.dropped && !pass(r.SchemaName(c.schema), c.name, "TABLE", a.number) {
 				return
@@ -110,24 +110,24 @@ func infoDataTypePrivileges(r *rows) {
 }
 
 // infoCharacterSets computes information_schema.character_sets.
-func infoCharacterSets(r *rows) {
+func infoCharacterSets(r *rowEmitter) {
 	r.set("character_set_name", text("UTF8"))
 	r.set("character_repertoire", text("UCS"))
 	r.set("form_of_use", text("UTF8"))
-	r.inSchema("default_collate", "pg_catalog", "C")
-	r.pass()
+	r.setQualifiedName("default_collate", "pg_catalog", "C")
+	r.emit()
 }
 
 // infoCollations computes information_schema.collations and collation_character_set_applicability.
-func infoCollations(r *rows) {
+func infoCollations(r *rowEmitter) {
 	for _, row := range builtins("pg_collation").rows {
-		r.inSchema("collation", "pg_catalog", row[1].Text())
+		r.setQualifiedName("collation", "pg_catalog", row[1].Text())
 		if r.relation.Name == "collations" {
 			r.set("pad_attribute", text("NO PAD"))
 		} else {
 			r.set("character_set_name", text("UTF8"))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

@@ -21,7 +21,7 @@ type TableLock struct {
 }
 
 // LockState lists the table and row locks of transactions, and the transactions that each one waits for.
-type Contention struct {
+type LockState struct {
 	Locks    []TableLock
 	WaitsFor map[object.TransactionID][]object.TransactionID
 	// PIDs maps transactions to the process IDs of their sessions. It omits single-statement (autocommit)
@@ -31,18 +31,18 @@ type Contention struct {
 
 // locks returns the advisory, table and row locks of all nodes, to the extent that the session's callbacks report
 // them.
-func (s *Source) locks() (entries []advisory.Entry, c Contention, err error) {
-	if s.Locks != nil {
-		entries, err = s.Locks()
+func (s *Source) locks() (entries []advisory.LockInfo, c LockState, err error) {
+	if s.AdvisoryLocks != nil {
+		entries, err = s.AdvisoryLocks()
 	}
-	if s.Contention != nil && err == nil {
-		c, err = s.Contention()
+	if s.LockState != nil && err == nil {
+		c, err = s.LockState()
 	}
 	return entries, c, err
 }
 
 // pgLocks computes pg_locks. It does not show which rows are locked; ssmr.locks does.
-func pgLocks(r *rows) {
+func pgLocks(r *rowEmitter) {
 	entries, c, err := r.locks()
 	if r.err = err; err != nil {
 		return
@@ -59,7 +59,7 @@ func pgLocks(r *rows) {
 	}
 }
 
-func (r *rows) advisoryLock(l advisory.Entry) bool {
+func (r *rowEmitter) advisoryLock(l advisory.LockInfo) bool {
 	r.set("locktype", text("advisory"))
 	r.set("database", integer(cmp.Or(l.Lock.Key.Database, catalog.Database)))
 	r.set("classid", integer(l.Lock.Key.Class))
@@ -76,11 +76,11 @@ func (r *rows) advisoryLock(l advisory.Entry) bool {
 	}
 	r.set("granted", datum.NewBool(l.Granted))
 	r.set("fastpath", no)
-	return r.pass()
+	return r.emit()
 }
 
 // tableLock emits the row for a lock, unless the table belongs to another database.
-func (r *rows) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
+func (r *rowEmitter) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
 	if r.class(uint32(t.OID)) == nil {
 		return true
 	}
@@ -99,7 +99,7 @@ func (r *rows) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
 	r.set("mode", text(l.Mode))
 	r.set("granted", datum.NewBool(l.Granted))
 	r.set("fastpath", no)
-	return r.pass()
+	return r.emit()
 }
 
 // blockingPIDs implements pg_blocking_pids, which returns the sessions that block a given session.
@@ -126,7 +126,7 @@ func blockingPIDs(s *Source, a []datum.Datum) (datum.Datum, error) {
 }
 
 // advisoryBlockers returns the sessions that hold an advisory lock that the session pid is waiting for.
-func advisoryBlockers(entries []advisory.Entry, pid int32) (pids []int32) {
+func advisoryBlockers(entries []advisory.LockInfo, pid int32) (pids []int32) {
 	for _, wanted := range entries {
 		if wanted.Granted || int32(wanted.Session.PID) != pid {
 			continue

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// NameOf implements datum.Names. It returns the text form of a regclass, regtype or similar value, or "" if the
+// NameOf implements datum.CatalogNames. It returns the text form of a regclass, regtype or similar value, or "" if the
 // object does not exist.
 func (s *Source) NameOf(t datum.Type, oid uint32) string {
 	switch t.OID {
@@ -79,7 +79,7 @@ func quotedIfAny(name string) string {
 
 // nameOf returns the name in the row with the given OID, or "" if there is no such row. In every catalog that has
 // OIDs, the name is the second column.
-func (b *builtin) nameOf(oid uint32) string {
+func (b *builtinRows) nameOf(oid uint32) string {
 	if row := b.byOID[oid]; row != nil {
 		return row[1].Text()
 	}
@@ -95,9 +95,9 @@ func (s *Source) qualified(schema object.OID, name string, plain bool) string {
 }
 
 // visible reports whether the search path finds a relation by its unqualified name.
-func (s *Source) visible(c *class) bool {
+func (s *Source) visible(c *classRow) bool {
 	for _, schema := range s.Path {
-		if found := s.classNamed(catalog.Name{Schema: schema, Name: c.name}); found != nil {
+		if found := s.classNamed(catalog.QualifiedName{Schema: schema, Name: c.name}); found != nil {
 			return found == c
 		}
 	}
@@ -117,7 +117,7 @@ func typeName(oid uint32) string {
 	case name == "":
 		return ""
 	case name[0] == '_':
-		elem := typeOf(oid).get("typelem")
+		elem := builtinTypeRow(oid).get("typelem")
 		return typeName(uint32(elem.Int())) + "[]"
 	}
 	return expr.QuoteIdent(name)
@@ -131,7 +131,7 @@ func typeNames(types []uint32, between string) string {
 	return strings.Join(names, between)
 }
 
-// OIDOf implements datum.Names. It resolves name to an OID for t, which is regclass, regtype or a similar type.
+// OIDOf implements datum.CatalogNames. It resolves name to an OID for t, which is regclass, regtype or a similar type.
 func (s *Source) OIDOf(t datum.Type, name string) (uint32, error) {
 	if err := s.CheckUsage(name); err != nil {
 		return 0, err
@@ -155,7 +155,7 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	last := parts[len(parts)-1]
 	switch t.OID {
 	case datum.RegClass.OID:
-		if c := s.find(parts); c != nil {
+		if c := s.findRelation(parts); c != nil {
 			return c.oid, nil
 		}
 		if n := len(parts) - 2; n >= 0 && s.Schema(parts[n]) == nil {
@@ -188,7 +188,7 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 		found = s.functionsNamed(last, schema.ID)
 	}
 	if t.Is(datum.RegProcedure) {
-		return procedure(found, name, strings.TrimSuffix(strings.TrimSpace(args), ")"), hasArgs)
+		return resolveOverload(found, name, strings.TrimSuffix(strings.TrimSpace(args), ")"), hasArgs)
 	}
 	switch {
 	case len(found) > 1:
@@ -201,7 +201,7 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 
 // resolveOverload returns the OID of the function in named whose argument types match the comma-separated list
 // args.
-func procedure(named []*function, name, args string, hasArgs bool) (uint32, error) {
+func resolveOverload(named []*function, name, args string, hasArgs bool) (uint32, error) {
 	if !hasArgs {
 		return 0, pgerror.New(pgerror.InvalidTextRepresentation, "expected a left parenthesis")
 	}
@@ -247,8 +247,8 @@ func (s *Source) CheckUsage(name string) error {
 	if err != nil || len(parts) < 2 || s.Actor == nil {
 		return nil
 	}
-	if schema := s.Schema(parts[len(parts)-2]); schema != nil && schema.ID != s.temporary() {
-		if denied := s.Actor.Refuse(&catalog.Need{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}); denied != nil {
+	if schema := s.Schema(parts[len(parts)-2]); schema != nil && schema.ID != s.tempSchemaOID() {
+		if denied := s.Actor.CheckPrivilege(&catalog.RequiredPrivilege{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}); denied != nil {
 			return denied
 		}
 	}
@@ -256,10 +256,10 @@ func (s *Source) CheckUsage(name string) error {
 }
 
 // findRelation resolves a possibly qualified name to a relation. It returns nil if the relation does not exist.
-func (s *Source) find(parts []string) *class {
+func (s *Source) findRelation(parts []string) *classRow {
 	name := parts[len(parts)-1]
 	if len(parts) > 1 {
-		id := s.temporary()
+		id := s.tempSchemaOID()
 		if of := parts[len(parts)-2]; of != "pg_temp" {
 			schema := s.Schema(of)
 			if schema == nil {
@@ -268,14 +268,14 @@ func (s *Source) find(parts []string) *class {
 			id = schema.ID
 		}
 		if x := s.Extension(catalog.StatementsExtension); x != nil && x.Schema == id && strings.HasPrefix(name, x.Name) {
-			if c := s.classNamed(catalog.Name{Schema: catalog.CatalogSchema, Name: name}); c != nil {
+			if c := s.classNamed(catalog.QualifiedName{Schema: catalog.CatalogSchema, Name: name}); c != nil {
 				return c
 			}
 		}
-		return s.classNamed(catalog.Name{Schema: id, Name: name})
+		return s.classNamed(catalog.QualifiedName{Schema: id, Name: name})
 	}
 	for _, schema := range s.Path {
-		if c := s.classNamed(catalog.Name{Schema: schema, Name: name}); c != nil {
+		if c := s.classNamed(catalog.QualifiedName{Schema: schema, Name: name}); c != nil {
 			return c
 		}
 	}
@@ -283,7 +283,7 @@ func (s *Source) find(parts []string) *class {
 }
 
 // tempSchemaOID returns the OID of the session's temporary schema, or 0 if it has none.
-func (s *Source) temporary() object.OID {
+func (s *Source) tempSchemaOID() object.OID {
 	for _, id := range s.Path {
 		if s.TemporarySchema(id) {
 			return id
@@ -295,7 +295,7 @@ func (s *Source) temporary() object.OID {
 // isOtherTemporary implements pg_is_other_temp_schema.
 func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	id := object.OID(oidOf(a[0]))
-	return datum.NewBool(id != s.temporary() && s.TemporarySchema(id)), nil
+	return datum.NewBool(id != s.tempSchemaOID() && s.TemporarySchema(id)), nil
 }
 
 // ImplicitPrivileges returns the privileges that actor has on a system relation or an index, and those that it has with the
@@ -305,12 +305,12 @@ func (s *Source) ImplicitPrivileges(actor *catalog.Actor, name string) (has, gra
 	if err != nil {
 		return 0, 0, false
 	}
-	switch c := s.find(parts); {
+	switch c := s.findRelation(parts); {
 	case c == nil || c.system == nil && c.kind != indexKind:
 		return 0, 0, false
 	case actor.Superuser || c.table != nil && actor.Owns(s.Entry(c.table.OID, catalog.TableClass)):
-		return catalog.TableClass.All(), catalog.TableClass.All(), true
-	case c.system != nil && c.system.Secret == "":
+		return catalog.TableClass.AllPrivileges(), catalog.TableClass.AllPrivileges(), true
+	case c.system != nil && c.system.SuperuserOnlyKind == "":
 		return privilege.Select, 0, true
 	}
 	return 0, 0, true
@@ -351,7 +351,7 @@ func typeNamed(text string) (uint32, error) {
 	if bare == "char" && !quoted {
 		bare = "character"
 	}
-	if t, err := datum.ByName(bare, nil); err == nil && !t.OfUser() {
+	if t, err := datum.ByName(bare, nil); err == nil && !t.IsUserDefined() {
 		return t.OID, nil
 	}
 	for _, row := range builtins("pg_type").rows {

@@ -7,13 +7,13 @@ import (
 // Cursor describes a cursor of the session. Since is its creation time, in the representation that
 // datum.NewTimestampTZ takes.
 type Cursor struct {
-	Name, Text                  string
-	Holdable, Binary, CanGoBack bool
-	Since                       int64
+	Name, Text                   string
+	Holdable, Binary, Scrollable bool
+	Since                        int64
 }
 
 // PreparedStatement describes a prepared statement of the session.
-type Prepared struct {
+type PreparedStatement struct {
 	Name, Text string
 	Since      int64
 	Params     []datum.Type
@@ -21,7 +21,7 @@ type Prepared struct {
 }
 
 // pgCursors computes pg_cursors.
-func pgCursors(r *rows) {
+func pgCursors(r *rowEmitter) {
 	if r.Session.Cursors == nil {
 		return
 	}
@@ -30,16 +30,16 @@ func pgCursors(r *rows) {
 		r.set("statement", text(c.Text))
 		r.set("is_holdable", datum.NewBool(c.Holdable))
 		r.set("is_binary", datum.NewBool(c.Binary))
-		r.set("is_scrollable", datum.NewBool(c.CanGoBack))
+		r.set("is_scrollable", datum.NewBool(c.Scrollable))
 		r.set("creation_time", datum.NewTimestampTZ(c.Since))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgPreparedStatements computes pg_prepared_statements. The plan counters are always 0.
-func pgPreparedStatements(r *rows) {
+func pgPreparedStatements(r *rowEmitter) {
 	if r.Session.Prepared == nil {
 		return
 	}
@@ -55,7 +55,7 @@ func pgPreparedStatements(r *rows) {
 		r.set("from_sql", datum.NewBool(p.SQL))
 		r.set("generic_plans", integer(0))
 		r.set("custom_plans", integer(0))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

@@ -13,17 +13,17 @@ import (
 const internalLanguage = 12
 
 // pgProc computes pg_proc, which lists the functions that expressions can call and the support functions of types.
-func pgProc(r *rows) {
-	if !r.passBuiltin() {
+func pgProc(r *rowEmitter) {
+	if !r.emitBuiltin() {
 		return
 	}
-	wanted := r.wantedOID("oid")
+	wanted := r.filterOID("oid")
 	for _, f := range slices.Concat(functions(), extensionFunctions()) {
 		if wanted != 0 && f.ID != wanted {
 			continue
 		}
 		schema := catalog.CatalogSchema
-		if f.ID >= firstOwnFunction {
+		if f.ID >= firstCustomFunctionOID {
 			d := r.Extension(expr.ExtensionOf(f.Name))
 			if d == nil {
 				continue
@@ -50,7 +50,7 @@ func pgProc(r *rows) {
 		for i, t := range f.Args {
 			args[i] = integer(t.OID)
 		}
-		r.set("proargtypes", datum.NewVector(datum.OIDVector, args))
+		r.set("proargtypes", datum.NewCatalogVector(datum.OIDVector, args))
 		if f.Variadic {
 			last := f.Args[len(f.Args)-1]
 			element := datum.Type{OID: anyType}
@@ -60,7 +60,7 @@ func pgProc(r *rows) {
 			r.set("provariadic", integer(element.OID))
 		}
 		r.set("prosrc", text(f.Name))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -71,19 +71,19 @@ const anyType = 2276
 
 // firstCustomFunctionOID is the first OID of the functions that PostgreSQL's pg_proc does not have by default,
 // because they are special syntax there or belong to an extension.
-const firstOwnFunction = 90000
+const firstCustomFunctionOID = 90000
 
 // functions returns the functions that can be called by name and that are also in PostgreSQL's pg_proc.
 var functions = sync.OnceValue(func() []expr.Signature {
 	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
-		return f.Kind == expr.OperatorSignature || f.ID >= firstOwnFunction
+		return f.Kind == expr.OperatorSignature || f.ID >= firstCustomFunctionOID
 	})
 })
 
 // extensionFunctions returns the functions that are listed only if their extension is installed.
 var extensionFunctions = sync.OnceValue(func() []expr.Signature {
 	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
-		return f.Kind != expr.FunctionSignature || f.ID < firstOwnFunction || expr.ExtensionOf(f.Name) == ""
+		return f.Kind != expr.FunctionSignature || f.ID < firstCustomFunctionOID || expr.ExtensionOf(f.Name) == ""
 	})
 })
 
@@ -93,11 +93,11 @@ func functionVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if f == nil {
 		return datum.Null, nil
 	}
-	return datum.NewBool(f.oid < firstOwnFunction || s.extensionPrefix(expr.ExtensionOf(f.name)) == ""), nil
+	return datum.NewBool(f.oid < firstCustomFunctionOID || s.extensionPrefix(expr.ExtensionOf(f.name)) == ""), nil
 }
 
 // pgAggregate computes pg_aggregate.
-func pgAggregate(r *rows) {
+func pgAggregate(r *rowEmitter) {
 	for _, f := range functions() {
 		if f.Kind != expr.AggregateSignature {
 			continue
@@ -107,7 +107,7 @@ func pgAggregate(r *rows) {
 		r.set("aggtranstype", integer(f.Result.OID))
 		r.set("aggfinalmodify", text("r"))
 		r.set("aggmfinalmodify", text("r"))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

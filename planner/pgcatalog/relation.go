@@ -20,15 +20,15 @@ import (
 var relationsText string
 
 // systemRelation is a system table or view.
-type relation struct {
+type systemRelation struct {
 	plan.VirtualTable
-	oid     uint32
-	kind    byte // as in pg_class.relkind
-	notNull []bool
-	index   map[string]int // column indexes by name
-	rows    func(*rows)    // computes the rows; nil if the relation is always empty
+	oid      uint32
+	kind     byte // as in pg_class.relkind
+	notNull  []bool
+	index    map[string]int    // column indexes by name
+	generate func(*rowEmitter) // computes the rows; nil if the relation is always empty
 	// defaultRow holds the value that each column has unless it is set explicitly.
-	zero []datum.Datum
+	defaultRow []datum.Datum
 }
 
 // functionKind is the kind of a set-returning function without arguments. Such a function does not appear in
@@ -36,23 +36,23 @@ type relation struct {
 const functionKind = 'f'
 
 // relationSet holds the system relations, both by qualified name and in OID order.
-type known struct {
-	byName map[string]*relation
-	all    []*relation
+type relationSet struct {
+	byName map[string]*systemRelation
+	all    []*systemRelation
 }
 
 var readRelations struct {
 	sync.Once
-	known
+	relationSet
 }
 
 // relations returns the system relations. It parses relationsText on first use.
-func relations() *known {
-	k := &readRelations.known
+func relations() *relationSet {
+	k := &readRelations.relationSet
 	readRelations.Do(func() {
-		k.byName = make(map[string]*relation)
+		k.byName = make(map[string]*systemRelation)
 		lines := strings.Split(strings.TrimSpace(relationsText), "\n")
-		contents := contents()
+		contents := rowGenerators()
 		for i := 0; i+1 < len(lines); i += 2 {
 			head := strings.Fields(lines[i])
 			if compute, ok := contents[head[0]]; ok {
@@ -62,12 +62,12 @@ func relations() *known {
 		for _, name := range plan.VirtualTables() {
 			k.add(serverRelation(plan.LookupVirtual(name)))
 		}
-		slices.SortFunc(k.all, func(a, b *relation) int { return int(a.oid) - int(b.oid) })
+		slices.SortFunc(k.all, func(a, b *systemRelation) int { return int(a.oid) - int(b.oid) })
 	})
 	return k
 }
 
-func (k *known) add(r *relation) {
+func (k *relationSet) add(r *systemRelation) {
 	k.byName[r.Schema+"."+r.Name] = r
 	if r.kind != functionKind {
 		k.all = append(k.all, r)
@@ -90,11 +90,11 @@ var secretRelations = map[string]string{
 	"pg_catalog.pg_user_mapping":              "table",
 }
 
-func newRelation(head, columns []string, compute func(*rows)) *relation {
-	r := &relation{kind: head[2][0], index: make(map[string]int), rows: compute}
+func newRelation(head, columns []string, compute func(*rowEmitter)) *systemRelation {
+	r := &systemRelation{kind: head[2][0], index: make(map[string]int), generate: compute}
 	r.Kind = plan.CatalogRelation
 	r.Schema, r.Name, _ = strings.Cut(head[0], ".")
-	r.oid, r.Secret = number(head[1]), secretRelations[head[0]]
+	r.oid, r.SuperuserOnlyKind = number(head[1]), secretRelations[head[0]]
 	for i, c := range columns {
 		name, typ, _ := strings.Cut(c, ":")
 		typ, notNull := strings.CutSuffix(typ, "!")
@@ -106,11 +106,11 @@ func newRelation(head, columns []string, compute func(*rows)) *relation {
 		r.Columns = append(r.Columns, plan.VirtualColumn{Name: name, Type: t})
 		r.notNull = append(r.notNull, notNull)
 		r.index[name] = i
-		r.zero = append(r.zero, zeroOf(t, notNull))
+		r.defaultRow = append(r.defaultRow, defaultValue(t, notNull))
 	}
 	if r.kind == tableKind {
-		r.hide("tableoid", datum.OID, integer(r.oid))
-		r.hide("xmin", datum.XID, integer(frozenTransaction))
+		r.addHiddenColumn("tableoid", datum.OID, integer(r.oid))
+		r.addHiddenColumn("xmin", datum.XID, integer(frozenTransaction))
 	}
 	return r
 }
@@ -119,15 +119,15 @@ func newRelation(head, columns []string, compute func(*rows)) *relation {
 const frozenTransaction = 2
 
 // addHiddenColumn adds a column with the constant value v that SELECT * does not show.
-func (r *relation) hide(name string, t datum.Type, v datum.Datum) {
+func (r *systemRelation) addHiddenColumn(name string, t datum.Type, v datum.Datum) {
 	r.index[name] = len(r.Columns)
 	r.Columns = append(r.Columns, plan.VirtualColumn{Name: name, Type: t, Hidden: true})
-	r.notNull, r.zero = append(r.notNull, true), append(r.zero, v)
+	r.notNull, r.defaultRow = append(r.notNull, true), append(r.defaultRow, v)
 }
 
 // serverRelation describes a relation of schema ssmr, so that pg_class also lists it.
-func serverRelation(t *plan.VirtualTable) *relation {
-	return &relation{VirtualTable: *t, oid: firstServerOID + uint32(t.Kind), kind: 'v', notNull: make([]bool, len(t.Columns))}
+func serverRelation(t *plan.VirtualTable) *systemRelation {
+	return &systemRelation{VirtualTable: *t, oid: firstServerOID + uint32(t.Kind), kind: 'v', notNull: make([]bool, len(t.Columns))}
 }
 
 // firstServerOID is the base of the OIDs of the relations in schema ssmr.
@@ -135,7 +135,7 @@ const firstServerOID = 13900
 
 // defaultValue returns the value of a column that is not set explicitly: NULL if the column is nullable, and
 // otherwise the zero value of its type.
-func zeroOf(t datum.Type, notNull bool) datum.Datum {
+func defaultValue(t datum.Type, notNull bool) datum.Datum {
 	if !notNull {
 		return datum.Null
 	}
@@ -172,10 +172,10 @@ func Lookup(schema, name string) *plan.VirtualTable {
 // rowEmitter is passed to the function that computes the rows of a relation. For each row, the function calls set
 // for some columns and then calls emit. A column that is not set is NULL if it is nullable, and otherwise 0, false
 // or empty.
-type rows struct {
+type rowEmitter struct {
 	*Source
 	ctx      context.Context // cancels slow work before the first row; a cursor may outlive it
-	relation *relation
+	relation *systemRelation
 	equal    map[string]datum.Datum // equality filters by column name; see filterValue
 	row      []datum.Datum
 	yield    func([]datum.Datum) bool
@@ -189,12 +189,12 @@ type rows struct {
 func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[string]datum.Datum) iter.Seq2[[]datum.Datum, error] {
 	r := relations().byName[t.Schema+"."+t.Name]
 	return func(yield func([]datum.Datum, error) bool) {
-		if r == nil || r.rows == nil {
+		if r == nil || r.generate == nil {
 			return
 		}
-		w := &rows{Source: s, ctx: ctx, relation: r, equal: equal, row: slices.Clone(r.zero)}
+		w := &rowEmitter{Source: s, ctx: ctx, relation: r, equal: equal, row: slices.Clone(r.defaultRow)}
 		w.yield = func(row []datum.Datum) bool { return yield(row, nil) }
-		r.rows(w)
+		r.generate(w)
 		if w.err != nil && !w.ended {
 			yield(nil, w.err)
 		}
@@ -202,7 +202,7 @@ func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[strin
 }
 
 // set sets a column of the current row. It panics if the relation has no such column.
-func (r *rows) set(column string, v datum.Datum) {
+func (r *rowEmitter) set(column string, v datum.Datum) {
 	if i, ok := r.relation.index[column]; ok {
 		r.row[i] = v
 		return
@@ -212,24 +212,24 @@ func (r *rows) set(column string, v datum.Datum) {
 
 // emit yields the current row and resets it to the default values. It returns false if the consumer wants no more
 // rows.
-func (r *rows) pass() bool {
+func (r *rowEmitter) emit() bool {
 	if !r.ended {
 		r.ended = !r.yield(r.row)
-		copy(r.row, r.relation.zero)
+		copy(r.row, r.relation.defaultRow)
 	}
 	return !r.ended
 }
 
 // filterValue returns the integer that the query requires column to equal. It returns false if there is no such
 // filter.
-func (r *rows) wanted(column string) (uint32, bool) {
+func (r *rowEmitter) filterValue(column string) (uint32, bool) {
 	v, ok := r.equal[column]
 	return uint32(v.Int()), ok && v.Kind() == datum.KindInt
 }
 
 // filterOID is like filterValue, but returns 0 if there is no filter.
-func (r *rows) wantedOID(column string) uint32 {
-	n, _ := r.wanted(column)
+func (r *rowEmitter) filterOID(column string) uint32 {
+	n, _ := r.filterValue(column)
 	return n
 }
 

@@ -22,17 +22,17 @@ func testSource(t *testing.T) *Source {
 		ID: 16384, OID: 16384, Schema: catalog.PublicSchema, Name: "account", KeyName: "account_pkey", PrimaryKey: []int{0},
 		Columns: []catalog.Column{
 			{Name: "id", Type: datum.Int8, NotNull: true, Serial: true, Sequence: 16385},
-			{Name: "n", Type: datum.Int4, Default: &catalog.Default{Text: "1", Expr: expr.Append(nil, expr.NewConst(datum.NewInt(1), datum.Int4))}},
+			{Name: "n", Type: datum.Int4, Default: &catalog.DefaultExpr{Text: "1", Expr: expr.Append(nil, expr.NewConst(datum.NewInt(1), datum.Int4))}},
 			{Name: "gone", Type: datum.Text, Dropped: true},
 			{Name: "Last", Type: datum.VarcharOf(20)},
 		},
 		Indexes: []catalog.Index{{OID: 16390, Name: "account_n_key", Method: "btree", Reads: []int{1}, Unique: true, Constraint: true, Entries: 16391,
 			Keys: []catalog.IndexKey{{Column: 1, Type: datum.Int4}}}},
-		ForeignKeys: []catalog.ForeignKey{{OID: 16392, Name: "account_n_fkey", Columns: []int{1}, Parent: 16384, To: []int{1}, OnDelete: catalog.Cascade}},
+		ForeignKeys: []catalog.ForeignKey{{OID: 16392, Name: "account_n_fkey", Columns: []int{1}, Parent: 16384, ParentColumns: []int{1}, OnDelete: catalog.Cascade}},
 		Referrers:   []object.OID{16384},
-		Checks:      []catalog.Check{{Name: "account_n_check", Text: "n > 0", Expr: expr.Append(nil, x)}},
-		Security: catalog.RowSecurity{Enabled: true, Policies: []catalog.RowPolicy{
-			{Name: "own", Roles: []object.RoleID{0}, Using: &catalog.Condition{Text: "n > 0", Expr: expr.Append(nil, x)}},
+		Checks:      []catalog.CheckConstraint{{Name: "account_n_check", Text: "n > 0", Expr: expr.Append(nil, x)}},
+		Security: catalog.RowSecurity{Enabled: true, Policies: []catalog.RowSecurityPolicy{
+			{Name: "own", Roles: []object.RoleID{0}, Using: &catalog.StoredExpr{Text: "n > 0", Expr: expr.Append(nil, x)}},
 		}},
 		Placement: catalog.Placement{Policy: "column", Options: map[string]string{"columns": "id"}},
 	}
@@ -41,8 +41,8 @@ func testSource(t *testing.T) *Source {
 	for _, table := range []*catalog.Table{account, testView(16400, "amount", false), testView(16410, "amount_then", true)} {
 		snap.PutTable(table)
 	}
-	var indexes Indexes
-	return &Source{Index: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics}}
+	var indexes SnapshotIndexCache
+	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics}}
 }
 
 // testStatistics are those of a table with one row.
@@ -53,7 +53,7 @@ func testStatistics(t *catalog.Table) *statistics.Table {
 		if t.Columns[i].Type.Kind() == datum.KindText {
 			v = datum.NewText("a, b")
 		}
-		s.Columns[i] = statistics.Column{Distinct: 1, Common: []statistics.Common{{Value: v, Share: 1}}, Bounds: []datum.Datum{v, v}}
+		s.Columns[i] = statistics.Column{Distinct: 1, Common: []statistics.CommonValue{{Value: v, Share: 1}}, Bounds: []datum.Datum{v, v}}
 	}
 	return s
 }
@@ -64,8 +64,8 @@ func testView(oid object.OID, name string, materialized bool) *catalog.Table {
 		ID: object.TableID(oid), OID: oid, Schema: catalog.PublicSchema, Name: name, PrimaryKey: []int{0},
 		Columns: []catalog.Column{{Name: "key", Type: datum.Int8, NotNull: true, Hidden: true}, {Name: "n", Type: datum.Int4}},
 		View: &catalog.View{
-			Text: []string{"SELECT n FROM ", ""}, Uses: []catalog.NameUse{{Text: "account", Name: 1, Called: "account"}}, Materialized: materialized,
-			Names: []catalog.NamedTable{{Table: oid}, {Table: 16384, Columns: []string{"id", "n", "", "Last"}, Used: []int{1}}},
+			Text: []string{"SELECT n FROM ", ""}, Uses: []catalog.NameReference{{Text: "account", Name: 1, Alias: "account"}}, Materialized: materialized,
+			Names: []catalog.ReferencedTable{{Table: oid}, {Table: 16384, Columns: []string{"id", "n", "", "Last"}, Used: []int{1}}},
 		},
 	}
 }
@@ -103,7 +103,7 @@ func TestRowsFitTheirColumns(t *testing.T) {
 				byFirst[row[0].Int()]++
 			}
 		}
-		if n == 0 && r.rows != nil && !slices.Contains(empty, r.Name) {
+		if n == 0 && r.generate != nil && !slices.Contains(empty, r.Name) {
 			t.Errorf("%s is empty", r.Name)
 		}
 		for oid, want := range byFirst {

@@ -9,12 +9,12 @@ import (
 )
 
 // pgAuthid computes pg_authid.
-func pgAuthid(r *rows) {
+func pgAuthid(r *rowEmitter) {
 	r.roles(func(role *catalog.Role) datum.Datum { return textOrNull(role.Secret) })
 }
 
 // pgRoles computes the view pg_roles, which masks all passwords.
-func pgRoles(r *rows) {
+func pgRoles(r *rowEmitter) {
 	r.roles(func(*catalog.Role) datum.Datum { return text("********") })
 }
 
@@ -32,7 +32,7 @@ func (s *Source) shownRoles() []catalog.Role {
 	return append(slices.Clip(s.Roles), guest)
 }
 
-func (r *rows) roles(secret func(*catalog.Role) datum.Datum) {
+func (r *rowEmitter) roles(secret func(*catalog.Role) datum.Datum) {
 	roles := r.shownRoles()
 	for i := range roles {
 		role := &roles[i]
@@ -45,13 +45,13 @@ func (r *rows) roles(secret func(*catalog.Role) datum.Datum) {
 		r.set("rolcanlogin", datum.NewBool(role.Login))
 		r.set("rolreplication", datum.NewBool(role.Replication))
 		r.set("rolbypassrls", datum.NewBool(role.BypassRLS))
-		r.set("rolconnlimit", integer(role.Connections))
+		r.set("rolconnlimit", integer(role.ConnectionLimit))
 		r.set("rolpassword", secret(role))
 		r.set("rolvaliduntil", datum.TimestampTZOf(role.ValidUntil))
 		if r.relation.Name == "pg_roles" {
 			r.set("rolconfig", r.settingsOf(role.ID, ""))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -73,7 +73,7 @@ func (s *Source) settingsOf(role object.RoleID, database string) datum.Datum {
 }
 
 // pgUser computes pg_user and pg_shadow, which list the roles that can log in.
-func users(r *rows) {
+func pgUser(r *rowEmitter) {
 	shadow := r.relation.Name == "pg_shadow"
 	roles := r.shownRoles()
 	for i := range roles {
@@ -93,14 +93,14 @@ func users(r *rows) {
 		}
 		r.set("valuntil", datum.TimestampTZOf(role.ValidUntil))
 		r.set("useconfig", r.settingsOf(role.ID, ""))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgGroup computes pg_group, which lists the roles that cannot log in, with their members.
-func groups(r *rows) {
+func pgGroup(r *rowEmitter) {
 	for i := range r.Roles {
 		role := &r.Roles[i]
 		if role.Login {
@@ -117,21 +117,21 @@ func groups(r *rows) {
 		r.set("groname", text(role.Name))
 		r.set("grosysid", integer(role.ID))
 		r.set("grolist", datum.NewArray(datum.OID, members))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgAuthMembers computes pg_auth_members.
-func pgAuthMembers(r *rows) {
+func pgAuthMembers(r *rowEmitter) {
 	for i := range r.Roles {
 		for _, m := range r.Roles[i].MemberOf {
 			r.set("roleid", integer(m.Role))
 			r.set("member", integer(r.Roles[i].ID))
 			r.set("grantor", integer(catalog.BootstrapRole))
 			r.set("admin_option", datum.NewBool(m.Admin))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -139,7 +139,7 @@ func pgAuthMembers(r *rows) {
 }
 
 // pgDbRoleSetting computes pg_db_role_setting.
-func pgDbRoleSetting(r *rows) {
+func pgDbRoleSetting(r *rowEmitter) {
 	type owner struct {
 		role     object.RoleID
 		database string
@@ -159,17 +159,17 @@ func pgDbRoleSetting(r *rows) {
 		}
 		r.set("setrole", integer(o.role))
 		r.set("setconfig", r.settingsOf(o.role, o.database))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgDefaultACL computes pg_default_acl.
-func pgDefaultACL(r *rows) {
-	kinds := map[catalog.Class]string{catalog.TableClass: "r", catalog.SequenceClass: "S", catalog.SchemaClass: "n"}
+func pgDefaultACL(r *rowEmitter) {
+	kinds := map[catalog.ObjectClass]string{catalog.TableClass: "r", catalog.SequenceClass: "S", catalog.SchemaClass: "n"}
 	for i := range r.Roles {
-		for _, d := range r.Roles[i].Defaults {
+		for _, d := range r.Roles[i].DefaultPrivileges {
 			if d.Database != r.Snapshot.Database {
 				continue
 			}
@@ -177,7 +177,7 @@ func pgDefaultACL(r *rows) {
 			r.set("defaclnamespace", integer(d.Schema))
 			r.set("defaclobjtype", text(kinds[d.Class]))
 			r.set("defaclacl", r.acl(d.ACL))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}

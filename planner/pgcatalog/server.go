@@ -18,7 +18,7 @@ const defaultTablespace = 1663
 const utf8 = 6
 
 // timestampOrNull converts microseconds since 2000-01-01 UTC to a timestamptz. It returns NULL for 0.
-func micros(at int64) datum.Datum {
+func timestampOrNull(at int64) datum.Datum {
 	if at == 0 {
 		return datum.Null
 	}
@@ -26,14 +26,14 @@ func micros(at int64) datum.Datum {
 }
 
 // pgNamespace computes pg_namespace.
-func pgNamespace(r *rows) {
+func pgNamespace(r *rowEmitter) {
 	for _, schema := range r.Schemas {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
 		r.set("oid", integer(schema.ID))
 		r.set("nspname", text(schema.Name))
 		r.set("nspowner", integer(e.Owner))
 		r.set("nspacl", r.acl(e.ACL))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -41,7 +41,7 @@ func pgNamespace(r *rows) {
 
 // pgInitPrivs computes pg_init_privs, which lists the initial privileges on the schemas that every database has.
 // pg_dump omits these privileges.
-func pgInitPrivs(r *rows) {
+func pgInitPrivs(r *rowEmitter) {
 	var initial catalog.Snapshot
 	for _, s := range [...]struct {
 		schema object.OID
@@ -51,14 +51,14 @@ func pgInitPrivs(r *rows) {
 		r.set("classoid", integer(namespaceRelation))
 		r.set("privtype", text(s.kind))
 		r.set("initprivs", r.acl(initial.Entry(s.schema, catalog.SchemaClass).ACL))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgDatabase computes pg_database.
-func pgDatabase(r *rows) { r.eachDatabase(r.database) }
+func pgDatabase(r *rowEmitter) { r.eachDatabase(r.database) }
 
 // eachDatabase calls pass for each database, starting with the current one, until pass returns false.
 func (s *Source) eachDatabase(pass func(object.OID, string) bool) {
@@ -86,7 +86,7 @@ func (s *Source) databaseName(oid object.OID) (found string) {
 	return found
 }
 
-func (r *rows) database(oid object.OID, name string) bool {
+func (r *rowEmitter) database(oid object.OID, name string) bool {
 	e := r.Entry(oid, catalog.DatabaseClass)
 	r.set("oid", integer(oid))
 	r.set("datname", text(name))
@@ -99,14 +99,14 @@ func (r *rows) database(oid object.OID, name string) bool {
 	r.set("dattablespace", integer(defaultTablespace))
 	r.set("datcollate", text("C"))
 	r.set("datctype", text("C"))
-	usual := privilege.List{
-		{Grantee: e.Owner, Grantor: e.Owner, Rights: catalog.DatabaseClass.All()},
+	usual := privilege.ACL{
+		{Grantee: e.Owner, Grantor: e.Owner, Rights: catalog.DatabaseClass.AllPrivileges()},
 		{Grantee: privilege.Public, Grantor: e.Owner, Rights: privilege.Temporary | privilege.Connect},
 	}
 	if !slices.Equal(e.ACL, usual) {
 		r.set("datacl", r.acl(e.ACL))
 	}
-	return r.pass()
+	return r.emit()
 }
 
 // hashTablespace is the OID of the pseudo-tablespace shared by all tables that have the default placement.
@@ -114,12 +114,12 @@ const hashTablespace = defaultTablespace + 2
 
 // pgTablespace computes pg_tablespace. It lists PostgreSQL's two standard tablespaces, and pseudo-tablespaces whose
 // names describe the placement of tables.
-func pgTablespace(r *rows) {
+func pgTablespace(r *rowEmitter) {
 	pass := func(oid object.OID, name string) bool {
 		r.set("oid", integer(oid))
 		r.set("spcname", text(name))
 		r.set("spcowner", integer(catalog.BootstrapRole))
-		return r.pass()
+		return r.emit()
 	}
 	if !pass(defaultTablespace, "pg_default") || !pass(defaultTablespace+1, "pg_global") {
 		return
@@ -151,19 +151,19 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 }
 
 // PlacementVisibility selects the tables whose placement the catalog shows to a session.
-type Placements uint8
+type PlacementVisibility uint8
 
 // The values of PlacementVisibility. With AllPlacements, tools that generate DDL would name a tablespace for every
 // table, and those tablespaces do not exist in PostgreSQL.
 const (
-	ChosenPlacements Placements = iota // only tables with an explicit placement
+	ExplicitPlacements PlacementVisibility = iota // only tables with an explicit placement
 	NoPlacements
 	AllPlacements
 )
 
-func (s *Source) shownPlacements() Placements {
+func (s *Source) shownPlacements() PlacementVisibility {
 	if s.Placements == nil {
-		return ChosenPlacements
+		return ExplicitPlacements
 	}
 	return s.Placements()
 }
@@ -180,7 +180,7 @@ func tablespaceName(t *catalog.Table) string {
 
 // Setting describes a run-time parameter for pg_settings.
 type Setting struct {
-	Name, Value, Unit, Category, About string
+	Name, Value, Unit, Category, Description string
 	// Context determines who may change the parameter, and Type is the type of its values. Both use PostgreSQL's
 	// terms.
 	Context, Type string
@@ -192,7 +192,7 @@ type Setting struct {
 }
 
 // pgSettings computes pg_settings.
-func pgSettings(r *rows) {
+func pgSettings(r *rowEmitter) {
 	if r.Session.Settings == nil {
 		return
 	}
@@ -201,7 +201,7 @@ func pgSettings(r *rows) {
 		r.set("setting", text(s.Value))
 		r.set("unit", textOrNull(s.Unit))
 		r.set("category", text(s.Category))
-		r.set("short_desc", text(s.About))
+		r.set("short_desc", text(s.Description))
 		r.set("context", text(s.Context))
 		r.set("vartype", text(s.Type))
 		r.set("source", text(s.Source))
@@ -217,7 +217,7 @@ func pgSettings(r *rows) {
 		r.set("boot_val", text(s.Boot))
 		r.set("reset_val", text(s.Reset))
 		r.set("pending_restart", no)
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -244,13 +244,13 @@ type Activity struct {
 	// Transaction is the ID of the current or most recent transaction, as it appears in locks.
 	Transaction object.TransactionID `json:"transaction"`
 	// Building is the progress of the session's index or constraint build, or nil if none is running.
-	Building *Building `json:"building"`
+	Building *BuildProgress `json:"building"`
 	// Copying is the progress of the session's COPY, or the zero value if none is running.
-	Copying Copying `json:"copying,omitzero"`
+	Copying CopyProgress `json:"copying,omitzero"`
 }
 
 // BuildProgress is the progress of building an index, or validating a constraint, over existing rows.
-type Building struct {
+type BuildProgress struct {
 	Table    uint32 `json:"table"`
 	Index    uint32 `json:"index"`   // Table and Index are OIDs
 	Command  string `json:"command"` // for example, CREATE INDEX
@@ -259,7 +259,7 @@ type Building struct {
 }
 
 // CopyProgress is the progress of a COPY.
-type Copying struct {
+type CopyProgress struct {
 	Command string `json:"command"` // COPY FROM or COPY TO
 	Table   uint32 `json:"table"`   // the table's OID; 0 when copying a query
 	Bytes   int64  `json:"bytes"`
@@ -267,14 +267,14 @@ type Copying struct {
 }
 
 // setSessionColumns sets the pid, datid and datname columns, which identify a session.
-func (r *rows) ofSession(s *Activity) {
+func (r *rowEmitter) setSessionColumns(s *Activity) {
 	r.set("pid", integer(s.PID))
 	r.set("datid", integer(cmp.Or(s.DatabaseOID, catalog.Database)))
 	r.set("datname", text(s.Database))
 }
 
 // sessions returns the sessions of all nodes, ordered by process ID.
-func (r *rows) sessions() (list []Activity) {
+func (r *rowEmitter) sessions() (list []Activity) {
 	if r.Sessions != nil {
 		list, r.err = r.Sessions()
 	}
@@ -294,34 +294,34 @@ func Address(hostPort string) (addr, port datum.Datum) {
 }
 
 // pgStatSSL computes pg_stat_ssl.
-func pgStatSSL(r *rows) {
+func pgStatSSL(r *rowEmitter) {
 	for _, s := range r.sessions() {
 		r.set("pid", integer(s.PID))
-		if r.mayWatch(r.Role(s.User)) {
+		if r.mayMonitor(r.Role(s.User)) {
 			r.set("ssl", datum.NewBool(s.TLS != ""))
 			r.set("version", textOrNull(s.TLS))
 			r.set("cipher", textOrNull(s.Cipher))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgStatGSSAPI computes pg_stat_gssapi. No session uses GSSAPI.
-func pgStatGSSAPI(r *rows) {
+func pgStatGSSAPI(r *rowEmitter) {
 	for _, s := range r.sessions() {
 		r.set("pid", integer(s.PID))
 		r.set("gss_authenticated", no)
 		r.set("encrypted", no)
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgTimezoneNames computes pg_timezone_names.
-func pgTimezoneNames(r *rows) {
+func pgTimezoneNames(r *rowEmitter) {
 	if r.Now == nil {
 		return
 	}
@@ -333,14 +333,14 @@ func pgTimezoneNames(r *rows) {
 		r.set("abbrev", text(abbrev))
 		r.set("utc_offset", datum.NewInterval(datum.IntervalValue{Micros: int64(offset) * 1e6}))
 		r.set("is_dst", datum.NewBool(at.IsDST()))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgTimezoneAbbrevs computes pg_timezone_abbrevs.
-func pgTimezoneAbbrevs(r *rows) {
+func pgTimezoneAbbrevs(r *rowEmitter) {
 	if r.Now == nil {
 		return
 	}
@@ -348,21 +348,21 @@ func pgTimezoneAbbrevs(r *rows) {
 		r.set("abbrev", text(a.Name))
 		r.set("utc_offset", datum.NewInterval(datum.IntervalValue{Micros: a.Offset.Microseconds()}))
 		r.set("is_dst", datum.NewBool(a.Daylight))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgStatProgressCreateIndex computes pg_stat_progress_create_index.
-func pgStatProgressCreateIndex(r *rows) {
+func pgStatProgressCreateIndex(r *rowEmitter) {
 	for _, s := range r.sessions() {
 		b := s.Building
 		if b == nil {
 			continue
 		}
-		r.ofSession(&s)
-		if r.mayWatch(r.Role(s.User)) {
+		r.setSessionColumns(&s)
+		if r.mayMonitor(r.Role(s.User)) {
 			r.set("relid", integer(b.Table))
 			r.set("index_relid", integer(b.Index))
 			r.set("command", text(b.Command))
@@ -373,21 +373,21 @@ func pgStatProgressCreateIndex(r *rows) {
 				r.set(none, datum.NewInt(0))
 			}
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgStatProgressCopy computes pg_stat_progress_copy. Rows excluded by a WHERE clause are not counted.
-func pgStatProgressCopy(r *rows) {
+func pgStatProgressCopy(r *rowEmitter) {
 	for _, s := range r.sessions() {
 		c := &s.Copying
 		if c.Command == "" {
 			continue
 		}
-		r.ofSession(&s)
-		if r.mayWatch(r.Role(s.User)) {
+		r.setSessionColumns(&s)
+		if r.mayMonitor(r.Role(s.User)) {
 			r.set("relid", integer(c.Table))
 			r.set("command", text(c.Command))
 			r.set("type", text("PIPE"))
@@ -395,7 +395,7 @@ func pgStatProgressCopy(r *rows) {
 			r.set("bytes_total", integer(0))
 			r.set("tuples_processed", integer(c.Rows))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -403,30 +403,30 @@ func pgStatProgressCopy(r *rows) {
 
 // pgStatActivity computes pg_stat_activity. It shows the details of a session only if the current role may monitor
 // that session's role.
-func pgStatActivity(r *rows) {
+func pgStatActivity(r *rowEmitter) {
 	for _, s := range r.sessions() {
 		role := r.Role(s.User)
-		r.ofSession(&s)
+		r.setSessionColumns(&s)
 		r.set("usename", text(s.User))
 		if role != nil {
 			r.set("usesysid", integer(role.ID))
 		}
 		r.set("application_name", text(s.Application))
-		if r.mayWatch(role) {
+		if r.mayMonitor(role) {
 			addr, port := Address(s.Client)
 			r.set("client_addr", addr)
 			r.set("client_port", port)
-			r.set("backend_start", micros(s.Began))
-			r.set("xact_start", micros(s.InTransaction))
-			r.set("query_start", micros(s.QueryBegan))
-			r.set("state_change", micros(s.Changed))
+			r.set("backend_start", timestampOrNull(s.Began))
+			r.set("xact_start", timestampOrNull(s.InTransaction))
+			r.set("query_start", timestampOrNull(s.QueryBegan))
+			r.set("state_change", timestampOrNull(s.Changed))
 			r.set("state", text(s.State))
 			r.set("query", text(s.Query))
 			r.set("backend_type", text("client backend"))
 		} else {
 			r.set("query", text(hiddenQuery))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}

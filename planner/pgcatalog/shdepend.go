@@ -11,10 +11,10 @@ import (
 
 // pgShdepend computes pg_shdepend. For all databases, it lists the objects that depend on a role through ownership,
 // privileges or row security policies.
-func pgShdepend(r *rows) {
+func pgShdepend(r *rowEmitter) {
 	databaseOf := make(map[object.OID]object.OID) // schema OID to database OID
 	for _, d := range append(r.Databases(), &catalog.Definition{}) {
-		in := r.In(d.OID)
+		in := r.ForDatabase(d.OID)
 		for _, schema := range in.Schemas {
 			databaseOf[schema.ID] = in.DatabaseOID()
 		}
@@ -36,7 +36,7 @@ func pgShdepend(r *rows) {
 			r.set("refclassid", integer(d.onClass))
 			r.set("refobjid", integer(d.on))
 			r.set("deptype", text(d.kind))
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
@@ -51,7 +51,7 @@ func roleDependencies(e *catalog.Entry, t *catalog.Table) (list []dependency) {
 			list = append(list, dependency{class, oid, column, authRelation, uint32(role), 0, kind})
 		}
 	}
-	class, oid := classOf(e.Class), uint32(e.OID)
+	class, oid := catalogOIDOf(e.Class), uint32(e.OID)
 	add(class, oid, 0, "o", e.Owner)
 	add(class, oid, 0, "a", rolesIn(e.ACL, e.Owner)...)
 	if t == nil {
@@ -63,13 +63,13 @@ func roleDependencies(e *catalog.Entry, t *catalog.Table) (list []dependency) {
 		}
 	}
 	for i, p := range t.Security.Policies {
-		add(policyRelation, partOID(t, firstPolicy+part(i)), 0, "r", p.Roles...)
+		add(policyRelation, partOID(t, firstPolicy+tablePart(i)), 0, "r", p.Roles...)
 	}
 	return list
 }
 
 // rolesIn returns the grantees and grantors in acl, except for the owner.
-func rolesIn(acl privilege.List, owner object.RoleID) (roles []object.RoleID) {
+func rolesIn(acl privilege.ACL, owner object.RoleID) (roles []object.RoleID) {
 	for _, it := range acl {
 		roles = append(roles, it.Grantee, it.Grantor)
 	}

@@ -18,7 +18,7 @@ import (
 
 // Source is the input from which the system relations are computed: one catalog snapshot, as seen by one session.
 type Source struct {
-	*Index
+	*SnapshotIndex
 	Session
 }
 
@@ -45,7 +45,7 @@ type Session struct {
 	// Cursors and Prepared return the session's cursors and prepared statements, for pg_cursors and
 	// pg_prepared_statements.
 	Cursors  func() []Cursor
-	Prepared func() []Prepared
+	Prepared func() []PreparedStatement
 	// Size returns the number of rows in a table and their size in bytes, as reported by the partitions. It is nil
 	// if sizes are not available.
 	Size func(object.TableID) (objects, bytes int64, err error)
@@ -57,15 +57,15 @@ type Session struct {
 	LastValue func(sequence object.OID) (datum.Datum, error)
 	// Sessions returns the sessions of all nodes, for pg_stat_activity. AdvisoryLocks returns the advisory locks,
 	// for pg_locks.
-	Sessions func() ([]Activity, error)
-	Locks    func() ([]advisory.Entry, error)
+	Sessions      func() ([]Activity, error)
+	AdvisoryLocks func() ([]advisory.LockInfo, error)
 	// LockState returns the table and row locks. It is nil if they are not available.
-	Contention func() (Contention, error)
+	LockState func() (LockState, error)
 	// Deparse pretty-prints the query of a view as PostgreSQL does, and returns false if it cannot. It is nil if
 	// pretty-printing is not available.
 	Deparse func(view *catalog.Table) (query string, ok bool)
 	// Placements selects the tables whose placement the session sees. If it is nil, ExplicitPlacements applies.
-	Placements func() Placements
+	Placements func() PlacementVisibility
 	// Now returns the time for which pg_timezone_names and pg_timezone_abbrevs are computed. If it is nil, both are
 	// empty.
 	Now func() time.Time
@@ -74,12 +74,12 @@ type Session struct {
 }
 
 // SnapshotIndex looks up the objects of a catalog snapshot by OID and by name.
-type Index struct {
+type SnapshotIndex struct {
 	*catalog.Snapshot
 	once         sync.Once
-	classes      []*class // in OID order
-	byOID        map[uint32]*class
-	byName       map[catalog.Name]*class
+	classes      []*classRow // in OID order
+	byOID        map[uint32]*classRow
+	byName       map[catalog.QualifiedName]*classRow
 	byPart       map[uint32]*catalog.Table // keyed by partOID(table, 0)
 	byConstraint map[uint32]*catalog.Table
 	// dependents maps the OID of an object to the tables that depend on it, directly or through one of their parts.
@@ -88,20 +88,20 @@ type Index struct {
 }
 
 // SnapshotIndexCache caches the SnapshotIndex of the most recently requested snapshot.
-type Indexes struct{ newest atomic.Pointer[Index] }
+type SnapshotIndexCache struct{ newest atomic.Pointer[SnapshotIndex] }
 
 // Of returns the index for a snapshot.
-func (x *Indexes) Of(s *catalog.Snapshot) *Index {
+func (x *SnapshotIndexCache) Of(s *catalog.Snapshot) *SnapshotIndex {
 	if newest := x.newest.Load(); newest != nil && newest.Snapshot == s {
 		return newest
 	}
-	fresh := &Index{Snapshot: s}
+	fresh := &SnapshotIndex{Snapshot: s}
 	x.newest.Store(fresh)
 	return fresh
 }
 
 // classRow is a row of pg_class: a table, view, index, sequence or system relation.
-type class struct {
+type classRow struct {
 	oid        uint32
 	schema     object.OID
 	name       string
@@ -109,7 +109,7 @@ type class struct {
 	table      *catalog.Table      // the table or view itself, or an index's table; otherwise nil
 	index      *catalog.Index      // set for indexes, except for the primary key's index
 	definition *catalog.Definition // set for sequences
-	system     *relation
+	system     *systemRelation
 }
 
 // The kinds of relations, as in pg_class.relkind.
@@ -123,20 +123,20 @@ const (
 
 // tablePart identifies an object that belongs to a table but has no OID in ssmr's catalog, such as a check
 // constraint.
-type part uint32
+type tablePart uint32
 
 // The parts of a table. Check constraints, column defaults and row security policies are numbered by their position
 // in the table, starting at firstCheck, firstDefault and firstPolicy.
 const (
-	keyIndex part = iota
+	keyIndex tablePart = iota
 	keyConstraint
 	viewRule
 	rowType
-	firstCheck part = 16
+	firstCheck tablePart = 16
 	// firstDefault leaves room for as many check constraints as a table can reasonably have.
-	firstDefault part = 2048
+	firstDefault tablePart = 2048
 	// firstPolicy leaves room for the defaults of the maximum number of columns.
-	firstPolicy part = 3700
+	firstPolicy tablePart = 3700
 )
 
 // partBits is the number of bits that a tablePart occupies in an OID.
@@ -145,18 +145,18 @@ const partBits = 12
 // partOID derives the OID of a table part from the table's OID. The result is at least 2^30, a range that is never
 // assigned to other objects. Tables whose OIDs differ by a multiple of 2^18 get the same part OIDs, which affects
 // only lookups by those OIDs.
-func partOID(t *catalog.Table, p part) uint32 { return p.of(uint32(t.OID)) }
+func partOID(t *catalog.Table, p tablePart) uint32 { return p.of(uint32(t.OID)) }
 
 // of is like partOID, but takes the OID of the relation.
-func (p part) of(class uint32) uint32 { return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1) }
+func (p tablePart) of(class uint32) uint32 { return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1) }
 
 // build builds the index on first use.
-func (x *Index) build() {
+func (x *SnapshotIndex) build() {
 	x.once.Do(func() {
 		for _, r := range relations().all {
 			schema := x.Schema(r.Schema)
 			if schema != nil {
-				x.classes = append(x.classes, &class{oid: r.oid, schema: schema.ID, name: r.Name, kind: r.kind, system: r})
+				x.classes = append(x.classes, &classRow{oid: r.oid, schema: schema.ID, name: r.Name, kind: r.kind, system: r})
 			}
 		}
 		own := make(map[object.OID]bool, len(x.Schemas)) // the schemas of the current database
@@ -173,63 +173,63 @@ func (x *Index) build() {
 				x.byConstraint[oid] = t
 			}
 			kind := map[string]byte{"table": tableKind, "view": viewKind, "materialized view": matviewKind}[t.Kind()]
-			x.classes = append(x.classes, &class{oid: uint32(t.OID), schema: t.Schema, name: t.Name, kind: kind, table: t})
+			x.classes = append(x.classes, &classRow{oid: uint32(t.OID), schema: t.Schema, name: t.Name, kind: kind, table: t})
 			if !t.HiddenKey() {
-				x.classes = append(x.classes, &class{oid: partOID(t, keyIndex), schema: t.Schema, name: t.KeyName, kind: indexKind, table: t})
+				x.classes = append(x.classes, &classRow{oid: partOID(t, keyIndex), schema: t.Schema, name: t.KeyName, kind: indexKind, table: t})
 			}
 			for i := range t.Indexes {
 				ix := &t.Indexes[i]
-				x.classes = append(x.classes, &class{oid: uint32(ix.OID), schema: t.Schema, name: ix.Name, kind: indexKind, table: t, index: ix})
+				x.classes = append(x.classes, &classRow{oid: uint32(ix.OID), schema: t.Schema, name: ix.Name, kind: indexKind, table: t, index: ix})
 			}
 		}
 		for _, d := range x.Definitions {
 			if d.Sequence != nil && own[d.Schema] {
-				x.classes = append(x.classes, &class{oid: uint32(d.OID), schema: d.Schema, name: d.Name, kind: sequenceKind, definition: d})
+				x.classes = append(x.classes, &classRow{oid: uint32(d.OID), schema: d.Schema, name: d.Name, kind: sequenceKind, definition: d})
 			}
 		}
-		slices.SortFunc(x.classes, func(a, b *class) int { return cmp.Compare(a.oid, b.oid) })
-		x.byOID, x.byName = make(map[uint32]*class, len(x.classes)), make(map[catalog.Name]*class, len(x.classes))
+		slices.SortFunc(x.classes, func(a, b *classRow) int { return cmp.Compare(a.oid, b.oid) })
+		x.byOID, x.byName = make(map[uint32]*classRow, len(x.classes)), make(map[catalog.QualifiedName]*classRow, len(x.classes))
 		for _, c := range x.classes {
 			x.byOID[c.oid] = c
-			x.byName[catalog.Name{Schema: c.schema, Name: c.name}] = c
+			x.byName[catalog.QualifiedName{Schema: c.schema, Name: c.name}] = c
 		}
 	})
 }
 
 // class returns the relation with the given OID, or nil if there is none.
-func (x *Index) class(oid uint32) *class {
+func (x *SnapshotIndex) class(oid uint32) *classRow {
 	x.build()
 	return x.byOID[oid]
 }
 
 // tableOfPart returns the table that a part OID belongs to, or nil if there is none.
-func (x *Index) tableOfPart(oid uint32) *catalog.Table {
+func (x *SnapshotIndex) tableOfPart(oid uint32) *catalog.Table {
 	x.build()
 	return x.byPart[oid&^(1<<partBits-1)]
 }
 
 // tableOfConstraint returns the table that has the given constraint, or nil if there is none.
-func (x *Index) tableOfConstraint(oid uint32) *catalog.Table {
+func (x *SnapshotIndex) tableOfConstraint(oid uint32) *catalog.Table {
 	x.build()
 	return x.byConstraint[oid]
 }
 
 // classNamed returns the relation with the given schema and name, or nil if there is none.
-func (x *Index) classNamed(n catalog.Name) *class {
+func (x *SnapshotIndex) classNamed(n catalog.QualifiedName) *classRow {
 	x.build()
 	return x.byName[n]
 }
 
 // classesOf returns all relations. If the query has an equality filter on column, it returns only the relation with
 // that OID.
-func (r *rows) classesOf(column string) []*class {
+func (r *rowEmitter) classesOf(column string) []*classRow {
 	r.build()
-	oid, ok := r.wanted(column)
+	oid, ok := r.filterValue(column)
 	if !ok {
 		return r.classes
 	}
 	if c := r.byOID[oid]; c != nil {
-		return []*class{c}
+		return []*classRow{c}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // pgStats computes the view pg_stats from this node's statistics, for the columns that the session may read.
-func pgStats(r *rows) {
+func pgStats(r *rowEmitter) {
 	for _, c := range r.classesOf("") {
 		if c.table == nil || c.kind != tableKind && c.kind != matviewKind || r.Statistics == nil || !r.Actor.MayRead(c.table) {
 			continue
@@ -25,14 +25,14 @@ func pgStats(r *rows) {
 			r.set("attname", text(column.Name))
 			r.set("inherited", no)
 			r.columnStatistics(column.Type, &known.Columns[i], known.Count)
-			if !r.pass() {
+			if !r.emit() {
 				return
 			}
 		}
 	}
 }
 
-func (r *rows) columnStatistics(t datum.Type, c *statistics.Column, count float64) {
+func (r *rowEmitter) columnStatistics(t datum.Type, c *statistics.Column, count float64) {
 	r.set("null_frac", datum.NewFloat(float64(float32(c.Nulls))))
 	width := int(t.Len())
 	if width <= 0 { // PostgreSQL includes the length byte
@@ -68,7 +68,7 @@ func arrayText(t datum.Type, values []datum.Datum) datum.Datum {
 }
 
 // tableStatistics sets reltuples to the table's row count at the time it was last sampled.
-func (r *rows) tableStatistics(c *class) {
+func (r *rowEmitter) tableStatistics(c *classRow) {
 	if r.Statistics == nil {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // views returns the user-defined views of the given pg_class.relkind.
-func (r *rows) views(kind byte) (list []*class) {
+func (r *rowEmitter) views(kind byte) (list []*classRow) {
 	for _, c := range r.classesOf("") {
 		if c.kind == kind && c.table != nil {
 			list = append(list, c)
@@ -25,15 +25,15 @@ func (s *Source) viewDefinition(t *catalog.Table) string {
 	return " " + strings.TrimSpace(t.View.Definition(s.Snapshot, s, expr.QuoteIdent)) + ";"
 }
 
-// TableName implements catalog.Namer.
+// TableName implements catalog.NameFormatter.
 func (s *Source) TableName(t *catalog.Table) string {
 	return s.qualified(t.Schema, t.Name, s.visible(s.class(uint32(t.OID))))
 }
 
-// ClassName implements catalog.Namer.
+// ClassName implements catalog.NameFormatter.
 func (s *Source) ClassName(id object.OID) string { return s.className(uint32(id)) }
 
-// TypeName implements catalog.Namer.
+// TypeName implements catalog.NameFormatter.
 func (s *Source) TypeName(d *catalog.Definition) string {
 	return s.qualified(d.Schema, d.Name, s.typeVisible(d))
 }
@@ -96,20 +96,20 @@ func viewOptions(v *catalog.View) datum.Datum {
 }
 
 // pgViews computes pg_views.
-func pgViews(r *rows) {
+func pgViews(r *rowEmitter) {
 	for _, c := range r.views(viewKind) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("viewname", text(c.name))
 		r.set("viewowner", text(r.roleName(r.ownerOf(c))))
 		r.set("definition", text(r.viewDefinition(c.table)))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgMatviews computes pg_matviews.
-func pgMatviews(r *rows) {
+func pgMatviews(r *rowEmitter) {
 	for _, c := range r.views(matviewKind) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("matviewname", text(c.name))
@@ -117,14 +117,14 @@ func pgMatviews(r *rows) {
 		r.set("hasindexes", datum.NewBool(len(c.table.Indexes) > 0))
 		r.set("ispopulated", datum.NewBool(c.table.View.Populated))
 		r.set("definition", text(r.viewDefinition(c.table)))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // pgRewrite computes pg_rewrite, which has one _RETURN rule for the query of each view.
-func pgRewrite(r *rows) {
+func pgRewrite(r *rowEmitter) {
 	for _, c := range r.classesOf("ev_class") {
 		if c.kind != viewKind && c.kind != matviewKind {
 			continue
@@ -136,7 +136,7 @@ func pgRewrite(r *rows) {
 		r.set("ev_enabled", text("O"))
 		r.set("is_instead", yes)
 		r.set("ev_qual", text("<>"))
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
@@ -158,25 +158,25 @@ func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 		if len(n.Used) == 0 {
 			list = append(list, dependency{rewriteRelation, rule, 0, classRelation, uint32(n.Table), 0, "n"})
 		}
-		if of := s.TableByOID(n.Table); n.Keyed && of != nil && of.DeclaredKey() != nil { // so that a dump creates the view after the key
+		if of := s.TableByOID(n.Table); n.GroupedByKey && of != nil && of.DeclaredKey() != nil { // so that a dump creates the view after the key
 			key := partOID(of, keyConstraint)
-			if x := of.AddedKey(); x != nil {
+			if x := of.PrimaryKeyIndex(); x != nil {
 				key = constraintOID(x)
 			}
 			list = append(list, dependency{rewriteRelation, rule, 0, constraintRelation, key, 0, "n"})
 		}
-		list = append(list, onColumns(rewriteRelation, rule, uint32(n.Table), n.Used, "n")...)
+		list = append(list, columnDependencies(rewriteRelation, rule, uint32(n.Table), n.Used, "n")...)
 	}
 	return list
 }
 
 // infoViews computes information_schema.views. Only the owner of a view sees its definition.
-func infoViews(r *rows) {
-	for _, c := range r.known(viewKind) {
+func infoViews(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(viewKind) {
 		if c.table == nil {
 			continue
 		}
-		r.ofClass("table", c)
+		r.setRelationName("table", c)
 		if r.owns(c) {
 			r.set("view_definition", text(r.viewDefinition(c.table)))
 		}
@@ -186,15 +186,15 @@ func infoViews(r *rows) {
 		for _, column := range [...]string{"is_trigger_updatable", "is_trigger_deletable", "is_trigger_insertable_into"} {
 			r.set(column, yesOrNo(false))
 		}
-		if !r.pass() {
+		if !r.emit() {
 			return
 		}
 	}
 }
 
 // infoViewTableUsage computes information_schema.view_table_usage for the tables that the current role owns.
-func infoViewTableUsage(r *rows) {
-	for _, c := range r.known(viewKind) {
+func infoViewTableUsage(r *rowEmitter) {
+	for _, c := range r.accessibleRelations(viewKind) {
 		if c.table == nil {
 			continue
 		}
@@ -203,9 +203,9 @@ func infoViewTableUsage(r *rows) {
 			if table == nil || !r.owns(table) {
 				continue
 			}
-			r.inSchema("view", r.SchemaName(c.schema), c.name)
-			r.ofClass("table", table)
-			if !r.pass() {
+			r.setQualifiedName("view", r.SchemaName(c.schema), c.name)
+			r.setRelationName("table", table)
+			if !r.emit() {
 				return
 			}
 		}
@@ -213,6 +213,6 @@ func infoViewTableUsage(r *rows) {
 }
 
 // writable reports whether a table or view accepts INSERT, UPDATE and DELETE.
-func (c *class) writable() bool {
+func (c *classRow) writable() bool {
 	return c.kind == tableKind && c.table != nil || c.kind == viewKind && c.table != nil && c.table.View.Writable != nil
 }

@@ -20,7 +20,7 @@ type Access struct {
 	Alias string // the table's alias in the statement, if any
 	// Alternatives are ORed together, so no object matches if the list is empty. If All is set, every object may
 	// match and Alternatives is empty.
-	Alternatives []Alternative
+	Alternatives []KeyCondition
 	All          bool
 	// Entries, if not nil, finds the objects through the global index Index. It is used if the primary key does not
 	// restrict them. Entries.Table describes the table as if the index were its primary key.
@@ -30,22 +30,22 @@ type Access struct {
 	// or the primary key.
 	Or []*Access
 	// Lookup, if not nil, lets partitions find the objects through a local index.
-	Lookup *Lookup
+	Lookup *IndexLookup
 	// Optional lists conditions that narrow the key ranges for some parameter values. The filter checks the same
 	// conditions.
-	Optional []Optional
+	Optional []OptionalCondition
 }
 
 // OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". Only Keys can match, except when the
 // parameters make Unless true.
-type Optional struct {
+type OptionalCondition struct {
 	Unless expr.Expr
 	Keys   *Access
 }
 
 // KeyCondition is a conjunction of conditions on the key columns: lists of values for the leading columns, and a
 // range for the next column.
-type Alternative struct {
+type KeyCondition struct {
 	// Prefix holds the possible values of the leading key columns. If it covers the whole key, the condition
 	// selects individual objects.
 	Prefix []KeyValues
@@ -71,7 +71,7 @@ type KeyValues struct {
 
 // ResolvedKeys is the result of evaluating an Access with one execution's parameters: either object ids or key
 // ranges. If both are empty, no object matches.
-type Objects struct {
+type ResolvedKeys struct {
 	// IDs is in ascending order and has no duplicates.
 	IDs []object.ID
 	// Spans are disjoint and in ascending order. If there are any, IDs is empty, and a single object is represented
@@ -84,7 +84,7 @@ type Objects struct {
 
 // IsPointLookup reports whether the access selects objects only by their full keys, so that Resolve never returns
 // ranges.
-func (a *Access) Keys() bool {
+func (a *Access) IsPointLookup() bool {
 	if a.All {
 		return false
 	}
@@ -97,8 +97,8 @@ func (a *Access) Keys() bool {
 }
 
 // IsSingleKey reports whether the access selects at most one object, by its full key.
-func (a *Access) Single() bool {
-	if a.All || !a.Keys() || len(a.Alternatives) > 1 {
+func (a *Access) IsSingleKey() bool {
+	if a.All || !a.IsPointLookup() || len(a.Alternatives) > 1 {
 		return false
 	}
 	for i := range a.Alternatives {
@@ -116,22 +116,22 @@ const MaxObjects = 1 << 20
 
 // Resolve computes the ids or key ranges for the parameters in env. It fails if an expression fails, or with
 // SQLSTATE 54000 if there are more than MaxObjects.
-func (a *Access) Resolve(env *expr.Env) (Objects, error) {
+func (a *Access) Resolve(env *expr.Env) (ResolvedKeys, error) {
 	if a.All {
-		return Objects{Spans: a.narrow(env, []command.Span{command.TableSpan(a.Table.ID)})}, nil
+		return ResolvedKeys{Spans: a.narrow(env, []command.Span{command.TableSpan(a.Table.ID)})}, nil
 	}
-	if len(a.Alternatives) == 1 && a.Single() && a.Alternatives[0].free() {
-		return a.one(env, &a.Alternatives[0])
+	if len(a.Alternatives) == 1 && a.IsSingleKey() && a.Alternatives[0].prefixUnbounded() {
+		return a.resolveSingleKey(env, &a.Alternatives[0])
 	}
-	r := resolver{table: a.Table, env: env}
+	r := keyResolver{table: a.Table, env: env}
 	for i := range a.Alternatives {
 		if err := r.alternative(&a.Alternatives[i]); err != nil {
-			return Objects{}, err
+			return ResolvedKeys{}, err
 		}
 	}
 	o, err := r.objects()
 	if err != nil {
-		return Objects{}, err
+		return ResolvedKeys{}, err
 	}
 	o.Spans = a.narrow(env, o.Spans)
 	o.Home = len(o.Spans) > 0 && a.SinglePartition()
@@ -152,7 +152,7 @@ func (a *Access) narrow(env *expr.Env, spans []command.Span) []command.Span {
 }
 
 // asSpans returns the ranges, plus a one-object range for each id.
-func (o Objects) asSpans() []command.Span {
+func (o ResolvedKeys) asSpans() []command.Span {
 	for _, id := range o.IDs {
 		o.Spans = append(o.Spans, command.Span{Start: id, End: id + "\x00"})
 	}
@@ -203,9 +203,9 @@ func (a *Access) FixedColumns() int {
 }
 
 // prefixUnbounded reports whether no column of Prefix is also restricted by a range.
-func (alt *Alternative) free() bool {
+func (alt *KeyCondition) prefixUnbounded() bool {
 	for i := range alt.Prefix {
-		if !alt.Prefix[i].Range.open() {
+		if !alt.Prefix[i].Range.unbounded() {
 			return false
 		}
 	}
@@ -213,25 +213,25 @@ func (alt *Alternative) free() bool {
 }
 
 // resolveSingleKey is the fast path of Resolve for one object with a full key.
-func (a *Access) one(env *expr.Env, alt *Alternative) (Objects, error) {
+func (a *Access) resolveSingleKey(env *expr.Env, alt *KeyCondition) (ResolvedKeys, error) {
 	var room [64]byte
 	key := appendTable(room[:0], a.Table.ID)
 	for i := range alt.Prefix {
 		v := &alt.Prefix[i]
 		d, err := v.Exprs[0].Eval(env)
 		if err != nil {
-			return Objects{}, err
+			return ResolvedKeys{}, err
 		}
 		t := a.Table.Columns[a.Table.PrimaryKey[i]].Type
-		d, ok := exact(d, t)
+		d, ok := convertExact(d, t)
 		if !ok {
-			return Objects{}, nil
+			return ResolvedKeys{}, nil
 		}
 		if key, err = datum.AppendKey(key, d, t); err != nil {
-			return Objects{}, err
+			return ResolvedKeys{}, err
 		}
 	}
-	return Objects{IDs: []object.ID{object.ID(key)}}, nil
+	return ResolvedKeys{IDs: []object.ID{object.ID(key)}}, nil
 }
 
 func appendTable(dst []byte, t object.TableID) []byte {
@@ -239,28 +239,28 @@ func appendTable(dst []byte, t object.TableID) []byte {
 }
 
 // keyResolver collects the ids and ranges of an Access.
-type resolver struct {
-	table *catalog.Table
-	env   *expr.Env
-	ids   []object.ID
-	spans []command.Span
-	made  int64 // bytes of keys whose memory has not been reserved yet
+type keyResolver struct {
+	table          *catalog.Table
+	env            *expr.Env
+	ids            []object.ID
+	spans          []command.Span
+	unchargedBytes int64 // bytes of keys whose memory has not been reserved yet
 }
 
 // chargeBatchBytes is how many bytes of keys are built between two memory reservations.
-const askedAtOnce = 1 << 20
+const chargeBatchBytes = 1 << 20
 
 // count accounts for the work and memory of one key or key part. A long value may be repeated in every key.
-func (r *resolver) count(bytes int) error {
-	if r.made += int64(bytes); r.made < askedAtOnce {
+func (r *keyResolver) count(bytes int) error {
+	if r.unchargedBytes += int64(bytes); r.unchargedBytes < chargeBatchBytes {
 		return r.env.Spend(keyWork)
 	}
-	made := r.made
-	r.made = 0
-	return r.env.Copies(2, made) // each key is copied again into an id
+	made := r.unchargedBytes
+	r.unchargedBytes = 0
+	return r.env.ChargeCopies(2, made) // each key is copied again into an id
 }
 
-func (r *resolver) alternative(a *Alternative) error {
+func (r *keyResolver) alternative(a *KeyCondition) error {
 	prefixes, err := r.prefixes(a)
 	if err != nil {
 		return err
@@ -280,7 +280,7 @@ func (r *resolver) alternative(a *Alternative) error {
 		}
 		return nil
 	}
-	lower, upper, err := a.Range.edges(r.env, r.keyType(len(a.Prefix)))
+	lower, upper, err := a.Range.boundaries(r.env, r.keyType(len(a.Prefix)))
 	if err != nil || lower.compare(upper) >= 0 {
 		return err
 	}
@@ -294,7 +294,7 @@ func (r *resolver) alternative(a *Alternative) error {
 }
 
 // prefixes returns the id prefixes that a key condition selects.
-func (r *resolver) prefixes(a *Alternative) ([][]byte, error) {
+func (r *keyResolver) prefixes(a *KeyCondition) ([][]byte, error) {
 	prefixes := [][]byte{appendTable(nil, r.table.ID)}
 	if a.Paired {
 		return r.paired(a, prefixes[0])
@@ -315,7 +315,7 @@ func (r *resolver) prefixes(a *Alternative) ([][]byte, error) {
 }
 
 // paired returns the id prefixes of a Paired condition, by zipping its arrays.
-func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
+func (r *keyResolver) paired(a *KeyCondition, table []byte) ([][]byte, error) {
 	var prefixes [][]byte // a nil element is a key that cannot match
 	for i := range a.Prefix {
 		v := &a.Prefix[i]
@@ -348,13 +348,13 @@ func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
 	return slices.DeleteFunc(prefixes, func(p []byte) bool { return p == nil }), nil
 }
 
-func (r *resolver) keyType(i int) datum.Type { return r.table.Columns[r.table.PrimaryKey[i]].Type }
+func (r *keyResolver) keyType(i int) datum.Type { return r.table.Columns[r.table.PrimaryKey[i]].Type }
 
 // keyWork is the cost of one key in the units of expr.Env.Spend. There may be up to MaxObjects keys.
 const keyWork = 64
 
 // extend returns every combination of a prefix followed by a value.
-func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
+func (r *keyResolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 	out, err := turns.Grow[[]byte](r.env.Interrupt, nil, len(prefixes)*len(values))
 	if err != nil {
 		return nil, err
@@ -372,7 +372,7 @@ func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 
 // keys evaluates a column's possible values and encodes them as key parts. It omits values that the column cannot
 // have.
-func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
+func (r *keyResolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 	out := make([][]byte, 0, len(v.Exprs))
 	var ended error
 	err := r.each(v, t, func(key []byte, ok bool) {
@@ -387,8 +387,8 @@ func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 
 // each evaluates a column's possible values in order and passes each to f, encoded as a key part. It calls f(nil,
 // false) for a value that the column cannot have.
-func (r *resolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool)) error {
-	lower, upper, err := v.Range.edges(r.env, t)
+func (r *keyResolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool)) error {
+	lower, upper, err := v.Range.boundaries(r.env, t)
 	if err != nil {
 		return err
 	}
@@ -396,13 +396,13 @@ func (r *resolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool))
 		if err := r.count(int(datum.TupleBytes([]datum.Datum{d}))); err != nil {
 			return err
 		}
-		d, ok := exact(d, t)
+		d, ok := convertExact(d, t)
 		if !ok && !v.Null {
 			f(nil, false)
 			return nil
 		}
 		key, err := datum.AppendKey(nil, d, t)
-		if e := (edge{key: key}); lower.compare(e) > 0 || e.compare(upper) >= 0 {
+		if e := (keyBoundary{key: key}); lower.compare(e) > 0 || e.compare(upper) >= 0 {
 			f(nil, false)
 			return err
 		}
@@ -434,15 +434,15 @@ func (r *resolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool))
 }
 
 // objects sorts the collected ids and ranges, removes duplicates and merges overlaps.
-func (r *resolver) objects() (o Objects, err error) {
+func (r *keyResolver) objects() (o ResolvedKeys, err error) {
 	if r.ids, err = expr.Sort(r.env, r.ids, cmp.Compare[object.ID]); err != nil {
 		return o, err
 	}
 	r.ids = slices.Compact(r.ids)
 	if len(r.spans) == 0 {
-		return Objects{IDs: r.ids}, nil
+		return ResolvedKeys{IDs: r.ids}, nil
 	}
-	r.spans = Objects{IDs: r.ids, Spans: r.spans}.asSpans()
+	r.spans = ResolvedKeys{IDs: r.ids, Spans: r.spans}.asSpans()
 	if r.spans, err = expr.Sort(r.env, r.spans, func(a, b command.Span) int { return cmp.Compare(a.Start, b.Start) }); err != nil {
 		return o, err
 	}
@@ -455,5 +455,5 @@ func (r *resolver) objects() (o Objects, err error) {
 			last.End = s.End
 		}
 	}
-	return Objects{Spans: merged}, nil
+	return ResolvedKeys{Spans: merged}, nil
 }

@@ -28,7 +28,7 @@ func TestCeiling(t *testing.T) {
 		in   datum.Datum
 		t    datum.Type
 		want int64
-		how  closeness
+		how  conversionResult
 	}{
 		{datum.NewInt(5), datum.Int2, 5, isExact},
 		{datum.NewInt(math.MaxInt16 + 1), datum.Int2, 0, aboveAll},
@@ -81,7 +81,7 @@ func TestResolveBounds(t *testing.T) {
 	table := keyTable()
 	table.Columns[1].Type = datum.Int4
 	array := expr.NewConst(datum.NewArray(datum.Int4, elems), datum.Int4Array)
-	a := &Access{Table: table, Alternatives: []Alternative{{Prefix: []KeyValues{
+	a := &Access{Table: table, Alternatives: []KeyCondition{{Prefix: []KeyValues{
 		{Array: array, Type: datum.Int4}, {Array: array, Type: datum.Int4}}}}}
 	if _, err := a.Resolve(&expr.Env{}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.ProgramLimitExceeded {
 		t.Errorf("4,000,000 keys: %v", err)
@@ -118,7 +118,7 @@ func TestResolveKeysAndRanges(t *testing.T) {
 		return KeyValues{Exprs: []expr.Expr{expr.NewConst(datum.NewInt(v), datum.Int4)}, Type: datum.Int4}
 	}
 	b := KeyValues{Exprs: []expr.Expr{expr.NewConst(datum.NewText("k"), datum.Text)}, Type: datum.Text}
-	a := &Access{Table: table, Alternatives: []Alternative{
+	a := &Access{Table: table, Alternatives: []KeyCondition{
 		{Prefix: []KeyValues{one(1)}}, {Prefix: []KeyValues{one(1), b}}, {Prefix: []KeyValues{one(2), b}}, {Prefix: []KeyValues{one(2), b}}}}
 	o, err := a.Resolve(&expr.Env{})
 	if err != nil || len(o.IDs) != 0 || len(o.Spans) != 2 {
@@ -128,7 +128,7 @@ func TestResolveKeysAndRanges(t *testing.T) {
 	if o.Spans[1].Start != id || o.Spans[1].End != id+"\x00" {
 		t.Errorf("the span of one object is %x", o.Spans[1])
 	}
-	if a.Keys() || a.Single() {
+	if a.IsPointLookup() || a.IsSingleKey() {
 		t.Error("an access with ranges is not one by keys")
 	}
 }
@@ -140,12 +140,12 @@ func TestResolvePairs(t *testing.T) {
 	array := func(elem, array datum.Type, values ...datum.Datum) KeyValues {
 		return KeyValues{Array: expr.NewConst(datum.NewArray(elem, values), array), Type: elem}
 	}
-	a := &Access{Table: table, Alternatives: []Alternative{{Paired: true, Prefix: []KeyValues{
+	a := &Access{Table: table, Alternatives: []KeyCondition{{Paired: true, Prefix: []KeyValues{
 		array(datum.Int8, datum.Int8Array, datum.NewInt(2), datum.NewInt(1), datum.NewInt(1), datum.NewInt(1<<40), datum.Null),
 		array(datum.Text, datum.TextArray, datum.NewText("x"), datum.NewText("y"), datum.Null, datum.NewText("z"), datum.NewText("z")),
 	}}}}
 	o, err := a.Resolve(&expr.Env{})
-	if err != nil || !a.Keys() {
+	if err != nil || !a.IsPointLookup() {
 		t.Fatal(err)
 	}
 	var want []object.ID
@@ -168,7 +168,7 @@ func TestResolvePairs(t *testing.T) {
 // BenchmarkResolvePoint is what a point read pays to find its key.
 func BenchmarkResolvePoint(b *testing.B) {
 	table := &catalog.Table{ID: 7, PrimaryKey: []int{0}, Columns: []catalog.Column{{Name: "a", Type: datum.Int8}}}
-	a := &Access{Table: table, Alternatives: []Alternative{{Prefix: []KeyValues{
+	a := &Access{Table: table, Alternatives: []KeyCondition{{Prefix: []KeyValues{
 		{Exprs: []expr.Expr{expr.NewParam(0, datum.Int8)}, Type: datum.Int8}}}}}
 	env := &expr.Env{Params: []datum.Datum{datum.NewInt(42)}}
 	b.ReportAllocs()
@@ -192,20 +192,20 @@ func TestSinglePartition(t *testing.T) {
 		a      Access
 		want   bool
 	}{
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}}}, true},
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one, two}}}}, true},
-		{[]int{1}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}}}, false},
-		{[]int{1}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{two, one}}}}, false},
-		{[]int{1, 0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one, one}}}}, true},
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{two}}}}, false},
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{array}}}}, false},
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{other}}}}, false},
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{one, other}}}}, true},
-		{[]int{1}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one, one}}, {Prefix: []KeyValues{one, other}}}}, false},
-		{[]int{0}, Access{Alternatives: []Alternative{{}}}, false},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one}}}}, true},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one, two}}}}, true},
+		{[]int{1}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one}}}}, false},
+		{[]int{1}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{two, one}}}}, false},
+		{[]int{1, 0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one, one}}}}, true},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{two}}}}, false},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{array}}}}, false},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{other}}}}, false},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{one, other}}}}, true},
+		{[]int{1}, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one, one}}, {Prefix: []KeyValues{one, other}}}}, false},
+		{[]int{0}, Access{Alternatives: []KeyCondition{{}}}, false},
 		{[]int{0}, Access{All: true}, false},
 		{[]int{0}, Access{}, false},
-		{nil, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}}}, false},
+		{nil, Access{Alternatives: []KeyCondition{{Prefix: []KeyValues{one}}}}, false},
 	} {
 		table.Placement.Static, table.Placement.Columns = true, c.placed
 		c.a.Table = &table
@@ -246,11 +246,11 @@ func TestResolveHeedsCancel(t *testing.T) {
 	for i := range texts {
 		texts[i] = expr.NewConst(datum.NewText(string(rune('a'+i))), datum.Text)
 	}
-	for what, a := range map[string]Alternative{
+	for what, a := range map[string]KeyCondition{
 		"keys that no object has": {Prefix: []KeyValues{{Exprs: out, Type: datum.Int8}}},
 		"pairs of values":         {Prefix: []KeyValues{{Exprs: in, Type: datum.Int4}, {Exprs: texts, Type: datum.Text}}},
 	} {
-		r := resolver{table: keyTable(), env: &expr.Env{Interrupt: &interrupted{Context: t.Context(), n: 100}}}
+		r := keyResolver{table: keyTable(), env: &expr.Env{Interrupt: &interrupted{Context: t.Context(), n: 100}}}
 		if _, err := r.prefixes(&a); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", what, err)
 		}

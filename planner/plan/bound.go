@@ -15,7 +15,7 @@ type Bound struct {
 	Inclusive bool
 	// Pattern, if set, means that Expr is a text pattern. The bound then encloses all strings that start with the
 	// pattern's literal prefix.
-	Pattern Pattern
+	Pattern PatternKind
 	// NotNull makes this the upper bound of all non-NULL values. Expr is then nil.
 	NotNull bool
 }
@@ -23,21 +23,21 @@ type Bound struct {
 // Range is the set of column values that satisfy all of its bounds. Without bounds it includes all values.
 type Range struct{ Lower, Upper []Bound }
 
-func (r *Range) open() bool { return len(r.Lower) == 0 && len(r.Upper) == 0 }
+func (r *Range) unbounded() bool { return len(r.Lower) == 0 && len(r.Upper) == 0 }
 
 // keyBoundary is one end of a range, as an encoded key part that follows a fixed key prefix.
-type edge struct {
+type keyBoundary struct {
 	key []byte
 	end bool // after all keys; key is then empty
 }
 
 // boundaryAfter returns the boundary after all keys that start with key.
-func behind(key []byte) edge {
+func boundaryAfter(key []byte) keyBoundary {
 	next := datum.PrefixEnd(key)
-	return edge{key: next, end: next == nil}
+	return keyBoundary{key: next, end: next == nil}
 }
 
-func (e edge) compare(f edge) int {
+func (e keyBoundary) compare(f keyBoundary) int {
 	switch {
 	case e.end && f.end:
 		return 0
@@ -50,7 +50,7 @@ func (e edge) compare(f edge) int {
 }
 
 // id returns the boundary as an object id under prefix.
-func (e edge) id(prefix []byte) object.ID {
+func (e keyBoundary) id(prefix []byte) object.ID {
 	if e.end {
 		return object.ID(datum.PrefixEnd(prefix))
 	}
@@ -59,10 +59,10 @@ func (e edge) id(prefix []byte) object.ID {
 
 // boundaries evaluates the bounds for a column of type t and returns the half-open range [lower, upper). The range
 // is empty if lower is not less than upper.
-func (r *Range) edges(env *expr.Env, t datum.Type) (lower, upper edge, err error) {
+func (r *Range) boundaries(env *expr.Env, t datum.Type) (lower, upper keyBoundary, err error) {
 	upper.end = true
 	for i := range r.Lower {
-		e, err := r.Lower[i].edge(env, t, true)
+		e, err := r.Lower[i].boundary(env, t, true)
 		if err != nil {
 			return lower, upper, err
 		}
@@ -71,7 +71,7 @@ func (r *Range) edges(env *expr.Env, t datum.Type) (lower, upper edge, err error
 		}
 	}
 	for i := range r.Upper {
-		e, err := r.Upper[i].edge(env, t, false)
+		e, err := r.Upper[i].boundary(env, t, false)
 		if err != nil {
 			return lower, upper, err
 		}
@@ -84,15 +84,15 @@ func (r *Range) edges(env *expr.Env, t datum.Type) (lower, upper edge, err error
 
 // boundary evaluates a bound. A value that the column's type cannot represent is rounded up to the next one that it
 // can. A NULL bound makes the range empty.
-func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
-	first, last := edge{}, edge{end: true}
+func (b *Bound) boundary(env *expr.Env, t datum.Type, lower bool) (keyBoundary, error) {
+	first, last := keyBoundary{}, keyBoundary{end: true}
 	if b.NotNull {
 		key, err := datum.AppendKey(nil, datum.Null, t)
-		return edge{key: key}, err
+		return keyBoundary{key: key}, err
 	}
 	d, err := b.Expr.Eval(env)
 	if err != nil {
-		return edge{}, err
+		return keyBoundary{}, err
 	}
 	if d.IsNull() {
 		if lower {
@@ -101,20 +101,20 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 		return first, nil
 	}
 	if b.Pattern != NoPattern {
-		text, whole := b.Pattern.beginning(patternText(d))
+		text, whole := b.Pattern.literalPrefix(patternText(d))
 		key := datum.AppendKeyPrefix(nil, datum.NewText(text))
 		if whole {
 			key, err = datum.AppendKey(nil, datum.NewText(text), t)
 		}
 		if lower {
-			return edge{key: key}, err
+			return keyBoundary{key: key}, err
 		}
-		return behind(key), err
+		return boundaryAfter(key), err
 	}
-	if Near(t, b.Type) {
+	if MixedTimeTypes(t, b.Type) {
 		var ok bool
 		if d, ok = expr.TimeBound(env, d, t, lower); !ok {
-			return edge{end: !lower}, nil
+			return keyBoundary{end: !lower}, nil
 		}
 	}
 	inclusive := b.Inclusive
@@ -132,7 +132,7 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 	inclusive = inclusive || len(key) >= datum.MaxKeyPart // a truncated key stands for all values with that prefix
 	// An exclusive lower bound starts after the value, and an inclusive upper bound ends after it.
 	if lower != inclusive {
-		return behind(key), err
+		return boundaryAfter(key), err
 	}
-	return edge{key: key}, err
+	return keyBoundary{key: key}, err
 }

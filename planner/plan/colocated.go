@@ -4,7 +4,7 @@ package plan
 // own rows. Separate is the same query with each table read separately. It is used in transactions, which track
 // their reads by table, and while a placement group is moving between partitions.
 type Colocated struct {
-	Joined, Apart Stage
+	Joined, Separate Stage
 }
 
 // Width implements Stage.

@@ -3,7 +3,7 @@
 // A Plan is immutable. It may be executed any number of times, concurrently and with different parameters. It is
 // valid only for the descriptor versions in Plan.Tables, and it does not depend on where objects live. Everything
 // that is independent of the parameters is computed during planning: the encoded pushed-down expressions
-// (command.Program), the key expressions and the result columns.
+// (command.PushdownExpr), the key expressions and the result columns.
 //
 // To execute a plan:
 //

@@ -6,13 +6,13 @@ import (
 )
 
 // EstimateRows estimates how many of a table's rows the access selects.
-func (a *Access) FoundRows(rows float64) float64 {
+func (a *Access) EstimateRows(rows float64) float64 {
 	if a.All && a.Entries == nil {
 		return rows
 	}
 	found := 0.0
 	for _, one := range a.Or {
-		found += one.FoundRows(rows)
+		found += one.EstimateRows(rows)
 	}
 	if a.Entries != nil {
 		a = a.Entries
@@ -24,7 +24,7 @@ func (a *Access) FoundRows(rows float64) float64 {
 }
 
 // rows estimates how many rows the condition selects. It assumes that all key columns are equally selective.
-func (a *Alternative) rows(rows float64, key int) float64 {
+func (a *KeyCondition) rows(rows float64, key int) float64 {
 	keys := 1.0
 	for i := range a.Prefix {
 		if a.Prefix[i].Array != nil {
@@ -46,12 +46,12 @@ func (a *Alternative) rows(rows float64, key int) float64 {
 }
 
 // Selectivity estimates the fraction of rows for which a condition is true.
-func Passes(x expr.Expr) float64 {
+func Selectivity(x expr.Expr) float64 {
 	switch x := x.(type) {
 	case *expr.And:
 		share := 1.0
 		for _, a := range x.Args {
-			share *= Passes(a)
+			share *= Selectivity(a)
 		}
 		return share
 	case *expr.Call:
@@ -71,7 +71,7 @@ func Passes(x expr.Expr) float64 {
 }
 
 // tableRows returns a table's row count, or a default if the count is unknown.
-func (f *Facts) tableRows(t *catalog.Table) float64 {
+func (f *ExecStats) tableRows(t *catalog.Table) float64 {
 	if f != nil {
 		if n, ok := f.Sizes[t.ID]; ok {
 			return float64(n)

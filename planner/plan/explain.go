@@ -9,10 +9,10 @@ import (
 // ExecStats holds the run-time information that EXPLAIN shows in addition to the plan. Plain EXPLAIN resolves and
 // locates the keys and fills in the fields before Analyzed. EXPLAIN ANALYZE executes the statement and also fills
 // in the measurements.
-type Facts struct {
+type ExecStats struct {
 	// Objects lists up to MaxExplainedObjects of the objects that the statement selects by key. Keys is their total
 	// number, and Ranges is the number of key ranges.
-	Objects []FactObject
+	Objects []ExplainedObject
 	Keys    int
 	Ranges  int
 	// Cached, Asked and Home count the objects whose location came from the cache, from the oracle, and from static
@@ -21,13 +21,13 @@ type Facts struct {
 	// Partitions lists the participating partitions in ascending order.
 	Partitions []object.PartitionID
 	// IndexPartitions lists the Partitions that hold the global index entries used to find the objects.
-	Index []object.PartitionID
+	IndexPartitions []object.PartitionID
 	// LocalConstraints and CrossPartitionConstraints name the foreign keys and global indexes that a write affects.
 	// The former are enforced in each row's own partition. The latter may involve any other partition.
-	Together, Apart []string
+	LocalConstraints, CrossPartitionConstraints []string
 	// ConcurrentPartitions is the number of partitions known to be contacted together. It is less than
 	// len(Partitions) if the statement had to search for objects.
-	Needed int
+	ConcurrentPartitions int
 	// Prefix means that a key prefix determines the home partition of all objects, so only that partition is
 	// contacted.
 	Prefix bool
@@ -37,49 +37,49 @@ type Facts struct {
 	// Sizes is the number of objects in each table.
 	Sizes map[object.TableID]int64
 
-	Analyzed  bool
-	Redirects int   // objects that turned out to live elsewhere
-	Retries   int   // commands resent for other reasons
-	Rows      int64 // rows returned or changed
-	Travelled int64 // rows received from partitions
-	Scanned   int64 // objects that partitions examined
-	Planning  time.Duration
-	Locating  time.Duration
-	Executing time.Duration
-	Stages    map[Stage]StageFacts
+	Analyzed     bool
+	Redirects    int   // objects that turned out to live elsewhere
+	Retries      int   // commands resent for other reasons
+	Rows         int64 // rows returned or changed
+	RowsReceived int64 // rows received from partitions
+	Scanned      int64 // objects that partitions examined
+	Planning     time.Duration
+	Locating     time.Duration
+	Executing    time.Duration
+	Stages       map[Stage]StageStats
 	// Moves is the result of a dry run of MOVE, by source and destination.
-	Moves []FactMove
+	Moves []PlannedMove
 }
 
 // OmitLocations removes the objects' keys and everything that reveals their locations.
-func (f *Facts) OmitLocations() {
-	f.Objects, f.Keys, f.Partitions, f.Index = nil, 0, nil, nil
+func (f *ExecStats) OmitLocations() {
+	f.Objects, f.Keys, f.Partitions, f.IndexPartitions = nil, 0, nil, nil
 }
 
 // MaxExplainedObjects limits the length of ExecStats.Objects.
-const MaxFactObjects = 16
+const MaxExplainedObjects = 16
 
 // ExplainedObject is an object and its location, as EXPLAIN shows them.
-type FactObject struct {
+type ExplainedObject struct {
 	ID object.ID
 	// Key is the key formatted for display, such as "1, abc". If it is empty, EXPLAIN shows the id.
 	Key      string
 	Location object.Location // zero if the object has no location
-	From     Provenance
+	From     LocationSource
 }
 
 // LocationSource records how a location was found.
-type Provenance uint8
+type LocationSource uint8
 
 // The sources of a location.
 const (
-	FromHome   Provenance = iota // computed by static placement
-	FromCache                    // the node's location cache
-	FromOracle                   // the oracle was asked
+	FromHome   LocationSource = iota // computed by static placement
+	FromCache                        // the node's location cache
+	FromOracle                       // the oracle was asked
 )
 
 // String returns the word that EXPLAIN shows for the source.
-func (p Provenance) String() string {
+func (p LocationSource) String() string {
 	switch p {
 	case FromHome:
 		return "computed"
@@ -92,15 +92,15 @@ func (p Provenance) String() string {
 }
 
 // StageStats holds the measurements of one stage. Time includes the time of the stage's inputs.
-type StageFacts struct {
+type StageStats struct {
 	Rows  int64
 	First time.Duration // time until the first row
 	Time  time.Duration
-	Use   StageUse
+	Use   StageUsage
 }
 
 // StageUsage is a stage's memory and disk usage. It is zero for stages that buffer nothing.
-type StageUse struct {
+type StageUsage struct {
 	Method  string // sort method, as PostgreSQL names it
 	Batches int    // number of hash batches; 0 if the stage does not hash
 	Buckets int    // buckets in a join's hash table
@@ -108,11 +108,11 @@ type StageUse struct {
 	Disk    int64  // bytes written
 	// SwitchedAfter is the number of left rows after which a lookup join switched to reading its whole right side.
 	// It is 0 if the join did not switch.
-	LookedUp int64
+	SwitchedAfter int64
 }
 
 // PlannedMove is the amount of data that MOVE would move from one partition to another.
-type FactMove struct {
+type PlannedMove struct {
 	From, To object.PartitionID
 	Objects  int64
 	Bytes    int64

@@ -9,11 +9,11 @@ import (
 )
 
 // ExplainFormat is the output format of EXPLAIN.
-type Format uint8
+type ExplainFormat uint8
 
 // The formats.
 const (
-	TextFormat Format = iota
+	TextFormat ExplainFormat = iota
 	JSONFormat
 	YAMLFormat
 	XMLFormat
@@ -21,18 +21,18 @@ const (
 
 // Text returns the EXPLAIN output: one string for each line in text format, or a single string in the structured
 // formats. If facts is nil, the output has no run-time information.
-func (e *Explain) Text(facts *Facts) []string {
-	lines, _ := e.TextWithin(facts, func(int) error { return nil })
+func (e *Explain) Text(facts *ExecStats) []string {
+	lines, _ := e.TextWithLimit(facts, func(int) error { return nil })
 	return lines
 }
 
 // TextWithLimit is like Text, but calls take to reserve memory and stops if take fails. The output can be far
 // larger than the plan, because lines are indented by depth and each sort repeats its key expressions.
-func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string, error) {
-	m := &meter{take: take}
+func (e *Explain) TextWithLimit(facts *ExecStats, take func(bytes int) error) ([]string, error) {
+	m := &memoryMeter{take: take}
 	x := &explainer{plan: e.Plan, facts: facts, verbose: e.Verbose, meter: m}
 	top := x.root(e.Plan.Root)
-	top.inputs = append(top.inputs, x.apart()...)
+	top.inputs = append(top.inputs, x.subplanNodes()...)
 	summary := e.Plan.summary(facts, e.Verbose, !e.NoSummary)
 	if e.Format == TextFormat {
 		t := &textWriter{explain: e, facts: facts, meter: m}
@@ -42,7 +42,7 @@ func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string
 		}
 		return t.lines, m.err
 	}
-	query := append(fields{{name: "Plan", value: e.object(top, facts, "")}}, summary...)
+	query := append(explainFields{{name: "Plan", value: e.structuredNode(top, facts, "")}}, summary...)
 	if e.Format == XMLFormat {
 		w := &xmlWriter{structWriter{meter: m}}
 		w.document(query)
@@ -54,12 +54,12 @@ func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string
 }
 
 // memoryMeter reserves memory for EXPLAIN output. After its first error, no more output is produced.
-type meter struct {
+type memoryMeter struct {
 	take func(bytes int) error
 	err  error
 }
 
-func (m *meter) allows(bytes int) bool {
+func (m *memoryMeter) allows(bytes int) bool {
 	if m.err == nil {
 		m.err = m.take(bytes)
 	}
@@ -67,7 +67,7 @@ func (m *meter) allows(bytes int) bool {
 }
 
 // nodeStats reports whether to show estimates and measurements for a node, and returns the measurements.
-func (e *Explain) numbers(n *node, facts *Facts) (estimates, measured bool, got StageFacts) {
+func (e *Explain) nodeStats(n *explainNode, facts *ExecStats) (estimates, measured bool, got StageStats) {
 	if facts != nil && facts.Analyzed && n.stage != nil {
 		got, measured = facts.Stages[n.stage]
 	}
@@ -77,9 +77,9 @@ func (e *Explain) numbers(n *node, facts *Facts) (estimates, measured bool, got 
 // textWriter writes the plan tree in text format.
 type textWriter struct {
 	explain *Explain
-	facts   *Facts
+	facts   *ExecStats
 	lines   []string
-	meter   *meter
+	meter   *memoryMeter
 }
 
 func (t *textWriter) line(indent int, format string, args ...any) {
@@ -89,7 +89,7 @@ func (t *textWriter) line(indent int, format string, args ...any) {
 }
 
 // node writes a node at the given indent. All nodes except the root get an arrow.
-func (t *textWriter) node(n *node, indent int) {
+func (t *textWriter) node(n *explainNode, indent int) {
 	if t.meter.err != nil {
 		return
 	}
@@ -97,11 +97,11 @@ func (t *textWriter) node(n *node, indent int) {
 	if indent > 0 {
 		arrow, below = "->  ", indent+6
 	}
-	head := n.titled()
+	head := n.displayTitle()
 	if n.on != "" {
 		head += " on " + n.on
 	}
-	estimates, measured, got := t.explain.numbers(n, t.facts)
+	estimates, measured, got := t.explain.nodeStats(n, t.facts)
 	if estimates {
 		head += fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%.0f)", n.startup, max(n.cost, n.startup), n.rows, n.width)
 	}
@@ -125,7 +125,7 @@ func (t *textWriter) node(n *node, indent int) {
 	}
 }
 
-func (t *textWriter) field(f field, indent int) {
+func (t *textWriter) field(f explainField, indent int) {
 	if f.structured {
 		return
 	}
@@ -148,33 +148,33 @@ func (t *textWriter) field(f field, indent int) {
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // explainFields is an object in the structured formats (JSON, YAML and XML).
-type fields []field
+type explainFields []explainField
 
 // structuredNode converts a node and its inputs to an object for the structured formats.
-func (e *Explain) object(n *node, facts *Facts, relationship string) fields {
-	o := fields{{name: "Node Type", value: n.kind}}
+func (e *Explain) structuredNode(n *explainNode, facts *ExecStats, relationship string) explainFields {
+	o := explainFields{{name: "Node Type", value: n.kind}}
 	if relationship != "" {
-		o = append(o, field{name: "Parent Relationship", value: relationship})
+		o = append(o, explainField{name: "Parent Relationship", value: relationship})
 	}
 	if n.label != "" {
-		o = append(o, field{name: "Subplan Name", value: n.label})
+		o = append(o, explainField{name: "Subplan Name", value: n.label})
 	}
-	o = append(o, field{name: "Parallel Aware", value: false}, field{name: "Async Capable", value: false})
+	o = append(o, explainField{name: "Parallel Aware", value: false}, explainField{name: "Async Capable", value: false})
 	for _, f := range n.fields {
 		if f.structured {
 			o = append(o, f)
 		}
 	}
-	estimates, measured, got := e.numbers(n, facts)
+	estimates, measured, got := e.nodeStats(n, facts)
 	if estimates {
-		o = append(o, field{name: "Startup Cost", value: n.startup}, field{name: "Total Cost", value: max(n.cost, n.startup)},
-			field{name: "Plan Rows", value: int64(n.rows)}, field{name: "Plan Width", value: int64(n.width)})
+		o = append(o, explainField{name: "Startup Cost", value: n.startup}, explainField{name: "Total Cost", value: max(n.cost, n.startup)},
+			explainField{name: "Plan Rows", value: int64(n.rows)}, explainField{name: "Plan Width", value: int64(n.width)})
 	}
 	if measured && !e.NoTiming {
-		o = append(o, field{name: "Actual Startup Time", value: ms(got.First)}, field{name: "Actual Total Time", value: ms(got.Time)})
+		o = append(o, explainField{name: "Actual Startup Time", value: ms(got.First)}, explainField{name: "Actual Total Time", value: ms(got.Time)})
 	}
 	if measured {
-		o = append(o, field{name: "Actual Rows", value: got.Rows}, field{name: "Actual Loops", value: int64(1)})
+		o = append(o, explainField{name: "Actual Rows", value: got.Rows}, explainField{name: "Actual Loops", value: int64(1)})
 	}
 	for _, f := range n.fields {
 		if !f.structured && !f.text {
@@ -190,10 +190,10 @@ func (e *Explain) object(n *node, facts *Facts, relationship string) fields {
 				how = "InitPlan"
 			}
 		}
-		plans = append(plans, e.object(in, facts, how))
+		plans = append(plans, e.structuredNode(in, facts, how))
 	}
 	if plans != nil {
-		o = append(o, field{name: "Plans", value: plans})
+		o = append(o, explainField{name: "Plans", value: plans})
 	}
 	return o
 }
@@ -202,7 +202,7 @@ func (e *Explain) object(n *node, facts *Facts, relationship string) fields {
 type structWriter struct {
 	text  strings.Builder
 	yaml  bool
-	meter *meter
+	meter *memoryMeter
 }
 
 func (w *structWriter) write(s string) {
@@ -216,7 +216,7 @@ func (w *structWriter) value(v any, depth int) {
 		return
 	}
 	switch v := v.(type) {
-	case fields:
+	case explainFields:
 		w.object(v, depth)
 	case []any:
 		w.list(v, depth)
@@ -243,7 +243,7 @@ func (w *structWriter) plain(v any) {
 	}
 }
 
-func (w *structWriter) object(o fields, depth int) {
+func (w *structWriter) object(o explainFields, depth int) {
 	if w.yaml {
 		for i, f := range o {
 			if i > 0 {
@@ -270,7 +270,7 @@ func (w *structWriter) object(o fields, depth int) {
 
 // below writes a YAML value. A nested object starts on a new line.
 func (w *structWriter) below(v any, depth int) {
-	if _, ok := v.(fields); ok {
+	if _, ok := v.(explainFields); ok {
 		w.newline(depth)
 	}
 	w.value(v, depth)

@@ -10,67 +10,67 @@ import (
 )
 
 // root returns the EXPLAIN node for a plan's root.
-func (x *explainer) root(root Root) *node {
+func (x *explainer) root(root Root) *explainNode {
 	switch r := root.(type) {
 	case *Query:
 		return x.stage(r.Stage)
 	case *Insert:
 		return x.insert(r)
 	case *Modify:
-		n := x.modifies(r.Kind, r.Table, x.find(r.Access, &r.Program, false))
+		n := x.modifyTableNode(r.Kind, r.Table, x.accessNode(r.Access, &r.Program, false))
 		if r.Kind == command.Update {
-			n.say("Set", setList(r.Program.Set, func(i int) string { return r.Table.Columns[i].Name }))
+			n.addField("Set", setList(r.Program.Set, func(i int) string { return r.Table.Columns[i].Name }))
 		}
 		return n
 	case *ModifyRows:
-		return x.modifies(r.Kind, r.Table, x.stage(r.Source))
+		return x.modifyTableNode(r.Kind, r.Table, x.stage(r.Source))
 	case *Move:
 		return x.move(r)
 	}
-	return &node{kind: "Result"}
+	return &explainNode{kind: "Result"}
 }
 
 // modifyTableNode returns the node for an INSERT, UPDATE or DELETE of the rows that input produces.
-func (x *explainer) modifies(kind command.WriteKind, t *catalog.Table, input *node) *node {
+func (x *explainer) modifyTableNode(kind command.WriteKind, t *catalog.Table, input *explainNode) *explainNode {
 	what := map[command.WriteKind]string{command.Create: "Insert", command.Update: "Update", command.Delete: "Delete"}[kind]
-	n := over("ModifyTable", nil, input).works(input.rows, false)
+	n := parentNode("ModifyTable", nil, input).addCost(input.rows, false)
 	n.title, n.on, n.rows, n.width = what, expr.QuoteIdent(t.Name), 0, 0
-	n.tell("Operation", what)
-	n.tell("Relation Name", t.Name)
-	n.tell("Alias", t.Name)
+	n.addStructuredField("Operation", what)
+	n.addStructuredField("Relation Name", t.Name)
+	n.addStructuredField("Alias", t.Name)
 	return n
 }
 
-func (x *explainer) insert(r *Insert) *node {
-	input := &node{kind: "Result", rows: float64(len(r.Rows)), width: float64(8 * len(r.Table.Columns))}
+func (x *explainer) insert(r *Insert) *explainNode {
+	input := &explainNode{kind: "Result", rows: float64(len(r.Rows)), width: float64(8 * len(r.Table.Columns))}
 	if r.Source != nil {
 		input = x.stage(r.Source)
 	} else if len(r.Rows) > 1 {
 		input.kind, input.on = "Values Scan", "\"*VALUES*\""
 	}
-	n := x.modifies(command.Create, r.Table, input)
+	n := x.modifyTableNode(command.Create, r.Table, input)
 	if r.Table.Placement.Static {
-		n.say("Placement", r.Table.Placement.Policy+" (static: the partition is computed from the key)")
+		n.addField("Placement", r.Table.Placement.Policy+" (static: the partition is computed from the key)")
 	} else {
-		n.say("Placement", r.Table.Placement.Policy+" (dynamic: the oracle records the partition, in an extra round trip unless they share a Raft group)")
+		n.addField("Placement", r.Table.Placement.Policy+" (dynamic: the oracle records the partition, in an extra round trip unless they share a Raft group)")
 	}
 	for i, row := range r.Rows[:min(len(r.Rows), 3)] {
 		if x.verbose {
-			n.say(fmt.Sprintf("Row %d", i+1), rowText(r, row))
+			n.addField(fmt.Sprintf("Row %d", i+1), rowText(r, row))
 		}
 	}
 	switch r.Conflict {
 	case command.ConflictSkips:
-		n.say("Conflict Resolution", "NOTHING")
+		n.addField("Conflict Resolution", "NOTHING")
 	case command.ConflictUpdates:
-		n.say("Conflict Resolution", "UPDATE")
+		n.addField("Conflict Resolution", "UPDATE")
 		set, where := r.Program.Set, r.Program.ConflictFilter
 		if r.Updates != nil {
 			set, where = r.Updates.Assign, r.Updates.Where
 		}
-		n.say("Set", setList(set, func(i int) string { return r.Table.Columns[i].Name }))
+		n.addField("Set", setList(set, func(i int) string { return r.Table.Columns[i].Name }))
 		if where != nil {
-			n.say("Conflict Filter", expr.Excerpt(where))
+			n.addField("Conflict Filter", expr.Excerpt(where))
 		}
 	}
 	if r.Conflict != command.ConflictFails && !r.AnyKey {
@@ -81,7 +81,7 @@ func (x *explainer) insert(r *Insert) *node {
 		if names == nil {
 			names = []string{r.Table.KeyName}
 		}
-		n.say("Conflict Arbiter Indexes", names)
+		n.addField("Conflict Arbiter Indexes", names)
 	}
 	return n
 }
@@ -93,7 +93,7 @@ func rowText(n *Insert, row []expr.Expr) string {
 		switch {
 		case c.Dropped:
 		case x != nil:
-			parts = append(parts, c.Name+" = "+show(x))
+			parts = append(parts, c.Name+" = "+formatExpr(x))
 		case c.Serial:
 			parts = append(parts, c.Name+" = next sequence value")
 		}
@@ -104,7 +104,7 @@ func rowText(n *Insert, row []expr.Expr) string {
 func setList(set []command.Assignment, name func(int) string) string {
 	parts := make([]string, len(set))
 	for i, s := range set {
-		parts[i] = name(s.Column) + " = " + show(s.Value)
+		parts[i] = name(s.Column) + " = " + formatExpr(s.Value)
 	}
 	if len(parts) == 0 {
 		return "nothing"
@@ -112,11 +112,11 @@ func setList(set []command.Assignment, name func(int) string) string {
 	return strings.Join(parts, ", ")
 }
 
-func (x *explainer) move(m *Move) *node {
-	n := over("Move", nil, x.find(m.Access, &m.Program, false))
+func (x *explainer) move(m *Move) *explainNode {
+	n := parentNode("Move", nil, x.accessNode(m.Access, &m.Program, false))
 	to := "the partitions chosen by placement policy " + m.Table.Placement.Policy
 	if m.Partition != nil {
-		to = "partition " + show(m.Partition)
+		to = "partition " + formatExpr(m.Partition)
 	}
 	switch m.Pin {
 	case catalog.Pin:
@@ -127,14 +127,14 @@ func (x *explainer) move(m *Move) *node {
 	n.on = expr.QuoteIdent(m.Table.Name)
 	if m.Groups {
 		n.title = "Move Placement Groups"
-		n.say("Placement Group Name", m.Table.Placement.Group.Name)
+		n.addField("Placement Group Name", m.Table.Placement.Group.Name)
 	}
-	n.say("To", to)
+	n.addField("To", to)
 	if x.facts == nil || m.Partition != nil {
 		return n
 	}
 	if len(x.facts.Moves) == 0 && !x.facts.Analyzed {
-		n.say("Moves", "none")
+		n.addField("Moves", "none")
 	}
 	var moves []string
 	for _, f := range x.facts.Moves {
@@ -145,7 +145,7 @@ func (x *explainer) move(m *Move) *node {
 		moves = append(moves, fmt.Sprintf("%s, from partition %d to %d", what, f.From, f.To))
 	}
 	if moves != nil {
-		n.say("Moves", moves)
+		n.addField("Moves", moves)
 	}
 	return n
 }
@@ -158,7 +158,7 @@ func (x *explainer) sharedName(number int) string {
 }
 
 // subplanNodes returns the nodes of the CTEs and subqueries. PostgreSQL shows them under the root node.
-func (x *explainer) apart() (list []*node) {
+func (x *explainer) subplanNodes() (list []*explainNode) {
 	for i, s := range x.plan.Shared {
 		n := x.stage(s)
 		n.label = "CTE " + x.sharedName(i)
@@ -174,7 +174,7 @@ func (x *explainer) apart() (list []*node) {
 			n.label = fmt.Sprintf("InitPlan %d", i+1)
 		}
 		if s.Test != nil {
-			n.say("Subquery Test", expr.Excerpt(s.Test))
+			n.addField("Subquery Test", expr.Excerpt(s.Test))
 		}
 		list = append(list, n)
 	}
@@ -198,7 +198,7 @@ func (a *Access) condition() string {
 // column returns the name of the i-th key column.
 func (a *Access) column(i int) string { return a.Table.Columns[a.Table.PrimaryKey[i]].Name }
 
-func (a *Access) alternative(alt *Alternative) []string {
+func (a *Access) alternative(alt *KeyCondition) []string {
 	name := a.column
 	var parts []string
 	for i := range alt.Prefix {
@@ -207,9 +207,9 @@ func (a *Access) alternative(alt *Alternative) []string {
 		case v.Null:
 			parts = append(parts, name(i)+" IS NULL")
 		case v.Array != nil:
-			parts = append(parts, name(i)+" = ANY ("+show(v.Array)+")")
+			parts = append(parts, name(i)+" = ANY ("+formatExpr(v.Array)+")")
 		case len(v.Exprs) == 1:
-			parts = append(parts, name(i)+" = "+show(v.Exprs[0]))
+			parts = append(parts, name(i)+" = "+formatExpr(v.Exprs[0]))
 		default:
 			parts = append(parts, name(i)+" IN ("+exprList(v.Exprs)+")")
 		}
@@ -232,11 +232,11 @@ func (r *Range) texts(column string) []string {
 			case b.NotNull:
 				parts = append(parts, column+" IS NOT NULL")
 			case b.Pattern != NoPattern:
-				parts = append(parts, column+" "+b.Pattern.operator()+" "+show(b.Expr))
+				parts = append(parts, column+" "+b.Pattern.operator()+" "+formatExpr(b.Expr))
 			case b.Inclusive:
-				parts = append(parts, column+" "+op+"= "+show(b.Expr))
+				parts = append(parts, column+" "+op+"= "+formatExpr(b.Expr))
 			default:
-				parts = append(parts, column+" "+op+" "+show(b.Expr))
+				parts = append(parts, column+" "+op+" "+formatExpr(b.Expr))
 			}
 		}
 	}
@@ -245,8 +245,8 @@ func (r *Range) texts(column string) []string {
 	return parts
 }
 
-// wait returns the wait policy as SQL, with a leading space, or "" for the default.
-func (l *Lock) wait() string {
+// waitText returns the wait policy as SQL, with a leading space, or "" for the default.
+func (l *Lock) waitText() string {
 	switch l.Wait {
 	case command.LockFails:
 		return " NOWAIT"

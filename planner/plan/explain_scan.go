@@ -10,69 +10,69 @@ import (
 )
 
 // scan returns the nodes for a Scan: the work that the partitions do, and the Gather that combines their rows.
-func (x *explainer) scan(s *Scan) *node {
+func (x *explainer) scan(s *Scan) *explainNode {
 	p := &s.Program
-	n := x.find(s.Access, p, s.Reverse)
+	n := x.accessNode(s.Access, p, s.Reverse)
 	if l := s.Access.Lookup; l != nil && l.Or == nil && s.Lock == nil && len(p.Joins) == 0 && index.Covers(s.Access.Table, l.Index, p.Reads()) {
 		n.kind, n.title = "Index Only Scan", "Index Only"+strings.TrimPrefix(n.title, "Index")
 	}
 	for i := range p.Joins {
-		n = x.joinedThere(n, &Access{Table: s.Joined[i], Alias: s.Aliases[i], All: true}, &p.Joins[i])
+		n = x.pushedDownJoinNode(n, &Access{Table: s.Joined[i], Alias: s.Aliases[i], All: true}, &p.Joins[i])
 	}
-	x.estimated(n, s)
+	x.applyEstimate(n, s)
 	if len(p.GroupBy)+len(p.Aggregates) > 0 {
-		n = over("Aggregate", nil, n).works(n.rows, true)
-		n.groups(texts(p.GroupBy))
-		n.title = "Partial " + n.titled()
-		n.tell("Partial Mode", "Partial")
+		n = parentNode("Aggregate", nil, n).addCost(n.rows, true)
+		n.setGroupKeys(texts(p.GroupBy))
+		n.title = "Partial " + n.displayTitle()
+		n.addStructuredField("Partial Mode", "Partial")
 	}
 	if p.Distinct {
-		n = over("Unique", nil, n)
+		n = parentNode("Unique", nil, n)
 	}
 	if len(p.OrderBy) > 0 && !p.KeyOrder {
-		n = x.sortFound(s, n)
+		n = x.pushedDownSortNode(s, n)
 	}
-	if s.Lock != nil && s.Above == nil {
-		n = over("LockRows", nil, n)
-		n.say("Lock", s.Lock.Mode.String()+s.Lock.wait())
+	if s.Lock != nil && s.LockedBy == nil {
+		n = parentNode("LockRows", nil, n)
+		n.addField("Lock", s.Lock.Mode.String()+s.Lock.waitText())
 	}
-	if s.Limit != nil && (!s.Access.Single() || s.Joined != nil) {
-		n = over("Limit", nil, n)
+	if s.Limit != nil && (!s.Access.IsSingleKey() || s.Joined != nil) {
+		n = parentNode("Limit", nil, n)
 	}
 	n.stage = s // the measurements are of the rows that partitions return
-	if s.Access.Keys() || s.Access.SinglePartition() {
+	if s.Access.IsPointLookup() || s.Access.SinglePartition() {
 		return n
 	}
 	if s.Order != nil {
-		n = over("Gather Merge", s, n)
-		n.say("Merge Key", orderKeys(s.Order, s))
+		n = parentNode("Gather Merge", s, n)
+		n.addField("Merge Key", orderKeys(s.Order, s))
 	} else {
-		n = over("Gather", s, n)
+		n = parentNode("Gather", s, n)
 	}
 	return n
 }
 
 // pushedDownJoinNode returns the node for a join that each partition performs on its own rows.
-func (x *explainer) joinedThere(left *node, a *Access, j *command.Join) *node {
-	right := x.find(a, &Program{Program: command.Program{Filter: j.Filter}}, false)
-	n := over("Hash Join", nil, left, right).works(left.rows, false)
+func (x *explainer) pushedDownJoinNode(left *explainNode, a *Access, j *command.Join) *explainNode {
+	right := x.accessNode(a, &PushdownExpr{PushdownExpr: command.PushdownExpr{Filter: j.Filter}}, false)
+	n := parentNode("Hash Join", nil, left, right).addCost(left.rows, false)
 	n.rows = max(left.rows, right.rows)
 	if len(j.Left) > 0 {
-		n.say("Hash Cond", pairs(j.Left, j.Right))
+		n.addField("Hash Cond", equalityText(j.Left, j.Right))
 	}
-	n.joins(j.Kind, j.Cond)
+	n.setJoinType(j.Kind, j.Cond)
 	if j.Where != nil {
-		n.say("Filter", expr.Excerpt(j.Where))
+		n.addField("Filter", expr.Excerpt(j.Where))
 	}
-	n.say("Placement", "co-located join within each partition")
+	n.addField("Placement", "co-located join within each partition")
 	return n
 }
 
 // equalityText formats the condition that left[i] = right[i] for all i.
-func pairs(left, right []expr.Expr) string {
+func equalityText(left, right []expr.Expr) string {
 	conds := make([]string, len(left))
 	for i := range conds {
-		conds[i] = "(" + show(left[i]) + " = " + show(right[i]) + ")"
+		conds[i] = "(" + formatExpr(left[i]) + " = " + formatExpr(right[i]) + ")"
 	}
 	if len(conds) == 1 {
 		return conds[0]
@@ -82,34 +82,34 @@ func pairs(left, right []expr.Expr) string {
 
 // pushedDownSortNode returns the node for a sort in the partitions. If an index provides a prefix of the order, it
 // is an incremental sort, which finds the first rows without reading all the others.
-func (x *explainer) sortFound(s *Scan, n *node) *node {
+func (x *explainer) pushedDownSortNode(s *Scan, n *explainNode) *explainNode {
 	l := s.Access.Lookup
 	if l == nil || l.Order == 0 {
-		n = over("Sort", nil, n).works(2*n.rows, true)
-		n.say("Sort Key", orderKeys(s.Program.OrderBy, s))
+		n = parentNode("Sort", nil, n).addCost(2*n.rows, true)
+		n.addField("Sort Key", orderKeys(s.Program.OrderBy, s))
 		return n
 	}
-	n = over("Incremental Sort", nil, n).works(n.rows, false)
-	n.say("Sort Key", orderKeys(s.Program.OrderBy, s))
+	n = parentNode("Incremental Sort", nil, n).addCost(n.rows, false)
+	n.addField("Sort Key", orderKeys(s.Program.OrderBy, s))
 	presorted := make([]string, l.Order)
 	for i := range presorted {
 		presorted[i] = l.Keys.column(i)
 	}
-	n.say("Presorted Key", presorted)
+	n.addField("Presorted Key", presorted)
 	return n
 }
 
 // accessNode returns the node that shows a table's access path.
-func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
-	n := &node{kind: "Seq Scan", on: expr.QuoteIdent(a.Table.Name)}
+func (x *explainer) accessNode(a *Access, p *PushdownExpr, reverse bool) *explainNode {
+	n := &explainNode{kind: "Seq Scan", on: expr.QuoteIdent(a.Table.Name)}
 	switch {
 	case len(a.Or) > 0:
-		all := []*Lookup{{Index: a.Index, Keys: a.Entries}}
+		all := []*IndexLookup{{Index: a.Index, Keys: a.Entries}}
 		for _, one := range a.Or {
 			if one.Entries != nil {
-				all = append(all, &Lookup{Index: one.Index, Keys: one.Entries})
+				all = append(all, &IndexLookup{Index: one.Index, Keys: one.Entries})
 			} else {
-				all = append(all, &Lookup{Keys: one})
+				all = append(all, &IndexLookup{Keys: one})
 			}
 		}
 		n.byIndexes(all)
@@ -120,36 +120,36 @@ func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 	case a.Lookup != nil:
 		n.byIndex(a.Lookup.Index.Name, a.Lookup.Keys, a.Lookup.Reverse)
 		if !a.All {
-			n.say("Primary Key Cond", a.condition())
+			n.addField("Primary Key Cond", a.condition())
 		}
 	case a.All && !p.KeyOrder:
 	case !a.All && len(a.Alternatives) == 0:
 		n.kind, n.on = "Result", ""
-		n.say("One-Time Filter", "false")
+		n.addField("One-Time Filter", "false")
 	default:
 		n.byIndex(a.Table.KeyName, a, reverse)
 	}
-	n.tell("Relation Name", a.Table.Name)
+	n.addStructuredField("Relation Name", a.Table.Name)
 	if a.Alias != "" && a.Alias != a.Table.Name {
 		if n.on != "" {
 			n.on += " " + expr.QuoteIdent(a.Alias)
 		}
-		n.tell("Alias", a.Alias)
+		n.addStructuredField("Alias", a.Alias)
 	} else {
-		n.tell("Alias", a.Table.Name)
+		n.addStructuredField("Alias", a.Table.Name)
 	}
 	if x.verbose && len(p.Project) > 0 {
-		n.say("Output", listed(p.Project))
+		n.addField("Output", formatExprs(p.Project))
 	}
 	all := x.facts.tableRows(a.Table)
-	n.rows = a.FoundRows(all)
+	n.rows = a.EstimateRows(all)
 	looked := n.rows
 	if a.Lookup != nil {
-		looked = min(looked, a.Lookup.FoundRows(all))
+		looked = min(looked, a.Lookup.EstimateRows(all))
 	}
 	if p.Filter != nil {
-		n.say("Filter", expr.Excerpt(p.Filter))
-		n.rows *= Passes(p.Filter)
+		n.addField("Filter", expr.Excerpt(p.Filter))
+		n.rows *= Selectivity(p.Filter)
 	}
 	n.rows = max(n.rows, 1)
 	if n.width = widthOf(p.Project); len(p.Project) == 0 {
@@ -161,21 +161,21 @@ func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 }
 
 // byIndex makes n an Index Scan of an index or of the primary key.
-func (n *node) byIndex(name string, keys *Access, reverse bool) {
+func (n *explainNode) byIndex(name string, keys *Access, reverse bool) {
 	direction, title := "Forward", "Index Scan"
 	if reverse {
 		direction, title = "Backward", "Index Scan Backward"
 	}
 	n.kind, n.title = "Index Scan", title+" using "+expr.QuoteIdent(name)
-	n.tell("Scan Direction", direction)
-	n.tell("Index Name", name)
+	n.addStructuredField("Scan Direction", direction)
+	n.addStructuredField("Index Name", name)
 	if !keys.All {
-		n.say("Index Cond", keys.condition())
+		n.addField("Index Cond", keys.condition())
 	}
 }
 
 // byIndexes makes n an Index Scan that unites lookups in several indexes.
-func (n *node) byIndexes(list []*Lookup) {
+func (n *explainNode) byIndexes(list []*IndexLookup) {
 	var names, conditions []string
 	for _, l := range list {
 		name := l.Keys.Table.KeyName
@@ -189,7 +189,7 @@ func (n *node) byIndexes(list []*Lookup) {
 	}
 	using := strings.Join(names, ", ")
 	n.kind, n.title = "Index Scan", "Index Scan using "+using
-	n.tell("Scan Direction", "Forward")
-	n.tell("Index Name", using)
-	n.say("Index Cond", strings.Join(conditions, " OR "))
+	n.addStructuredField("Scan Direction", "Forward")
+	n.addStructuredField("Index Name", using)
+	n.addField("Index Cond", strings.Join(conditions, " OR "))
 }

@@ -9,11 +9,11 @@ import (
 )
 
 // summary returns the fields that EXPLAIN shows for the whole statement: object locations and execution statistics.
-func (p *Plan) summary(f *Facts, verbose, times bool) fields {
-	var list fields
-	say := func(name string, value any) { list = append(list, field{name: name, value: value}) }
+func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
+	var list explainFields
+	say := func(name string, value any) { list = append(list, explainField{name: name, value: value}) }
 	if verbose {
-		p.types(say)
+		p.describeTypes(say)
 	}
 	if f == nil {
 		return list
@@ -34,17 +34,17 @@ func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	if f.Ranges > 0 {
 		say("Key Range Count", int64(f.Ranges))
 	}
-	if len(f.Index) > 0 {
-		say("Index Partition IDs", numbers(f.Index))
+	if len(f.IndexPartitions) > 0 {
+		say("Index Partition IDs", partitionList(f.IndexPartitions))
 	}
-	if len(f.Together) > 0 {
-		say("Enforced Within One Partition", f.Together)
+	if len(f.LocalConstraints) > 0 {
+		say("Enforced Within One Partition", f.LocalConstraints)
 	}
-	if len(f.Apart) > 0 {
-		say("Enforced Across Partitions", f.Apart)
+	if len(f.CrossPartitionConstraints) > 0 {
+		say("Enforced Across Partitions", f.CrossPartitionConstraints)
 	}
 	if len(f.Partitions) > 0 {
-		say("Partition IDs", numbers(f.Partitions))
+		say("Partition IDs", partitionList(f.Partitions))
 		say("Atomicity", p.atomicity(f))
 	}
 	say("Round Trips", int64(f.Rounds))
@@ -54,7 +54,7 @@ func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	say("Redirects", int64(f.Redirects))
 	say("Retries", int64(f.Retries))
 	say("Rows Scanned", f.Scanned)
-	say("Rows Sent By Partitions", f.Travelled)
+	say("Rows Sent By Partitions", f.RowsReceived)
 	if !times {
 		return list
 	}
@@ -64,7 +64,7 @@ func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	return list
 }
 
-func numbers(parts []object.PartitionID) []any {
+func partitionList(parts []object.PartitionID) []any {
 	list := make([]any, len(parts))
 	for i, p := range parts {
 		list[i] = int64(p)
@@ -73,7 +73,7 @@ func numbers(parts []object.PartitionID) []any {
 }
 
 // describeTypes passes the statement's parameters and result columns to say.
-func (p *Plan) types(say func(name string, value any)) {
+func (p *Plan) describeTypes(say func(name string, value any)) {
 	if len(p.Params) > 0 {
 		parts := make([]string, len(p.Params))
 		for i, typ := range p.Params {
@@ -99,12 +99,12 @@ func (p *Plan) types(say func(name string, value any)) {
 }
 
 // atomicity describes how the statement's work in several partitions is made atomic.
-func (p *Plan) atomicity(f *Facts) string {
-	if !p.severalSteps() && len(f.Apart) == 0 && (len(f.Index) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // otherwise Prefix and ConcurrentPartitions cover only one step
+func (p *Plan) atomicity(f *ExecStats) string {
+	if !p.isMultiStep() && len(f.CrossPartitionConstraints) == 0 && (len(f.IndexPartitions) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // otherwise Prefix and ConcurrentPartitions cover only one step
 		if f.Prefix {
 			return "one partition, determined by the key prefix"
 		}
-		if f.Needed <= 1 {
+		if f.ConcurrentPartitions <= 1 {
 			return "one partition"
 		}
 	}
@@ -112,7 +112,7 @@ func (p *Plan) atomicity(f *Facts) string {
 	case *Move:
 		return "consistent read, then one move per batch"
 	case *Insert:
-		if _, reads := ScanOf(r.Source); reads {
+		if _, reads := FirstScan(r.Source); reads {
 			return "consistent read and atomic write across partitions"
 		}
 		return "atomic write across partitions"
@@ -125,7 +125,7 @@ func (p *Plan) atomicity(f *Facts) string {
 }
 
 // isMultiStep reports whether a statement sends more than one scan or write to partitions.
-func (p *Plan) severalSteps() bool {
+func (p *Plan) isMultiStep() bool {
 	var query Stage
 	switch r := p.Root.(type) {
 	case *Query:
@@ -137,13 +137,13 @@ func (p *Plan) severalSteps() bool {
 	default:
 		return len(p.Scans(nil)) > 0
 	}
-	if first, ok := ScanOf(query); ok && first.Joined != nil { // ignore the alternative plan, Colocated.Separate
+	if first, ok := FirstScan(query); ok && first.Joined != nil { // ignore the alternative plan, Colocated.Separate
 		return len(p.Scans(nil)) > 0
 	}
 	return len(p.Scans(query)) > 1
 }
 
-func objectText(o FactObject) string {
+func objectText(o ExplainedObject) string {
 	if o.Key != "" {
 		return "(" + strings.TrimSpace(o.Key) + ")"
 	}

@@ -14,17 +14,17 @@ import (
 // TestTextWithFacts guards what EXPLAIN and EXPLAIN ANALYZE say beside the plan.
 func TestTextWithFacts(t *testing.T) {
 	table := keyTable()
-	scan := &Scan{Table: table, Columns: 1, Access: &Access{Table: table, Alternatives: []Alternative{{Prefix: []KeyValues{
+	scan := &Scan{Table: table, Columns: 1, Access: &Access{Table: table, Alternatives: []KeyCondition{{Prefix: []KeyValues{
 		{Exprs: []expr.Expr{expr.NewParam(0, datum.Int4)}, Type: datum.Int4},
 		{Exprs: []expr.Expr{expr.NewConst(datum.NewText("k"), datum.Text)}, Type: datum.Text}}}}}}
 	scan.Program.Project = []expr.Expr{expr.NewColumn(2, datum.Int8, "x")}
 	limit := &Limit{Input: scan, Count: expr.NewConst(datum.NewInt(1), datum.Int8)}
 	p := &Explain{Plan: &Plan{Tag: "SELECT", Root: &Query{Stage: limit}}}
-	facts := &Facts{
-		Objects: []FactObject{{ID: object.NewID(7, []byte{1}), Key: "1, k", Location: object.Location{Partition: 3, Version: 17}, From: FromCache}},
+	facts := &ExecStats{
+		Objects: []ExplainedObject{{ID: object.NewID(7, []byte{1}), Key: "1, k", Location: object.Location{Partition: 3, Version: 17}, From: FromCache}},
 		Keys:    1, Cached: 1, Partitions: []object.PartitionID{3}, Rounds: 1,
 	}
-	check := func(what string, f *Facts, want string) {
+	check := func(what string, f *ExecStats, want string) {
 		t.Helper()
 		if got := strings.Join(p.Text(f), "\n"); got != strings.TrimSpace(want) {
 			t.Errorf("%s:\n%s\nwant:\n%s", what, got, want)
@@ -39,9 +39,9 @@ Key (1, k): partition 3, location version 17 (cached)
 Partition IDs: 3
 Atomicity: one partition
 Round Trips: 1`)
-	facts.Analyzed, facts.Rounds, facts.Redirects, facts.Rows, facts.Travelled, facts.Scanned = true, 2, 1, 1, 1, 1
+	facts.Analyzed, facts.Rounds, facts.Redirects, facts.Rows, facts.RowsReceived, facts.Scanned = true, 2, 1, 1, 1, 1
 	facts.Planning, facts.Locating, facts.Executing = 12*time.Microsecond, 0, 3*time.Millisecond
-	facts.Stages = map[Stage]StageFacts{limit: {Rows: 1, First: 500 * time.Microsecond, Time: 2 * time.Millisecond}, scan: {Rows: 1, Time: time.Millisecond}}
+	facts.Stages = map[Stage]StageStats{limit: {Rows: 1, First: 500 * time.Microsecond, Time: 2 * time.Millisecond}, scan: {Rows: 1, Time: time.Millisecond}}
 	p.NoCosts = true
 	check("EXPLAIN ANALYZE", facts, `
 Limit (actual time=0.500..2.000 rows=1 loops=1)
@@ -60,7 +60,7 @@ Location Lookup Time: 0.000 ms
 Planning Time: 0.012 ms
 Execution Time: 3.000 ms`)
 	p.Format, facts.Analyzed = JSONFormat, false
-	check("JSON", &Facts{Rounds: 1}, `
+	check("JSON", &ExecStats{Rounds: 1}, `
 [
   {
     "Plan": {
@@ -85,7 +85,7 @@ Execution Time: 3.000 ms`)
   }
 ]`)
 	p.Format = YAMLFormat
-	check("YAML", &Facts{Rounds: 1}, `
+	check("YAML", &ExecStats{Rounds: 1}, `
 - Plan: 
     Node Type: "Limit"
     Parallel Aware: false
@@ -108,7 +108,7 @@ func TestTextOfMove(t *testing.T) {
 	table := keyTable()
 	table.Placement.Policy = "list"
 	p := &Explain{NoCosts: true, Plan: &Plan{Tag: "MOVE", Root: &Move{Table: table, Access: &Access{Table: table, All: true}}}}
-	got := strings.Join(p.Text(&Facts{Moves: []FactMove{{From: 1, To: 2, Objects: 3, Bytes: 400}}, Partitions: []object.PartitionID{1, 2}, Needed: 2}), "\n")
+	got := strings.Join(p.Text(&ExecStats{Moves: []PlannedMove{{From: 1, To: 2, Objects: 3, Bytes: 400}}, Partitions: []object.PartitionID{1, 2}, ConcurrentPartitions: 2}), "\n")
 	want := `Move on t
   To: the partitions chosen by placement policy list
   Moves: 3 objects, 400 bytes, from partition 1 to 2
@@ -144,14 +144,14 @@ func TestTextOfCombined(t *testing.T) {
 	}
 	p := &Explain{NoCosts: true, Plan: &Plan{
 		Root: &Query{Stage: &Filter{Cond: exists, Input: &Window{
-			Partition: []int{0}, Order: []command.Order{{Column: 1}},
+			Partition: []int{0}, Order: []command.SortKey{{Column: 1}},
 			Functions: []WindowFunction{{Call: &expr.WindowCall{Fn: &expr.Overload{Name: "row_number"}},
 				Frame: Frame{Mode: RangeFrame, Start: FrameBound{Kind: UnboundedPreceding}, End: FrameBound{Kind: CurrentRow}}}},
 			Input: &Join{Kind: LeftJoin, Left: values,
-				Right:    &SetOperation{Op: Union, All: true, Left: values, Right: &Shared{Columns: 1}},
+				Right:    &SetOperation{Op: Union, All: true, Left: values, Right: &SharedScan{Columns: 1}},
 				LeftKeys: []expr.Expr{column(0, "a")}, RightKeys: []expr.Expr{column(0, "b")}}}}},
 		Subqueries: []Subquery{{Kind: ExistsSubquery, Params: []int{0}, Outer: 1, Stage: &Apply{Kind: AntiJoin, Left: values, Right: values,
-			Bind: []Binding{{Param: 1, Value: column(0, "a")}}}}},
+			Bind: []ParamBinding{{Param: 1, Value: column(0, "a")}}}}},
 		Shared: []Stage{&Recursive{Base: values, Step: &WorkingTable{Columns: 1}}},
 	}}
 	want := `WindowAgg

@@ -11,7 +11,7 @@ import (
 type xmlWriter struct{ structWriter }
 
 // document writes the plan of a query.
-func (w *xmlWriter) document(query fields) {
+func (w *xmlWriter) document(query explainFields) {
 	w.write(`<explain xmlns="http://www.postgresql.org/2009/explain">`)
 	w.element("Query", query, 1)
 	w.write("\n</explain>")
@@ -33,7 +33,7 @@ func (w *xmlWriter) element(name string, v any, depth int) {
 // content writes an element's content and reports whether it consists of nested elements.
 func (w *xmlWriter) content(name string, v any, depth int) (nested bool) {
 	switch v := v.(type) {
-	case fields:
+	case explainFields:
 		for _, f := range v {
 			w.element(f.name, f.value, depth)
 		}

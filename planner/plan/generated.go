@@ -73,7 +73,7 @@ func WithGenerated(t *catalog.Table, set []command.Assignment) ([]command.Assign
 }
 
 // AffectedGeneratedColumns returns the generated columns that depend on a column that set assigns.
-func Regenerates(t *catalog.Table, set []command.Assignment) (columns []int, err error) {
+func AffectedGeneratedColumns(t *catalog.Table, set []command.Assignment) (columns []int, err error) {
 	list, err := generatedOf(t)
 	for _, g := range list {
 		if readsAny(g.Value, set) {
@@ -84,7 +84,7 @@ func Regenerates(t *catalog.Table, set []command.Assignment) (columns []int, err
 }
 
 // AffectsGeneratedKey reports whether a generated primary key column depends on a column that set assigns.
-func RegeneratesKey(t *catalog.Table, set []command.Assignment) (bool, error) {
-	columns, err := Regenerates(t, set)
+func AffectsGeneratedKey(t *catalog.Table, set []command.Assignment) (bool, error) {
+	columns, err := AffectedGeneratedColumns(t, set)
 	return slices.ContainsFunc(columns, func(c int) bool { return slices.Contains(t.PrimaryKey, c) }), err
 }

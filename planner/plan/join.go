@@ -42,26 +42,26 @@ type Join struct {
 	// and receives their keys. Parameter LookupParams[i], an element of Plan.Hidden without an expression, is set
 	// to an array of the values of LeftKeys[i]. Rows with a NULL key are omitted. KeyCondition.Paired uses such
 	// arrays to find objects. A lookup join is never a full join.
-	Arrays []int
+	LookupParams []int
 	// OneByOne runs Right once for each distinct key in a batch. The parameters then hold that key instead of
 	// arrays.
 	OneByOne bool
 	// Fallback, if not nil, replaces Right once a lookup join has seen so many left rows that a full scan is
 	// cheaper.
-	Whole *WholeSide
+	Fallback *FullScanFallback
 	// Sorted makes this a merge join. Both sides arrive in ascending key order, so neither is buffered in full. A
 	// merge join is never a full join.
 	Sorted bool
 	// Filter, if not nil, is built from the right side before the left side is opened. The join must be an inner
 	// join or a semi-join.
-	Filter *KeyFilter
+	Filter *JoinBloomFilter
 	// RightFilter, if not nil, filters in the opposite direction. The join reads ahead on the left side, and if
 	// that exhausts it, partitions use the filter to skip right rows. Filter is then nil.
-	RightFilter *KeyFilter
+	RightFilter *JoinBloomFilter
 }
 
 // FullScanFallback is a plan that reads the whole right side of a lookup join.
-type WholeSide struct {
+type FullScanFallback struct {
 	Stage Stage
 	// Table is the table that Stage reads. KeyCost is the number of its rows that cost as much to scan as one
 	// lookup.
@@ -71,18 +71,18 @@ type WholeSide struct {
 
 // JoinBloomFilter is a semi-join filter that is built at run time from one side of a join. Partitions use it to
 // skip rows of the other side that cannot match.
-type KeyFilter struct {
+type JoinBloomFilter struct {
 	Key int // index of the join key that is filtered
 	// MaxRows is the largest number of rows from which the filter is built. A larger filter would reject too few
 	// rows.
-	Most int
+	MaxRows int
 	// Param receives the expr.Bloom. The filtered Scan lists it in its Filters.
 	Param *expr.Param
 }
 
 // ParamBinding sets a parameter to a value from the current outer row. The parameter is an element of Plan.Hidden
 // without an expression.
-type Binding struct {
+type ParamBinding struct {
 	Param int       // the parameter's index
 	Value expr.Expr // refers to the outer row
 }
@@ -93,7 +93,7 @@ type Binding struct {
 type Apply struct {
 	Kind        JoinKind
 	Left, Right Stage
-	Bind        []Binding
+	Bind        []ParamBinding
 	Cond        expr.Expr
 }
 

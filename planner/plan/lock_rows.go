@@ -34,7 +34,7 @@ func (t *LockedTable) Row(input []datum.Datum) []datum.Datum {
 }
 
 // NumLocked returns the number of tables that have a Lock.
-func (s *LockRows) Locked() int {
+func (s *LockRows) NumLocked() int {
 	if i := slices.IndexFunc(s.Tables, func(t LockedTable) bool { return t.Scan.Lock == nil }); i >= 0 {
 		return i
 	}
@@ -42,8 +42,8 @@ func (s *LockRows) Locked() int {
 }
 
 // SkipsLocked reports whether any table uses SKIP LOCKED.
-func (s *LockRows) Skips() bool {
-	return slices.ContainsFunc(s.Tables, func(t LockedTable) bool { return t.Scan.Lock.Skips() })
+func (s *LockRows) SkipsLocked() bool {
+	return slices.ContainsFunc(s.Tables, func(t LockedTable) bool { return t.Scan.Lock.SkipsLocked() })
 }
 
 // Width implements Stage.
@@ -58,7 +58,7 @@ func LocksFirst(s Stage) bool {
 			return true
 		}
 		first, second := inputs(s)
-		if _, attempt := s.(*Attempt); attempt || first == nil || second != nil {
+		if _, attempt := s.(*SpeculativeLimit); attempt || first == nil || second != nil {
 			return false
 		}
 		s = first

@@ -26,7 +26,7 @@ type ModifyRows struct {
 	OldRow int
 	// Program has the same form as for INSERT ... ON CONFLICT DO UPDATE. Its Set copies the changed columns from
 	// the new row.
-	Program Program
+	Program PushdownExpr
 	// Checks are the check options of views, if they need a subquery for each row. Otherwise they are part of
 	// Program.
 	Checks []command.RowCheck
@@ -39,7 +39,7 @@ type ModifyRows struct {
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan.
-func (m *ModifyRows) UseRules() (err error) {
+func (m *ModifyRows) DecodeRules() (err error) {
 	m.rules, err = rowRulesOf(m.Table)
 	return err
 }
@@ -56,7 +56,7 @@ func (m *ModifyRows) NewID(row []datum.Datum) (object.ID, error) {
 	if err != nil {
 		return "", err
 	}
-	return id, CheckKey(id, m.Table.Name)
+	return id, CheckKeyLength(id, m.Table.Name)
 }
 
 // Upsert updates the existing objects that an INSERT conflicts with, in the same way as an UPDATE. It has no
@@ -64,7 +64,7 @@ func (m *ModifyRows) NewID(row []datum.Datum) (object.ID, error) {
 type Upsert struct {
 	ModifyRows
 	// Assign and Where are the SET and WHERE clauses of DO UPDATE. They refer to the same row as
-	// Insert.Program.Set.
+	// Insert.PushdownExpr.Set.
 	Assign []command.Assignment
 	Where  expr.Expr
 	// Visible are the conditions of the views that the statement writes through. The existing row must meet them.
@@ -74,14 +74,14 @@ type Upsert struct {
 // UpsertRow computes the input row of n.Updates for a conflicting object. was holds the object's columns and system
 // columns, and excluded holds the columns of the row proposed for insertion. UpsertRow returns nil if the WHERE
 // clause of DO UPDATE is not satisfied.
-func (n *Insert) Updated(env *expr.Env, was, excluded []datum.Datum) ([]datum.Datum, error) {
+func (n *Insert) UpsertRow(env *expr.Env, was, excluded []datum.Datum) ([]datum.Datum, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = slices.Concat(was, excluded)
-	if err := command.RefuseRow(n.Program.Checks, true, env, n.Table.Name); err != nil {
+	if err := command.CheckRowSecurity(n.Program.Checks, true, env, n.Table.Name); err != nil {
 		return nil, err
 	}
-	if err := command.RefuseRow(n.Updates.Visible, true, env, n.Table.Name); err != nil {
+	if err := command.CheckRowSecurity(n.Updates.Visible, true, env, n.Table.Name); err != nil {
 		return nil, err
 	}
 	if f := n.Updates.Where; f != nil {

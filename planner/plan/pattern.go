@@ -8,22 +8,22 @@ import (
 )
 
 // PatternKind is a kind of text pattern from which a literal prefix may be extracted.
-type Pattern uint8
+type PatternKind uint8
 
 // The kinds of patterns.
 const (
-	NoPattern    Pattern = iota
-	LikePattern          // LIKE
-	TextPattern          // ^@ and starts_with: the pattern is the prefix
-	RegexPattern         // ~ and SIMILAR TO
+	NoPattern    PatternKind = iota
+	LikePattern              // LIKE
+	TextPattern              // ^@ and starts_with: the pattern is the prefix
+	RegexPattern             // ~ and SIMILAR TO
 )
 
 // operator returns the operator that EXPLAIN shows for the pattern.
-func (p Pattern) operator() string { return [...]string{"=", "~~", "^@", "~"}[p] }
+func (p PatternKind) operator() string { return [...]string{"=", "~~", "^@", "~"}[p] }
 
 // HasLiteralPrefix reports whether the pattern fixes a prefix of all matching strings, or the whole string.
-func (p Pattern) Begins(pattern datum.Datum) bool {
-	text, whole := p.beginning(patternText(pattern))
+func (p PatternKind) HasLiteralPrefix(pattern datum.Datum) bool {
+	text, whole := p.literalPrefix(patternText(pattern))
 	return text != "" || whole
 }
 
@@ -37,19 +37,19 @@ func patternText(d datum.Datum) string {
 
 // literalPrefix returns a prefix that all matching strings share. It may be shorter than the longest such prefix.
 // whole means that only the prefix itself matches.
-func (p Pattern) beginning(pattern string) (text string, whole bool) {
+func (p PatternKind) literalPrefix(pattern string) (text string, whole bool) {
 	switch p {
 	case LikePattern:
-		return likeBeginning(pattern)
+		return likePrefix(pattern)
 	case TextPattern:
 		return pattern, false
 	case RegexPattern:
-		return regexBeginning(pattern), false
+		return regexPrefix(pattern), false
 	}
 	return "", false
 }
 
-func likeBeginning(pattern string) (text string, whole bool) {
+func likePrefix(pattern string) (text string, whole bool) {
 	var b strings.Builder
 	for i := 0; i < len(pattern); i++ {
 		switch c := pattern[i]; c {
@@ -68,16 +68,16 @@ func likeBeginning(pattern string) (text string, whole bool) {
 }
 
 // regexPrefix returns the literal characters that follow a leading ^, including those in parentheses.
-func regexBeginning(pattern string) string {
+func regexPrefix(pattern string) string {
 	rest, ok := strings.CutPrefix(pattern, "^")
-	if !ok || alternates(rest) || strings.Contains(rest, "(?#") { // a regex comment could precede a quantifier
+	if !ok || hasAlternation(rest) || strings.Contains(rest, "(?#") { // a regex comment could precede a quantifier
 		return ""
 	}
 	var b strings.Builder
 	for len(rest) > 0 {
 		r, n := utf8.DecodeRuneInString(rest)
 		if r == '(' {
-			if rest = ungrouped(rest[1:]); rest == "" {
+			if rest = unwrapGroup(rest[1:]); rest == "" {
 				break
 			}
 			continue
@@ -90,7 +90,7 @@ func regexBeginning(pattern string) string {
 		} else if strings.ContainsRune(`.[])*+?{}^$`, r) {
 			break
 		}
-		if optional(rest[n:]) {
+		if startsWithOptionalQuantifier(rest[n:]) {
 			break
 		}
 		b.WriteRune(r)
@@ -101,21 +101,23 @@ func regexBeginning(pattern string) string {
 
 // startsWithOptionalQuantifier reports whether s starts with a quantifier that may make the preceding atom
 // optional.
-func optional(s string) bool { return s != "" && strings.IndexByte("*?{", s[0]) >= 0 }
+func startsWithOptionalQuantifier(s string) bool {
+	return s != "" && strings.IndexByte("*?{", s[0]) >= 0
+}
 
 // unwrapGroup takes the part of a regular expression after an opening parenthesis and removes the matching closing
 // one. It returns "" if removing the parentheses could change the meaning.
-func ungrouped(s string) string {
+func unwrapGroup(s string) string {
 	s = strings.TrimPrefix(s, "?:")
 	end := groupEnd(s)
-	if end < 0 || s[0] == '?' || alternates(s[:end]) || optional(s[end+1:]) {
+	if end < 0 || s[0] == '?' || hasAlternation(s[:end]) || startsWithOptionalQuantifier(s[end+1:]) {
 		return ""
 	}
 	return s[:end] + s[end+1:]
 }
 
 // hasAlternation reports whether s may contain a | outside parentheses.
-func alternates(s string) bool {
+func hasAlternation(s string) bool {
 	depth := 0
 	for i := 0; i < len(s); i++ {
 		switch s[i] {

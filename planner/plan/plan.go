@@ -22,13 +22,13 @@ type Plan struct {
 	Params []datum.Type
 	// ParamContextTypes is like Params, but with the type modifiers of the contexts in which the parameters appear,
 	// such as numeric(6, 2).
-	Places []datum.Type
+	ParamContextTypes []datum.Type
 	// ParamInputTypes are the types used to parse parameter values. They are like Params, but with the type
 	// modifiers of domains.
-	Inputs []datum.Type
+	ParamInputTypes []datum.Type
 	// Hidden are parameters that follow the client's. The coordinator evaluates
 	// them once for each execution.
-	Hidden []Hidden
+	Hidden []HiddenParam
 	// Subqueries holds the plans of the expr.Subquery expressions, indexed by number.
 	Subqueries []Subquery
 	// Shared holds the queries that SharedScan stages read, indexed by number. A query is shared if several stages
@@ -42,26 +42,26 @@ type Plan struct {
 	// Schemas are the schemas that the statement names, as of planning. ShadowingNames are the names that were
 	// tried on the search path before each match. If a table with one of those names is created, the statement's
 	// meaning changes.
-	Schemas []catalog.SchemaRef
-	Passed  []catalog.Name
+	Schemas        []catalog.SchemaRef
+	ShadowingNames []catalog.QualifiedName
 	// Definitions are the sequences and types that the plan depends on.
 	Definitions []catalog.DefinitionRef
 	// RequiredPrivileges are the privileges needed to execute the plan. They are checked at each execution, so that
 	// roles can share plans.
-	Needs []catalog.Need
+	RequiredPrivileges []catalog.RequiredPrivilege
 	// RowSecurityTables are the Tables that have row security. The plan is valid for all roles whose
 	// catalog.Actor.SecurityKey equals SecurityKey.
-	Secured  []*catalog.Table
-	Security string
+	RowSecurityTables []*catalog.Table
+	SecurityKey       string
 	// Copy is set for COPY, whose rows are sent to or received from the client as copy data.
 	Copy *Copy
 	// ReadOnly means that the statement changes nothing.
-	Reads bool
+	ReadOnly bool
 	// LocksRows means that the plan has a LockRows stage.
 	LocksRows bool
 	// ReadsGlobalIndex means that some scan in the plan finds its rows through a global index without locking them.
 	// That takes two reads, which must see the same snapshot.
-	ReadsEntries bool
+	ReadsGlobalIndex bool
 	// Cacheable means that the plan may be cached by statement text and parameter types for as long as Tables are
 	// current. DDL is bound again for each execution.
 	Cacheable bool
@@ -69,18 +69,18 @@ type Plan struct {
 	ConstantBytes int64
 	// ExpansionBytes is the approximate memory that the plan uses for views, * and other constructs that expand
 	// beyond the statement text.
-	GrownBytes int64
+	ExpansionBytes int64
 	// StatsVersion is the version of the statistics that joins were planned with, or 0 if no statistics were used.
-	Sampled uint64
+	StatsVersion uint64
 	// Estimates holds, for EXPLAIN, the row estimates of the stages for which the optimizer computed one.
 	Estimates map[Stage]float64
 	// Normalized identifies the statement in usage statistics. It is zero if the plan is not cached.
-	Normal Normal
-	Root   Root
+	Normalized NormalizedStatement
+	Root       Root
 }
 
 // NormalizedStatement is a statement with its constants removed (see dialect.Normalize).
-type Normal struct {
+type NormalizedStatement struct {
 	Text string
 	ID   int64
 }
@@ -88,7 +88,7 @@ type Normal struct {
 // HiddenParam is a parameter that the coordinator computes before execution. It stands for an expression that
 // partitions must not evaluate, such as now() or current_user, or for a subquery whose value they need. A
 // HiddenParam without an expression is NULL until an outer row sets it (see ParamBinding and Subquery).
-type Hidden struct {
+type HiddenParam struct {
 	Expr expr.Expr // uses no columns, and earlier parameters only within a subquery
 	Type datum.Type
 }
@@ -102,11 +102,11 @@ type Root interface{ root() }
 type Query struct {
 	Stage Stage
 	// Positions is set for a cursor. The key columns that it refers to follow the result columns in each row.
-	Positions []Position
+	Positions []CursorPosition
 }
 
 // CursorPosition identifies the table row that a cursor's row comes from.
-type Position struct {
+type CursorPosition struct {
 	Table  object.OID
 	Column int // index of the first primary key column in the row
 }
@@ -117,7 +117,7 @@ type Explain struct {
 	Plan    *Plan
 	Analyze bool
 	Verbose bool
-	Format  Format
+	Format  ExplainFormat
 	// NoCosts omits the estimates, and NoTiming omits the times of stages.
 	NoCosts, NoTiming bool
 	// NoSummary leaves out the times of the whole statement.
@@ -143,32 +143,32 @@ func (p *Plan) CountTag(rows int64) string {
 }
 
 // PushdownExpr holds the expressions that a partition evaluates, together with their encoding.
-type Program struct {
-	command.Program
+type PushdownExpr struct {
+	command.PushdownExpr
 	// Encoded is the wire encoding. It is nil if there is nothing to evaluate.
 	Encoded []byte
 	// UsesParams means that the expressions refer to parameters. Otherwise commands need not carry them.
-	Params bool
+	UsesParams bool
 	// Volatile means that the expressions use random values, so commands must carry a seed.
 	Volatile bool
 }
 
-func (*Query) root()             {}
-func (*Insert) root()            {}
-func (*Modify) root()            {}
-func (*ModifyRows) root()        {}
-func (*Move) root()              {}
-func (*Explain) root()           {}
-func (*CreateTable) root()       {}
-func (*Drop) root()              {}
-func (*ChangeSchema) root()      {}
-func (*ChangeEntries) root()     {}
-func (*Truncate) root()          {}
-func (*LockTable) root()         {}
-func (*ChangeDefinitions) root() {}
-func (*AlterTable) root()        {}
-func (*ChangePolicy) root()      {}
-func (*ChangeRoles) root()       {}
-func (*Grant) root()             {}
-func (*ChangePartition) root()   {}
-func (*Utility) root()           {}
+func (*Query) root()                 {}
+func (*Insert) root()                {}
+func (*Modify) root()                {}
+func (*ModifyRows) root()            {}
+func (*Move) root()                  {}
+func (*Explain) root()               {}
+func (*CreateTable) root()           {}
+func (*Drop) root()                  {}
+func (*ChangeSchema) root()          {}
+func (*ChangePrivileges) root()      {}
+func (*Truncate) root()              {}
+func (*LockTable) root()             {}
+func (*ChangeDefinitions) root()     {}
+func (*AlterTable) root()            {}
+func (*ChangePlacementPolicy) root() {}
+func (*ChangeRoles) root()           {}
+func (*Grant) root()                 {}
+func (*ChangePartition) root()       {}
+func (*Utility) root()               {}

@@ -22,9 +22,9 @@ type CreateTable struct {
 
 // Drop drops tables and schemas atomically.
 type Drop struct {
-	Spec catalog.Drop
+	Spec catalog.DropRequest
 	// Altered lists tables to change before the drop, because their row security policies lose roles.
-	Altered []catalog.Change
+	Altered []catalog.TableChange
 	// Reduced lists tables that lose columns or other parts before the drop. A table that loses its primary key is
 	// rewritten.
 	Reduced []*AlterTable
@@ -43,7 +43,7 @@ type ChangeSchema struct {
 }
 
 // ChangePrivileges changes the owners and privileges of catalog objects.
-type ChangeEntries struct {
+type ChangePrivileges struct {
 	Change  catalog.EntryChange
 	Notices []Notice
 }
@@ -51,13 +51,13 @@ type ChangeEntries struct {
 // LockTable locks tables until the end of the transaction.
 type LockTable struct {
 	Tables []*catalog.Table
-	Mode   command.RowLock // lock mode for all their rows; 0 means no row locks
+	Mode   command.RowLockMode // lock mode for all their rows; 0 means no row locks
 	NoWait bool
 }
 
 // Truncate empties tables atomically.
 type Truncate struct {
-	Spec    catalog.Truncate
+	Spec    catalog.TruncateRequest
 	Notices []Notice // report the tables that CASCADE adds
 }
 
@@ -67,16 +67,16 @@ type AlterTable struct {
 	// fail and undoing the build would not undo the statement's other changes, or if the statement may have to wait
 	// for a name.
 	Atomic bool
-	Spec   catalog.Change
+	Spec   catalog.TableChange
 	// Drop runs first. It drops the views that depend on a dropped column and updates the comments that follow a
 	// rename.
-	Drop catalog.Drop
+	Drop catalog.DropRequest
 	// Altered lists tables that first lose foreign keys or defaults whose dependencies are being dropped.
-	Altered []catalog.Change
+	Altered []catalog.TableChange
 	// PlanRewrite plans the table rewrite that converts the existing rows to the new descriptor t. The plan is an
 	// UPDATE or, if Spec.Rekeyed is set, an INSERT from the old table. PlanRewrite is nil if the rows do not
 	// change.
-	Refill func(ctx context.Context, t, old *catalog.Table) (*Plan, error)
+	PlanRewrite func(ctx context.Context, t, old *catalog.Table) (*Plan, error)
 	// Validate lists foreign keys to mark as valid after checking that every row has its referenced row.
 	Validate []object.OID
 	// Recheck lists foreign keys from or to the table whose column values the rewrite changes. For a NOT VALID key,
@@ -85,7 +85,7 @@ type AlterTable struct {
 	// Definitions are changed after the table.
 	Definitions catalog.DefinitionChange
 	// NoOp means that the table does not change, because of IF EXISTS, IF NOT EXISTS or a rename to the same name.
-	None bool
+	NoOp bool
 	// Notices are sent to the client after the change.
 	Notices []Notice
 }
@@ -94,14 +94,14 @@ type AlterTable struct {
 type ChangeDefinitions struct {
 	Change     catalog.DefinitionChange
 	Altered    []AlteredTable          // dependent tables, which are changed first
-	Relabelled *Relabelled             // nil unless an enum value is renamed
+	EnumRename *EnumRename             // nil unless an enum value is renamed
 	Settings   []catalog.SettingChange // database settings that follow a rename
 	Notices    []Notice
 }
 
 // EnumRename lists the tables and domains that contain a renamed enum value. They are changed after the enum
 // itself.
-type Relabelled struct {
+type EnumRename struct {
 	Catalog uint64 // the catalog version for which the lists are complete
 	Tables  []*AlterTable
 	Domains catalog.DefinitionChange
@@ -110,8 +110,8 @@ type Relabelled struct {
 
 // AlteredTable is a table change, together with conditions that no existing row may satisfy afterwards.
 type AlteredTable struct {
-	catalog.Change
-	Violations []command.Violation
+	catalog.TableChange
+	Violations []command.ViolationQuery
 }
 
 // CreatesDatabase reports whether the change creates a database, which also needs an initial schema.
@@ -140,11 +140,11 @@ type VirtualTable struct {
 	Name   string // without the schema
 	// MonitorOnly restricts the table to members of pg_monitor, because it reveals row keys or is expensive for the
 	// cluster to compute.
-	Guarded bool
+	MonitorOnly bool
 	// SuperuserOnlyKind is set if only superusers may read the relation. It is the relation's kind as errors name
 	// it: "table" or "view".
-	Secret  string
-	Columns []VirtualColumn
+	SuperuserOnlyKind string
+	Columns           []VirtualColumn
 	// Sequence is the sequence's OID if Kind is SequenceRelation.
 	Sequence object.OID
 }

@@ -21,18 +21,18 @@ type Stage interface {
 	stage()
 }
 
-// Scan reads a table's objects from the partitions, which evaluate Program. It returns the rows of Program.Project
+// Scan reads a table's objects from the partitions, which evaluate Program. It returns the rows of PushdownExpr.Project
 // or, if Program aggregates, the GROUP BY values followed by partial aggregate states.
 type Scan struct {
 	Table   *catalog.Table
 	Access  *Access
-	Program Program
+	Program PushdownExpr
 	Columns int // number of output columns
 	// Reverse scans key ranges in descending order.
 	Reverse bool
 	// Order is set if each partition returns its rows sorted by these columns and the coordinator must merge the
 	// streams. It is never set for a point lookup, whose few rows are sorted by a later stage.
-	Order []command.Order
+	Order []command.SortKey
 	// Limit, if not nil, means that at most limit plus offset rows are needed from each partition. If Order is nil,
 	// that is also the most needed in total.
 	Limit *Limit
@@ -40,11 +40,11 @@ type Scan struct {
 	// aggregates nor DISTINCT.
 	Lock *Lock
 	// LockedBy, if not nil, is the stage that rereads and locks the objects on behalf of this scan.
-	Above *LockRows
+	LockedBy *LockRows
 	// Provisional means that only the objects that LockedBy returns join the transaction's read set. SKIP LOCKED
 	// reveals nothing about the others.
-	Draft bool
-	// Joined lists the tables of Program.Joins. Their columns and system columns follow those of Table in the row.
+	Provisional bool
+	// Joined lists the tables of PushdownExpr.Joins. Their columns and system columns follow those of Table in the row.
 	Joined []*catalog.Table
 	// Aliases are the aliases of the Joined tables, as in Access.Alias.
 	Aliases []string
@@ -52,26 +52,26 @@ type Scan struct {
 	// They may remain NULL.
 	Filters []*expr.Param
 	// RecentlyShort is set if the last range scan examined few objects. It is a hint for the next execution.
-	Short atomic.Bool
+	RecentlyShort atomic.Bool
 }
 
 // Lock describes how a Scan locks the rows that it reads.
 type Lock struct {
-	Mode command.RowLock
-	Wait command.LockWait
+	Mode command.RowLockMode
+	Wait command.LockWaitPolicy
 	// RequiresUnchanged means that another part of the statement made a decision from an unlocked read of the same
 	// rows, as MERGE does to choose a WHEN clause. The statement restarts if one of the rows has changed since.
-	Judged bool
+	RequiresUnchanged bool
 	// Implied means that the client did not request the lock. The rows are locked because the statement changes
 	// them.
 	Implied bool
 }
 
 // SkipsLocked reports whether the lock is SKIP LOCKED. l may be nil.
-func (l *Lock) Skips() bool { return l != nil && l.Wait == command.LockSkips }
+func (l *Lock) SkipsLocked() bool { return l != nil && l.Wait == command.LockSkips }
 
 // VirtualScan produces the rows of a VirtualTable.
-type Virtual struct {
+type VirtualScan struct {
 	Table *VirtualTable
 }
 
@@ -102,7 +102,7 @@ const (
 	// Unnest yields the elements of the array Args[0].
 	Unnest
 	// SingleValue yields one row with the value Args[0], even if it is NULL.
-	Once
+	SingleValue
 )
 
 // RowsFrom implements ROWS FROM, with one column for each set-returning function. Functions that end early are
@@ -166,7 +166,7 @@ func (d *Distinct) Sorted() bool {
 // Sort orders rows by columns of its input. The sort is stable.
 type Sort struct {
 	Input Stage
-	Order []command.Order
+	Order []command.SortKey
 	// Limit, if not nil, is the Limit stage above this one. Only the first limit plus offset rows are needed.
 	Limit *Limit
 }
@@ -179,11 +179,11 @@ type Limit struct {
 	Offset expr.Expr // bigint, over parameters
 	// WithTies also returns the rows that tie with the last row under Order.
 	WithTies bool
-	Order    []command.Order
+	Order    []command.SortKey
 }
 
 // TrimColumns returns only the first Columns columns of each row.
-type Cut struct {
+type TrimColumns struct {
 	Input   Stage
 	Columns int
 }
@@ -192,7 +192,7 @@ type Cut struct {
 func (s *Scan) Width() int { return s.Columns }
 
 // Width implements Stage.
-func (s *Virtual) Width() int { return len(s.Table.Columns) }
+func (s *VirtualScan) Width() int { return len(s.Table.Columns) }
 
 // Width implements Stage.
 func (s *Values) Width() int { return s.Columns }
@@ -232,20 +232,20 @@ func (s *Sort) Width() int { return s.Input.Width() }
 func (s *Limit) Width() int { return s.Input.Width() }
 
 // Width implements Stage.
-func (s *Cut) Width() int { return s.Columns }
+func (s *TrimColumns) Width() int { return s.Columns }
 
-func (*Scan) stage()      {}
-func (*Virtual) stage()   {}
-func (*Values) stage()    {}
-func (*Series) stage()    {}
-func (*RowsFrom) stage()  {}
-func (*Filter) stage()    {}
-func (*Aggregate) stage() {}
-func (*Project) stage()   {}
-func (*Distinct) stage()  {}
-func (*Sort) stage()      {}
-func (*Limit) stage()     {}
-func (*Cut) stage()       {}
+func (*Scan) stage()        {}
+func (*VirtualScan) stage() {}
+func (*Values) stage()      {}
+func (*Series) stage()      {}
+func (*RowsFrom) stage()    {}
+func (*Filter) stage()      {}
+func (*Aggregate) stage()   {}
+func (*Project) stage()     {}
+func (*Distinct) stage()    {}
+func (*Sort) stage()        {}
+func (*Limit) stage()       {}
+func (*TrimColumns) stage() {}
 
 // Rows evaluates Offset and Count. count is -1 if there is no limit. A negative OFFSET or LIMIT fails with SQLSTATE
 // 2201X or 2201W.
@@ -277,7 +277,7 @@ func (s *Limit) Rows(env *expr.Env) (offset, count int64, err error) {
 
 // RowsNeeded returns the maximum number of rows that the input must produce, which is offset plus count. It returns
 // -1 if there is no limit.
-func (s *Limit) Needed(env *expr.Env) (int64, error) {
+func (s *Limit) RowsNeeded(env *expr.Env) (int64, error) {
 	if s == nil {
 		return -1, nil
 	}
@@ -303,7 +303,7 @@ func inputs(s Stage) (first, second Stage) {
 		return s.Input, nil
 	case *Limit:
 		return s.Input, nil
-	case *Cut:
+	case *TrimColumns:
 		return s.Input, nil
 	case *Window:
 		return s.Input, nil
@@ -311,8 +311,8 @@ func inputs(s Stage) (first, second Stage) {
 		return s.Input, nil
 	case *Colocated: // report the plan that usually runs
 		return s.Joined, nil
-	case *Attempt: // report the plan that usually runs
-		return s.Few, nil
+	case *SpeculativeLimit: // report the plan that usually runs
+		return s.Fast, nil
 	case *Join:
 		return s.Left, s.Right
 	case *Apply:
@@ -321,7 +321,7 @@ func inputs(s Stage) (first, second Stage) {
 		return s.Left, s.Right
 	case *Recursive:
 		return s.Base, s.Step
-	case *Changed:
+	case *ModifyingCTE:
 		switch r := s.Root.(type) {
 		case *Insert:
 			return r.Source, nil

@@ -37,7 +37,7 @@ type Subquery struct {
 	Params []int
 	Outer  int
 	// Deterministic means that the same arguments always produce the same value.
-	Repeatable bool
+	Deterministic bool
 	// KeepsLast reuses the last result for as long as the arguments stay the same. It is set if several expressions
 	// extract fields from the result.
 	KeepsLast bool

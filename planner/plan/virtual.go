@@ -135,7 +135,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "pushed", Type: datum.Int8}, // locations learned from the oracle's stream
 		{Name: "evicted", Type: datum.Int8},
 	}},
-	"replicas": {Kind: ReplicasTable, Schema: VirtualSchema, Name: "replicas", Guarded: true, Columns: []VirtualColumn{
+	"replicas": {Kind: ReplicasTable, Schema: VirtualSchema, Name: "replicas", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "partition", Type: datum.Int4}, // 0 is the oracle
 		{Name: "node", Type: datum.Text},
 		{Name: "leads", Type: datum.Bool},
@@ -153,7 +153,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "age", Type: datum.Interval},           // time since the partition's leader learned of it; NULL if unknown
 		{Name: "waits_for", Type: datum.TextArray},    // transaction ids
 	}},
-	"locks": {Kind: LocksTable, Schema: VirtualSchema, Name: "locks", Guarded: true, Columns: []VirtualColumn{
+	"locks": {Kind: LocksTable, Schema: VirtualSchema, Name: "locks", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "partition", Type: datum.Int4},
 		{Name: "table_name", Type: datum.Text},
 		{Name: "key", Type: datum.Text},         // an object's key or a key range; NULL for the whole table
@@ -162,7 +162,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "granted", Type: datum.Bool},     // false while the lock is being waited for
 		{Name: "schema", Type: datum.Text},      // the table's schema
 	}},
-	"groups": {Kind: GroupsTable, Schema: VirtualSchema, Name: "groups", Guarded: true, Columns: []VirtualColumn{
+	"groups": {Kind: GroupsTable, Schema: VirtualSchema, Name: "groups", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "name", Type: datum.Text}, // the placement group name that MOVE GROUP takes
 		{Name: "key", Type: datum.Text},  // the values of the group's columns
 		{Name: "partition", Type: datum.Int4},

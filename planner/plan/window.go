@@ -10,7 +10,7 @@ import (
 type Window struct {
 	Input     Stage
 	Partition []int
-	Order     []command.Order
+	Order     []command.SortKey
 	Functions []WindowFunction
 }
 
@@ -54,11 +54,11 @@ type FrameBound struct {
 }
 
 // FrameExclusion is a frame's EXCLUDE clause.
-type Exclusion uint8
+type FrameExclusion uint8
 
 // The frame exclusions.
 const (
-	ExcludeNothing Exclusion = iota
+	ExcludeNothing FrameExclusion = iota
 	ExcludeCurrentRow
 	ExcludeGroup
 	ExcludeTies
@@ -68,7 +68,7 @@ const (
 type Frame struct {
 	Mode       FrameMode
 	Start, End FrameBound
-	Exclude    Exclusion
+	Exclude    FrameExclusion
 }
 
 // Width implements Stage.
@@ -87,9 +87,9 @@ func (b *FrameBound) text() string {
 	case UnboundedPreceding:
 		return "UNBOUNDED PRECEDING"
 	case OffsetPreceding:
-		return show(b.Offset) + " PRECEDING"
+		return formatExpr(b.Offset) + " PRECEDING"
 	case OffsetFollowing:
-		return show(b.Offset) + " FOLLOWING"
+		return formatExpr(b.Offset) + " FOLLOWING"
 	case UnboundedFollowing:
 		return "UNBOUNDED FOLLOWING"
 	}

@@ -36,7 +36,7 @@ func TestReadSetting(t *testing.T) {
 		{"transform_null_equals", "on", "!0A000", ""},
 	} {
 		s, _ := Find(c.name)
-		kept, err := s.Read(c.value)
+		kept, err := s.Normalize(c.value)
 		if err != nil {
 			kept = "!" + pgerror.As(err).Code
 		}
@@ -45,18 +45,18 @@ func TestReadSetting(t *testing.T) {
 		}
 	}
 	for name, custom := range map[string]bool{"a.b": true, "a.b.c": true, "a": false, "a.": false, ".b": false, "a.1": false, "ssmr.x": false, "a.b-c": false} {
-		if Custom(name) != custom {
+		if IsCustom(name) != custom {
 			t.Errorf("customName(%q) = %v", name, !custom)
 		}
 	}
 	for _, s := range All {
-		if s.About == "" {
+		if s.Description == "" {
 			t.Errorf("%s has no description", s.Name)
 		}
 		if s.context == internalContext {
 			continue
 		}
-		if kept, err := s.Read(s.Boot); (err != nil || kept != s.Boot) && s.Boot != "" {
+		if kept, err := s.Normalize(s.Boot); (err != nil || kept != s.Boot) && s.Boot != "" {
 			t.Errorf("%s begins with %q, which is read as %q, %v", s.Name, s.Boot, kept, err)
 		}
 	}

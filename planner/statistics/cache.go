@@ -14,16 +14,16 @@ import (
 
 const (
 	// minAutoSampleRows is the minimum number of rows for a table to be sampled automatically.
-	leastSampled = 10_000
+	minAutoSampleRows = 10_000
 	// resampleFraction is the fraction by which a table must grow or shrink before it is sampled again.
-	sampledAnew = 0.2
+	resampleFraction = 0.2
 	// minSampleInterval is the minimum time between two automatic samples of the same table.
-	samplePause = 30 * time.Second
+	minSampleInterval = 30 * time.Second
 	// sampleTimeout limits the duration of an automatic sample.
-	sampleTime = time.Minute
+	sampleTimeout = time.Minute
 	// maxStatisticsBytes limits the memory of all cached statistics. The least recently used are evicted first.
 	maxStatisticsBytes = 32 << 20
-	maxAnalyzed        = 4096
+	maxCachedTables    = 4096
 )
 
 // Sampler samples a table that has approximately the given number of rows. stale is true for background samples,
@@ -46,52 +46,52 @@ type Config struct {
 // not replicated.
 type Cache struct {
 	cfg   Config
-	files folder
+	files statsDirectory
 
-	life    context.Context
-	stop    context.CancelFunc
-	wait    sync.WaitGroup
-	version atomic.Uint64 // incremented after each sample
-	slot    chan struct{} // semaphore that allows only one sample in memory at a time
+	backgroundCtx context.Context
+	stop          context.CancelFunc
+	wait          sync.WaitGroup
+	version       atomic.Uint64 // incremented after each sample
+	sampleSlot    chan struct{} // semaphore that allows only one sample in memory at a time
 
-	mu     sync.Mutex // guards the fields below
-	closed bool
-	tables map[object.OID]*analyzed
-	bytes  int64
-	uses   int64
+	mu         sync.Mutex // guards the fields below
+	closed     bool
+	tables     map[object.OID]*cacheEntry
+	bytes      int64
+	useCounter int64
 }
 
 // cacheEntry is the cached state of one table. Table is nil until the first sample has finished.
-type analyzed struct {
+type cacheEntry struct {
 	*Table
-	later *Table // Table adapted to the most recently requested descriptor, if that differs
-	used  int64
-	tried time.Time
-	busy  bool
+	adapted     *Table // Table adapted to the most recently requested descriptor, if that differs
+	lastUsed    int64
+	lastAttempt time.Time
+	sampling    bool
 }
 
 // forDescriptor returns the statistics adapted to descriptor t, or nil if there are none. a may be nil.
-func (a *analyzed) of(t *catalog.Table) *Table {
+func (a *cacheEntry) forDescriptor(t *catalog.Table) *Table {
 	if a == nil {
 		return nil
 	}
-	if a.Table == nil || a.describes(t) {
+	if a.Table == nil || a.matchesDescriptor(t) {
 		return a.Table
 	}
-	if a.later == nil || !a.later.describes(t) {
-		a.later = a.altered(t)
+	if a.adapted == nil || !a.adapted.matchesDescriptor(t) {
+		a.adapted = a.adaptTo(t)
 	}
-	return a.later
+	return a.adapted
 }
 
 // NewCache creates a cache and loads the saved statistics. The caller must close it.
 func NewCache(cfg Config) *Cache {
-	c := &Cache{cfg: cfg, files: folder(cfg.Dir), tables: make(map[object.OID]*analyzed), slot: make(chan struct{}, 1)}
-	c.life, c.stop = context.WithCancel(context.Background())
+	c := &Cache{cfg: cfg, files: statsDirectory(cfg.Dir), tables: make(map[object.OID]*cacheEntry), sampleSlot: make(chan struct{}, 1)}
+	c.backgroundCtx, c.stop = context.WithCancel(context.Background())
 	c.version.Store(1)
 	for table, s := range c.files.read() {
 		if cfg.Exists(table) {
-			c.tables[table], c.bytes = &analyzed{Table: s}, c.bytes+s.Bytes
+			c.tables[table], c.bytes = &cacheEntry{Table: s}, c.bytes+s.Bytes
 		} else {
 			c.files.remove(table)
 		}
@@ -114,52 +114,52 @@ func (c *Cache) Version() uint64 { return c.version.Load() }
 
 // Get returns the statistics of a table, or nil if there are none. rows is the table's approximate current row
 // count. If the statistics of a large table are missing or out of date, Get starts sampling it in the background.
-func (c *Cache) Of(t *catalog.Table, rows float64) *Table {
+func (c *Cache) Get(t *catalog.Table, rows float64) *Table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	known := c.tables[t.OID]
 	if known == nil {
-		if rows < leastSampled {
+		if rows < minAutoSampleRows {
 			return nil
 		}
-		known = &analyzed{}
+		known = &cacheEntry{}
 		c.tables[t.OID] = known
 	}
-	c.uses++
-	known.used = c.uses
-	resized := known.Table == nil || math.Abs(known.Count-rows) > sampledAnew*known.Count
-	old := resized || !known.describes(t)
-	if now := c.cfg.Now(); old && !known.busy && !c.closed && rows >= leastSampled && now.Sub(known.tried) > samplePause {
-		known.busy, known.tried = true, now
+	c.useCounter++
+	known.lastUsed = c.useCounter
+	resized := known.Table == nil || math.Abs(known.Count-rows) > resampleFraction*known.Count
+	old := resized || !known.matchesDescriptor(t)
+	if now := c.cfg.Now(); old && !known.sampling && !c.closed && rows >= minAutoSampleRows && now.Sub(known.lastAttempt) > minSampleInterval {
+		known.sampling, known.lastAttempt = true, now
 		c.wait.Go(func() {
-			ctx, stop := context.WithTimeout(c.life, sampleTime)
+			ctx, stop := context.WithTimeout(c.backgroundCtx, sampleTimeout)
 			defer stop()
-			if err := c.Refresh(ctx, t, rows, true); err != nil && c.life.Err() == nil {
+			if err := c.Refresh(ctx, t, rows, true); err != nil && c.backgroundCtx.Err() == nil {
 				c.cfg.Logger.Debug("could not sample table", "table", t.Name, "error", err)
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			known.busy = false
+			known.sampling = false
 		})
 	}
-	if known.Table == nil || resized && !known.describes(t) { // for example after TRUNCATE; a plan for an empty table would outlive the reload
+	if known.Table == nil || resized && !known.matchesDescriptor(t) { // for example after TRUNCATE; a plan for an empty table would outlive the reload
 		return nil
 	}
-	return known.of(t)
+	return known.forDescriptor(t)
 }
 
 // Peek returns the cached statistics of a table, or nil. Unlike Get, it never starts sampling.
-func (c *Cache) Known(t *catalog.Table) *Table {
+func (c *Cache) Peek(t *catalog.Table) *Table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.tables[t.OID].of(t)
+	return c.tables[t.OID].forDescriptor(t)
 }
 
 // Refresh samples a table immediately and stores the result. Only one table is sampled at a time.
 func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, stale bool) error {
 	select {
-	case c.slot <- struct{}{}:
-		defer func() { <-c.slot }()
+	case c.sampleSlot <- struct{}{}:
+		defer func() { <-c.sampleSlot }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -167,8 +167,8 @@ func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, sta
 	if err != nil {
 		return err
 	}
-	s.describe(t)
-	for _, table := range c.keep(t.OID, s) {
+	s.setDescriptor(t)
+	for _, table := range c.store(t.OID, s) {
 		c.files.remove(table)
 	}
 	if err := c.files.write(t.OID, s); err != nil {
@@ -178,19 +178,19 @@ func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, sta
 }
 
 // store caches the statistics of a table. It returns the tables that it evicted.
-func (c *Cache) keep(t object.OID, s *Table) (gone []object.OID) {
+func (c *Cache) store(t object.OID, s *Table) (gone []object.OID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	known := c.tables[t]
 	if known == nil {
-		known = &analyzed{}
+		known = &cacheEntry{}
 		c.tables[t] = known
 	}
 	if known.Table != nil {
 		c.bytes -= known.Bytes
 	}
-	c.uses++
-	known.Table, known.later, known.used = s, nil, c.uses
+	c.useCounter++
+	known.Table, known.adapted, known.lastUsed = s, nil, c.useCounter
 	c.bytes += s.Bytes
 	c.version.Add(1)
 	forget := func(table object.OID) {
@@ -205,8 +205,8 @@ func (c *Cache) keep(t object.OID, s *Table) (gone []object.OID) {
 			forget(table)
 		}
 	}
-	for c.bytes > maxStatisticsBytes || len(c.tables) > maxAnalyzed {
-		table, found := c.leastUsed(t)
+	for c.bytes > maxStatisticsBytes || len(c.tables) > maxCachedTables {
+		table, found := c.leastRecentlyUsed(t)
 		if !found {
 			break
 		}
@@ -217,9 +217,9 @@ func (c *Cache) keep(t object.OID, s *Table) (gone []object.OID) {
 
 // leastRecentlyUsed returns the least recently used table, ignoring the table but and any tables that are being
 // sampled. The caller holds mu.
-func (c *Cache) leastUsed(but object.OID) (oldest object.OID, found bool) {
+func (c *Cache) leastRecentlyUsed(but object.OID) (oldest object.OID, found bool) {
 	for id, known := range c.tables {
-		if id != but && !known.busy && (!found || known.used < c.tables[oldest].used) {
+		if id != but && !known.sampling && (!found || known.lastUsed < c.tables[oldest].lastUsed) {
 			oldest, found = id, true
 		}
 	}

@@ -16,13 +16,13 @@ import (
 // statsDirectory is a directory with one file per table, named after the table's OID. Each file contains a Table as
 // JSON, followed by a checksum. Files are not synced, and a file that a crash has damaged is ignored. An empty path
 // disables saving.
-type folder string
+type statsDirectory string
 
-func (f folder) path(table object.OID) string {
+func (f statsDirectory) path(table object.OID) string {
 	return filepath.Join(string(f), strconv.FormatUint(uint64(table), 10))
 }
 
-func (f folder) write(table object.OID, t *Table) error {
+func (f statsDirectory) write(table object.OID, t *Table) error {
 	if f == "" {
 		return nil
 	}
@@ -33,14 +33,14 @@ func (f folder) write(table object.OID, t *Table) error {
 	return os.WriteFile(f.path(table), binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0o600)
 }
 
-func (f folder) remove(table object.OID) {
+func (f statsDirectory) remove(table object.OID) {
 	if f != "" {
 		_ = os.Remove(f.path(table)) // on failure, the next startup removes it
 	}
 }
 
 // read returns the statistics from all valid files and removes the damaged files.
-func (f folder) read() map[object.OID]*Table {
+func (f statsDirectory) read() map[object.OID]*Table {
 	all := make(map[object.OID]*Table)
 	files, _ := os.ReadDir(string(f)) // the directory does not exist before the first sample
 	for _, file := range files {

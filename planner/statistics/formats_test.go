@@ -15,7 +15,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[Table](g, "table statistics")
 
 	const oid = 16384
-	dir := folder(t.TempDir())
+	dir := statsDirectory(t.TempDir())
 	if err := dir.write(oid, &Table{ID: 7, Count: 3}); err != nil {
 		t.Fatal(err)
 	}

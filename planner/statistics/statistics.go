@@ -43,14 +43,14 @@ type Column struct {
 	Width    float64 `json:"width"`    // average size of the non-NULL values, in bytes
 	Distinct float64 `json:"distinct"` // number of distinct non-NULL values
 	// Common lists the most common values in order of decreasing frequency.
-	Common []Common `json:"common"`
+	Common []CommonValue `json:"common"`
 	// Bounds holds the bounds of an equi-depth histogram, in ascending order. The histogram excludes the values in
 	// Common.
 	Bounds []datum.Datum `json:"bounds"`
 }
 
 // CommonValue is a frequent value and the fraction of rows that have it.
-type Common struct {
+type CommonValue struct {
 	Value datum.Datum `json:"value"`
 	Share float64     `json:"share"`
 }
@@ -62,7 +62,7 @@ const (
 	maxRows     = 1000
 	maxRowBytes = 1 << 20
 	// maxValueBytes is the maximum size of a value in Common or Bounds. Larger values are counted but not stored.
-	maxValue = 256
+	maxValueBytes = 256
 )
 
 // Sample holds sampled rows of a table, as runs of rows with adjacent keys.
@@ -73,7 +73,7 @@ type Sample struct {
 
 // Compute computes statistics from a sample of a table with count rows and the given number of columns. It calls
 // alive periodically and stops if that returns an error.
-func Of(s Sample, count float64, columns int, alive func() error) (*Table, error) {
+func Compute(s Sample, count float64, columns int, alive func() error) (*Table, error) {
 	t := &Table{Count: count, Columns: make([]Column, columns)}
 	total := 0
 	for _, run := range s.Runs {
@@ -100,10 +100,10 @@ func Of(s Sample, count float64, columns int, alive func() error) (*Table, error
 		}
 		t.Columns[c] = columnOf(found, total, t.Count, s.Whole)
 		for _, v := range t.Columns[c].Common {
-			t.Bytes += bytesOf(v.Value)
+			t.Bytes += memoryBytes(v.Value)
 		}
 		for _, v := range t.Columns[c].Bounds {
-			t.Bytes += bytesOf(v)
+			t.Bytes += memoryBytes(v)
 		}
 	}
 	t.keepRows(s, total)
@@ -120,7 +120,7 @@ func (t *Table) keepRows(s Sample, total int) {
 			}
 			bytes := int64(0)
 			for _, v := range row {
-				bytes += bytesOf(v)
+				bytes += memoryBytes(v)
 			}
 			if size+bytes > maxRowBytes {
 				continue
@@ -139,7 +139,7 @@ type occurrence struct {
 }
 
 // valueCount counts how often a value occurs in the sample, and in how many runs.
-type group struct {
+type valueCount struct {
 	value       datum.Datum
 	count, runs int
 }
@@ -152,13 +152,13 @@ func columnOf(found []occurrence, total int, rows float64, whole bool) Column {
 	slices.SortFunc(found, func(a, b occurrence) int {
 		return cmp.Or(datum.Compare(a.value, b.value), cmp.Compare(a.run, b.run))
 	})
-	var groups []group
+	var groups []valueCount
 	width, appearances, once := int64(0), 0, 0
 	for i, o := range found {
 		width += valueBytes(o.value)
 		same := i > 0 && datum.Compare(found[i-1].value, o.value) == 0
 		if !same {
-			groups = append(groups, group{value: o.value})
+			groups = append(groups, valueCount{value: o.value})
 		}
 		g := &groups[len(groups)-1]
 		g.count++
@@ -187,12 +187,12 @@ func columnOf(found []occurrence, total int, rows float64, whole bool) Column {
 
 // takeCommon fills c.Common with the values that are clearly more frequent than average, or with all repeated
 // values if there are few distinct values. It returns the remaining values.
-func (c *Column) takeCommon(groups []group, total int, whole bool) []group {
+func (c *Column) takeCommon(groups []valueCount, total int, whole bool) []valueCount {
 	all := len(groups) <= maxCommon && (whole || c.Distinct < float64(len(groups))*1.1)
 	least := 1.25 * (1 - c.Nulls) * float64(total) / c.Distinct
 	var common []int
 	for i, g := range groups {
-		if valueBytes(g.value) <= maxValue && g.count > 1 && (all || (g.runs > 1 || whole) && float64(g.count) > least) {
+		if valueBytes(g.value) <= maxValueBytes && g.count > 1 && (all || (g.runs > 1 || whole) && float64(g.count) > least) {
 			common = append(common, i)
 		}
 	}
@@ -201,7 +201,7 @@ func (c *Column) takeCommon(groups []group, total int, whole bool) []group {
 	taken := make(map[int]bool, len(common))
 	for _, i := range common {
 		taken[i] = true
-		c.Common = append(c.Common, Common{groups[i].value, float64(groups[i].count) / float64(total)})
+		c.Common = append(c.Common, CommonValue{groups[i].value, float64(groups[i].count) / float64(total)})
 	}
 	rest := groups[:0:0]
 	for i, g := range groups {
@@ -212,8 +212,8 @@ func (c *Column) takeCommon(groups []group, total int, whole bool) []group {
 	return rest
 }
 
-func (c *Column) takeBounds(groups []group) {
-	groups = slices.DeleteFunc(groups, func(g group) bool { return valueBytes(g.value) > maxValue })
+func (c *Column) takeBounds(groups []valueCount) {
+	groups = slices.DeleteFunc(groups, func(g valueCount) bool { return valueBytes(g.value) > maxValueBytes })
 	if len(groups) < 2 {
 		return
 	}
@@ -233,7 +233,7 @@ func (c *Column) takeBounds(groups []group) {
 }
 
 // NonCommonFraction returns the fraction of rows that are neither NULL nor equal to a value in Common.
-func (c *Column) Rest() float64 {
+func (c *Column) NonCommonFraction() float64 {
 	rest := 1 - c.Nulls
 	for _, v := range c.Common {
 		rest -= v.Share
@@ -243,12 +243,12 @@ func (c *Column) Rest() float64 {
 
 // NonCommonFrequency returns the average fraction of rows per distinct value that is not in Common. It returns 0 if
 // all values are in Common.
-func (c *Column) Each() float64 {
+func (c *Column) NonCommonFrequency() float64 {
 	others := c.Distinct - float64(len(c.Common))
 	if others < 0.5 {
 		return 0
 	}
-	return c.Rest() / max(others, 1)
+	return c.NonCommonFraction() / max(others, 1)
 }
 
 // valueBytes returns the approximate size of a value's data.
@@ -273,4 +273,4 @@ func valueBytes(v datum.Datum) int64 {
 }
 
 // memoryBytes returns the approximate memory size of a value, including overhead.
-func bytesOf(v datum.Datum) int64 { return 48 + valueBytes(v) }
+func memoryBytes(v datum.Datum) int64 { return 48 + valueBytes(v) }

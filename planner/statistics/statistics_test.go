@@ -31,7 +31,7 @@ func TestSampleOfRuns(t *testing.T) {
 		}
 		s.Runs = append(s.Runs, list)
 	}
-	got, err := Of(s, rows, 5, func() error { return nil })
+	got, err := Compute(s, rows, 5, func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,8 +55,8 @@ func TestSampleOfRuns(t *testing.T) {
 }
 
 func TestEmptySample(t *testing.T) {
-	got, err := Of(Sample{Whole: true}, 0, 2, func() error { return nil })
-	if err != nil || len(got.Columns) != 2 || got.Columns[0].Each() != 0 {
+	got, err := Compute(Sample{Whole: true}, 0, 2, func() error { return nil })
+	if err != nil || len(got.Columns) != 2 || got.Columns[0].NonCommonFrequency() != 0 {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -27,8 +27,8 @@ var lockNames = map[string]struct{ table, intention, row string }{
 }
 
 // Contention returns the table and row locks for pg_locks. The caller must fill in the PIDs field.
-func Contention(ctx context.Context, in Source) (pgcatalog.Contention, error) {
-	c := pgcatalog.Contention{WaitsFor: make(map[object.TransactionID][]object.TransactionID)}
+func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
+	c := pgcatalog.LockState{WaitsFor: make(map[object.TransactionID][]object.TransactionID)}
 	locks, err := in.Locks(ctx)
 	if err != nil {
 		return c, err

@@ -44,7 +44,7 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 		out = append(out, row)
 	}
 	for _, t := range snap.Tables {
-		if !shown(snap, t) {
+		if !isVisible(snap, t) {
 			continue
 		}
 		for i := range t.Indexes {

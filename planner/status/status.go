@@ -21,14 +21,14 @@ type Source interface {
 	TableSizes(ctx context.Context) (map[object.TableID]Size, error)
 	// Moves returns the moves that the oracle still has on record, oldest first.
 	Moves(ctx context.Context) ([]catalog.Move, error)
-	Policies(ctx context.Context) ([]Policy, error)
+	Policies(ctx context.Context) ([]PlacementPolicy, error)
 	// Transactions returns the transactions that the partitions still track, with one row per partition and
 	// transaction. Partitions whose leader is unreachable are omitted, both here and in Locks.
 	Transactions(ctx context.Context) ([]Transaction, error)
 	// Locks returns the locks that are held or awaited, up to a few thousand per partition.
 	Locks(ctx context.Context) ([]Lock, error)
 	// Groups returns the few hundred placement groups that receive the most commands, busiest first.
-	Groups(ctx context.Context) ([]Group, error)
+	Groups(ctx context.Context) ([]PlacementGroup, error)
 	// Counters returns the counters of all reachable nodes, accumulated since each node started.
 	Counters(ctx context.Context) ([]Counter, error)
 	// CacheStats returns the statistics of this node's location cache.
@@ -82,7 +82,7 @@ type Size struct {
 }
 
 // PlacementPolicy is a row of ssmr.policies. It describes the state of one placement policy on one node.
-type Policy struct {
+type PlacementPolicy struct {
 	Node    object.NodeID `json:"node"`
 	Name    string        `json:"name"`
 	Kind    string        `json:"kind"` // "builtin" or "plugin"
@@ -131,11 +131,11 @@ type Lock struct {
 }
 
 // PlacementGroup is a row of ssmr.groups.
-type Group struct {
+type PlacementGroup struct {
 	ID                object.ID // see catalog.Table.DirectoryID
 	CommandsPerSecond float64
-	Placed            catalog.Placed // Placed.At is zero if it has never left its home partition
-	Size              *Size          // nil if counting would take too long or the leader did not respond
+	Placed            catalog.PlacementEvent // PlacementEvent.At is zero if it has never left its home partition
+	Size              *Size                  // nil if counting would take too long or the leader did not respond
 }
 
 // Counter is a row of ssmr.counters.

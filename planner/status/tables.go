@@ -39,7 +39,7 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 	case plan.LocksTable:
 		return lockRows(ctx, in, snap, actor)
 	case plan.GroupsTable:
-		return groupRows(ctx, in, snap, actor)
+		return placementGroupRows(ctx, in, snap, actor)
 	case plan.JobsTable:
 		return jobRows(ctx, in, snap, sessions)
 	case plan.CountersTable:
@@ -108,7 +108,7 @@ func partitionRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]
 		row := []datum.Datum{
 			integer(p.ID), textOrNull(s.Leader), texts(p.Replicas), integer(slots[p.ID]),
 			datum.Null, datum.Null, datum.Null, datum.Null,
-			textOrNull(catalog.FormatLabels(p.Labels)), datum.Null, datum.NewBool(!p.Closed), integer(p.Group),
+			textOrNull(catalog.FormatLabels(p.Labels)), datum.Null, datum.NewBool(!p.Closed), integer(p.RaftGroup),
 		}
 		if p.Capacity > 0 {
 			row[9] = datum.NewInt(p.Capacity)
@@ -144,7 +144,7 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 	}
 	out := make([][]datum.Datum, 0, len(snap.Tables))
 	for _, t := range snap.Tables {
-		if !shown(snap, t) {
+		if !isVisible(snap, t) {
 			continue
 		}
 		columns := 0
@@ -174,7 +174,7 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 }
 
 // isVisible reports whether t is not nil and belongs to the session's database.
-func shown(snap *catalog.Snapshot, t *catalog.Table) bool {
+func isVisible(snap *catalog.Snapshot, t *catalog.Table) bool {
 	return t != nil && snap.SchemaByID(t.Schema) != nil
 }
 
@@ -201,9 +201,9 @@ func moveRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 	out := make([][]datum.Datum, len(moves))
 	for i, m := range moves {
 		name, schema := datum.Null, datum.Null
-		if t := snap.Tables[m.Table]; shown(snap, t) {
+		if t := snap.Tables[m.Table]; isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
-		} else if g := snap.Groups[m.Table]; shown(snap, g) {
+		} else if g := snap.Groups[m.Table]; isVisible(snap, g) {
 			name, schema = text(g.Placement.Group.Name), text(snap.SchemaName(g.Schema))
 		}
 		out[i] = []datum.Datum{
@@ -225,7 +225,7 @@ func policyRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *c
 	}
 	out := make([][]datum.Datum, len(policies))
 	for i, p := range policies {
-		if p.Error != "" && actor != nil && !actor.Superuser && !actor.Has(catalog.Admin) && !actor.Has(catalog.Monitor) {
+		if p.Error != "" && actor != nil && !actor.Superuser && !actor.HasPrivilegesOf(catalog.Admin) && !actor.HasPrivilegesOf(catalog.Monitor) {
 			p.Error = "<insufficient privilege>" // the error of a placement policy can quote a row of any table that uses it
 		}
 		out[i] = []datum.Datum{
@@ -285,7 +285,7 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 	out := make([][]datum.Datum, len(list))
 	for i, l := range list {
 		name, key, schema := datum.Null, datum.Null, datum.Null
-		if t := snap.Tables[l.Table]; shown(snap, t) {
+		if t := snap.Tables[l.Table]; isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
 			if actor.MayRead(t, t.PrimaryKey...) {
 				key = textOrNull(spanText(t, l.Span))

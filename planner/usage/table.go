@@ -11,9 +11,9 @@ import (
 
 // Size limits of a Table.
 const (
-	MaxStatements = 5000
-	MaxText       = 8 << 10 // maximum bytes per statement text; the caller truncates it
-	maxTexts      = 8 << 20 // maximum bytes of all statement texts together
+	MaxStatements     = 5000
+	MaxText           = 8 << 10 // maximum bytes per statement text; the caller truncates it
+	maxTotalTextBytes = 8 << 20 // maximum bytes of all statement texts together
 )
 
 // Key identifies an entry in a Table. Statements that differ only in their constants have the same Query.
@@ -27,7 +27,7 @@ type Key struct {
 type Statement struct {
 	Key
 	Text string
-	Sums
+	Totals
 }
 
 // Table accumulates statistics per statement. The zero value is an empty table that is ready to use.
@@ -44,20 +44,20 @@ type Table struct {
 // that run the same statement.
 const stripes = 8
 
-type entry struct {
+type statementEntry struct {
 	key     Key
 	text    string
 	stripes [stripes]struct {
 		mu   sync.Mutex // guards sums
-		sums Sums
+		sums Totals
 	}
 	// weight is the entry's decayed call count; entries with the lowest weight are evicted first. It covers the
 	// first callsAtLastEviction calls. Table.mu guards both fields.
-	weight  float64
-	weighed int64
+	weight              float64
+	callsAtLastEviction int64
 }
 
-func (e *entry) sums() (all Sums) {
+func (e *statementEntry) sums() (all Totals) {
 	for i := range e.stripes {
 		s := &e.stripes[i]
 		s.mu.Lock()
@@ -72,24 +72,24 @@ func (e *entry) sums() (all Sums) {
 func (t *Table) Count(key Key, text string, session uint32, c Call) {
 	e, known := t.entries.Load(key)
 	if !known {
-		e = t.enter(key, text)
+		e = t.insert(key, text)
 	}
-	s := &e.(*entry).stripes[session%stripes]
+	s := &e.(*statementEntry).stripes[session%stripes]
 	s.mu.Lock()
-	s.sums.add(sumsOf(c))
+	s.sums.add(totalsOf(c))
 	s.mu.Unlock()
 }
 
-func (t *Table) enter(key Key, text string) *entry {
+func (t *Table) insert(key Key, text string) *statementEntry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e, known := t.entries.Load(key); known {
-		return e.(*entry)
+		return e.(*statementEntry)
 	}
-	if t.size >= MaxStatements || t.bytes+len(text) > maxTexts {
+	if t.size >= MaxStatements || t.bytes+len(text) > maxTotalTextBytes {
 		t.evict()
 	}
-	e := &entry{key: key, text: text}
+	e := &statementEntry{key: key, text: text}
 	t.entries.Store(key, e)
 	t.size++
 	t.bytes += len(text)
@@ -97,31 +97,31 @@ func (t *Table) enter(key Key, text string) *entry {
 }
 
 // decayFactor is the factor by which each eviction reduces the weight of earlier calls.
-const ageing = 0.99
+const decayFactor = 0.99
 
 // evict frees 5% of the table's capacity, so that not every new statement causes an eviction. The caller holds mu.
 func (t *Table) evict() {
 	all := t.all()
 	for _, e := range all {
 		calls := e.sums().Calls
-		e.weight, e.weighed = e.weight*ageing+float64(calls-e.weighed), calls
+		e.weight, e.callsAtLastEviction = e.weight*decayFactor+float64(calls-e.callsAtLastEviction), calls
 	}
-	slices.SortFunc(all, func(a, b *entry) int { return cmp.Compare(a.weight, b.weight) })
-	for ; t.size > MaxStatements-MaxStatements/20 || t.bytes > maxTexts-maxTexts/20; all = all[1:] {
+	slices.SortFunc(all, func(a, b *statementEntry) int { return cmp.Compare(a.weight, b.weight) })
+	for ; t.size > MaxStatements-MaxStatements/20 || t.bytes > maxTotalTextBytes-maxTotalTextBytes/20; all = all[1:] {
 		t.remove(all[0])
 	}
 	t.evictions++
 }
 
-func (t *Table) remove(e *entry) {
+func (t *Table) remove(e *statementEntry) {
 	t.entries.Delete(e.key)
 	t.size--
 	t.bytes -= len(e.text)
 }
 
-func (t *Table) all() (list []*entry) {
+func (t *Table) all() (list []*statementEntry) {
 	for _, e := range t.entries.Range {
-		list = append(list, e.(*entry))
+		list = append(list, e.(*statementEntry))
 	}
 	return list
 }

@@ -40,7 +40,7 @@ func TestBounds(t *testing.T) {
 			table.Count(Key{Query: i}, text, 0, Call{})
 		}
 		list := table.Statements()
-		if len(list) > MaxStatements || (len(list)-1)*len(text) > maxTexts {
+		if len(list) > MaxStatements || (len(list)-1)*len(text) > maxTotalTextBytes {
 			t.Errorf("%d statements of %d bytes", len(list), len(text))
 		}
 		if !slices.ContainsFunc(list, func(s Statement) bool { return s.Key == used && s.Calls == 2*MaxStatements/20 }) {

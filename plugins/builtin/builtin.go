@@ -14,7 +14,7 @@ const version = "1"
 
 // Policies returns all built-in policies.
 func Policies() []placement.Policy {
-	return []placement.Policy{hash{}, column{}, list{}, ranges{}, &leastLoaded{}}
+	return []placement.Policy{hashPolicy{}, columnPolicy{}, listPolicy{}, rangePolicy{}, &leastLoadedPolicy{}}
 }
 
 // checkOptions returns an error if options contains a name that is not in known.
@@ -41,7 +41,7 @@ func columnOption(options placement.Options, option string, t placement.Table) (
 }
 
 // openPartitions returns the partitions that accept new objects, or all partitions if none does.
-func open(all []placement.Partition) []placement.Partition {
+func openPartitions(all []placement.Partition) []placement.Partition {
 	var out []placement.Partition
 	for _, p := range all {
 		if !p.Closed {
@@ -55,20 +55,20 @@ func open(all []placement.Partition) []placement.Partition {
 }
 
 // hashPolicy places each object in its home partition.
-type hash struct{}
+type hashPolicy struct{}
 
-func (hash) Name() string    { return "hash" }
-func (hash) Version() string { return version }
+func (hashPolicy) Name() string    { return "hash" }
+func (hashPolicy) Version() string { return version }
 
-func (h hash) Configure(options placement.Options, _ placement.Table) (placement.Policy, error) {
+func (h hashPolicy) Configure(options placement.Options, _ placement.Table) (placement.Policy, error) {
 	return h, checkOptions(options)
 }
 
-func (hash) StaticColumns(placement.Table) ([]string, bool) { return nil, true }
+func (hashPolicy) StaticColumns(placement.Table) ([]string, bool) { return nil, true }
 
-func (hash) ReadColumns(placement.Table) []string { return nil }
+func (hashPolicy) ReadColumns(placement.Table) []string { return nil }
 
-func (hash) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
+func (hashPolicy) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	out := make([]placement.Placement, len(b.Objects))
 	for i, o := range b.Objects {
 		out[i] = placement.Placement{Partition: o.Home, Reason: "hash of the key"}
@@ -77,21 +77,21 @@ func (hash) Place(_ context.Context, b *placement.Batch) ([]placement.Placement,
 }
 
 // columnPolicy places objects with equal values in the configured columns in the same partition.
-type column struct {
+type columnPolicy struct {
 	columns []string
 	indexes []int
 }
 
 const columnsOption = "placement.columns"
 
-func (column) Name() string    { return "column" }
-func (column) Version() string { return version }
+func (columnPolicy) Name() string    { return "column" }
+func (columnPolicy) Version() string { return version }
 
-func (column) Configure(options placement.Options, t placement.Table) (placement.Policy, error) {
+func (columnPolicy) Configure(options placement.Options, t placement.Table) (placement.Policy, error) {
 	if err := checkOptions(options, columnsOption); err != nil {
 		return nil, err
 	}
-	var c column
+	var c columnPolicy
 	for name := range strings.SplitSeq(options[columnsOption], ",") {
 		name = strings.TrimSpace(name)
 		i := t.Column(name)
@@ -104,7 +104,7 @@ func (column) Configure(options placement.Options, t placement.Table) (placement
 	return c, nil
 }
 
-func (c column) StaticColumns(t placement.Table) ([]string, bool) {
+func (c columnPolicy) StaticColumns(t placement.Table) ([]string, bool) {
 	for _, name := range c.columns {
 		if !t.InKey(name) {
 			return nil, false
@@ -113,11 +113,11 @@ func (c column) StaticColumns(t placement.Table) ([]string, bool) {
 	return c.columns, len(c.columns) > 0
 }
 
-func (c column) ReadColumns(placement.Table) []string { return c.columns }
+func (c columnPolicy) ReadColumns(placement.Table) []string { return c.columns }
 
-func (c column) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
+func (c columnPolicy) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	out := make([]placement.Placement, len(b.Objects))
-	partitions := open(b.Partitions)
+	partitions := openPartitions(b.Partitions)
 	for i, o := range b.Objects {
 		h := fnv.New64a()
 		for _, j := range c.indexes {

@@ -56,7 +56,7 @@ func TestNode(t *testing.T) {
 		t.Errorf("it calls itself %q", r.Policy)
 	}
 
-	h, err := host.New(host.Config{Dir: filepath.Dir(program), Sockets: t.TempDir(), CallTimeout: 5 * time.Second})
+	h, err := host.New(host.Config{Dir: filepath.Dir(program), SocketDir: t.TempDir(), CallTimeout: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,12 +15,12 @@ import (
 type Candidate struct {
 	host *Host
 	log  *slog.Logger
-	proc *process
+	proc *pluginProcess
 	once sync.Once
 }
 
 // StartCandidate starts a plugin and calls its Describe method. It returns an error if the plugin cannot be used.
-func (h *Host) Try(ctx context.Context, spec Spec) (*Candidate, error) {
+func (h *Host) StartCandidate(ctx context.Context, spec Spec) (*Candidate, error) {
 	c := &Candidate{host: h, log: h.cfg.Logger.With("policy", spec.Name)}
 	h.mu.Lock()
 	if h.closed {
@@ -47,26 +47,26 @@ func (h *Host) Try(ctx context.Context, spec Spec) (*Candidate, error) {
 }
 
 // Configure validates a table's options, like Plugin.Configure.
-func (c *Candidate) Configure(ctx context.Context, options placement.Options, table placement.Table) (Accepted, error) {
+func (c *Candidate) Configure(ctx context.Context, options placement.Options, table placement.Table) (TableCapabilities, error) {
 	limited, cancel := context.WithTimeout(ctx, c.host.cfg.StartTimeout)
 	defer cancel()
 	accepted, err := c.proc.configure(limited, options, table)
 	awaitDeadline(ctx)
-	return accepted, asTold(err, c.host.cfg.StartTimeout)
+	return accepted, translateRPCError(err, c.host.cfg.StartTimeout)
 }
 
 // Version returns the version that the plugin reports.
-func (c *Candidate) Version() string { return c.proc.about.GetVersion() }
+func (c *Candidate) Version() string { return c.proc.description.GetVersion() }
 
 // Close kills the process, unless Activate or SwitchTo has taken it over. Close is idempotent.
 func (c *Candidate) Close() {
-	if proc := c.take(); proc != nil {
+	if proc := c.takeProcess(); proc != nil {
 		proc.kill()
 	}
 }
 
 // takeProcess transfers ownership of the process to the caller. It returns nil on every call after the first.
-func (c *Candidate) take() (proc *process) {
+func (c *Candidate) takeProcess() (proc *pluginProcess) {
 	c.once.Do(func() {
 		proc = c.proc
 		c.host.forget(c)
@@ -75,9 +75,9 @@ func (c *Candidate) take() (proc *process) {
 }
 
 // Activate turns a candidate into a Plugin that serves requests and is restarted when it fails.
-func (h *Host) Run(c *Candidate) (*Plugin, error) {
+func (h *Host) Activate(c *Candidate) (*Plugin, error) {
 	p := &Plugin{host: h, log: c.log, stopped: make(chan struct{}), wake: make(chan struct{}, 1)}
-	proc := c.take()
+	proc := c.takeProcess()
 	if proc == nil {
 		return nil, fmt.Errorf("policy %q: %w", c.proc.spec.Name, ErrClosed)
 	}
@@ -90,16 +90,16 @@ func (h *Host) Run(c *Candidate) (*Plugin, error) {
 		return nil, ErrClosed
 	}
 	h.open[p] = struct{}{}
-	p.background.Go(p.watch)
+	p.background.Go(p.supervise)
 	h.mu.Unlock()
-	p.log.Info("placement policy is ready", "version", proc.about.GetVersion(), "program", proc.spec.Program, "pid", proc.child.pid())
+	p.log.Info("placement policy is ready", "version", proc.description.GetVersion(), "program", proc.spec.Program, "pid", proc.child.pid())
 	return p, nil
 }
 
 // SwitchTo replaces the running process with the candidate's. New calls go to the new process, and calls in flight
 // complete on the old one.
-func (p *Plugin) Adopt(c *Candidate) error {
-	proc := c.take()
+func (p *Plugin) SwitchTo(c *Candidate) error {
+	proc := c.takeProcess()
 	if proc == nil {
 		return fmt.Errorf("policy %q: %w", c.proc.spec.Name, ErrClosed)
 	}
@@ -115,7 +115,7 @@ func (p *Plugin) Adopt(c *Candidate) error {
 			go proc.kill()
 			return ErrClosed
 		}
-		p.pause = 0
+		p.backoff = 0
 		if old != nil {
 			p.background.Go(func() { p.retire(old) })
 		}

@@ -17,14 +17,14 @@ import (
 // spawnThread starts all child processes from one OS thread that lives as long as the host. This is needed because
 // Linux sends the parent-death signal when the thread that started the child exits, not when the parent process
 // does.
-type starter struct {
+type spawnThread struct {
 	calls chan func()
 	done  chan struct{}
 	once  sync.Once
 }
 
-func newStarter() *starter {
-	s := &starter{calls: make(chan func()), done: make(chan struct{})}
+func newSpawnThread() *spawnThread {
+	s := &spawnThread{calls: make(chan func()), done: make(chan struct{})}
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		for {
@@ -40,7 +40,7 @@ func newStarter() *starter {
 }
 
 // run calls f on the spawn thread and returns its result.
-func (s *starter) run(f func() error) error {
+func (s *spawnThread) run(f func() error) error {
 	result := make(chan error, 1)
 	select {
 	case s.calls <- func() { result <- f() }:
@@ -50,21 +50,21 @@ func (s *starter) run(f func() error) error {
 	}
 }
 
-func (s *starter) close() { s.once.Do(func() { close(s.done) }) }
+func (s *spawnThread) close() { s.once.Do(func() { close(s.done) }) }
 
 // outputDrainTimeout is how long the host keeps reading the output of a process that has exited. It cannot wait for
 // EOF, because the process's own children may keep the pipes open.
-const outputPatience = 500 * time.Millisecond
+const outputDrainTimeout = 500 * time.Millisecond
 
 // childProcess is the OS process of a plugin. It implements go-plugin's runner.Runner, so that the host can reap
 // the process even if other processes still hold its output pipes.
-type child struct {
-	starter *starter
-	cmd     *exec.Cmd
-	stdin   *os.File // EOF on this pipe signals to the plugin that the server is gone
-	stdout  *handshakeReader
-	stderr  *pacedReader
-	pace    *pace
+type childProcess struct {
+	starter  *spawnThread
+	cmd      *exec.Cmd
+	stdin    *os.File // EOF on this pipe signals to the plugin that the server is gone
+	stdout   *handshakeReader
+	stderr   *throttledReader
+	throttle *outputThrottle
 
 	ended chan struct{} // closed once the process has been reaped
 	err   error         // result of cmd.Wait; valid after ended is closed
@@ -75,23 +75,23 @@ type child struct {
 	reaped  bool
 }
 
-var _ runner.Runner = (*child)(nil)
+var _ runner.Runner = (*childProcess)(nil)
 
 // newChild prepares a process but does not start it.
-func (h *Host) newChild(path string, p *pace) *child {
-	c := &child{starter: h.starter, cmd: exec.Command(path), pace: p, ended: make(chan struct{})}
+func (h *Host) newChild(path string, p *outputThrottle) *childProcess {
+	c := &childProcess{starter: h.starter, cmd: exec.Command(path), throttle: p, ended: make(chan struct{})}
 	for _, name := range h.cfg.Env {
 		if value, ok := os.LookupEnv(name); ok {
 			c.cmd.Env = append(c.cmd.Env, name+"="+value)
 		}
 	}
 	c.cmd.Dir = h.cfg.Dir
-	ownGroup(c.cmd)
+	setProcessGroup(c.cmd)
 	return c
 }
 
 // Start implements runner.Runner.
-func (c *child) Start(context.Context) error {
+func (c *childProcess) Start(context.Context) error {
 	ours, theirs, err := c.pipes()
 	if err == nil {
 		err = c.starter.run(c.cmd.Start)
@@ -114,14 +114,14 @@ func (c *child) Start(context.Context) error {
 	if kill {
 		c.killNow()
 	}
-	sacrificeFirst(c.process.Pid)
+	raiseOOMScore(c.process.Pid)
 	go c.reap(ours)
 	return nil
 }
 
 // pipes creates the pipes for the child's stdin, stdout and stderr. It returns the host's ends and the child's
 // ends.
-func (c *child) pipes() (ours, theirs []*os.File, err error) {
+func (c *childProcess) pipes() (ours, theirs []*os.File, err error) {
 	var r, w [3]*os.File
 	for i := range r {
 		if r[i], w[i], err = os.Pipe(); err != nil {
@@ -134,21 +134,21 @@ func (c *child) pipes() (ours, theirs []*os.File, err error) {
 		}
 	}
 	c.cmd.Stdin, c.cmd.Stdout, c.cmd.Stderr = r[0], w[1], w[2]
-	c.stdin, c.stdout, c.stderr = w[0], &handshakeReader{f: r[1]}, &pacedReader{f: r[2], pace: c.pace}
+	c.stdin, c.stdout, c.stderr = w[0], &handshakeReader{f: r[1]}, &throttledReader{f: r[2], throttle: c.throttle}
 	return ours, theirs, nil
 }
 
 // reap waits for the process to exit and then kills the rest of its process group.
-func (c *child) reap(pipes []*os.File) {
-	if awaitEnd(c.process.Pid) {
+func (c *childProcess) reap(pipes []*os.File) {
+	if awaitExit(c.process.Pid) {
 		c.mu.Lock()
-		killGroup(c.process)
+		killProcessGroup(c.process)
 		c.reaped = true // the PID may be reused from now on
 		c.mu.Unlock()
 	}
 	c.err = c.cmd.Wait()
 	close(c.ended)
-	time.AfterFunc(outputPatience, func() {
+	time.AfterFunc(outputDrainTimeout, func() {
 		for _, f := range pipes {
 			_ = f.Close()
 		}
@@ -156,20 +156,20 @@ func (c *child) reap(pipes []*os.File) {
 }
 
 // Wait implements runner.Runner.
-func (c *child) Wait(context.Context) error {
+func (c *childProcess) Wait(context.Context) error {
 	<-c.ended
 	return c.err
 }
 
 // Kill implements runner.Runner.
-func (c *child) Kill(context.Context) error {
+func (c *childProcess) Kill(context.Context) error {
 	c.killNow()
 	return nil
 }
 
 // killNow sends SIGKILL to the process and its process group, which also kills a stopped process. If the process
 // has not started yet, it is killed as soon as it starts.
-func (c *child) killNow() {
+func (c *childProcess) killNow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.killed = true
@@ -179,29 +179,29 @@ func (c *child) killNow() {
 	select {
 	case <-c.ended:
 	default:
-		killGroup(c.process)
+		killProcessGroup(c.process)
 	}
 }
 
 // Diagnose implements runner.Runner.
-func (c *child) Diagnose(context.Context) string {
+func (c *childProcess) Diagnose(context.Context) string {
 	return fmt.Sprintf("%s started but did not complete the placement policy handshake", c.cmd.Path)
 }
 
 // Stdout implements runner.Runner.
-func (c *child) Stdout() io.ReadCloser { return c.stdout }
+func (c *childProcess) Stdout() io.ReadCloser { return c.stdout }
 
 // Stderr implements runner.Runner.
-func (c *child) Stderr() io.ReadCloser { return c.stderr }
+func (c *childProcess) Stderr() io.ReadCloser { return c.stderr }
 
 // Name implements runner.Runner.
-func (c *child) Name() string { return c.cmd.Path }
+func (c *childProcess) Name() string { return c.cmd.Path }
 
 // ID implements runner.Runner. It returns the process ID.
-func (c *child) ID() string { return strconv.Itoa(c.pid()) }
+func (c *childProcess) ID() string { return strconv.Itoa(c.pid()) }
 
 // pid returns the process ID, or 0 if the process has not started.
-func (c *child) pid() int {
+func (c *childProcess) pid() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process == nil {
@@ -211,11 +211,11 @@ func (c *child) pid() int {
 }
 
 // PluginToHost implements runner.Runner.
-func (c *child) PluginToHost(network, address string) (string, string, error) {
+func (c *childProcess) PluginToHost(network, address string) (string, string, error) {
 	return network, address, nil
 }
 
 // HostToPlugin implements runner.Runner.
-func (c *child) HostToPlugin(network, address string) (string, string, error) {
+func (c *childProcess) HostToPlugin(network, address string) (string, string, error) {
 	return network, address, nil
 }

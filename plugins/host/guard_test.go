@@ -73,7 +73,7 @@ func TestBackoffGrows(t *testing.T) {
 	pause := func() time.Duration {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.pause
+		return p.backoff
 	}
 	for i := range 6 {
 		until(t, "it is ready", func() bool { return p.Status().State == Ready })
@@ -112,7 +112,7 @@ func TestCandidate(t *testing.T) {
 	p := open(t, h, "good")
 	try := func() (*Candidate, int) {
 		t.Helper()
-		c, err := h.Try(context.Background(), Spec{Name: "x", Program: "policy-second"})
+		c, err := h.StartCandidate(context.Background(), Spec{Name: "x", Program: "policy-second"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,18 +124,18 @@ func TestCandidate(t *testing.T) {
 		t.Errorf("accepted %v, %v", accepted, err)
 	}
 	c.Close()
-	if until(t, "a candidate that is closed is dead", func() bool { return dead(pid) }); !errors.Is(p.Adopt(c), ErrClosed) {
+	if until(t, "a candidate that is closed is dead", func() bool { return dead(pid) }); !errors.Is(p.SwitchTo(c), ErrClosed) {
 		t.Error("a candidate that was closed was adopted")
 	}
 	c, pid = try()
-	if err := p.Adopt(c); err != nil {
+	if err := p.SwitchTo(c); err != nil {
 		t.Fatal(err)
 	}
 	c.Close() // not the candidate's any more
 	if s := p.Status(); s.PID != pid || s.Version != "2" || s.Restarts != 0 {
 		t.Errorf("status %+v", s)
 	}
-	if _, err := h.Run(c); !errors.Is(err, ErrClosed) {
+	if _, err := h.Activate(c); !errors.Is(err, ErrClosed) {
 		t.Errorf("a candidate was used twice: %v", err)
 	}
 	_, pid = try()
@@ -150,7 +150,7 @@ func TestSocketsOfTheLastServer(t *testing.T) {
 	if err := os.MkdirAll(left, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	h, err := New(Config{Dir: programs(t, "good"), Sockets: sockets})
+	h, err := New(Config{Dir: programs(t, "good"), SocketDir: sockets})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,12 +169,12 @@ func TestSocketsOfTheLastServer(t *testing.T) {
 // What a policy says of itself and of objects is short, and text.
 func TestTextsAreBounded(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "verbose"), CallTimeout: 30 * time.Second})
-	answer, err := open(t, h, "verbose").Ask(context.Background(), Question{Batch: batch()})
+	answer, err := open(t, h, "verbose").Send(context.Background(), PlaceRequest{Batch: batch()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	reason := answer.Placements[0].Reason
-	if len(answer.Version) > maxName || len(reason) > MaxReason || !strings.HasPrefix(reason, "?ä") || !strings.HasSuffix(reason, "ä...") {
+	if len(answer.Version) > maxName || len(reason) > MaxReasonBytes || !strings.HasPrefix(reason, "?ä") || !strings.HasSuffix(reason, "ä...") {
 		t.Errorf("version %q, reason %q", answer.Version, reason)
 	}
 }

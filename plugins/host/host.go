@@ -25,7 +25,7 @@ type Config struct {
 	Dir string
 	// SocketDir is the directory for the plugins' Unix sockets. The host owns it and deletes anything that a killed
 	// server left there. Its path should be short. Default: a new temporary directory.
-	Sockets string
+	SocketDir string
 	// Env lists the names of the server's environment variables that plugins inherit.
 	Env []string
 	// CallTimeout is the deadline of a Place or Replace call. Default: 50 ms.
@@ -41,11 +41,11 @@ type Config struct {
 	// restart, and is reset once the plugin has run for MaxBackoff. Defaults: 100 ms and 30 s.
 	Backoff, MaxBackoff time.Duration
 	// MaxResponseBytes limits the size of a plugin's response. Default: 4 MiB.
-	AnswerBytes int
+	MaxResponseBytes int
 	// MaxLogLinesPerSecond limits how much of one plugin's output is logged. Further lines are dropped and counted.
 	// Default: 50.
-	LogLines int
-	Logger   *slog.Logger // nil discards log output
+	MaxLogLinesPerSecond int
+	Logger               *slog.Logger // nil discards log output
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -59,8 +59,8 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.MaxFailures, 3)
 	setDefault(&c.Backoff, 100*time.Millisecond)
 	setDefault(&c.MaxBackoff, 30*time.Second)
-	setDefault(&c.AnswerBytes, 4<<20)
-	setDefault(&c.LogLines, 50)
+	setDefault(&c.MaxResponseBytes, 4<<20)
+	setDefault(&c.MaxLogLinesPerSecond, 50)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -92,16 +92,16 @@ type Spec struct {
 // Host starts and supervises plugins. It is safe for concurrent use.
 type Host struct {
 	cfg      Config
-	starter  *starter
+	starter  *spawnThread
 	ctx      context.Context // cancelled by Close
 	cancel   context.CancelFunc
 	starting sync.WaitGroup // StartCandidate calls in flight
 	started  atomic.Uint64  // number of processes started; the source of ProcessIDs
 
-	mu      sync.Mutex // guards the fields below
-	open    map[interface{ Close() }]struct{}
-	sockets string // empty until the directory has been created
-	closed  bool
+	mu        sync.Mutex // guards the fields below
+	open      map[interface{ Close() }]struct{}
+	socketDir string // empty until the directory has been created
+	closed    bool
 }
 
 // ErrClosed is returned by a Host, Plugin or Candidate that has been closed.
@@ -113,34 +113,34 @@ func New(cfg Config) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Sockets != "" {
-		if err := os.RemoveAll(cfg.Sockets); err != nil {
+	if cfg.SocketDir != "" {
+		if err := os.RemoveAll(cfg.SocketDir); err != nil {
 			return nil, fmt.Errorf("could not clear plugin socket directory: %w", err)
 		}
 	}
-	h := &Host{cfg: cfg, starter: newStarter(), open: make(map[interface{ Close() }]struct{})}
+	h := &Host{cfg: cfg, starter: newSpawnThread(), open: make(map[interface{ Close() }]struct{})}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h, nil
 }
 
 // Open starts a plugin and activates it. It returns an error if the plugin cannot be used.
 func (h *Host) Open(ctx context.Context, spec Spec) (*Plugin, error) {
-	c, err := h.Try(ctx, spec)
+	c, err := h.StartCandidate(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	return h.Run(c)
+	return h.Activate(c)
 }
 
 // ensureSocketDir returns the socket directory, creating it on first use. go-plugin creates a subdirectory in it
 // for each process. The path of a Unix socket is limited to about 100 bytes.
-func (h *Host) socketFolder() (string, error) {
+func (h *Host) ensureSocketDir() (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.sockets != "" {
-		return h.sockets, nil
+	if h.socketDir != "" {
+		return h.socketDir, nil
 	}
-	folder := h.cfg.Sockets
+	folder := h.cfg.SocketDir
 	var err error
 	if folder == "" {
 		folder, err = os.MkdirTemp("", "ssmr-")
@@ -150,7 +150,7 @@ func (h *Host) socketFolder() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("could not create plugin socket directory: %w", err)
 	}
-	h.sockets = folder
+	h.socketDir = folder
 	return folder, nil
 }
 
@@ -178,31 +178,31 @@ func (h *Host) Close() error {
 	h.starter.close()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.sockets == "" {
+	if h.socketDir == "" {
 		return nil
 	}
-	return os.RemoveAll(h.sockets)
+	return os.RemoveAll(h.socketDir)
 }
 
 // notFoundError reports that a plugin executable does not exist. It wraps fs.ErrNotExist.
-type missing struct{ program, dir string }
+type notFoundError struct{ program, dir string }
 
-func (m *missing) Error() string {
+func (m *notFoundError) Error() string {
 	return fmt.Sprintf("executable %q does not exist in %s", m.program, m.dir)
 }
 
-func (*missing) Unwrap() error { return fs.ErrNotExist }
+func (*notFoundError) Unwrap() error { return fs.ErrNotExist }
 
 // CheckExecutable finds a plugin's executable and verifies its checksum. It returns the file's path and actual
 // checksum.
-func (h *Host) Check(spec Spec) (path, sum string, err error) {
+func (h *Host) CheckExecutable(spec Spec) (path, sum string, err error) {
 	if spec.Program == "" || spec.Program != filepath.Base(spec.Program) || strings.HasPrefix(spec.Program, ".") {
 		return "", "", fmt.Errorf("%q is not the name of a file in %s", spec.Program, h.cfg.Dir)
 	}
 	path = filepath.Join(h.cfg.Dir, spec.Program)
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", "", &missing{program: spec.Program, dir: h.cfg.Dir}
+		return "", "", &notFoundError{program: spec.Program, dir: h.cfg.Dir}
 	}
 	if err != nil {
 		return "", "", err

@@ -25,7 +25,7 @@ func programs(t *testing.T, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range names {
-		hosttest.Link(t, dir, name)
+		hosttest.InstallPlugin(t, dir, name)
 	}
 	return dir
 }
@@ -50,7 +50,7 @@ func (b *buffer) String() string {
 
 func newHost(t *testing.T, cfg Config) *Host {
 	t.Helper()
-	cfg.Sockets = t.TempDir()
+	cfg.SocketDir = t.TempDir()
 	if cfg.HealthInterval == 0 {
 		cfg.HealthInterval = 50 * time.Millisecond
 	}
@@ -66,7 +66,7 @@ func newHost(t *testing.T, cfg Config) *Host {
 	}
 	t.Cleanup(func() {
 		h.Close()
-		left, _ := os.ReadDir(cfg.Sockets)
+		left, _ := os.ReadDir(cfg.SocketDir)
 		if len(left) > 0 {
 			t.Errorf("%d folders of sockets are left behind", len(left))
 		}
@@ -109,7 +109,7 @@ func TestPlace(t *testing.T) {
 		t.Fatalf("placed %v, %v", placed, err)
 	}
 	accepted, err := p.Configure(context.Background(), nil, *batch().Table)
-	if err != nil || len(accepted.ReplaceColumns) != 1 || accepted.ReplaceColumns[0] != "country" || accepted.ReadColumns != nil || accepted.By != p.Running() {
+	if err != nil || len(accepted.ReplaceColumns) != 1 || accepted.ReplaceColumns[0] != "country" || accepted.ReadColumns != nil || accepted.Process != p.CurrentProcess() {
 		t.Fatalf("accepted %+v, %v", accepted, err)
 	}
 	var wrong *placement.OptionError
@@ -147,7 +147,7 @@ func TestMisbehaviour(t *testing.T) {
 				if err == nil {
 					t.Fatalf("an answer: %v", placed)
 				}
-				if named := map[string]error{"hangs": ErrLate, "refuses": ErrRefused}[name]; named != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, named) {
+				if named := map[string]error{"hangs": ErrTimeout, "refuses": ErrRejected}[name]; named != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, named) {
 					t.Errorf("error %v is not %q", err, named)
 				}
 				if want != "" && !errors.Is(err, ErrUnavailable) && !strings.Contains(err.Error(), want) {
@@ -187,7 +187,7 @@ func TestStopped(t *testing.T) {
 // prints, it goes on.
 func TestTalkative(t *testing.T) {
 	log := &buffer{}
-	h := newHost(t, Config{Dir: programs(t, "prints", "floods", "raw"), CallTimeout: 20 * time.Second, LogLines: 10,
+	h := newHost(t, Config{Dir: programs(t, "prints", "floods", "raw"), CallTimeout: 20 * time.Second, MaxLogLinesPerSecond: 10,
 		HealthInterval: time.Hour, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	for _, name := range []string{"prints", "floods", "raw"} {
 		p := open(t, h, name)
@@ -231,7 +231,7 @@ func TestStartFails(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "SHA-256") {
 		t.Errorf("a wrong checksum gives %v", err)
 	}
-	if _, sum, err := h.Check(Spec{Program: "policy-good"}); err != nil {
+	if _, sum, err := h.CheckExecutable(Spec{Program: "policy-good"}); err != nil {
 		t.Error(err)
 	} else if _, err := h.Open(context.Background(), Spec{Name: "x", Program: "policy-good", SHA256: strings.ToUpper(sum)}); err != nil {
 		t.Error(err)
@@ -240,11 +240,11 @@ func TestStartFails(t *testing.T) {
 
 // swap puts another program in the place of the one that runs.
 func swap(ctx context.Context, p *Plugin, spec Spec) error {
-	c, err := p.host.Try(ctx, spec)
+	c, err := p.host.StartCandidate(ctx, spec)
 	if err != nil {
 		return err
 	}
-	return p.Adopt(c)
+	return p.SwitchTo(c)
 }
 
 func TestSwap(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 
 // goPluginLoggerName is the logger name of go-plugin's own messages. Lines from a plugin have a longer name that
 // starts with it.
-const hostName = "plugin"
+const goPluginLoggerName = "plugin"
 
 // newPluginLog returns a logger for go-plugin that forwards the plugin's standard error, and go-plugin's own
 // messages, to sink.
 func newPluginLog(sink *logSink) hclog.Logger {
-	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: hostName, Output: io.Discard, Level: hclog.Debug})
+	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: goPluginLoggerName, Output: io.Discard, Level: hclog.Debug})
 	l.RegisterSink(sink)
 	return l
 }
@@ -29,10 +29,10 @@ type logSink struct {
 	log   *slog.Logger
 	limit int
 
-	mu      sync.Mutex // guards the fields below
-	second  time.Time
-	lines   int
-	dropped int
+	mu          sync.Mutex // guards the fields below
+	windowStart time.Time
+	lines       int
+	dropped     int
 }
 
 // maxLogLine is the maximum length of a logged line, in bytes.
@@ -40,7 +40,7 @@ const maxLogLine = 2 << 10
 
 // Accept implements hclog.SinkAdapter. It logs go-plugin's own messages at debug level.
 func (s *logSink) Accept(name string, level hclog.Level, msg string, args ...any) {
-	if name == hostName || strings.HasPrefix(name, hostName+".stdio") {
+	if name == goPluginLoggerName || strings.HasPrefix(name, goPluginLoggerName+".stdio") {
 		level = hclog.Debug
 	} else if level == hclog.Debug && len(args) == 0 && !strings.HasPrefix(msg, "[") {
 		level = hclog.Info // plain text without a log level
@@ -62,31 +62,31 @@ func (s *logSink) put(level slog.Level, msg string, args ...any) {
 	attrs := make([]any, 0, len(args))
 	for i := 0; i+1 < len(args); i += 2 {
 		if key := fmt.Sprint(args[i]); key != "timestamp" {
-			attrs = append(attrs, key, Clip(fmt.Sprint(args[i+1]), maxLogLine))
+			attrs = append(attrs, key, TruncateText(fmt.Sprint(args[i+1]), maxLogLine))
 		}
 	}
-	s.log.Log(ctx, level, Clip(msg, maxLogLine), attrs...)
+	s.log.Log(ctx, level, TruncateText(msg, maxLogLine), attrs...)
 }
 
 // admit counts a line and reports whether the rate limit allows logging it.
 func (s *logSink) admit(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now.Sub(s.second) >= time.Second {
-		s.second, s.lines = now, 0
+	if now.Sub(s.windowStart) >= time.Second {
+		s.windowStart, s.lines = now, 0
 	}
 	s.lines++
 	if s.lines <= s.limit {
 		return true
 	}
 	if s.dropped++; s.dropped == 1 {
-		time.AfterFunc(time.Second, s.tellDropped)
+		time.AfterFunc(time.Second, s.logDropped)
 	}
 	return false
 }
 
 // logDropped logs the number of lines that the rate limit dropped.
-func (s *logSink) tellDropped() {
+func (s *logSink) logDropped() {
 	s.mu.Lock()
 	dropped := s.dropped
 	s.dropped = 0

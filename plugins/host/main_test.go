@@ -25,7 +25,7 @@ import (
 
 // The test binary is the policies' program as well: its name says how it behaves.
 func TestMain(m *testing.M) {
-	if how, ok := hosttest.Program(); ok {
+	if how, ok := hosttest.PluginName(); ok {
 		behave(how)
 		return
 	}
@@ -112,7 +112,7 @@ const (
 	// slowTime is what an answer to a slow question takes.
 	slowTime = 200 * time.Millisecond
 	// atOnce are the questions that the program together wants to have before it answers.
-	atOnce = 2 * maxIdle
+	atOnce = 2 * maxIdleStreams
 )
 
 var asked sync.WaitGroup // of the program together

@@ -16,13 +16,13 @@ import (
 const (
 	maxName = 64
 	// MaxReasonBytes limits a placement reason. The oracle applies the same limit when it stores one.
-	MaxReason = 200
-	maxText   = 500
+	MaxReasonBytes = 200
+	maxText        = 500
 )
 
 // TruncateText shortens s to at most the given number of bytes, ending it with "..." if it was longer. It also
 // replaces NUL bytes and invalid UTF-8 with "?".
-func Clip(s string, most int) string {
+func TruncateText(s string, most int) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\x00", "?")
 	if len(s) <= most {
 		return s
@@ -36,18 +36,18 @@ func Clip(s string, most int) string {
 }
 
 // maxOutputBytesPerSecond limits how fast the host reads a plugin's output. A plugin that writes faster blocks.
-const outputBytes = 256 << 10
+const maxOutputBytesPerSecond = 256 << 10
 
 // outputThrottle limits the rate at which a plugin's output is read, so that a flood of output costs the server
 // little.
-type pace struct {
+type outputThrottle struct {
 	mu    sync.Mutex // guards the fields below
 	since time.Time
 	bytes int
 }
 
 // take records that n bytes were read. If that exceeds the limit, it sleeps for the rest of the current second.
-func (p *pace) take(n int) {
+func (p *outputThrottle) take(n int) {
 	p.mu.Lock()
 	now := time.Now()
 	if now.Sub(p.since) >= time.Second {
@@ -55,7 +55,7 @@ func (p *pace) take(n int) {
 	}
 	p.bytes += n
 	wait := time.Duration(0)
-	if p.bytes > outputBytes {
+	if p.bytes > maxOutputBytesPerSecond {
 		wait = time.Second - now.Sub(p.since)
 	}
 	p.mu.Unlock()
@@ -80,30 +80,30 @@ func (r *handshakeReader) Read(b []byte) (int, error) {
 		r.done = true
 		return i + 1, nil
 	}
-	return n, endOf(err)
+	return n, closedAsEOF(err)
 }
 
 // Close closes the pipe and unblocks Read.
 func (r *handshakeReader) Close() error { return r.f.Close() }
 
 // throttledReader reads a plugin's standard error at a limited rate.
-type pacedReader struct {
-	f    *os.File
-	pace *pace
+type throttledReader struct {
+	f        *os.File
+	throttle *outputThrottle
 }
 
 // Read reads from the pipe and sleeps if the rate limit is exceeded.
-func (r *pacedReader) Read(b []byte) (int, error) {
+func (r *throttledReader) Read(b []byte) (int, error) {
 	n, err := r.f.Read(b)
-	r.pace.take(n)
-	return n, endOf(err)
+	r.throttle.take(n)
+	return n, closedAsEOF(err)
 }
 
 // Close closes the pipe and unblocks Read.
-func (r *pacedReader) Close() error { return r.f.Close() }
+func (r *throttledReader) Close() error { return r.f.Close() }
 
 // closedAsEOF converts os.ErrClosed to io.EOF.
-func endOf(err error) error {
+func closedAsEOF(err error) error {
 	if errors.Is(err, os.ErrClosed) {
 		return io.EOF
 	}
@@ -112,14 +112,14 @@ func endOf(err error) error {
 
 // lineWriter splits the output that the SDK forwards from a plugin into lines.
 type lineWriter struct {
-	pace *pace
-	line func(string)
-	rest []byte // the incomplete last line
+	throttle *outputThrottle
+	line     func(string)
+	rest     []byte // the incomplete last line
 }
 
 // Write buffers b and calls w.line for each complete line.
 func (w *lineWriter) Write(b []byte) (int, error) {
-	w.pace.take(len(b))
+	w.throttle.take(len(b))
 	w.rest = append(w.rest, b...)
 	for {
 		i := bytes.IndexByte(w.rest, '\n')

@@ -48,8 +48,8 @@ var ErrUnavailable = errors.New("plugin is restarting")
 // ErrTimeout means that the plugin did not respond before the call's deadline. ErrRejected means that the policy
 // itself returned an error.
 var (
-	ErrLate    = errors.New("plugin did not respond")
-	ErrRefused = errors.New("policy returned an error")
+	ErrTimeout  = errors.New("plugin did not respond")
+	ErrRejected = errors.New("policy returned an error")
 )
 
 // ErrUnimplemented means that the policy does not implement the method that was called. If the method is Replace,
@@ -62,21 +62,21 @@ type Plugin struct {
 	host *Host
 	log  *slog.Logger
 
-	proc atomic.Pointer[process] // nil while restarting; calls then return ErrUnavailable
+	proc atomic.Pointer[pluginProcess] // nil while restarting; calls then return ErrUnavailable
 
-	mu       sync.Mutex // guards the fields below
-	spec     Spec
-	state    State
-	err      error         // the most recent failure
-	failures int           // number of consecutive failed calls
-	failed   time.Time     // when the last counted failure ended
-	pause    time.Duration // delay before the most recent restart
-	restarts int
-	about    Status
+	mu          sync.Mutex // guards the fields below
+	spec        Spec
+	state       State
+	err         error         // the most recent failure
+	failures    int           // number of consecutive failed calls
+	lastFailure time.Time     // when the last counted failure ended
+	backoff     time.Duration // delay before the most recent restart
+	restarts    int
+	lastStatus  Status
 
-	calls, unanswered atomic.Uint64
-	spent             atomic.Int64 // total duration of all calls, in nanoseconds
-	slowest           atomic.Int64
+	calls, failedCalls atomic.Uint64
+	spent              atomic.Int64 // total duration of all calls, in nanoseconds
+	slowest            atomic.Int64
 
 	wake       chan struct{} // signals supervise that calls are failing
 	stopped    chan struct{}
@@ -114,17 +114,17 @@ func (p *Plugin) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if proc != nil {
-		p.about = Status{
-			Name: proc.about.GetName(), Version: proc.about.GetVersion(), Program: proc.spec.Program, SHA256: proc.sum,
-			PID: proc.child.pid(), Deterministic: proc.about.GetDeterministic(),
+		p.lastStatus = Status{
+			Name: proc.description.GetName(), Version: proc.description.GetVersion(), Program: proc.spec.Program, SHA256: proc.checksum,
+			PID: proc.child.pid(), Deterministic: proc.description.GetDeterministic(),
 		}
 	}
-	s := p.about
+	s := p.lastStatus
 	if proc == nil {
 		s.PID = 0
 	}
 	s.State, s.Err, s.Restarts = p.state, p.err, p.restarts
-	s.Calls, s.Failed, s.Slowest = p.calls.Load(), p.unanswered.Load(), time.Duration(p.slowest.Load())
+	s.Calls, s.Failed, s.Slowest = p.calls.Load(), p.failedCalls.Load(), time.Duration(p.slowest.Load())
 	if s.Calls > 0 {
 		s.Mean = time.Duration(p.spent.Load() / int64(s.Calls))
 	}
@@ -133,7 +133,7 @@ func (p *Plugin) Status() Status {
 
 // TableCapabilities is a plugin's response to Configure: the optional features that it uses for a table whose
 // options it accepts.
-type Accepted struct {
+type TableCapabilities struct {
 	// ReplaceColumns lists the columns whose update triggers a call to Replace.
 	ReplaceColumns []string
 	// ReadColumns lists the columns that the policy reads. nil means all columns.
@@ -146,12 +146,12 @@ type Accepted struct {
 	// Near lists the related placement groups whose locations the policy needs.
 	Near []placement.Near
 	// Process is the plugin process that sent this response.
-	By ProgramID
+	Process ProcessID
 }
 
 // ReadColumnIndexes returns the indexes of ReadColumns in the table, in ascending order. It returns nil if the
 // policy reads all columns.
-func (a *Accepted) Reads(table *placement.Table) ([]int, error) {
+func (a *TableCapabilities) ReadColumnIndexes(table *placement.Table) ([]int, error) {
 	if a.ReadColumns == nil {
 		return nil, nil
 	}
@@ -159,7 +159,7 @@ func (a *Accepted) Reads(table *placement.Table) ([]int, error) {
 	for _, name := range a.ReadColumns {
 		c := table.Column(name)
 		if c < 0 || name == "" {
-			return nil, fmt.Errorf("policy reads column %q, which does not exist in the table", Clip(name, maxName))
+			return nil, fmt.Errorf("policy reads column %q, which does not exist in the table", TruncateText(name, maxName))
 		}
 		columns = append(columns, c)
 	}
@@ -169,10 +169,10 @@ func (a *Accepted) Reads(table *placement.Table) ([]int, error) {
 
 // ProcessID uniquely identifies one start of a plugin within a Host; a restart gets a new ID. It is not an OS
 // process ID. 0 means no process.
-type ProgramID uint64
+type ProcessID uint64
 
 // CurrentProcess returns the ID of the process that now serves calls, or 0 if there is none.
-func (p *Plugin) Running() ProgramID {
+func (p *Plugin) CurrentProcess() ProcessID {
 	if proc := p.proc.Load(); proc != nil {
 		return proc.id
 	}
@@ -180,8 +180,8 @@ func (p *Plugin) Running() ProgramID {
 }
 
 // Configure validates a table's options. It returns a *placement.OptionError if an option is invalid.
-func (p *Plugin) Configure(ctx context.Context, options placement.Options, table placement.Table) (accepted Accepted, err error) {
-	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *process) error {
+func (p *Plugin) Configure(ctx context.Context, options placement.Options, table placement.Table) (accepted TableCapabilities, err error) {
+	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *pluginProcess) error {
 		var err error
 		accepted, err = proc.configure(ctx, options, table)
 		return err
@@ -197,57 +197,57 @@ func (p *Plugin) Place(ctx context.Context, b *placement.Batch) ([]placement.Pla
 // PlaceWith places new objects of a table that has the given options. It returns one placement for each object of
 // the batch.
 func (p *Plugin) PlaceWith(ctx context.Context, options placement.Options, b *placement.Batch) ([]placement.Placement, error) {
-	answer, err := p.Ask(ctx, Question{Options: options, Batch: b})
+	answer, err := p.Send(ctx, PlaceRequest{Options: options, Batch: b})
 	return answer.Placements, err
 }
 
 // Replace returns the partitions that updated objects should be relocated to.
 func (p *Plugin) Replace(ctx context.Context, options placement.Options, b *placement.Batch) ([]placement.Placement, error) {
-	answer, err := p.Ask(ctx, Question{Options: options, Batch: b, Replace: true})
+	answer, err := p.Send(ctx, PlaceRequest{Options: options, Batch: b, Relocate: true})
 	return answer.Placements, err
 }
 
 // PlaceRequest is the input of one Place or Replace call to a plugin.
-type Question struct {
-	Options placement.Options // the table's options
-	Batch   *placement.Batch
-	Replace bool // call Replace for updated objects instead of Place
+type PlaceRequest struct {
+	Options  placement.Options // the table's options
+	Batch    *placement.Batch
+	Relocate bool // call Replace for updated objects instead of Place
 	// Columns lists, in ascending order, the indexes of the columns to send. These are the columns that Process
 	// declared that it reads. nil means all columns.
 	Columns []int
 	// Process is the plugin process that the request was prepared for. 0 means any process.
-	To ProgramID
+	Process ProcessID
 }
 
 // PlaceResponse is a plugin's response to a PlaceRequest.
-type Answer struct {
+type PlaceResponse struct {
 	Placements []placement.Placement // one for each object of the batch
 	Version    string                // version of the plugin that responded
 }
 
 // ErrProcessChanged means that a request was not sent because the plugin has been restarted or upgraded since the
 // request was prepared.
-var ErrAnother = errors.New("plugin process has changed")
+var ErrProcessChanged = errors.New("plugin process has changed")
 
 // Send sends a request to the plugin and waits up to Config.CallTimeout for the response.
-func (p *Plugin) Ask(ctx context.Context, q Question) (answer Answer, err error) {
-	err = p.call(ctx, p.host.cfg.CallTimeout, func(ctx context.Context, proc *process) error {
-		if q.To != 0 && q.To != proc.id {
-			return ErrAnother
+func (p *Plugin) Send(ctx context.Context, q PlaceRequest) (answer PlaceResponse, err error) {
+	err = p.call(ctx, p.host.cfg.CallTimeout, func(ctx context.Context, proc *pluginProcess) error {
+		if q.Process != 0 && q.Process != proc.id {
+			return ErrProcessChanged
 		}
-		ask := proc.talks.place
-		if q.Replace {
+		ask := proc.streams.place
+		if q.Relocate {
 			ask = proc.replace
 		}
 		said, err := ask(ctx, &q)
 		if err != nil {
 			return err
 		}
-		placed, ok := placement.PlacementsOf(said, len(q.Batch.Objects), clipReason)
+		placed, ok := placement.PlacementsOf(said, len(q.Batch.Objects), truncateReason)
 		if !ok {
-			return &wrongAnswer{fmt.Sprintf("got %d placements for %d objects, with %d reasons", len(said.GetPartitions()), len(q.Batch.Objects), len(said.GetReasons()))}
+			return &invalidResponseError{fmt.Sprintf("got %d placements for %d objects, with %d reasons", len(said.GetPartitions()), len(q.Batch.Objects), len(said.GetReasons()))}
 		}
-		answer = Answer{Placements: placed, Version: proc.about.GetVersion()}
+		answer = PlaceResponse{Placements: placed, Version: proc.description.GetVersion()}
 		return nil
 	})
 	return answer, err
@@ -256,33 +256,33 @@ func (p *Plugin) Ask(ctx context.Context, q Question) (answer Answer, err error)
 // Rebalance asks the policy which of the busiest placement groups to move. No statement waits for this call, so its
 // deadline is the longer Config.StartTimeout.
 func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *placement.Balance) (moves []placement.Move, version string, err error) {
-	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *process) error {
+	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *pluginProcess) error {
 		said, err := proc.policy.Rebalance(ctx, b.Message(options))
 		if err != nil {
 			return err
 		}
-		moves, version = placement.MovesOf(said, clipReason), proc.about.GetVersion()
+		moves, version = placement.MovesOf(said, truncateReason), proc.description.GetVersion()
 		if slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Group >= len(b.Groups) }) {
-			return &wrongAnswer{fmt.Sprintf("move refers to a group that is not among the %d in the request", len(b.Groups))}
+			return &invalidResponseError{fmt.Sprintf("move refers to a group that is not among the %d in the request", len(b.Groups))}
 		}
 		return nil
 	})
 	return moves, version, err
 }
 
-func clipReason(reason string) string { return Clip(reason, MaxReason) }
+func truncateReason(reason string) string { return TruncateText(reason, MaxReasonBytes) }
 
 // invalidResponseError reports a response that does not match its request.
-type wrongAnswer struct{ what string }
+type invalidResponseError struct{ what string }
 
-func (w *wrongAnswer) Error() string { return "invalid response from plugin: " + w.what }
+func (w *invalidResponseError) Error() string { return "invalid response from plugin: " + w.what }
 
 // call runs f against the current process with a deadline, and records the latency and the outcome.
-func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.Context, *process) error) error {
+func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.Context, *pluginProcess) error) error {
 	p.calls.Add(1)
 	proc := p.proc.Load()
 	if proc == nil {
-		p.unanswered.Add(1)
+		p.failedCalls.Add(1)
 		return ErrUnavailable
 	}
 	started := time.Now()
@@ -297,16 +297,16 @@ func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.C
 	var wrong *placement.OptionError
 	switch {
 	case err == nil, errors.As(err, &wrong):
-		p.succeeded(proc)
+		p.recordSuccess(proc)
 		return err
-	case errors.Is(err, ErrAnother):
+	case errors.Is(err, ErrProcessChanged):
 		return err
 	case ctx.Err() != nil && took < limit:
 		return ctx.Err() // the caller gave up; this is not the plugin's failure
 	}
-	p.unanswered.Add(1)
-	told := asTold(err, limit)
-	p.note(proc, started, err, told)
+	p.failedCalls.Add(1)
+	told := translateRPCError(err, limit)
+	p.recordFailure(proc, started, err, told)
 	return told
 }
 
@@ -319,10 +319,10 @@ func awaitDeadline(ctx context.Context) {
 }
 
 // translateRPCError converts a gRPC error to one of this package's errors, with a message suitable for users.
-func asTold(err error, limit time.Duration) error {
+func translateRPCError(err error, limit time.Duration) error {
 	switch status.Code(err) {
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("%w within %s", ErrLate, limit)
+		return fmt.Errorf("%w within %s", ErrTimeout, limit)
 	case codes.Canceled, codes.Unavailable: // the process was killed or has exited
 		return ErrUnavailable
 	case codes.Unimplemented:
@@ -330,12 +330,12 @@ func asTold(err error, limit time.Duration) error {
 	}
 	var wrong interface{ GRPCStatus() *status.Status }
 	if errors.As(err, &wrong) {
-		return fmt.Errorf("%w: %s", ErrRefused, Clip(wrong.GRPCStatus().Message(), maxText))
+		return fmt.Errorf("%w: %s", ErrRejected, TruncateText(wrong.GRPCStatus().Message(), maxText))
 	}
 	return err
 }
 
-func (p *Plugin) succeeded(proc *process) {
+func (p *Plugin) recordSuccess(proc *pluginProcess) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failures > 0 && p.proc.Load() == proc {
@@ -346,10 +346,10 @@ func (p *Plugin) succeeded(proc *process) {
 // recordFailure counts a failed call and wakes the supervisor if the plugin should be restarted. Only timeouts and
 // transport errors count; errors from the policy and invalid responses do not. Overlapping calls count as one
 // failure, because a busy machine delays all of them at once.
-func (p *Plugin) note(proc *process, began time.Time, err, told error) {
+func (p *Plugin) recordFailure(proc *pluginProcess, began time.Time, err, told error) {
 	code := status.Code(err)
 	if code == codes.Unavailable {
-		told = errors.New(Clip(status.Convert(err).Message(), maxText))
+		told = errors.New(TruncateText(status.Convert(err).Message(), maxText))
 	}
 	switch code {
 	case codes.DeadlineExceeded, codes.Unavailable, codes.Canceled, codes.Internal, codes.ResourceExhausted:
@@ -362,9 +362,9 @@ func (p *Plugin) note(proc *process, began time.Time, err, told error) {
 		return
 	}
 	p.err = told
-	if p.failures == 0 || began.After(p.failed) {
+	if p.failures == 0 || began.After(p.lastFailure) {
 		p.failures++
-		p.failed = time.Now()
+		p.lastFailure = time.Now()
 	}
 	if p.failures >= p.host.cfg.MaxFailures || code == codes.Unavailable {
 		p.failures = p.host.cfg.MaxFailures

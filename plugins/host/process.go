@@ -22,35 +22,35 @@ import (
 )
 
 // killCleanupTimeout limits how long the host waits for go-plugin to clean up after a killed process.
-const killPatience = 5 * time.Second
+const killCleanupTimeout = 5 * time.Second
 
 // pluginProcess is one running instance of a plugin, together with its gRPC clients.
-type process struct {
-	id      ProgramID
-	spec    Spec
-	sum     string
-	started time.Time
-	about   *placementpb.DescribeResponse
-	policy  placementpb.PolicyClient
-	talks   conversations
-	health  grpc_health_v1.HealthClient
-	child   *child
-	client  *plugin.Client
-	killed  sync.Once
+type pluginProcess struct {
+	id          ProcessID
+	spec        Spec
+	checksum    string
+	started     time.Time
+	description *placementpb.DescribeResponse
+	policy      placementpb.PolicyClient
+	streams     streamPool
+	health      grpc_health_v1.HealthClient
+	child       *childProcess
+	client      *plugin.Client
+	killed      sync.Once
 }
 
 // start launches a plugin, connects to it and calls Describe.
-func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*process, error) {
-	path, sum, err := h.Check(spec)
+func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*pluginProcess, error) {
+	path, sum, err := h.CheckExecutable(spec)
 	if err != nil {
 		return nil, err
 	}
-	sockets, err := h.socketFolder()
+	sockets, err := h.ensureSocketDir()
 	if err != nil {
 		return nil, err
 	}
-	output, sink := new(pace), &logSink{log: log, limit: h.cfg.LogLines}
-	p := &process{id: ProgramID(h.started.Add(1)), spec: spec, sum: sum, started: time.Now(), child: h.newChild(path, output)}
+	output, sink := new(outputThrottle), &logSink{log: log, limit: h.cfg.MaxLogLinesPerSecond}
+	p := &pluginProcess{id: ProcessID(h.started.Add(1)), spec: spec, checksum: sum, started: time.Now(), child: h.newChild(path, output)}
 	p.client = plugin.NewClient(&plugin.ClientConfig{
 		HandshakeConfig: placement.Handshake,
 		Plugins:         plugin.PluginSet{placement.ServiceName: &placement.Service{}},
@@ -64,11 +64,11 @@ func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*process
 		SkipHostEnv:         true,
 		Logger:              newPluginLog(sink),
 		PluginLogBufferSize: 8 << 10,
-		SyncStdout:          &lineWriter{pace: output, line: sink.line},
-		SyncStderr:          &lineWriter{pace: output, line: sink.line},
+		SyncStdout:          &lineWriter{throttle: output, line: sink.line},
+		SyncStderr:          &lineWriter{throttle: output, line: sink.line},
 		GRPCDialOptions: []grpc.DialOption{
 			grpc.WithInitialWindowSize(placement.WindowBytes), grpc.WithInitialConnWindowSize(placement.WindowBytes),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(h.cfg.AnswerBytes)),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(h.cfg.MaxResponseBytes)),
 		},
 		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: sockets},
 	})
@@ -89,16 +89,16 @@ func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*process
 }
 
 // InitError reports that a plugin rejected its policy-wide options.
-type Refusal struct{ Why string }
+type InitError struct{ Message string }
 
 // Error returns the plugin's message.
-func (r *Refusal) Error() string { return r.Why }
+func (r *InitError) Error() string { return r.Message }
 
 // SQLState returns 22023 (invalid_parameter_value).
-func (r *Refusal) SQLState() string { return "22023" }
+func (r *InitError) SQLState() string { return "22023" }
 
 // connect performs the handshake and calls Describe.
-func (p *process) connect(ctx context.Context, limit time.Duration) error {
+func (p *pluginProcess) connect(ctx context.Context, limit time.Duration) error {
 	rpc, err := p.client.Client()
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func (p *process) connect(ctx context.Context, limit time.Duration) error {
 		return errors.New("plugin does not use gRPC")
 	}
 	p.policy, p.health = placementpb.NewPolicyClient(g.Conn), grpc_health_v1.NewHealthClient(g.Conn)
-	p.talks.policy = p.policy
+	p.streams.policy = p.policy
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	about, err := p.policy.Describe(ctx, &placementpb.DescribeRequest{Name: p.spec.Name, Options: p.spec.Options})
@@ -116,15 +116,15 @@ func (p *process) connect(ctx context.Context, limit time.Duration) error {
 		return fmt.Errorf("could not get plugin description: %w", err)
 	}
 	if about.GetError() != "" {
-		return &Refusal{Clip(about.GetError(), maxText)}
+		return &InitError{TruncateText(about.GetError(), maxText)}
 	}
-	about.Name, about.Version = Clip(about.GetName(), maxName), Clip(about.GetVersion(), maxName)
-	p.about = about
+	about.Name, about.Version = TruncateText(about.GetName(), maxName), TruncateText(about.GetVersion(), maxName)
+	p.description = about
 	return nil
 }
 
 // checkHealth runs a gRPC health check and returns an error unless the plugin is serving.
-func (p *process) alive(ctx context.Context) error {
+func (p *pluginProcess) checkHealth(ctx context.Context) error {
 	answer, err := p.health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: plugin.GRPCServiceName})
 	if err == nil && answer.GetStatus() != grpc_health_v1.HealthCheckResponse_SERVING {
 		return fmt.Errorf("health status is %s", answer.GetStatus())
@@ -133,15 +133,15 @@ func (p *process) alive(ctx context.Context) error {
 }
 
 // configure calls the plugin's Configure method for a table.
-func (p *process) configure(ctx context.Context, options placement.Options, table placement.Table) (Accepted, error) {
+func (p *pluginProcess) configure(ctx context.Context, options placement.Options, table placement.Table) (TableCapabilities, error) {
 	answer, err := p.policy.Configure(ctx, &placementpb.ConfigureRequest{Table: table.Message(), Options: options})
 	if err != nil {
-		return Accepted{}, err
+		return TableCapabilities{}, err
 	}
 	if e := answer.GetError(); e != nil {
-		return Accepted{}, &placement.OptionError{Option: Clip(e.GetOption(), maxText), Value: Clip(e.GetValue(), maxText), Allowed: Clip(e.GetAllowed(), maxText)}
+		return TableCapabilities{}, &placement.OptionError{Option: TruncateText(e.GetOption(), maxText), Value: TruncateText(e.GetValue(), maxText), Allowed: TruncateText(e.GetAllowed(), maxText)}
 	}
-	accepted := Accepted{ReplaceColumns: answer.GetReplaceColumns(), Objectwise: answer.GetObjectwise(), Rebalances: answer.GetRebalances(), By: p.id}
+	accepted := TableCapabilities{ReplaceColumns: answer.GetReplaceColumns(), Objectwise: answer.GetObjectwise(), Rebalances: answer.GetRebalances(), Process: p.id}
 	for _, near := range answer.GetNear() {
 		accepted.Near = append(accepted.Near, placement.Near{Group: near.GetGroup(), Columns: near.GetColumns()})
 	}
@@ -151,15 +151,15 @@ func (p *process) configure(ctx context.Context, options placement.Options, tabl
 	return accepted, nil
 }
 
-func (p *process) replace(ctx context.Context, q *Question) (*placementpb.PlaceResponse, error) {
+func (p *pluginProcess) replace(ctx context.Context, q *PlaceRequest) (*placementpb.PlaceResponse, error) {
 	return p.policy.Replace(ctx, q.Batch.Message(q.Options, q.Columns))
 }
 
 // exited returns a channel that is closed when the process has exited.
-func (p *process) exited() <-chan struct{} { return p.child.ended }
+func (p *pluginProcess) exited() <-chan struct{} { return p.child.ended }
 
 // kill immediately kills the process and its process group, and releases go-plugin's resources.
-func (p *process) kill() {
+func (p *pluginProcess) kill() {
 	p.killed.Do(func() {
 		p.child.killNow()
 		done := make(chan struct{})
@@ -169,7 +169,7 @@ func (p *process) kill() {
 		}()
 		select {
 		case <-done:
-		case <-time.After(killPatience):
+		case <-time.After(killCleanupTimeout):
 		}
 	})
 }

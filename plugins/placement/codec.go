@@ -13,43 +13,43 @@ import (
 // placeRequestCodec wraps gRPC's protobuf codec with a faster decoder for the objects of a PlaceRequest. Adjacent
 // column values are sliced from one shared string instead of being allocated separately. Without this, allocating
 // the values is half of a plugin's work for a hundred rows.
-type codec struct{ encoding.CodecV2 }
+type placeRequestCodec struct{ encoding.CodecV2 }
 
-func newCodec() codec { return codec{encoding.GetCodecV2(proto.Name)} }
+func newCodec() placeRequestCodec { return placeRequestCodec{encoding.GetCodecV2(proto.Name)} }
 
 // Unmarshal decodes data into v, using the fast path if v is a PlaceRequest.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+func (c placeRequestCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	r, ok := v.(*placementpb.PlaceRequest)
 	if !ok {
 		return c.CodecV2.Unmarshal(data, v)
 	}
 	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buffer.Free()
-	return unmarshalQuestion(buffer.ReadOnlyData(), r)
+	return unmarshalPlaceRequest(buffer.ReadOnlyData(), r)
 }
 
 // Field numbers from placement.proto that the hand-written decoder needs.
 const (
-	questionObjects = 3
-	objectHomes     = 1
-	objectCurrent   = 2
-	objectBytes     = 3
-	objectValues    = 4
-	objectNear      = 5
-	placesOf        = 1
-	valuesColumn    = 1
-	valuesTexts     = 2
-	valuesNulls     = 3
+	requestObjects   = 3
+	objectHomes      = 1
+	objectCurrent    = 2
+	objectBytes      = 3
+	objectValues     = 4
+	objectNear       = 5
+	placesPartitions = 1
+	valuesColumn     = 1
+	valuesTexts      = 2
+	valuesNulls      = 3
 )
 
 // unmarshalPlaceRequest works like protobuf.Unmarshal, except that it discards unknown fields and does not check
 // that column values are valid UTF-8.
-func unmarshalQuestion(b []byte, r *placementpb.PlaceRequest) error {
-	m := message{bytes: b}
+func unmarshalPlaceRequest(b []byte, r *placementpb.PlaceRequest) error {
+	m := wireMessage{bytes: b}
 	var others []byte
-	var objects []field
-	err := m.fields(0, len(b), func(f field) error {
-		if f.number == questionObjects && f.kind == protowire.BytesType {
+	var objects []wireField
+	err := m.fields(0, len(b), func(f wireField) error {
+		if f.number == requestObjects && f.kind == protowire.BytesType {
 			objects = append(objects, f)
 		} else {
 			others = append(others, b[f.begin:f.to]...)
@@ -74,37 +74,37 @@ func unmarshalQuestion(b []byte, r *placementpb.PlaceRequest) error {
 }
 
 // wireMessage is an encoded protobuf message that is being decoded.
-type message struct {
+type wireMessage struct {
 	bytes []byte
 	// chunk is a string copy of bytes[begin:end], from which column values are sliced.
-	piece      string
+	chunk      string
 	begin, end int
 }
 
 // chunkBytes is the size of a shared string. It limits how much memory stays reachable if a policy retains one
 // short value.
-const pieceBytes = 1 << 10
+const chunkBytes = 1 << 10
 
 // text returns bytes[from:to] as a string, sliced from the current chunk if possible.
-func (m *message) text(from, to int) string {
+func (m *wireMessage) text(from, to int) string {
 	if from < m.begin || to > m.end {
-		m.begin, m.end = from, max(to, min(from+pieceBytes, len(m.bytes)))
-		m.piece = string(m.bytes[m.begin:m.end])
+		m.begin, m.end = from, max(to, min(from+chunkBytes, len(m.bytes)))
+		m.chunk = string(m.bytes[m.begin:m.end])
 	}
-	return m.piece[from-m.begin : to-m.begin]
+	return m.chunk[from-m.begin : to-m.begin]
 }
 
 // wireField locates a field in an encoded message. Its tag starts at offset begin, and its value is bytes[from:to].
-type field struct {
+type wireField struct {
 	number          protowire.Number
 	kind            protowire.Type
 	begin, from, to int
 }
 
 // fields calls read for each field in bytes[from:to].
-func (m *message) fields(from, to int, read func(field) error) error {
+func (m *wireMessage) fields(from, to int, read func(wireField) error) error {
 	for from < to {
-		f := field{begin: from}
+		f := wireField{begin: from}
 		var n int
 		if f.number, f.kind, n = protowire.ConsumeTag(m.bytes[from:to]); n < 0 {
 			return protowire.ParseError(n)
@@ -126,8 +126,8 @@ func (m *message) fields(from, to int, read func(field) error) error {
 	return nil
 }
 
-func (m *message) objects(of field, o *placementpb.Objects) error {
-	return m.fields(of.from, of.to, func(f field) error {
+func (m *wireMessage) objects(of wireField, o *placementpb.Objects) error {
+	return m.fields(of.from, of.to, func(f wireField) error {
 		switch {
 		case f.number == objectHomes:
 			return m.numbers(f, func(n uint64) { o.Homes = append(o.Homes, uint32(n)) })
@@ -142,8 +142,8 @@ func (m *message) objects(of field, o *placementpb.Objects) error {
 		case f.number == objectNear && f.kind == protowire.BytesType:
 			places := &placementpb.Places{Partitions: make([]uint32, 0, len(o.Homes))}
 			o.Near = append(o.Near, places)
-			return m.fields(f.from, f.to, func(f field) error {
-				if f.number != placesOf {
+			return m.fields(f.from, f.to, func(f wireField) error {
+				if f.number != placesPartitions {
 					return nil
 				}
 				return m.numbers(f, func(n uint64) { places.Partitions = append(places.Partitions, uint32(n)) })
@@ -153,8 +153,8 @@ func (m *message) objects(of field, o *placementpb.Objects) error {
 	})
 }
 
-func (m *message) values(of field, v *placementpb.Values) error {
-	return m.fields(of.from, of.to, func(f field) error {
+func (m *wireMessage) values(of wireField, v *placementpb.Values) error {
+	return m.fields(of.from, of.to, func(f wireField) error {
 		switch {
 		case f.number == valuesColumn && f.kind == protowire.VarintType:
 			return m.numbers(f, func(n uint64) { v.Column = uint32(n) })
@@ -168,7 +168,7 @@ func (m *message) values(of field, v *placementpb.Values) error {
 }
 
 // numbers decodes a single varint or a packed list of varints, and calls add for each.
-func (m *message) numbers(f field, add func(uint64)) error {
+func (m *wireMessage) numbers(f wireField, add func(uint64)) error {
 	if f.kind != protowire.VarintType && f.kind != protowire.BytesType {
 		return nil
 	}

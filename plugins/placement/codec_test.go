@@ -23,7 +23,7 @@ func FuzzQuestion(f *testing.F) {
 		},
 	}
 	for _, m := range []*placementpb.PlaceRequest{whole, {}, {Objects: &placementpb.Objects{}}, {Objects: whole.Objects},
-		{Objects: &placementpb.Objects{Values: []*placementpb.Values{{Texts: []string{"a", strings.Repeat("b", 3*pieceBytes), strings.Repeat("c", pieceBytes), "d"}}}}},
+		{Objects: &placementpb.Objects{Values: []*placementpb.Values{{Texts: []string{"a", strings.Repeat("b", 3*chunkBytes), strings.Repeat("c", chunkBytes), "d"}}}}},
 	} {
 		b, err := protobuf.Marshal(m)
 		if err != nil {
@@ -41,7 +41,7 @@ func FuzzQuestion(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var want, got placementpb.PlaceRequest
 		wrong := protobuf.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, &want)
-		err := unmarshalQuestion(b, &got)
+		err := unmarshalPlaceRequest(b, &got)
 		switch {
 		case wrong != nil: // a text may be no UTF-8
 			return

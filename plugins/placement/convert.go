@@ -159,7 +159,7 @@ func (b *Batch) message(columns []int) *placementpb.Objects {
 }
 
 // encodePlacements converts placements to a protobuf response, in which each distinct reason appears only once.
-func answerOf(placed []Placement) *placementpb.PlaceResponse {
+func encodePlacements(placed []Placement) *placementpb.PlaceResponse {
 	m := &placementpb.PlaceResponse{Partitions: make([]uint32, len(placed)), ReasonOf: make([]uint32, len(placed))}
 	known := make(map[string]uint32)
 	for i, p := range placed {

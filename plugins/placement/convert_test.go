@@ -98,7 +98,7 @@ func TestStrangeBatch(t *testing.T) {
 // An answer arrives as it was given, and reasons that are shared are sent once.
 func TestAnswer(t *testing.T) {
 	placed := []Placement{{1, "de"}, {2, "us"}, {2, "us"}, {3, "de"}, {4, ""}}
-	m := answerOf(placed)
+	m := encodePlacements(placed)
 	if len(m.Reasons) != 3 {
 		t.Errorf("the reasons are sent as %q", m.Reasons)
 	}
@@ -140,7 +140,7 @@ func TestBalance(t *testing.T) {
 	if got := balanceOf(b.Message(Options{"a": "b"})); !reflect.DeepEqual(got, b) {
 		t.Errorf("%+v\nis not\n%+v", got, b)
 	}
-	s := &server{policy: mover{}, tables: make(map[string]Policy)}
+	s := &policyServer{policy: mover{}, tables: make(map[string]Policy)}
 	answer, err := s.Rebalance(context.Background(), b.Message(nil))
 	if err != nil {
 		t.Fatal(err)

@@ -44,9 +44,9 @@ func MovesOf(r *placementpb.RebalanceResponse, clip func(string) string) []Move 
 }
 
 // Rebalance implements the Rebalance RPC. It returns Unimplemented unless the policy is a Rebalancer.
-func (s *server) Rebalance(ctx context.Context, r *placementpb.RebalanceRequest) (*placementpb.RebalanceResponse, error) {
+func (s *policyServer) Rebalance(ctx context.Context, r *placementpb.RebalanceRequest) (*placementpb.RebalanceResponse, error) {
 	b := balanceOf(r)
-	policy, err := s.toAsk(r.Options, *b.Table)
+	policy, err := s.policyForRequest(r.Options, *b.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (s *server) Rebalance(ctx context.Context, r *placementpb.RebalanceRequest)
 	}
 	moves, err := rebalancer.Rebalance(ctx, b)
 	if err != nil {
-		return nil, refusal(err)
+		return nil, toStatusError(err)
 	}
 	answer := &placementpb.RebalanceResponse{}
 	for _, m := range moves {

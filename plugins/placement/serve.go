@@ -31,7 +31,7 @@ const ServiceName = "policy"
 
 // maxRequestBytes limits the size of a request that a plugin accepts. It must be large enough for all rows of a
 // statement.
-const questionBytes = 128 << 20
+const maxRequestBytes = 128 << 20
 
 // WindowBytes is the gRPC flow-control window of both sides. A fixed window stops gRPC from sending a
 // bandwidth-estimation ping with each request.
@@ -48,36 +48,36 @@ const WindowBytes = 1 << 20
 // GOMAXPROCS or GOGC. A policy whose calls take milliseconds may call runtime.GOMAXPROCS in Initialize.
 func Serve(policy Policy) {
 	if os.Getenv(Handshake.MagicCookieKey) == Handshake.MagicCookieValue {
-		go exitWith(os.Stdin)
+		go exitOnEOF(os.Stdin)
 	}
-	beSmall()
+	tuneRuntime()
 	plugin.Serve(&plugin.ServeConfig{
 		HandshakeConfig: Handshake,
 		Plugins:         plugin.PluginSet{ServiceName: &Service{Policy: policy}},
 		GRPCServer: func(opts []grpc.ServerOption) *grpc.Server {
-			return grpc.NewServer(append(opts, grpc.InitialWindowSize(WindowBytes), grpc.InitialConnWindowSize(WindowBytes), grpc.MaxRecvMsgSize(questionBytes), grpc.ForceServerCodecV2(newCodec()))...)
+			return grpc.NewServer(append(opts, grpc.InitialWindowSize(WindowBytes), grpc.InitialConnWindowSize(WindowBytes), grpc.MaxRecvMsgSize(maxRequestBytes), grpc.ForceServerCodecV2(newCodec()))...)
 		},
 	})
 }
 
 // pluginGCPercent is the default GOGC of a plugin. It costs a few megabytes and cuts the number of collections to a
 // fifth.
-const garbagePercent = 500
+const pluginGCPercent = 500
 
 // tuneRuntime configures the Go runtime for short requests on a machine whose CPUs the server needs. With
 // GOMAXPROCS=1 a request is handled without waking other threads, which would cost more than most requests do.
-func beSmall() {
+func tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(garbagePercent)
+		debug.SetGCPercent(pluginGCPercent)
 	}
 }
 
 // exitOnEOF exits the process when stdin reaches EOF. The server holds the other end of the pipe, so EOF means that
 // the server is gone.
-func exitWith(stdin io.Reader) {
+func exitOnEOF(stdin io.Reader) {
 	_, _ = io.Copy(io.Discard, stdin)
 	os.Exit(0)
 }
@@ -91,7 +91,7 @@ type Service struct {
 
 // GRPCServer registers the policy with the gRPC server.
 func (s *Service) GRPCServer(_ *plugin.GRPCBroker, srv *grpc.Server) error {
-	placementpb.RegisterPolicyServer(srv, &server{policy: s.Policy, tables: make(map[string]Policy)})
+	placementpb.RegisterPolicyServer(srv, &policyServer{policy: s.Policy, tables: make(map[string]Policy)})
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (s *Service) GRPCClient(_ context.Context, _ *plugin.GRPCBroker, conn *grpc
 const maxTables = 1024
 
 // policyServer implements the gRPC Policy service by calling a Policy.
-type server struct {
+type policyServer struct {
 	placementpb.UnimplementedPolicyServer
 	policy Policy
 
@@ -113,7 +113,7 @@ type server struct {
 }
 
 // Describe initializes the policy with its options and returns its name and version.
-func (s *server) Describe(_ context.Context, r *placementpb.DescribeRequest) (*placementpb.DescribeResponse, error) {
+func (s *policyServer) Describe(_ context.Context, r *placementpb.DescribeRequest) (*placementpb.DescribeResponse, error) {
 	answer := &placementpb.DescribeResponse{Name: s.policy.Name(), Version: s.policy.Version()}
 	switch i, ok := s.policy.(Initializer); {
 	case ok:
@@ -130,9 +130,9 @@ func (s *server) Describe(_ context.Context, r *placementpb.DescribeRequest) (*p
 }
 
 // Configure validates a table's options and reports which optional interfaces the policy implements for the table.
-func (s *server) Configure(_ context.Context, r *placementpb.ConfigureRequest) (*placementpb.ConfigureResponse, error) {
+func (s *policyServer) Configure(_ context.Context, r *placementpb.ConfigureRequest) (*placementpb.ConfigureResponse, error) {
 	table := TableOf(r.Table)
-	policy, err := s.configured(r.Options, table)
+	policy, err := s.configuredPolicy(r.Options, table)
 	var wrong *OptionError
 	switch {
 	case errors.As(err, &wrong):
@@ -160,7 +160,7 @@ func (s *server) Configure(_ context.Context, r *placementpb.ConfigureRequest) (
 }
 
 // configuredPolicy returns the policy for a table and its options, calling Configure on a cache miss.
-func (s *server) configured(options map[string]string, table Table) (Policy, error) {
+func (s *policyServer) configuredPolicy(options map[string]string, table Table) (Policy, error) {
 	c, ok := s.policy.(Configurer)
 	if !ok {
 		for name, value := range options {
@@ -214,18 +214,18 @@ func tableKey(options map[string]string, table Table) string {
 }
 
 // Place chooses partitions for new objects.
-func (s *server) Place(ctx context.Context, r *placementpb.PlaceRequest) (*placementpb.PlaceResponse, error) {
+func (s *policyServer) Place(ctx context.Context, r *placementpb.PlaceRequest) (*placementpb.PlaceResponse, error) {
 	batch := BatchOf(r)
-	policy, err := s.toAsk(r.Options, *batch.Table)
+	policy, err := s.policyForRequest(r.Options, *batch.Table)
 	if err != nil {
 		return nil, err
 	}
-	return answer(ctx, policy, batch, Policy.Place)
+	return callPolicy(ctx, policy, batch, Policy.Place)
 }
 
 // PlaceMany handles a stream of Place requests, one at a time. A request that omits the table or the partitions
 // reuses those of the previous request.
-func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequest, placementpb.PlaceResponse]) error {
+func (s *policyServer) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequest, placementpb.PlaceResponse]) error {
 	var policy Policy          // nil until the first request
 	var table Table            // from the previous request
 	var partitions []Partition // from the previous request
@@ -238,7 +238,7 @@ func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequ
 			return err
 		case r.GetTable() != nil || policy == nil:
 			table = TableOf(r.GetTable())
-			if policy, err = s.toAsk(r.Options, table); err != nil {
+			if policy, err = s.policyForRequest(r.Options, table); err != nil {
 				return err
 			}
 		}
@@ -246,7 +246,7 @@ func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequ
 			partitions = partitionsOf(r.GetPartitions())
 		}
 		now := table // copy, because the policy may modify it
-		answer, err := answer(stream.Context(), policy, batchOf(&now, slices.Clone(partitions), r), Policy.Place)
+		answer, err := callPolicy(stream.Context(), policy, batchOf(&now, slices.Clone(partitions), r), Policy.Place)
 		if err != nil {
 			return err
 		}
@@ -257,13 +257,13 @@ func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequ
 }
 
 // Replace chooses partitions for updated objects. It returns Unimplemented unless the policy is a Replacer.
-func (s *server) Replace(ctx context.Context, r *placementpb.PlaceRequest) (*placementpb.PlaceResponse, error) {
+func (s *policyServer) Replace(ctx context.Context, r *placementpb.PlaceRequest) (*placementpb.PlaceResponse, error) {
 	batch := BatchOf(r)
-	policy, err := s.toAsk(r.Options, *batch.Table)
+	policy, err := s.policyForRequest(r.Options, *batch.Table)
 	if err != nil {
 		return nil, err
 	}
-	return answer(ctx, policy, batch, func(p Policy, ctx context.Context, b *Batch) ([]Placement, error) {
+	return callPolicy(ctx, policy, batch, func(p Policy, ctx context.Context, b *Batch) ([]Placement, error) {
 		replacer, ok := p.(Replacer)
 		if !ok {
 			return nil, status.Error(codes.Unimplemented, "policy does not implement Replace")
@@ -273,8 +273,8 @@ func (s *server) Replace(ctx context.Context, r *placementpb.PlaceRequest) (*pla
 }
 
 // policyForRequest is like configuredPolicy, but returns errors as a gRPC status.
-func (s *server) toAsk(options map[string]string, table Table) (Policy, error) {
-	policy, err := s.configured(options, table)
+func (s *policyServer) policyForRequest(options map[string]string, table Table) (Policy, error) {
+	policy, err := s.configuredPolicy(options, table)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
@@ -282,7 +282,7 @@ func (s *server) toAsk(options map[string]string, table Table) (Policy, error) {
 }
 
 // callPolicy runs ask (Place or Replace) on the batch and converts the result to a gRPC response.
-func answer(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, context.Context, *Batch) ([]Placement, error)) (*placementpb.PlaceResponse, error) {
+func callPolicy(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, context.Context, *Batch) ([]Placement, error)) (*placementpb.PlaceResponse, error) {
 	if n, ok := policy.(Neighbor); ok { // pad Near: the server may not know yet that the policy needs it
 		for i, wants := 0, len(n.Near(*batch.Table)); i < len(batch.Objects); i++ {
 			if o := &batch.Objects[i]; len(o.Near) < wants {
@@ -292,13 +292,13 @@ func answer(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, c
 	}
 	placed, err := ask(policy, ctx, batch)
 	if err != nil {
-		return nil, refusal(err)
+		return nil, toStatusError(err)
 	}
-	return answerOf(placed), nil
+	return encodePlacements(placed), nil
 }
 
 // toStatusError converts a policy's error to a gRPC status error, unless it already is one.
-func refusal(err error) error {
+func toStatusError(err error) error {
 	if _, told := status.FromError(err); told {
 		return err
 	}

@@ -45,12 +45,12 @@ var templates embed.FS
 // templateDir is the directory within templates. Its files end in templateSuffix so that the go command does not
 // treat them as source files or as a nested module.
 const (
-	templateFolder = "template"
+	templateDir    = "template"
 	templateSuffix = ".tmpl"
 )
 
 // validPolicyName matches the allowed policy names, which need no quoting in SQL.
-var policyName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
+var validPolicyName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
@@ -69,7 +69,7 @@ func (c Config) withDefaults() (Config, error) {
 	if !given {
 		hint = "; use --name to choose another"
 	}
-	if !policyName.MatchString(c.Name) {
+	if !validPolicyName.MatchString(c.Name) {
 		return c, fmt.Errorf("invalid policy name %q: use up to 63 lower-case letters, digits and underscores, starting with a letter%s", c.Name, hint)
 	}
 	for _, p := range builtin.Policies() {
@@ -96,7 +96,7 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := empty(cfg.Dir); err != nil {
+	if err := checkEmptyDir(cfg.Dir); err != nil {
 		return nil, err
 	}
 	result := &Result{
@@ -106,10 +106,10 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sums := ofCheckout("go.sum"); sums != nil { // saves go from fetching the checksums
+	if sums := readCheckoutFile("go.sum"); sums != nil { // saves go from fetching the checksums
 		files["go.sum"] = sums
 	}
-	if cfg.Source.Folder() == "./"+copyFolder {
+	if cfg.Source.Folder() == "./"+sdkCopyDir {
 		sdk, err := copySDK(cfg.Source.Go)
 		if err != nil {
 			return nil, err
@@ -131,11 +131,11 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	slices.Sort(result.Files)
 	result.Files = slices.Compact(result.Files)
-	return result, complete(ctx, cfg.Dir)
+	return result, completeGoMod(ctx, cfg.Dir)
 }
 
 // checkEmptyDir returns an error if dir exists and is not empty.
-func empty(dir string) error {
+func checkEmptyDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -150,13 +150,13 @@ func empty(dir string) error {
 
 // render executes the templates and returns the contents by file name.
 func render(r *Result) (map[string][]byte, error) {
-	entries, err := templates.ReadDir(templateFolder)
+	entries, err := templates.ReadDir(templateDir)
 	if err != nil {
 		return nil, err
 	}
 	files := make(map[string][]byte)
 	for _, e := range entries {
-		t, err := template.New(e.Name()).Delims("[[", "]]").ParseFS(templates, templateFolder+"/"+e.Name())
+		t, err := template.New(e.Name()).Delims("[[", "]]").ParseFS(templates, templateDir+"/"+e.Name())
 		if err != nil {
 			return nil, err
 		}
@@ -171,7 +171,7 @@ func render(r *Result) (map[string][]byte, error) {
 }
 
 // completeGoMod runs the go command to add the module's indirect dependencies to go.mod.
-func complete(ctx context.Context, dir string) error {
+func completeGoMod(ctx context.Context, dir string) error {
 	cmd := exec.CommandContext(ctx, "go", "list", "-mod=mod", "-deps", "-test", "./...")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOWORK=off")

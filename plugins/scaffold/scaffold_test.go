@@ -27,7 +27,7 @@ func run(t *testing.T, dir, name string, args ...string) {
 // TestWrittenPolicyWorks is what the author of a policy sees first: it builds, its tests
 // pass, it is formatted, and it does as a policy.
 func TestWrittenPolicyWorks(t *testing.T) {
-	hosttest.FetchGraph(t)
+	hosttest.FetchModuleGraph(t)
 	t.Setenv("GOPROXY", "off")
 	dir := filepath.Join(t.TempDir(), "My-Shop-policy")
 	result, err := Write(context.Background(), Config{Dir: dir})
@@ -113,7 +113,7 @@ func TestVersionIsRequired(t *testing.T) {
 		t.Errorf("go.mod is\n%s\nwant\n%s", got, want)
 	}
 	for version, want := range map[string]bool{"v1.2.3": true, "v0.0.0-20260101000000-abcdefabcdef": false, "(devel)": false, "": false, "v1.2.3+dirty": false} {
-		if published.MatchString(version) != want {
+		if releaseVersion.MatchString(version) != want {
 			t.Errorf("version %q can be fetched: %v, want %v", version, !want, want)
 		}
 	}

@@ -27,7 +27,7 @@ type Source struct {
 }
 
 // sdkCopyDir is the subdirectory of a generated module that holds its copy of the SDK.
-const copyFolder = "ssmr"
+const sdkCopyDir = "ssmr"
 
 // Folder returns the directory for the replace directive in go.mod, or "" if the SDK is downloaded.
 func (s Source) Folder() string {
@@ -37,7 +37,7 @@ func (s Source) Folder() string {
 	case s.Version != "":
 		return ""
 	}
-	return "./" + copyFolder
+	return "./" + sdkCopyDir
 }
 
 // Detect returns the default Source. It selects the running binary's version if that is a release, and a copy of
@@ -48,14 +48,14 @@ func Detect() Source {
 		return Source{Go: strings.TrimPrefix(runtime.Version(), "go")}
 	}
 	s := Source{Go: strings.TrimPrefix(info.GoVersion, "go")}
-	if info.Main.Path == module && published.MatchString(info.Main.Version) {
+	if info.Main.Path == module && releaseVersion.MatchString(info.Main.Version) {
 		s.Version = info.Main.Version
 	}
 	return s
 }
 
 // releaseVersion matches versions that can be downloaded. The pseudo-version of a development build does not match.
-var published = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
+var releaseVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
 
 // goLine matches the go directive of a go.mod file.
 var goLine = regexp.MustCompile(`(?m)^go (\S+)$`)
@@ -79,7 +79,7 @@ func Checkout(dir string) (Source, error) {
 }
 
 // sdkDependencies lists the modules that the SDK depends on, directly or indirectly.
-var needs = []string{
+var sdkDependencies = []string{
 	"github.com/fatih/color", "github.com/golang/protobuf", "github.com/hashicorp/go-hclog", "github.com/hashicorp/go-plugin",
 	"github.com/hashicorp/yamux", "github.com/mattn/go-colorable", "github.com/mattn/go-isatty", "github.com/oklog/run",
 	"golang.org/x/net", "golang.org/x/sys", "golang.org/x/text", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
@@ -88,21 +88,21 @@ var needs = []string{
 // copySDK returns the files of a module that contains only the SDK. Its dependencies are pinned to the versions
 // that the running binary was built with.
 func copySDK(goVersion string) (map[string][]byte, error) {
-	known := versions()
+	known := dependencyVersions()
 	text := fmt.Appendf(nil, "module %s\n\ngo %s\n\nrequire (\n", module, goVersion)
-	for _, path := range needs {
+	for _, path := range sdkDependencies {
 		if known[path] == "" {
 			return nil, errors.New("this binary has no dependency information: specify a checkout of ssmr with --ssmr")
 		}
 		text = fmt.Appendf(text, "\t%s %s\n", path, known[path])
 	}
-	files := map[string][]byte{path.Join(copyFolder, "go.mod"): append(text, ")\n"...)}
+	files := map[string][]byte{path.Join(sdkCopyDir, "go.mod"): append(text, ")\n"...)}
 	err := fs.WalkDir(plugins.SDK, ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
 		text, err := plugins.SDK.ReadFile(name)
-		files[path.Join(copyFolder, "plugins", name)] = text
+		files[path.Join(sdkCopyDir, "plugins", name)] = text
 		return err
 	})
 	return files, err
@@ -110,7 +110,7 @@ func copySDK(goVersion string) (map[string][]byte, error) {
 
 // dependencyVersions returns the module versions that the running binary was built with. Test binaries lack this
 // information, so for them it reads the checkout's go.mod.
-func versions() map[string]string {
+func dependencyVersions() map[string]string {
 	out := make(map[string]string)
 	if info, ok := debug.ReadBuildInfo(); ok && len(info.Deps) > 0 {
 		for _, m := range info.Deps {
@@ -118,7 +118,7 @@ func versions() map[string]string {
 		}
 		return out
 	}
-	for _, m := range requirement.FindAllStringSubmatch(string(ofCheckout("go.mod")), -1) {
+	for _, m := range requirement.FindAllStringSubmatch(string(readCheckoutFile("go.mod")), -1) {
 		out[m[1]] = m[2]
 	}
 	return out
@@ -129,7 +129,7 @@ var requirement = regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`)
 
 // readCheckoutFile reads a file from the checkout that the running binary was built in. It returns nil if the
 // checkout or the file no longer exists.
-func ofCheckout(name string) []byte {
+func readCheckoutFile(name string) []byte {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok || !filepath.IsAbs(file) {
 		return nil

@@ -9,23 +9,23 @@ import (
 )
 
 // traceMerger reads several trace files as one, in timestamp order.
-type merged struct{ inputs []*input }
+type traceMerger struct{ inputs []*traceInput }
 
 // traceInput is an open trace file with one line of lookahead.
-type input struct {
+type traceInput struct {
 	file *os.File
 	in   *trace.Reader
 	next *trace.Line // nil at the end of the file
 }
 
-func openTraces(names []string) (*merged, error) {
-	m := new(merged)
+func openTraces(names []string) (*traceMerger, error) {
+	m := new(traceMerger)
 	for _, name := range names {
 		f, err := os.Open(name)
 		if err != nil {
 			return nil, errors.Join(err, m.close())
 		}
-		i := &input{file: f, in: trace.NewReader(f)}
+		i := &traceInput{file: f, in: trace.NewReader(f)}
 		m.inputs = append(m.inputs, i)
 		if err := i.advance(); err != nil {
 			return nil, errors.Join(err, m.close())
@@ -34,7 +34,7 @@ func openTraces(names []string) (*merged, error) {
 	return m, nil
 }
 
-func (i *input) advance() error {
+func (i *traceInput) advance() error {
 	var err error
 	if i.next, err = i.in.Next(); errors.Is(err, io.EOF) {
 		return nil
@@ -44,8 +44,8 @@ func (i *input) advance() error {
 
 // nextLine returns the next line, or nil when all files are exhausted. Metadata lines are returned as soon as they
 // are reached, so they precede the commands that depend on them.
-func (m *merged) line() (*trace.Line, error) {
-	var first *input
+func (m *traceMerger) nextLine() (*trace.Line, error) {
+	var first *traceInput
 	for _, i := range m.inputs {
 		switch {
 		case i.next == nil:
@@ -63,7 +63,7 @@ func (m *merged) line() (*trace.Line, error) {
 	return line, first.advance()
 }
 
-func (m *merged) close() error {
+func (m *traceMerger) close() error {
 	var err error
 	for _, i := range m.inputs {
 		err = errors.Join(err, i.file.Close())

@@ -15,7 +15,7 @@ import (
 )
 
 // PolicyChoice selects a placement policy and its options.
-type Choice struct {
+type PolicyChoice struct {
 	// Policy is the name of a built-in policy or the path of a plugin executable.
 	Policy string
 	// Options are the policy-wide options, and TableOptions apply to each table. If a table was recorded with a
@@ -25,18 +25,18 @@ type Choice struct {
 }
 
 // simulatedPolicy is the common interface of built-in policies and plugins.
-type policy interface {
+type simulatedPolicy interface {
 	name() string
 	version() string
 	// configure validates a table's options and returns the policy for that table.
-	configure(ctx context.Context, options placement.Options, t placement.Table) (configured, error)
+	configure(ctx context.Context, options placement.Options, t placement.Table) (tablePolicy, error)
 	// isPlugin reports whether the policy runs in a separate process.
-	program() bool
+	isPlugin() bool
 	close()
 }
 
 // tablePolicy is a policy that has been configured for one table.
-type configured struct {
+type tablePolicy struct {
 	// static is true if objects are placed by hashing the key columns listed in columns (the whole key if it is
 	// empty). place is then never called.
 	static  bool
@@ -52,8 +52,8 @@ type configured struct {
 }
 
 // openPolicy returns the chosen built-in policy or starts the chosen plugin.
-func open(ctx context.Context, cfg *Config, c Choice) (policy, error) {
-	if p := builtIn(c.Policy); p != nil {
+func openPolicy(ctx context.Context, cfg *Config, c PolicyChoice) (simulatedPolicy, error) {
+	if p := newBuiltinPolicy(c.Policy); p != nil {
 		if len(c.Options) > 0 {
 			return nil, fmt.Errorf("built-in policy %s does not accept policy-wide options", c.Policy)
 		}
@@ -70,8 +70,8 @@ func open(ctx context.Context, cfg *Config, c Choice) (policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &program{sockets: sockets}
-	p.host, err = host.New(host.Config{Dir: filepath.Dir(path), Sockets: sockets, Env: cfg.Env, CallTimeout: cfg.Deadline, Logger: cfg.Logger})
+	p := &pluginPolicy{sockets: sockets}
+	p.host, err = host.New(host.Config{Dir: filepath.Dir(path), SocketDir: sockets, Env: cfg.Env, CallTimeout: cfg.Deadline, Logger: cfg.Logger})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(sockets))
 	}
@@ -85,10 +85,10 @@ func open(ctx context.Context, cfg *Config, c Choice) (policy, error) {
 }
 
 // newBuiltinPolicy returns a fresh instance of the named built-in policy, or nil if there is none.
-func builtIn(name string) policy {
+func newBuiltinPolicy(name string) simulatedPolicy {
 	for _, p := range builtin.Policies() {
 		if p.Name() == name {
-			return inProcess{p}
+			return builtinPolicy{p}
 		}
 	}
 	return nil
@@ -104,22 +104,22 @@ func builtInNames() []string {
 }
 
 // builtinPolicy adapts a built-in policy to simulatedPolicy.
-type inProcess struct{ policy placement.Policy }
+type builtinPolicy struct{ policy placement.Policy }
 
-func (p inProcess) name() string    { return p.policy.Name() }
-func (p inProcess) version() string { return p.policy.Version() }
-func (inProcess) program() bool     { return false }
-func (inProcess) close()            {}
+func (p builtinPolicy) name() string    { return p.policy.Name() }
+func (p builtinPolicy) version() string { return p.policy.Version() }
+func (builtinPolicy) isPlugin() bool    { return false }
+func (builtinPolicy) close()            {}
 
-func (p inProcess) configure(_ context.Context, options placement.Options, t placement.Table) (configured, error) {
+func (p builtinPolicy) configure(_ context.Context, options placement.Options, t placement.Table) (tablePolicy, error) {
 	policy := p.policy
 	if c, ok := policy.(placement.Configurer); ok {
 		var err error
 		if policy, err = c.Configure(options, t); err != nil {
-			return configured{}, err
+			return tablePolicy{}, err
 		}
 	}
-	out := configured{place: policy.Place}
+	out := tablePolicy{place: policy.Place}
 	if s, ok := policy.(placement.Static); ok {
 		out.columns, out.static = s.StaticColumns(t)
 	}
@@ -127,37 +127,37 @@ func (p inProcess) configure(_ context.Context, options placement.Options, t pla
 }
 
 // pluginPolicy adapts a plugin to simulatedPolicy.
-type program struct {
+type pluginPolicy struct {
 	host    *host.Host
 	plugin  *host.Plugin
 	sockets string
 }
 
-func (p *program) name() string    { return p.plugin.Name() }
-func (p *program) version() string { return p.plugin.Version() }
-func (*program) program() bool     { return true }
+func (p *pluginPolicy) name() string    { return p.plugin.Name() }
+func (p *pluginPolicy) version() string { return p.plugin.Version() }
+func (*pluginPolicy) isPlugin() bool    { return true }
 
-func (p *program) close() {
+func (p *pluginPolicy) close() {
 	_ = p.host.Close()
 	_ = os.RemoveAll(p.sockets)
 }
 
-func (p *program) configure(ctx context.Context, options placement.Options, t placement.Table) (configured, error) {
+func (p *pluginPolicy) configure(ctx context.Context, options placement.Options, t placement.Table) (tablePolicy, error) {
 	accepted, err := p.plugin.Configure(ctx, options, t)
 	if err != nil {
-		return configured{}, err
+		return tablePolicy{}, err
 	}
-	reads, err := accepted.Reads(&t)
+	reads, err := accepted.ReadColumnIndexes(&t)
 	if err != nil {
-		return configured{}, err
+		return tablePolicy{}, err
 	}
 	ask := func(replace bool) func(context.Context, *placement.Batch) ([]placement.Placement, error) {
 		return func(ctx context.Context, b *placement.Batch) ([]placement.Placement, error) {
-			answer, err := p.plugin.Ask(ctx, host.Question{Options: options, Batch: b, Replace: replace, Columns: reads})
+			answer, err := p.plugin.Send(ctx, host.PlaceRequest{Options: options, Batch: b, Relocate: replace, Columns: reads})
 			return answer.Placements, err
 		}
 	}
-	out := configured{place: ask(false), replaceColumns: accepted.ReplaceColumns}
+	out := tablePolicy{place: ask(false), replaceColumns: accepted.ReplaceColumns}
 	if len(out.replaceColumns) > 0 {
 		out.replace = ask(true)
 	}

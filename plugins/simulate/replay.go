@@ -12,18 +12,18 @@ import (
 
 // replayCommand simulates one command. It places the command's objects, counts the partitions that the command
 // touches, and then applies any relocations, deletions and rebalancing.
-func (w *world) command(ctx context.Context, l *trace.Line) error {
+func (w *simulatedCluster) replayCommand(ctx context.Context, l *trace.Line) error {
 	if err := w.place(ctx, l); err != nil {
 		return err
 	}
-	touched, places := make(map[uint32]bool), make(map[*place]bool)
+	touched, places := make(map[uint32]bool), make(map[*placementUnit]bool)
 	for i := range l.Touches {
 		t := &l.Touches[i]
 		table := w.tables[t.Table]
-		if key, together := together(table, t); together {
-			at := w.places[placeName(table, key)]
+		if key, together := placementUnitKey(table, t); together {
+			at := w.units[unitName(table, key)]
 			touched[at.partition], places[at] = true, true
-		} else if w.fixed(table, t) {
+		} else if w.hasSingleHome(table, t) {
 			touched[w.home(table, t.Range)] = true
 		} else {
 			for _, p := range w.partitions {
@@ -37,7 +37,7 @@ func (w *world) command(ctx context.Context, l *trace.Line) error {
 	}
 	w.touched += int64(len(touched))
 	if len(touched) == 1 {
-		w.out.Single++
+		w.out.SinglePartitionCommands++
 	}
 	for i := range w.partitions {
 		r := &w.rates[i]
@@ -46,9 +46,9 @@ func (w *world) command(ctx context.Context, l *trace.Line) error {
 			r.weight++
 			w.out.Partitions[i].Commands++
 		}
-		w.partitions[i].CommandsPerSecond = r.weight / rateTime.Seconds()
+		w.partitions[i].CommandsPerSecond = r.weight / rateTimeConstant.Seconds()
 	}
-	if err := w.update(ctx, l); err != nil {
+	if err := w.relocateUpdated(ctx, l); err != nil {
 		return err
 	}
 	for i := range l.Touches {
@@ -60,20 +60,20 @@ func (w *world) command(ctx context.Context, l *trace.Line) error {
 }
 
 // drop removes an object, and also its placement unit if that is now empty.
-func (w *world) drop(name string) {
+func (w *simulatedCluster) drop(name string) {
 	o := w.objects[name]
 	if o == nil {
 		return
 	}
 	delete(w.objects, name)
-	if w.count(o.at, -1, -o.bytes); o.at.objects == 0 {
-		delete(w.places, o.at.name)
+	if w.resizeUnit(o.unit, -1, -o.bytes); o.unit.objects == 0 {
+		delete(w.units, o.unit.name)
 	}
 }
 
 // singleObjectKey returns the key of the accessed object if the access covers exactly one object. That includes a
 // range that fixes the whole key.
-func single(t *table, touch *trace.Touched) ([]string, bool) {
+func singleObjectKey(t *simulatedTable, touch *trace.AccessRecord) ([]string, bool) {
 	if touch.Key != nil {
 		return touch.Key, true
 	}
@@ -82,48 +82,48 @@ func single(t *table, touch *trace.Touched) ([]string, bool) {
 
 // placementUnitKey returns the key or key prefix of an access, and reports whether the access stays within one
 // placement unit: a single object or one placement group.
-func together(t *table, touch *trace.Touched) ([]string, bool) {
-	if key, ok := single(t, touch); ok {
+func placementUnitKey(t *simulatedTable, touch *trace.AccessRecord) ([]string, bool) {
+	if key, ok := singleObjectKey(t, touch); ok {
 		return key, true
 	}
 	return touch.Range, len(t.Group) > 0 && len(touch.Range) >= len(t.Group)
 }
 
 // hasSingleHome reports whether static placement puts all objects of the accessed range in the same partition.
-func (w *world) fixed(t *table, touch *trace.Touched) bool {
+func (w *simulatedCluster) hasSingleHome(t *simulatedTable, touch *trace.AccessRecord) bool {
 	return t.static && len(t.columns) > 0 && slices.Max(t.hashed) < len(touch.Range)
 }
 
 // placementRequest collects the placement units of one table that are sent to the policy together. Each unit is
 // represented by one object.
-type question struct {
-	table   *table
+type placementRequest struct {
+	table   *simulatedTable
 	keys    [][]string
 	names   []string // names of the placement units
 	objects []placement.Object
 }
 
 // placementRequests holds one request per table, in order of first use.
-type questions []*question
+type placementRequests []*placementRequest
 
-func (q *questions) of(t *table) *question {
+func (q *placementRequests) forTable(t *simulatedTable) *placementRequest {
 	for _, known := range *q {
 		if known.table == t {
 			return known
 		}
 	}
-	*q = append(*q, &question{table: t})
+	*q = append(*q, &placementRequest{table: t})
 	return (*q)[len(*q)-1]
 }
 
-func (q *question) add(key []string, name string, o placement.Object) {
+func (q *placementRequest) add(key []string, name string, o placement.Object) {
 	q.keys, q.names, q.objects = append(q.keys, key), append(q.names, name), append(q.objects, o)
 }
 
 // place assigns partitions to the objects that a command creates, and to pre-existing objects that it is the first
 // to touch.
-func (w *world) place(ctx context.Context, l *trace.Line) error {
-	var created, met questions
+func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
+	var created, met placementRequests
 	creates, asked := make(map[string]bool), make(map[string]bool)
 	for i := range l.Touches {
 		t := &l.Touches[i]
@@ -131,82 +131,82 @@ func (w *world) place(ctx context.Context, l *trace.Line) error {
 		if table == nil {
 			return fmt.Errorf("trace refers to table %d but does not describe it", t.Table)
 		}
-		if key, ok := single(table, t); ok && len(key) != len(table.Key) {
+		if key, ok := singleObjectKey(table, t); ok && len(key) != len(table.Key) {
 			return fmt.Errorf("table %s: key has %d columns, expected %d", table.Name, len(key), len(table.Key))
 		}
 		if t.Kind == trace.Create {
-			creates[placeName(table, t.Key)] = true
+			creates[unitName(table, t.Key)] = true
 		}
 	}
 	for i := range l.Touches {
 		t := &l.Touches[i]
 		table := w.tables[t.Table]
-		key, ok := together(table, t)
+		key, ok := placementUnitKey(table, t)
 		if !ok {
 			continue
 		}
-		name := placeName(table, key)
+		name := unitName(table, key)
 		switch {
-		case asked[name] || w.places[name] != nil: // already placed; INSERT ... ON CONFLICT does not move it
+		case asked[name] || w.units[name] != nil: // already placed; INSERT ... ON CONFLICT does not move it
 		case t.Kind == trace.Create:
 			asked[name] = true
-			created.of(table).add(key, name, placement.Object{Values: valuesOf(table, key, t.Values)})
+			created.forTable(table).add(key, name, placement.Object{Values: valuesOf(table, key, t.Values)})
 		case !creates[name]:
 			asked[name] = true
-			met.of(table).add(key, name, placement.Object{Values: valuesOf(table, key, nil)})
+			met.forTable(table).add(key, name, placement.Object{Values: valuesOf(table, key, nil)})
 		}
 	}
 	for _, q := range met {
-		if err := w.answer(ctx, q, false); err != nil {
+		if err := w.placeUnits(ctx, q, false); err != nil {
 			return err
 		}
 	}
 	for _, q := range created {
-		if err := w.answer(ctx, q, true); err != nil {
+		if err := w.placeUnits(ctx, q, true); err != nil {
 			return err
 		}
 	}
-	w.placeObjects(l)
+	w.addObjects(l)
 	return nil
 }
 
 // addObjects adds the objects that a command creates, or is the first to touch, to their placement units.
-func (w *world) placeObjects(l *trace.Line) {
+func (w *simulatedCluster) addObjects(l *trace.Line) {
 	for _, creating := range []bool{true, false} {
 		for i := range l.Touches {
 			t := &l.Touches[i]
 			table := w.tables[t.Table]
-			key, ok := single(table, t)
+			key, ok := singleObjectKey(table, t)
 			name := objectName(t.Table, key)
 			if !ok || creating != (t.Kind == trace.Create) || w.objects[name] != nil {
 				continue
 			}
-			o := &placed{at: w.places[placeName(table, key)]}
+			o := &simulatedObject{unit: w.units[unitName(table, key)]}
 			if creating {
 				o.bytes = t.Bytes
 				w.out.Created++
 			} else {
-				w.out.Met++
+				w.out.Preexisting++
 			}
 			if table.replace != nil {
 				o.values = valuesOf(table, key, t.Values)
 			}
 			w.objects[name] = o
-			w.count(o.at, 1, o.bytes)
+			w.resizeUnit(o.unit, 1, o.bytes)
 		}
 	}
 }
 
 // placeUnits chooses a partition for each placement unit of q and records it. It uses the fallback if the policy
 // fails or chooses a partition that is not allowed.
-func (w *world) answer(ctx context.Context, q *question, created bool) error {
+func (w *simulatedCluster) placeUnits(ctx context.Context, q *placementRequest, created bool) error {
 	for i := range q.objects {
 		q.objects[i].Home = w.home(q.table, q.keys[i])
 	}
 	var answers []placement.Placement
 	var failure error
 	if !q.table.static {
-		answers, failure = w.ask(ctx, q.table.configured.place, q, created)
+		answers, failure = w.callPolicy(ctx, q.table.tablePolicy.place, q, created)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -223,38 +223,38 @@ func (w *world) answer(ctx context.Context, q *question, created bool) error {
 				w.out.FallBacks++
 			}
 			if failure == nil {
-				w.failed(fmt.Sprintf("policy chose partition %d, which cannot accept objects of table %s", answers[i].Partition, q.table.Name))
+				w.recordFailure(fmt.Sprintf("policy chose partition %d, which cannot accept objects of table %s", answers[i].Partition, q.table.Name))
 			}
 		}
-		at := &place{name: q.names[i], partition: to}
+		at := &placementUnit{name: q.names[i], partition: to}
 		if len(q.table.Group) > 0 {
 			at.table, at.key = q.table, q.keys[i][:len(q.table.Group)]
 		}
-		w.places[at.name] = at
+		w.units[at.name] = at
 	}
 	return nil
 }
 
 // maxObjectsPerCall is the most objects that a real database sends in one call.
-const callObjects = 4096
+const maxObjectsPerCall = 4096
 
 // callPolicy calls f (Place or Replace) in batches of at most maxObjectsPerCall. counted is true if a real database
 // would also make these calls, so that they belong in the statistics.
-func (w *world) ask(ctx context.Context, f func(context.Context, *placement.Batch) ([]placement.Placement, error), g *question, counted bool) ([]placement.Placement, error) {
+func (w *simulatedCluster) callPolicy(ctx context.Context, f func(context.Context, *placement.Batch) ([]placement.Placement, error), g *placementRequest, counted bool) ([]placement.Placement, error) {
 	batch := &placement.Batch{Table: &g.table.Table, Partitions: slices.Clone(w.partitions)}
 	for i := range batch.Partitions {
 		p := &batch.Partitions[i]
 		p.Closed = !w.allowed(g.table, p.ID)
 	}
 	var all []placement.Placement
-	for batch.Objects = range slices.Chunk(g.objects, callObjects) {
+	for batch.Objects = range slices.Chunk(g.objects, maxObjectsPerCall) {
 		began := time.Now()
 		answers, err := f(ctx, batch)
 		took := time.Since(began)
 		if err == nil && len(answers) != len(batch.Objects) {
 			err = fmt.Errorf("policy returned %d placements for %d objects", len(answers), len(batch.Objects))
 		}
-		if counted && g.table.policy.program() {
+		if counted && g.table.policy.isPlugin() {
 			w.out.Calls++
 			w.spent += took
 			w.out.Slowest = max(w.out.Slowest, Latency(took))
@@ -263,7 +263,7 @@ func (w *world) ask(ctx context.Context, f func(context.Context, *placement.Batc
 			}
 		}
 		if err != nil {
-			w.failed(err.Error())
+			w.recordFailure(err.Error())
 			return nil, err
 		}
 		all = append(all, answers...)
@@ -272,15 +272,15 @@ func (w *world) ask(ctx context.Context, f func(context.Context, *placement.Batc
 }
 
 // recordFailure keeps the first failure message for the report.
-func (w *world) failed(what string) {
+func (w *simulatedCluster) recordFailure(what string) {
 	if w.out.Failure == "" {
 		w.out.Failure = what
 	}
 }
 
 // relocateUpdated calls Replace for objects whose watched columns the command updated, and applies the moves.
-func (w *world) update(ctx context.Context, l *trace.Line) error {
-	var changed questions
+func (w *simulatedCluster) relocateUpdated(ctx context.Context, l *trace.Line) error {
+	var changed placementRequests
 	for i := range l.Touches {
 		t := &l.Touches[i]
 		table := w.tables[t.Table]
@@ -296,17 +296,17 @@ func (w *world) update(ctx context.Context, l *trace.Line) error {
 				asked = asked || slices.Contains(table.replaceColumns, column)
 			}
 		}
-		q := changed.of(table)
-		if asked && !slices.Contains(q.names, o.at.name) {
-			q.add(t.Key, o.at.name, placement.Object{Values: o.values, Home: w.home(table, t.Key), Current: o.at.partition, Bytes: max(o.bytes, 1)})
+		q := changed.forTable(table)
+		if asked && !slices.Contains(q.names, o.unit.name) {
+			q.add(t.Key, o.unit.name, placement.Object{Values: o.values, Home: w.home(table, t.Key), Current: o.unit.partition, Bytes: max(o.bytes, 1)})
 		}
 	}
 	for _, q := range changed {
 		if len(q.objects) == 0 {
 			continue
 		}
-		w.out.Replaced += int64(len(q.objects))
-		answers, err := w.ask(ctx, q.table.replace, q, true)
+		w.out.RelocationChecks += int64(len(q.objects))
+		answers, err := w.callPolicy(ctx, q.table.replace, q, true)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -315,7 +315,7 @@ func (w *world) update(ctx context.Context, l *trace.Line) error {
 			if err != nil || to == 0 || to == q.objects[i].Current || !w.allowed(q.table, to) {
 				continue
 			}
-			w.move(w.places[q.names[i]], to)
+			w.move(w.units[q.names[i]], to)
 			w.out.Moves++
 		}
 	}
@@ -323,7 +323,7 @@ func (w *world) update(ctx context.Context, l *trace.Line) error {
 }
 
 // valuesOf returns the known column values of an object, which include at least its key. Unknown values are NULL.
-func valuesOf(t *table, key []string, recorded []*string) []placement.Value {
+func valuesOf(t *simulatedTable, key []string, recorded []*string) []placement.Value {
 	values := make([]placement.Value, len(t.Columns))
 	for i := range values {
 		values[i].Null = true

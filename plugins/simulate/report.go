@@ -13,18 +13,18 @@ import (
 
 // Report compares the results of one workload under two policies.
 type Report struct {
-	Traces   []string      `json:"traces"`
-	Tables   []string      `json:"tables"` // the tables that the candidate places
-	Commands int64         `json:"commands"`
-	Duration time.Duration `json:"-"`                // from the first command to the last
-	Dropped  int64         `json:"commands_dropped"` // commands that the recorder dropped
-	LeftOut  int64         `json:"touches_left_out"` // accesses cut from oversized commands
+	Traces          []string      `json:"traces"`
+	Tables          []string      `json:"tables"` // the tables that the candidate places
+	Commands        int64         `json:"commands"`
+	Duration        time.Duration `json:"-"`                // from the first command to the last
+	Dropped         int64         `json:"commands_dropped"` // commands that the recorder dropped
+	OmittedAccesses int64         `json:"touches_left_out"` // accesses cut from oversized commands
 	// Outcomes holds the results for the candidate and for the baseline, in that order.
 	Outcomes [2]Outcome `json:"outcomes"`
 	// PlacedDifferently counts the objects that end up in different partitions under the two policies. These are
 	// the objects that MOVE ... TO POLICY would move.
-	Elsewhere int64    `json:"objects_elsewhere"`
-	Notes     []string `json:"notes,omitempty"`
+	PlacedDifferently int64    `json:"objects_elsewhere"`
+	Notes             []string `json:"notes,omitempty"`
 }
 
 // Outcome holds the results of the workload under one policy.
@@ -32,31 +32,31 @@ type Outcome struct {
 	Policy string `json:"policy"` // names and versions of the policies used
 	// SinglePartitionCommands counts the commands that touched only one partition, and SinglePartitionShare is
 	// their fraction of all commands. MeanPartitions is the mean number of partitions per command.
-	Single  int64   `json:"commands_one_partition"`
-	Share   float64 `json:"share_one_partition"`
-	Touched float64 `json:"partitions_of_a_command"`
+	SinglePartitionCommands int64   `json:"commands_one_partition"`
+	SinglePartitionShare    float64 `json:"share_one_partition"`
+	MeanPartitions          float64 `json:"partitions_of_a_command"`
 	// Busiest is the command count of the busiest partition divided by the mean over all partitions.
-	Busiest float64 `json:"busiest_partition"`
-	Created int64   `json:"objects_created"` // objects created during the trace
-	Met     int64   `json:"objects_before"`  // objects that predate the trace
+	Busiest     float64 `json:"busiest_partition"`
+	Created     int64   `json:"objects_created"` // objects created during the trace
+	Preexisting int64   `json:"objects_before"`  // objects that predate the trace
 	// FallBacks counts the new objects for which the policy failed or chose a partition that is not allowed.
 	FallBacks int64 `json:"fall_backs"`
 	// RelocationChecks counts the objects passed to Replace, and Moves counts those that it moved.
-	Replaced int64 `json:"replace_asked"`
-	Moves    int64 `json:"replace_moved"`
+	RelocationChecks int64 `json:"replace_asked"`
+	Moves            int64 `json:"replace_moved"`
 	// Rebalanced counts the placement groups that Rebalance moved.
 	Rebalanced int64 `json:"rebalance_moved"`
 	// Calls counts the Place and Replace calls to plugins.
-	Calls       int64   `json:"calls"`
-	FailedCalls int64   `json:"calls_failed"`
-	Mean        Latency `json:"mean_latency"`
-	Slowest     Latency `json:"max_latency"`
-	Failure     string  `json:"failure,omitempty"` // the first failure message
-	Partitions  []Load  `json:"partitions"`
+	Calls       int64           `json:"calls"`
+	FailedCalls int64           `json:"calls_failed"`
+	Mean        Latency         `json:"mean_latency"`
+	Slowest     Latency         `json:"max_latency"`
+	Failure     string          `json:"failure,omitempty"` // the first failure message
+	Partitions  []PartitionLoad `json:"partitions"`
 }
 
 // PartitionLoad is the traffic and final size of one partition.
-type Load struct {
+type PartitionLoad struct {
 	ID       uint32 `json:"partition"`
 	Commands int64  `json:"commands"`
 	Objects  int64  `json:"objects"` // at the end of the trace
@@ -89,7 +89,7 @@ func ratio(a, b int64) float64 {
 }
 
 // appendUnique appends text to the list unless it is already there.
-func (r *Report) note(list *[]string, text string) {
+func (r *Report) appendUnique(list *[]string, text string) {
 	if !slices.Contains(*list, text) {
 		*list = append(*list, text)
 	}
@@ -103,8 +103,8 @@ func (r *Report) Print(w io.Writer) {
 	a, b := &r.Outcomes[0], &r.Outcomes[1]
 	fmt.Fprintf(w, "%s in %s, %d partitions; %s: %s\n", plural(r.Commands, "command"), r.Duration.Round(time.Millisecond), len(a.Partitions),
 		plural(int64(len(r.Tables)), "table"), strings.Join(r.Tables, ", "))
-	if r.Dropped+r.LeftOut > 0 {
-		fmt.Fprintf(w, "missing from the trace: %d dropped commands, %d accesses cut from oversized commands\n", r.Dropped, r.LeftOut)
+	if r.Dropped+r.OmittedAccesses > 0 {
+		fmt.Fprintf(w, "missing from the trace: %d dropped commands, %d accesses cut from oversized commands\n", r.Dropped, r.OmittedAccesses)
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "note:", note)
@@ -125,19 +125,19 @@ func (r *Report) Print(w io.Writer) {
 		})
 	}
 	row("", func(o *Outcome) string { return o.Policy })
-	row("single-partition commands", func(o *Outcome) string { return percent(o.Share) })
-	row("mean partitions per command", func(o *Outcome) string { return fmt.Sprintf("%.2f", o.Touched) })
+	row("single-partition commands", func(o *Outcome) string { return percent(o.SinglePartitionShare) })
+	row("mean partitions per command", func(o *Outcome) string { return fmt.Sprintf("%.2f", o.MeanPartitions) })
 	row("busiest partition, relative to mean", func(o *Outcome) string { return percent(o.Busiest) })
 	count("objects created", func(o *Outcome) int64 { return o.Created })
 	count("  placed by the fallback", func(o *Outcome) int64 { return o.FallBacks })
-	count("pre-existing objects", func(o *Outcome) int64 { return o.Met })
-	count("objects passed to Replace", func(o *Outcome) int64 { return o.Replaced })
+	count("pre-existing objects", func(o *Outcome) int64 { return o.Preexisting })
+	count("objects passed to Replace", func(o *Outcome) int64 { return o.RelocationChecks })
 	count("  moved", func(o *Outcome) int64 { return o.Moves })
 	count("groups moved by Rebalance", func(o *Outcome) int64 { return o.Rebalanced })
 	count("plugin calls", func(o *Outcome) int64 { return o.Calls })
 	count("  failed", func(o *Outcome) int64 { return o.FailedCalls })
-	row("  mean latency", func(o *Outcome) string { return o.time(o.Mean) })
-	row("  max latency", func(o *Outcome) string { return o.time(o.Slowest) })
+	row("  mean latency", func(o *Outcome) string { return o.formatLatency(o.Mean) })
+	row("  max latency", func(o *Outcome) string { return o.formatLatency(o.Slowest) })
 
 	for _, o := range r.Outcomes {
 		fmt.Fprintf(w, "\n%s\n", o.Policy)
@@ -151,7 +151,7 @@ func (r *Report) Print(w io.Writer) {
 			fmt.Fprintln(w, "first failure:", o.Failure)
 		}
 	}
-	fmt.Fprintf(w, "\n%d objects are placed differently by %s and %s\n", r.Elsewhere, a.Policy, b.Policy)
+	fmt.Fprintf(w, "\n%d objects are placed differently by %s and %s\n", r.PlacedDifferently, a.Policy, b.Policy)
 }
 
 func plural(n int64, what string) string {
@@ -164,7 +164,7 @@ func plural(n int64, what string) string {
 func percent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
 
 // formatLatency formats l, or returns "" if no calls were made.
-func (o *Outcome) time(l Latency) string {
+func (o *Outcome) formatLatency(l Latency) string {
 	if o.Calls == 0 {
 		return ""
 	}

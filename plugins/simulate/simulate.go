@@ -19,9 +19,9 @@ type Config struct {
 	// Traces lists the trace files, which are merged in timestamp order. Required.
 	Traces []string
 	// Candidate is the policy to evaluate. Required.
-	Candidate Choice
+	Candidate PolicyChoice
 	// Baseline is the policy to compare with. If it is nil, the policies recorded in the trace are used.
-	Against *Choice
+	Baseline *PolicyChoice
 	// Tables names the tables that the two policies place; other tables keep their recorded policies. If it is
 	// empty, they place all tables.
 	Tables []string
@@ -65,32 +65,32 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	defer in.close()
-	candidate, err := open(ctx, &cfg, cfg.Candidate)
+	candidate, err := openPolicy(ctx, &cfg, cfg.Candidate)
 	if err != nil {
 		return nil, err
 	}
 	defer candidate.close()
-	r := &replay{cfg: cfg, report: &Report{Traces: cfg.Traces}}
-	r.worlds[0] = newWorld(r.chooses(cfg.Candidate, candidate, true))
-	if cfg.Against == nil {
-		r.worlds[1] = newWorld(r.recorded)
+	r := &replayer{cfg: cfg, report: &Report{Traces: cfg.Traces}}
+	r.clusters[0] = newSimulatedCluster(r.selectorFor(cfg.Candidate, candidate, true))
+	if cfg.Baseline == nil {
+		r.clusters[1] = newSimulatedCluster(r.selectRecorded)
 	} else {
-		other, err := open(ctx, &cfg, *cfg.Against)
+		other, err := openPolicy(ctx, &cfg, *cfg.Baseline)
 		if err != nil {
 			return nil, err
 		}
 		defer other.close()
-		r.worlds[1] = newWorld(r.chooses(*cfg.Against, other, false))
+		r.clusters[1] = newSimulatedCluster(r.selectorFor(*cfg.Baseline, other, false))
 	}
 	for {
-		line, err := in.line()
+		line, err := in.nextLine()
 		if err != nil {
 			return nil, err
 		}
 		if line == nil {
 			break
 		}
-		if err := r.line(ctx, line); err != nil {
+		if err := r.replayLine(ctx, line); err != nil {
 			return nil, err
 		}
 	}
@@ -101,33 +101,33 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 }
 
 // replayer feeds one workload to two simulated clusters.
-type replay struct {
-	cfg    Config
-	worlds [2]*world // the candidate's and the baseline's
-	report *Report
-	first  time.Time
+type replayer struct {
+	cfg      Config
+	clusters [2]*simulatedCluster // the candidate's and the baseline's
+	report   *Report
+	first    time.Time
 }
 
-func newWorld(choose chooser) *world {
-	return &world{choose: choose, tables: make(map[uint32]*table), objects: make(map[string]*placed), places: make(map[string]*place), policies: make(map[string]string)}
+func newSimulatedCluster(choose policySelector) *simulatedCluster {
+	return &simulatedCluster{choose: choose, tables: make(map[uint32]*simulatedTable), objects: make(map[string]*simulatedObject), units: make(map[string]*placementUnit), policies: make(map[string]string)}
 }
 
 // policySelector returns the policy that places a table, and an optional note for the report.
-type chooser func(ctx context.Context, t *trace.Table, described placement.Table) (chosen configured, p policy, note string, err error)
+type policySelector func(ctx context.Context, t *trace.Table, described placement.Table) (chosen tablePolicy, p simulatedPolicy, note string, err error)
 
 // selectorFor returns a selector that places tables with policy p. A table whose options p rejects keeps its
 // recorded policy, unless Config.Tables names it explicitly.
-func (r *replay) chooses(c Choice, p policy, candidate bool) chooser {
-	return func(ctx context.Context, t *trace.Table, described placement.Table) (configured, policy, string, error) {
+func (r *replayer) selectorFor(c PolicyChoice, p simulatedPolicy, candidate bool) policySelector {
+	return func(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
 		if len(r.cfg.Tables) > 0 && !slices.Contains(r.cfg.Tables, t.Name) {
-			return r.recorded(ctx, t, described)
+			return r.selectRecorded(ctx, t, described)
 		}
 		options := placement.Options{}
 		if t.Placement.Policy == p.name() {
 			maps.Copy(options, t.Placement.Options)
 		}
 		maps.Copy(options, c.TableOptions)
-		out, err := configured{}, group(&described, options)
+		out, err := tablePolicy{}, applyGroupOptions(&described, options)
 		if err == nil {
 			out, err = p.configure(ctx, options, described)
 		}
@@ -135,14 +135,14 @@ func (r *replay) chooses(c Choice, p policy, candidate bool) chooser {
 		var wrong *placement.OptionError
 		if errors.As(err, &wrong) && len(r.cfg.Tables) == 0 {
 			note := fmt.Sprintf("table %s keeps its recorded policy because %s rejects it: %v", t.Name, p.name(), err)
-			out, as, more, err := r.recorded(ctx, t, described)
+			out, as, more, err := r.selectRecorded(ctx, t, described)
 			if more != "" {
 				note += "; " + more
 			}
 			return out, as, note, err
 		}
 		if err == nil && candidate {
-			r.report.note(&r.report.Tables, t.Name)
+			r.report.appendUnique(&r.report.Tables, t.Name)
 		}
 		return out, p, "", err
 	}
@@ -151,18 +151,18 @@ func (r *replay) chooses(c Choice, p policy, candidate bool) chooser {
 // selectRecorded is the selector that uses the policy recorded in the trace. A trace does not contain plugins, so a
 // table that was placed by one is simulated with the hash policy. That is an error if the table is part of the
 // comparison.
-func (r *replay) recorded(ctx context.Context, t *trace.Table, described placement.Table) (configured, policy, string, error) {
+func (r *replayer) selectRecorded(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
 	name, options, note := t.Placement.Policy, placement.Options(t.Placement.Options), ""
 	if t.Placement.Program {
 		if slices.Contains(r.report.Tables, t.Name) {
-			return configured{}, nil, "", fmt.Errorf("table was placed by plugin %s, which is not in the trace: specify it with --against", name)
+			return tablePolicy{}, nil, "", fmt.Errorf("table was placed by plugin %s, which is not in the trace: specify it with --against", name)
 		}
 		note = fmt.Sprintf("table %s is simulated with the hash policy because its plugin %s is not in the trace", t.Name, name)
 		name, options = "hash", nil
 	}
-	p := builtIn(name)
+	p := newBuiltinPolicy(name)
 	if p == nil {
-		return configured{}, nil, "", fmt.Errorf("table was placed by unknown policy %s", name)
+		return tablePolicy{}, nil, "", fmt.Errorf("table was placed by unknown policy %s", name)
 	}
 	out, err := p.configure(ctx, options, described)
 	out.groups = described
@@ -170,33 +170,33 @@ func (r *replay) recorded(ctx context.Context, t *trace.Table, described placeme
 }
 
 // replayLine applies one line of the trace to both clusters.
-func (r *replay) line(ctx context.Context, l *trace.Line) error {
+func (r *replayer) replayLine(ctx context.Context, l *trace.Line) error {
 	switch {
 	case l.Table != nil:
-		for _, w := range r.worlds {
-			if err := w.describe(ctx, l.Table); err != nil {
+		for _, w := range r.clusters {
+			if err := w.setTable(ctx, l.Table); err != nil {
 				return err
 			}
 		}
 	case l.Partitions != nil:
-		r.partitions(l.Partitions)
+		r.updatePartitions(l.Partitions)
 	case l.Dropped > 0:
 		r.report.Dropped += l.Dropped
 	case l.Touches != nil:
-		if len(r.worlds[0].partitions) == 0 {
+		if len(r.clusters[0].partitions) == 0 {
 			if r.cfg.Partitions == 0 {
 				return errors.New("trace does not record the number of partitions: specify it with --partitions")
 			}
-			r.partitions(nil)
+			r.updatePartitions(nil)
 		}
 		if r.first.IsZero() {
 			r.first = l.At
 		}
 		r.report.Duration = max(r.report.Duration, l.At.Sub(r.first))
 		r.report.Commands++
-		r.report.LeftOut += int64(l.More)
-		for _, w := range r.worlds {
-			if err := w.command(ctx, l); err != nil {
+		r.report.OmittedAccesses += int64(l.More)
+		for _, w := range r.clusters {
+			if err := w.replayCommand(ctx, l); err != nil {
 				return err
 			}
 		}
@@ -206,8 +206,8 @@ func (r *replay) line(ctx context.Context, l *trace.Line) error {
 
 // updatePartitions applies a partitions line of the trace. The first call fixes the number of partitions; later
 // calls only update labels and the closed flag.
-func (r *replay) partitions(recorded []trace.Partition) {
-	for _, w := range r.worlds {
+func (r *replayer) updatePartitions(recorded []trace.Partition) {
+	for _, w := range r.clusters {
 		if w.partitions == nil {
 			n := r.cfg.Partitions
 			if n == 0 {
@@ -216,9 +216,9 @@ func (r *replay) partitions(recorded []trace.Partition) {
 			for i := range n {
 				id := uint32(i + 1)
 				w.partitions = append(w.partitions, placement.Partition{ID: id, Labels: r.cfg.Labels[id]})
-				w.out.Partitions = append(w.out.Partitions, Load{ID: id})
+				w.out.Partitions = append(w.out.Partitions, PartitionLoad{ID: id})
 			}
-			w.rates = make([]rate, n)
+			w.rates = make([]decayingRate, n)
 		}
 		for _, p := range recorded {
 			if known := w.partition(p.ID); known != nil {
@@ -234,35 +234,35 @@ func (r *replay) partitions(recorded []trace.Partition) {
 }
 
 // finish builds the report.
-func (r *replay) finish() (*Report, error) {
+func (r *replayer) finish() (*Report, error) {
 	out := r.report
 	if len(out.Tables) == 0 {
-		return nil, fmt.Errorf("no table is placed by the policy: %s", strings.Join(r.worlds[0].notes, "; "))
+		return nil, fmt.Errorf("no table is placed by the policy: %s", strings.Join(r.clusters[0].notes, "; "))
 	}
-	for i, w := range r.worlds {
+	for i, w := range r.clusters {
 		w.finish(out.Commands)
 		for _, note := range w.notes {
-			out.note(&out.Notes, note)
+			out.appendUnique(&out.Notes, note)
 		}
 		out.Outcomes[i] = w.out
 	}
-	for name, o := range r.worlds[0].objects {
-		if other := r.worlds[1].objects[name]; other != nil && other.at.partition != o.at.partition {
-			out.Elsewhere++
+	for name, o := range r.clusters[0].objects {
+		if other := r.clusters[1].objects[name]; other != nil && other.unit.partition != o.unit.partition {
+			out.PlacedDifferently++
 		}
 	}
 	return out, nil
 }
 
 // finish computes the outcome's derived statistics from its counters.
-func (w *world) finish(commands int64) {
+func (w *simulatedCluster) finish(commands int64) {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(w.policies)) {
 		names = append(names, name+" "+w.policies[name])
 	}
 	w.out.Policy = strings.Join(names, ", ")
-	w.out.Share = ratio(w.out.Single, commands)
-	w.out.Touched = ratio(w.touched, commands)
+	w.out.SinglePartitionShare = ratio(w.out.SinglePartitionCommands, commands)
+	w.out.MeanPartitions = ratio(w.touched, commands)
 	if w.out.Calls > 0 {
 		w.out.Mean = Latency(w.spent) / Latency(w.out.Calls)
 	}

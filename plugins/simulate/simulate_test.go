@@ -46,7 +46,7 @@ func newWorkload(partitions int, tables ...*trace.Table) *workload {
 	return w
 }
 
-func (w *workload) command(touches ...trace.Touched) {
+func (w *workload) command(touches ...trace.AccessRecord) {
 	w.at = w.at.Add(10 * time.Millisecond)
 	w.lines = append(w.lines, trace.Line{At: w.at, Touches: touches})
 }
@@ -68,8 +68,8 @@ func (w *workload) write(t *testing.T) string {
 	return file
 }
 
-func created(table *trace.Table, key []string, values ...string) trace.Touched {
-	t := trace.Touched{Table: table.ID, Kind: trace.Create, Key: key, Bytes: 100}
+func created(table *trace.Table, key []string, values ...string) trace.AccessRecord {
+	t := trace.AccessRecord{Table: table.ID, Kind: trace.Create, Key: key, Bytes: 100}
 	for _, v := range values {
 		t.Values = append(t.Values, ptr(v))
 	}
@@ -82,11 +82,11 @@ func tenants(partitions int) *workload {
 	w := newWorkload(partitions, orders)
 	for i := range 500 {
 		tenant := fmt.Sprintf("tenant-%d", i%50)
-		var creates, updates []trace.Touched
+		var creates, updates []trace.AccessRecord
 		for j := range 2 {
 			key := []string{tenant, fmt.Sprint(2*i + j)}
 			creates = append(creates, created(orders, key, tenant, key[1], "de"))
-			updates = append(updates, trace.Touched{Table: orders.ID, Kind: trace.Update, Key: key})
+			updates = append(updates, trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key})
 		}
 		w.command(creates...)
 		w.command(updates...)
@@ -110,30 +110,30 @@ func simulate(t *testing.T, cfg Config) *Report {
 func TestColumnAgainstHash(t *testing.T) {
 	r := simulate(t, Config{
 		Traces:    []string{tenants(4).write(t)},
-		Candidate: Choice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
+		Candidate: PolicyChoice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
 	})
 	column, hash := &r.Outcomes[0], &r.Outcomes[1]
 	if r.Commands != 1000 || column.Policy != "column 1" || hash.Policy != "hash 1" {
 		t.Errorf("%d commands, %s against %s", r.Commands, column.Policy, hash.Policy)
 	}
-	if column.Share != 1 || column.Touched != 1 {
-		t.Errorf("column: %.3f of commands touch one partition, want all", column.Share)
+	if column.SinglePartitionShare != 1 || column.MeanPartitions != 1 {
+		t.Errorf("column: %.3f of commands touch one partition, want all", column.SinglePartitionShare)
 	}
 	// Two objects are in one of four partitions by chance.
-	if hash.Share < 0.2 || hash.Share > 0.3 || hash.Touched < 1.7 || hash.Touched > 1.8 {
-		t.Errorf("hash: %.3f of commands touch one partition, want 1/4", hash.Share)
+	if hash.SinglePartitionShare < 0.2 || hash.SinglePartitionShare > 0.3 || hash.MeanPartitions < 1.7 || hash.MeanPartitions > 1.8 {
+		t.Errorf("hash: %.3f of commands touch one partition, want 1/4", hash.SinglePartitionShare)
 	}
 	for _, o := range r.Outcomes {
 		commands, objects, bytes := int64(0), int64(0), int64(0)
 		for _, p := range o.Partitions {
 			commands, objects, bytes = commands+p.Commands, objects+p.Objects, bytes+p.Bytes
 		}
-		if objects != 1000 || bytes != 100_000 || float64(commands) != o.Touched*1000 || o.Created != 1000 || o.Met+o.FallBacks+o.Calls != 0 {
+		if objects != 1000 || bytes != 100_000 || float64(commands) != o.MeanPartitions*1000 || o.Created != 1000 || o.Preexisting+o.FallBacks+o.Calls != 0 {
 			t.Errorf("%s: %d objects, %d bytes, %d commands: %+v", o.Policy, objects, bytes, commands, o)
 		}
 	}
-	if r.Elsewhere < 700 || r.Elsewhere > 800 {
-		t.Errorf("%d of 1000 objects live elsewhere, want about 3/4", r.Elsewhere)
+	if r.PlacedDifferently < 700 || r.PlacedDifferently > 800 {
+		t.Errorf("%d of 1000 objects live elsewhere, want about 3/4", r.PlacedDifferently)
 	}
 }
 
@@ -141,17 +141,17 @@ func TestColumnAgainstHash(t *testing.T) {
 func TestGroups(t *testing.T) {
 	w := tenants(4)
 	for i := range 50 {
-		w.command(trace.Touched{Table: orders.ID, Range: []string{fmt.Sprintf("tenant-%d", i)}})
+		w.command(trace.AccessRecord{Table: orders.ID, Range: []string{fmt.Sprintf("tenant-%d", i)}})
 	}
-	w.command(trace.Touched{Table: orders.ID})                              // all
-	w.command(trace.Touched{Table: orders.ID, Range: []string{"tenant-x"}}) // of a tenant that has none
+	w.command(trace.AccessRecord{Table: orders.ID})                              // all
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"tenant-x"}}) // of a tenant that has none
 	r := simulate(t, Config{
 		Traces:    []string{w.write(t)},
-		Candidate: Choice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "tenant"}},
+		Candidate: PolicyChoice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "tenant"}},
 	})
 	o := r.Outcomes[0]
-	if o.Single != r.Commands-1 || o.Created != 1000 || o.Met != 0 {
-		t.Errorf("%d of %d commands touch one partition; %+v", o.Single, r.Commands, o)
+	if o.SinglePartitionCommands != r.Commands-1 || o.Created != 1000 || o.Preexisting != 0 {
+		t.Errorf("%d of %d commands touch one partition; %+v", o.SinglePartitionCommands, r.Commands, o)
 	}
 	objects := int64(0)
 	for _, p := range o.Partitions {
@@ -164,7 +164,7 @@ func TestGroups(t *testing.T) {
 	}
 	if _, err := Run(context.Background(), Config{
 		Traces: []string{w.write(t)}, Tables: []string{"orders"},
-		Candidate: Choice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "id"}},
+		Candidate: PolicyChoice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "id"}},
 	}); err == nil || !strings.Contains(err.Error(), "prefix of the primary key") {
 		t.Errorf("groups by another column: error %v", err)
 	}
@@ -174,34 +174,34 @@ func TestGroups(t *testing.T) {
 func TestMorePartitions(t *testing.T) {
 	r := simulate(t, Config{
 		Traces: []string{tenants(4).write(t)}, Partitions: 16,
-		Candidate: Choice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
-		Against:   &Choice{Policy: "least_loaded"},
+		Candidate: PolicyChoice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
+		Baseline:  &PolicyChoice{Policy: "least_loaded"},
 	})
 	if n := len(r.Outcomes[0].Partitions); n != 16 {
 		t.Errorf("%d partitions", n)
 	}
 	least := &r.Outcomes[1]
-	if least.Share > 0.1 || least.Busiest > 1.1 {
-		t.Errorf("least_loaded: share %.3f, busiest %.3f", least.Share, least.Busiest)
+	if least.SinglePartitionShare > 0.1 || least.Busiest > 1.1 {
+		t.Errorf("least_loaded: share %.3f, busiest %.3f", least.SinglePartitionShare, least.Busiest)
 	}
 }
 
 // TestRanges guards the rule by which ranges are counted.
 func TestRanges(t *testing.T) {
 	w := newWorkload(4, orders)
-	w.command(trace.Touched{Table: orders.ID})                                   // all of the table
-	w.command(trace.Touched{Table: orders.ID, Range: []string{"acme"}})          // of a tenant
-	w.command(trace.Touched{Table: orders.ID, Range: []string{"acme", "1"}})     // one object
-	w.command(trace.Touched{Table: orders.ID, Range: []string{"acme"}}, created( // in its tenant's home
+	w.command(trace.AccessRecord{Table: orders.ID})                                   // all of the table
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme"}})          // of a tenant
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme", "1"}})     // one object
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme"}}, created( // in its tenant's home
 		orders, []string{"acme", "2"}, "acme", "2", "de"))
 	r := simulate(t, Config{
 		Traces:    []string{w.write(t)},
-		Candidate: Choice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
+		Candidate: PolicyChoice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
 	})
-	if column := r.Outcomes[0]; column.Single != 3 || column.Touched != (4+1+1+1)/4. {
+	if column := r.Outcomes[0]; column.SinglePartitionCommands != 3 || column.MeanPartitions != (4+1+1+1)/4. {
 		t.Errorf("column: %+v", column)
 	}
-	if hash := r.Outcomes[1]; hash.Single != 1 || hash.Touched != (4+4+1+4)/4. {
+	if hash := r.Outcomes[1]; hash.SinglePartitionCommands != 1 || hash.MeanPartitions != (4+4+1+4)/4. {
 		t.Errorf("hash: %+v", hash)
 	}
 }
@@ -213,17 +213,17 @@ func TestDeletedObjectsAreNoLoad(t *testing.T) {
 		w.command(created(orders, []string{"a", fmt.Sprint(i)}, "a", fmt.Sprint(i), "de"))
 	}
 	for i := range 8 {
-		w.command(trace.Touched{Table: orders.ID, Kind: trace.Delete, Key: []string{"a", fmt.Sprint(i)}})
+		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Delete, Key: []string{"a", fmt.Sprint(i)}})
 	}
-	w.command(created(orders, []string{"a", "9"}, "a", "9", "de"))        // ON CONFLICT
-	w.command(trace.Touched{Table: orders.ID, Key: []string{"old", "1"}}) // was there before
-	r := simulate(t, Config{Traces: []string{w.write(t)}, Candidate: Choice{Policy: "least_loaded"}})
+	w.command(created(orders, []string{"a", "9"}, "a", "9", "de"))             // ON CONFLICT
+	w.command(trace.AccessRecord{Table: orders.ID, Key: []string{"old", "1"}}) // was there before
+	r := simulate(t, Config{Traces: []string{w.write(t)}, Candidate: PolicyChoice{Policy: "least_loaded"}})
 	for _, o := range r.Outcomes {
 		objects, bytes := int64(0), int64(0)
 		for _, p := range o.Partitions {
 			objects, bytes = objects+p.Objects, bytes+p.Bytes
 		}
-		if objects != 3 || bytes != 200 || o.Created != 10 || o.Met != 1 {
+		if objects != 3 || bytes != 200 || o.Created != 10 || o.Preexisting != 1 {
 			t.Errorf("%s: %d objects, %d bytes: %+v", o.Policy, objects, bytes, o)
 		}
 	}
@@ -279,13 +279,13 @@ func TestProgram(t *testing.T) {
 	}
 	for i := range 10 {
 		key := []string{"a", fmt.Sprint(i)}
-		w.command(trace.Touched{Table: orders.ID, Kind: trace.Update, Key: key, Set: map[string]*string{"country": ptr("us")}})
-		w.command(trace.Touched{Table: orders.ID, Kind: trace.Update, Key: key, Set: map[string]*string{"country": ptr("us")}})
-		w.command(trace.Touched{Table: orders.ID, Kind: trace.Update, Key: key}) // of another column
+		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key, Set: map[string]*string{"country": ptr("us")}})
+		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key, Set: map[string]*string{"country": ptr("us")}})
+		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key}) // of another column
 	}
 	r := simulate(t, Config{
 		Traces:    []string{w.write(t)},
-		Candidate: Choice{Policy: geoPolicy(t), TableOptions: map[string]string{"geo.map": "de=eu, us=us"}},
+		Candidate: PolicyChoice{Policy: geoPolicy(t), TableOptions: map[string]string{"geo.map": "de=eu, us=us"}},
 	})
 	geo := &r.Outcomes[0]
 	if geo.Policy != "geo 1.0, hash 1" || strings.Join(r.Tables, " ") != "orders people" {
@@ -302,8 +302,8 @@ func TestProgram(t *testing.T) {
 	if geo.FallBacks == 0 || geo.FallBacks == 40 || !strings.Contains(geo.Failure, "people") {
 		t.Errorf("%d objects by the fall-back: %s", geo.FallBacks, geo.Failure)
 	}
-	if geo.Replaced != 20 || geo.Moves != 10 {
-		t.Errorf("Replace asked about %d objects, moved %d", geo.Replaced, geo.Moves)
+	if geo.RelocationChecks != 20 || geo.Moves != 10 {
+		t.Errorf("Replace asked about %d objects, moved %d", geo.RelocationChecks, geo.Moves)
 	}
 	// 30 orders of the 40 stay in Europe, beside all people.
 	objects := [2]int64{}
@@ -323,11 +323,11 @@ func TestRecordedProgram(t *testing.T) {
 	w := newWorkload(4, &people)
 	w.command(created(&people, []string{"a", "1"}, "a", "1", "us"))
 	file, geo := w.write(t), geoPolicy(t)
-	_, err := Run(context.Background(), Config{Traces: []string{file}, Candidate: Choice{Policy: geo}})
+	_, err := Run(context.Background(), Config{Traces: []string{file}, Candidate: PolicyChoice{Policy: geo}})
 	if err == nil || !strings.Contains(err.Error(), "--against") {
 		t.Errorf("error %v", err)
 	}
-	r := simulate(t, Config{Traces: []string{file}, Candidate: Choice{Policy: geo}, Against: &Choice{Policy: "hash"}})
+	r := simulate(t, Config{Traces: []string{file}, Candidate: PolicyChoice{Policy: geo}, Baseline: &PolicyChoice{Policy: "hash"}})
 	if n := r.Outcomes[0].Partitions; n[1].Objects+n[3].Objects != 1 {
 		t.Errorf("the recorded options are not used: %+v", n)
 	}
@@ -337,7 +337,7 @@ func TestRecordedProgram(t *testing.T) {
 func TestSlowPolicy(t *testing.T) {
 	r := simulate(t, Config{
 		Traces: []string{tenants(4).write(t)}, Deadline: time.Nanosecond,
-		Candidate: Choice{Policy: geoPolicy(t), TableOptions: map[string]string{"geo.map": "de=eu"}},
+		Candidate: PolicyChoice{Policy: geoPolicy(t), TableOptions: map[string]string{"geo.map": "de=eu"}},
 	})
 	if o := r.Outcomes[0]; o.FallBacks != 1000 || o.FailedCalls != 500 || o.Failure == "" {
 		t.Errorf("%+v", o)
@@ -351,10 +351,10 @@ func TestSeveralTraces(t *testing.T) {
 	for i := range 20 {
 		key := []string{"a", fmt.Sprint(i)}
 		first.command(created(orders, key, "a", key[1], "de"))
-		second.command(trace.Touched{Table: orders.ID, Key: key}) // sees what the other has created
+		second.command(trace.AccessRecord{Table: orders.ID, Key: key}) // sees what the other has created
 	}
-	r := simulate(t, Config{Traces: []string{second.write(t), first.write(t)}, Candidate: Choice{Policy: "hash"}})
-	if o := r.Outcomes[0]; r.Commands != 40 || o.Created != 20 || o.Met != 0 {
+	r := simulate(t, Config{Traces: []string{second.write(t), first.write(t)}, Candidate: PolicyChoice{Policy: "hash"}})
+	if o := r.Outcomes[0]; r.Commands != 40 || o.Created != 20 || o.Preexisting != 0 {
 		t.Errorf("%d commands: %+v", r.Commands, o)
 	}
 }
@@ -363,24 +363,24 @@ func TestRefused(t *testing.T) {
 	good := tenants(4).write(t)
 	empty := newWorkload(4, orders).write(t)
 	unknown := newWorkload(4)
-	unknown.command(trace.Touched{Table: 3})
+	unknown.command(trace.AccessRecord{Table: 3})
 	nowhere := newWorkload(0, orders)
-	nowhere.command(trace.Touched{Table: orders.ID})
+	nowhere.command(trace.AccessRecord{Table: orders.ID})
 	for _, c := range []struct {
 		cfg  Config
 		want string
 	}{
-		{Config{Candidate: Choice{Policy: "hash"}}, "trace file is required"},
+		{Config{Candidate: PolicyChoice{Policy: "hash"}}, "trace file is required"},
 		{Config{Traces: []string{good}}, "policy is required"},
-		{Config{Traces: []string{good}, Candidate: Choice{Policy: "no-such"}}, "least_loaded"},
-		{Config{Traces: []string{good + "?"}, Candidate: Choice{Policy: "hash"}}, "no such file"},
-		{Config{Traces: []string{empty}, Candidate: Choice{Policy: "hash"}}, "no command"},
-		{Config{Traces: []string{unknown.write(t)}, Candidate: Choice{Policy: "hash"}}, "table 3 but does not describe it"},
-		{Config{Traces: []string{nowhere.write(t)}, Candidate: Choice{Policy: "hash"}}, "--partitions"},
-		{Config{Traces: []string{good}, Candidate: Choice{Policy: "column"}}, "placement.columns"},
-		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash"}, Tables: []string{"other"}}, "no table"},
-		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash"}, Partitions: 5000}, "1024"},
-		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash", Options: map[string]string{"a": "b"}}}, "built-in policy"},
+		{Config{Traces: []string{good}, Candidate: PolicyChoice{Policy: "no-such"}}, "least_loaded"},
+		{Config{Traces: []string{good + "?"}, Candidate: PolicyChoice{Policy: "hash"}}, "no such file"},
+		{Config{Traces: []string{empty}, Candidate: PolicyChoice{Policy: "hash"}}, "no command"},
+		{Config{Traces: []string{unknown.write(t)}, Candidate: PolicyChoice{Policy: "hash"}}, "table 3 but does not describe it"},
+		{Config{Traces: []string{nowhere.write(t)}, Candidate: PolicyChoice{Policy: "hash"}}, "--partitions"},
+		{Config{Traces: []string{good}, Candidate: PolicyChoice{Policy: "column"}}, "placement.columns"},
+		{Config{Traces: []string{good}, Candidate: PolicyChoice{Policy: "hash"}, Tables: []string{"other"}}, "no table"},
+		{Config{Traces: []string{good}, Candidate: PolicyChoice{Policy: "hash"}, Partitions: 5000}, "1024"},
+		{Config{Traces: []string{good}, Candidate: PolicyChoice{Policy: "hash", Options: map[string]string{"a": "b"}}}, "built-in policy"},
 	} {
 		if _, err := Run(context.Background(), c.cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: error %v, want one with %q", c.cfg, err, c.want)
@@ -392,7 +392,7 @@ func TestRefused(t *testing.T) {
 func TestPrinted(t *testing.T) {
 	r := simulate(t, Config{
 		Traces:    []string{tenants(4).write(t)},
-		Candidate: Choice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
+		Candidate: PolicyChoice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
 	})
 	var text, object strings.Builder
 	r.Print(&text)

@@ -15,7 +15,7 @@ import (
 
 // The test binary is the policies' program as well: its name says what is wrong with it.
 func TestMain(m *testing.M) {
-	if fault, ok := hosttest.Program(); ok {
+	if fault, ok := hosttest.PluginName(); ok {
 		placement.Serve(faulty(fault))
 		return
 	}
@@ -135,7 +135,7 @@ func TestFaultsAreFound(t *testing.T) {
 			if fault == "slow" {
 				deadline = 500 * time.Millisecond
 			}
-			report, err := Run(context.Background(), Config{Program: hosttest.Link(t, t.TempDir(), fault), Deadline: deadline})
+			report, err := Run(context.Background(), Config{Program: hosttest.InstallPlugin(t, t.TempDir(), fault), Deadline: deadline})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -161,14 +161,14 @@ func TestPanicIsOneFault(t *testing.T) {
 	for fault, want := range map[string]string{"panics": "panic: no map", "null_panics": "panic: no value"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
-			report, err := Run(context.Background(), Config{Program: hosttest.Link(t, t.TempDir(), fault), Deadline: 5 * time.Second})
+			report, err := Run(context.Background(), Config{Program: hosttest.InstallPlugin(t, t.TempDir(), fault), Deadline: 5 * time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
 			var failed, known []string
 			for _, c := range report.Checks {
 				switch {
-				case c.Known:
+				case c.Duplicate:
 					known = append(known, c.Detail)
 				case !c.OK:
 					failed = append(failed, c.Detail)
@@ -185,7 +185,7 @@ func TestPanicIsOneFault(t *testing.T) {
 
 // TestMissingOption: where an option of the table is missing, the flag that gives it is named.
 func TestMissingOption(t *testing.T) {
-	report, err := Run(context.Background(), Config{Program: hosttest.Link(t, t.TempDir(), "needy"), Deadline: 5 * time.Second})
+	report, err := Run(context.Background(), Config{Program: hosttest.InstallPlugin(t, t.TempDir(), "needy"), Deadline: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

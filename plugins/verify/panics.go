@@ -12,14 +12,14 @@ import (
 )
 
 // panicLog records the first line of each panic that the plugin prints.
-type panics struct {
+type panicLog struct {
 	mu    sync.Mutex // guards the fields below
 	last  string     // the latest panic, until a check takes it
 	known map[string]bool
 }
 
 // any reports whether the plugin has panicked at all.
-func (p *panics) any() bool {
+func (p *panicLog) any() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.last != "" || len(p.known) > 0
@@ -27,7 +27,7 @@ func (p *panics) any() bool {
 
 // take returns and clears the latest panic line, which is empty if the plugin exited without a panic. known is true
 // if the same line was seen before.
-func (p *panics) take() (line string, known bool) {
+func (p *panicLog) take() (line string, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	line, p.last = p.last, ""
@@ -44,7 +44,7 @@ func (p *panics) take() (line string, known bool) {
 // panicHandler is a slog.Handler that looks for panics in the plugin's output.
 type panicHandler struct {
 	slog.Handler
-	panics *panics
+	panics *panicLog
 }
 
 // Enabled accepts info level and above regardless of the wrapped handler, so that all plugin output is inspected.
@@ -76,13 +76,13 @@ func (h panicHandler) WithGroup(name string) slog.Handler {
 }
 
 // errCrashed means that a request made the plugin exit.
-var errDied = errors.New("plugin crashed")
+var errCrashed = errors.New("plugin crashed")
 
 // awaitRestart waits until a new process has replaced the one that exited. By then all output of the old process
 // has been read.
-func (t *trial) awaitAnother(ended host.ProgramID) {
-	for began := time.Now(); time.Since(began) < patience; time.Sleep(5 * time.Millisecond) {
-		if now := t.plugin.Running(); now != 0 && now != ended {
+func (t *verifier) awaitRestart(ended host.ProcessID) {
+	for began := time.Now(); time.Since(began) < processTimeout; time.Sleep(5 * time.Millisecond) {
+		if now := t.plugin.CurrentProcess(); now != 0 && now != ended {
 			return
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // samplePartitions returns the four partitions that the checks use, two in each of two regions.
-func partitions() []placement.Partition {
+func samplePartitions() []placement.Partition {
 	list := make([]placement.Partition, 4)
 	for i := range list {
 		region := "eu"
@@ -26,12 +26,12 @@ func partitions() []placement.Partition {
 }
 
 // sampleBatch returns a batch with the given number of generated objects.
-func sample(table placement.Table, objects int) *placement.Batch {
-	b := &placement.Batch{Table: &table, Partitions: partitions()}
+func sampleBatch(table placement.Table, objects int) *placement.Batch {
+	b := &placement.Batch{Table: &table, Partitions: samplePartitions()}
 	for i := range objects {
 		o := placement.Object{Home: uint32(i%4 + 1)}
 		for _, c := range table.Columns {
-			o.Values = append(o.Values, placement.Value{Text: value(c, i)})
+			o.Values = append(o.Values, placement.Value{Text: sampleValue(c, i)})
 		}
 		b.Objects = append(b.Objects, o)
 	}
@@ -39,7 +39,7 @@ func sample(table placement.Table, objects int) *placement.Batch {
 }
 
 // sampleValue generates the i-th value for a column, in PostgreSQL's text format.
-func value(c placement.Column, i int) string {
+func sampleValue(c placement.Column, i int) string {
 	base, _, _ := strings.Cut(c.Type, "(")
 	switch base {
 	case "smallint", "integer", "bigint", "numeric", "real", "double precision":
@@ -67,15 +67,15 @@ func value(c placement.Column, i int) string {
 }
 
 // edgeCase is a named, unusual batch that a plugin must survive.
-type input struct {
+type edgeCase struct {
 	name  string
 	batch *placement.Batch
 }
 
-// edgeCases returns batches that are each unusual in one way.
-func rubbish(table placement.Table) []input {
+// unusualInputs returns batches that are each unusual in one way.
+func unusualInputs(table placement.Table) []edgeCase {
 	each := func(objects int, change func(*placement.Batch)) *placement.Batch {
-		b := sample(table, objects)
+		b := sampleBatch(table, objects)
 		change(b)
 		return b
 	}
@@ -88,7 +88,7 @@ func rubbish(table placement.Table) []input {
 			}
 		}
 	}
-	return []input{
+	return []edgeCase{
 		{"all values NULL", each(3, all(placement.Value{Null: true}))},
 		{"empty strings", each(3, all(placement.Value{}))},
 		{"1 MB strings", each(1, all(placement.Value{Text: strings.Repeat("x", 1<<20)}))},
@@ -124,7 +124,7 @@ func rubbish(table placement.Table) []input {
 // column are used. group names the placement group columns, and is empty for a table without placement groups.
 func ParseTable(columns, key, group string) (placement.Table, error) {
 	table := placement.Table{Schema: "public", Name: "verify"}
-	for _, column := range splitOutside(columns) {
+	for _, column := range splitTopLevel(columns) {
 		name, typ, ok := strings.Cut(strings.TrimSpace(column), " ")
 		if !ok {
 			return table, fmt.Errorf("column definition %q has no type", strings.TrimSpace(column))
@@ -154,7 +154,7 @@ func ParseTable(columns, key, group string) (placement.Table, error) {
 }
 
 // splitTopLevel splits s at the commas that are not inside parentheses.
-func splitOutside(s string) []string {
+func splitTopLevel(s string) []string {
 	var parts []string
 	depth, start := 0, 0
 	for i, c := range s {

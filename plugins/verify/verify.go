@@ -36,14 +36,14 @@ type Config struct {
 
 // Check is the result of one check.
 type Check struct {
-	Group  string // heading under which the check is printed
-	Name   string
-	OK     bool
-	Detail string
+	Section string // heading under which the check is printed
+	Name    string
+	OK      bool
+	Detail  string
 	// Consequence explains how a failure of this check would affect a database. It is empty if that is obvious.
-	Means string
+	Consequence string
 	// Duplicate is true if the plugin hit the same panic as in an earlier check, so that both count as one bug.
-	Known bool
+	Duplicate bool
 }
 
 // Report holds the results of all checks.
@@ -66,13 +66,13 @@ func (r *Report) Print(w io.Writer) {
 	fmt.Fprintf(w, "tested with %s\n", r.Table)
 	failed, known, group := 0, 0, ""
 	for _, c := range r.Checks {
-		if c.Group != group {
-			group = c.Group
+		if c.Section != group {
+			group = c.Section
 			fmt.Fprintf(w, "\n%s\n", group)
 		}
 		mark := "ok  "
 		switch {
-		case c.Known:
+		case c.Duplicate:
 			mark = "same"
 			known++
 		case !c.OK:
@@ -80,8 +80,8 @@ func (r *Report) Print(w io.Writer) {
 			failed++
 		}
 		fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("  %s  %-40s %s", mark, c.Name, c.Detail), " "))
-		if !c.OK && !c.Known && c.Means != "" {
-			fmt.Fprintf(w, "        %s\n", c.Means)
+		if !c.OK && !c.Duplicate && c.Consequence != "" {
+			fmt.Fprintf(w, "        %s\n", c.Consequence)
 		}
 	}
 	switch failed {
@@ -96,18 +96,18 @@ func (r *Report) Print(w io.Writer) {
 }
 
 // verifier runs the checks against one plugin and collects the report.
-type trial struct {
-	cfg        Config
-	host       *host.Host
-	spec       host.Spec
-	plugin     *host.Plugin
-	replace    []string // columns whose update triggers Replace
-	reads      []int    // indexes of the columns that the policy reads; nil means all
-	objectwise bool     // the policy declares placement.Objectwise
-	rebalances bool     // the policy implements placement.Rebalancer
-	group      string   // heading for the checks that are now running
-	panics     *panics
-	report     Report
+type verifier struct {
+	cfg            Config
+	host           *host.Host
+	spec           host.Spec
+	plugin         *host.Plugin
+	replaceColumns []string // columns whose update triggers Replace
+	reads          []int    // indexes of the columns that the policy reads; nil means all
+	objectwise     bool     // the policy declares placement.Objectwise
+	rebalances     bool     // the policy implements placement.Rebalancer
+	section        string   // heading for the checks that are now running
+	panics         *panicLog
+	report         Report
 }
 
 // Run verifies the plugin. It returns an error only if the checks could not be run; failed checks appear in the
@@ -136,16 +136,16 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	seen := &panics{}
+	seen := &panicLog{}
 	h, err := host.New(host.Config{
-		Dir: filepath.Dir(path), Sockets: sockets, Env: cfg.Env, CallTimeout: cfg.Deadline, Logger: slog.New(panicHandler{cfg.Logger.Handler(), seen}),
+		Dir: filepath.Dir(path), SocketDir: sockets, Env: cfg.Env, CallTimeout: cfg.Deadline, Logger: slog.New(panicHandler{cfg.Logger.Handler(), seen}),
 		Backoff: 10 * time.Millisecond, MaxBackoff: time.Second, HealthInterval: 200 * time.Millisecond,
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer h.Close()
-	t := &trial{cfg: cfg, host: h, panics: seen, spec: host.Spec{
+	t := &verifier{cfg: cfg, host: h, panics: seen, spec: host.Spec{
 		Name: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), Program: filepath.Base(path), Options: cfg.Options, PlainText: cfg.PlainText,
 	}}
 	t.report.Table = describe(cfg.Table, cfg.TableOptions)
@@ -175,68 +175,68 @@ const (
 	wouldRestart  = "A database would restart the plugin and use the table's fallback policy in the meantime."
 )
 
-func (t *trial) run(ctx context.Context) {
-	t.group = "Startup"
-	if !t.check("starts and reports name and version", "CREATE PLACEMENT POLICY fails.", func() (string, error) { return t.start(ctx) }) {
+func (t *verifier) run(ctx context.Context) {
+	t.section = "Startup"
+	if !t.check("starts and reports name and version", "CREATE PLACEMENT POLICY fails.", func() (string, error) { return t.checkStart(ctx) }) {
 		return
 	}
-	if !t.check("accepts the table's options", "CREATE TABLE fails.", func() (string, error) { return t.configure(ctx) }) {
+	if !t.check("accepts the table's options", "CREATE TABLE fails.", func() (string, error) { return t.checkConfigure(ctx) }) {
 		return
 	}
-	t.check("rejects an unknown option", "A misspelled option would go unnoticed.", func() (string, error) { return t.unknownOption(ctx) })
-	t.group = "Answers"
-	if !t.check("places one object", wouldFallBack, func() (string, error) { return t.place(ctx, 1) }) && t.panics.any() {
+	t.check("rejects an unknown option", "A misspelled option would go unnoticed.", func() (string, error) { return t.checkUnknownOption(ctx) })
+	t.section = "Answers"
+	if !t.check("places one object", wouldFallBack, func() (string, error) { return t.checkPlace(ctx, 1) }) && t.panics.any() {
 		return // the remaining checks would panic too
 	}
-	t.check("places a batch of 1000 objects", wouldFallBack, func() (string, error) { return t.place(ctx, 1000) })
-	t.check("handles closed partitions", wouldFallBack, func() (string, error) { return t.closed(ctx) })
-	t.check("meets the deadline", wouldFallBack, func() (string, error) { return t.deadline(ctx) })
-	t.check("handles concurrent calls", wouldFallBack, func() (string, error) { return t.concurrent(ctx) })
-	t.check("is deterministic, if declared", "Nodes would place objects differently, because each runs its own process.", func() (string, error) { return t.deterministic(ctx) })
-	t.check("declares all columns that it reads", "The policy would see NULL in the columns that it does not declare.", func() (string, error) { return t.readsNoOthers(ctx) })
-	t.check("is objectwise, if declared", "Cached placements would differ from the policy's own.", func() (string, error) { return t.answersObjectwise(ctx) })
-	t.check("keeps its placements stable", "MOVE ... TO POLICY would move objects back and forth.", func() (string, error) { return t.content(ctx) })
-	t.check("relocates updated objects", "Updated objects would not be relocated.", func() (string, error) { return t.replaces(ctx) })
-	t.check("rebalances placement groups", "Busy placement groups would not be moved.", func() (string, error) { return t.balances(ctx) })
-	t.group = "Unusual input"
-	for _, r := range rubbish(t.cfg.Table) {
-		t.check(r.name, wouldRestart, func() (string, error) { return t.survive(ctx, r.batch) })
+	t.check("places a batch of 1000 objects", wouldFallBack, func() (string, error) { return t.checkPlace(ctx, 1000) })
+	t.check("handles closed partitions", wouldFallBack, func() (string, error) { return t.checkClosedPartitions(ctx) })
+	t.check("meets the deadline", wouldFallBack, func() (string, error) { return t.checkDeadline(ctx) })
+	t.check("handles concurrent calls", wouldFallBack, func() (string, error) { return t.checkConcurrentCalls(ctx) })
+	t.check("is deterministic, if declared", "Nodes would place objects differently, because each runs its own process.", func() (string, error) { return t.checkDeterministic(ctx) })
+	t.check("declares all columns that it reads", "The policy would see NULL in the columns that it does not declare.", func() (string, error) { return t.checkReadColumns(ctx) })
+	t.check("is objectwise, if declared", "Cached placements would differ from the policy's own.", func() (string, error) { return t.checkObjectwise(ctx) })
+	t.check("keeps its placements stable", "MOVE ... TO POLICY would move objects back and forth.", func() (string, error) { return t.checkStable(ctx) })
+	t.check("relocates updated objects", "Updated objects would not be relocated.", func() (string, error) { return t.checkReplace(ctx) })
+	t.check("rebalances placement groups", "Busy placement groups would not be moved.", func() (string, error) { return t.checkRebalance(ctx) })
+	t.section = "Unusual input"
+	for _, r := range unusualInputs(t.cfg.Table) {
+		t.check(r.name, wouldRestart, func() (string, error) { return t.checkSurvives(ctx, r.batch) })
 	}
-	t.check("a table with an added column", wouldFallBack, func() (string, error) { return t.otherTable(ctx) })
-	t.group = "Process failures"
-	t.check("restarts after kill -9", "", func() (string, error) { return t.comesBack(ctx, killed) })
-	t.check("restarts after SIGSTOP", "", func() (string, error) { return t.comesBack(ctx, halted) })
-	t.check("exits with the server", "The plugin could outlive a server that was killed.", func() (string, error) { return t.endsWithServer(ctx) })
+	t.check("a table with an added column", wouldFallBack, func() (string, error) { return t.checkAlteredTable(ctx) })
+	t.section = "Process failures"
+	t.check("restarts after kill -9", "", func() (string, error) { return t.checkRestart(ctx, killSignal) })
+	t.check("restarts after SIGSTOP", "", func() (string, error) { return t.checkRestart(ctx, stopSignal) })
+	t.check("exits with the server", "The plugin could outlive a server that was killed.", func() (string, error) { return t.checkExitsWithServer(ctx) })
 }
 
 // check runs one check, adds its result to the report and returns whether it passed. If the plugin crashed, check
 // waits for the restart, so that the next check does not fail too.
-func (t *trial) check(name, means string, try func() (string, error)) bool {
-	c := Check{Group: t.group, Name: name, Means: means}
-	running := host.ProgramID(0)
+func (t *verifier) check(name, means string, try func() (string, error)) bool {
+	c := Check{Section: t.section, Name: name, Consequence: means}
+	running := host.ProcessID(0)
 	if t.plugin != nil {
-		running = t.plugin.Running()
+		running = t.plugin.CurrentProcess()
 	}
 	detail, err := try()
 	c.OK, c.Detail = err == nil, detail
 	if err != nil {
 		c.Detail = err.Error()
 	}
-	if t.plugin != nil && (errors.Is(err, errDied) || errors.Is(err, host.ErrUnavailable)) {
-		t.awaitAnother(running)
+	if t.plugin != nil && (errors.Is(err, errCrashed) || errors.Is(err, host.ErrUnavailable)) {
+		t.awaitRestart(running)
 		if reason, known := t.panics.take(); reason != "" {
-			c.Detail, c.Known = reason, known
+			c.Detail, c.Duplicate = reason, known
 		}
 	}
 	t.report.Checks = append(t.report.Checks, c)
 	return c.OK
 }
 
-func (t *trial) start(ctx context.Context) (string, error) {
+func (t *verifier) checkStart(ctx context.Context) (string, error) {
 	began := time.Now()
 	p, err := t.host.Open(ctx, t.spec)
 	if err != nil {
-		return "", withFlag(err, "--option")
+		return "", addFlagHint(err, "--option")
 	}
 	t.plugin = p
 	s := p.Status()
@@ -248,7 +248,7 @@ func (t *trial) start(ctx context.Context) (string, error) {
 }
 
 // addFlagHint extends an option error with the flag of "ssmr-server plugin verify" that sets the option.
-func withFlag(err error, flag string) error {
+func addFlagHint(err error, flag string) error {
 	var wrong *placement.OptionError
 	if !errors.As(err, &wrong) {
 		return err
@@ -256,16 +256,16 @@ func withFlag(err error, flag string) error {
 	return fmt.Errorf("%w; set it with %s %s=<value>", err, flag, wrong.Option)
 }
 
-func (t *trial) configure(ctx context.Context) (string, error) {
+func (t *verifier) checkConfigure(ctx context.Context) (string, error) {
 	accepted, err := t.plugin.Configure(ctx, t.cfg.TableOptions, t.cfg.Table)
 	if err != nil {
-		return "", withFlag(err, "--table-option")
+		return "", addFlagHint(err, "--table-option")
 	}
-	if t.reads, err = accepted.Reads(&t.cfg.Table); err != nil {
+	if t.reads, err = accepted.ReadColumnIndexes(&t.cfg.Table); err != nil {
 		return "", err
 	}
-	t.replace, t.objectwise, t.rebalances = accepted.ReplaceColumns, accepted.Objectwise, accepted.Rebalances
-	for _, c := range t.replace {
+	t.replaceColumns, t.objectwise, t.rebalances = accepted.ReplaceColumns, accepted.Objectwise, accepted.Rebalances
+	for _, c := range t.replaceColumns {
 		if t.cfg.Table.Column(c) < 0 {
 			return "", fmt.Errorf("ReplaceColumns names column %q, which does not exist in the table", c)
 		}
@@ -278,8 +278,8 @@ func (t *trial) configure(ctx context.Context) (string, error) {
 	default:
 		says = append(says, "reads "+strings.Join(accepted.ReadColumns, ", "))
 	}
-	if len(t.replace) > 0 {
-		says = append(says, "relocates after an update of "+strings.Join(t.replace, ", "))
+	if len(t.replaceColumns) > 0 {
+		says = append(says, "relocates after an update of "+strings.Join(t.replaceColumns, ", "))
 	}
 	if t.rebalances {
 		says = append(says, "rebalances placement groups")

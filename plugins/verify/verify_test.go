@@ -41,7 +41,7 @@ func TestGeoPasses(t *testing.T) {
 
 func TestWrongOptionFails(t *testing.T) {
 	report, err := Run(context.Background(), Config{
-		Program: hosttest.Link(t, t.TempDir(), "none"), Deadline: 5 * time.Second, TableOptions: map[string]string{"no.such": "nonsense"},
+		Program: hosttest.InstallPlugin(t, t.TempDir(), "none"), Deadline: 5 * time.Second, TableOptions: map[string]string{"no.such": "nonsense"},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -69,7 +69,7 @@ func benchmarkPlace(b *testing.B, name string) {
 	for i := range f.load {
 		f.load[i] = placement.Partition{ID: uint32(i + 1), Objects: 123456, Bytes: 12345678, CommandsPerSecond: 1234.5}
 	}
-	f.catalog.policies(catalog.Policy{Name: "remote", Program: f.program(name)})
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program(name)})
 	until(b, "the program runs", func() bool { return f.status("remote").PID > 0 })
 	t := table("remote", func(t *catalog.Table) {
 		t.Columns = []catalog.Column{
@@ -78,15 +78,15 @@ func benchmarkPlace(b *testing.B, name string) {
 		}
 	})
 	f.catalog.change(func(next *catalog.Snapshot) { next.Tables = map[object.TableID]*catalog.Table{t.ID: t} })
-	plugin, err := f.Registry.program("remote").now(b.Context())
+	plugin, err := f.Registry.lookupPlugin("remote").current(b.Context())
 	if err != nil {
 		b.Fatal(err)
 	}
 	if name != "all" {
-		until(b, "the program has said what it reads", func() bool { return f.said(t, plugin) != nil })
+		until(b, "the program has said what it reads", func() bool { return f.cachedCapabilities(t, plugin) != nil })
 	}
 	for _, rows := range []int{1, 100} {
-		r := execute.PlaceRequest{Table: t}
+		r := execute.PlacementRequest{Table: t}
 		for i := range rows {
 			r.Homes = append(r.Homes, object.PartitionID(i%4+1))
 			r.Rows = append(r.Rows, []datum.Datum{
@@ -101,9 +101,9 @@ func benchmarkPlace(b *testing.B, name string) {
 }
 
 // ask asks from so many clients at once.
-func (f *fixture) ask(b *testing.B, r execute.PlaceRequest, clients int) {
+func (f *fixture) ask(b *testing.B, r execute.PlacementRequest, clients int) {
 	pid := f.status("remote").PID
-	plugin, err := f.Registry.program("remote").now(b.Context())
+	plugin, err := f.Registry.lookupPlugin("remote").current(b.Context())
 	if err != nil {
 		b.Fatal(err)
 	}

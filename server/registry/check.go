@@ -16,18 +16,18 @@ import (
 )
 
 // prestartedTimeout is how long a plugin started by Check keeps running while it waits for the catalog change.
-const adoptionPatience = 15 * time.Second
+const prestartedTimeout = 15 * time.Second
 
 // prestartedPlugin is a plugin process that Check started ahead of the catalog change.
-type checked struct {
-	policy    catalog.Policy
+type prestartedPlugin struct {
+	policy    catalog.PlacementPolicy
 	candidate *host.Candidate
 }
 
 // Check validates a policy that is about to be created or altered. It starts the new plugin, without stopping the
 // current one, and has it validate all tables that use the policy. The process keeps running for a while, so that
 // it can be reused once the catalog changes.
-func (r *Registry) Check(ctx context.Context, policy catalog.Policy) error {
+func (r *Registry) Check(ctx context.Context, policy catalog.PlacementPolicy) error {
 	if r.builtin[policy.Name] != nil {
 		return pgerror.New(pgerror.DuplicateObject, "placement policy %q is built in", policy.Name)
 	}
@@ -35,29 +35,29 @@ func (r *Registry) Check(ctx context.Context, policy catalog.Policy) error {
 	if err != nil {
 		return startError(policy, err)
 	}
-	c, err := r.deps.Host.Try(ctx, spec)
+	c, err := r.deps.Host.StartCandidate(ctx, spec)
 	if err != nil {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		return startError(policy, err)
 	}
-	if err := r.acceptTables(ctx, policy, c); err != nil {
+	if err := r.validateTables(ctx, policy, c); err != nil {
 		c.Close()
 		return err
 	}
 	r.mu.Lock()
-	old := r.checked[policy.Name]
-	mine := &checked{policy, c}
-	r.checked[policy.Name] = mine
+	old := r.prestarted[policy.Name]
+	mine := &prestartedPlugin{policy, c}
+	r.prestarted[policy.Name] = mine
 	r.mu.Unlock()
 	if old != nil {
 		old.candidate.Close()
 	}
-	time.AfterFunc(adoptionPatience, func() {
+	time.AfterFunc(prestartedTimeout, func() {
 		r.mu.Lock()
-		if r.checked[policy.Name] == mine {
-			delete(r.checked, policy.Name)
+		if r.prestarted[policy.Name] == mine {
+			delete(r.prestarted, policy.Name)
 		}
 		r.mu.Unlock()
 		c.Close() // no-op if the process was put into service
@@ -67,27 +67,27 @@ func (r *Registry) Check(ctx context.Context, policy catalog.Policy) error {
 
 // takePrestarted removes and returns the process that Check started for this policy definition, or nil if there is
 // none.
-func (r *Registry) adopt(policy catalog.Policy) *host.Candidate {
+func (r *Registry) takePrestarted(policy catalog.PlacementPolicy) *host.Candidate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.checked[policy.Name]
-	if c == nil || !sameProgram(c.policy, policy) {
+	c := r.prestarted[policy.Name]
+	if c == nil || !sameDefinition(c.policy, policy) {
 		return nil
 	}
-	delete(r.checked, policy.Name)
+	delete(r.prestarted, policy.Name)
 	return c.candidate
 }
 
 // sameDefinition reports whether two policies are equal, ignoring their catalog versions.
-func sameProgram(a, b catalog.Policy) bool {
-	return a.Name == b.Name && a.Program == b.Program && a.SHA256 == b.SHA256 && a.PlainText == b.PlainText && maps.Equal(a.Options, b.Options)
+func sameDefinition(a, b catalog.PlacementPolicy) bool {
+	return a.Name == b.Name && a.Plugin == b.Plugin && a.SHA256 == b.SHA256 && a.PlainText == b.PlainText && maps.Equal(a.Options, b.Options)
 }
 
 // validateTables has a candidate plugin validate the options of every table that uses the policy.
-func (r *Registry) acceptTables(ctx context.Context, policy catalog.Policy, c *host.Candidate) error {
+func (r *Registry) validateTables(ctx context.Context, policy catalog.PlacementPolicy, c *host.Candidate) error {
 	snap := r.deps.Catalog.Catalog()
 	for _, t := range snap.Tables {
-		if !t.Placement.Program || t.Placement.Policy != policy.Name {
+		if !t.Placement.IsPlugin || t.Placement.Policy != policy.Name {
 			continue
 		}
 		if _, err := c.Configure(ctx, placement.Options(t.Placement.Options), r.describeTable(t)); err != nil {
@@ -98,7 +98,7 @@ func (r *Registry) acceptTables(ctx context.Context, policy catalog.Policy, c *h
 			if optionError(err) != nil {
 				code = pgerror.InvalidParameterValue
 			}
-			return pgerror.New(code, "plugin %q rejects table %q, which uses placement policy %q", policy.Program, t.Name, policy.Name).
+			return pgerror.New(code, "plugin %q rejects table %q, which uses placement policy %q", policy.Plugin, t.Name, policy.Name).
 				WithDetail("%v", err)
 		}
 	}
@@ -106,17 +106,17 @@ func (r *Registry) acceptTables(ctx context.Context, policy catalog.Policy, c *h
 }
 
 // startError converts a plugin startup failure to an error for the client.
-func startError(policy catalog.Policy, err error) error {
+func startError(policy catalog.PlacementPolicy, err error) error {
 	code := pgerror.ObjectNotInPrerequisiteState
-	var refusal *host.Refusal
+	var refusal *host.InitError
 	switch {
 	case errors.As(err, &refusal):
-		return pgerror.New(pgerror.InvalidParameterValue, "placement policy %q: %s", policy.Name, refusal.Why)
+		return pgerror.New(pgerror.InvalidParameterValue, "placement policy %q: %s", policy.Name, refusal.Message)
 	case errors.Is(err, fs.ErrNotExist):
 		code = pgerror.UndefinedFile
 	}
 	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
-	e := pgerror.New(code, "could not start plugin %q of placement policy %q: %s", policy.Program, policy.Name, lines[0])
+	e := pgerror.New(code, "could not start plugin %q of placement policy %q: %s", policy.Plugin, policy.Name, lines[0])
 	if rest := slices.DeleteFunc(lines[1:], func(s string) bool { return strings.TrimSpace(s) == "" }); len(rest) > 0 {
 		e = e.WithDetail("%s", strings.Join(rest, "\n"))
 	}

@@ -2,8 +2,8 @@
 // supervises and upgrades plugins to match the catalog.
 //
 //	r := registry.New(registry.Config{...}, registry.Dependencies{...})
-//	places, err := r.Place(ctx, request)                      // planner/execute.Policies
-//	placement, err := r.Placement(ctx, table, "geo", options) // planner/bind.Policies
+//	places, err := r.Place(ctx, request)                      // planner/execute.PlacementPolicies
+//	placement, err := r.Placement(ctx, table, "geo", options) // planner/bind.PlacementPolicies
 //	err = r.Close()
 //
 // # Plugins

@@ -56,7 +56,7 @@ func (c *fakeCatalog) change(f func(next *catalog.Snapshot)) {
 }
 
 // policies makes these the policies; those without a version are new.
-func (c *fakeCatalog) policies(list ...catalog.Policy) {
+func (c *fakeCatalog) policies(list ...catalog.PlacementPolicy) {
 	c.change(func(next *catalog.Snapshot) {
 		for i := range list {
 			if list[i].Version == 0 {
@@ -80,7 +80,7 @@ type fixture struct {
 // program makes a program of a version.
 func (f *fixture) program(version string) string {
 	f.t.Helper()
-	return filepath.Base(hosttest.Link(f.t, f.dir, version))
+	return filepath.Base(hosttest.InstallPlugin(f.t, f.dir, version))
 }
 
 func newFixture(t testing.TB, change func(*Config)) *fixture {
@@ -95,15 +95,15 @@ func newFixture(t testing.TB, change func(*Config)) *fixture {
 		change(&cfg)
 	}
 	programs, err := host.New(host.Config{
-		Dir: f.dir, Sockets: sockets, CallTimeout: cfg.CallTimeout, StartTimeout: cfg.StartTimeout, HealthTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler),
+		Dir: f.dir, SocketDir: sockets, CallTimeout: cfg.CallTimeout, StartTimeout: cfg.StartTimeout, HealthTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.Registry = New(cfg, Dependencies{
 		BuiltIn: append(builtin.Policies(), &policy{name: "local", version: "1"}), Host: programs, Catalog: f.catalog,
-		Load: func() []placement.Partition { return f.load },
-		Where: func(_ context.Context, groups []object.ID) ([]object.PartitionID, error) {
+		PartitionStats: func() []placement.Partition { return f.load },
+		LocateGroups: func(_ context.Context, groups []object.ID) ([]object.PartitionID, error) {
 			parts := make([]object.PartitionID, len(groups))
 			for i, id := range groups {
 				parts[i] = f.where[id]
@@ -127,7 +127,7 @@ func table(policy string, change func(*catalog.Table)) *catalog.Table {
 	t := &catalog.Table{
 		ID: 7, Version: 1, Name: "t", PrimaryKey: []int{0},
 		Columns:   []catalog.Column{{Name: "id", Type: datum.Int4}, {Name: "country", Type: datum.Text}},
-		Placement: catalog.Placement{Policy: policy, Program: policy == "remote"},
+		Placement: catalog.Placement{Policy: policy, IsPlugin: policy == "remote"},
 	}
 	if change != nil {
 		change(t)
@@ -136,8 +136,8 @@ func table(policy string, change func(*catalog.Table)) *catalog.Table {
 }
 
 // request asks about objects with the homes.
-func request(t *catalog.Table, hint string, homes ...object.PartitionID) execute.PlaceRequest {
-	r := execute.PlaceRequest{Table: t, Hint: hint, Homes: homes}
+func request(t *catalog.Table, hint string, homes ...object.PartitionID) execute.PlacementRequest {
+	r := execute.PlacementRequest{Table: t, Hint: hint, Homes: homes}
 	for i := range homes {
 		r.Rows = append(r.Rows, []datum.Datum{datum.NewInt(int64(i)), datum.NewText("de")})
 	}
@@ -155,11 +155,11 @@ func until(t testing.TB, what string, cond func() bool) {
 }
 
 // status returns a policy's row of ssmr.policies; its name is empty where there is none.
-func (f *fixture) status(name string) status.Policy {
+func (f *fixture) status(name string) status.PlacementPolicy {
 	for _, s := range f.Statuses() {
 		if s.Name == name {
 			return s
 		}
 	}
-	return status.Policy{}
+	return status.PlacementPolicy{}
 }

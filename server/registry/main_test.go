@@ -16,7 +16,7 @@ import (
 
 // The test binary is the policies' program as well: its name is its version.
 func TestMain(m *testing.M) {
-	if version, ok := hosttest.Program(); ok {
+	if version, ok := hosttest.PluginName(); ok {
 		if version == "ends" {
 			os.Exit(3)
 		}
@@ -154,7 +154,7 @@ func (p *policy) Place(ctx context.Context, b *placement.Batch) ([]placement.Pla
 			}
 		}
 	case "long":
-		out[0].Reason = "\xff\x00" + strings.Repeat("ä", host.MaxReason)
+		out[0].Reason = "\xff\x00" + strings.Repeat("ä", host.MaxReasonBytes)
 	}
 	return out, nil
 }

@@ -19,69 +19,69 @@ import (
 const (
 	// maxCallObjects and maxCallBytes limit the size of one plugin call. Larger requests are split into several
 	// calls.
-	callObjects = 4096
-	callBytes   = 4 << 20
+	maxCallObjects = 4096
+	maxCallBytes   = 4 << 20
 )
 
 // errPlacementCount means that a built-in policy did not return one placement per object.
-var errWrong = errors.New("policy returned the wrong number of placements")
+var errPlacementCount = errors.New("policy returned the wrong number of placements")
 
 // Place has the table's policy choose partitions for objects. If the policy fails or makes an invalid choice, the
 // table's fallback places new objects, and existing objects stay in place.
-func (r *Registry) Place(ctx context.Context, request execute.PlaceRequest) (execute.Places, error) {
+func (r *Registry) Place(ctx context.Context, request execute.PlacementRequest) (execute.PlacementResult, error) {
 	return r.choose(ctx, &request, false)
 }
 
-// Replace has the table's policy choose partitions for updated objects. If the policy fails or makes an invalid
+// Relocate has the table's policy choose partitions for updated objects. If the policy fails or makes an invalid
 // choice, the objects stay in place.
-func (r *Registry) Replace(ctx context.Context, request execute.PlaceRequest) (execute.Places, error) {
-	if !r.replaces(request.Table) {
-		return execute.Places{Partitions: request.Current, Policy: request.Table.Placement.Policy}, nil
+func (r *Registry) Relocate(ctx context.Context, request execute.PlacementRequest) (execute.PlacementResult, error) {
+	if !r.mayRelocate(request.Table) {
+		return execute.PlacementResult{Partitions: request.Current, Policy: request.Table.Placement.Policy}, nil
 	}
 	return r.choose(ctx, &request, true)
 }
 
 // placementRun holds the state of one Place or Replace request while it is processed.
-type choosing struct {
-	r       *Registry
-	request *execute.PlaceRequest
-	view    *view
-	tally   *tally // the policy's statistics; nil if this node does not know the policy
-	version string
-	near    [][]object.PartitionID // partitions of the related groups, indexed by group and then by row
-	held    int64                  // bytes reserved from request.Memory
-	refused error                  // set if the rows could not be encoded; fails the statement
+type placementRun struct {
+	r             *Registry
+	request       *execute.PlacementRequest
+	view          *partitionView
+	stats         *policyStats // the policy's statistics; nil if this node does not know the policy
+	version       string
+	near          [][]object.PartitionID // partitions of the related groups, indexed by group and then by row
+	reservedBytes int64                  // bytes reserved from request.Memory
+	fatalErr      error                  // set if the rows could not be encoded; fails the statement
 
-	out    execute.Places
-	wrong  bool   // the policy chose a partition that does not exist
-	silent bool   // the policy call failed for at least one object
-	why    string // the first reason why a placement was not used
-	fell   int    // number of new objects that the fallback placed
-	stayed int    // number of existing objects left in place after a policy failure
+	out              execute.PlacementResult
+	invalidPartition bool   // the policy chose a partition that does not exist
+	noResponse       bool   // the policy call failed for at least one object
+	firstFailure     string // the first reason why a placement was not used
+	fallbackCount    int    // number of new objects that the fallback placed
+	stayed           int    // number of existing objects left in place after a policy failure
 }
 
-func (r *Registry) choose(ctx context.Context, request *execute.PlaceRequest, replace bool) (execute.Places, error) {
-	c := &choosing{r: r, request: request, view: r.view(request)}
+func (r *Registry) choose(ctx context.Context, request *execute.PlacementRequest, replace bool) (execute.PlacementResult, error) {
+	c := &placementRun{r: r, request: request, view: r.partitionViewFor(request)}
 	n := len(request.Rows)
-	c.out = execute.Places{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}
-	answers, err := c.askInPieces(ctx, replace)
-	if err := cmp.Or(context.Cause(ctx), c.refused); err != nil {
-		return execute.Places{}, err
+	c.out = execute.PlacementResult{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}
+	answers, err := c.callInChunks(ctx, replace)
+	if err := cmp.Or(context.Cause(ctx), c.fatalErr); err != nil {
+		return execute.PlacementResult{}, err
 	}
 	for i := range n {
 		if i%256 == 255 && ctx.Err() != nil {
-			return execute.Places{}, context.Cause(ctx)
+			return execute.PlacementResult{}, context.Cause(ctx)
 		}
 		if i >= len(answers) {
-			c.silent = true
-			err := c.without(i, err.Error())
+			c.noResponse = true
+			err := c.applyFallback(i, err.Error())
 			if err != nil {
-				return execute.Places{}, err
+				return execute.PlacementResult{}, err
 			}
 			continue
 		}
-		if err := c.take(i, answers[i]); err != nil {
-			return execute.Places{}, err
+		if err := c.applyPlacement(i, answers[i]); err != nil {
+			return execute.PlacementResult{}, err
 		}
 	}
 	c.finish()
@@ -90,70 +90,70 @@ func (r *Registry) choose(ctx context.Context, request *execute.PlaceRequest, re
 
 // callPolicy calls the table's policy for the rows of c.request. On error it may still return placements for a
 // prefix of the rows.
-func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement, error) {
+func (c *placementRun) callPolicy(ctx context.Context, replace bool) ([]placement.Placement, error) {
 	t := c.request.Table
-	d, err := c.r.describe(t)
+	d, err := c.r.tableInfoFor(t)
 	if err != nil {
 		return nil, err
 	}
 	batch := placement.Batch{Table: &d.table, Partitions: c.view.partitions, Hint: c.request.Hint, DryRun: c.request.DryRun}
 	if d.builtin != nil {
-		c.tally = &c.r.builtin[t.Placement.Policy].tally
-		if batch.Objects, err = c.describe(ctx, d.reads, nil); err != nil {
+		c.stats = &c.r.builtin[t.Placement.Policy].stats
+		if batch.Objects, err = c.encodeObjects(ctx, d.reads, nil); err != nil {
 			return nil, err
 		}
-		return c.call(ctx, func(ctx context.Context) ([]placement.Placement, error) {
+		return c.timedCall(ctx, func(ctx context.Context) ([]placement.Placement, error) {
 			c.version = d.builtin.Version()
-			return askBuiltin(ctx, d.builtin, &batch, replace)
+			return callBuiltin(ctx, d.builtin, &batch, replace)
 		})
 	}
-	p := c.r.program(t.Placement.Policy)
+	p := c.r.lookupPlugin(t.Placement.Policy)
 	if p == nil {
 		return nil, errors.New("policy is not yet known on this node")
 	}
-	c.tally = &p.tally
-	plugin, err := p.now(ctx)
+	c.stats = &p.policyStats
+	plugin, err := p.current(ctx)
 	if plugin == nil {
 		c.count(1, 1)
 		return nil, fmt.Errorf("plugin is not running on this node: %w", err)
 	}
-	about := question{Question: host.Question{Options: t.Placement.Options, Batch: &batch, Replace: replace}, ask: plugin.Ask, of: d}
-	a := c.r.said(t, plugin)
+	about := pluginRequest{PlaceRequest: host.PlaceRequest{Options: t.Placement.Options, Batch: &batch, Relocate: replace}, send: plugin.Send, table: d}
+	a := c.r.cachedCapabilities(t, plugin)
 	if a != nil {
-		c.findNear(ctx, a.near)
+		c.locateRelatedGroups(ctx, a.near)
 	}
 	if a != nil && a.reads != nil {
-		about.Columns, about.To = a.reads, a.by
+		about.Columns, about.Process = a.reads, a.process
 		var all []placement.Placement
-		if a.objectwise && !replace && c.request.Current == nil && !c.request.DryRun && c.near == nil && len(c.request.Hint) < maxKey {
-			all, err = c.askOnce(ctx, p, &about)
+		if a.objectwise && !replace && c.request.Current == nil && !c.request.DryRun && c.near == nil && len(c.request.Hint) < maxCacheKeyBytes {
+			all, err = c.callPluginCached(ctx, p, &about)
 		} else {
-			all, err = c.askProgram(ctx, p, &about, nil)
+			all, err = c.callPlugin(ctx, p, &about, nil)
 		}
-		if !errors.Is(err, host.ErrAnother) { // a new process may read other columns: retry with all
+		if !errors.Is(err, host.ErrProcessChanged) { // a new process may read other columns: retry with all
 			return all, err
 		}
-		about.Columns, about.To = nil, 0
+		about.Columns, about.Process = nil, 0
 	}
-	return c.askProgram(ctx, p, &about, nil)
+	return c.callPlugin(ctx, p, &about, nil)
 }
 
 // callPlugin sends the rows at the given indexes (all rows if at is nil) to the plugin, in as many calls as the
 // size limits require.
-func (c *choosing) askProgram(ctx context.Context, p *program, about *question, at []int) ([]placement.Placement, error) {
-	objects, err := c.describe(ctx, about.Columns, at)
+func (c *placementRun) callPlugin(ctx context.Context, p *managedPlugin, about *pluginRequest, at []int) ([]placement.Placement, error) {
+	objects, err := c.encodeObjects(ctx, about.Columns, at)
 	if err != nil {
 		return nil, err
 	}
 	var all []placement.Placement
-	for _, part := range parts(c.withNear(objects)) {
+	for _, part := range splitIntoCalls(c.attachRelatedGroups(objects)) {
 		batch := *about.Batch
 		batch.Objects = part
-		answers, err := c.call(ctx, func(ctx context.Context) ([]placement.Placement, error) {
+		answers, err := c.timedCall(ctx, func(ctx context.Context) ([]placement.Placement, error) {
 			q := *about
 			q.Batch = &batch
-			answer, err := p.together.do(ctx, &q)
-			if q.Replace && errors.Is(err, host.ErrUnimplemented) {
+			answer, err := p.batcher.do(ctx, &q)
+			if q.Relocate && errors.Is(err, host.ErrUnimplemented) {
 				return make([]placement.Placement, len(part)), nil // partition 0 leaves the objects in place
 			}
 			if err == nil {
@@ -170,7 +170,7 @@ func (c *choosing) askProgram(ctx context.Context, p *program, about *question, 
 }
 
 // callBuiltin calls Place or Replace on a built-in policy.
-func askBuiltin(ctx context.Context, policy placement.Policy, b *placement.Batch, replace bool) ([]placement.Placement, error) {
+func callBuiltin(ctx context.Context, policy placement.Policy, b *placement.Batch, replace bool) ([]placement.Placement, error) {
 	ask := policy.Place
 	if replace {
 		replacer, ok := policy.(placement.Replacer)
@@ -181,21 +181,21 @@ func askBuiltin(ctx context.Context, policy placement.Policy, b *placement.Batch
 	}
 	answers, err := ask(ctx, b)
 	if err == nil && len(answers) != len(b.Objects) {
-		err = errWrong
+		err = errPlacementCount
 	}
 	for i := range answers {
-		answers[i].Reason = host.Clip(answers[i].Reason, host.MaxReason) // package host does the same for plugins
+		answers[i].Reason = host.TruncateText(answers[i].Reason, host.MaxReasonBytes) // package host does the same for plugins
 	}
 	return answers, err
 }
 
 // splitIntoCalls splits objects into slices that each fit in one call.
-func parts(objects []placement.Object) [][]placement.Object {
+func splitIntoCalls(objects []placement.Object) [][]placement.Object {
 	var out [][]placement.Object
 	first, bytes := 0, 0
 	for i, o := range objects {
 		size := sizeOf(&o)
-		if i > first && (i-first >= callObjects || bytes+size > callBytes) {
+		if i > first && (i-first >= maxCallObjects || bytes+size > maxCallBytes) {
 			out = append(out, objects[first:i])
 			first, bytes = i, 0
 		}
@@ -205,7 +205,7 @@ func parts(objects []placement.Object) [][]placement.Object {
 }
 
 // timedCall makes one policy call with a deadline and records it in the statistics.
-func (c *choosing) call(ctx context.Context, f func(context.Context) ([]placement.Placement, error)) ([]placement.Placement, error) {
+func (c *placementRun) timedCall(ctx context.Context, f func(context.Context) ([]placement.Placement, error)) ([]placement.Placement, error) {
 	// The host enforces the deadline of the plugin call itself, and counts a timeout against the plugin. This
 	// slightly longer deadline covers requests that are queued in the batcher.
 	limit := c.r.cfg.CallTimeout
@@ -214,7 +214,7 @@ func (c *choosing) call(ctx context.Context, f func(context.Context) ([]placemen
 	began := time.Now()
 	answers, err := f(limited)
 	took := time.Since(began)
-	if errors.Is(err, host.ErrAnother) {
+	if errors.Is(err, host.ErrProcessChanged) {
 		return nil, err // no call was made
 	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
@@ -225,30 +225,30 @@ func (c *choosing) call(ctx context.Context, f func(context.Context) ([]placemen
 		failed = 1
 	}
 	c.count(1, failed)
-	c.tally.took(took)
+	c.stats.recordLatency(took)
 	return answers, err
 }
 
-func (c *choosing) count(calls, failed int) {
-	for _, t := range []*tally{c.tally, &c.r.total} {
+func (c *placementRun) count(calls, failed int) {
+	for _, t := range []*policyStats{c.stats, &c.r.total} {
 		t.calls.Add(int64(calls))
 		t.errors.Add(int64(failed))
 	}
 }
 
 // applyPlacement uses the policy's placement for row i if it is valid, and applies the fallback otherwise.
-func (c *choosing) take(i int, answer placement.Placement) error {
+func (c *placementRun) applyPlacement(i int, answer placement.Placement) error {
 	to, current := object.PartitionID(answer.Partition), c.current(i)
 	switch {
 	case current != 0 && (to == 0 || to == current):
 		c.out.Partitions[i], c.out.Reasons[i] = current, answer.Reason
 		return nil
 	case to == 0 || c.view.snap.Partition(to) == nil:
-		c.wrong = true
-		return c.without(i, fmt.Sprintf("policy chose partition %d, which does not exist", to))
+		c.invalidPartition = true
+		return c.applyFallback(i, fmt.Sprintf("policy chose partition %d, which does not exist", to))
 	}
 	if why, ok := c.view.allows(to, c.bytes(i)); !ok {
-		return c.without(i, fmt.Sprintf("policy chose partition %d, but %s", to, why))
+		return c.applyFallback(i, fmt.Sprintf("policy chose partition %d, but %s", to, why))
 	}
 	c.out.Partitions[i], c.out.Reasons[i] = to, answer.Reason
 	return nil
@@ -256,9 +256,9 @@ func (c *choosing) take(i int, answer placement.Placement) error {
 
 // applyFallback handles a row that has no valid placement. An existing object stays in place, and a new one is
 // placed by the table's fallback.
-func (c *choosing) without(i int, why string) error {
-	if c.why == "" {
-		c.why = why
+func (c *placementRun) applyFallback(i int, why string) error {
+	if c.firstFailure == "" {
+		c.firstFailure = why
 	}
 	if current := c.current(i); current != 0 {
 		c.stayed++
@@ -269,13 +269,13 @@ func (c *choosing) without(i int, why string) error {
 	if err != nil {
 		return err
 	}
-	c.fell++
+	c.fallbackCount++
 	c.out.Partitions[i] = to
-	c.out.Reasons[i] = host.Clip(fmt.Sprintf("fall-back %s, for policy %s: %s", fallback(c.request.Table), c.request.Table.Placement.Policy, why), host.MaxReason)
+	c.out.Reasons[i] = host.TruncateText(fmt.Sprintf("fall-back %s, for policy %s: %s", fallback(c.request.Table), c.request.Table.Placement.Policy, why), host.MaxReasonBytes)
 	return nil
 }
 
-func (c *choosing) current(i int) object.PartitionID {
+func (c *placementRun) current(i int) object.PartitionID {
 	if c.request.Current == nil {
 		return 0
 	}
@@ -283,7 +283,7 @@ func (c *choosing) current(i int) object.PartitionID {
 }
 
 // bytes returns the size of row i, or 0 if the row is new.
-func (c *choosing) bytes(i int) int64 {
+func (c *placementRun) bytes(i int) int64 {
 	if c.request.Bytes == nil {
 		return 0
 	}
@@ -292,34 +292,34 @@ func (c *choosing) bytes(i int) int64 {
 
 // finish records which policy made the decision. If any placement was not used, it also sets the client's warning,
 // updates the statistics and logs the failure.
-func (c *choosing) finish() {
+func (c *placementRun) finish() {
 	c.out.Version = c.version
-	if c.wrong {
+	if c.invalidPartition {
 		c.count(0, 1)
 	}
 	policy, total := c.request.Table.Placement.Policy, len(c.request.Rows)
-	if c.fell > 0 && c.fell == total {
+	if c.fallbackCount > 0 && c.fallbackCount == total {
 		c.out.Policy, c.out.Version = fallback(c.request.Table), builtinVersion(c.r, fallback(c.request.Table))
 	}
-	if c.why == "" {
+	if c.firstFailure == "" {
 		return
 	}
-	what := fmt.Sprintf("%d of %d objects were placed by fallback policy %q", c.fell, total, fallback(c.request.Table))
-	if c.fell == 0 {
+	what := fmt.Sprintf("%d of %d objects were placed by fallback policy %q", c.fallbackCount, total, fallback(c.request.Table))
+	if c.fallbackCount == 0 {
 		what = fmt.Sprintf("%d of %d objects were not moved", c.stayed, total)
 	}
-	c.out.Notice = fmt.Sprintf("placement policy %q was not followed: %s; %s", policy, c.why, what)
+	c.out.Notice = fmt.Sprintf("placement policy %q was not followed: %s; %s", policy, c.firstFailure, what)
 	if c.request.DryRun {
 		return
 	}
-	c.r.total.fallBacks.Add(int64(c.fell))
-	if c.tally == nil {
+	c.r.total.fallBacks.Add(int64(c.fallbackCount))
+	if c.stats == nil {
 		return
 	}
-	c.tally.fallBacks.Add(int64(c.fell))
-	c.tally.complain(time.Now(), c.silent, c.why)
-	if since, ok := c.tally.mayLog(time.Now(), c.fell+c.stayed); ok {
-		c.r.log.Warn("placement policy was not followed", "policy", policy, "table", c.request.Table.Name, "reason", c.why, "objects", since)
+	c.stats.fallBacks.Add(int64(c.fallbackCount))
+	c.stats.recordFailure(time.Now(), c.noResponse, c.firstFailure)
+	if since, ok := c.stats.mayLog(time.Now(), c.fallbackCount+c.stayed); ok {
+		c.r.log.Warn("placement policy was not followed", "policy", policy, "table", c.request.Table.Name, "reason", c.firstFailure, "objects", since)
 	}
 }
 
@@ -340,7 +340,7 @@ func fallback(t *catalog.Table) string {
 
 // Allowed returns an error unless partition p may receive objects of table t with the given approximate size.
 func (r *Registry) Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error {
-	v := r.view(&execute.PlaceRequest{Table: t})
+	v := r.partitionViewFor(&execute.PlacementRequest{Table: t})
 	if why, ok := v.allows(p, bytes); !ok {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "objects of table %q cannot be placed in partition %d", t.Name, p).
 			WithDetail("%s", sentence(why))

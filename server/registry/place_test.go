@@ -20,7 +20,7 @@ func TestAnswersAreChecked(t *testing.T) {
 	eu := map[string]string{"region": "eu"}
 	for name, c := range map[string]struct {
 		hint   string
-		rules  catalog.Rules
+		rules  catalog.PlacementRules
 		limits [3]catalog.PartitionLimits
 		loads  []placement.Partition
 		want   object.PartitionID // of the first of two objects with home 1
@@ -34,9 +34,9 @@ func TestAnswersAreChecked(t *testing.T) {
 		"unknown": {hint: "unknown", want: 1, fell: 1, errors: 1, notice: "partition 99, which does not exist"},
 		"none":    {hint: "none", want: 1, fell: 1, errors: 1, notice: "partition 0, which does not exist"},
 		"closed":  {limits: [3]catalog.PartitionLimits{1: {Closed: true}}, want: 1, fell: 2, notice: "partition 2 accepts no objects"},
-		"label": {rules: catalog.Rules{Require: eu}, limits: [3]catalog.PartitionLimits{0: {Labels: eu}}, want: 1, fell: 2,
+		"label": {rules: catalog.PlacementRules{Require: eu}, limits: [3]catalog.PartitionLimits{0: {Labels: eu}}, want: 1, fell: 2,
 			notice: "does not have the label region=eu"},
-		"home is barred too": {rules: catalog.Rules{Require: eu}, limits: [3]catalog.PartitionLimits{2: {Labels: eu}}, want: 3, fell: 2,
+		"home is barred too": {rules: catalog.PlacementRules{Require: eu}, limits: [3]catalog.PartitionLimits{2: {Labels: eu}}, want: 3, fell: 2,
 			notice: "does not have the label region=eu"},
 		"full": {limits: [3]catalog.PartitionLimits{1: {Capacity: 100}}, loads: []placement.Partition{{ID: 2, Bytes: 100}}, want: 1, fell: 2,
 			notice: "partition 2 is full: it holds 100 of 100 bytes"},
@@ -103,7 +103,7 @@ func TestNowhere(t *testing.T) {
 func TestPoliciesSeeTheSchema(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.change(func(next *catalog.Snapshot) { next.Schemas = catalog.SystemSchemas() })
-	d, err := f.describe(table("hash", func(t *catalog.Table) { t.Schema = catalog.PublicSchema }))
+	d, err := f.tableInfoFor(table("hash", func(t *catalog.Table) { t.Schema = catalog.PublicSchema }))
 	if err != nil || d.table.Schema != "public" {
 		t.Errorf("it is %+v, %v", d, err)
 	}
@@ -125,7 +125,7 @@ func TestExistingObjectsStay(t *testing.T) {
 			"replace": func() (object.PartitionID, string, error) {
 				r := request(table("local", nil), hint, 1)
 				r.Current, r.Bytes = []object.PartitionID{3}, []int64{10}
-				p, err := f.Replace(context.Background(), r)
+				p, err := f.Relocate(context.Background(), r)
 				return p.Partitions[0], p.Notice, err
 			},
 		} {
@@ -162,7 +162,7 @@ func TestReasonsAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := places.Reasons[0]; !utf8.ValidString(got) || strings.Contains(got, "\x00") || len(got) > host.MaxReason || !strings.HasSuffix(got, "ä...") {
+	if got := places.Reasons[0]; !utf8.ValidString(got) || strings.Contains(got, "\x00") || len(got) > host.MaxReasonBytes || !strings.HasSuffix(got, "ä...") {
 		t.Errorf("%q", got)
 	}
 }
@@ -171,7 +171,7 @@ func TestReasonsAreBounded(t *testing.T) {
 // its program is started again; the statement's own end is told as such.
 func TestDeadline(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.CallTimeout = 20 * time.Millisecond })
-	f.catalog.policies(catalog.Policy{Name: "remote", Program: f.program("1")})
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	until(t, "the program is ready", func() bool { return f.status("remote").State == "ready" })
 	for range 3 {
 		places, err := f.Place(context.Background(), request(table("remote", nil), "hang", 3))
@@ -189,15 +189,15 @@ func TestDeadline(t *testing.T) {
 
 // TestParts: a statement is one call, unless it is huge.
 func TestParts(t *testing.T) {
-	objects := make([]placement.Object, 2*callObjects+1)
-	if got := len(parts(objects)); got != 3 {
+	objects := make([]placement.Object, 2*maxCallObjects+1)
+	if got := len(splitIntoCalls(objects)); got != 3 {
 		t.Errorf("%d parts of %d objects", got, len(objects))
 	}
-	large := placement.Object{Values: []placement.Value{{Text: strings.Repeat("x", callBytes)}}}
-	if got := len(parts([]placement.Object{large, large, {}})); got != 2 {
+	large := placement.Object{Values: []placement.Value{{Text: strings.Repeat("x", maxCallBytes)}}}
+	if got := len(splitIntoCalls([]placement.Object{large, large, {}})); got != 2 {
 		t.Errorf("%d parts of two large objects and an empty one", got)
 	}
-	if got := len(parts(objects[:callObjects])); got != 1 {
+	if got := len(splitIntoCalls(objects[:maxCallObjects])); got != 1 {
 		t.Errorf("%d parts", got)
 	}
 }

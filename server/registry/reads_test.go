@@ -48,7 +48,7 @@ func TestReadColumns(t *testing.T) {
 	f.catalog.change(func(s *catalog.Snapshot) { s.Tables = map[object.TableID]*catalog.Table{of.ID: of} })
 	programs := map[string]string{"reads-country": f.program("reads-country"), "reads-id": f.program("reads-id")}
 	use := func(version string) {
-		f.catalog.policies(catalog.Policy{Name: "remote", Program: programs[version]})
+		f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: programs[version]})
 		until(t, version+" is ready", func() bool { return f.status("remote").Version == version })
 	}
 	reasons := func() (version, got string) {
@@ -107,8 +107,8 @@ func TestReadColumns(t *testing.T) {
 // TestReadsNoSuchColumn: a table is not accepted by a program that reads what is not there.
 func TestReadsNoSuchColumn(t *testing.T) {
 	f := newFixture(t, nil)
-	f.catalog.policies(catalog.Policy{Name: "remote", Program: f.program("reads-colour")})
-	f.AwaitPrograms(context.Background())
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-colour")})
+	f.AwaitPlugins(context.Background())
 	_, err := f.Placement(t.Context(), table("remote", nil), "remote", nil)
 	var told *pgerror.Error
 	if !errors.As(err, &told) || !strings.Contains(told.Detail, `policy reads column "colour"`) {

@@ -12,49 +12,49 @@ import (
 )
 
 // maxRebalanceMoves limits the number of moves that are taken from one Rebalance response.
-const maxRebalanced = 64
+const maxRebalanceMoves = 64
 
 // PlacementGroupMove is a move of a placement group that a policy has requested.
-type GroupMove struct {
+type PlacementGroupMove struct {
 	Group  object.ID
 	To     object.PartitionID
 	Bytes  int64
-	Origin catalog.Origin
+	Origin catalog.PlacementOrigin
 }
 
 // Rebalances reports whether the table's policy rebalances placement groups.
 func (r *Registry) Rebalances(t *catalog.Table) bool {
-	if !t.Placement.Program || !t.Grouped() {
+	if !t.Placement.IsPlugin || !t.Grouped() {
 		return false
 	}
 	r.configureTable(t)
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	a := r.accepted[t.ID]
+	a := r.capabilities[t.ID]
 	return a != nil && a.version == t.Version && a.rebalances
 }
 
 // Rebalance asks the table's policy which of the given placement groups to move. groups must be sorted busiest
 // first. The returned moves are validated like the results of Place; the caller executes them.
-func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []status.Group) ([]GroupMove, error) {
-	p := r.program(t.Placement.Policy)
+func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []status.PlacementGroup) ([]PlacementGroupMove, error) {
+	p := r.lookupPlugin(t.Placement.Policy)
 	if p == nil {
-		return nil, r.unknown(t.Placement.Policy)
+		return nil, r.unknownPolicyError(t.Placement.Policy)
 	}
-	plugin, err := p.now(ctx)
+	plugin, err := p.current(ctx)
 	if plugin == nil {
 		return nil, err
 	}
-	d, err := r.describe(t)
+	d, err := r.tableInfoFor(t)
 	if err != nil {
 		return nil, err
 	}
-	v := r.view(&execute.PlaceRequest{Table: t})
+	v := r.partitionViewFor(&execute.PlacementRequest{Table: t})
 	balance := &placement.Balance{Table: &d.table, Partitions: v.partitions, Groups: make([]placement.Group, len(groups))}
 	for i := range groups {
 		g := &groups[i]
 		balance.Groups[i] = placement.Group{
-			Key: status.GroupKey(t, g.ID), Partition: uint32(g.Placed.To), CommandsPerSecond: g.CommandsPerSecond, Pinned: g.Placed.Pinned,
+			Key: status.PlacementGroupKey(t, g.ID), Partition: uint32(g.Placed.To), CommandsPerSecond: g.CommandsPerSecond, Pinned: g.Placed.Pinned,
 		}
 		if g.Size != nil {
 			balance.Groups[i].Objects, balance.Groups[i].Bytes = g.Size.Objects, g.Size.Bytes
@@ -66,22 +66,22 @@ func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []sta
 	if err != nil {
 		failed = 1
 	}
-	for _, tally := range []*tally{&p.tally, &r.total} {
+	for _, tally := range []*policyStats{&p.policyStats, &r.total} {
 		tally.calls.Add(1)
 		tally.errors.Add(int64(failed))
 	}
-	p.tally.took(time.Since(began))
+	p.policyStats.recordLatency(time.Since(began))
 	if err != nil {
 		return nil, err
 	}
-	var out []GroupMove
-	for _, m := range moves[:min(len(moves), maxRebalanced)] {
+	var out []PlacementGroupMove
+	for _, m := range moves[:min(len(moves), maxRebalanceMoves)] {
 		to, asked := object.PartitionID(m.Partition), &balance.Groups[m.Group]
 		if _, ok := v.allows(to, asked.Bytes); !ok || asked.Pinned || asked.Partition == m.Partition {
 			continue
 		}
-		out = append(out, GroupMove{Group: groups[m.Group].ID, To: to, Bytes: asked.Bytes,
-			Origin: catalog.Origin{Policy: t.Placement.Policy, Version: version, Reason: m.Reason}})
+		out = append(out, PlacementGroupMove{Group: groups[m.Group].ID, To: to, Bytes: asked.Bytes,
+			Origin: catalog.PlacementOrigin{Policy: t.Placement.Policy, Version: version, Reason: m.Reason}})
 	}
 	return out, nil
 }

@@ -15,13 +15,13 @@ import (
 func rooms() *catalog.Table {
 	return table("remote", func(t *catalog.Table) {
 		t.PrimaryKey = []int{1, 0}
-		t.Placement.Group = catalog.Group{ID: 70, Name: "countries", Columns: 1}
+		t.Placement.Group = catalog.PlacementGroup{ID: 70, Name: "countries", Columns: 1}
 	})
 }
 
 func groupOf(t *testing.T, of *catalog.Table, country string) object.ID {
 	t.Helper()
-	id, err := plan.GroupOf(of, []datum.Datum{datum.NewText(country)})
+	id, err := plan.PlacementGroupID(of, []datum.Datum{datum.NewText(country)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,16 +33,16 @@ func TestRebalance(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
 	f.catalog.change(func(next *catalog.Snapshot) { next.Tables[of.ID] = of })
-	f.catalog.policies(catalog.Policy{Name: "remote", Program: f.program("balances")})
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
 	until(t, "the program says that it rebalances", func() bool { return f.Rebalances(of) })
 	if f.Rebalances(table("remote", nil)) {
 		t.Error("a table without groups is rebalanced")
 	}
-	var groups []status.Group
+	var groups []status.PlacementGroup
 	for i, country := range []string{"there", "pinned", "unknown", "de"} { // the first lives where it is to go
-		groups = append(groups, status.Group{
+		groups = append(groups, status.PlacementGroup{
 			ID: groupOf(t, of, country), CommandsPerSecond: 10, Size: &status.Size{Objects: 1, Bytes: 5},
-			Placed: catalog.Placed{To: object.PartitionID(2 - min(i, 1)), Pinned: country == "pinned"},
+			Placed: catalog.PlacementEvent{To: object.PartitionID(2 - min(i, 1)), Pinned: country == "pinned"},
 		})
 	}
 	moves, err := f.Rebalance(context.Background(), of, groups)
@@ -50,7 +50,7 @@ func TestRebalance(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(moves) != 1 || moves[0].Group != groups[3].ID || moves[0].To != 2 || moves[0].Bytes != 5 ||
-		moves[0].Origin != (catalog.Origin{Policy: "remote", Version: "balances", Reason: "de is busy"}) {
+		moves[0].Origin != (catalog.PlacementOrigin{Policy: "remote", Version: "balances", Reason: "de is busy"}) {
 		t.Errorf("%+v", moves)
 	}
 }
@@ -64,7 +64,7 @@ func TestNear(t *testing.T) {
 		next.Groups = map[object.TableID]*catalog.Table{70: of}
 	})
 	f.where = map[object.ID]object.PartitionID{groupOf(t, of, "de"): 3}
-	f.catalog.policies(catalog.Policy{Name: "remote", Program: f.program("balances")})
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
 	until(t, "the program is told", func() bool {
 		places, err := f.Place(context.Background(), request(of, "near", 1))
 		return err == nil && places.Partitions[0] == 3

@@ -22,7 +22,7 @@ type Config struct {
 	// Dir is the plugin directory. The registry uses it only for error messages.
 	Dir string
 	// LazyStart delays starting a plugin until it is first used.
-	OnUse bool
+	LazyStart bool
 	// CallTimeout is the deadline of a policy call. StartTimeout limits how long CREATE TABLE waits for a plugin to
 	// start. Both are required.
 	CallTimeout, StartTimeout time.Duration
@@ -42,10 +42,10 @@ type Dependencies struct {
 	Catalog Catalog
 	// PartitionStats returns the size and traffic that the partitions last reported, without their labels. It may
 	// omit partitions. The returned slice must never be modified afterwards.
-	Load func() []placement.Partition
+	PartitionStats func() []placement.Partition
 	// LocateGroups returns the partition of each placement group, or 0 for a group that does not exist. If it is
 	// nil, policies get no locations of related groups.
-	Where func(ctx context.Context, groups []object.ID) ([]object.PartitionID, error)
+	LocateGroups func(ctx context.Context, groups []object.ID) ([]object.PartitionID, error)
 }
 
 // Catalog is the node's copy of the oracle's catalog.
@@ -69,27 +69,27 @@ type Registry struct {
 	cfg     Config
 	deps    Dependencies
 	log     *slog.Logger
-	builtin map[string]*local
-	total   tally // summed over all policies, including dropped ones
+	builtin map[string]*builtinPolicy
+	total   policyStats // summed over all policies, including dropped ones
 
-	ctx     context.Context // cancelled by Close
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	kick    chan struct{} // wakes configureTables
+	ctx             context.Context // cancelled by Close
+	cancel          context.CancelFunc
+	running         sync.WaitGroup
+	configureSignal chan struct{} // wakes configureTables
 
-	mu       sync.RWMutex // guards the fields below
-	programs map[string]*program
+	mu      sync.RWMutex // guards the fields below
+	plugins map[string]*managedPlugin
 	// prestarted holds the plugins that Check has started, by policy name.
-	checked  map[string]*checked
-	tables   map[object.TableID]*described
-	accepted map[object.TableID]*accepted
-	closed   bool
+	prestarted   map[string]*prestartedPlugin
+	tables       map[object.TableID]*tableInfo
+	capabilities map[object.TableID]*tableCapabilities
+	closed       bool
 }
 
 // builtinPolicy is a built-in policy with its call statistics.
-type local struct {
+type builtinPolicy struct {
 	policy placement.Policy
-	tally  tally
+	stats  policyStats
 }
 
 // New returns a Registry that follows the catalog in the background. The caller must close it.
@@ -101,15 +101,15 @@ func New(cfg Config, deps Dependencies) *Registry {
 		cfg.Backoff = 200 * time.Millisecond
 	}
 	r := &Registry{
-		cfg: cfg, deps: deps, log: cfg.Logger, builtin: make(map[string]*local), kick: make(chan struct{}, 1),
-		programs: make(map[string]*program), checked: make(map[string]*checked),
-		tables: make(map[object.TableID]*described), accepted: make(map[object.TableID]*accepted),
+		cfg: cfg, deps: deps, log: cfg.Logger, builtin: make(map[string]*builtinPolicy), configureSignal: make(chan struct{}, 1),
+		plugins: make(map[string]*managedPlugin), prestarted: make(map[string]*prestartedPlugin),
+		tables: make(map[object.TableID]*tableInfo), capabilities: make(map[object.TableID]*tableCapabilities),
 	}
 	for _, policy := range deps.BuiltIn {
-		r.builtin[policy.Name()] = &local{policy: policy}
+		r.builtin[policy.Name()] = &builtinPolicy{policy: policy}
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.running.Go(r.follow)
+	r.running.Go(r.watchCatalog)
 	r.running.Go(r.configureTables)
 	return r
 }
@@ -126,10 +126,10 @@ func (r *Registry) Close() error {
 }
 
 // watchCatalog applies each new catalog snapshot until the registry is closed.
-func (r *Registry) follow() {
+func (r *Registry) watchCatalog() {
 	for {
 		changed := r.deps.Catalog.Changed()
-		r.sync(r.deps.Catalog.Catalog())
+		r.applySnapshot(r.deps.Catalog.Catalog())
 		select {
 		case <-changed:
 		case <-r.ctx.Done():
@@ -140,26 +140,26 @@ func (r *Registry) follow() {
 
 // applySnapshot starts, upgrades and stops plugins to match a catalog snapshot, and evicts dropped tables from the
 // caches. A stale snapshot never downgrades or stops a plugin.
-func (r *Registry) sync(snap *catalog.Snapshot) {
+func (r *Registry) applySnapshot(snap *catalog.Snapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
 		return
 	}
 	for _, policy := range snap.Policies {
-		p := r.programs[policy.Name]
+		p := r.plugins[policy.Name]
 		if p == nil {
-			p = newProgram(r, policy)
-			r.programs[policy.Name] = p
-			r.running.Go(p.keep)
+			p = newManagedPlugin(r, policy)
+			r.plugins[policy.Name] = p
+			r.running.Go(p.reconcileLoop)
 			continue
 		}
-		p.want(policy)
+		p.setWanted(policy)
 	}
-	for name, p := range r.programs {
-		if !slices.ContainsFunc(snap.Policies, func(policy catalog.Policy) bool { return policy.Name == name }) && p.version() <= snap.Version {
+	for name, p := range r.plugins {
+		if !slices.ContainsFunc(snap.Policies, func(policy catalog.PlacementPolicy) bool { return policy.Name == name }) && p.version() <= snap.Version {
 			p.drop()
-			delete(r.programs, name)
+			delete(r.plugins, name)
 		}
 	}
 	for id := range r.tables {
@@ -167,33 +167,33 @@ func (r *Registry) sync(snap *catalog.Snapshot) {
 			delete(r.tables, id)
 		}
 	}
-	for id := range r.accepted {
+	for id := range r.capabilities {
 		if snap.Tables[id] == nil {
-			delete(r.accepted, id)
+			delete(r.capabilities, id)
 		}
 	}
-	r.nudge()
+	r.requestConfigure()
 }
 
 // requestConfigure wakes configureTables without blocking.
-func (r *Registry) nudge() {
+func (r *Registry) requestConfigure() {
 	select {
-	case r.kick <- struct{}{}:
+	case r.configureSignal <- struct{}{}:
 	default:
 	}
 }
 
 // AwaitPlugins waits until one attempt has been made to start each plugin in the catalog, or until ctx is done.
-func (r *Registry) AwaitPrograms(ctx context.Context) {
-	r.sync(r.deps.Catalog.Catalog())
-	if r.cfg.OnUse {
+func (r *Registry) AwaitPlugins(ctx context.Context) {
+	r.applySnapshot(r.deps.Catalog.Catalog())
+	if r.cfg.LazyStart {
 		return
 	}
 	r.mu.RLock()
-	all := slices.Collect(maps.Values(r.programs))
+	all := slices.Collect(maps.Values(r.plugins))
 	r.mu.RUnlock()
 	for _, p := range all {
-		_, _ = p.ready(ctx)
+		_, _ = p.awaitReady(ctx)
 	}
 }
 
@@ -207,7 +207,7 @@ func (r *Registry) names() []string {
 				return
 			}
 		}
-		for name := range r.programs {
+		for name := range r.plugins {
 			if !yield(name) {
 				return
 			}
@@ -216,29 +216,29 @@ func (r *Registry) names() []string {
 }
 
 // lookupPlugin returns the plugin of the named policy, or nil if this node knows none.
-func (r *Registry) program(name string) *program {
+func (r *Registry) lookupPlugin(name string) *managedPlugin {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.programs[name]
+	return r.plugins[name]
 }
 
 // lookupPluginWithRefresh is like lookupPlugin, but refreshes the catalog from the oracle if the policy is unknown.
 // DDL uses it, because the policy may have just been created on another node.
-func (r *Registry) find(ctx context.Context, name string) *program {
-	r.sync(r.deps.Catalog.Catalog())
-	if p := r.program(name); p != nil {
+func (r *Registry) lookupPluginWithRefresh(ctx context.Context, name string) *managedPlugin {
+	r.applySnapshot(r.deps.Catalog.Catalog())
+	if p := r.lookupPlugin(name); p != nil {
 		return p
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	if r.deps.Catalog.Refresh(ctx) == nil {
-		r.sync(r.deps.Catalog.Catalog())
+		r.applySnapshot(r.deps.Catalog.Catalog())
 	}
-	return r.program(name)
+	return r.lookupPlugin(name)
 }
 
 // unknownPolicyError returns the error for a policy that does not exist.
-func (r *Registry) unknown(name string) error {
+func (r *Registry) unknownPolicyError(name string) error {
 	return pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name).
 		WithHint("Policies are: %s.", strings.Join(r.names(), ", "))
 }

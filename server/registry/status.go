@@ -15,39 +15,39 @@ import (
 const logInterval = time.Second
 
 // policyStats holds the call statistics and the latest failures of a policy.
-type tally struct {
+type policyStats struct {
 	calls, errors, fallBacks atomic.Int64
 	spent, slowest           atomic.Int64 // nanoseconds
 
-	logging sync.Mutex // guards the fields below
-	logged  time.Time
-	since   int
-	refusal string // message and time of the last failed call
-	wrong   string // message and time of the last unusable placement
+	logging              sync.Mutex // guards the fields below
+	logged               time.Time
+	unloggedObjects      int
+	lastCallError        string // message and time of the last failed call
+	lastInvalidPlacement string // message and time of the last unusable placement
 }
 
 // recordFailure records why a policy was not followed. silent is true if the call failed, and false if it returned
 // an unusable placement.
-func (t *tally) complain(now time.Time, silent bool, why string) {
+func (t *policyStats) recordFailure(now time.Time, silent bool, why string) {
 	t.logging.Lock()
 	defer t.logging.Unlock()
 	why = fmt.Sprintf("%s (%s)", why, now.UTC().Format("2006-01-02 15:04:05Z"))
 	if silent {
-		t.refusal = "last failed call: " + why
+		t.lastCallError = "last failed call: " + why
 	} else {
-		t.wrong = "last invalid placement: " + why
+		t.lastInvalidPlacement = "last invalid placement: " + why
 	}
 }
 
 // lastFailures describes the last failed call and the last unusable placement. It returns "" if there were none.
-func (t *tally) complaints() string {
+func (t *policyStats) lastFailures() string {
 	t.logging.Lock()
 	defer t.logging.Unlock()
-	return strings.Trim(t.refusal+"; "+t.wrong, "; ")
+	return strings.Trim(t.lastCallError+"; "+t.lastInvalidPlacement, "; ")
 }
 
 // recordLatency adds the duration of one call to the statistics.
-func (t *tally) took(d time.Duration) {
+func (t *policyStats) recordLatency(d time.Duration) {
 	t.spent.Add(int64(d))
 	for old := t.slowest.Load(); int64(d) > old && !t.slowest.CompareAndSwap(old, int64(d)); old = t.slowest.Load() {
 	}
@@ -55,48 +55,48 @@ func (t *tally) took(d time.Duration) {
 
 // mayLog rate-limits failure logging. If a message is due, it returns true and the number of objects affected since
 // the previous message.
-func (t *tally) mayLog(now time.Time, objects int) (since int, ok bool) {
+func (t *policyStats) mayLog(now time.Time, objects int) (since int, ok bool) {
 	t.logging.Lock()
 	defer t.logging.Unlock()
-	t.since += objects
+	t.unloggedObjects += objects
 	if now.Sub(t.logged) < logInterval {
 		return 0, false
 	}
-	since, t.since, t.logged = t.since, 0, now
+	since, t.unloggedObjects, t.logged = t.unloggedObjects, 0, now
 	return since, true
 }
 
-func (t *tally) fill(s *status.Policy) {
+func (t *policyStats) fill(s *status.PlacementPolicy) {
 	s.Calls, s.Errors, s.FallBacks = t.calls.Load(), t.errors.Load(), t.fallBacks.Load()
 	s.Slowest = time.Duration(t.slowest.Load())
 	if s.Calls > 0 {
 		s.Mean = time.Duration(t.spent.Load() / s.Calls)
 	}
-	s.Error = t.complaints()
+	s.Error = t.lastFailures()
 }
 
 // Statuses returns the status of every policy on this node, sorted by name.
-func (r *Registry) Statuses() []status.Policy {
-	var out []status.Policy
+func (r *Registry) Statuses() []status.PlacementPolicy {
+	var out []status.PlacementPolicy
 	for _, name := range r.names() {
 		if b := r.builtin[name]; b != nil {
 			_, static := b.policy.(placement.Static)
-			s := status.Policy{Name: name, Kind: "builtin", Static: static, State: "ready"}
-			b.tally.fill(&s)
+			s := status.PlacementPolicy{Name: name, Kind: "builtin", Static: static, State: "ready"}
+			b.stats.fill(&s)
 			out = append(out, s)
-		} else if p := r.program(name); p != nil {
+		} else if p := r.lookupPlugin(name); p != nil {
 			out = append(out, p.status())
 		}
 	}
 	return out
 }
 
-func (p *program) status() status.Policy {
+func (p *managedPlugin) status() status.PlacementPolicy {
 	p.mu.Lock()
 	wanted, plugin, running, err := p.wanted, p.plugin, p.running, p.err
 	p.mu.Unlock()
-	s := status.Policy{Name: p.name, Kind: "plugin", Program: wanted.Program, State: "starting"}
-	p.tally.fill(&s)
+	s := status.PlacementPolicy{Name: p.name, Kind: "plugin", Program: wanted.Plugin, State: "starting"}
+	p.policyStats.fill(&s)
 	if plugin != nil {
 		now := plugin.Status()
 		s.Program, s.Version, s.SHA256, s.PID = now.Program, now.Version, now.SHA256, now.PID
@@ -109,7 +109,7 @@ func (p *program) status() status.Policy {
 	case err != nil && plugin == nil:
 		s.State, s.Error = "failed", err.Error()
 	case err != nil:
-		s.Error = fmt.Sprintf("could not switch to plugin %q, retrying: %v; %q is still running", wanted.Program, err, running.Program)
+		s.Error = fmt.Sprintf("could not switch to plugin %q, retrying: %v; %q is still running", wanted.Plugin, err, running.Plugin)
 	}
 	return s
 }

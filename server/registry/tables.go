@@ -16,7 +16,7 @@ import (
 )
 
 // tableInfo caches one version of a table in the form that policies receive.
-type described struct {
+type tableInfo struct {
 	version object.SchemaVersion
 	table   placement.Table
 	builtin placement.Policy // the configured built-in policy; nil if a plugin places the table
@@ -24,40 +24,40 @@ type described struct {
 }
 
 // tableCapabilities caches a plugin process's response to Configure for one version of a table.
-type accepted struct {
-	version    object.SchemaVersion
-	by         host.ProgramID
-	replace    []int     // columns whose update triggers Replace
-	reads      []int     // sorted indexes of the columns to send; nil means all
-	objectwise bool      // results of Place may be cached
-	rebalances bool      // the plugin implements Rebalance
-	near       []near    // placement groups whose locations the plugin needs
-	failed     time.Time // when Configure failed; zero if it succeeded
+type tableCapabilities struct {
+	version        object.SchemaVersion
+	process        host.ProcessID
+	replaceColumns []int          // columns whose update triggers Replace
+	reads          []int          // sorted indexes of the columns to send; nil means all
+	objectwise     bool           // results of Place may be cached
+	rebalances     bool           // the plugin implements Rebalance
+	near           []relatedGroup // placement groups whose locations the plugin needs
+	failed         time.Time      // when Configure failed; zero if it succeeded
 }
 
 const (
 	// configurePause is the minimum time between two rounds of configureTables.
 	configurePause = 100 * time.Millisecond
 	// configureRetryInterval is the delay before a failed Configure call is retried.
-	configureAgain = 5 * time.Second
+	configureRetryInterval = 5 * time.Second
 )
 
 // Placement validates a policy name and its options for a table, and returns the placement to store in the catalog.
 // It waits up to Config.StartTimeout for a plugin to start.
 func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	if b := r.builtin[policy]; b != nil {
-		return r.ofBuiltin(b.policy, t, options)
+		return r.builtinPlacement(b.policy, t, options)
 	}
-	err := r.ofProgram(ctx, t, policy, options)
+	err := r.validateWithPlugin(ctx, t, policy, options)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	return catalog.Placement{Policy: policy, Options: options, Program: true}, err
+	return catalog.Placement{Policy: policy, Options: options, IsPlugin: true}, err
 }
 
 // builtinPlacement validates a table's options with a built-in policy and determines whether the placement is
 // static.
-func (r *Registry) ofBuiltin(policy placement.Policy, t *catalog.Table, options map[string]string) (catalog.Placement, error) {
+func (r *Registry) builtinPlacement(policy placement.Policy, t *catalog.Table, options map[string]string) (catalog.Placement, error) {
 	pl, table := catalog.Placement{Policy: policy.Name(), Options: options}, r.describeTable(t)
 	configured, err := configure(policy, options, table)
 	if err != nil {
@@ -89,7 +89,7 @@ func (r *Registry) Builtin(policy string) bool { return r.builtin[policy] != nil
 // must be static without any options.
 func (r *Registry) Fallback(t *catalog.Table, policy string) error {
 	if b := r.builtin[policy]; b != nil {
-		if placed, err := r.ofBuiltin(b.policy, t, nil); err == nil && placed.Static {
+		if placed, err := r.builtinPlacement(b.policy, t, nil); err == nil && placed.Static {
 			return nil
 		}
 	}
@@ -98,20 +98,20 @@ func (r *Registry) Fallback(t *catalog.Table, policy string) error {
 }
 
 // validateWithPlugin has the policy's plugin validate a table's options.
-func (r *Registry) ofProgram(ctx context.Context, t *catalog.Table, policy string, options map[string]string) error {
+func (r *Registry) validateWithPlugin(ctx context.Context, t *catalog.Table, policy string, options map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.StartTimeout)
 	defer cancel()
 	defer context.AfterFunc(r.ctx, cancel)()
-	p := r.find(ctx, policy)
+	p := r.lookupPluginWithRefresh(ctx, policy)
 	if p == nil {
-		return r.unknown(policy)
+		return r.unknownPolicyError(policy)
 	}
-	plugin, err := p.ready(ctx)
+	plugin, err := p.awaitReady(ctx)
 	if plugin == nil {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q is not running on this node", policy).
 			WithDetail("%v", err).WithHint("Query ssmr.policies to see which nodes are running it.")
 	}
-	_, err = r.acceptedBy(ctx, plugin, t, options)
+	_, err = r.fetchCapabilities(ctx, plugin, t, options)
 	if wrong := optionError(err); wrong != nil {
 		return wrong
 	}
@@ -128,7 +128,7 @@ func columnsOf(t *catalog.Table, names []string) ([]int, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.Name == name && !c.Dropped })
 		if i < 0 {
-			return nil, fmt.Errorf("policy refers to column %q, which does not exist in the table", host.Clip(name, 100))
+			return nil, fmt.Errorf("policy refers to column %q, which does not exist in the table", host.TruncateText(name, 100))
 		}
 		out = append(out, i)
 	}
@@ -152,18 +152,18 @@ func configure(policy placement.Policy, options map[string]string, t placement.T
 }
 
 // tableInfoFor returns the tableInfo for t, which is built once per table version.
-func (r *Registry) describe(t *catalog.Table) (*described, error) {
+func (r *Registry) tableInfoFor(t *catalog.Table) (*tableInfo, error) {
 	r.mu.RLock()
 	d := r.tables[t.ID]
 	r.mu.RUnlock()
 	if d != nil && d.version == t.Version {
 		return d, nil
 	}
-	d = &described{version: t.Version, table: r.describeTable(t)}
-	if !t.Placement.Program {
+	d = &tableInfo{version: t.Version, table: r.describeTable(t)}
+	if !t.Placement.IsPlugin {
 		b := r.builtin[t.Placement.Policy]
 		if b == nil {
-			return nil, r.unknown(t.Placement.Policy)
+			return nil, r.unknownPolicyError(t.Placement.Policy)
 		}
 		var err error
 		if d.builtin, err = configure(b.policy, t.Placement.Options, d.table); err != nil {
@@ -185,40 +185,40 @@ func (r *Registry) describe(t *catalog.Table) (*described, error) {
 	return d, nil
 }
 
-// ReplaceColumns returns the indexes of the columns whose update may relocate a row. It does not block: until the
+// RelocateColumns returns the indexes of the columns whose update may relocate a row. It does not block: until the
 // plugin has been configured for this version of the table, it returns the columns of the previous version. If a
 // running plugin has not been configured for the table at all, it returns all columns and leaves the decision to
 // Replace.
-func (r *Registry) ReplaceColumns(t *catalog.Table) []int {
-	if !t.Placement.Program {
+func (r *Registry) RelocateColumns(t *catalog.Table) []int {
+	if !t.Placement.IsPlugin {
 		return nil
 	}
 	r.mu.RLock()
-	c, p := r.accepted[t.ID], r.programs[t.Placement.Policy]
+	c, p := r.capabilities[t.ID], r.plugins[t.Placement.Policy]
 	r.mu.RUnlock()
 	if c == nil || c.version != t.Version {
-		r.nudge()
+		r.requestConfigure()
 	}
 	switch {
 	case c != nil:
-		return c.replace
-	case p == nil || !p.runs():
+		return c.replaceColumns
+	case p == nil || !p.hasStarted():
 		return nil
 	}
-	return count(len(t.Columns))
+	return allIndexes(len(t.Columns))
 }
 
 // mayRelocate returns false if the table's plugin is known to watch no columns, so that calling Replace is
 // pointless.
-func (r *Registry) replaces(t *catalog.Table) bool {
-	if !t.Placement.Program {
+func (r *Registry) mayRelocate(t *catalog.Table) bool {
+	if !t.Placement.IsPlugin {
 		return true
 	}
 	r.configureTable(t)
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	c := r.accepted[t.ID]
-	return c == nil || len(c.replace) > 0
+	c := r.capabilities[t.ID]
+	return c == nil || len(c.replaceColumns) > 0
 }
 
 // configureTables runs in the background and calls configureTable for all plugin-placed tables whenever a table or
@@ -226,13 +226,13 @@ func (r *Registry) replaces(t *catalog.Table) bool {
 func (r *Registry) configureTables() {
 	for {
 		select {
-		case <-r.kick:
-		case <-time.After(configureAgain):
+		case <-r.configureSignal:
+		case <-time.After(configureRetryInterval):
 		case <-r.ctx.Done():
 			return
 		}
 		for _, t := range r.deps.Catalog.Catalog().Tables {
-			if t.Placement.Program {
+			if t.Placement.IsPlugin {
 				r.configureTable(t)
 			}
 		}
@@ -246,7 +246,7 @@ func (r *Registry) configureTables() {
 
 // configureTable fetches and caches the plugin's capabilities for a table, unless the cached ones are current.
 func (r *Registry) configureTable(t *catalog.Table) {
-	p := r.program(t.Placement.Policy)
+	p := r.lookupPlugin(t.Placement.Policy)
 	if p == nil {
 		return
 	}
@@ -257,58 +257,58 @@ func (r *Registry) configureTable(t *catalog.Table) {
 		return
 	}
 	r.mu.RLock()
-	known := r.accepted[t.ID]
+	known := r.capabilities[t.ID]
 	r.mu.RUnlock()
-	running := plugin.Running()
-	if running == 0 || known != nil && known.version == t.Version && known.by == running &&
-		(known.failed.IsZero() || time.Since(known.failed) < configureAgain) {
+	running := plugin.CurrentProcess()
+	if running == 0 || known != nil && known.version == t.Version && known.process == running &&
+		(known.failed.IsZero() || time.Since(known.failed) < configureRetryInterval) {
 		return
 	}
-	now, err := r.acceptedBy(r.ctx, plugin, t, t.Placement.Options)
+	now, err := r.fetchCapabilities(r.ctx, plugin, t, t.Placement.Options)
 	if err != nil {
 		if r.ctx.Err() != nil {
 			return
 		}
-		now = &accepted{version: t.Version, by: running, failed: time.Now()}
+		now = &tableCapabilities{version: t.Version, process: running, failed: time.Now()}
 		if known != nil {
-			now.replace = known.replace
+			now.replaceColumns = known.replaceColumns
 		}
 		r.log.Warn("could not configure placement policy for table", "policy", p.name, "table", t.Name, "reason", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.accepted) >= maxTables {
-		clear(r.accepted)
+	if len(r.capabilities) >= maxTables {
+		clear(r.capabilities)
 	}
-	r.accepted[t.ID] = now
+	r.capabilities[t.ID] = now
 }
 
 // fetchCapabilities calls the plugin's Configure method for a table and resolves the column names in the response.
-func (r *Registry) acceptedBy(ctx context.Context, plugin *host.Plugin, t *catalog.Table, options map[string]string) (*accepted, error) {
+func (r *Registry) fetchCapabilities(ctx context.Context, plugin *host.Plugin, t *catalog.Table, options map[string]string) (*tableCapabilities, error) {
 	table := r.describeTable(t)
 	said, err := plugin.Configure(ctx, placement.Options(options), table)
 	if err != nil {
 		return nil, err
 	}
-	out := &accepted{version: t.Version, by: said.By, objectwise: said.Objectwise, rebalances: said.Rebalances}
-	if out.replace, err = columnsOf(t, said.ReplaceColumns); err != nil {
+	out := &tableCapabilities{version: t.Version, process: said.Process, objectwise: said.Objectwise, rebalances: said.Rebalances}
+	if out.replaceColumns, err = columnsOf(t, said.ReplaceColumns); err != nil {
 		return nil, err
 	}
-	if out.near, err = nearOf(r.deps.Catalog.Catalog(), t, said.Near); err != nil {
+	if out.near, err = resolveRelatedGroups(r.deps.Catalog.Catalog(), t, said.Near); err != nil {
 		return nil, err
 	}
-	out.reads, err = said.Reads(&table)
+	out.reads, err = said.ReadColumnIndexes(&table)
 	return out, err
 }
 
 // cachedCapabilities returns the capabilities for this table version and the current plugin process. If they are
 // not cached, it requests them in the background and returns nil.
-func (r *Registry) said(t *catalog.Table, plugin *host.Plugin) *accepted {
+func (r *Registry) cachedCapabilities(t *catalog.Table, plugin *host.Plugin) *tableCapabilities {
 	r.mu.RLock()
-	a := r.accepted[t.ID]
+	a := r.capabilities[t.ID]
 	r.mu.RUnlock()
-	if a == nil || a.version != t.Version || a.by != plugin.Running() {
-		r.nudge()
+	if a == nil || a.version != t.Version || a.process != plugin.CurrentProcess() {
+		r.requestConfigure()
 		return nil
 	}
 	return a
@@ -334,12 +334,12 @@ func (r *Registry) describeTable(t *catalog.Table) placement.Table {
 
 // describeObjects converts the rows of a request to the objects that policies receive. columns lists the column
 // indexes to include, in ascending order, and at lists the row indexes. For both, nil means all.
-func describeObjects(r *execute.PlaceRequest, columns, at []int) []placement.Object {
+func describeObjects(r *execute.PlacementRequest, columns, at []int) []placement.Object {
 	if columns == nil {
-		columns = count(len(r.Table.Columns))
+		columns = allIndexes(len(r.Table.Columns))
 	}
 	if at == nil {
-		at = count(len(r.Rows))
+		at = allIndexes(len(r.Rows))
 	}
 	format, n := &datum.Format{}, 0
 	if len(columns) > 0 {
@@ -364,7 +364,7 @@ func describeObjects(r *execute.PlaceRequest, columns, at []int) []placement.Obj
 }
 
 // allIndexes returns the integers from 0 to n-1.
-func count(n int) []int {
+func allIndexes(n int) []int {
 	out := make([]int, n)
 	for i := range out {
 		out[i] = i

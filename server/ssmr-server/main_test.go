@@ -201,7 +201,7 @@ func TestPortInUse(t *testing.T) {
 
 // TestPluginInit follows the steps of a plugin author: init, build and verify.
 func TestPluginInit(t *testing.T) {
-	hosttest.FetchGraph(t)
+	hosttest.FetchModuleGraph(t)
 	t.Setenv("GOPROXY", "off")
 	dir := filepath.Join(t.TempDir(), "shop")
 	o := call(t, nil, "plugin", "init", dir)

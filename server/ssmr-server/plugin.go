@@ -121,8 +121,8 @@ To record a workload, start the server with --trace-file.`,
 		Example: "ssmr-server plugin simulate --trace n1.trace ./shop-policy --against hash",
 		Args:    oneArgument("the path of a plugin or the name of a built-in policy"),
 	}
-	cfg := simulate.Config{Labels: labelsFlag{}, Candidate: simulate.Choice{Options: optionsFlag{}, TableOptions: optionsFlag{}}}
-	baseline := simulate.Choice{Options: optionsFlag{}, TableOptions: optionsFlag{}}
+	cfg := simulate.Config{Labels: labelsFlag{}, Candidate: simulate.PolicyChoice{Options: optionsFlag{}, TableOptions: optionsFlag{}}}
+	baseline := simulate.PolicyChoice{Options: optionsFlag{}, TableOptions: optionsFlag{}}
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.StringArrayVar(&cfg.Traces, "trace", nil, "trace `file` to replay (required); repeat the flag to merge the traces of several nodes")
@@ -143,7 +143,7 @@ To record a workload, start the server with --trace-file.`,
 		cfg.Candidate.Policy, cfg.Logger = args[0], logger()
 		if baseline.Policy != "" {
 			baseline.PlainText = cfg.Candidate.PlainText
-			cfg.Against = &baseline
+			cfg.Baseline = &baseline
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
 		defer stop()

@@ -68,7 +68,7 @@ func TestApplications(t *testing.T) {
 // run runs a program to its end, which must be a good one, and returns what it says.
 func run(t *testing.T, input, name string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(harness.Bounded(t), name, args...)
+	cmd := exec.CommandContext(harness.StepContext(t), name, args...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -97,12 +97,12 @@ func usePowerDNS(t *testing.T, db database) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := pgx.ConnectConfig(harness.Bounded(t), db.ConnConfig)
+	conn, err := pgx.ConnectConfig(harness.StepContext(t), db.ConnConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = conn.Close(harness.Bounded(t)) }()
-	if _, err := conn.PgConn().Exec(harness.Bounded(t), string(text)).ReadAll(); err != nil {
+	defer func() { _ = conn.Close(harness.StepContext(t)) }()
+	if _, err := conn.PgConn().Exec(harness.StepContext(t), string(text)).ReadAll(); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()

@@ -27,7 +27,7 @@ func useDirectus(t *testing.T, db database) {
 	environment := append(os.Environ(), "DB_CLIENT=pg", "DB_HOST="+db.Host, fmt.Sprint("DB_PORT=", db.Port), "DB_DATABASE="+db.Database, "DB_USER="+db.User,
 		"DB_PASSWORD=none", "HOST="+host, "PORT="+port, "KEY=k", "SECRET=s", "ADMIN_EMAIL="+email, "ADMIN_PASSWORD="+password, "TELEMETRY=false")
 	directus := func(command string) (*exec.Cmd, *bytes.Buffer) {
-		cmd, log := exec.CommandContext(harness.Bounded(t), "directus", command), new(bytes.Buffer)
+		cmd, log := exec.CommandContext(harness.StepContext(t), "directus", command), new(bytes.Buffer)
 		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = t.TempDir(), environment, log, log
 		return cmd, log
 	}
@@ -49,7 +49,7 @@ func useDirectus(t *testing.T, db database) {
 	var token string
 	// ask sends a request, which has to succeed, and returns the answer.
 	ask := func(method, path, body string) (string, error) {
-		r, err := http.NewRequestWithContext(harness.Bounded(t), method, "http://"+address+path, strings.NewReader(body))
+		r, err := http.NewRequestWithContext(harness.StepContext(t), method, "http://"+address+path, strings.NewReader(body))
 		if err != nil {
 			return "", err
 		}

@@ -40,7 +40,7 @@ func (c *comparison) usePgbouncer(pg system) {
 	}
 }
 
-func (c *comparison) head() {
+func (c *comparison) printHeader() {
 	fmt.Printf("%-10s %8s %12s %12s %12s %8s %12s %10s %10s %10s %10s %10s %8s %8s %10s %10s\n", "traffic", "clients", c.systems[0].name+" tps", "pooled tps", "ssmr tps",
 		"ratio", "ratio range", "vs pooled", "its ms", "ssmr ms", "base CPU", "ssmr CPU", "ratio", "retries", "base fail%", "ssmr fail %")
 }
@@ -71,7 +71,7 @@ func (c *comparison) run(sc script) {
 			pooledTPS, toPooled = fmt.Sprintf("%.0f", pooled.tps), fmt.Sprintf("%.2f", ssmr.tps/pooled.tps)
 		}
 		fmt.Printf("%-10s %8d %12.0f %12s %12.0f %8.2f %12s %10s %10.2f %10.2f %10.3f %10.3f %8.2f %8.2f %10.2f %10.2f\n", sc.name, n, pg.tps, pooledTPS, ssmr.tps,
-			ssmr.tps/pg.tps, fmt.Sprintf("%.2f-%.2f", slices.Min(ratios), slices.Max(ratios)), toPooled, pg.latency, ssmr.latency, pg.processor, ssmr.processor, ssmr.processor/max(pg.processor, 0.001), ssmr.retries, pg.failed, ssmr.failed)
+			ssmr.tps/pg.tps, fmt.Sprintf("%.2f-%.2f", slices.Min(ratios), slices.Max(ratios)), toPooled, pg.latency, ssmr.latency, pg.cpuMillis, ssmr.cpuMillis, ssmr.cpuMillis/max(pg.cpuMillis, 0.001), ssmr.retries, pg.failed, ssmr.failed)
 	}
 }
 
@@ -87,7 +87,7 @@ func mean(rounds []result) (m result) {
 		m.latency += share * r.latency
 		m.retries += share * r.retries
 		m.failed += share * r.failed
-		m.processor += share * r.processor
+		m.cpuMillis += share * r.cpuMillis
 	}
 	return m
 }

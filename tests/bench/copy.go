@@ -12,7 +12,7 @@ import (
 )
 
 // copyRows is the number of rows that the COPY benchmark loads and dumps.
-const copied = 1_000_000
+const copyRows = 1_000_000
 
 // runCopy measures COPY FROM into an empty table and COPY TO from that table, with rows of about 100 bytes.
 func runCopy(r *reporter, o options) {
@@ -23,13 +23,13 @@ func runCopy(r *reporter, o options) {
 	prepare(r, systems[1:]) // moves leadership to the client's node, to match PostgreSQL's primary
 	var data bytes.Buffer
 	payload := strings.Repeat("x", 76)
-	for i := range copied {
-		fmt.Fprintf(&data, "%07d\t%07d\t%s\n", i, copied-i, payload)
+	for i := range copyRows {
+		fmt.Fprintf(&data, "%07d\t%07d\t%s\n", i, copyRows-i, payload)
 	}
 	var best [2][len(copySteps)]time.Duration
 	for round := range o.rounds {
 		for i, s := range systems {
-			took, err := copyBoth(s, data.Bytes())
+			took, err := copyInAndOut(s, data.Bytes())
 			if err != nil {
 				r.Fatalf("%s: %v", s.name, err)
 			}
@@ -40,7 +40,7 @@ func runCopy(r *reporter, o options) {
 			}
 		}
 	}
-	fmt.Printf("# COPY of %d rows of about 100 bytes, %d servers each, best of %d\n", copied, o.nodes, o.rounds)
+	fmt.Printf("# COPY of %d rows of about 100 bytes, %d servers each, best of %d\n", copyRows, o.nodes, o.rounds)
 	fmt.Printf("%-9s %12s %12s %8s\n", "", "postgres ms", "ssmr ms", "ratio")
 	for step, name := range copySteps {
 		postgres, ssmr := best[0][step], best[1][step]
@@ -54,7 +54,7 @@ var copySteps = [...]string{"in", "out", "out later"}
 
 // copyInAndOut copies data into a new table. It then copies all rows out twice: immediately, and again once the
 // rows can be read by key.
-func copyBoth(s system, data []byte) (took [len(copySteps)]time.Duration, err error) {
+func copyInAndOut(s system, data []byte) (took [len(copySteps)]time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	conn, err := pgconn.Connect(ctx, s.dsn())
@@ -87,7 +87,7 @@ func copyBoth(s system, data []byte) (took [len(copySteps)]time.Duration, err er
 func copyOut(ctx context.Context, conn *pgconn.PgConn) (time.Duration, error) {
 	begun := time.Now()
 	tag, err := conn.CopyTo(ctx, io.Discard, "COPY bench_copy TO STDOUT")
-	if err == nil && tag.RowsAffected() != copied {
+	if err == nil && tag.RowsAffected() != copyRows {
 		err = fmt.Errorf("COPY TO returned %d rows", tag.RowsAffected())
 	}
 	return time.Since(begun), err

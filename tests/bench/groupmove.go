@@ -28,37 +28,37 @@ const (
 
 // groupMoveBench measures the impact of moving a placement group of several megabytes: how much other clients slow
 // down, and how long writes to the placement group stall.
-type groupMove struct {
+type groupMoveBench struct {
 	r     *reporter
 	o     options
 	nodes []system
 	phase atomic.Int32 // beforeMove, duringMove or afterMove
-	done  [phases]atomic.Int64
+	done  [numPhases]atomic.Int64
 
-	mu     sync.Mutex              // guards the fields below
-	waits  [phases][]time.Duration // latencies of writes to the moving room
-	writes stops                   // stalls of writes to the moving room
-	others stops                   // stalls of other clients; long ones mean that the machine or cluster stalled
-	disk   stops                   // stalls of a reference file that is synced outside the cluster
+	mu             sync.Mutex                 // guards the fields below
+	writeLatencies [numPhases][]time.Duration // latencies of writes to the moving room
+	writes         stallTracker               // stalls of writes to the moving room
+	others         stallTracker               // stalls of other clients; long ones mean that the machine or cluster stalled
+	disk           stallTracker               // stalls of a reference file that is synced outside the cluster
 }
 
 // stallTracker records stalls, which are periods in which no request completed.
-type stops struct {
+type stallTracker struct {
 	last    time.Time
-	longest [phases]time.Duration
-	long    []stop // stalls of at least minRecordedStall
+	longest [numPhases]time.Duration
+	long    []stall // stalls of at least minRecordedStall
 }
 
-type stop struct{ from, to time.Time }
+type stall struct{ from, to time.Time }
 
-func (s stop) length() time.Duration { return s.to.Sub(s.from) }
+func (s stall) length() time.Duration { return s.to.Sub(s.from) }
 
 // A stall is recorded if it lasts at least minRecordedStall, and printed individually if it lasts at least
 // minPrintedStall.
-const longStop, toldStop = 5 * time.Millisecond, 70 * time.Millisecond
+const minRecordedStall, minPrintedStall = 5 * time.Millisecond, 70 * time.Millisecond
 
 // longestOverlap returns the longest overlap between a recorded stall and other.
-func (s *stops) within(other stop) (longest time.Duration) {
+func (s *stallTracker) longestOverlap(other stall) (longest time.Duration) {
 	for _, p := range s.long {
 		longest = max(longest, min(p.length(), other.length(), p.to.Sub(other.from), other.to.Sub(p.from)))
 	}
@@ -66,7 +66,7 @@ func (s *stops) within(other stop) (longest time.Duration) {
 }
 
 // longestNear returns the length of the longest stall that comes within one second of at.
-func (s *stops) around(at time.Time) (longest time.Duration) {
+func (s *stallTracker) longestNear(at time.Time) (longest time.Duration) {
 	for _, p := range s.long {
 		if p.to.After(at.Add(-time.Second)) && p.from.Before(at.Add(time.Second)) {
 			longest = max(longest, p.length())
@@ -75,25 +75,25 @@ func (s *stops) around(at time.Time) (longest time.Duration) {
 	return longest
 }
 
-func (s *stops) answered(phase int32, at time.Time) {
+func (s *stallTracker) recordResponse(phase int32, at time.Time) {
 	if at.After(s.last) {
 		s.longest[phase] = max(s.longest[phase], at.Sub(s.last))
-		if at.Sub(s.last) >= longStop {
-			s.long = append(s.long, stop{s.last, at})
+		if at.Sub(s.last) >= minRecordedStall {
+			s.long = append(s.long, stall{s.last, at})
 		}
 		s.last = at
 	}
 }
 
 const (
-	still = iota
-	moving
-	stillAgain
-	phases
+	beforeMove = iota
+	duringMove
+	afterMove
+	numPhases
 )
 
 func runGroupMove(r *reporter, o options) {
-	m := &groupMove{r: r, o: o}
+	m := &groupMoveBench{r: r, o: o}
 	for _, n := range harness.Start(r, o.nodes, o.serverFlags()...).Nodes {
 		m.nodes = append(m.nodes, system{name: "ssmr", host: n.SQL, user: "test", database: "test"})
 	}
@@ -109,7 +109,7 @@ func runGroupMove(r *reporter, o options) {
 	}
 }
 
-func (m *groupMove) connect(ctx context.Context, node int) *pgx.Conn {
+func (m *groupMoveBench) connect(ctx context.Context, node int) *pgx.Conn {
 	conn, err := pgx.Connect(ctx, m.nodes[node%len(m.nodes)].dsn())
 	if err != nil {
 		m.r.Fatal(err)
@@ -117,7 +117,7 @@ func (m *groupMove) connect(ctx context.Context, node int) *pgx.Conn {
 	return conn
 }
 
-func (m *groupMove) load(ctx context.Context, conn *pgx.Conn) {
+func (m *groupMoveBench) load(ctx context.Context, conn *pgx.Conn) {
 	m.exec(ctx, conn, "CREATE TABLE chat (room integer, id bigserial, body text NOT NULL, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	m.exec(ctx, conn, fmt.Sprintf("INSERT INTO chat (room, body) SELECT g, 'x' FROM generate_series(1, %d) g, generate_series(1, 20)", otherRooms))
 	m.r.Logf("loading a placement group of %d MB", m.o.size)
@@ -126,14 +126,14 @@ func (m *groupMove) load(ctx context.Context, conn *pgx.Conn) {
 	}
 }
 
-func (m *groupMove) exec(ctx context.Context, conn *pgx.Conn, sql string) {
+func (m *groupMoveBench) exec(ctx context.Context, conn *pgx.Conn, sql string) {
 	if _, err := conn.Exec(ctx, sql); err != nil {
 		m.r.Fatalf("%.80s: %v", sql, err)
 	}
 }
 
 // round moves the placement group once and prints one line of results.
-func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
+func (m *groupMoveBench) round(ctx context.Context, conn *pgx.Conn) {
 	var from, to int
 	err := conn.QueryRow(ctx, "SELECT _partition FROM chat WHERE room = 0 LIMIT 1").Scan(&from)
 	if err == nil { // prefer a destination in another Raft group
@@ -143,19 +143,19 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	if err != nil {
 		m.r.Fatal(err)
 	}
-	m.phase.Store(still)
+	m.phase.Store(beforeMove)
 	clients, end := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for i := range otherClients {
-		running.Go(func() { m.other(clients, i) })
+		running.Go(func() { m.runOtherClient(clients, i) })
 	}
 	for i := range groupWriters {
-		running.Go(func() { m.write(clients, i) })
+		running.Go(func() { m.runGroupWriter(clients, i) })
 	}
 	running.Go(func() { m.syncFile(clients) })
 	time.Sleep(pauseBeforeRun) // let caches fill and leadership follow the clients
-	m.forget()
-	var took [phases]time.Duration
+	m.resetStats()
+	var took [numPhases]time.Duration
 	began := time.Now()
 	lap := func(phase int) {
 		took[phase] = time.Since(began)
@@ -163,36 +163,36 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 		m.phase.Store(int32(phase + 1))
 	}
 	time.Sleep(m.o.time)
-	lap(still)
+	lap(beforeMove)
 	m.exec(ctx, conn, fmt.Sprintf("MOVE GROUP chat WHERE room = 0 TO PARTITION %d", to))
 	arrived := time.Now()
 	switched := arrived.Sub(began).Seconds()
 	m.awaitDiscard(ctx, conn)
-	lap(moving)
+	lap(duringMove)
 	time.Sleep(m.o.time)
-	took[stillAgain] = time.Since(began)
+	took[afterMove] = time.Since(began)
 	end()
 	running.Wait()
 	rate := func(phase int) float64 { return float64(m.done[phase].Load()) / took[phase].Seconds() }
-	for i := range m.waits {
-		slices.Sort(m.waits[i])
+	for i := range m.writeLatencies {
+		slices.Sort(m.writeLatencies[i])
 	}
-	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f %10.1f %14.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[moving].Seconds()-switched,
-		rate(moving), 2*rate(moving)/(rate(still)+rate(stillAgain)),
-		quantile(m.waits[moving], 0.99), max(quantile(m.waits[still], 0.99), quantile(m.waits[stillAgain], 0.99)),
-		milliseconds(m.writes.longest[moving]), milliseconds(max(m.writes.longest[still], m.writes.longest[stillAgain])),
-		milliseconds(m.others.longest[moving]), milliseconds(m.disk.longest[moving]), milliseconds(m.writes.around(arrived)))
+	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f %10.1f %14.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[duringMove].Seconds()-switched,
+		rate(duringMove), 2*rate(duringMove)/(rate(beforeMove)+rate(afterMove)),
+		quantile(m.writeLatencies[duringMove], 0.99), max(quantile(m.writeLatencies[beforeMove], 0.99), quantile(m.writeLatencies[afterMove], 0.99)),
+		milliseconds(m.writes.longest[duringMove]), milliseconds(max(m.writes.longest[beforeMove], m.writes.longest[afterMove])),
+		milliseconds(m.others.longest[duringMove]), milliseconds(m.disk.longest[duringMove]), milliseconds(m.writes.longestNear(arrived)))
 	for _, s := range m.writes.long {
-		if s.length() >= toldStop {
+		if s.length() >= minPrintedStall {
 			fmt.Printf("# writes stalled for %.0f ms, %.1f s from the switchover; syncs of the reference file also stalled for %.0f ms of that time\n",
-				milliseconds(s.length()), s.from.Sub(arrived).Seconds(), milliseconds(m.disk.within(s)))
+				milliseconds(s.length()), s.from.Sub(arrived).Seconds(), milliseconds(m.disk.longestOverlap(s)))
 		}
 	}
 }
 
 // awaitDiscard waits until the source partition has removed its copy of the rows, which counts toward the cost of
 // the move.
-func (m *groupMove) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
+func (m *groupMoveBench) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
 	for discarding := true; discarding; time.Sleep(100 * time.Millisecond) {
 		if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM ssmr.moves WHERE state = 'discarding')").Scan(&discarding); err != nil {
 			m.r.Fatal(err)
@@ -201,14 +201,14 @@ func (m *groupMove) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
 }
 
 // resetStats discards the statistics collected so far and starts the measurement.
-func (m *groupMove) forget() {
+func (m *groupMoveBench) resetStats() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i := range phases {
+	for i := range numPhases {
 		m.done[i].Store(0)
-		m.waits[i] = nil
+		m.writeLatencies[i] = nil
 	}
-	m.writes = stops{last: time.Now()}
+	m.writes = stallTracker{last: time.Now()}
 	m.others, m.disk = m.writes, m.writes
 }
 
@@ -223,7 +223,7 @@ func quantile(sorted []time.Duration, q float64) float64 {
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // runOtherClient reads the latest messages of rooms that do not move, and posts to those rooms.
-func (m *groupMove) other(ctx context.Context, client int) {
+func (m *groupMoveBench) runOtherClient(ctx context.Context, client int) {
 	conn := m.connect(ctx, client)
 	defer conn.Close(context.Background())
 	random := rand.New(rand.NewPCG(1, uint64(client)))
@@ -234,17 +234,17 @@ func (m *groupMove) other(ctx context.Context, client int) {
 			rows.Close()
 			_, err = conn.Exec(ctx, "INSERT INTO chat (room, body) VALUES ($1, 'y')", room)
 		}
-		m.failed(ctx, err)
+		m.failOnError(ctx, err)
 		phase := m.phase.Load()
 		m.done[phase].Add(1)
 		m.mu.Lock()
-		m.others.answered(phase, time.Now())
+		m.others.recordResponse(phase, time.Now())
 		m.mu.Unlock()
 	}
 }
 
 // runGroupWriter inserts and updates messages in the moving room.
-func (m *groupMove) write(ctx context.Context, client int) {
+func (m *groupMoveBench) runGroupWriter(ctx context.Context, client int) {
 	conn := m.connect(ctx, client)
 	defer conn.Close(context.Background())
 	random := rand.New(rand.NewPCG(2, uint64(client)))
@@ -256,11 +256,11 @@ func (m *groupMove) write(ctx context.Context, client int) {
 		if err == nil {
 			_, err = conn.Exec(ctx, "UPDATE chat SET body = body || 'z' WHERE room = 0 AND id = $1", random.Int64N(id))
 		}
-		m.failed(ctx, err)
+		m.failOnError(ctx, err)
 		updated := time.Now()
 		if err == nil {
-			m.answered(phase, inserted, inserted.Sub(began))
-			m.answered(phase, updated, updated.Sub(inserted))
+			m.recordWrite(phase, inserted, inserted.Sub(began))
+			m.recordWrite(phase, updated, updated.Sub(inserted))
 		}
 		time.Sleep(2 * time.Millisecond)
 	}
@@ -268,28 +268,28 @@ func (m *groupMove) write(ctx context.Context, client int) {
 
 // syncFile repeatedly syncs a reference file to detect stalls of the disk. No write can be acknowledged during such
 // a stall.
-func (m *groupMove) syncFile(ctx context.Context) {
+func (m *groupMoveBench) syncFile(ctx context.Context) {
 	f, err := os.OpenFile(filepath.Join(m.r.TempDir(), "synced"), os.O_CREATE|os.O_WRONLY|syscall.O_DSYNC, 0o644)
-	m.failed(ctx, err)
+	m.failOnError(ctx, err)
 	defer f.Close()
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		_, err := f.WriteAt([]byte{1}, 0)
-		m.failed(ctx, err)
+		m.failOnError(ctx, err)
 		m.mu.Lock()
-		m.disk.answered(m.phase.Load(), time.Now())
+		m.disk.recordResponse(m.phase.Load(), time.Now())
 		m.mu.Unlock()
 	}
 }
 
 // recordWrite records the completion time and latency of a write to the moving room.
-func (m *groupMove) answered(phase int32, at time.Time, took time.Duration) {
+func (m *groupMoveBench) recordWrite(phase int32, at time.Time, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.waits[phase] = append(m.waits[phase], took)
-	m.writes.answered(phase, at)
+	m.writeLatencies[phase] = append(m.writeLatencies[phase], took)
+	m.writes.recordResponse(phase, at)
 }
 
-func (m *groupMove) failed(ctx context.Context, err error) {
+func (m *groupMoveBench) failOnError(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		m.r.Fatal(err)
 	}

@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	indexTraffic = "indexes"
-	indexBuilds  = "indexbuilds"
-	builtRows    = 1_000_000
+	indexTraffic   = "indexes"
+	indexBuilds    = "indexbuilds"
+	indexBuildRows = 1_000_000
 )
 
 // indexes prints the overhead of one local index on inserts and on updates of a column that is not indexed.
-func (p *placements) indexes() {
+func (p *placementBench) indexes() {
 	tables := []string{"without_index", "with_index"}
 	for _, t := range tables {
 		p.exec("CREATE TABLE " + t + " (id bigserial PRIMARY KEY, k int NOT NULL, n int NOT NULL, payload text NOT NULL)")
@@ -34,7 +34,7 @@ func (p *placements) indexes() {
 		}
 		for _, t := range tables {
 			if n == 0 { // warm up: move leadership and fill the caches
-				_, _ = run(t, 16, comeTime) // an error would recur below
+				_, _ = run(t, 16, leaderMigrationTime) // an error would recur below
 			}
 		}
 		for _, clients := range p.options.clients {
@@ -49,13 +49,13 @@ func (p *placements) indexes() {
 func runIndexBuilds(r *reporter, o options) {
 	s := startCluster(r, o, "", "--limits-memory", "512MiB")
 	exec := func(sql string) {
-		if err := onceConnected(s, func(ctx context.Context, conn *pgx.Conn) error { _, err := conn.Exec(ctx, sql); return err }); err != nil {
+		if err := withConnection(s, func(ctx context.Context, conn *pgx.Conn) error { _, err := conn.Exec(ctx, sql); return err }); err != nil {
 			r.Fatalf("%s: %v", sql, err)
 		}
 	}
 	exec("CREATE TABLE built (id bigint PRIMARY KEY, k bigint NOT NULL, n int NOT NULL, payload text NOT NULL)")
-	exec(fmt.Sprintf("INSERT INTO built SELECT g, g::bigint * 7919 %% %d, 0, repeat('x', 80) FROM generate_series(1, %[1]d) g", builtRows))
-	traffic := script{name: "built", text: fmt.Sprintf("\\set id random(1, %d)\nSELECT payload FROM built WHERE id = :id;\nUPDATE built SET n = n + 1 WHERE id = :id;\n", builtRows)}
+	exec(fmt.Sprintf("INSERT INTO built SELECT g, g::bigint * 7919 %% %d, 0, repeat('x', 80) FROM generate_series(1, %[1]d) g", indexBuildRows))
+	traffic := script{name: "built", text: fmt.Sprintf("\\set id random(1, %d)\nSELECT payload FROM built WHERE id = :id;\nUPDATE built SET n = n + 1 WHERE id = :id;\n", indexBuildRows)}
 	tps := func(length time.Duration) float64 {
 		got, err := pgbench(r, s, traffic, 16, length)
 		if err != nil {
@@ -64,7 +64,7 @@ func runIndexBuilds(r *reporter, o options) {
 		return got.tps
 	}
 	tps(warmUp)
-	fmt.Printf("\n# an index on %d rows, while 16 clients read and update them; %d nodes of 512 MiB\n", builtRows, o.nodes)
+	fmt.Printf("\n# an index on %d rows, while 16 clients read and update them; %d nodes of 512 MiB\n", indexBuildRows, o.nodes)
 	fmt.Printf("%-20s %10s %12s %12s %8s\n", "", "seconds", "tps before", "meanwhile", "ratio")
 	for _, create := range []string{"CREATE INDEX", "CREATE UNIQUE INDEX"} {
 		before, took, began := tps(o.time), make(chan time.Duration, 1), time.Now()

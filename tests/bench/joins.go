@@ -20,7 +20,7 @@ var joinPlacements = []struct{ suffix, with string }{
 }
 
 // joins prints the speedup from colocating the joined tables.
-func (p *placements) joins() {
+func (p *placementBench) joins() {
 	names := make([]string, len(joinPlacements))
 	for i, placement := range joinPlacements {
 		names[i] = placement.suffix
@@ -55,7 +55,7 @@ func joinOf(suffix string) string {
 	return fmt.Sprintf("orders_%s o JOIN line_%[1]s l ON l.tenant = o.tenant AND l.orders = o.id", suffix)
 }
 
-func (p *placements) compareJoins(names []string, query string, clients int) []result {
+func (p *placementBench) compareJoins(names []string, query string, clients int) []result {
 	return p.compare(names, func(i int) (result, error) {
 		text := fmt.Sprintf("\\set t random(1, %d)\n\\set o random(1, %d)\n"+query+";\n", joinTenants, ordersPerTenant, joinOf(names[i]))
 		return pgbench(p.reporter, p.system, script{name: "join_" + names[i], text: text}, clients, p.options.time)
@@ -63,7 +63,7 @@ func (p *placements) compareJoins(names []string, query string, clients int) []r
 }
 
 // repeat runs a query in a loop for the measurement time, and at least three times.
-func (p *placements) repeat(sql string) (result, error) {
+func (p *placementBench) repeat(sql string) (result, error) {
 	start, count := time.Now(), 0
 	for time.Since(start) < p.options.time || count < 3 {
 		if _, err := p.conn.Exec(context.Background(), sql); err != nil {

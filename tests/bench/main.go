@@ -59,7 +59,7 @@ type options struct {
 
 func main() {
 	if startedAsPolicy() {
-		placement.Serve(home{})
+		placement.Serve(homePolicy{})
 		return
 	}
 	var clients, only string
@@ -119,7 +119,7 @@ func main() {
 		run(r, o)
 	}
 	if slices.Contains(o.only, "tls") {
-		runEncrypted(r, o)
+		runTLS(r, o)
 	}
 	if wantsPlacements(o.only) {
 		runPlacements(r, o)
@@ -160,7 +160,7 @@ func run(r *reporter, o options) {
 	fmt.Printf("# %d servers each, %d rows of 100 bytes, %d CPUs, %s statements, %s per measurement, mean of %d\n",
 		o.nodes, rows, runtime.NumCPU(), o.protocol, o.time, o.rounds)
 	if !slices.Equal(o.only, []string{"tpcc"}) {
-		c.head()
+		c.printHeader()
 	}
 	for _, sc := range all {
 		if slices.Contains(o.only, sc.name) {
@@ -187,7 +187,7 @@ func needsTables(name string) bool {
 func startPostgres(r *reporter, o options) system {
 	host := harness.StartPostgres(r, o.nodes)
 	s := system{name: "postgres", host: host, user: "postgres", database: "postgres", protocol: o.protocol}
-	if err := onceConnected(s, func(ctx context.Context, conn *pgx.Conn) error {
+	if err := withConnection(s, func(ctx context.Context, conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, "ALTER ROLE ALL SET default_transaction_isolation = '"+o.isolation+"'")
 		return err
 	}); err != nil {
@@ -213,7 +213,7 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 	name := "ssmr"
 	for _, n := range cluster.Nodes {
 		if program != "" {
-			n.Use(program)
+			n.UseBinary(program)
 			name = "other"
 		}
 		n.Start()

@@ -28,26 +28,26 @@ const (
 
 // wantsPlacements reports whether any selected workload compares placement policies.
 func wantsPlacements(only []string) bool {
-	return slices.ContainsFunc(only, isPlacements)
+	return slices.ContainsFunc(only, isPlacementWorkload)
 }
 
 func wantsPostgres(only []string) bool {
-	return slices.ContainsFunc(only, func(name string) bool { return !isPlacements(name) && name != "tls" && name != groupMoves })
+	return slices.ContainsFunc(only, func(name string) bool { return !isPlacementWorkload(name) && name != "tls" && name != groupMoves })
 }
 
-func isPlacements(name string) bool {
+func isPlacementWorkload(name string) bool {
 	return name == policyInserts || name == tenantTraffic || name == tenantsNear || name == roomTraffic || name == joinTraffic || name == indexTraffic
 }
 
 // homePolicy is the simplest possible placement policy. The bench binary serves it when a server starts the binary
 // as a plugin.
-type home struct{}
+type homePolicy struct{}
 
-func (home) Name() string    { return "home" }
-func (home) Version() string { return "1" }
+func (homePolicy) Name() string    { return "home" }
+func (homePolicy) Version() string { return "1" }
 
 // Place places each object in its home partition.
-func (home) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
+func (homePolicy) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range placed {
 		placed[i] = placement.Placement{Partition: b.Objects[i].Home, Reason: "its home"}
@@ -99,7 +99,7 @@ func runPlacements(r *reporter, o options) {
 		r.Fatal(err)
 	}
 	defer conn.Close(context.Background())
-	p := &placements{reporter: r, options: o, system: s, nodes: nodes, conn: conn, cluster: cluster}
+	p := &placementBench{reporter: r, options: o, system: s, nodes: nodes, conn: conn, cluster: cluster}
 	for _, name := range []string{"home", "geo", "tenant", "rooms"} {
 		p.exec(fmt.Sprintf("CREATE PLACEMENT POLICY %s FROM '%s-policy'", name, name))
 	}
@@ -124,7 +124,7 @@ func runPlacements(r *reporter, o options) {
 }
 
 // placementBench holds the cluster and options for the workloads that compare placement policies.
-type placements struct {
+type placementBench struct {
 	*reporter
 	options options
 	system  system // the node that clients connect to
@@ -134,21 +134,21 @@ type placements struct {
 }
 
 // processorTime returns the total CPU time that all nodes have used.
-func (p *placements) processorTime() (sum time.Duration) {
+func (p *placementBench) processorTime() (sum time.Duration) {
 	for _, n := range p.cluster.Nodes {
 		sum += n.ProcessorTime()
 	}
 	return sum
 }
 
-func (p *placements) exec(sql string) {
+func (p *placementBench) exec(sql string) {
 	if _, err := p.conn.Exec(context.Background(), sql); err != nil {
 		p.Fatalf("%s: %v", sql, err)
 	}
 }
 
 // partitions returns the ids of all partitions.
-func (p *placements) partitions() []int {
+func (p *placementBench) partitions() []int {
 	rows, err := p.conn.Query(context.Background(), "SELECT partition FROM ssmr.partitions ORDER BY partition")
 	if err != nil {
 		p.Fatal(err)
@@ -166,7 +166,7 @@ const pauseBeforeRun = 2 * time.Second
 
 // compare measures the tables alternately and returns the mean result for each. Every round starts with a different
 // table. compare calls around before each measurement, and the function that around returns after it.
-func (p *placements) compare(tables []string, measure func(at int) (result, error), around func(at int) (after func())) []result {
+func (p *placementBench) compare(tables []string, measure func(at int) (result, error), around func(at int) (after func())) []result {
 	rounds := make([][]result, len(tables))
 	for round := range p.options.rounds {
 		for n := range tables {

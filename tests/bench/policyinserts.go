@@ -22,7 +22,7 @@ var insertPlacements = []struct {
 }
 
 // inserts prints the insert performance of each placement policy relative to hash placement.
-func (p *placements) inserts() {
+func (p *placementBench) inserts() {
 	for i, id := range p.partitions() {
 		p.exec(fmt.Sprintf("ALTER PARTITION %d SET (labels = 'region=%s')", id, []string{"eu", "na"}[i%2]))
 	}
@@ -39,12 +39,12 @@ func (p *placements) inserts() {
 	fmt.Printf("%8s %8s %-14s %10s %8s %10s %10s %12s %10s\n", "rows", "clients", "table", "tps", "vs hash", "ms", "extra ms", "policy ms", "calls")
 	for _, rows := range []int{1, 100} {
 		for _, n := range p.options.clients {
-			asked := make([]calls, len(tables))
+			asked := make([]policyCallStats, len(tables))
 			means := p.compare(tables, func(i int) (result, error) {
 				return pgbench(p.reporter, p.system, insertScript(tables[i], rows, insertPlacements[i].tenant), n, p.options.time)
 			}, func(i int) func() {
-				before := p.calls(insertPlacements[i].policy)
-				return func() { asked[i] = asked[i].plus(p.calls(insertPlacements[i].policy).minus(before)) }
+				before := p.policyCalls(insertPlacements[i].policy)
+				return func() { asked[i] = asked[i].plus(p.policyCalls(insertPlacements[i].policy).minus(before)) }
 			})
 			for i, b := range means {
 				fmt.Printf("%8d %8d %-14s %10.0f %8.2f %10.2f %10.2f %12.3f %10d\n", rows, n, tables[i],
@@ -87,23 +87,27 @@ func insertScript(table string, rows int, tenant bool) script {
 }
 
 // policyCallStats counts the calls to a placement policy and their total duration.
-type calls struct {
+type policyCallStats struct {
 	n     int64
 	spent float64 // milliseconds
 }
 
-func (c calls) minus(d calls) calls { return calls{c.n - d.n, c.spent - d.spent} }
-func (c calls) plus(d calls) calls  { return calls{c.n + d.n, c.spent + d.spent} }
+func (c policyCallStats) minus(d policyCallStats) policyCallStats {
+	return policyCallStats{c.n - d.n, c.spent - d.spent}
+}
+func (c policyCallStats) plus(d policyCallStats) policyCallStats {
+	return policyCallStats{c.n + d.n, c.spent + d.spent}
+}
 
-func (c calls) mean() float64 { return c.spent / float64(max(c.n, 1)) }
+func (c policyCallStats) mean() float64 { return c.spent / float64(max(c.n, 1)) }
 
 // policyCalls returns the call statistics of a placement policy, summed over all nodes. It returns zero if the name
 // is empty.
-func (p *placements) calls(policy string) calls {
+func (p *placementBench) policyCalls(policy string) policyCallStats {
 	if policy == "" {
-		return calls{}
+		return policyCallStats{}
 	}
-	var c calls
+	var c policyCallStats
 	err := p.conn.QueryRow(context.Background(),
 		"SELECT sum(calls), sum(calls * mean_latency) FROM ssmr.policies WHERE name = $1", policy).Scan(&c.n, &c.spent)
 	if err != nil {

@@ -25,7 +25,7 @@ var roomPlacements = []struct{ table, with string }{
 }
 
 // rooms prints the performance of the chat workload under each placement.
-func (p *placements) rooms() {
+func (p *placementBench) rooms() {
 	var tables []string
 	var directory []int64
 	for _, r := range roomPlacements {
@@ -46,11 +46,11 @@ func (p *placements) rooms() {
 	}
 	for _, clients := range []struct {
 		where string
-		sites func() []site
+		sites func() []clientSite
 	}{ // the order matters: once leadership is on one node, it stays there
 		{"clients spread over all nodes, as with a connection pool", p.everyNode},
 		{"the clients of each room at the node that leads it", p.nearRooms},
-		{"all clients at one node, which then leads all partitions", func() []site { return []site{{p.system, allRooms()}} }},
+		{"all clients at one node, which then leads all partitions", func() []clientSite { return []clientSite{{p.system, allRooms()}} }},
 	} {
 		fmt.Printf("\n# read the latest %d messages of a room and post one; %d rooms (Zipf), %s; %d Raft groups, one cluster of %d nodes, %s per measurement, mean of %d\n",
 			lastMessages, roomCount, clients.where, p.options.groups, p.options.nodes, p.options.time, p.options.rounds)
@@ -64,32 +64,32 @@ func (p *placements) rooms() {
 
 // roomsAt prints one line per table. A warm-up run first lets the nodes cache the locations of the placement groups
 // that their clients use.
-func (p *placements) roomsAt(sites []site, clients int, tables []string, directory []int64) {
+func (p *placementBench) roomsAt(sites []clientSite, clients int, tables []string, directory []int64) {
 	for _, table := range tables {
-		if _, err := p.atOnce(sites, clients, func(rooms []int) script { return roomScript(table, rooms) }, comeTime); err != nil {
+		if _, err := p.runAtSites(sites, clients, func(rooms []int) script { return roomScript(table, rooms) }, leaderMigrationTime); err != nil {
 			p.Fatalf("%s: %v", table, err)
 		}
 	}
-	touched, used, done := make([]touched, len(tables)), make([]time.Duration, len(tables)), make([]float64, len(tables))
+	touched, used, done := make([]partitionTouchCounts, len(tables)), make([]time.Duration, len(tables)), make([]float64, len(tables))
 	means := p.compare(tables, func(i int) (result, error) {
-		got, err := p.atOnce(sites, clients, func(rooms []int) script { return roomScript(tables[i], rooms) }, p.options.time)
+		got, err := p.runAtSites(sites, clients, func(rooms []int) script { return roomScript(tables[i], rooms) }, p.options.time)
 		done[i] += got.tps * p.options.time.Seconds()
 		return got, err
 	}, func(i int) func() {
-		before, began := p.touched(), p.processorTime()
+		before, began := p.touchCounts(), p.processorTime()
 		return func() {
 			used[i] += p.processorTime() - began
-			touched[i] = touched[i].plus(p.touched().minus(before))
+			touched[i] = touched[i].plus(p.touchCounts().minus(before))
 		}
 	})
 	for i, b := range means {
 		fmt.Printf("%8d %-14s %10.0f %8.2f %10.2f %14.2f %14.1f %14.1f %18d\n", clients, tables[i], b.tps, b.tps/means[0].tps, b.latency,
-			milliseconds(used[i])/max(done[i], 1), p.readsOfOne(tables[i]), touched[i].share(), directory[i])
+			milliseconds(used[i])/max(done[i], 1), p.singlePartitionReadPercent(tables[i]), touched[i].singlePartitionPercent(), directory[i])
 	}
 }
 
 // execAt executes a statement on a new connection to the node.
-func (p *placements) execAt(node system, sql string) {
+func (p *placementBench) execAt(node system, sql string) {
 	conn, err := pgx.Connect(context.Background(), node.dsn())
 	if err == nil {
 		defer conn.Close(context.Background())
@@ -101,7 +101,7 @@ func (p *placements) execAt(node system, sql string) {
 }
 
 // leaders returns the names of the nodes that lead the partitions, in partition order.
-func (p *placements) leaders() (list string) {
+func (p *placementBench) leaders() (list string) {
 	if err := p.conn.QueryRow(context.Background(), "SELECT coalesce(string_agg(leader, ' ' ORDER BY partition), '') FROM ssmr.partitions").Scan(&list); err != nil {
 		p.Fatal(err)
 	}
@@ -109,9 +109,9 @@ func (p *placements) leaders() (list string) {
 }
 
 // everyNode returns a client layout in which every node serves all rooms.
-func (p *placements) everyNode() (sites []site) {
+func (p *placementBench) everyNode() (sites []clientSite) {
 	for _, s := range p.nodes {
-		sites = append(sites, site{s, allRooms()})
+		sites = append(sites, clientSite{s, allRooms()})
 	}
 	return sites
 }
@@ -126,7 +126,7 @@ func allRooms() []int {
 
 // nearRooms returns a client layout in which one node serves all rooms of a partition. The partition's leadership
 // then moves to that node.
-func (p *placements) nearRooms() (sites []site) {
+func (p *placementBench) nearRooms() (sites []clientSite) {
 	for i, partition := range p.partitions() {
 		var rooms []int
 		err := p.conn.QueryRow(context.Background(), "SELECT array_agg(DISTINCT room ORDER BY room) FROM room_group WHERE _partition = $1", partition).Scan(&rooms)
@@ -134,7 +134,7 @@ func (p *placements) nearRooms() (sites []site) {
 			p.Fatal(err)
 		}
 		if len(rooms) > 0 {
-			sites = append(sites, site{p.nodes[i%len(p.nodes)], rooms})
+			sites = append(sites, clientSite{p.nodes[i%len(p.nodes)], rooms})
 		}
 	}
 	return sites
@@ -149,7 +149,7 @@ func roomScript(table string, rooms []int) script {
 
 // singlePartitionReadPercent returns the percentage of rooms whose latest messages are read from a single
 // partition.
-func (p *placements) readsOfOne(table string) float64 {
+func (p *placementBench) singlePartitionReadPercent(table string) float64 {
 	const tried = 200
 	one := 0
 	for room := 1; room <= tried; room++ {
@@ -171,7 +171,7 @@ func (p *placements) readsOfOne(table string) float64 {
 }
 
 // directoryBytes returns the size of the oracle's state.
-func (p *placements) directoryBytes() (n int64) {
+func (p *placementBench) directoryBytes() (n int64) {
 	if err := p.conn.QueryRow(context.Background(), "SELECT bytes FROM ssmr.replicas WHERE partition = 0 AND leads").Scan(&n); err != nil {
 		p.Fatal(err)
 	}

@@ -11,14 +11,14 @@ import (
 )
 
 // scanRows is the number of rows that each scan reads.
-const scanned = 500_000
+const scanRows = 500_000
 
 const scanColumns = "(id bigint PRIMARY KEY, g int NOT NULL, n int NOT NULL, amount numeric(12,2), name text NOT NULL, payload text NOT NULL)"
 
 var scanTable = []string{
 	"CREATE TABLE bench_scan " + scanColumns,
 	fmt.Sprintf(`INSERT INTO bench_scan SELECT i, i %% 100, i::bigint * 7919 %% 1000003, i %% 10000 / 100.0, 'name ' || i::bigint * 31 %% 500009, repeat('x', 60)
-		FROM generate_series(1, %d) i`, scanned),
+		FROM generate_series(1, %d) i`, scanRows),
 	"ANALYZE bench_scan",
 }
 
@@ -58,19 +58,19 @@ func runScans(r *reporter, o options) {
 		}
 		defer conns[i].Close(context.Background())
 		for _, sql := range scanTable {
-			if _, err := timed(conns[i], sql); err != nil {
+			if _, err := timeQuery(conns[i], sql); err != nil {
 				r.Fatalf("%s: %s: %v", s.name, sql, err)
 			}
 		}
 	}
-	fmt.Printf("# scans of %d rows, one server each, best of %d; a ratio above 1 means that ssmr is faster or uses less CPU\n", scanned, o.rounds)
+	fmt.Printf("# scans of %d rows, one server each, best of %d; a ratio above 1 means that ssmr is faster or uses less CPU\n", scanRows, o.rounds)
 	fmt.Printf("%-9s %12s %12s %8s %12s %12s %8s\n", "", "postgres ms", "ssmr ms", "ratio", "postgres CPU", "ssmr CPU ms", "ratio")
 	for _, scan := range scans {
 		var took, used [2]time.Duration
 		for round := range o.rounds + 1 {
 			for i, s := range systems {
 				run := func(sql string) time.Duration {
-					t, err := timed(conns[i], sql)
+					t, err := timeQuery(conns[i], sql)
 					if err != nil {
 						r.Fatalf("%s: %s: %v", s.name, sql, err)
 					}

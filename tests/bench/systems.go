@@ -34,7 +34,7 @@ type result struct {
 	retries float64 // mean serialization failures per transaction
 	failed  float64 // percentage of failed transactions, if retries are off
 	// cpuMillis is the servers' CPU time per transaction, in milliseconds.
-	processor float64
+	cpuMillis float64
 }
 
 var (
@@ -53,7 +53,7 @@ func measure(r *reporter, s system, sc script, clients int, length time.Duration
 	} else {
 		res, err = pgbench(r, s, sc, clients, length)
 	}
-	res.processor = ms(harness.ProcessorTime(s.pids)-before) / max(res.tps*length.Seconds(), 1)
+	res.cpuMillis = ms(harness.ProcessorTime(s.pids)-before) / max(res.tps*length.Seconds(), 1)
 	return res, err
 }
 

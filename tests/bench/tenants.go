@@ -15,9 +15,9 @@ import (
 // Sizes for the tenant benchmark. Each transaction updates five objects of one tenant. It consists of several
 // statements, sent one by one or in one message, or of a single statement.
 const (
-	tenantCount      = 200
-	objectsPerTenant = 100
-	objectsTogether  = 5
+	tenantCount           = 200
+	objectsPerTenant      = 100
+	objectsPerTransaction = 5
 )
 
 var tenantPlacements = []struct{ table, with string }{
@@ -29,10 +29,10 @@ var tenantPlacements = []struct{ table, with string }{
 // tenants prints the performance of single-tenant transactions under each placement. If near is false, all clients
 // connect to one node, which then leads all partitions. If near is true, the clients of each partition's tenants
 // share a node, and the partition's leadership moves to that node.
-func (p *placements) tenants(near bool) {
+func (p *placementBench) tenants(near bool) {
 	p.loadTenants()
 	var tables []string
-	var sites [][]site // indexed like tables
+	var sites [][]clientSite // indexed like tables
 	for _, t := range tenantPlacements {
 		tables = append(tables, t.table)
 		sites = append(sites, p.sites(t.table, near))
@@ -42,29 +42,29 @@ func (p *placements) tenants(near bool) {
 		where = "clients at all nodes, near their tenants"
 	}
 	fmt.Printf("\n# %d objects of one tenant by placement, %s, one cluster of %d nodes, %s per measurement, mean of %d\n",
-		objectsTogether, where, p.options.nodes, p.options.time, p.options.rounds)
+		objectsPerTransaction, where, p.options.nodes, p.options.time, p.options.rounds)
 	fmt.Printf("%-12s %8s %-14s %10s %8s %10s %10s %16s\n", "as one", "clients", "table", "tps", "vs hash", "ms", "retries", "one partition %")
 	for _, kind := range []struct {
 		name   string
 		script func(table string, tenants []int) script
 	}{{"transaction", tenantTransaction}, {"message", tenantMessage}, {"statement", tenantStatement}} {
 		for _, n := range p.options.clients {
-			touched := make([]touched, len(tables))
+			touched := make([]partitionTouchCounts, len(tables))
 			means := p.compare(tables, func(i int) (result, error) {
-				return p.atSites(sites[i], n, func(tenants []int) script { return kind.script(tables[i], tenants) }, near)
+				return p.measureAtSites(sites[i], n, func(tenants []int) script { return kind.script(tables[i], tenants) }, near)
 			}, func(i int) func() {
-				before := p.touched()
-				return func() { touched[i] = touched[i].plus(p.touched().minus(before)) }
+				before := p.touchCounts()
+				return func() { touched[i] = touched[i].plus(p.touchCounts().minus(before)) }
 			})
 			for i, b := range means {
 				fmt.Printf("%-12s %8d %-14s %10.0f %8.2f %10.2f %10.2f %16.1f\n", kind.name, n, tables[i],
-					b.tps, b.tps/means[0].tps, b.latency, b.retries, touched[i].share())
+					b.tps, b.tps/means[0].tps, b.latency, b.retries, touched[i].singlePartitionPercent())
 			}
 		}
 	}
 }
 
-func (p *placements) loadTenants() {
+func (p *placementBench) loadTenants() {
 	for _, t := range tenantPlacements {
 		with := ""
 		if t.with != "" {
@@ -81,20 +81,20 @@ func (p *placements) loadTenants() {
 }
 
 // clientSite is a node together with the tenants whose clients connect to it.
-type site struct {
+type clientSite struct {
 	system  system
 	tenants []int
 }
 
 // sites assigns each tenant's clients to a node. Hash placement spreads a tenant over all partitions, so with near
 // set it uses the same assignment as column placement.
-func (p *placements) sites(table string, near bool) []site {
+func (p *placementBench) sites(table string, near bool) []clientSite {
 	if !near {
 		all := make([]int, tenantCount)
 		for i := range all {
 			all[i] = i + 1
 		}
-		return []site{{p.system, all}}
+		return []clientSite{{p.system, all}}
 	}
 	if table == tenantPlacements[0].table {
 		table = tenantPlacements[1].table
@@ -103,7 +103,7 @@ func (p *placements) sites(table string, near bool) []site {
 	if err != nil {
 		p.Fatal(err)
 	}
-	sites := make([]site, len(p.nodes))
+	sites := make([]clientSite, len(p.nodes))
 	for i, s := range p.nodes {
 		sites[i].system = s
 	}
@@ -116,24 +116,24 @@ func (p *placements) sites(table string, near bool) []site {
 	if err != nil {
 		p.Fatal(err)
 	}
-	return slices.DeleteFunc(sites, func(s site) bool { return len(s.tenants) == 0 })
+	return slices.DeleteFunc(sites, func(s clientSite) bool { return len(s.tenants) == 0 })
 }
 
 // leaderMigrationTime is the time that leadership needs to move to the clients' node.
-const comeTime = 8 * time.Second
+const leaderMigrationTime = 8 * time.Second
 
 // measureAtSites runs a script at each site for that site's tenants, dividing the clients among the sites. If near
 // is set, a warm-up run first lets leadership move.
-func (p *placements) atSites(sites []site, clients int, scriptOf func(tenants []int) script, near bool) (result, error) {
+func (p *placementBench) measureAtSites(sites []clientSite, clients int, scriptOf func(tenants []int) script, near bool) (result, error) {
 	if near {
-		if _, err := p.atOnce(sites, clients, scriptOf, comeTime); err != nil {
+		if _, err := p.runAtSites(sites, clients, scriptOf, leaderMigrationTime); err != nil {
 			return result{}, err
 		}
 	}
-	return p.atOnce(sites, clients, scriptOf, p.options.time)
+	return p.runAtSites(sites, clients, scriptOf, p.options.time)
 }
 
-func (p *placements) atOnce(sites []site, clients int, scriptOf func(tenants []int) script, length time.Duration) (result, error) {
+func (p *placementBench) runAtSites(sites []clientSite, clients int, scriptOf func(tenants []int) script, length time.Duration) (result, error) {
 	results, errs := make([]result, len(sites)), make([]error, len(sites))
 	var done sync.WaitGroup
 	for i, s := range sites {
@@ -158,11 +158,11 @@ func (p *placements) atOnce(sites []site, clients int, scriptOf func(tenants []i
 }
 
 // chooseTenantObjects returns the part of a script that chooses a tenant and distinct objects of that tenant.
-func chooseTogether(tenants []int) string {
+func chooseTenantObjects(tenants []int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\\set i random(1, %d)\n\\set t %s\n", len(tenants), pick(tenants, 1))
-	const each = objectsPerTenant / objectsTogether
-	for i := range objectsTogether {
+	const each = objectsPerTenant / objectsPerTransaction
+	for i := range objectsPerTransaction {
 		fmt.Fprintf(&b, "\\set o%d random(%d, %d)\n", i, i*each+1, (i+1)*each)
 	}
 	return b.String()
@@ -180,17 +180,17 @@ func pick(list []int, first int) string {
 // tenantTransaction returns a script that updates the objects in a transaction of seven statements, each with its
 // own round trip.
 func tenantTransaction(table string, tenants []int) script {
-	return script{name: table + "_transaction", text: chooseTogether(tenants) + strings.Join(updates(table), ";\n") + ";\n"}
+	return script{name: table + "_transaction", text: chooseTenantObjects(tenants) + strings.Join(updates(table), ";\n") + ";\n"}
 }
 
 // tenantMessage is like tenantTransaction but sends all statements in one message.
 func tenantMessage(table string, tenants []int) script {
-	return script{name: table + "_message", text: chooseTogether(tenants) + strings.Join(updates(table), "\\;\n") + ";\n", simple: true}
+	return script{name: table + "_message", text: chooseTenantObjects(tenants) + strings.Join(updates(table), "\\;\n") + ";\n", simple: true}
 }
 
 func updates(table string) []string {
 	list := []string{"BEGIN"}
-	for i := range objectsTogether {
+	for i := range objectsPerTransaction {
 		list = append(list, fmt.Sprintf("UPDATE %s SET n = n + 1 WHERE tenant = :t AND id = :o%d", table, i))
 	}
 	return append(list, "END")
@@ -199,8 +199,8 @@ func updates(table string) []string {
 // tenantStatement returns a script that updates the objects in one statement.
 func tenantStatement(table string, tenants []int) script {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%sUPDATE %s SET n = n + 1 WHERE tenant = :t AND id IN (", chooseTogether(tenants), table)
-	for i := range objectsTogether {
+	fmt.Fprintf(&b, "%sUPDATE %s SET n = n + 1 WHERE tenant = :t AND id IN (", chooseTenantObjects(tenants), table)
+	for i := range objectsPerTransaction {
 		if i > 0 {
 			b.WriteString(", ")
 		}
@@ -210,21 +210,27 @@ func tenantStatement(table string, tenants []int) script {
 }
 
 // partitionTouchCounts counts write commands that touched one partition and those that touched several.
-type touched struct{ one, several int64 }
+type partitionTouchCounts struct{ one, several int64 }
 
-func (c touched) minus(d touched) touched { return touched{c.one - d.one, c.several - d.several} }
-func (c touched) plus(d touched) touched  { return touched{c.one + d.one, c.several + d.several} }
+func (c partitionTouchCounts) minus(d partitionTouchCounts) partitionTouchCounts {
+	return partitionTouchCounts{c.one - d.one, c.several - d.several}
+}
+func (c partitionTouchCounts) plus(d partitionTouchCounts) partitionTouchCounts {
+	return partitionTouchCounts{c.one + d.one, c.several + d.several}
+}
 
 // singlePartitionPercent returns the percentage of commands that touched only one partition.
-func (c touched) share() float64 { return 100 * float64(c.one) / float64(max(c.one+c.several, 1)) }
+func (c partitionTouchCounts) singlePartitionPercent() float64 {
+	return 100 * float64(c.one) / float64(max(c.one+c.several, 1))
+}
 
 // touchCounts returns the counts summed over all nodes.
-func (p *placements) touched() touched {
+func (p *placementBench) touchCounts() partitionTouchCounts {
 	count := func(name string) (n int64) {
 		if err := p.conn.QueryRow(context.Background(), "SELECT sum(value) FROM ssmr.counters WHERE name = $1", name).Scan(&n); err != nil {
 			p.Fatal(err)
 		}
 		return n
 	}
-	return touched{count("commands_one_partition"), count("commands_several_partitions")}
+	return partitionTouchCounts{count("commands_one_partition"), count("commands_several_partitions")}
 }

@@ -27,7 +27,7 @@ type tpccRun struct {
 	data tpcc.Data
 	// warehouseHosts maps each warehouse to the address that its terminals connect to. It is usually nil, and
 	// terminals then use the system's address.
-	near map[int]string
+	warehouseHosts map[int]string
 }
 
 // tpcc compares TPC-C transactions on the baseline and on ssmr with two placements: one placement group per
@@ -47,24 +47,24 @@ func (c *comparison) tpcc() {
 	runs := []tpccRun{grouped, hashed, other}
 	for _, r := range runs {
 		c.once(r, r.data.Load)
-		r.measure(16, comeTime) // warm up: fill the caches and move leadership
+		r.measure(16, leaderMigrationTime) // warm up: fill the caches and move leadership
 	}
 	fmt.Printf("# TPC-C's five transactions, %d warehouses, no think time; transactions that fail with 40001 or 40P01 are retried\n", tpccWarehouses)
 	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped/this", "ms", "CPU ms", "retries", "ms by transaction")
 	for _, n := range c.o.clients {
 		if n >= manyClients && c.pooled.host != "" {
-			c.inTurns(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash})
+			c.measureAlternately(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash})
 		} else {
-			c.inTurns(n, runs...)
+			c.measureAlternately(n, runs...)
 		}
 	}
 	if c.o.groups > 1 {
 		fmt.Println("# each warehouse's terminals connect to the node that leads its placement group")
-		c.once(grouped, grouped.goNear)
-		hashed.near = grouped.near
-		grouped.measure(16, 2*comeTime)
+		c.once(grouped, grouped.assignNodes)
+		hashed.warehouseHosts = grouped.warehouseHosts
+		grouped.measure(16, 2*leaderMigrationTime)
 		for _, n := range c.o.clients {
-			c.inTurns(n, grouped, hashed)
+			c.measureAlternately(n, grouped, hashed)
 		}
 	}
 	for _, r := range runs {
@@ -73,21 +73,21 @@ func (c *comparison) tpcc() {
 }
 
 func (c *comparison) once(r tpccRun, f func(context.Context, *pgx.Conn) error) {
-	if err := onceConnected(r.system, f); err != nil {
+	if err := withConnection(r.system, f); err != nil {
 		c.r.Fatalf("tpcc, %s: %v", r.name, err)
 	}
 }
 
 // assignNodes assigns all warehouses of a partition to the same node.
-func (r *tpccRun) goNear(ctx context.Context, conn *pgx.Conn) error {
+func (r *tpccRun) assignNodes(ctx context.Context, conn *pgx.Conn) error {
 	rows, err := conn.Query(ctx, "SELECT w_id, _partition FROM warehouse")
 	if err != nil {
 		return err
 	}
-	r.near = map[int]string{}
+	r.warehouseHosts = map[int]string{}
 	var warehouse, partition int
 	_, err = pgx.ForEachRow(rows, []any{&warehouse, &partition}, func() error {
-		r.near[warehouse] = r.hosts[(partition-1)%len(r.hosts)]
+		r.warehouseHosts[warehouse] = r.hosts[(partition-1)%len(r.hosts)]
 		return nil
 	})
 	return err
@@ -95,10 +95,10 @@ func (r *tpccRun) goNear(ctx context.Context, conn *pgx.Conn) error {
 
 // measureAlternately measures the systems round by round. It prints one line per system, including the ratio of the
 // first system's throughput to that system's.
-func (c *comparison) inTurns(clients int, runs ...tpccRun) {
-	counts, used := make([]mixed, len(runs)), make([]time.Duration, len(runs))
+func (c *comparison) measureAlternately(clients int, runs ...tpccRun) {
+	counts, used := make([]tpccCounts, len(runs)), make([]time.Duration, len(runs))
 	for i := range counts {
-		counts[i] = newMixed()
+		counts[i] = newTPCCCounts()
 	}
 	for range c.o.rounds {
 		for i, r := range runs {
@@ -109,13 +109,13 @@ func (c *comparison) inTurns(clients int, runs ...tpccRun) {
 	}
 	length := time.Duration(c.o.rounds) * c.o.time
 	for i, r := range runs {
-		m := counts[i].over(length)
-		fmt.Printf("%-14s %8d %10.0f %12.2f %10.2f %10.3f %10.3f  %s\n", r.name, clients, m.tps, counts[0].over(length).tps/m.tps,
+		m := counts[i].summarize(length)
+		fmt.Printf("%-14s %8d %10.0f %12.2f %10.2f %10.3f %10.3f  %s\n", r.name, clients, m.tps, counts[0].summarize(length).tps/m.tps,
 			m.latency, ms(used[i])/max(m.tps*length.Seconds(), 1), m.retries, m.detail)
 	}
 }
 
-func onceConnected(s system, f func(context.Context, *pgx.Conn) error) error {
+func withConnection(s system, f func(context.Context, *pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, s.dsn())
@@ -127,40 +127,40 @@ func onceConnected(s system, f func(context.Context, *pgx.Conn) error) error {
 }
 
 // tpccResult is the result of running the TPC-C transaction mix.
-type measured struct {
+type tpccResult struct {
 	result
 	detail string // mean latency per transaction type, and any errors
 }
 
 // tpccCounts holds the counters of one terminal, or their sum over all terminals.
-type mixed struct {
+type tpccCounts struct {
 	done, retries map[string]int
 	took          map[string]time.Duration
 	errors        map[string]int
 }
 
-func newMixed() mixed {
-	return mixed{map[string]int{}, map[string]int{}, map[string]time.Duration{}, map[string]int{}}
+func newTPCCCounts() tpccCounts {
+	return tpccCounts{map[string]int{}, map[string]int{}, map[string]time.Duration{}, map[string]int{}}
 }
 
 // measure runs one terminal per client for the given time and returns the summed counters.
-func (r tpccRun) measure(clients int, length time.Duration) mixed {
+func (r tpccRun) measure(clients int, length time.Duration) tpccCounts {
 	ctx, cancel := context.WithTimeout(context.Background(), length+time.Minute)
 	defer cancel()
-	counts, end := make([]mixed, clients), time.Now().Add(length)
+	counts, end := make([]tpccCounts, clients), time.Now().Add(length)
 	var running sync.WaitGroup
 	for i := range clients {
 		running.Go(func() { counts[i] = r.terminal(ctx, 1+i%r.data.Warehouses, end) })
 	}
 	running.Wait()
-	all := newMixed()
+	all := newTPCCCounts()
 	for _, m := range counts {
 		all.add(m)
 	}
 	return all
 }
 
-func (all mixed) add(m mixed) {
+func (all tpccCounts) add(m tpccCounts) {
 	for name, n := range m.done {
 		all.done[name] += n
 		all.took[name] += m.took[name]
@@ -174,8 +174,8 @@ func (all mixed) add(m mixed) {
 }
 
 // summarize converts counters that were collected over the given time into rates and means.
-func (all mixed) over(length time.Duration) measured {
-	var out measured
+func (all tpccCounts) summarize(length time.Duration) tpccResult {
+	var out tpccResult
 	done, took, retries := 0, time.Duration(0), 0
 	for _, name := range slices.Sorted(maps.Keys(all.done)) {
 		n := max(all.done[name], 1)
@@ -194,9 +194,9 @@ func (all mixed) over(length time.Duration) measured {
 }
 
 // terminal runs one client until end.
-func (r tpccRun) terminal(ctx context.Context, warehouse int, end time.Time) mixed {
-	m, s := newMixed(), r.system
-	s.host = cmp.Or(r.near[warehouse], s.host)
+func (r tpccRun) terminal(ctx context.Context, warehouse int, end time.Time) tpccCounts {
+	m, s := newTPCCCounts(), r.system
+	s.host = cmp.Or(r.warehouseHosts[warehouse], s.host)
 	cfg, err := pgx.ParseConfig(s.dsn())
 	if err != nil {
 		m.errors[err.Error()]++

@@ -13,7 +13,7 @@ import (
 )
 
 // queryTimeout limits one execution of a query.
-const mostPerQuery = 2 * time.Minute
+const queryTimeout = 2 * time.Minute
 
 // runTPCH compares the TPC-H queries on a single ssmr node and a single PostgreSQL server. The tables are analyzed
 // on both. The first execution of each query is a warm-up, and the fastest of the remaining executions is reported.
@@ -50,7 +50,7 @@ func runTPCH(r *reporter, o options) {
 		var failed error
 		for round := range o.rounds + 1 {
 			for at, conn := range conns {
-				took, err := timed(conn, sql)
+				took, err := timeQuery(conn, sql)
 				if err != nil && failed == nil {
 					failed = fmt.Errorf("%s: %w", systems[at].name, err)
 				}
@@ -77,9 +77,9 @@ func runTPCH(r *reporter, o options) {
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // timeQuery runs a query and returns the time until its last row arrived.
-func timed(conn *pgconn.PgConn, sql string) (time.Duration, error) {
+func timeQuery(conn *pgconn.PgConn, sql string) (time.Duration, error) {
 	// Use statement_timeout, because an expired context would close the connection.
-	limit := fmt.Sprintf("SET statement_timeout = %d", mostPerQuery.Milliseconds())
+	limit := fmt.Sprintf("SET statement_timeout = %d", queryTimeout.Milliseconds())
 	if _, err := conn.Exec(context.Background(), limit).ReadAll(); err != nil {
 		return 0, err
 	}

@@ -86,7 +86,7 @@ func findBranches(ctx context.Context, conn *pgx.Conn) ([]int, error) {
 
 // chooseAccounts returns the part of a script that chooses account a in branch ba and account b in branch bb. The
 // two branches differ in share percent of the transactions.
-func choose(branches []int, share int, accounts int) string {
+func chooseAccounts(branches []int, share int, accounts int) string {
 	n := len(branches)
 	var b strings.Builder
 	fmt.Fprintf(&b, "\\set p random(0, %d)\n", n-1)
@@ -120,17 +120,17 @@ const inStatement = `UPDATE account SET balance = balance + CASE WHEN branch = :
 // transfers returns the scripts of the transfer workloads.
 func transfers(branches []int) []script {
 	return []script{
-		{name: "transfer1", text: choose(branches, 0, accountsPerBranch) + inTransaction},
-		{name: "transfer2", text: choose(branches, 100, accountsPerBranch) + inTransaction},
-		{name: "transfer1s", text: choose(branches, 0, accountsPerBranch) + inStatement},
-		{name: "transfer2s", text: choose(branches, 100, accountsPerBranch) + inStatement},
-		{name: "contended", text: choose(branches[:1], 0, contended) + inTransaction},
-		{name: "contendeds", text: choose(branches[:1], 0, contended) + inStatement},
+		{name: "transfer1", text: chooseAccounts(branches, 0, accountsPerBranch) + inTransaction},
+		{name: "transfer2", text: chooseAccounts(branches, 100, accountsPerBranch) + inTransaction},
+		{name: "transfer1s", text: chooseAccounts(branches, 0, accountsPerBranch) + inStatement},
+		{name: "transfer2s", text: chooseAccounts(branches, 100, accountsPerBranch) + inStatement},
+		{name: "contended", text: chooseAccounts(branches[:1], 0, contended) + inTransaction},
+		{name: "contendeds", text: chooseAccounts(branches[:1], 0, contended) + inStatement},
 	}
 }
 
 // crossPartitionPercents lists the percentages of two-partition transfers that the shares workload compares.
-var shares = []int{0, 1, 5, 10, 50, 100}
+var crossPartitionPercents = []int{0, 1, 5, 10, 50, 100}
 
 // runShares prints how throughput drops as the percentage of two-partition transfers grows.
 func runShares(r *reporter, s system, branches []int, o options) {
@@ -138,8 +138,8 @@ func runShares(r *reporter, s system, branches []int, o options) {
 	fmt.Printf("%8s %8s %14s %14s\n", "clients", "share %", "tps", "vs 0%")
 	for _, n := range o.clients {
 		var alone float64
-		for _, share := range shares {
-			sc := script{name: fmt.Sprintf("share%d", share), text: choose(branches, share, accountsPerBranch) + inStatement}
+		for _, share := range crossPartitionPercents {
+			sc := script{name: fmt.Sprintf("share%d", share), text: chooseAccounts(branches, share, accountsPerBranch) + inStatement}
 			var best result
 			for range o.rounds {
 				got, err := pgbench(r, s, sc, n, o.time)

@@ -220,10 +220,10 @@ const psqlCommands = "testdata/psql/*.sql"
 
 // TestOtherVersionsOfPsql holds the same of psql's commands in other versions, which ask the catalog other things.
 func TestOtherVersionsOfPsql(t *testing.T) {
-	if len(harness.OtherClients()) == 0 || !harness.HavePostgres() {
+	if len(harness.PostgresClientDirs()) == 0 || !harness.HavePostgres() {
 		t.Skip("POSTGRES_CLIENTS names no folders with other versions of psql, or no PostgreSQL server is installed")
 	}
-	for _, dir := range harness.OtherClients() {
+	for _, dir := range harness.PostgresClientDirs() {
 		t.Run(dir, func(t *testing.T) {
 			t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 			psqlPrintsTheSame(t, psqlCommands)

@@ -11,8 +11,8 @@ func Check(h *History, options Options) *Report {
 	if options.Limit <= 0 {
 		options.Limit = 8
 	}
-	c := &check{history: h, options: options, report: &Report{}, index: make(map[string]int32)}
-	if !c.read() {
+	c := &analysis{history: h, options: options, report: &Report{}, index: make(map[string]int32)}
+	if !c.indexWrites() {
 		return c.report
 	}
 	c.observe()
@@ -20,16 +20,16 @@ func Check(h *History, options Options) *Report {
 	c.graph.transactions = c.graph.nodes
 	for k := range c.keys {
 		if c.keys[k].lists {
-			c.orderList(int32(k))
+			c.addListEdges(int32(k))
 		} else {
-			c.orderValue(int32(k))
+			c.addValueEdges(int32(k))
 		}
 	}
 	if options.Level != ReadCommitted {
 		c.lostUpdates()
 	}
 	if options.Level == StrictSerializable {
-		c.realTime()
+		c.addRealTimeEdges()
 	}
 	for _, v := range c.visible {
 		if v {
@@ -42,13 +42,13 @@ func Check(h *History, options Options) *Report {
 }
 
 // analysis holds the state of one call to Check.
-type check struct {
+type analysis struct {
 	history *History
 	options Options
 	report  *Report
 
 	index map[string]int32 // maps a key name to its position in keys
-	keys  []key
+	keys  []keyHistory
 	// visible marks the transactions that took effect. These are the committed transactions, and those with an
 	// unknown outcome whose writes were read.
 	visible []bool
@@ -57,25 +57,25 @@ type check struct {
 }
 
 // keyHistory collects the reads and writes of one key.
-type key struct {
+type keyHistory struct {
 	name    string
 	lists   bool
-	written map[int64]written // keyed by the written value
+	written map[int64]writeInfo // keyed by the written value
 	// longest is the longest list that was read, and longestBy is the transaction that read it.
 	longest   []int64
 	longestBy int32
-	accesses  []access // one per visible transaction that used the key
+	accesses  []keyAccess // one per visible transaction that used the key
 }
 
 // writeInfo describes the write of one value.
-type written struct {
+type writeInfo struct {
 	transaction int32
 	seen        bool // some transaction read the value
 	last        bool // this was the transaction's last write to the key
 }
 
 // keyAccess summarises the operations of one visible transaction on one key.
-type access struct {
+type keyAccess struct {
 	transaction int32
 	// external is true if the transaction read a state of the key that it had not written itself. The fields absent
 	// and value, or length for a list, describe that state.
@@ -87,14 +87,14 @@ type access struct {
 }
 
 // indexWrites numbers the keys and records the writer of each value. It reports whether the history is well formed.
-func (c *check) read() bool {
+func (c *analysis) indexWrites() bool {
 	for i := range c.history.Transactions {
 		t := &c.history.Transactions[i]
 		if t.Outcome != Unknown && t.Complete < t.Invoke {
 			c.malformed(i, "it completed before it was invoked")
 		}
 		for j := range t.Operations {
-			if why := c.note(int32(i), &t.Operations[j]); why != "" {
+			if why := c.indexOperation(int32(i), &t.Operations[j]); why != "" {
 				c.malformed(i, why)
 			}
 		}
@@ -102,19 +102,19 @@ func (c *check) read() bool {
 	return c.report.OK()
 }
 
-func (c *check) malformed(i int, why string) {
-	c.found("malformed", []int{i}, "  "+why+"\n")
+func (c *analysis) malformed(i int, why string) {
+	c.reportAnomaly("malformed", []int{i}, "  "+why+"\n")
 }
 
 // indexOperation indexes one operation. It returns a description of the problem if the operation is malformed, and
 // "" otherwise.
-func (c *check) note(i int32, o *Operation) string {
+func (c *analysis) indexOperation(i int32, o *Operation) string {
 	lists := o.Kind == Append || o.Kind == List
 	n, known := c.index[o.Key]
 	if !known {
 		n = int32(len(c.keys))
 		c.index[o.Key] = n
-		c.keys = append(c.keys, key{name: o.Key, lists: lists, written: make(map[int64]written), longestBy: -1})
+		c.keys = append(c.keys, keyHistory{name: o.Key, lists: lists, written: make(map[int64]writeInfo), longestBy: -1})
 	}
 	k := &c.keys[n]
 	if o.Kind > Read || lists != k.lists {
@@ -126,16 +126,16 @@ func (c *check) note(i int32, o *Operation) string {
 	if w, twice := k.written[o.Value]; twice {
 		return fmt.Sprintf("%s: T%d writes the same value", o, w.transaction)
 	}
-	k.written[o.Value] = written{transaction: i}
+	k.written[o.Value] = writeInfo{transaction: i}
 	return ""
 }
 
 // reportAnomaly adds an anomaly to the report. The transactions are printed before the text.
-func (c *check) found(name string, transactions []int, text string) {
+func (c *analysis) reportAnomaly(name string, transactions []int, text string) {
 	c.anomaly(Anomaly{Name: name, Transactions: transactions, Text: text})
 }
 
-func (c *check) anomaly(a Anomaly) {
+func (c *analysis) anomaly(a Anomaly) {
 	c.report.Total++
 	if len(c.report.Anomalies) < c.options.Limit {
 		a.Text = c.describe(a.Transactions) + a.Text
@@ -143,7 +143,7 @@ func (c *check) anomaly(a Anomaly) {
 	}
 }
 
-func (c *check) describe(transactions []int) string {
+func (c *analysis) describe(transactions []int) string {
 	text := ""
 	for _, i := range transactions {
 		text += fmt.Sprintf("  T%d: %s\n", i, &c.history.Transactions[i])
@@ -152,7 +152,7 @@ func (c *check) describe(transactions []int) string {
 }
 
 // observe determines which transactions took effect and summarises their operations.
-func (c *check) observe() {
+func (c *analysis) observe() {
 	c.visible = make([]bool, len(c.history.Transactions))
 	for i := range c.history.Transactions {
 		if c.history.Transactions[i].Outcome == Committed {
@@ -166,7 +166,7 @@ func (c *check) observe() {
 }
 
 // summarise builds a keyAccess for each key that transaction i used.
-func (c *check) summarise(i int32) {
+func (c *analysis) summarise(i int32) {
 	operations := c.history.Transactions[i].Operations
 	keys := make([]int32, len(operations))
 	order := make([]int, len(operations))
@@ -181,7 +181,7 @@ func (c *check) summarise(i int32) {
 		for to < len(order) && keys[order[to]] == k {
 			to++
 		}
-		a := access{transaction: i}
+		a := keyAccess{transaction: i}
 		if c.keys[k].lists {
 			c.accessList(k, &a, operations, order[from:to])
 		} else {
@@ -199,10 +199,10 @@ func (c *check) summarise(i int32) {
 
 // markRead records that a transaction read a value. It reports values that were never written or whose writer
 // failed, and it makes a writer with an unknown outcome visible.
-func (c *check) see(reader, k int32, value int64) {
+func (c *analysis) markRead(reader, k int32, value int64) {
 	w, found := c.keys[k].written[value]
 	if !found {
-		c.found("unwritten value", []int{int(reader)},
+		c.reportAnomaly("unwritten value", []int{int(reader)},
 			fmt.Sprintf("  T%d read %d in %s, which was never written\n", reader, value, c.keys[k].name))
 		return
 	}
@@ -213,7 +213,7 @@ func (c *check) see(reader, k int32, value int64) {
 	c.keys[k].written[value] = w
 	switch c.history.Transactions[w.transaction].Outcome {
 	case Failed:
-		c.found("G1a", []int{int(reader), int(w.transaction)},
+		c.reportAnomaly("G1a", []int{int(reader), int(w.transaction)},
 			fmt.Sprintf("  T%d read %d in %s, which T%d wrote, and T%d failed\n", reader, value, c.keys[k].name, w.transaction, w.transaction))
 	case Unknown:
 		if !c.visible[w.transaction] {
@@ -225,19 +225,19 @@ func (c *check) see(reader, k int32, value int64) {
 
 // writerOf returns the transaction that wrote a value to key k, and whether that was its last write to the key.
 // found is false if the writer is not in the graph.
-func (c *check) node(k int32, value int64) (node int32, last, found bool) {
+func (c *analysis) writerOf(k int32, value int64) (node int32, last, found bool) {
 	w, found := c.keys[k].written[value]
 	return w.transaction, w.last, found && c.visible[w.transaction]
 }
 
 // reportIntermediateRead reports a read of a value that the writing transaction later overwrote (G1b).
-func (c *check) intermediate(reader, writer, k int32, value int64) {
-	c.found("G1b", []int{int(reader), int(writer)},
+func (c *analysis) reportIntermediateRead(reader, writer, k int32, value int64) {
+	c.reportAnomaly("G1b", []int{int(reader), int(writer)},
 		fmt.Sprintf("  T%d read %s in an intermediate state of T%d: it saw %d but not the later writes\n", reader, c.keys[k].name, writer, value))
 }
 
 // lostUpdates reports pairs of transactions that read the same version of a key and then both wrote the key.
-func (c *check) lostUpdates() {
+func (c *analysis) lostUpdates() {
 	type version struct {
 		value  int64
 		length int
@@ -252,7 +252,7 @@ func (c *check) lostUpdates() {
 			}
 			v := version{a.value, a.length, a.absent}
 			if other, twice := first[v]; twice {
-				c.found("lost update", []int{int(other), int(a.transaction)},
+				c.reportAnomaly("lost update", []int{int(other), int(a.transaction)},
 					fmt.Sprintf("  T%d and T%d have read the same version of %s, and both have changed it\n", other, a.transaction, c.keys[k].name))
 				continue
 			}

@@ -9,44 +9,44 @@ const (
 
 // cycles reports one cycle for each strongly connected component, choosing the most severe kind of anomaly in the
 // component.
-func (c *check) cycles() {
+func (c *analysis) cycles() {
 	c.graph.index()
-	const all = ww | wr | rw | byTime | wwTime | rwTime | carry
-	if knots, _ := c.graph.knots(all); len(knots) == 0 {
+	const all = ww | wr | rw | byTime | wwTime | rwTime | auxiliaryEdge
+	if knots, _ := c.graph.cyclicComponents(all); len(knots) == 0 {
 		return
 	}
 	reported := make([]bool, len(c.history.Transactions))
-	forbidden := []kinds{
-		ww | carry, ww | wr | carry, ww | wr | rw | carry,
-		ww | wwTime | byTime | carry, ww | wr | wwTime | byTime | carry, all,
+	forbidden := []edgeKinds{
+		ww | auxiliaryEdge, ww | wr | auxiliaryEdge, ww | wr | rw | auxiliaryEdge,
+		ww | wwTime | byTime | auxiliaryEdge, ww | wr | wwTime | byTime | auxiliaryEdge, all,
 	}
 	if c.options.Level == ReadCommitted {
 		forbidden = forbidden[:2]
 	}
 	for _, mask := range forbidden {
-		knots, of := c.graph.knots(mask)
+		knots, of := c.graph.cyclicComponents(mask)
 		for _, knot := range knots {
-			c.knot(knot, of, mask, reported)
+			c.reportComponent(knot, of, mask, reported)
 		}
 	}
 }
 
-func (c *check) knot(knot []int32, of []int32, mask kinds, reported []bool) {
+func (c *analysis) reportComponent(knot []int32, of []int32, mask edgeKinds, reported []bool) {
 	for _, t := range knot {
 		if reported[t] {
 			return
 		}
 	}
-	s := &search{graph: &c.graph, of: of, component: of[knot[0]], budget: maxVisits}
-	var cycle []step
+	s := &cycleSearch{graph: &c.graph, of: of, component: of[knot[0]], budget: maxVisits}
+	var cycle []dependency
 	if mask&rw != 0 {
-		cycle = s.single(knot, mask)
+		cycle = s.shortestSingleRW(knot, mask)
 	}
 	if cycle == nil {
 		cycle = s.shortest(knot, mask)
 	}
 	if cycle == nil { // the search budget is exhausted
-		c.found("G2", []int{int(knot[0]), int(knot[1])}, "  these transactions are in a cycle that is too long to report\n")
+		c.reportAnomaly("G2", []int{int(knot[0]), int(knot[1])}, "  these transactions are in a cycle that is too long to report\n")
 		return
 	}
 	transactions := make([]int, len(cycle))
@@ -63,10 +63,10 @@ func (c *check) knot(knot []int32, of []int32, mask kinds, reported []bool) {
 }
 
 // dependency is an edge between two transactions, with any auxiliary nodes in between collapsed.
-type step struct{ edge }
+type dependency struct{ edge }
 
 // classify returns the name of a cycle's anomaly, and whether the cycle depends on real-time order.
-func classify(cycle []step) (name string, timed bool) {
+func classify(cycle []dependency) (name string, timed bool) {
 	reads, anti := 0, 0
 	for _, s := range cycle {
 		switch s.kind {
@@ -93,33 +93,33 @@ func classify(cycle []step) (name string, timed bool) {
 // cycleSearch searches for cycles within one strongly connected component. A search state is a node plus a flag
 // that records whether the path has visited a transaction other than the origin. The flag is needed because a path
 // that returns to its origin through auxiliary nodes alone is not an anomaly.
-type search struct {
-	graph     *graph
-	of        []int32
-	component int32
-	budget    int
-	came      map[state]arrival
+type cycleSearch struct {
+	graph        *graph
+	of           []int32
+	component    int32
+	budget       int
+	predecessors map[searchState]predecessor
 }
 
-type state struct {
-	node int32
-	left bool
+type searchState struct {
+	node       int32
+	leftOrigin bool
 }
 
-type arrival struct {
+type predecessor struct {
 	edge int32
-	from state
+	from searchState
 }
 
 // shortest returns the shortest cycle that it finds within the search limits.
-func (s *search) shortest(knot []int32, mask kinds) []step {
-	var best []step
+func (s *cycleSearch) shortest(knot []int32, mask edgeKinds) []dependency {
+	var best []dependency
 	for _, origin := range knot[:min(len(knot), maxOrigins)] {
 		if s.budget <= 0 {
 			break
 		}
-		start := state{node: origin}
-		if cycle := s.back(start, origin, mask, nil, len(best)); cycle != nil {
+		start := searchState{node: origin}
+		if cycle := s.shortestPathTo(start, origin, mask, nil, len(best)); cycle != nil {
 			best = cycle
 		}
 	}
@@ -127,9 +127,9 @@ func (s *search) shortest(knot []int32, mask kinds) []step {
 }
 
 // shortestSingleRW returns the shortest cycle with exactly one rw edge, or nil if it finds none.
-func (s *search) single(knot []int32, mask kinds) []step {
+func (s *cycleSearch) shortestSingleRW(knot []int32, mask edgeKinds) []dependency {
 	const anti = rw | rwTime
-	var best []step
+	var best []dependency
 	tried := 0
 	for _, origin := range knot {
 		for i := s.graph.first[origin]; i < s.graph.first[origin+1]; i++ {
@@ -140,8 +140,8 @@ func (s *search) single(knot []int32, mask kinds) []step {
 			if tried++; tried > maxOrigins || s.budget <= 0 {
 				return best
 			}
-			start := state{node: e.to, left: e.to < s.graph.transactions}
-			if cycle := s.back(start, origin, mask&^anti, e, len(best)); cycle != nil {
+			start := searchState{node: e.to, leftOrigin: e.to < s.graph.transactions}
+			if cycle := s.shortestPathTo(start, origin, mask&^anti, e, len(best)); cycle != nil {
 				best = cycle
 			}
 		}
@@ -151,15 +151,15 @@ func (s *search) single(knot []int32, mask kinds) []step {
 
 // shortestPathTo finds the shortest path to the target transaction by breadth-first search. Edges to auxiliary
 // nodes do not count toward the length. If bound is not 0, the path must be shorter than bound.
-func (s *search) back(start state, target int32, mask kinds, first *edge, bound int) []step {
-	s.came = map[state]arrival{start: {edge: -1}}
-	level := []state{start}
+func (s *cycleSearch) shortestPathTo(start searchState, target int32, mask edgeKinds, first *edge, bound int) []dependency {
+	s.predecessors = map[searchState]predecessor{start: {edge: -1}}
+	level := []searchState{start}
 	length := 1
-	if first != nil && start.left {
+	if first != nil && start.leftOrigin {
 		length = 2
 	}
 	for ; len(level) > 0 && (bound == 0 || length < bound); length++ {
-		var next []state
+		var next []searchState
 		for n := 0; n < len(level); n++ {
 			at := level[n]
 			for i := s.graph.first[at.node]; i < s.graph.first[at.node+1]; i++ {
@@ -171,16 +171,16 @@ func (s *search) back(start state, target int32, mask kinds, first *edge, bound 
 					continue
 				}
 				if e.to == target {
-					if at.left {
+					if at.leftOrigin {
 						return s.path(at, i, first)
 					}
 					continue
 				}
-				to := state{node: e.to, left: at.left || e.to < s.graph.transactions}
-				if _, seen := s.came[to]; seen {
+				to := searchState{node: e.to, leftOrigin: at.leftOrigin || e.to < s.graph.transactions}
+				if _, seen := s.predecessors[to]; seen {
 					continue
 				}
-				s.came[to] = arrival{edge: i, from: at}
+				s.predecessors[to] = predecessor{edge: i, from: at}
 				if e.to < s.graph.transactions {
 					next = append(next, to)
 				} else {
@@ -194,17 +194,17 @@ func (s *search) back(start state, target int32, mask kinds, first *edge, bound 
 }
 
 // path reconstructs the path that the search found.
-func (s *search) path(at state, last int32, first *edge) []step {
+func (s *cycleSearch) path(at searchState, last int32, first *edge) []dependency {
 	reversed := []*edge{&s.graph.edges[last]}
-	for a := s.came[at]; a.edge >= 0; a = s.came[a.from] {
+	for a := s.predecessors[at]; a.edge >= 0; a = s.predecessors[a.from] {
 		reversed = append(reversed, &s.graph.edges[a.edge])
 	}
 	if first != nil {
 		reversed = append(reversed, first)
 	}
-	var steps []step
+	var steps []dependency
 	for i := len(reversed) - 1; i >= 0; i-- {
-		st := step{*reversed[i]}
+		st := dependency{*reversed[i]}
 		for st.to >= s.graph.transactions {
 			i--
 			st.to, st.b = reversed[i].to, reversed[i].b

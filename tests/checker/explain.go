@@ -3,7 +3,7 @@ package checker
 import "fmt"
 
 // explain returns a sentence that describes why one transaction precedes another.
-func (c *check) explain(s step) string {
+func (c *analysis) explain(s dependency) string {
 	why := ""
 	if s.kind == byTime {
 		why = fmt.Sprintf("it completed at %d, before T%d was invoked at %d",
@@ -16,7 +16,7 @@ func (c *check) explain(s step) string {
 	return fmt.Sprintf("  T%d before T%d: %s\n", s.from, s.to, why)
 }
 
-func explainList(key string, s step) string {
+func explainList(key string, s dependency) string {
 	switch s.kind {
 	case ww:
 		return fmt.Sprintf("it appended %d to %s, and T%d appended %d later", s.a, key, s.to, s.b)
@@ -26,7 +26,7 @@ func explainList(key string, s step) string {
 	return fmt.Sprintf("it read %s without the %d that T%d appended", key, s.b, s.to)
 }
 
-func explainValue(key string, s step) string {
+func explainValue(key string, s dependency) string {
 	switch s.kind {
 	case ww:
 		return fmt.Sprintf("T%d read its %s = %d and wrote %d", s.to, key, s.a, s.b)

@@ -7,25 +7,25 @@ import (
 )
 
 // edgeKinds is a bit set of edge kinds.
-type kinds uint8
+type edgeKinds uint8
 
 // Edge kinds. An edge into an auxiliary node stands for an edge of the same kind to every transaction that is
 // reachable from that node through auxiliaryEdge edges.
 const (
-	ww kinds = 1 << iota
+	ww edgeKinds = 1 << iota
 	wr
 	rw
 	byTime // the source completed before the target was invoked
 	wwTime // ww and rw edges whose version order is inferred from real time
 	rwTime
-	carry
+	auxiliaryEdge
 )
 
 // edge records that one transaction precedes another because of a key. a is the value that the source wrote or
 // read, and b is the value that the target wrote.
 type edge struct {
 	from, to int32
-	kind     kinds
+	kind     edgeKinds
 	absent   bool // the source read that the key had no value
 	key      int32
 	a, b     int64
@@ -69,7 +69,7 @@ func (g *graph) index() {
 
 // addRealTimeEdges orders transactions that did not overlap in time. It builds a chain of auxiliary nodes, each of
 // which represents all transactions that had completed by some point.
-func (c *check) realTime() {
+func (c *analysis) addRealTimeEdges() {
 	var done []int32
 	for i := range c.history.Transactions {
 		if c.visible[i] && c.history.Transactions[i].Outcome == Committed {
@@ -84,7 +84,7 @@ func (c *check) realTime() {
 	for n, i := range done {
 		c.graph.add(edge{from: i, to: first + int32(n), kind: byTime})
 		if n > 0 {
-			c.graph.add(edge{from: first + int32(n) - 1, to: first + int32(n), kind: carry})
+			c.graph.add(edge{from: first + int32(n) - 1, to: first + int32(n), kind: auxiliaryEdge})
 		}
 	}
 	for i := range c.history.Transactions {
@@ -95,7 +95,7 @@ func (c *check) realTime() {
 			return cmp.Compare(c.history.Transactions[d].Complete, at)
 		})
 		if n > 0 {
-			c.graph.add(edge{from: first + int32(n) - 1, to: int32(i), kind: carry})
+			c.graph.add(edge{from: first + int32(n) - 1, to: int32(i), kind: auxiliaryEdge})
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (c *check) realTime() {
 // cyclicComponents returns the strongly connected components that contain more than one transaction, considering
 // only the edge kinds in mask. The result named of maps each node to its component. This is an iterative version of
 // Tarjan's algorithm (R. Tarjan, 1972).
-func (g *graph) knots(mask kinds) (knots [][]int32, of []int32) {
+func (g *graph) cyclicComponents(mask edgeKinds) (knots [][]int32, of []int32) {
 	const unseen = math.MaxInt32
 	low, of := make([]int32, g.nodes), make([]int32, g.nodes)
 	for i := range low {

@@ -7,7 +7,7 @@ import (
 
 // accessList fills in a from one transaction's operations on a list, and checks that they are consistent with each
 // other.
-func (c *check) accessList(k int32, a *access, operations []Operation, order []int) {
+func (c *analysis) accessList(k int32, a *keyAccess, operations []Operation, order []int) {
 	var base []int64
 	for _, j := range order {
 		o := &operations[j]
@@ -18,31 +18,31 @@ func (c *check) accessList(k int32, a *access, operations []Operation, order []i
 		n := len(o.Values) - len(a.writes)
 		switch {
 		case n < 0 || !slices.Equal(o.Values[n:], a.writes):
-			c.found("internal", []int{int(a.transaction)},
+			c.reportAnomaly("internal", []int{int(a.transaction)},
 				fmt.Sprintf("  T%d read %s without its own appends\n", a.transaction, c.keys[k].name))
 		case !a.external:
 			a.external = true
 			base = o.Values[:n]
 		case c.options.Level == ReadCommitted:
-			c.seeList(a.transaction, k, o.Values[:n])
+			c.mergeListRead(a.transaction, k, o.Values[:n])
 		case !slices.Equal(base, o.Values[:n]):
-			c.found("internal", []int{int(a.transaction)},
+			c.reportAnomaly("internal", []int{int(a.transaction)},
 				fmt.Sprintf("  T%d read %s twice, and another transaction changed it in between\n", a.transaction, c.keys[k].name))
 		}
 	}
 	if a.external {
 		a.length = len(base)
-		a.external = c.seeList(a.transaction, k, base)
+		a.external = c.mergeListRead(a.transaction, k, base)
 	}
 }
 
 // mergeListRead compares a list with the longest list read so far, and keeps the longer one. It returns false if
 // neither is a prefix of the other or if the list has a duplicate.
-func (c *check) seeList(reader, k int32, list []int64) bool {
+func (c *analysis) mergeListRead(reader, k int32, list []int64) bool {
 	key := &c.keys[k]
 	n := min(len(list), len(key.longest))
 	if !slices.Equal(list[:n], key.longest[:n]) {
-		c.found("incompatible orders", []int{int(reader), int(key.longestBy)},
+		c.reportAnomaly("incompatible orders", []int{int(reader), int(key.longestBy)},
 			fmt.Sprintf("  %s was %s for T%d and %s for T%d\n", key.name, listText(list), reader, listText(key.longest), key.longestBy))
 		return false
 	}
@@ -51,17 +51,17 @@ func (c *check) seeList(reader, k int32, list []int64) bool {
 	}
 	for i := n; i < len(list); i++ {
 		if key.written[list[i]].seen && slices.Contains(list[:i], list[i]) {
-			c.found("duplicate", []int{int(reader)}, fmt.Sprintf("  T%d read %d in %s twice\n", reader, list[i], key.name))
+			c.reportAnomaly("duplicate", []int{int(reader)}, fmt.Sprintf("  T%d read %d in %s twice\n", reader, list[i], key.name))
 			return false
 		}
-		c.see(reader, k, list[i])
+		c.markRead(reader, k, list[i])
 	}
 	key.longest, key.longestBy = list, reader
 	return true
 }
 
 // addListEdges adds the dependency edges for a key that holds a list.
-func (c *check) orderList(k int32) {
+func (c *analysis) addListEdges(k int32) {
 	key := &c.keys[k]
 	// next[i] is the first position at or after i whose value was written by a transaction in the graph.
 	// previous[i] is the last such position before i. Both are -1 if there is none.
@@ -70,7 +70,7 @@ func (c *check) orderList(k int32) {
 	next[n], previous[0] = -1, -1
 	for i := n - 1; i >= 0; i-- {
 		next[i] = next[i+1]
-		if _, _, found := c.node(k, key.longest[i]); found {
+		if _, _, found := c.writerOf(k, key.longest[i]); found {
 			next[i] = i
 		}
 	}
@@ -85,29 +85,29 @@ func (c *check) orderList(k int32) {
 			c.listEdge(k, ww, key.longest[i], key.longest[after])
 		}
 	}
-	unseen := c.unseen(k)
+	unseen := c.unreadAppends(k)
 	end := int32(-1) // auxiliary node for the appends after the longest list
 	if len(unseen) > 0 {
 		end = c.graph.auxiliary()
 		for _, v := range unseen {
-			w, _, _ := c.node(k, v)
-			c.graph.add(edge{from: end, to: w, kind: carry, key: k, b: v})
+			w, _, _ := c.writerOf(k, v)
+			c.graph.add(edge{from: end, to: w, kind: auxiliaryEdge, key: k, b: v})
 		}
 		if last := previous[n]; last >= 0 {
-			w, _, _ := c.node(k, key.longest[last])
+			w, _, _ := c.writerOf(k, key.longest[last])
 			c.graph.add(edge{from: w, to: end, kind: ww, key: k, a: key.longest[last]})
 		}
 	}
 	for i := range key.accesses {
 		if a := &key.accesses[i]; a.external {
-			c.listReader(k, a, next, previous, end)
+			c.addListReaderEdges(k, a, next, previous, end)
 		}
 	}
 }
 
 // unreadAppends returns, for each visible transaction, the first value that it appended to the list and that was
 // never read.
-func (c *check) unseen(k int32) []int64 {
+func (c *analysis) unreadAppends(k int32) []int64 {
 	var values []int64
 	for i := range c.keys[k].accesses {
 		for _, v := range c.keys[k].accesses[i].writes {
@@ -120,27 +120,27 @@ func (c *check) unseen(k int32) []int64 {
 	return values
 }
 
-func (c *check) listEdge(k int32, kind kinds, a, b int64) {
-	from, _, _ := c.node(k, a)
-	to, _, _ := c.node(k, b)
+func (c *analysis) listEdge(k int32, kind edgeKinds, a, b int64) {
+	from, _, _ := c.writerOf(k, a)
+	to, _, _ := c.writerOf(k, b)
 	c.graph.add(edge{from: from, to: to, kind: kind, key: k, a: a, b: b})
 }
 
 // addListReaderEdges adds the wr and rw edges of a transaction that read a list.
-func (c *check) listReader(k int32, a *access, next, previous []int, end int32) {
+func (c *analysis) addListReaderEdges(k int32, a *keyAccess, next, previous []int, end int32) {
 	longest := c.keys[k].longest
 	if p := previous[a.length]; p >= 0 {
-		writer, last, _ := c.node(k, longest[p])
+		writer, last, _ := c.writerOf(k, longest[p])
 		if writer != a.transaction {
 			c.graph.add(edge{from: writer, to: a.transaction, kind: wr, key: k, a: longest[p]})
 			if !last {
-				c.intermediate(a.transaction, writer, k, longest[p])
+				c.reportIntermediateRead(a.transaction, writer, k, longest[p])
 			}
 		}
 	}
 	switch p := next[a.length]; {
 	case p >= 0:
-		writer, _, _ := c.node(k, longest[p])
+		writer, _, _ := c.writerOf(k, longest[p])
 		c.graph.add(edge{from: a.transaction, to: writer, kind: rw, key: k, b: longest[p]})
 	case end >= 0:
 		c.graph.add(edge{from: a.transaction, to: end, kind: rw, key: k})

@@ -323,7 +323,7 @@ func TestAgainstAllOrders(t *testing.T) {
 		for _, level := range []Level{StrictSerializable, Serializable} {
 			report, right := Check(h, Options{Level: level}), strict(h, level)
 			if !report.OK() && right || report.OK() && !right && !g.values {
-				t.Fatalf("seed %d, level %d: by all orders %v\n%s\n%s", seed, level, right, report, (&check{history: h}).describe(all(h)))
+				t.Fatalf("seed %d, level %d: by all orders %v\n%s\n%s", seed, level, right, report, (&analysis{history: h}).describe(all(h)))
 			}
 			counts[fmt.Sprintf("level %d, values %v: right %v, reported %v", level, g.values, right, !report.OK())]++
 		}

@@ -9,7 +9,7 @@ import (
 
 // accessValue fills in a from one transaction's operations on a single value, and checks that they are consistent
 // with each other.
-func (c *check) accessValue(k int32, a *access, operations []Operation, order []int) {
+func (c *analysis) accessValue(k int32, a *keyAccess, operations []Operation, order []int) {
 	known := false
 	var value int64
 	var absent bool
@@ -29,12 +29,12 @@ func (c *check) accessValue(k int32, a *access, operations []Operation, order []
 			continue
 		}
 		if absent != o.Absent || !absent && value != o.Value {
-			c.found("internal", []int{int(a.transaction)},
+			c.reportAnomaly("internal", []int{int(a.transaction)},
 				fmt.Sprintf("  T%d: %s contradicts the transaction's earlier read or write\n", a.transaction, o))
 		}
 	}
 	if a.external && !a.absent {
-		c.see(a.transaction, k, a.value)
+		c.markRead(a.transaction, k, a.value)
 	}
 }
 
@@ -46,11 +46,11 @@ type version struct {
 	next    []int32 // transactions that read this version and wrote the next
 	// firstCompletion is the earliest completion time among the writer and the readers, and lastInvocation is their
 	// latest invocation time.
-	done, begun int64
+	firstCompletion, lastInvocation int64
 }
 
 // addValueEdges adds the dependency edges for a key that holds a single value.
-func (c *check) orderValue(k int32) {
+func (c *analysis) addValueEdges(k int32) {
 	versions := c.versions(k)
 	for i := range versions {
 		v := &versions[i]
@@ -67,9 +67,9 @@ func (c *check) orderValue(k int32) {
 			continue
 		}
 		over := c.graph.auxiliary()
-		c.before(k, v, over, ww, rw)
+		c.addEdgesFromVersion(k, v, over, ww, rw)
 		for _, t := range v.next {
-			c.graph.add(edge{from: over, to: t, kind: carry, key: k, b: c.lastWrite(k, t)})
+			c.graph.add(edge{from: over, to: t, kind: auxiliaryEdge, key: k, b: c.lastWrite(k, t)})
 		}
 	}
 	if c.options.Level == StrictSerializable {
@@ -78,7 +78,7 @@ func (c *check) orderValue(k int32) {
 }
 
 // addEdgesFromVersion adds edges to a node from the writer and from all readers of a version.
-func (c *check) before(k int32, v *version, to int32, writer, reader kinds) {
+func (c *analysis) addEdgesFromVersion(k int32, v *version, to int32, writer, reader edgeKinds) {
 	if v.writer >= 0 {
 		c.graph.add(edge{from: v.writer, to: to, kind: writer, key: k, a: v.value})
 	}
@@ -88,21 +88,21 @@ func (c *check) before(k int32, v *version, to int32, writer, reader kinds) {
 }
 
 // versions returns the versions of a key. The first is the initial version, in which the key has no value.
-func (c *check) versions(k int32) []version {
+func (c *analysis) versions(k int32) []version {
 	accesses := c.keys[k].accesses
-	versions := []version{{writer: -1, done: math.MaxInt64, begun: math.MinInt64}}
+	versions := []version{{writer: -1, firstCompletion: math.MaxInt64, lastInvocation: math.MinInt64}}
 	of := make(map[int64]int)
 	touch := func(v *version, i int32) {
 		t := &c.history.Transactions[i]
-		v.begun = max(v.begun, t.Invoke)
+		v.lastInvocation = max(v.lastInvocation, t.Invoke)
 		if t.Outcome == Committed {
-			v.done = min(v.done, t.Complete)
+			v.firstCompletion = min(v.firstCompletion, t.Complete)
 		}
 	}
 	for i := range accesses {
 		a := &accesses[i]
 		if n := len(a.writes); n > 0 {
-			v := version{value: a.writes[n-1], writer: a.transaction, done: math.MaxInt64, begun: math.MinInt64}
+			v := version{value: a.writes[n-1], writer: a.transaction, firstCompletion: math.MaxInt64, lastInvocation: math.MinInt64}
 			touch(&v, a.transaction)
 			of[v.value] = len(versions)
 			versions = append(versions, v)
@@ -118,8 +118,8 @@ func (c *check) versions(k int32) []version {
 			n, found = of[a.value]
 		}
 		if !found { // never written, or written by a failed transaction, or intermediate
-			if w, last, visible := c.node(k, a.value); visible && !last && w != a.transaction {
-				c.intermediate(a.transaction, w, k, a.value)
+			if w, last, visible := c.writerOf(k, a.value); visible && !last && w != a.transaction {
+				c.reportIntermediateRead(a.transaction, w, k, a.value)
 				c.graph.add(edge{from: w, to: a.transaction, kind: wr, key: k, a: a.value})
 			}
 			continue
@@ -135,7 +135,7 @@ func (c *check) versions(k int32) []version {
 }
 
 // lastWrite returns the last value that a transaction wrote to a key.
-func (c *check) lastWrite(k, transaction int32) int64 {
+func (c *analysis) lastWrite(k, transaction int32) int64 {
 	for _, o := range slices.Backward(c.history.Transactions[transaction].Operations) {
 		if o.Kind == Write && c.index[o.Key] == k {
 			return o.Value
@@ -153,23 +153,23 @@ const maxOverlaps = 256
 //
 // Versions are sorted by their first completion time. Each node in a chain of auxiliary nodes represents a prefix
 // of that order.
-func (c *check) orderByTime(k int32, versions []version) {
+func (c *analysis) orderByTime(k int32, versions []version) {
 	order := make([]*version, 0, len(versions))
 	for i := range versions {
-		if versions[i].done < math.MaxInt64 {
+		if versions[i].firstCompletion < math.MaxInt64 {
 			order = append(order, &versions[i])
 		}
 	}
-	slices.SortStableFunc(order, func(a, b *version) int { return cmp.Compare(a.done, b.done) })
+	slices.SortStableFunc(order, func(a, b *version) int { return cmp.Compare(a.firstCompletion, b.firstCompletion) })
 	position := make(map[*version]int, len(order))
 	own, chain := make([]int32, len(order)), make([]int32, len(order))
 	for i, v := range order {
 		position[v] = i
 		own[i], chain[i] = c.graph.auxiliary(), c.graph.auxiliary()
-		c.before(k, v, own[i], wwTime, rwTime)
-		c.graph.add(edge{from: own[i], to: chain[i], kind: carry, key: k})
+		c.addEdgesFromVersion(k, v, own[i], wwTime, rwTime)
+		c.graph.add(edge{from: own[i], to: chain[i], kind: auxiliaryEdge, key: k})
 		if i > 0 {
-			c.graph.add(edge{from: chain[i-1], to: chain[i], kind: carry, key: k})
+			c.graph.add(edge{from: chain[i-1], to: chain[i], kind: auxiliaryEdge, key: k})
 		}
 	}
 	for i := range versions {
@@ -177,9 +177,9 @@ func (c *check) orderByTime(k int32, versions []version) {
 		if v.writer < 0 {
 			continue
 		}
-		upto, _ := slices.BinarySearchFunc(order, v.begun, func(a *version, at int64) int { return cmp.Compare(a.done, at) })
+		upto, _ := slices.BinarySearchFunc(order, v.lastInvocation, func(a *version, at int64) int { return cmp.Compare(a.firstCompletion, at) })
 		link := func(from int32) {
-			c.graph.add(edge{from: from, to: v.writer, kind: carry, key: k, b: v.value})
+			c.graph.add(edge{from: from, to: v.writer, kind: auxiliaryEdge, key: k, b: v.value})
 		}
 		at, timed := position[v]
 		if !timed || at >= upto {

@@ -45,7 +45,7 @@ type chaos struct {
 	began   time.Time
 	history register.History
 	stop    context.Context
-	answers [register.Kinds]atomic.Int64 // certain answers
+	answers [register.NumKinds]atomic.Int64 // certain answers
 	unknown atomic.Int64
 	moves   atomic.Int64
 }
@@ -85,7 +85,7 @@ func runChaos(t *testing.T, placement, groups string) {
 		n.WaitReady(60 * time.Second)
 	}
 	var certain []string
-	for kind := range register.Kinds {
+	for kind := range register.NumKinds {
 		certain = append(certain, fmt.Sprintf("%s %d", kind, c.answers[kind].Load()))
 	}
 	t.Logf("certain answers: %s; %d unknown; %d moves", strings.Join(certain, ", "), c.unknown.Load(), c.moves.Load())
@@ -121,7 +121,7 @@ func (c *chaos) client(id int, rnd *rand.Rand) {
 				continue
 			}
 		}
-		c.do(id, conn, register.Draw(rnd, rnd.Int64N(objects)))
+		c.do(id, conn, register.RandomInput(rnd, rnd.Int64N(objects)))
 	}
 }
 

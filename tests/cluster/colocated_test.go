@@ -171,7 +171,7 @@ func joinedQuery(r *rand.Rand) string {
 // answer is the rows of a query as text, in an order of their own.
 func answer(t *testing.T, conn *pgx.Conn, sql string) string {
 	t.Helper()
-	results, err := conn.PgConn().Exec(harness.Bounded(t), sql).ReadAll()
+	results, err := conn.PgConn().Exec(harness.StepContext(t), sql).ReadAll()
 	if err != nil {
 		t.Fatalf("%s\n%v", sql, err)
 	}

@@ -55,7 +55,7 @@ func TestSchemaIsOfOneState(t *testing.T) {
 		exec("CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0)")
 		exec("CREATE TABLE other (id int PRIMARY KEY, n int); INSERT INTO other VALUES (1, 0)")
 		var home int
-		if err := admin.QueryRow(harness.Bounded(t), "SELECT _partition FROM other").Scan(&home); err != nil {
+		if err := admin.QueryRow(harness.StepContext(t), "SELECT _partition FROM other").Scan(&home); err != nil {
 			t.Fatal(err)
 		}
 		exec(fmt.Sprintf("MOVE seen WHERE id = 1 TO PARTITION %d", home%4+1))
@@ -66,7 +66,7 @@ func TestSchemaIsOfOneState(t *testing.T) {
 		harness.MustExec(t, reader, "SELECT n FROM seen WHERE id = 1")
 		harness.MustExec(t, reader, "SELECT n FROM seen WHERE id = 2")
 		exec("UPDATE seen SET n = 1 WHERE id = 1; COMMIT")
-		_, err := reader.Exec(harness.Bounded(t), "SELECT * FROM other WHERE id = 1")
+		_, err := reader.Exec(harness.StepContext(t), "SELECT * FROM other WHERE id = 1")
 		if harness.SQLState(err) != "40001" {
 			t.Errorf("%s: states from before and after are seen: %v", change, err)
 		}
@@ -87,12 +87,12 @@ func TestStrongerLockIsOfOneState(t *testing.T) {
 	harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM seen WHERE id = 1 FOR KEY SHARE; SAVEPOINT s")
 	harness.MustExec(t, other, "BEGIN; UPDATE seen SET n = 1 WHERE id IN (1, 2); COMMIT")
 	harness.MustExec(t, other, "BEGIN; SELECT FROM seen WHERE id = 3 FOR UPDATE")
-	_, err := reader.Exec(harness.Bounded(t), "SELECT FROM seen WHERE id IN (1, 3) FOR UPDATE NOWAIT")
+	_, err := reader.Exec(harness.StepContext(t), "SELECT FROM seen WHERE id IN (1, 3) FOR UPDATE NOWAIT")
 	if harness.SQLState(err) != "55P03" {
 		t.Fatalf("a row is locked twice: %v", err)
 	}
 	harness.MustExec(t, reader, "ROLLBACK TO s")
-	_, err = reader.Exec(harness.Bounded(t), "UPDATE seen SET n = n WHERE id = 2 RETURNING n")
+	_, err = reader.Exec(harness.StepContext(t), "UPDATE seen SET n = n WHERE id = 2 RETURNING n")
 	if harness.SQLState(err) != "40001" {
 		t.Errorf("rows from before and after are seen: %v", err)
 	}
@@ -107,11 +107,11 @@ func TestLateReadOnlyIsOfOneState(t *testing.T) {
 	harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE; DECLARE c CURSOR FOR VALUES (7), (7) UNION ALL SELECT n FROM seen WHERE id = 2")
 	harness.MustExec(t, reader, "SET TRANSACTION READ ONLY")
 	var first, second int
-	if err := reader.QueryRow(harness.Bounded(t), "SELECT n FROM seen WHERE id = 1").Scan(&first); err != nil {
+	if err := reader.QueryRow(harness.StepContext(t), "SELECT n FROM seen WHERE id = 1").Scan(&first); err != nil {
 		t.Fatal(err)
 	}
 	harness.MustExec(t, other, "UPDATE seen SET n = 1")
-	err := reader.QueryRow(harness.Bounded(t), "FETCH ABSOLUTE 3 FROM c").Scan(&second)
+	err := reader.QueryRow(harness.StepContext(t), "FETCH ABSOLUTE 3 FROM c").Scan(&second)
 	if harness.SQLState(err) != "40001" && (err != nil || first != second) {
 		t.Errorf("%d and %d are seen: %v", first, second, err)
 	}

@@ -41,7 +41,7 @@ func TestReadOnlyBesideWriters(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, uint64(w)))
 		running.Go(func() {
 			for stop.Err() == nil {
-				if transfer(harness.Bounded(t), conn, 1+random.IntN(accounts), 1+random.IntN(accounts), random.IntN(50)) == nil {
+				if transfer(harness.StepContext(t), conn, 1+random.IntN(accounts), 1+random.IntN(accounts), random.IntN(50)) == nil {
 					transfers.Add(1)
 				}
 			}
@@ -50,12 +50,12 @@ func TestReadOnlyBesideWriters(t *testing.T) {
 
 	seen, before := 0, transfers.Load()
 	var first, now string
-	tx, err := reader.BeginTx(harness.Bounded(t), pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
+	tx, err := reader.BeginTx(harness.StepContext(t), pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for end := time.Now().Add(*reading); time.Now().Before(end) || seen < 2; seen++ {
-		if now, err = everything(harness.Bounded(t), tx, accounts*each); err != nil {
+		if now, err = everything(harness.StepContext(t), tx, accounts*each); err != nil {
 			t.Fatal(err)
 		}
 		if seen == 0 {
@@ -64,7 +64,7 @@ func TestReadOnlyBesideWriters(t *testing.T) {
 			t.Fatalf("the transaction has seen\n%s\nand then\n%s", first, now)
 		}
 	}
-	if err := tx.Commit(harness.Bounded(t)); err != nil {
+	if err := tx.Commit(harness.StepContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	made := transfers.Load() - before

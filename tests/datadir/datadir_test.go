@@ -49,7 +49,7 @@ func (lastPartition) Place(_ context.Context, batch *placement.Batch) ([]placeme
 }
 
 func TestMain(m *testing.M) {
-	if _, ok := hosttest.Program(); ok {
+	if _, ok := hosttest.PluginName(); ok {
 		placement.Serve(lastPartition{})
 		return
 	}
@@ -59,7 +59,7 @@ func TestMain(m *testing.M) {
 
 func prepareNode(t *testing.T) *harness.Cluster {
 	plugins := t.TempDir()
-	hosttest.Link(t, plugins, "last")
+	hosttest.InstallPlugin(t, plugins, "last")
 	return harness.Prepare(t, 1, "--partitions", "4", "--plugins-dir", plugins, "--plugins-call-timeout", "1m", "--plugins-start-timeout", "1m")
 }
 
@@ -68,7 +68,7 @@ func start(t *testing.T, cluster *harness.Cluster) {
 	cluster.Start()
 	conn := harness.Connect(t, cluster.Nodes[0])
 	defer conn.Close(t.Context())
-	for ctx := harness.Bounded(t); ; time.Sleep(20 * time.Millisecond) {
+	for ctx := harness.StepContext(t); ; time.Sleep(20 * time.Millisecond) {
 		var ready bool
 		if err := conn.QueryRow(ctx, "SELECT count(*) = 0 FROM ssmr.policies WHERE kind = 'plugin' AND state <> 'ready'").Scan(&ready); err != nil {
 			t.Fatal(err)
@@ -113,7 +113,7 @@ var leadingTime = regexp.MustCompile(`(?m)^20\d\d-[^|]+`)
 func run(t *testing.T, conn *pgx.Conn, script string) string {
 	var out strings.Builder
 	for _, statement := range statements(script) {
-		results, err := conn.PgConn().Exec(harness.Bounded(t), statement).ReadAll()
+		results, err := conn.PgConn().Exec(harness.StepContext(t), statement).ReadAll()
 		if failure := new(pgconn.PgError); errors.As(err, &failure) {
 			fmt.Fprintln(&out, strings.TrimSpace("ERROR "+failure.Code+" "+failure.ConstraintName))
 			continue
@@ -153,7 +153,7 @@ func writeFixture(t *testing.T) {
 			if database, ok := strings.CutPrefix(strings.TrimSpace(statement), `\connect `); ok {
 				_ = conn.Close(t.Context())
 				conn = harness.Connect(t, node, func(c *pgx.ConnConfig) { c.Database = strings.TrimSuffix(database, ";") })
-			} else if _, err := conn.PgConn().Exec(harness.Bounded(t), statement).ReadAll(); err != nil {
+			} else if _, err := conn.PgConn().Exec(harness.StepContext(t), statement).ReadAll(); err != nil {
 				t.Errorf("%s: %v", statement, err)
 			}
 		}
@@ -225,7 +225,7 @@ func checkUnappliedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	space, err := store.Space(object.OracleGroup) // a single node has no other Raft group
+	space, err := store.Space(object.OracleRaftGroup) // a single node has no other Raft group
 	if err != nil {
 		t.Fatal(err)
 	}

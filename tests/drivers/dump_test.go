@@ -65,10 +65,10 @@ func TestDumpOfHostileDefinitions(t *testing.T) {
 // TestDumpOfOtherVersions does the same with other versions of pg_dump and pg_restore. Since 17 these set a parameter that
 // PostgreSQL 15 does not have, so they restore into ssmr alone.
 func TestDumpOfOtherVersions(t *testing.T) {
-	if len(harness.OtherClients()) == 0 {
+	if len(harness.PostgresClientDirs()) == 0 {
 		t.Skip("POSTGRES_CLIENTS names no folders with other versions of pg_dump")
 	}
-	for _, dir := range harness.OtherClients() {
+	for _, dir := range harness.PostgresClientDirs() {
 		t.Run(dir, func(t *testing.T) {
 			t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 			dumpAndRestore(t)

@@ -19,7 +19,7 @@ func lost(client int, call int64) result {
 }
 
 func no(client int, call, returned int64) result {
-	return result{outcome: refused, client: client, call: call, returned: returned, err: errors.New("refused")}
+	return result{outcome: rejected, client: client, call: call, returned: returned, err: errors.New("refused")}
 }
 
 // finds holds that a checker finds what is wrong, and nothing where want is "".
@@ -48,40 +48,40 @@ func TestLossesExplainRefusals(t *testing.T) {
 		{"from a failure on", 11 * second, 14 * second, ""},
 		{"after a failure", 13 * second, 14 * second, "no leader was lost"},
 	} {
-		var l losses
-		l.mayLose(10*second, 12*second)
-		l.refused(line{From: c.from, To: c.to})
+		var l lockLossChecker
+		l.addWindow(10*second, 12*second)
+		l.addSerializationFailure(historyEntry{From: c.from, To: c.to})
 		finds(t, c.name, l.check(), c.want)
 	}
 }
 
 func TestCounterCheckerFindsWrongHistories(t *testing.T) {
-	count := func(r result, key, value int64) counted {
-		return counted{result: r, keys: []int64{key}, values: map[int64]int64{key: value}}
+	count := func(r result, key, value int64) counterOp {
+		return counterOp{result: r, keys: []int64{key}, values: map[int64]int64{key: value}}
 	}
-	final := func(n int64) []counted {
+	final := func(n int64) []counterOp {
 		values := make(map[int64]int64)
 		for key := range int64(counterKeys) {
 			values[key] = 0
 		}
 		values[3] = n
-		return []counted{{result: at(9, 100, 101), values: values}}
+		return []counterOp{{result: at(9, 100, 101), values: values}}
 	}
 	for _, c := range []struct {
 		name   string
-		counts []counted
+		counts []counterOp
 		final  int64
 		want   string
 	}{
-		{"right", []counted{count(at(0, 1, 2), 3, 1), count(at(1, 1, 4), 3, 2)}, 2, ""},
-		{"unknown, executed", []counted{count(at(0, 1, 2), 3, 1), count(lost(1, 1), 3, 0)}, 2, ""},
-		{"unknown, not executed", []counted{count(at(0, 1, 2), 3, 1), count(lost(1, 1), 3, 0)}, 1, ""},
-		{"refused, executed", []counted{count(at(0, 1, 2), 3, 1), count(no(1, 1, 2), 3, 0)}, 2, "row 3 is 2 in the end"},
-		{"lost", []counted{count(at(0, 1, 2), 3, 1), count(at(1, 3, 4), 3, 2)}, 1, "row 3 is 1 in the end"},
-		{"executed twice", []counted{count(at(0, 1, 2), 3, 2)}, 2, "row 3 is 2 in the end"},
-		{"same value twice", []counted{count(at(0, 1, 2), 3, 1), count(at(1, 1, 2), 3, 1)}, 2, "two updates"},
-		{"against time", []counted{count(at(0, 1, 2), 3, 2), count(at(1, 3, 4), 3, 1)}, 2, "row 3 was 2 before it was 1"},
-		{"not found", []counted{{result: at(0, 1, 2), keys: []int64{3}}}, 1, "did not find it"},
+		{"right", []counterOp{count(at(0, 1, 2), 3, 1), count(at(1, 1, 4), 3, 2)}, 2, ""},
+		{"unknown, executed", []counterOp{count(at(0, 1, 2), 3, 1), count(lost(1, 1), 3, 0)}, 2, ""},
+		{"unknown, not executed", []counterOp{count(at(0, 1, 2), 3, 1), count(lost(1, 1), 3, 0)}, 1, ""},
+		{"refused, executed", []counterOp{count(at(0, 1, 2), 3, 1), count(no(1, 1, 2), 3, 0)}, 2, "row 3 is 2 in the end"},
+		{"lost", []counterOp{count(at(0, 1, 2), 3, 1), count(at(1, 3, 4), 3, 2)}, 1, "row 3 is 1 in the end"},
+		{"executed twice", []counterOp{count(at(0, 1, 2), 3, 2)}, 2, "row 3 is 2 in the end"},
+		{"same value twice", []counterOp{count(at(0, 1, 2), 3, 1), count(at(1, 1, 2), 3, 1)}, 2, "two updates"},
+		{"against time", []counterOp{count(at(0, 1, 2), 3, 2), count(at(1, 3, 4), 3, 1)}, 2, "row 3 was 2 before it was 1"},
+		{"not found", []counterOp{{result: at(0, 1, 2), keys: []int64{3}}}, 1, "did not find it"},
 	} {
 		finds(t, c.name, checkCounts(c.counts, final(c.final)), c.want)
 	}
@@ -152,17 +152,17 @@ func TestBankCheckerFindsWrongHistories(t *testing.T) {
 }
 
 func TestMonotonicCheckerFindsWrongHistories(t *testing.T) {
-	value := func(r result, v int64) monotone { return monotone{result: r, value: v} }
+	value := func(r result, v int64) monotonicOp { return monotonicOp{result: r, value: v} }
 	for _, c := range []struct {
 		name            string
-		inserted, reads []monotone
+		inserted, reads []monotonicOp
 		want            string
 	}{
-		{"right", []monotone{value(at(0, 1, 2), 1), value(at(1, 1, 4), 2)}, []monotone{value(at(2, 3, 5), 1), value(at(2, 6, 7), 2)}, ""},
-		{"twice", []monotone{value(at(0, 1, 3), 1), value(at(1, 2, 4), 1)}, nil, "inserted twice"},
-		{"against time", []monotone{value(at(0, 1, 2), 2), value(at(1, 3, 4), 1)}, nil, "1 comes after 2"},
-		{"stale read", []monotone{value(at(0, 1, 2), 1)}, []monotone{value(at(2, 3, 5), 0)}, "0 comes after 1"},
-		{"read back", nil, []monotone{value(at(2, 3, 5), 3), value(at(1, 6, 7), 2)}, "2 comes after 3"},
+		{"right", []monotonicOp{value(at(0, 1, 2), 1), value(at(1, 1, 4), 2)}, []monotonicOp{value(at(2, 3, 5), 1), value(at(2, 6, 7), 2)}, ""},
+		{"twice", []monotonicOp{value(at(0, 1, 3), 1), value(at(1, 2, 4), 1)}, nil, "inserted twice"},
+		{"against time", []monotonicOp{value(at(0, 1, 2), 2), value(at(1, 3, 4), 1)}, nil, "1 comes after 2"},
+		{"stale read", []monotonicOp{value(at(0, 1, 2), 1)}, []monotonicOp{value(at(2, 3, 5), 0)}, "0 comes after 1"},
+		{"read back", nil, []monotonicOp{value(at(2, 3, 5), 3), value(at(1, 6, 7), 2)}, "2 comes after 3"},
 	} {
 		finds(t, c.name, checkMonotonic(c.inserted, c.reads), c.want)
 	}
@@ -186,7 +186,7 @@ func TestQueueCheckerFindsWrongHistories(t *testing.T) {
 		{"refused", []queueTake{take(at(1, 3, 4), 1)}, []int64{2}, "was refused"},
 		{"never put", []queueTake{take(at(1, 3, 4), 1), take(at(1, 3, 4), 7)}, nil, "never put"},
 	} {
-		finds(t, c.name, checkQueue(put, c.taken, []queueLeft{{at(9, 50, 51), c.left}}), c.want)
+		finds(t, c.name, checkQueue(put, c.taken, []queueFinalRead{{at(9, 50, 51), c.left}}), c.want)
 	}
 }
 

@@ -17,16 +17,16 @@ const (
 	operationTimeout = 10 * time.Second
 	connectTimeout   = 3 * time.Second
 	// operationsPerConnection is the average number of operations after which a client reconnects to a random node.
-	operationsOfConnection = 50
+	operationsPerConnection = 50
 )
 
 // outcome is the result of an operation as known to the client.
 type outcome uint8
 
 const (
-	done    outcome = iota // the operation was acknowledged
-	refused                // the operation had no effect and never will
-	unknown                // the operation may have taken effect, or may do so later
+	done     outcome = iota // the operation was acknowledged
+	rejected                // the operation had no effect and never will
+	unknown                 // the operation may have taken effect, or may do so later
 )
 
 func (o outcome) String() string { return [...]string{"done", "refused", "unknown"}[o] }
@@ -50,7 +50,7 @@ type client struct {
 	nodes   []*node
 	rnd     *rand.Rand
 	log     *history
-	tally   *tally
+	tally   *outcomeCounts
 	verdict *verdict
 	// transactions is true if the server supports BEGIN and COMMIT.
 	transactions bool
@@ -61,8 +61,8 @@ type client struct {
 
 // ensureConnected connects the client to a random node if it has no connection, and occasionally replaces a working
 // connection. It returns false if connecting fails.
-func (c *client) ready(ctx context.Context) bool {
-	if c.conn != nil && (c.conn.IsClosed() || c.rnd.IntN(operationsOfConnection) == 0) {
+func (c *client) ensureConnected(ctx context.Context) bool {
+	if c.conn != nil && (c.conn.IsClosed() || c.rnd.IntN(operationsPerConnection) == 0) {
 		c.close()
 	}
 	if c.conn != nil {
@@ -97,11 +97,11 @@ func (c *client) close() {
 
 // operation is a client operation in progress. It collects notes for the history.
 type operation struct {
-	conn  *pgx.Conn
-	steps []string
-	begun bool // the operation began an explicit transaction
+	conn            *pgx.Conn
+	steps           []string
+	usedTransaction bool // the operation began an explicit transaction
 	// readCommitted is true if that transaction ran at READ COMMITTED.
-	committed bool
+	readCommitted bool
 }
 
 // note adds a line to the operation's record in the history.
@@ -115,22 +115,22 @@ func (c *client) run(what string, f func(ctx context.Context, o *operation) erro
 	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 	defer cancel()
 	o := &operation{conn: c.conn}
-	late := time.AfterFunc(operationTimeout/2, func() { c.node.site.dump(fmt.Sprintf("%s operation of client %d is slow", c.traffic, c.id)) })
+	late := time.AfterFunc(operationTimeout/2, func() { c.node.cluster.dumpLocks(fmt.Sprintf("%s operation of client %d is slow", c.traffic, c.id)) })
 	defer late.Stop()
 	r := result{client: c.id, call: c.log.now()}
 	r.err = f(ctx, o)
 	r.returned, r.steps = c.log.now(), o.steps
 	r.outcome = outcomeOf(r.err)
-	c.tally.count(r, o.begun)
-	l := line{Who: c.traffic, Client: c.id, Node: c.node.Name, From: r.call, To: r.returned, Do: what, Outcome: r.outcome.String(), Steps: o.steps}
+	c.tally.count(r, o.usedTransaction)
+	l := historyEntry{Who: c.traffic, Client: c.id, Node: c.node.Name, From: r.call, To: r.returned, Do: what, Outcome: r.outcome.String(), Steps: o.steps}
 	if r.err != nil {
 		l.Got = describeError(r.err)
 	}
 	c.log.write(l)
-	if o.committed && r.err != nil && codeOf(r.err) == "40001" {
-		c.node.site.losses.refused(l)
+	if o.readCommitted && r.err != nil && codeOf(r.err) == "40001" {
+		c.node.cluster.losses.addSerializationFailure(l)
 	}
-	if why := forbidden(r.err, o.begun); why != "" {
+	if why := violationOf(r.err, o.usedTransaction); why != "" {
 		c.verdict.add(violation{where: c.traffic, what: why, text: fmt.Sprintf("%s at %s, on %s: %s\n%s",
 			what, time.Duration(r.call), c.node.Name, describeError(r.err), strings.Join(o.steps, "\n"))})
 	}
@@ -138,13 +138,13 @@ func (c *client) run(what string, f func(ctx context.Context, o *operation) erro
 }
 
 // rolledBackError wraps the error of a transaction that was rolled back or never sent COMMIT, and so had no effect.
-type undone struct{ error }
+type rolledBackError struct{ error }
 
 // Unwrap returns the underlying error.
-func (u undone) Unwrap() error { return u.error }
+func (u rolledBackError) Unwrap() error { return u.error }
 
 // withSavepointRollback sets a savepoint, runs f, and rolls back to the savepoint.
-func (o *operation) undone(ctx context.Context, f func() error) error {
+func (o *operation) withSavepointRollback(ctx context.Context, f func() error) error {
 	if _, err := o.conn.Exec(ctx, "SAVEPOINT before"); err != nil {
 		return err
 	}
@@ -171,9 +171,9 @@ func (c *client) beginEither() string {
 
 // transaction runs f between BEGIN and COMMIT. If f fails, the transaction is rolled back.
 func (o *operation) transaction(ctx context.Context, begin string, f func() error) error {
-	o.begun, o.committed = true, begin == beginReadCommitted
+	o.usedTransaction, o.readCommitted = true, begin == beginReadCommitted
 	if _, err := o.conn.Exec(ctx, begin); err != nil {
-		return undone{err}
+		return rolledBackError{err}
 	}
 	if err := f(); err != nil {
 		if !o.conn.IsClosed() {
@@ -181,34 +181,34 @@ func (o *operation) transaction(ctx context.Context, begin string, f func() erro
 				err = errors.Join(err, rollback)
 			}
 		}
-		return undone{err}
+		return rolledBackError{err}
 	}
 	tag, err := o.conn.Exec(ctx, "COMMIT")
 	if err == nil && tag.String() != "COMMIT" {
-		return undone{fmt.Errorf("COMMIT returned the command tag %s", tag)}
+		return rolledBackError{fmt.Errorf("COMMIT returned the command tag %s", tag)}
 	}
 	return err
 }
 
 // wrongResultError reports that the server returned an incorrect result.
-type wrongAnswer string
+type wrongResultError string
 
 // Error describes the incorrect result.
-func (w wrongAnswer) Error() string { return string(w) }
+func (w wrongResultError) Error() string { return string(w) }
 
 // abandonedError reports that the client abandoned an operation, for example because there was nothing to do.
-type gaveUp string
+type abandonedError string
 
 // Error returns the reason.
-func (g gaveUp) Error() string { return string(g) }
+func (g abandonedError) Error() string { return string(g) }
 
 // outcomeOf maps an error to an outcome according to ssmr's guarantees. A lost connection, a timeout, SQLSTATE
 // 40003 and the classes 08 and XX leave the outcome unknown. Every other SQLSTATE means that the operation had no
 // effect.
 func outcomeOf(err error) outcome {
-	var u undone
+	var u rolledBackError
 	if errors.As(err, &u) {
-		return refused
+		return rejected
 	}
 	var pg *pgconn.PgError
 	switch {
@@ -219,13 +219,13 @@ func outcomeOf(err error) outcome {
 	case pg.Code == "40003" || pg.Code[:2] == "XX" || pg.Code[:2] == "08":
 		return unknown
 	}
-	return refused
+	return rejected
 }
 
 // violationOf returns a description of err if neither failures nor concurrency can explain it. Otherwise it returns
 // "".
-func forbidden(err error, begun bool) string {
-	var wrong wrongAnswer
+func violationOf(err error, begun bool) string {
+	var wrong wrongResultError
 	if errors.As(err, &wrong) {
 		return string(wrong)
 	}
@@ -261,7 +261,7 @@ func describeError(err error) string {
 // codeOf returns the name under which an error is counted.
 func codeOf(err error) string {
 	var pg *pgconn.PgError
-	var gave gaveUp
+	var gave abandonedError
 	switch {
 	case errors.As(err, &pg):
 		return pg.Code
@@ -274,13 +274,13 @@ func codeOf(err error) string {
 }
 
 // outcomeCounts counts the outcomes and error codes of one workload.
-type tally struct {
+type outcomeCounts struct {
 	mu       sync.Mutex // guards the fields below
 	outcomes [3]int
 	codes    map[string]int
 }
 
-func (t *tally) count(r result, begun bool) {
+func (t *outcomeCounts) count(r result, begun bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.outcomes[r.outcome]++
@@ -296,23 +296,23 @@ func (t *tally) count(r result, begun bool) {
 	}
 }
 
-func (t *tally) done() int {
+func (t *outcomeCounts) done() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.outcomes[done]
 }
 
-func (t *tally) code(name string) int {
+func (t *outcomeCounts) code(name string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.codes[name]
 }
 
 // String formats the counts.
-func (t *tally) String() string {
+func (t *outcomeCounts) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := fmt.Sprintf("%d done, %d rejected, %d unknown", t.outcomes[done], t.outcomes[refused], t.outcomes[unknown])
+	text := fmt.Sprintf("%d done, %d rejected, %d unknown", t.outcomes[done], t.outcomes[rejected], t.outcomes[unknown])
 	if len(t.codes) > 0 {
 		text += ", errors " + strings.TrimPrefix(fmt.Sprint(t.codes), "map")
 	}

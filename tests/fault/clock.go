@@ -3,13 +3,13 @@ package main
 import "time"
 
 // patchClock makes the wall clock of a newly started node adjustable.
-func (n *node) setClock() {
+func (n *node) patchClock() {
 	c, err := newClock(n.Pid())
 	if err != nil {
 		select {
 		case <-n.Exited(): // patching failed because the process exited
 		default:
-			n.site.verdict.doubt("could not patch the clock of %s: %v", n.Name, err)
+			n.cluster.verdict.markInconclusive("could not patch the clock of %s: %v", n.Name, err)
 		}
 	}
 	n.mu.Lock()
@@ -18,13 +18,13 @@ func (n *node) setClock() {
 }
 
 // setClockOffset skews the node's wall clock by offset, truncated to whole seconds.
-func (n *node) jump(offset time.Duration) {
+func (n *node) setClockOffset(offset time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.clock == nil {
 		return
 	}
 	if err := n.clock.set(offset); err != nil && n.alive() {
-		n.site.verdict.doubt("could not set the clock offset of %s: %v", n.Name, err)
+		n.cluster.verdict.markInconclusive("could not set the clock offset of %s: %v", n.Name, err)
 	}
 }

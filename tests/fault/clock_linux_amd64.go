@@ -120,7 +120,7 @@ func whileStopped(pid int, from, to int64, do func() error) error {
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 			return err
 		}
-		safe := outside(pid, from, to)
+		safe := stoppedOutside(pid, from, to)
 		var err error
 		if safe {
 			err = do()
@@ -136,7 +136,7 @@ func whileStopped(pid int, from, to int64, do func() error) error {
 
 // stoppedOutside reports whether all threads of a process are stopped outside the address range [from, to). For a
 // thread that is not running, /proc/pid/task/tid/syscall ends with the stack pointer and the program counter.
-func outside(pid int, from, to int64) bool {
+func stoppedOutside(pid int, from, to int64) bool {
 	for range 100 {
 		tasks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/syscall", pid))
 		running := len(tasks) == 0

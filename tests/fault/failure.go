@@ -11,32 +11,32 @@ type failure struct {
 	name string
 	help string
 	// inject injects the failure once and undoes it before returning.
-	strike func(*strike)
+	inject func(*injector)
 	// needsHooks is true if the failure needs a binary with fault injection hooks. needsSeveralNodes is true if it
 	// needs more than one node.
-	hooks, several bool
+	needsHooks, needsSeveralNodes bool
 }
 
 // failures lists all kinds of failure.
 var failures = []failure{
-	{name: "kill", help: "kill -9 one node, sometimes two, and restart them", strike: kill},
-	{name: "restart", help: "kill -9 all nodes at once and restart them", strike: restart},
-	{name: "terminate", help: "SIGTERM one node, which must exit cleanly, and restart it", strike: terminate},
-	{name: "pause", help: "SIGSTOP one node, sometimes two, for up to six seconds", strike: pause},
-	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", strike: netsplit, several: true},
-	{name: "slow-net", help: "delay messages between nodes", strike: slowNet, several: true},
-	{name: "clock", help: "make wall clocks jump by up to a day", strike: jumpClocks},
-	{name: "oracle", help: "kill or pause the leader of the oracle while objects move", strike: oracleLost},
-	{name: "step", help: "kill or pause the leader of the oracle at a step of a move or of a schema change", strike: stepLost, hooks: true},
-	{name: "disk-full", help: "no space left on a node's disk", strike: diskFull, hooks: true},
-	{name: "fsync", help: "fsync fails and drops the unsynced data", strike: fsyncFails, hooks: true},
-	{name: "slow-disk", help: "fsync takes up to 200 ms", strike: slowDisk, hooks: true},
-	{name: "power", help: "power failure on some or all nodes: unsynced data is lost", strike: powerLost, hooks: true},
-	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", strike: tornLog, several: true},
-	{name: "flip", help: "a byte is flipped in any file of a stopped node", strike: flipByte, several: true},
-	{name: "truncate", help: "any file of a stopped node is truncated", strike: truncateFile, several: true},
-	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", strike: removeFile, several: true},
-	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", strike: rollBack, several: true},
+	{name: "kill", help: "kill -9 one node, sometimes two, and restart them", inject: kill},
+	{name: "restart", help: "kill -9 all nodes at once and restart them", inject: restart},
+	{name: "terminate", help: "SIGTERM one node, which must exit cleanly, and restart it", inject: terminate},
+	{name: "pause", help: "SIGSTOP one node, sometimes two, for up to six seconds", inject: pause},
+	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", inject: netsplit, needsSeveralNodes: true},
+	{name: "slow-net", help: "delay messages between nodes", inject: slowNet, needsSeveralNodes: true},
+	{name: "clock", help: "make wall clocks jump by up to a day", inject: jumpClocks},
+	{name: "oracle", help: "kill or pause the leader of the oracle while objects move", inject: oracleLost},
+	{name: "step", help: "kill or pause the leader of the oracle at a step of a move or of a schema change", inject: failAtCrashPoint, needsHooks: true},
+	{name: "disk-full", help: "no space left on a node's disk", inject: diskFull, needsHooks: true},
+	{name: "fsync", help: "fsync fails and drops the unsynced data", inject: fsyncFails, needsHooks: true},
+	{name: "slow-disk", help: "fsync takes up to 200 ms", inject: slowDisk, needsHooks: true},
+	{name: "power", help: "power failure on some or all nodes: unsynced data is lost", inject: powerLost, needsHooks: true},
+	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", inject: tornLog, needsSeveralNodes: true},
+	{name: "flip", help: "a byte is flipped in any file of a stopped node", inject: flipByte, needsSeveralNodes: true},
+	{name: "truncate", help: "any file of a stopped node is truncated", inject: truncateFile, needsSeveralNodes: true},
+	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", inject: removeFile, needsSeveralNodes: true},
+	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", inject: rollBack, needsSeveralNodes: true},
 }
 
 // failureNamed looks up a failure by name.
@@ -50,22 +50,22 @@ func failureNamed(name string) (failure, bool) {
 }
 
 // injector gives a failure access to the cluster and to a source of randomness.
-type strike struct {
-	*site
+type injector struct {
+	*testCluster
 	rnd    *rand.Rand
 	stop   context.Context // cancelled when the run ends; a failure in progress is still undone
 	tables []table         // the workloads' tables
-	breath time.Duration   // maximum time between two failures
+	maxGap time.Duration   // maximum time between two failures
 	victim *node           // the only node whose files are damaged
 }
 
 // maxFailureGap is the maximum time between two failures in a long run.
-const mostBreath = 4 * time.Second
+const maxFailureGap = 4 * time.Second
 
-func (s *strike) node() *node { return s.nodes[s.rnd.IntN(len(s.nodes))] }
+func (s *injector) randomNode() *node { return s.nodes[s.rnd.IntN(len(s.nodes))] }
 
 // randomNodes returns one random node, or sometimes two.
-func (s *strike) some() []*node {
+func (s *injector) randomNodes() []*node {
 	n := 1
 	if s.rnd.IntN(4) == 0 {
 		n = 2
@@ -78,12 +78,12 @@ func (s *strike) some() []*node {
 }
 
 // between returns a random duration.
-func (s *strike) between(least, most time.Duration) time.Duration {
+func (s *injector) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(s.rnd.Int64N(int64(most-least)))
 }
 
 // wait sleeps for a random time, or until the run ends.
-func (s *strike) wait(least, most time.Duration) {
+func (s *injector) wait(least, most time.Duration) {
 	select {
 	case <-time.After(s.between(least, most)):
 	case <-s.stop.Done():
@@ -104,15 +104,15 @@ func namesOf(nodes []*node) string {
 
 // injectFailures injects random failures one at a time until the run ends. It returns how often it injected each
 // kind.
-func strikeAll(s *strike, chosen []failure) map[string]int {
+func injectFailures(s *injector, chosen []failure) map[string]int {
 	counts := make(map[string]int)
-	s.victim = s.node()
-	for s.wait(s.breath/8, s.breath/2); s.stop.Err() == nil; s.wait(s.breath/4, s.breath) {
+	s.victim = s.randomNode()
+	for s.wait(s.maxGap/8, s.maxGap/2); s.stop.Err() == nil; s.wait(s.maxGap/4, s.maxGap) {
 		f := chosen[s.rnd.IntN(len(chosen))]
 		counts[f.name]++
 		began := s.log.now()
-		f.strike(s)
-		s.losses.mayLose(began, s.log.now()+int64(failureLate))
+		f.inject(s)
+		s.losses.addWindow(began, s.log.now()+int64(failureGracePeriod))
 	}
 	return counts
 }

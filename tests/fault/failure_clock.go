@@ -8,7 +8,7 @@ var jumps = []time.Duration{
 }
 
 // jumpClocks makes the wall clocks of some nodes jump, either once or repeatedly back and forth.
-func jumpClocks(s *strike) {
+func jumpClocks(s *injector) {
 	strobe := 1
 	if s.rnd.IntN(3) == 0 {
 		strobe = 30
@@ -25,7 +25,7 @@ func jumpClocks(s *strike) {
 			if strobe == 1 {
 				s.announce("clock of %s jumps by %s", n.Name, offset)
 			}
-			n.jump(offset)
+			n.setClockOffset(offset)
 		}
 		if strobe > 1 {
 			s.wait(10*time.Millisecond, 100*time.Millisecond)
@@ -36,6 +36,6 @@ func jumpClocks(s *strike) {
 	}
 	s.wait(500*time.Millisecond, 5*time.Second)
 	for _, n := range s.nodes {
-		n.jump(0)
+		n.setClockOffset(0)
 	}
 }

@@ -20,7 +20,7 @@ import (
 const repairLimit = 2 * time.Minute
 
 // flipByte flips a byte in a random file.
-func flipByte(s *strike) {
+func flipByte(s *injector) {
 	s.damageFile(func(path string, content []byte, offset int) (string, error) {
 		content[offset] ^= 0x55
 		return fmt.Sprintf("has a flipped byte at offset %d", offset), os.WriteFile(path, content, 0o600)
@@ -28,14 +28,14 @@ func flipByte(s *strike) {
 }
 
 // truncateFile truncates a random file.
-func truncateFile(s *strike) {
+func truncateFile(s *injector) {
 	s.damageFile(func(path string, _ []byte, offset int) (string, error) {
 		return fmt.Sprintf("is truncated at offset %d", offset), os.Truncate(path, int64(offset))
 	})
 }
 
 // removeFile removes a random file, or sometimes a whole store.
-func removeFile(s *strike) {
+func removeFile(s *injector) {
 	s.damageFile(func(path string, _ []byte, _ int) (string, error) {
 		if dir := filepath.Dir(path); dir != s.victim.Dir && s.rnd.IntN(6) == 0 {
 			return "is missing, with its directory", os.RemoveAll(dir)
@@ -45,7 +45,7 @@ func removeFile(s *strike) {
 }
 
 // damageFile applies damage to a random file of the victim, at an offset at which the node can detect it.
-func (s *strike) damageFile(damage func(path string, content []byte, offset int) (what string, err error)) {
+func (s *injector) damageFile(damage func(path string, content []byte, offset int) (what string, err error)) {
 	s.damageVictim(s.rnd.IntN(2) == 0, func() error {
 		path, err := s.randomFile()
 		if err != nil {
@@ -67,7 +67,7 @@ func (s *strike) damageFile(damage func(path string, content []byte, offset int)
 }
 
 // randomFile chooses a file of the victim. Half of the time it is a file that is certain to hold data.
-func (s *strike) randomFile() (string, error) {
+func (s *injector) randomFile() (string, error) {
 	patterns := []string{"log/*", "state/*", "ssmr.json*", "attempts", "statistics/*"}
 	if s.rnd.IntN(2) == 0 {
 		patterns = []string{"log/*.log", "log/*.sst", "state/*.log", "state/*.sst"}
@@ -94,7 +94,7 @@ func syncedBytes(path string, content []byte) int {
 }
 
 // rollBack replaces the victim's data directory, or a part of it, with an older copy.
-func rollBack(s *strike) {
+func rollBack(s *injector) {
 	if !s.awaitRepaired() {
 		return
 	}
@@ -111,9 +111,9 @@ func rollBack(s *strike) {
 	old := n.Dir + ".old"
 	defer os.RemoveAll(old)
 	err := os.CopyFS(old, storedFiles{os.DirFS(n.Dir)})
-	n.recover()
+	n.ensureServing()
 	if err != nil {
-		s.verdict.doubt("could not copy the data directory of %s: %v", n.Name, err)
+		s.verdict.markInconclusive("could not copy the data directory of %s: %v", n.Name, err)
 		return
 	}
 	s.wait(100*time.Millisecond, 2*time.Second)
@@ -155,7 +155,7 @@ func directoryID(dir string) (id string) {
 // If tempting is true, it first arranges the situation in which a vote by the victim would lose writes: a second
 // node lags, and all up-to-date nodes stay down while the victim and the lagging node run. Otherwise the other
 // replicas are up to date.
-func (s *strike) damageVictim(tempting bool, damage func() error) {
+func (s *injector) damageVictim(tempting bool, damage func() error) {
 	if !s.awaitRepaired() {
 		return
 	}
@@ -178,9 +178,9 @@ func (s *strike) damageVictim(tempting bool, damage func() error) {
 	} else {
 		n.kill()
 	}
-	if tempting || s.level(n) {
+	if tempting || s.awaitCaughtUp(n) {
 		if err := damage(); err != nil {
-			s.verdict.doubt("could not damage %s: %v", n.Name, err)
+			s.verdict.markInconclusive("could not damage %s: %v", n.Name, err)
 		}
 	}
 	n.start()
@@ -198,17 +198,17 @@ func (s *strike) damageVictim(tempting bool, damage func() error) {
 
 // awaitRepaired waits until all nodes serve queries, and all replicas vote and hold the same data. It records a
 // violation and returns false if that takes longer than repairLimit.
-func (s *strike) awaitRepaired() bool {
-	var found []replica
+func (s *injector) awaitRepaired() bool {
+	var found []replicaStatus
 	var err error
 	for _, n := range s.nodes {
-		n.recover()
+		n.ensureServing()
 	}
 	for deadline := time.Now().Add(repairLimit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		found, err = replicas(ctx, s.victim)
 		cancel()
-		if err == nil && complete(found) && !slices.ContainsFunc(found, func(r replica) bool { return r.Error != "" }) {
+		if err == nil && allResponded(found) && !slices.ContainsFunc(found, func(r replicaStatus) bool { return r.Error != "" }) {
 			return true
 		}
 	}

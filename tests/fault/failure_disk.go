@@ -9,45 +9,45 @@ import (
 
 // diskFull makes a node's disk full for a while. The node may survive, or it may exit because a write to its
 // write-ahead log was cut short.
-func diskFull(s *strike) {
-	n := s.node()
+func diskFull(s *injector) {
+	n := s.randomNode()
 	s.announce("the disk of %s is full", n.Name)
 	badDisk(s, n, "full")
 }
 
 // fsyncFails makes fsync fail on a node. The node must exit, because it must not acknowledge writes that may have
 // been lost.
-func fsyncFails(s *strike) {
-	n := s.node()
+func fsyncFails(s *injector) {
+	n := s.randomNode()
 	s.announce("fsync fails on %s", n.Name)
 	badDisk(s, n, "fsync")
 }
 
 // badDisk puts a node's disk into the given failure mode for a while, and restarts the node if it exits.
-func badDisk(s *strike, n *node, mode string) {
-	n.expect(true)
-	printed := n.printed()
+func badDisk(s *injector, n *node, mode string) {
+	n.allowExit(true)
+	printed := n.logSize()
 	n.setDisk(mode)
 	s.wait(300*time.Millisecond, 3*time.Second)
 	n.setDisk("")
 	time.Sleep(300 * time.Millisecond) // let in-flight I/O finish or fail
-	if n.hasPrinted(printed, "store has failed") {
+	if n.loggedSince(printed, "store has failed") {
 		// Wait for the exit, because until then the node may still answer queries as if it were healthy.
 		select {
 		case <-n.Exited():
-		case <-time.After(endLimit):
-			n.site.verdict.add(violation{where: n.Name, what: "the process did not exit after its store failed", text: n.Log(15)})
+		case <-time.After(exitTimeout):
+			n.cluster.verdict.add(violation{where: n.Name, what: "the process did not exit after its store failed", text: n.Log(15)})
 			n.kill()
 		}
 	}
 	if !n.alive() {
 		s.announce("%s has exited and is restarted", n.Name)
 	}
-	n.recover()
+	n.ensureServing()
 }
 
 // logSize returns the size of the node's log file in bytes.
-func (n *node) printed() int64 {
+func (n *node) logSize() int64 {
 	info, err := os.Stat(n.LogFile())
 	if err != nil {
 		return 0
@@ -56,13 +56,13 @@ func (n *node) printed() int64 {
 }
 
 // loggedSince reports whether the node's log file contains the given text after the byte offset since.
-func (n *node) hasPrinted(since int64, what string) bool {
+func (n *node) loggedSince(since int64, what string) bool {
 	text, err := os.ReadFile(n.LogFile())
 	return err == nil && int64(len(text)) > since && bytes.Contains(text[since:], []byte(what))
 }
 
 // slowDisk slows down fsync on some nodes.
-func slowDisk(s *strike) {
+func slowDisk(s *injector) {
 	for _, n := range s.nodes {
 		if s.rnd.IntN(2) == 0 {
 			continue
@@ -78,21 +78,21 @@ func slowDisk(s *strike) {
 }
 
 // powerLost simulates a power failure on some or all nodes. Data that was not synced is lost.
-func powerLost(s *strike) {
-	nodes := s.some()
+func powerLost(s *injector) {
+	nodes := s.randomNodes()
 	if s.rnd.IntN(3) == 0 {
 		nodes = s.nodes
 	}
 	s.announce("power failure on %s", namesOf(nodes))
 	for _, n := range nodes {
-		n.expect(true)
+		n.allowExit(true)
 		n.setDisk("power")
 	}
 	for _, n := range nodes {
 		select {
 		case <-n.Exited():
-		case <-time.After(endLimit):
-			n.site.verdict.doubt("%s did not react to the simulated power failure", n.Name)
+		case <-time.After(exitTimeout):
+			n.cluster.verdict.markInconclusive("%s did not react to the simulated power failure", n.Name)
 			n.Kill()
 		}
 		n.setDisk("")
@@ -102,6 +102,6 @@ func powerLost(s *strike) {
 		n.start()
 	}
 	for _, n := range nodes {
-		n.recover()
+		n.ensureServing()
 	}
 }

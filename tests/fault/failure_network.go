@@ -6,8 +6,8 @@ import (
 )
 
 // netsplit cuts nodes off from each other for a while.
-func netsplit(s *strike) {
-	lonely := s.node()
+func netsplit(s *injector) {
+	lonely := s.randomNode()
 	cut := func(from, to *node) { s.network.cut(from.Name, to.Name) }
 	what := ""
 	switch kind := s.rnd.IntN(5); kind {
@@ -34,9 +34,9 @@ func netsplit(s *strike) {
 			}
 		}
 	case 4: // cut only the link between two nodes
-		other := s.node()
+		other := s.randomNode()
 		for other == lonely {
-			other = s.node()
+			other = s.randomNode()
 		}
 		what = fmt.Sprintf("%s and %s cannot reach each other", lonely.Name, other.Name)
 		cut(lonely, other)
@@ -44,11 +44,11 @@ func netsplit(s *strike) {
 	}
 	s.announce("netsplit: %s", what)
 	s.wait(300*time.Millisecond, 8*time.Second)
-	s.network.mend(s.rnd.IntN(2) == 0)
+	s.network.heal(s.rnd.IntN(2) == 0)
 }
 
 // slowNet delays the messages between some pairs of nodes.
-func slowNet(s *strike) {
+func slowNet(s *injector) {
 	most := s.between(2*time.Millisecond, 300*time.Millisecond)
 	s.announce("slow network, up to %s", most.Round(time.Millisecond))
 	for _, from := range s.nodes {
@@ -59,5 +59,5 @@ func slowNet(s *strike) {
 		}
 	}
 	s.wait(time.Second, 6*time.Second)
-	s.network.mend(false)
+	s.network.heal(false)
 }

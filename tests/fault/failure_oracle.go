@@ -7,15 +7,15 @@ import (
 
 // oracleLost kills or pauses the oracle's leader during a move. The delay is random, so that repeated runs hit
 // every step of a move.
-func oracleLost(s *strike) {
-	leader := s.oracleLeader(s.node())
-	other := s.node()
+func oracleLost(s *injector) {
+	leader := s.oracleLeader(s.randomNode())
+	other := s.randomNode()
 	for len(s.nodes) > 1 && other == leader {
-		other = s.node()
+		other = s.randomNode()
 	}
 	t := s.tables[s.rnd.IntN(len(s.tables))]
 	move := t.move(s.rnd)
-	moved := other.try(move)
+	moved := other.execAsync(move)
 	s.wait(1, 60*time.Millisecond)
 	if s.rnd.IntN(2) == 0 {
 		s.announce("kill -9 %s, which leads the oracle, during %s", leader.Name, move)
@@ -33,7 +33,7 @@ func oracleLost(s *strike) {
 
 // execAsync executes a statement in the background and ignores the result. The returned channel is closed when the
 // statement has finished.
-func (n *node) try(sql string) <-chan struct{} {
+func (n *node) execAsync(sql string) <-chan struct{} {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

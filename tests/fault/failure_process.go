@@ -3,8 +3,8 @@ package main
 import "time"
 
 // kill kills one or two nodes and starts them again.
-func kill(s *strike) {
-	nodes := s.some()
+func kill(s *injector) {
+	nodes := s.randomNodes()
 	s.announce("kill -9 %s", namesOf(nodes))
 	for _, n := range nodes {
 		n.kill()
@@ -16,10 +16,10 @@ func kill(s *strike) {
 }
 
 // restart kills all nodes at once and restarts them.
-func restart(s *strike) {
+func restart(s *injector) {
 	s.announce("kill -9 all nodes and restart them")
 	for _, n := range s.nodes {
-		n.expect(true)
+		n.allowExit(true)
 	}
 	for _, n := range s.nodes {
 		n.kill()
@@ -29,13 +29,13 @@ func restart(s *strike) {
 		n.start()
 	}
 	for _, n := range s.nodes {
-		n.recover()
+		n.ensureServing()
 	}
 }
 
 // terminate shuts down one node with SIGTERM and restarts it.
-func terminate(s *strike) {
-	n := s.node()
+func terminate(s *injector) {
+	n := s.randomNode()
 	s.announce("SIGTERM %s", n.Name)
 	n.terminate()
 	s.wait(50*time.Millisecond, time.Second)
@@ -43,8 +43,8 @@ func terminate(s *strike) {
 }
 
 // pause suspends one or two nodes for a while.
-func pause(s *strike) {
-	nodes := s.some()
+func pause(s *injector) {
+	nodes := s.randomNodes()
 	s.announce("SIGSTOP %s", namesOf(nodes))
 	for _, n := range nodes {
 		n.Stop()

@@ -8,17 +8,17 @@ import (
 
 // The internal/crashpoint names of the steps that the oracle's leader drives.
 var (
-	stepsOfMoves   = []string{"Depart", "Arrive", "finish", "Settle", "settled", "Discard"}
-	stepsOfSchemas = []string{"InstallTable", "advance"}
+	moveSteps         = []string{"Depart", "Arrive", "finish", "Settle", "settled", "Discard"}
+	schemaChangeSteps = []string{"InstallTable", "advance"}
 )
 
 // failAtCrashPoint kills or pauses the oracle's leader right before or after a step of a move or of a schema
 // change. It hits the next such step, regardless of which client caused it.
-func stepLost(s *strike) {
+func failAtCrashPoint(s *injector) {
 	t := s.tables[s.rnd.IntN(len(s.tables))]
-	steps, sql := stepsOfMoves, t.move(s.rnd)
+	steps, sql := moveSteps, t.move(s.rnd)
 	if s.rnd.IntN(3) == 0 {
-		steps, sql = stepsOfSchemas, fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS step text", t.name)
+		steps, sql = schemaChangeSteps, fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS step text", t.name)
 		if s.rnd.IntN(2) == 0 {
 			sql = fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS step", t.name)
 		}
@@ -26,27 +26,27 @@ func stepLost(s *strike) {
 	how := []string{"kill", "stop"}[s.rnd.IntN(2)]
 	step := []string{"before", "after"}[s.rnd.IntN(2)] + " " + steps[s.rnd.IntN(len(steps))]
 	for _, n := range s.nodes {
-		n.expect(true)
-		n.setStep(how + " " + step)
+		n.allowExit(true)
+		n.setCrashPoint(how + " " + step)
 	}
-	asked := s.node().try(sql)
-	met := s.stepMet(3 * time.Second)
+	asked := s.randomNode().execAsync(sql)
+	met := s.awaitCrashPoint(3 * time.Second)
 	if met != nil {
 		s.announce("%s %s, which leads the oracle, %s, during %s", how, met.Name, step, sql)
 		s.wait(50*time.Millisecond, 3*time.Second)
 	}
 	for _, n := range s.nodes {
-		n.setStep("")
+		n.setCrashPoint("")
 	}
 	<-asked
 	for _, n := range s.nodes {
-		n.recover()
+		n.ensureServing()
 	}
 }
 
 // awaitCrashPoint waits for a node to reach the crash point and returns that node. It returns nil if no node does
 // so in time.
-func (s *strike) stepMet(most time.Duration) *node {
+func (s *injector) awaitCrashPoint(most time.Duration) *node {
 	for deadline := time.Now().Add(most); time.Now().Before(deadline) && s.stop.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		for _, n := range s.nodes {
 			if _, err := os.Stat(n.step); os.IsNotExist(err) {
@@ -59,12 +59,12 @@ func (s *strike) stepMet(most time.Duration) *node {
 
 // setCrashPoint sets the step before or after which the process is killed or paused. An empty text clears the crash
 // point.
-func (n *node) setStep(text string) {
+func (n *node) setCrashPoint(text string) {
 	err := os.WriteFile(n.step, []byte(text), 0o600)
 	if text == "" {
 		err = os.Remove(n.step)
 	}
 	if err != nil && !os.IsNotExist(err) {
-		n.site.verdict.doubt("could not set the crash point of %s: %v", n.Name, err)
+		n.cluster.verdict.markInconclusive("could not set the crash point of %s: %v", n.Name, err)
 	}
 }

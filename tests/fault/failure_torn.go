@@ -15,7 +15,7 @@ import (
 // tornLog damages the end of the newest write-ahead log of one of the victim's stores, like a write that is in
 // flight during a power failure. The node cannot detect the loss of the final record, so this is done only while
 // the other replicas are up to date.
-func tornLog(s *strike) {
+func tornLog(s *injector) {
 	store := "log"
 	if s.rnd.IntN(3) == 0 {
 		store = "state"
@@ -56,7 +56,7 @@ func tear(rnd *rand.Rand, content []byte) (torn []byte, what string) {
 
 // awaitCaughtUp waits until all replicas hold the same data, ignoring those on the node that is down. It returns
 // false on timeout.
-func (s *strike) level(down *node) bool {
+func (s *injector) awaitCaughtUp(down *node) bool {
 	ask := s.nodes[0]
 	if ask == down {
 		ask = s.nodes[1]
@@ -66,9 +66,9 @@ func (s *strike) level(down *node) bool {
 		found, err := replicas(ctx, ask)
 		cancel()
 		if down != nil {
-			found = slices.DeleteFunc(found, func(r replica) bool { return r.Node == down.Name })
+			found = slices.DeleteFunc(found, func(r replicaStatus) bool { return r.Node == down.Name })
 		}
-		if err == nil && complete(found) {
+		if err == nil && allResponded(found) {
 			return true
 		}
 	}
@@ -76,7 +76,7 @@ func (s *strike) level(down *node) bool {
 }
 
 // replicaStatus is a row of ssmr.replicas.
-type replica struct {
+type replicaStatus struct {
 	Partition int
 	Node      string
 	Applied   *int64
@@ -85,7 +85,7 @@ type replica struct {
 }
 
 // replicas queries ssmr.replicas, which makes the cluster compare all replicas.
-func replicas(ctx context.Context, n *node) ([]replica, error) {
+func replicas(ctx context.Context, n *node) ([]replicaStatus, error) {
 	conn, err := n.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -95,11 +95,11 @@ func replicas(ctx context.Context, n *node) ([]replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	return pgx.CollectRows(rows, pgx.RowToStructByPos[replica])
+	return pgx.CollectRows(rows, pgx.RowToStructByPos[replicaStatus])
 }
 
 // allResponded reports whether every replica returned its applied index and checksum.
-func complete(all []replica) bool {
+func allResponded(all []replicaStatus) bool {
 	for _, r := range all {
 		if r.Applied == nil || r.Checksum == nil {
 			return false
@@ -109,9 +109,9 @@ func complete(all []replica) bool {
 }
 
 // differences describes each replica that differs from another replica of the same partition.
-func differences(all []replica) []string {
+func differences(all []replicaStatus) []string {
 	var out []string
-	first := make(map[int]replica)
+	first := make(map[int]replicaStatus)
 	for _, r := range all {
 		if r.Applied == nil || r.Checksum == nil {
 			continue

@@ -43,7 +43,7 @@ func mix(t *testing.T, program string, length time.Duration, args ...string) *ve
 func hold(t *testing.T, v *verdict) {
 	t.Helper()
 	var out bytes.Buffer
-	if v.print(&out); v.code() != exitFine {
+	if v.print(&out); v.code() != exitOK {
 		t.Error(out.String())
 	}
 }
@@ -84,14 +84,14 @@ func TestReadCommitted(t *testing.T) {
 // nothing is found where none is planted.
 func TestCheckersFindPlantedBugs(t *testing.T) {
 	program := build(t, "fault,planted")
-	for _, p := range append([]plant{{bug: ""}}, plants...) {
+	for _, p := range append([]plantedBug{{bug: ""}}, plantedBugs...) {
 		t.Run(string(p.bug), func(t *testing.T) {
 			if p.bug == "" {
-				p = plant{traffic: "register,bank", failure: "none"}
+				p = plantedBug{traffic: "register,bank", failure: "none"}
 			}
 			args := []string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug), "-clients", "6"}
-			if p.besides != "" {
-				args = append(args, "-"+p.besides)
+			if p.background != "" {
+				args = append(args, "-"+p.background)
 			}
 			if p.bug == "" {
 				hold(t, mix(t, program, 10*time.Second, args...))
@@ -114,12 +114,12 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 // TestEveryPlantIsNamed holds that the parser takes what the table has.
 func TestEveryPlantIsNamed(t *testing.T) {
 	var out bytes.Buffer
-	for _, p := range plants {
+	for _, p := range plantedBugs {
 		if _, err := parse([]string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug)}, &out); err != nil {
 			t.Errorf("%s: %v", p.bug, err)
 		}
 	}
-	if !slices.ContainsFunc(kinds, func(k kind) bool { return k.transactions }) {
+	if !slices.ContainsFunc(trafficKinds, func(k trafficKind) bool { return k.transactions }) {
 		t.Error("no traffic has transactions")
 	}
 }

@@ -21,7 +21,7 @@ type history struct {
 }
 
 // historyEntry is one line of the history file. It records a client operation or an injected failure.
-type line struct {
+type historyEntry struct {
 	Who     string   `json:"who"`              // name of the workload or background task
 	Client  int      `json:"client,omitempty"` // ID of the workload's client
 	Node    string   `json:"node,omitempty"`
@@ -45,7 +45,7 @@ func newHistory(file string) (*history, error) {
 func (h *history) now() int64 { return int64(time.Since(h.start)) }
 
 // write appends an entry. Any error is returned later by close.
-func (h *history) write(l line) {
+func (h *history) write(l historyEntry) {
 	text, err := json.Marshal(l)
 	h.mu.Lock()
 	defer h.mu.Unlock()

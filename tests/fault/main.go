@@ -21,13 +21,13 @@ func main() {
 		}
 		os.Exit(exitInconclusive)
 	}
-	program := harness.NewProgram("fault")
+	program := harness.NewStandaloneReporter("fault")
 	verdict, err := start(cfg, program, func(format string, args ...any) { fmt.Printf(format+"\n", args...) })
 	if err != nil {
 		program.Fatal(err)
 	}
 	verdict.print(os.Stdout)
-	if verdict.code() != exitFine {
+	if verdict.code() != exitOK {
 		fmt.Printf("seed %d; history: %s\n", cfg.seed, cfg.history)
 		if cfg.keep {
 			program.Keep()
@@ -56,7 +56,7 @@ func parse(args []string, w io.Writer) (config, error) {
 	flags.StringVar(&cfg.history, "history", "", "path of the history file; if empty, one is created in the temporary directory")
 	flags.BoolVar(&cfg.keep, "keep", false, "keep the nodes' data directories and logs after a violation")
 	with := make(map[string]*bool)
-	for _, b := range besides {
+	for _, b := range backgroundTasks {
 		with[b.name] = flags.Bool(b.name, false, "also run in the background: "+b.help)
 	}
 	flags.Usage = func() { usage(flags) }
@@ -69,9 +69,9 @@ func parse(args []string, w io.Writer) (config, error) {
 	if cfg.nodes < 1 || cfg.clients < 1 || cfg.duration <= 0 {
 		return cfg, fmt.Errorf("-nodes, -clients and -duration must be positive")
 	}
-	for _, b := range besides {
+	for _, b := range backgroundTasks {
 		if *with[b.name] {
-			cfg.besides = append(cfg.besides, b)
+			cfg.background = append(cfg.background, b)
 		}
 	}
 	if cfg.seed == 0 {
@@ -98,10 +98,10 @@ func parse(args []string, w io.Writer) (config, error) {
 // choose looks up the workloads and failures by name and stores them in cfg.
 func (cfg *config) choose(traffic, chosen string) error {
 	if traffic == "all" {
-		cfg.traffic = kinds
+		cfg.traffic = trafficKinds
 	} else {
 		for name := range strings.SplitSeq(traffic, ",") {
-			k, ok := kindNamed(name)
+			k, ok := trafficKindNamed(name)
 			if !ok {
 				return fmt.Errorf("unknown traffic %q", name)
 			}
@@ -112,7 +112,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 	case "none":
 		return nil
 	case "all":
-		cfg.failures = slices.DeleteFunc(slices.Clone(failures), func(f failure) bool { return f.several && cfg.nodes < 2 })
+		cfg.failures = slices.DeleteFunc(slices.Clone(failures), func(f failure) bool { return f.needsSeveralNodes && cfg.nodes < 2 })
 		return nil
 	}
 	for name := range strings.SplitSeq(chosen, ",") {
@@ -127,7 +127,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 
 func plantNames() string {
 	var names []string
-	for _, p := range plants {
+	for _, p := range plantedBugs {
 		names = append(names, string(p.bug))
 	}
 	return strings.Join(names, ", ")
@@ -138,7 +138,7 @@ func usage(flags *flag.FlagSet) {
 	fmt.Fprintln(w, "fault runs workloads against a cluster of ssmr-server processes while injecting failures, and checks the results that clients observed.")
 	flags.PrintDefaults()
 	fmt.Fprintln(w, "\ntraffic:")
-	for _, k := range kinds {
+	for _, k := range trafficKinds {
 		fmt.Fprintf(w, "  %-11s %s\n", k.name, k.help)
 	}
 	fmt.Fprintln(w, "\nfailures:")

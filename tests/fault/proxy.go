@@ -85,8 +85,8 @@ func (n *network) forward(conn net.Conn, to, address string) {
 		return
 	}
 	var both sync.WaitGroup
-	both.Go(func() { n.carry(peer, conn, out) })
-	both.Go(func() { n.carry(conn, peer, back) })
+	both.Go(func() { n.relay(peer, conn, out) })
+	both.Go(func() { n.relay(conn, peer, back) })
 	both.Wait()
 }
 
@@ -130,7 +130,7 @@ const (
 )
 
 // relay copies one direction of a connection, applying the link's delay, until either side closes.
-func (n *network) carry(to, from net.Conn, l *link) {
+func (n *network) relay(to, from net.Conn, l *link) {
 	chunks := make(chan chunk, chunksAhead)
 	n.running.Go(func() {
 		defer close(chunks)
@@ -209,7 +209,7 @@ func (n *network) cut(from, to string) {
 
 // heal restores all links and removes their delays. If reset is true, it closes the connections on links that were
 // cut.
-func (n *network) mend(reset bool) {
+func (n *network) heal(reset bool) {
 	for _, to := range n.links {
 		for _, l := range to {
 			l.delay.Store(0)
@@ -235,13 +235,13 @@ func (n *network) slow(from, to string, delay time.Duration) {
 
 func (n *network) close() {
 	n.stop()
-	n.mend(true)
+	n.heal(true)
 	n.running.Wait()
 }
 
 // startProxies starts a proxy for each node. It returns their addresses in the name=address form that the nodes'
 // configuration uses.
-func (n *network) through(names, addresses []string) ([]string, error) {
+func (n *network) startProxies(names, addresses []string) ([]string, error) {
 	var out []string
 	for i, name := range names {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

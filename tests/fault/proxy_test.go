@@ -27,7 +27,7 @@ func TestNetsplitsInOneDirection(t *testing.T) {
 		}
 		listeners, addresses = append(listeners, l), append(addresses, l.Addr().String())
 	}
-	proxied, err := n.through(names, addresses)
+	proxied, err := n.startProxies(names, addresses)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestNetsplitsInOneDirection(t *testing.T) {
 	case <-time.After(60 * time.Second):
 		t.Error("b was not heard: its link is whole")
 	}
-	n.mend(false)
+	n.heal(false)
 	if err := call(nodes[0], "b", 10*time.Second); err != nil {
 		t.Errorf("a call through a mended link: %v", err)
 	}

@@ -19,47 +19,47 @@ import (
 
 // config holds the options of a run.
 type config struct {
-	traffic  []kind
-	failures []failure
-	besides  []beside
-	duration time.Duration
-	seed     uint64
-	nodes    int
-	groups   int    // number of Raft groups for the partitions
-	clients  int    // per workload
-	program  string // path of a prebuilt ssmr-server; empty to build one
-	tags     string // build tags in addition to fault
-	plant    string // name of the bug to plant, if any
-	history  string // path of the history file
-	keep     bool   // keep the data directories after a violation
+	traffic    []trafficKind
+	failures   []failure
+	background []backgroundTask
+	duration   time.Duration
+	seed       uint64
+	nodes      int
+	groups     int    // number of Raft groups for the partitions
+	clients    int    // per workload
+	program    string // path of a prebuilt ssmr-server; empty to build one
+	tags       string // build tags in addition to fault
+	plant      string // name of the bug to plant, if any
+	history    string // path of the history file
+	keep       bool   // keep the data directories after a violation
 }
 
 // IDs of the run's random number streams. Workload clients use their client IDs as stream IDs.
 const (
-	streamPlacement = 1 << 32
-	streamFailures  = 2 << 32
-	streamBeside    = 3 << 32
-	streamFinish    = 4 << 32
+	streamPlacement  = 1 << 32
+	streamFailures   = 2 << 32
+	streamBackground = 3 << 32
+	streamFinish     = 4 << 32
 )
 
 // activeWorkload is a workload that takes part in a run, together with its outcome counts.
-type load struct {
-	kind
+type activeWorkload struct {
+	trafficKind
 	traffic
-	tally *tally
+	tally *outcomeCounts
 }
 
 // testRun holds the state of one run.
-type run struct {
-	cfg     config
-	report  harness.Reporter
-	say     func(format string, args ...any)
-	log     *history
-	verdict *verdict
-	site    *site
-	loads   []load
-	beside  map[string]*tally
-	grouped map[string]bool // see workloadEnv.grouped
+type testRun struct {
+	cfg              config
+	report           harness.Reporter
+	logf             func(format string, args ...any)
+	log              *history
+	verdict          *verdict
+	cluster          *testCluster
+	workloads        []activeWorkload
+	backgroundCounts map[string]*outcomeCounts
+	grouped          map[string]bool // see workloadEnv.grouped
 	// transactions is true if the server supports BEGIN and COMMIT.
 	transactions bool
 }
@@ -70,7 +70,7 @@ func start(cfg config, report harness.Reporter, say func(string, ...any)) (*verd
 	if err != nil {
 		return nil, err
 	}
-	r := &run{cfg: cfg, report: report, say: say, log: log, verdict: &verdict{}, beside: make(map[string]*tally), grouped: make(map[string]bool)}
+	r := &testRun{cfg: cfg, report: report, logf: say, log: log, verdict: &verdict{}, backgroundCounts: make(map[string]*outcomeCounts), grouped: make(map[string]bool)}
 	say("seed %d, %s, %d nodes, %d Raft groups, %d clients per workload; history: %s",
 		cfg.seed, cfg.duration, cfg.nodes, cfg.groups, cfg.clients, cfg.history)
 	if err := r.prepare(); err != nil {
@@ -79,50 +79,50 @@ func start(cfg config, report harness.Reporter, say func(string, ...any)) (*verd
 	}
 	watching, stop := context.WithCancel(context.Background())
 	var watcher sync.WaitGroup
-	watcher.Go(func() { r.site.watchElections(watching) })
+	watcher.Go(func() { r.cluster.watchElections(watching) })
 	r.drive()
 	r.finish()
 	stop()
 	watcher.Wait()
-	r.verdict.add(r.site.losses.check()...)
-	for _, l := range r.loads {
+	r.verdict.add(r.cluster.losses.check()...)
+	for _, l := range r.workloads {
 		l.check(r.verdict)
 	}
 	return r.verdict, log.close()
 }
 
 // rand returns one of the run's streams of random numbers.
-func (r *run) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.cfg.seed, stream)) }
+func (r *testRun) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.cfg.seed, stream)) }
 
 // prepare starts the cluster and creates the tables.
-func (r *run) prepare() error {
+func (r *testRun) prepare() error {
 	program := r.cfg.program
 	if program == "" {
 		program = filepath.Join(r.report.TempDir(), "ssmr-server")
 		tags := strings.Trim("fault,"+r.cfg.tags, ",")
-		r.say("building ssmr-server with -tags %s", tags)
+		r.logf("building ssmr-server with -tags %s", tags)
 		if err := harness.Build(program, tags); err != nil {
 			return err
 		}
 	}
-	sc := siteConfig{nodes: r.cfg.nodes, groups: r.cfg.groups, program: program}
+	sc := clusterConfig{nodes: r.cfg.nodes, groups: r.cfg.groups, program: program}
 	if r.cfg.plant != "" {
 		sc.env = append(sc.env, "FAULT_PLANT="+r.cfg.plant)
 	}
 	for _, f := range r.cfg.failures {
-		sc.hooks = sc.hooks || f.hooks
+		sc.hooks = sc.hooks || f.needsHooks
 		sc.clocks = sc.clocks || f.name == "clock"
-		if f.several && r.cfg.nodes < 2 {
+		if f.needsSeveralNodes && r.cfg.nodes < 2 {
 			return fmt.Errorf("failure %s needs several nodes", f.name)
 		}
 	}
 	var err error
-	if r.site, err = newSite(r.report, sc, r.log, r.verdict, r.say); err != nil {
+	if r.cluster, err = newTestCluster(r.report, sc, r.log, r.verdict, r.logf); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	conn, err := r.site.nodes[0].Connect(ctx)
+	conn, err := r.cluster.nodes[0].Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (r *run) prepare() error {
 	return r.makeTables(ctx, conn)
 }
 
-func (r *run) makeTables(ctx context.Context, conn *pgx.Conn) error {
+func (r *testRun) makeTables(ctx context.Context, conn *pgx.Conn) error {
 	_, err := conn.Exec(ctx, "BEGIN")
 	if r.transactions = err == nil; err == nil {
 		if _, err := conn.Exec(ctx, "ROLLBACK"); err != nil {
@@ -138,33 +138,33 @@ func (r *run) makeTables(ctx context.Context, conn *pgx.Conn) error {
 		}
 	}
 	rnd := r.rand(streamPlacement)
-	w := &world{history: r.log, say: r.say, grouped: r.grouped, placement: func() string {
+	w := &workloadEnv{history: r.log, logf: r.logf, grouped: r.grouped, placement: func() string {
 		return [...]string{"'hash'", "'hash'", "'least_loaded'", "'hash', 'placement.group' = 'id'", "'least_loaded', 'placement.group' = 'id'"}[rnd.IntN(5)]
 	}}
 	for _, k := range r.cfg.traffic {
 		if k.transactions && !r.transactions {
-			r.say("%s: running without transactions, which this server does not support", k.name)
+			r.logf("%s: running without transactions, which this server does not support", k.name)
 		}
 		t := k.make()
 		if err := t.setup(ctx, conn, w); err != nil {
 			return fmt.Errorf("%s: %w", k.name, err)
 		}
-		r.loads = append(r.loads, load{kind: k, traffic: t, tally: &tally{}})
+		r.workloads = append(r.workloads, activeWorkload{trafficKind: k, traffic: t, tally: &outcomeCounts{}})
 	}
 	return nil
 }
 
-func (r *run) client(who string, id int, stream uint64, t *tally) *client {
+func (r *testRun) client(who string, id int, stream uint64, t *outcomeCounts) *client {
 	return &client{
-		id: id, traffic: who, nodes: r.site.nodes, rnd: r.rand(stream), log: r.log, tally: t, verdict: r.verdict,
+		id: id, traffic: who, nodes: r.cluster.nodes, rnd: r.rand(stream), log: r.log, tally: t, verdict: r.verdict,
 		transactions: r.transactions,
 	}
 }
 
 // tables returns the tables of all workloads.
-func (r *run) tables() []table {
+func (r *testRun) tables() []table {
 	var out []table
-	for _, l := range r.loads {
+	for _, l := range r.workloads {
 		out = append(out, l.tables()...)
 	}
 	for i := range out {
@@ -174,21 +174,21 @@ func (r *run) tables() []table {
 }
 
 // drive runs the clients, the background tasks and the failures concurrently until the run ends.
-func (r *run) drive() {
+func (r *testRun) drive() {
 	stop, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer cancel()
-		r.lasts()
+		r.awaitEnd()
 	})
-	for i, l := range r.loads {
+	for i, l := range r.workloads {
 		for j := range r.cfg.clients {
 			id := i*r.cfg.clients + j
 			c := r.client(l.name, id, uint64(id), l.tally)
 			running.Go(func() {
 				defer c.close()
 				for stop.Err() == nil {
-					if !c.ready(stop) {
+					if !c.ensureConnected(stop) {
 						time.Sleep(20 * time.Millisecond)
 						continue
 					}
@@ -197,16 +197,16 @@ func (r *run) drive() {
 			})
 		}
 	}
-	for i, b := range r.cfg.besides {
-		t := &tally{}
-		r.beside[b.name] = t
-		c := r.client(b.name, 0, streamBeside+uint64(i), t)
+	for i, b := range r.cfg.background {
+		t := &outcomeCounts{}
+		r.backgroundCounts[b.name] = t
+		c := r.client(b.name, 0, streamBackground+uint64(i), t)
 		running.Go(func() { b.run(stop, c, r.tables()) })
 	}
 	var struck map[string]int
 	running.Go(func() {
 		if len(r.cfg.failures) > 0 {
-			struck = strikeAll(&strike{site: r.site, rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), breath: min(r.cfg.duration/8, mostBreath)}, r.cfg.failures)
+			struck = injectFailures(&injector{testCluster: r.cluster, rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), maxGap: min(r.cfg.duration/8, maxFailureGap)}, r.cfg.failures)
 		}
 	})
 	running.Wait()
@@ -214,39 +214,39 @@ func (r *run) drive() {
 }
 
 const (
-	fewestAnswers = 10 // per workload; with fewer, the run is inconclusive
+	minSuccesses = 10 // per workload; with fewer, the run is inconclusive
 	// maxOvertime is how long a run may continue beyond its configured duration.
-	mostLonger = 2 * time.Minute
+	maxOvertime = 2 * time.Minute
 )
 
 // awaitEnd returns when the run should end. It extends the run until every workload has minSuccesses successful
 // operations, which can take longer on a slow machine or with frequent failures.
-func (r *run) lasts() {
+func (r *testRun) awaitEnd() {
 	time.Sleep(r.cfg.duration)
-	for end := time.Now().Add(mostLonger); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if !slices.ContainsFunc(r.loads, func(l load) bool { return l.tally.done() < fewestAnswers }) {
+	for end := time.Now().Add(maxOvertime); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if !slices.ContainsFunc(r.workloads, func(l activeWorkload) bool { return l.tally.done() < minSuccesses }) {
 			return
 		}
 	}
 }
 
 // summary prints the outcome counts and the number of failures of each kind.
-func (r *run) summary(struck map[string]int) {
-	for _, l := range r.loads {
-		r.say("%s: %s", l.name, l.tally)
-		if l.tally.done() < fewestAnswers {
-			r.verdict.doubt("%s: too few operations succeeded", l.name)
+func (r *testRun) summary(struck map[string]int) {
+	for _, l := range r.workloads {
+		r.logf("%s: %s", l.name, l.tally)
+		if l.tally.done() < minSuccesses {
+			r.verdict.markInconclusive("%s: too few operations succeeded", l.name)
 		}
 	}
-	for _, b := range r.cfg.besides {
-		r.say("%s: %s", b.name, r.beside[b.name])
+	for _, b := range r.cfg.background {
+		r.logf("%s: %s", b.name, r.backgroundCounts[b.name])
 	}
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(struck)) {
 		parts = append(parts, fmt.Sprintf("%d %s", struck[name], name))
 	}
 	if len(parts) > 0 {
-		r.say("failures: %s", strings.Join(parts, ", "))
+		r.logf("failures: %s", strings.Join(parts, ", "))
 	}
 }
 
@@ -254,30 +254,30 @@ func (r *run) summary(struck map[string]int) {
 const finishLimit = 30 * time.Second
 
 // finish undoes all failures, reads all data through every node, and runs the final checks of the cluster's state.
-func (r *run) finish() {
-	r.say("undoing all failures and reading the final state through every node")
-	r.site.heal()
-	for j, l := range r.loads {
-		for i, n := range r.site.nodes {
-			c := r.client(l.name, 1000+i, streamFinish+uint64(i*100+j), &tally{})
+func (r *testRun) finish() {
+	r.logf("undoing all failures and reading the final state through every node")
+	r.cluster.heal()
+	for j, l := range r.workloads {
+		for i, n := range r.cluster.nodes {
+			c := r.client(l.name, 1000+i, streamFinish+uint64(i*100+j), &outcomeCounts{})
 			c.nodes = []*node{n}
-			if !r.goesOn(c, l) {
+			if !r.checkProgress(c, l) {
 				break
 			}
 		}
-		for i, n := range r.site.nodes {
-			c := r.client(l.name, 1000+i, streamFinish+uint64(i*100+j+1<<16), &tally{})
+		for i, n := range r.cluster.nodes {
+			c := r.client(l.name, 1000+i, streamFinish+uint64(i*100+j+1<<16), &outcomeCounts{})
 			c.nodes = []*node{n}
-			if !r.finishOne(c, l) {
+			if !r.finalRead(c, l) {
 				break
 			}
 		}
 	}
 	r.checkTransactions()
-	r.checkCopies()
+	r.checkDuplicateRows()
 	r.checkTables()
 	r.checkReplicas()
-	for _, n := range r.site.nodes {
+	for _, n := range r.cluster.nodes {
 		if text, err := os.ReadFile(n.LogFile()); err == nil {
 			checkLog(r.verdict, n.Name, string(text))
 		}
@@ -286,17 +286,17 @@ func (r *run) finish() {
 
 // finalRead runs a workload's final read through one node and reports whether it succeeded. All failures have
 // ended, so a read that keeps failing is a violation.
-func (r *run) finishOne(c *client, l load) bool {
+func (r *testRun) finalRead(c *client, l activeWorkload) bool {
 	defer c.close()
 	var err error
 	for deadline := time.Now().Add(finishLimit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if !c.ready(context.Background()) {
+		if !c.ensureConnected(context.Background()) {
 			continue
 		}
 		if err = l.finish(c); err == nil {
 			return true
 		}
-		if forbidden(err, false) != "" {
+		if violationOf(err, false) != "" {
 			return false // the violation is already recorded
 		}
 	}
@@ -305,10 +305,10 @@ func (r *run) finishOne(c *client, l load) bool {
 }
 
 // checkProgress runs a few more operations. It records a violation and returns false if one of them times out.
-func (r *run) goesOn(c *client, l load) bool {
+func (r *testRun) checkProgress(c *client, l activeWorkload) bool {
 	defer c.close()
 	for range 10 {
-		if c.ready(context.Background()) {
+		if c.ensureConnected(context.Background()) {
 			l.step(c)
 		}
 		if c.tally.code("timeout") > 0 {
@@ -320,7 +320,7 @@ func (r *run) goesOn(c *client, l load) bool {
 }
 
 // checkTransactions reports transactions and locks that remain after all clients have disconnected.
-func (r *run) checkTransactions() {
+func (r *testRun) checkTransactions() {
 	var left []string
 	limit := finishLimit
 	if r.verdict.code() == exitViolation {
@@ -328,7 +328,7 @@ func (r *run) checkTransactions() {
 	}
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		found, err := unfinished(ctx, r.site.nodes[0])
+		found, err := listTransactionsAndLocks(ctx, r.cluster.nodes[0])
 		cancel()
 		if err == nil && len(found) == 0 {
 			return
@@ -343,7 +343,7 @@ func (r *run) checkTransactions() {
 }
 
 // listTransactionsAndLocks describes all unfinished transactions and all locks.
-func unfinished(ctx context.Context, n *node) ([]string, error) {
+func listTransactionsAndLocks(ctx context.Context, n *node) ([]string, error) {
 	conn, err := n.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -368,17 +368,17 @@ func unfinished(ctx context.Context, n *node) ([]string, error) {
 }
 
 // checkDuplicateRows reports rows that exist in two partitions.
-func (r *run) checkCopies() {
+func (r *testRun) checkDuplicateRows() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	conn, err := r.site.nodes[0].Connect(ctx)
+	conn, err := r.cluster.nodes[0].Connect(ctx)
 	if err != nil {
-		r.verdict.doubt("could not check for duplicate rows: %v", err)
+		r.verdict.markInconclusive("could not check for duplicate rows: %v", err)
 		return
 	}
 	defer conn.Close(ctx)
 	for _, t := range r.tables() {
-		if t.several && !t.grouped { // rows with the same id may be in different partitions
+		if t.compositeKey && !t.grouped { // rows with the same id may be in different partitions
 			continue
 		}
 		where := make(map[int64]int64)
@@ -394,18 +394,18 @@ func (r *run) checkCopies() {
 			})
 		}
 		if err != nil {
-			r.verdict.doubt("could not check %s for duplicate rows: %v", t.name, err)
+			r.verdict.markInconclusive("could not check %s for duplicate rows: %v", t.name, err)
 		}
 	}
 }
 
 // checkTables runs ssmr.check_table, which verifies each table against its indexes and foreign keys.
-func (r *run) checkTables() {
+func (r *testRun) checkTables() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	conn, err := r.site.nodes[0].Connect(ctx)
+	conn, err := r.cluster.nodes[0].Connect(ctx)
 	if err != nil {
-		r.verdict.doubt("could not check the tables: %v", err)
+		r.verdict.markInconclusive("could not check the tables: %v", err)
 		return
 	}
 	defer conn.Close(ctx)
@@ -416,7 +416,7 @@ func (r *run) checkTables() {
 			found, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		}
 		if err != nil {
-			r.verdict.doubt("could not check table %s: %v", t.name, err)
+			r.verdict.markInconclusive("could not check table %s: %v", t.name, err)
 		}
 		if len(found) > 0 {
 			r.verdict.add(violation{where: t.name, what: "the table's rows are inconsistent with its indexes or constraints", text: explain(found...)})
@@ -425,14 +425,14 @@ func (r *run) checkTables() {
 }
 
 // checkReplicas checks that all replicas of each partition are identical.
-func (r *run) checkReplicas() {
-	var found []replica
+func (r *testRun) checkReplicas() {
+	var found []replicaStatus
 	var err error
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-		found, err = replicas(ctx, r.site.nodes[0])
+		found, err = replicas(ctx, r.cluster.nodes[0])
 		cancel()
-		if err == nil && complete(found) {
+		if err == nil && allResponded(found) {
 			for _, d := range differences(found) {
 				r.verdict.addf("replicas", "%s", d)
 			}

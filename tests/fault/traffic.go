@@ -17,7 +17,7 @@ const partitions = 4
 // one at a time.
 type traffic interface {
 	// setup creates the workload's tables and initial rows.
-	setup(ctx context.Context, conn *pgx.Conn, w *world) error
+	setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error
 	// step runs one operation.
 	step(c *client)
 	// finish reads the final state through one node, after all failures have been undone.
@@ -29,10 +29,10 @@ type traffic interface {
 }
 
 // workloadEnv is the part of a run that a workload uses during setup.
-type world struct {
+type workloadEnv struct {
 	placement func() string // returns a random placement for a table
 	history   *history
-	say       func(format string, args ...any)
+	logf      func(format string, args ...any)
 	grouped   map[string]bool // tables that use placement groups
 }
 
@@ -48,16 +48,16 @@ type table struct {
 	// is used.
 	indexed string
 	// compositeKey is true if the primary key has more columns than id.
-	several bool
+	compositeKey bool
 }
 
 // move returns a statement that moves a few random rows to a random partition.
 func (t table) move(rnd *rand.Rand) string {
-	return fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moved(), t.some(rnd), 1+rnd.IntN(partitions))
+	return fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), t.randomPredicate(rnd), 1+rnd.IntN(partitions))
 }
 
 // moveTarget returns the table as a MOVE statement must name it.
-func (t table) moved() string {
+func (t table) moveTarget() string {
 	if t.grouped {
 		return "GROUP " + t.name
 	}
@@ -65,7 +65,7 @@ func (t table) moved() string {
 }
 
 // randomPredicate returns a WHERE condition that matches a few random rows.
-func (t table) some(rnd *rand.Rand) string {
+func (t table) randomPredicate(rnd *rand.Rand) string {
 	key, column := t.key(rnd), cmp.Or(t.group, "id")
 	if rnd.IntN(4) > 0 {
 		return fmt.Sprintf("%s = %d", column, key)
@@ -74,16 +74,16 @@ func (t table) some(rnd *rand.Rand) string {
 }
 
 // create creates a table with a random placement.
-func (w *world) create(ctx context.Context, conn *pgx.Conn, name, columns string) error {
+func (w *workloadEnv) create(ctx context.Context, conn *pgx.Conn, name, columns string) error {
 	placement := w.placement()
-	w.say("table %s: placement = %s", name, placement)
+	w.logf("table %s: placement = %s", name, placement)
 	w.grouped[name] = strings.Contains(placement, "placement.group")
 	_, err := conn.Exec(ctx, fmt.Sprintf("CREATE TABLE %s (%s) WITH (placement = %s)", name, columns, placement))
 	return err
 }
 
 // trafficKind registers a workload under a name. To add one, add a file and an entry to trafficKinds.
-type kind struct {
+type trafficKind struct {
 	name string
 	help string
 	make func() traffic
@@ -92,7 +92,7 @@ type kind struct {
 }
 
 // trafficKinds lists all workloads.
-var kinds = []kind{
+var trafficKinds = []trafficKind{
 	{"register", "single-row read, upsert, add, insert and delete, also under READ COMMITTED; each row is linearizable", func() traffic { return newRegisters() }, false},
 	{"counter", "UPDATE n = n + 1 on one to four rows; each update is applied exactly once", func() traffic { return newCounter() }, false},
 	{"set", "INSERT of one to four rows, also under READ COMMITTED, and scans; no lost, partial or dirty writes are seen", func() traffic { return newSet() }, false},
@@ -109,13 +109,13 @@ var kinds = []kind{
 }
 
 // trafficKindNamed looks up a workload by name.
-func kindNamed(name string) (kind, bool) {
-	for _, k := range kinds {
+func trafficKindNamed(name string) (trafficKind, bool) {
+	for _, k := range trafficKinds {
 		if k.name == name {
 			return k, true
 		}
 	}
-	return kind{}, false
+	return trafficKind{}, false
 }
 
 // span describes the client, time span and outcome of a result, for use in the explanation of a violation.
@@ -132,7 +132,7 @@ func seconds(t int64) string { return fmt.Sprintf("%.6fs", float64(t)/1e9) }
 func explain(lines ...string) string { return strings.Join(lines, "\n") }
 
 // randomDistinct returns n distinct random numbers in [0, limit).
-func draw(rnd *rand.Rand, n, limit int) []int64 {
+func randomDistinct(rnd *rand.Rand, n, limit int) []int64 {
 	var out []int64
 	for _, i := range rnd.Perm(limit)[:min(n, limit)] {
 		out = append(out, int64(i))
@@ -142,7 +142,7 @@ func draw(rnd *rand.Rand, n, limit int) []int64 {
 
 // queryPairs runs a query that returns pairs of integers and adds them to a map. A duplicate key is a
 // wrongResultError.
-func collect(ctx context.Context, conn *pgx.Conn, into map[int64]int64, sql string, args ...any) error {
+func queryPairs(ctx context.Context, conn *pgx.Conn, into map[int64]int64, sql string, args ...any) error {
 	rows, err := conn.Query(ctx, sql, args...)
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func collect(ctx context.Context, conn *pgx.Conn, into map[int64]int64, sql stri
 	var key, value int64
 	_, err = pgx.ForEachRow(rows, []any{&key, &value}, func() error {
 		if _, twice := into[key]; twice {
-			return wrongAnswer(fmt.Sprintf("row %d was found twice", key))
+			return wrongResultError(fmt.Sprintf("row %d was found twice", key))
 		}
 		into[key] = value
 		return nil

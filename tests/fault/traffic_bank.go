@@ -23,7 +23,7 @@ const (
 
 // bankTraffic transfers money between accounts. Every read of all accounts must find the same total and no negative
 // balance. The final balances must match the acknowledged transfers.
-type bank struct {
+type bankTraffic struct {
 	mu        sync.Mutex // guards the fields below
 	reads     []bankRead
 	transfers []bankTransfer
@@ -41,9 +41,9 @@ type bankTransfer struct {
 	from, to, amount int64
 }
 
-func newBank() *bank { return &bank{} }
+func newBank() *bankTraffic { return &bankTraffic{} }
 
-func (b *bank) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (b *bankTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	if err := w.create(ctx, conn, "bank", "id bigint PRIMARY KEY, balance bigint NOT NULL CHECK (balance >= 0)"); err != nil {
 		return err
 	}
@@ -55,16 +55,16 @@ func (b *bank) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
 	return nil
 }
 
-func (b *bank) tables() []table {
+func (b *bankTraffic) tables() []table {
 	return []table{{name: "bank", indexed: "balance", key: func(rnd *rand.Rand) int64 { return rnd.Int64N(bankAccounts) }}}
 }
 
-func (b *bank) step(c *client) {
+func (b *bankTraffic) step(c *client) {
 	if c.rnd.IntN(5) < 2 {
 		_ = b.read(c, c.rnd.IntN(6), &b.reads)
 		return
 	}
-	pair := draw(c.rnd, 2, bankAccounts)
+	pair := randomDistinct(c.rnd, 2, bankAccounts)
 	t := bankTransfer{from: pair[0], to: pair[1], amount: 1 + c.rnd.Int64N(40)}
 	way := c.rnd.IntN(5)
 	if !c.transactions {
@@ -73,18 +73,18 @@ func (b *bank) step(c *client) {
 	t.result = c.run(fmt.Sprintf("transfer %d from %d to %d", t.amount, t.from, t.to), func(ctx context.Context, o *operation) error {
 		switch way {
 		case 0:
-			return t.atOnce(ctx, o)
+			return t.singleStatement(ctx, o)
 		case 1:
-			return t.inSteps(ctx, o, "")
+			return t.readThenWrite(ctx, o, "")
 		case 2:
-			return t.inSteps(ctx, o, " FOR UPDATE")
+			return t.readThenWrite(ctx, o, " FOR UPDATE")
 		case 3:
-			return t.relative(ctx, o, beginSerializable, 0)
+			return t.relativeUpdates(ctx, o, beginSerializable, 0)
 		}
 		if c.rnd.IntN(bankSlow) == 0 {
-			return t.relative(ctx, o, beginReadCommitted, bankPause)
+			return t.relativeUpdates(ctx, o, beginReadCommitted, bankPause)
 		}
-		return t.relative(ctx, o, beginReadCommitted, 0)
+		return t.relativeUpdates(ctx, o, beginReadCommitted, 0)
 	})
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,27 +92,27 @@ func (b *bank) step(c *client) {
 }
 
 // singleStatement runs the transfer as one UPDATE.
-func (t *bankTransfer) atOnce(ctx context.Context, o *operation) error {
+func (t *bankTransfer) singleStatement(ctx context.Context, o *operation) error {
 	tag, err := o.conn.Exec(ctx, "UPDATE bank SET balance = balance + CASE WHEN id = $1 THEN -$3::bigint ELSE $3::bigint END WHERE id IN ($1, $2)",
 		t.from, t.to, t.amount)
 	if err == nil && tag.RowsAffected() != 2 {
-		err = wrongAnswer(fmt.Sprintf("%d of 2 accounts were changed", tag.RowsAffected()))
+		err = wrongResultError(fmt.Sprintf("%d of 2 accounts were changed", tag.RowsAffected()))
 	}
 	return err
 }
 
 // readThenWrite reads both accounts, computes the new balances in the client, and writes them.
-func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) error {
+func (t *bankTransfer) readThenWrite(ctx context.Context, o *operation, lock string) error {
 	return o.transaction(ctx, beginSerializable, func() error {
 		balance := make(map[int64]int64)
 		for _, id := range []int64{t.from, t.to} {
-			if err := collect(ctx, o.conn, balance, "SELECT id, balance FROM bank WHERE id = $1"+lock, id); err != nil {
+			if err := queryPairs(ctx, o.conn, balance, "SELECT id, balance FROM bank WHERE id = $1"+lock, id); err != nil {
 				return err
 			}
 		}
 		o.note("found %v", balance)
 		if balance[t.from] < t.amount {
-			return gaveUp("poor")
+			return abandonedError("poor")
 		}
 		for id, n := range map[int64]int64{t.from: balance[t.from] - t.amount, t.to: balance[t.to] + t.amount} {
 			if _, err := o.conn.Exec(ctx, "UPDATE bank SET balance = $2 WHERE id = $1", id, n); err != nil {
@@ -125,7 +125,7 @@ func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) e
 
 // relativeUpdates adds to both balances without reading them, always in order of account ID. It sleeps for pause
 // after each update.
-func (t *bankTransfer) relative(ctx context.Context, o *operation, begin string, pause time.Duration) error {
+func (t *bankTransfer) relativeUpdates(ctx context.Context, o *operation, begin string, pause time.Duration) error {
 	return o.transaction(ctx, begin, func() error {
 		changes := [][2]int64{{t.from, -t.amount}, {t.to, t.amount}}
 		if t.to < t.from {
@@ -142,7 +142,7 @@ func (t *bankTransfer) relative(ctx context.Context, o *operation, begin string,
 }
 
 // read reads all accounts with the method that way selects, and appends the result to into.
-func (b *bank) read(c *client, way int, into *[]bankRead) error {
+func (b *bankTraffic) read(c *client, way int, into *[]bankRead) error {
 	r := bankRead{balances: make(map[int64]int64), how: [...]string{
 		"a scan", "keys", "a transaction", "a transaction that writes", "a statement of a READ COMMITTED transaction",
 		"one statement per account",
@@ -156,22 +156,22 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 		defer func() { o.note("%v", r.balances) }()
 		switch way {
 		case 0:
-			return collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
+			return queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
 		case 1:
-			return collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = ANY ($1)", draw(c.rnd, bankAccounts, bankAccounts))
+			return queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = ANY ($1)", randomDistinct(c.rnd, bankAccounts, bankAccounts))
 		}
 		if way == 4 {
 			return o.transaction(ctx, beginReadCommitted, func() error {
 				if _, err := o.conn.Exec(ctx, "SELECT id FROM bank WHERE id = $1", c.rnd.Int64N(bankAccounts)); err != nil {
 					return err
 				}
-				return collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
+				return queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
 			})
 		}
 		if way == 5 {
 			return o.transaction(ctx, beginSerializable, func() error {
-				for _, id := range draw(c.rnd, bankAccounts, bankAccounts) {
-					if err := collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = $1", id); err != nil {
+				for _, id := range randomDistinct(c.rnd, bankAccounts, bankAccounts) {
+					if err := queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = $1", id); err != nil {
 						return err
 					}
 				}
@@ -186,7 +186,7 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 		return o.transaction(ctx, begin, func() error {
 			middle := c.rnd.Int64N(bankAccounts)
 			for _, where := range []string{"id < $1", "id >= $1"} {
-				if err := collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE "+where, middle); err != nil {
+				if err := queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE "+where, middle); err != nil {
 					return err
 				}
 			}
@@ -197,9 +197,9 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 			}
 			time.Sleep(time.Duration(c.rnd.IntN(50)) * time.Millisecond) // let other clients commit
 			again := make(map[int64]int64)
-			err := collect(ctx, o.conn, again, "SELECT id, balance FROM bank")
+			err := queryPairs(ctx, o.conn, again, "SELECT id, balance FROM bank")
 			if err == nil && !maps.Equal(again, r.balances) {
-				err = wrongAnswer(fmt.Sprintf("a READ ONLY transaction found %v on its second read", again))
+				err = wrongResultError(fmt.Sprintf("a READ ONLY transaction found %v on its second read", again))
 			}
 			return err
 		})
@@ -213,9 +213,9 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 	return nil
 }
 
-func (b *bank) finish(c *client) error { return b.read(c, 0, &b.finals) }
+func (b *bankTraffic) finish(c *client) error { return b.read(c, 0, &b.finals) }
 
-func (b *bank) check(v *verdict) {
+func (b *bankTraffic) check(v *verdict) {
 	v.add(checkSums(append(slices.Clone(b.reads), b.finals...), b.transfers)...)
 	v.add(checkBalances(b.transfers, b.finals)...)
 }
@@ -237,7 +237,7 @@ func checkSums(reads []bankRead, transfers []bankTransfer) []violation {
 		lines := []string{r.describe()}
 		for j := range transfers {
 			t := &transfers[j]
-			if t.outcome != refused && t.call < r.returned && (t.outcome == unknown || t.returned > r.call) {
+			if t.outcome != rejected && t.call < r.returned && (t.outcome == unknown || t.returned > r.call) {
 				lines = append(lines, t.describe())
 			}
 		}
@@ -255,7 +255,7 @@ func checkBalances(transfers []bankTransfer, finals []bankRead) []violation {
 		least[id], most[id] = bankBalance, bankBalance
 	}
 	for _, t := range transfers {
-		if t.outcome == refused {
+		if t.outcome == rejected {
 			continue
 		}
 		least[t.from] -= t.amount

@@ -20,11 +20,11 @@ const (
 // that owner's placement group. Things have unique labels, enforced by two indexes, one of which is local to the
 // placement group. Every read must satisfy the constraints, and a client whose write is rejected must be able to
 // see the cause.
-type constraints struct{}
+type constraintTraffic struct{}
 
-func newConstraints() *constraints { return &constraints{} }
+func newConstraints() *constraintTraffic { return &constraintTraffic{} }
 
-func (*constraints) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (*constraintTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	if err := w.create(ctx, conn, "owner", "id bigint PRIMARY KEY, name bigint UNIQUE"); err != nil {
 		return err
 	}
@@ -34,12 +34,12 @@ func (*constraints) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
 	return err
 }
 
-func (*constraints) tables() []table {
+func (*constraintTraffic) tables() []table {
 	key := func(rnd *rand.Rand) int64 { return rnd.Int64N(constraintOwners) }
-	return []table{{name: "owner", key: key, indexed: "name"}, {name: "thing", key: key, indexed: "label", several: true}}
+	return []table{{name: "owner", key: key, indexed: "name"}, {name: "thing", key: key, indexed: "label", compositeKey: true}}
 }
 
-func (t *constraints) step(c *client) {
+func (t *constraintTraffic) step(c *client) {
 	id, n, label := c.rnd.Int64N(constraintOwners), c.rnd.Int64N(constraintThings), c.rnd.Int64N(constraintLabels)
 	change := func(sql string, args ...any) {
 		c.run(fmt.Sprintf("%s %v", sql, args), func(ctx context.Context, o *operation) error {
@@ -59,15 +59,15 @@ func (t *constraints) step(c *client) {
 	case way == 7 && c.rnd.IntN(2) == 0:
 		change("DELETE FROM owner WHERE id = $1", id)
 	case way < 10 && c.transactions:
-		t.refused(c, id, n, label)
+		t.insertAndVerifyRejection(c, id, n, label)
 	default:
-		t.look(c)
+		t.checkInvariants(c)
 	}
 }
 
 // insertAndVerifyRejection inserts a thing in a transaction. If a constraint rejects the insert, it checks that the
 // same transaction can see the cause.
-func (*constraints) refused(c *client, id, n, label int64) {
+func (*constraintTraffic) insertAndVerifyRejection(c *client, id, n, label int64) {
 	c.run(fmt.Sprintf("insert thing %d %d with label %d, and verify any rejection", id, n, label), func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, beginSerializable, func() error {
 			if _, err := o.conn.Exec(ctx, "SAVEPOINT before"); err != nil {
@@ -89,7 +89,7 @@ func (*constraints) refused(c *client, id, n, label int64) {
 			}
 			o.note("%d things, %d owners", things, owners)
 			if pg.Code == "23505" && things == 0 || pg.Code == "23503" && owners > 0 {
-				return wrongAnswer("a statement was rejected for a constraint violation that does not exist")
+				return wrongResultError("a statement was rejected for a constraint violation that does not exist")
 			}
 			return nil
 		})
@@ -97,15 +97,15 @@ func (*constraints) refused(c *client, id, n, label int64) {
 }
 
 // checkInvariants reads both tables in one statement and checks the constraints.
-func (t *constraints) look(c *client) {
+func (t *constraintTraffic) checkInvariants(c *client) {
 	c.run("read owners and things", func(ctx context.Context, o *operation) error {
-		_, err := labels(ctx, o.conn)
+		_, err := readLabels(ctx, o.conn)
 		return err
 	})
 }
 
 // readLabels returns a map from label to thing. It returns a wrongResultError if a constraint is violated.
-func labels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
+func readLabels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
 	rows, err := conn.Query(ctx, "SELECT thing.id || '/' || thing.n, thing.label, owner.id FROM thing LEFT JOIN owner ON owner.id = thing.id")
 	if err != nil {
 		return nil, err
@@ -116,10 +116,10 @@ func labels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
 	_, err = pgx.ForEachRow(rows, []any{&thing, &label, &owner}, func() error {
 		switch {
 		case owner == nil:
-			return wrongAnswer(fmt.Sprintf("thing %s has no owner", thing))
+			return wrongResultError(fmt.Sprintf("thing %s has no owner", thing))
 		case label == nil:
 		case with[*label] != "":
-			return wrongAnswer(fmt.Sprintf("things %s and %s have label %d", with[*label], thing, *label))
+			return wrongResultError(fmt.Sprintf("things %s and %s have label %d", with[*label], thing, *label))
 		default:
 			with[*label] = thing
 		}
@@ -129,10 +129,10 @@ func labels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
 }
 
 // finish checks the constraints, and also that a lookup by label agrees with the full scan.
-func (t *constraints) finish(c *client) error {
+func (t *constraintTraffic) finish(c *client) error {
 	return c.run("read owners and things, then look up each label", func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, beginSnapshot, func() error {
-			with, err := labels(ctx, o.conn)
+			with, err := readLabels(ctx, o.conn)
 			if err != nil {
 				return err
 			}
@@ -143,7 +143,7 @@ func (t *constraints) finish(c *client) error {
 					return err
 				}
 				if found != with[label] {
-					return wrongAnswer(fmt.Sprintf("label %d belongs to thing %q in a scan, but to %q in the index", label, with[label], found))
+					return wrongResultError(fmt.Sprintf("label %d belongs to thing %q in a scan, but to %q in the index", label, with[label], found))
 				}
 			}
 			return nil
@@ -152,4 +152,4 @@ func (t *constraints) finish(c *client) error {
 }
 
 // check does nothing, because the operations report violations immediately.
-func (*constraints) check(*verdict) {}
+func (*constraintTraffic) check(*verdict) {}

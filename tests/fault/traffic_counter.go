@@ -15,22 +15,22 @@ const counterKeys = 24
 
 // counterTraffic increments counters. Every acknowledged increment must take effect exactly once, and every other
 // increment at most once. Each row's values must increase in real-time order.
-type counter struct {
+type counterTraffic struct {
 	mu     sync.Mutex // guards the fields below
-	counts []counted
-	finals []counted
+	counts []counterOp
+	finals []counterOp
 }
 
 // counterOp records an increment of some rows or a read of all rows.
-type counted struct {
+type counterOp struct {
 	result
 	keys   []int64
 	values map[int64]int64 // the returned value of each row
 }
 
-func newCounter() *counter { return &counter{} }
+func newCounter() *counterTraffic { return &counterTraffic{} }
 
-func (k *counter) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (k *counterTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	if err := w.create(ctx, conn, "counter", "id bigint PRIMARY KEY, n bigint NOT NULL"); err != nil {
 		return err
 	}
@@ -42,14 +42,14 @@ func (k *counter) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
 	return nil
 }
 
-func (k *counter) tables() []table {
+func (k *counterTraffic) tables() []table {
 	return []table{{name: "counter", indexed: "n", key: func(rnd *rand.Rand) int64 { return rnd.Int64N(counterKeys) }}}
 }
 
-func (k *counter) step(c *client) {
-	at := counted{keys: draw(c.rnd, 1+c.rnd.IntN(4), counterKeys), values: make(map[int64]int64)}
+func (k *counterTraffic) step(c *client) {
+	at := counterOp{keys: randomDistinct(c.rnd, 1+c.rnd.IntN(4), counterKeys), values: make(map[int64]int64)}
 	at.result = c.run(fmt.Sprintf("count %v", at.keys), func(ctx context.Context, o *operation) error {
-		err := collect(ctx, o.conn, at.values, "UPDATE counter SET n = n + 1 WHERE id = ANY ($1) RETURNING id, n", at.keys)
+		err := queryPairs(ctx, o.conn, at.values, "UPDATE counter SET n = n + 1 WHERE id = ANY ($1) RETURNING id, n", at.keys)
 		if err == nil {
 			o.note("%v", at.values)
 		}
@@ -60,10 +60,10 @@ func (k *counter) step(c *client) {
 	k.counts = append(k.counts, at)
 }
 
-func (k *counter) finish(c *client) error {
-	at := counted{values: make(map[int64]int64)}
+func (k *counterTraffic) finish(c *client) error {
+	at := counterOp{values: make(map[int64]int64)}
 	at.result = c.run("read all", func(ctx context.Context, o *operation) error {
-		return collect(ctx, o.conn, at.values, "SELECT id, n FROM counter")
+		return queryPairs(ctx, o.conn, at.values, "SELECT id, n FROM counter")
 	})
 	if at.outcome != done {
 		return at.err
@@ -72,14 +72,14 @@ func (k *counter) finish(c *client) error {
 	return nil
 }
 
-func (k *counter) check(v *verdict) { v.add(checkCounts(k.counts, k.finals)...) }
+func (k *counterTraffic) check(v *verdict) { v.add(checkCounts(k.counts, k.finals)...) }
 
 // checkCounts reports increments that were lost, applied more than once, or applied out of real-time order.
-func checkCounts(counts, finals []counted) []violation {
+func checkCounts(counts, finals []counterOp) []violation {
 	var out []violation
 	bad := func(what, text string) { out = append(out, violation{where: "counter", what: what, text: text}) }
 	acknowledged, possible := make(map[int64]int64), make(map[int64]int64)
-	byValue := make(map[int64]map[int64]*counted)
+	byValue := make(map[int64]map[int64]*counterOp)
 	for i := range counts {
 		c := &counts[i]
 		for _, key := range c.keys {
@@ -87,7 +87,7 @@ func checkCounts(counts, finals []counted) []violation {
 			case unknown:
 				possible[key]++
 				continue
-			case refused:
+			case rejected:
 				continue
 			}
 			acknowledged[key]++
@@ -97,7 +97,7 @@ func checkCounts(counts, finals []counted) []violation {
 				continue
 			}
 			if byValue[key] == nil {
-				byValue[key] = make(map[int64]*counted)
+				byValue[key] = make(map[int64]*counterOp)
 			}
 			if other := byValue[key][value]; other != nil {
 				bad(fmt.Sprintf("two updates both set row %d to %d", key, value), explain(other.describe(), c.describe()))
@@ -124,10 +124,10 @@ func checkCounts(counts, finals []counted) []violation {
 
 // countsInOrder reports an increment that returned a lower value than another increment that was acknowledged
 // before it began.
-func countsInOrder(key int64, values map[int64]*counted) []violation {
+func countsInOrder(key int64, values map[int64]*counterOp) []violation {
 	type made struct {
 		value int64
-		by    *counted
+		by    *counterOp
 	}
 	var all []made
 	for value, by := range values {
@@ -148,6 +148,6 @@ func countsInOrder(key int64, values map[int64]*counted) []violation {
 	return nil
 }
 
-func (c *counted) describe() string {
+func (c *counterOp) describe() string {
 	return fmt.Sprintf("%s: rows %v, values %v", c.span(), c.keys, c.values)
 }

@@ -18,7 +18,7 @@ const (
 // longForkTraffic detects the long fork anomaly, in which two readers see two writes in different orders. Parallel
 // snapshot isolation allows this anomaly. Each row is inserted once, and each read covers a group of consecutive
 // keys. Of any two reads of a key group, one must have found every row that the other found.
-type longFork struct {
+type longForkTraffic struct {
 	mu       sync.Mutex // guards the fields below
 	ops      int64
 	inserted map[int64]int // number of keys used so far in each key group
@@ -31,15 +31,15 @@ type forkRead struct {
 	found []int64
 }
 
-func newLongFork() *longFork {
-	return &longFork{inserted: make(map[int64]int), inserts: make(map[int64]result), reads: make(map[int64][]forkRead)}
+func newLongFork() *longForkTraffic {
+	return &longForkTraffic{inserted: make(map[int64]int), inserts: make(map[int64]result), reads: make(map[int64][]forkRead)}
 }
 
-func (f *longFork) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (f *longForkTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	return w.create(ctx, conn, "fork", "id bigint PRIMARY KEY, note text")
 }
 
-func (f *longFork) tables() []table {
+func (f *longForkTraffic) tables() []table {
 	return []table{{name: "fork", key: func(rnd *rand.Rand) int64 {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -47,7 +47,7 @@ func (f *longFork) tables() []table {
 	}}}
 }
 
-func (f *longFork) step(c *client) {
+func (f *longForkTraffic) step(c *client) {
 	f.mu.Lock()
 	group := f.ops / forkOps
 	f.ops++
@@ -71,7 +71,7 @@ func (f *longFork) step(c *client) {
 }
 
 // read reads a key group with a range scan, with a list of keys, or row by row in a transaction.
-func (f *longFork) read(c *client, group int64) error {
+func (f *longForkTraffic) read(c *client, group int64) error {
 	var keys []int64
 	for i := range int64(forkKeys) {
 		keys = append(keys, group*forkKeys+i)
@@ -84,13 +84,13 @@ func (f *longFork) read(c *client, group int64) error {
 	r.result = c.run(fmt.Sprintf("read group %d", group), func(ctx context.Context, o *operation) (err error) {
 		switch way {
 		case 0:
-			r.found, err = ids(ctx, o.conn, "SELECT id FROM fork WHERE id >= $1 AND id <= $2", keys[0], keys[forkKeys-1])
+			r.found, err = queryIDs(ctx, o.conn, "SELECT id FROM fork WHERE id >= $1 AND id <= $2", keys[0], keys[forkKeys-1])
 		case 1:
-			r.found, err = ids(ctx, o.conn, "SELECT id FROM fork WHERE id = ANY ($1)", keys)
+			r.found, err = queryIDs(ctx, o.conn, "SELECT id FROM fork WHERE id = ANY ($1)", keys)
 		default:
 			err = o.transaction(ctx, beginSnapshot, func() error {
 				for _, i := range c.rnd.Perm(forkKeys) {
-					found, err := ids(ctx, o.conn, "SELECT id FROM fork WHERE id = $1", keys[i])
+					found, err := queryIDs(ctx, o.conn, "SELECT id FROM fork WHERE id = $1", keys[i])
 					if err != nil {
 						return err
 					}
@@ -113,7 +113,7 @@ func (f *longFork) read(c *client, group int64) error {
 }
 
 // queryIDs runs a query that returns one integer column.
-func ids(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]int64, error) {
+func queryIDs(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]int64, error) {
 	rows, err := conn.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func ids(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]int64,
 	return pgx.CollectRows(rows, pgx.RowTo[int64])
 }
 
-func (f *longFork) finish(c *client) error {
+func (f *longForkTraffic) finish(c *client) error {
 	last := f.ops / forkOps
 	for group := max(0, last-5); group <= last; group++ {
 		if err := f.read(c, group); err != nil {
@@ -131,7 +131,7 @@ func (f *longFork) finish(c *client) error {
 	return nil
 }
 
-func (f *longFork) check(v *verdict) {
+func (f *longForkTraffic) check(v *verdict) {
 	for group, reads := range f.reads {
 		v.add(checkForks(group, reads, f.inserts)...)
 	}

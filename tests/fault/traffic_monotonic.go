@@ -17,26 +17,26 @@ const monotonicOps = 150
 
 // monotonicTraffic runs transactions that read the maximum value and insert that value plus one. Values must be
 // unique and must increase over time. The read depends on the absence of rows, so this workload detects phantoms.
-type monotonic struct {
+type monotonicTraffic struct {
 	mu    sync.Mutex // guards the fields below
 	next  int64      // the next key; keys are spread over the partitions
-	all   []monotone
-	reads []monotone
+	all   []monotonicOp
+	reads []monotonicOp
 }
 
 // monotonicOp records a value that was inserted, or that was read as the maximum.
-type monotone struct {
+type monotonicOp struct {
 	result
 	sequence, value int64
 }
 
-func newMonotonic() *monotonic { return &monotonic{} }
+func newMonotonic() *monotonicTraffic { return &monotonicTraffic{} }
 
-func (m *monotonic) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (m *monotonicTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	return w.create(ctx, conn, "mono", "id bigint PRIMARY KEY, sequence bigint NOT NULL, v bigint NOT NULL")
 }
 
-func (m *monotonic) tables() []table {
+func (m *monotonicTraffic) tables() []table {
 	return []table{{name: "mono", key: func(rnd *rand.Rand) int64 {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -49,7 +49,7 @@ const (
 	nextMonotone = "INSERT INTO mono (id, sequence, v) VALUES ($1, $2, $3)"
 )
 
-func (m *monotonic) step(c *client) {
+func (m *monotonicTraffic) step(c *client) {
 	m.mu.Lock()
 	id := m.next
 	write := c.rnd.IntN(3) > 0
@@ -57,7 +57,7 @@ func (m *monotonic) step(c *client) {
 		m.next++
 	}
 	m.mu.Unlock()
-	at := monotone{sequence: id / monotonicOps}
+	at := monotonicOp{sequence: id / monotonicOps}
 	from, to := at.sequence*monotonicOps, (at.sequence+1)*monotonicOps
 	if !write {
 		_ = m.read(c, at.sequence)
@@ -74,7 +74,7 @@ func (m *monotonic) step(c *client) {
 			return err
 		})
 	})
-	if at.outcome == refused {
+	if at.outcome == rejected {
 		return
 	}
 	m.mu.Lock()
@@ -82,8 +82,8 @@ func (m *monotonic) step(c *client) {
 	m.all = append(m.all, at)
 }
 
-func (m *monotonic) read(c *client, sequence int64) error {
-	at := monotone{sequence: sequence}
+func (m *monotonicTraffic) read(c *client, sequence int64) error {
+	at := monotonicOp{sequence: sequence}
 	at.result = c.run(fmt.Sprintf("read the greatest of sequence %d", sequence), func(ctx context.Context, o *operation) error {
 		err := o.conn.QueryRow(ctx, greatestOf, sequence*monotonicOps, (sequence+1)*monotonicOps).Scan(&at.value)
 		o.note("%d", at.value)
@@ -98,7 +98,7 @@ func (m *monotonic) read(c *client, sequence int64) error {
 	return nil
 }
 
-func (m *monotonic) finish(c *client) error {
+func (m *monotonicTraffic) finish(c *client) error {
 	for sequence := int64(0); sequence <= m.next/monotonicOps; sequence++ {
 		if err := m.read(c, sequence); err != nil {
 			return err
@@ -107,11 +107,11 @@ func (m *monotonic) finish(c *client) error {
 	return nil
 }
 
-func (m *monotonic) check(v *verdict) { v.add(checkMonotonic(m.all, m.reads)...) }
+func (m *monotonicTraffic) check(v *verdict) { v.add(checkMonotonic(m.all, m.reads)...) }
 
 // checkMonotonic reports values that were inserted twice or that contradict real-time order.
-func checkMonotonic(inserted, reads []monotone) []violation {
-	bySequence := make(map[int64][]monotone)
+func checkMonotonic(inserted, reads []monotonicOp) []violation {
+	bySequence := make(map[int64][]monotonicOp)
 	for _, at := range inserted {
 		if at.outcome == done {
 			bySequence[at.sequence] = append(bySequence[at.sequence], at)
@@ -120,7 +120,7 @@ func checkMonotonic(inserted, reads []monotone) []violation {
 	for _, at := range reads {
 		bySequence[at.sequence] = append(bySequence[at.sequence], at)
 	}
-	wrote := make(map[[2]int64]*monotone)
+	wrote := make(map[[2]int64]*monotonicOp)
 	var out []violation
 	for i := range inserted {
 		at := &inserted[i]
@@ -144,9 +144,9 @@ func checkMonotonic(inserted, reads []monotone) []violation {
 
 // inOrder returns a violation if an operation has a lower value than one that was acknowledged before it began.
 // Otherwise it returns nil.
-func inOrder(all []monotone) *violation {
-	slices.SortFunc(all, func(a, b monotone) int { return cmp.Compare(b.value, a.value) })
-	earliest := &monotone{result: result{returned: math.MaxInt64}}
+func inOrder(all []monotonicOp) *violation {
+	slices.SortFunc(all, func(a, b monotonicOp) int { return cmp.Compare(b.value, a.value) })
+	earliest := &monotonicOp{result: result{returned: math.MaxInt64}}
 	for i := range all {
 		at := &all[i]
 		if earliest.value > at.value && earliest.before(&at.result) {
@@ -160,6 +160,6 @@ func inOrder(all []monotone) *violation {
 	return nil
 }
 
-func (m *monotone) describe(what string) string {
+func (m *monotonicOp) describe(what string) string {
 	return fmt.Sprintf("%s: sequence %d, %s %d", m.span(), m.sequence, what, m.value)
 }

@@ -20,11 +20,11 @@ const (
 // index on the order state, and order lines. Deletes cascade from customers to orders and from orders to lines. No
 // read may find a duplicate address, an orphaned row, or an order whose total differs from the sum of its lines.
 // Index scans must agree with full scans.
-type orders struct{}
+type orderTraffic struct{}
 
-func newOrders() *orders { return &orders{} }
+func newOrders() *orderTraffic { return &orderTraffic{} }
 
-func (*orders) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (*orderTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	for _, t := range []struct{ name, columns string }{
 		{"customer", "id bigint PRIMARY KEY, email text NOT NULL UNIQUE, visits bigint NOT NULL DEFAULT 0"},
 		{"purchase", "id bigint PRIMARY KEY, customer bigint NOT NULL REFERENCES customer ON DELETE CASCADE, state bigint NOT NULL DEFAULT 0, total bigint NOT NULL"},
@@ -42,15 +42,15 @@ func (*orders) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
 	return nil
 }
 
-func (*orders) tables() []table {
+func (*orderTraffic) tables() []table {
 	key := func(n int64) func(*rand.Rand) int64 { return func(rnd *rand.Rand) int64 { return rnd.Int64N(n) } }
 	return []table{
 		{name: "customer", key: key(orderCustomers), indexed: "visits"}, {name: "purchase", key: key(orderIDs), indexed: "state"},
-		{name: "line", key: key(orderIDs), indexed: "amount", several: true},
+		{name: "line", key: key(orderIDs), indexed: "amount", compositeKey: true},
 	}
 }
 
-func (t *orders) step(c *client) {
+func (t *orderTraffic) step(c *client) {
 	customer, order, email := c.rnd.Int64N(orderCustomers), c.rnd.Int64N(orderIDs), fmt.Sprintf("%d@example.org", c.rnd.Int64N(orderAddresses))
 	change := func(sql string, args ...any) {
 		c.run(fmt.Sprintf("%s %v", sql, args), func(ctx context.Context, o *operation) error {
@@ -76,16 +76,16 @@ func (t *orders) step(c *client) {
 	case way == 14:
 		change("DELETE FROM purchase WHERE id = $1", order)
 	case way < 18:
-		_ = t.byIndex(c)
+		_ = t.checkIndex(c)
 	case way == 18 && c.transactions:
 		t.audit(c, customer)
 	default:
-		_ = t.look(c)
+		_ = t.checkInvariants(c)
 	}
 }
 
 // buy places an order.
-func (*orders) buy(c *client, customer, order int64) {
+func (*orderTraffic) buy(c *client, customer, order int64) {
 	amounts := make([]int64, 1+c.rnd.IntN(3))
 	total := int64(0)
 	for i := range amounts {
@@ -109,7 +109,7 @@ func (*orders) buy(c *client, customer, order int64) {
 
 // audit checks a customer's orders by joining all three tables, and then adds a line to one of the orders in the
 // same transaction.
-func (*orders) audit(c *client, customer int64) {
+func (*orderTraffic) audit(c *client, customer int64) {
 	const (
 		wrong = "SELECT p.id FROM purchase p LEFT JOIN customer c ON c.id = p.customer LEFT JOIN line l ON l.id = p.id WHERE p.customer = $1 " +
 			"GROUP BY p.id, p.total HAVING count(c.id) = 0 OR p.total IS DISTINCT FROM sum(l.amount)"
@@ -120,12 +120,12 @@ func (*orders) audit(c *client, customer int64) {
 		return o.transaction(ctx, c.beginEither(), func() error {
 			var order, total, line int64
 			if err := o.conn.QueryRow(ctx, wrong, customer).Scan(&order); err == nil {
-				return wrongAnswer(fmt.Sprintf("order %d has no customer, or is not the sum of its lines", order))
+				return wrongResultError(fmt.Sprintf("order %d has no customer, or is not the sum of its lines", order))
 			} else if !errors.Is(err, pgx.ErrNoRows) {
 				return err
 			}
 			if err := o.conn.QueryRow(ctx, last, customer).Scan(&order, &total, &line); errors.Is(err, pgx.ErrNoRows) {
-				return gaveUp("no order")
+				return abandonedError("no order")
 			} else if err != nil {
 				return err
 			}
@@ -137,7 +137,7 @@ func (*orders) audit(c *client, customer int64) {
 
 // checkIndex counts the orders of a state or of a customer, once with the index and once with a full scan, and
 // compares the counts.
-func (*orders) byIndex(c *client) error {
+func (*orderTraffic) checkIndex(c *client) error {
 	column, value := "state", c.rnd.Int64N(orderStates)
 	if c.rnd.IntN(2) == 0 {
 		column, value = "customer", c.rnd.Int64N(orderCustomers)
@@ -149,14 +149,14 @@ func (*orders) byIndex(c *client) error {
 			return err
 		}
 		if found != all {
-			return wrongAnswer(fmt.Sprintf("a full scan finds %d orders with %s %d, but the index finds %d", all, column, value, found))
+			return wrongResultError(fmt.Sprintf("a full scan finds %d orders with %s %d, but the index finds %d", all, column, value, found))
 		}
 		return nil
 	}).err
 }
 
 // checkInvariants checks each invariant with one statement.
-func (*orders) look(c *client) error {
+func (*orderTraffic) checkInvariants(c *client) error {
 	return c.run("check invariants", func(ctx context.Context, o *operation) error {
 		for _, q := range []struct{ wrong, sql string }{
 			{"duplicate e-mail addresses", "SELECT email FROM customer GROUP BY email HAVING count(*) > 1"},
@@ -173,19 +173,19 @@ func (*orders) look(c *client) error {
 				return err
 			}
 			if len(found) > 0 {
-				return wrongAnswer(fmt.Sprintf("there are %s: %v", q.wrong, found))
+				return wrongResultError(fmt.Sprintf("there are %s: %v", q.wrong, found))
 			}
 		}
 		return nil
 	}).err
 }
 
-func (t *orders) finish(c *client) error {
-	if err := t.look(c); err != nil {
+func (t *orderTraffic) finish(c *client) error {
+	if err := t.checkInvariants(c); err != nil {
 		return err
 	}
-	return t.byIndex(c)
+	return t.checkIndex(c)
 }
 
 // check does nothing, because the operations report violations immediately.
-func (*orders) check(*verdict) {}
+func (*orderTraffic) check(*verdict) {}

@@ -13,12 +13,12 @@ import (
 
 // queueTraffic runs producers that insert items, and consumers that lock an item with SELECT ... FOR UPDATE SKIP
 // LOCKED and delete it. No item may be taken twice or lost.
-type queue struct {
+type queueTraffic struct {
 	mu       sync.Mutex // guards the fields below
 	next     int64
 	put      map[int64]result
 	taken    []queueTake
-	leftover []queueLeft
+	leftover []queueFinalRead
 }
 
 type queueTake struct {
@@ -27,18 +27,18 @@ type queueTake struct {
 }
 
 // queueFinalRead records the items that remain at the end of the run.
-type queueLeft struct {
+type queueFinalRead struct {
 	result
 	ids []int64
 }
 
-func newQueue() *queue { return &queue{put: make(map[int64]result)} }
+func newQueue() *queueTraffic { return &queueTraffic{put: make(map[int64]result)} }
 
-func (q *queue) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (q *queueTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	return w.create(ctx, conn, "queue", "id bigint PRIMARY KEY, note text")
 }
 
-func (q *queue) tables() []table {
+func (q *queueTraffic) tables() []table {
 	return []table{{name: "queue", key: func(rnd *rand.Rand) int64 {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -52,7 +52,7 @@ var nextItem = []string{
 	"SELECT q.id FROM queue q JOIN queue same USING (id) ORDER BY q.id LIMIT 1 FOR UPDATE OF q SKIP LOCKED",
 }
 
-func (q *queue) step(c *client) {
+func (q *queueTraffic) step(c *client) {
 	if c.rnd.IntN(20) < 7 {
 		q.produce(c)
 		return
@@ -62,19 +62,19 @@ func (q *queue) step(c *client) {
 		return o.transaction(ctx, c.beginEither(), func() error {
 			err := o.conn.QueryRow(ctx, next).Scan(&take.id)
 			if errors.Is(err, pgx.ErrNoRows) {
-				return gaveUp("empty")
+				return abandonedError("empty")
 			} else if err != nil {
 				return err
 			}
 			o.note("item %d", take.id)
 			tag, err := o.conn.Exec(ctx, "DELETE FROM queue WHERE id = $1", take.id)
 			if err == nil && tag.RowsAffected() != 1 {
-				return wrongAnswer(fmt.Sprintf("item %d was locked but does not exist", take.id))
+				return wrongResultError(fmt.Sprintf("item %d was locked but does not exist", take.id))
 			}
 			return err
 		})
 	})
-	if take.outcome == refused {
+	if take.outcome == rejected {
 		return
 	}
 	q.mu.Lock()
@@ -83,7 +83,7 @@ func (q *queue) step(c *client) {
 }
 
 // produce inserts one to three items.
-func (q *queue) produce(c *client) {
+func (q *queueTraffic) produce(c *client) {
 	q.mu.Lock()
 	var items []int64
 	for range 1 + c.rnd.IntN(3) {
@@ -102,10 +102,10 @@ func (q *queue) produce(c *client) {
 	}
 }
 
-func (q *queue) finish(c *client) error {
-	var left queueLeft
+func (q *queueTraffic) finish(c *client) error {
+	var left queueFinalRead
 	left.result = c.run("read all", func(ctx context.Context, o *operation) (err error) {
-		left.ids, err = ids(ctx, o.conn, "SELECT id FROM queue")
+		left.ids, err = queryIDs(ctx, o.conn, "SELECT id FROM queue")
 		return err
 	})
 	if left.outcome != done {
@@ -115,10 +115,10 @@ func (q *queue) finish(c *client) error {
 	return nil
 }
 
-func (q *queue) check(v *verdict) { v.add(checkQueue(q.put, q.taken, q.leftover)...) }
+func (q *queueTraffic) check(v *verdict) { v.add(checkQueue(q.put, q.taken, q.leftover)...) }
 
 // checkQueue reports items that were taken twice, were lost, or still exist after they were taken.
-func checkQueue(put map[int64]result, taken []queueTake, leftover []queueLeft) []violation {
+func checkQueue(put map[int64]result, taken []queueTake, leftover []queueFinalRead) []violation {
 	var out []violation
 	bad := func(what string, lines ...string) {
 		out = append(out, violation{where: "queue", what: what, text: explain(lines...)})
@@ -135,7 +135,7 @@ func checkQueue(put map[int64]result, taken []queueTake, leftover []queueLeft) [
 		switch other := by[t.id]; {
 		case other != nil:
 			bad(fmt.Sprintf("item %d was taken twice", t.id), other.describe(), t.describe())
-		case !known || in.outcome == refused:
+		case !known || in.outcome == rejected:
 			bad(fmt.Sprintf("item %d was taken and never put", t.id), t.describe())
 		case in.call > t.returned:
 			bad(fmt.Sprintf("item %d was taken before it was put", t.id), t.describe())
@@ -150,7 +150,7 @@ func checkQueue(put map[int64]result, taken []queueTake, leftover []queueLeft) [
 			switch {
 			case there && by[id] != nil:
 				bad(fmt.Sprintf("item %d was taken and is there still", id), by[id].describe(), left.span())
-			case there && in.outcome == refused:
+			case there && in.outcome == rejected:
 				bad(fmt.Sprintf("item %d is there, and its insert was refused", id), in.span()+": put", left.span())
 			case !there && in.outcome == done && by[id] == nil && !perhaps[id]:
 				bad(fmt.Sprintf("item %d is lost", id), in.span()+": put", left.span())

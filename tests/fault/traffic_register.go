@@ -23,26 +23,26 @@ const (
 
 // registerTraffic operates on single rows, each of which must be linearizable. Half of the operations are single
 // statements, and half run in READ COMMITTED transactions.
-type registers struct {
+type registerTraffic struct {
 	begun atomic.Int64 // number of operations started
 	seen  register.History
 }
 
-func newRegisters() *registers { return &registers{} }
+func newRegisters() *registerTraffic { return &registerTraffic{} }
 
 // first returns the lowest key in use, given the number of operations started so far.
-func (r *registers) first(begun int64) int64 { return begun / registerOps * registerKeys }
+func (r *registerTraffic) first(begun int64) int64 { return begun / registerOps * registerKeys }
 
-func (r *registers) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (r *registerTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	return w.create(ctx, conn, "register", register.Columns)
 }
 
-func (r *registers) tables() []table {
+func (r *registerTraffic) tables() []table {
 	return []table{{name: "register", key: func(rnd *rand.Rand) int64 { return r.first(r.begun.Load()) + rnd.Int64N(registerKeys) }}}
 }
 
-func (r *registers) step(c *client) {
-	in := register.Draw(c.rnd, r.first(r.begun.Add(1))+c.rnd.Int64N(registerKeys))
+func (r *registerTraffic) step(c *client) {
+	in := register.RandomInput(c.rnd, r.first(r.begun.Add(1))+c.rnd.Int64N(registerKeys))
 	var out register.Output
 	res := c.run(fmt.Sprintf("%s %d %d", in.Kind, in.Key, in.Value), func(ctx context.Context, o *operation) error {
 		execute := func() (err error) {
@@ -63,16 +63,16 @@ func (r *registers) step(c *client) {
 		})
 	})
 	out.Unknown = res.outcome == unknown
-	if res.outcome != refused {
+	if res.outcome != rejected {
 		r.seen.Add(c.id, in, out, res.call, res.returned)
 	}
 }
 
 // finish scans the table and records the result as one read of each key.
-func (r *registers) finish(c *client) error {
+func (r *registerTraffic) finish(c *client) error {
 	found := make(map[int64]int64)
 	res := c.run("read all", func(ctx context.Context, o *operation) error {
-		return collect(ctx, o.conn, found, "SELECT id, v FROM register")
+		return queryPairs(ctx, o.conn, found, "SELECT id, v FROM register")
 	})
 	if res.outcome != done {
 		return res.err
@@ -84,10 +84,10 @@ func (r *registers) finish(c *client) error {
 	return nil
 }
 
-func (r *registers) check(v *verdict) {
+func (r *registerTraffic) check(v *verdict) {
 	switch result, text := r.seen.Check(porcupineLimit); result {
 	case porcupine.Unknown:
-		v.doubt("register: porcupine did not finish within %s", porcupineLimit)
+		v.markInconclusive("register: porcupine did not finish within %s", porcupineLimit)
 	case porcupine.Illegal:
 		v.add(violation{where: "register", what: "a row is not linearizable", text: text})
 	}

@@ -20,16 +20,16 @@ const (
 // roomTraffic moves posts between rooms. Each room is a placement group and may itself be moved. Every read must
 // find each post in exactly one room and each room in exactly one partition. Each change of a post must take effect
 // once.
-type rooms struct {
+type roomTraffic struct {
 	changed, unknown atomic.Int64
 }
 
-func newRooms() *rooms { return &rooms{} }
+func newRooms() *roomTraffic { return &roomTraffic{} }
 
-func (*rooms) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (*roomTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	placement := []string{"'least_loaded'", "'hash'"}[len(w.placement())%2]
 	with := " WITH (placement = " + placement + ", 'placement.group' = 'room', 'placement.group_name' = 'post')"
-	w.say("table post: placement = %s, in groups by room", placement)
+	w.logf("table post: placement = %s, in groups by room", placement)
 	w.grouped["post"] = true
 	for _, sql := range []string{
 		"CREATE TABLE post (id bigint PRIMARY KEY, room bigint NOT NULL, n bigint NOT NULL)" + with,
@@ -44,11 +44,11 @@ func (*rooms) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
 	return nil
 }
 
-func (*rooms) tables() []table {
+func (*roomTraffic) tables() []table {
 	return []table{{name: "post", group: "room", key: func(rnd *rand.Rand) int64 { return rnd.Int64N(roomCount) }}}
 }
 
-func (t *rooms) step(c *client) {
+func (t *roomTraffic) step(c *client) {
 	id, room := c.rnd.Int64N(roomPosts), c.rnd.Int64N(roomCount)
 	switch way := c.rnd.IntN(8); {
 	case way < 3:
@@ -58,21 +58,21 @@ func (t *rooms) step(c *client) {
 	case way == 5 && c.transactions:
 		t.visit(c)
 	case way == 6:
-		c.run("check the rooms' partitions", func(ctx context.Context, o *operation) error { return wholeRooms(ctx, o.conn) })
+		c.run("check the rooms' partitions", func(ctx context.Context, o *operation) error { return checkRoomsIntact(ctx, o.conn) })
 	default:
 		c.run("read all posts", func(ctx context.Context, o *operation) error {
-			_, err := posts(ctx, o.conn)
+			_, err := readPosts(ctx, o.conn)
 			return err
 		})
 	}
 }
 
 // change runs a statement that moves a post to a room, and counts the outcome.
-func (t *rooms) change(c *client, sql string, id, room int64) {
+func (t *roomTraffic) change(c *client, sql string, id, room int64) {
 	res := c.run(fmt.Sprintf("%.6s post %d: to room %d", sql, id, room), func(ctx context.Context, o *operation) error {
 		tag, err := o.conn.Exec(ctx, sql, id, room)
 		if err == nil && tag.RowsAffected() != 1 {
-			return wrongAnswer(fmt.Sprintf("post %d was changed %d times", id, tag.RowsAffected()))
+			return wrongResultError(fmt.Sprintf("post %d was changed %d times", id, tag.RowsAffected()))
 		}
 		return err
 	})
@@ -85,52 +85,52 @@ func (t *rooms) change(c *client, sql string, id, room int64) {
 }
 
 // visit reads the rooms one by one in a transaction and checks that it sees each post exactly once.
-func (t *rooms) visit(c *client) {
+func (t *roomTraffic) visit(c *client) {
 	begin := []string{beginSerializable, beginSnapshot}[c.rnd.IntN(2)]
 	c.run(begin+", visit all rooms", func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, begin, func() error {
 			found := make(map[int64]int64)
 			for room := range int64(roomCount) {
-				if err := collect(ctx, o.conn, found, "SELECT id, n FROM post WHERE room = $1", room); err != nil {
+				if err := queryPairs(ctx, o.conn, found, "SELECT id, n FROM post WHERE room = $1", room); err != nil {
 					return err
 				}
 			}
-			return allPosts(found)
+			return checkPostCount(found)
 		})
 	})
 }
 
 // readPosts returns how often each post was changed.
-func posts(ctx context.Context, conn *pgx.Conn) (map[int64]int64, error) {
+func readPosts(ctx context.Context, conn *pgx.Conn) (map[int64]int64, error) {
 	found := make(map[int64]int64)
-	if err := collect(ctx, conn, found, "SELECT id, n FROM post"); err != nil {
+	if err := queryPairs(ctx, conn, found, "SELECT id, n FROM post"); err != nil {
 		return nil, err
 	}
-	return found, allPosts(found)
+	return found, checkPostCount(found)
 }
 
-func allPosts(found map[int64]int64) error {
+func checkPostCount(found map[int64]int64) error {
 	if len(found) != roomPosts {
-		return wrongAnswer(fmt.Sprintf("found %d posts, want %d", len(found), roomPosts))
+		return wrongResultError(fmt.Sprintf("found %d posts, want %d", len(found), roomPosts))
 	}
 	return nil
 }
 
 // checkRoomsIntact checks that each room is in a single partition and that the large rooms have all their rows.
-func wholeRooms(ctx context.Context, conn *pgx.Conn) error {
+func checkRoomsIntact(ctx context.Context, conn *pgx.Conn) error {
 	var divided, filler int64
 	err := conn.QueryRow(ctx, `SELECT count(*), (SELECT count(*) FROM filler) FROM (
 		SELECT room FROM (SELECT room, _partition FROM post UNION SELECT room, _partition FROM filler) r GROUP BY room HAVING count(*) > 1) d`).Scan(&divided, &filler)
 	if err == nil && (divided > 0 || filler != largeRooms*roomFiller) {
-		return wrongAnswer(fmt.Sprintf("%d rooms span several partitions; the large rooms have %d filler rows", divided, filler))
+		return wrongResultError(fmt.Sprintf("%d rooms span several partitions; the large rooms have %d filler rows", divided, filler))
 	}
 	return err
 }
 
 // finish checks that each change took effect once.
-func (t *rooms) finish(c *client) error {
+func (t *roomTraffic) finish(c *client) error {
 	return c.run("read all posts and check the rooms' partitions", func(ctx context.Context, o *operation) error {
-		found, err := posts(ctx, o.conn)
+		found, err := readPosts(ctx, o.conn)
 		if err != nil {
 			return err
 		}
@@ -139,11 +139,11 @@ func (t *rooms) finish(c *client) error {
 			sum += n
 		}
 		if most := least + t.unknown.Load(); sum < least || sum > most {
-			return wrongAnswer(fmt.Sprintf("posts were changed %d times, want %d to %d", sum, least, most))
+			return wrongResultError(fmt.Sprintf("posts were changed %d times, want %d to %d", sum, least, most))
 		}
-		return wholeRooms(ctx, o.conn)
+		return checkRoomsIntact(ctx, o.conn)
 	}).err
 }
 
 // check does nothing, because the operations report violations immediately.
-func (*rooms) check(*verdict) {}
+func (*roomTraffic) check(*verdict) {}

@@ -11,16 +11,16 @@ import (
 const valueKeys = 8
 
 // valueAccess is the accessPattern that reads and writes single values.
-type values struct{ value atomic.Int64 }
+type valueAccess struct{ value atomic.Int64 }
 
-func newValues() *cycles {
-	return &cycles{
+func newValues() *graphTraffic {
+	return &graphTraffic{
 		name: "rwregister", table: "rw", columns: "id bigint PRIMARY KEY, v bigint NOT NULL",
-		keys: valueKeys, ops: 600, access: &values{},
+		keys: valueKeys, ops: 600, access: &valueAccess{},
 	}
 }
 
-func (l *values) some(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error {
+func (l *valueAccess) randomAccess(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error {
 	key := first + c.rnd.Int64N(valueKeys)
 	switch n := c.rnd.IntN(10); {
 	case n < 4:
@@ -28,15 +28,15 @@ func (l *values) some(ctx context.Context, c *client, o *operation, rec *checker
 	case n < 8:
 		return l.read(ctx, o, rec, key, key+1)
 	}
-	return l.all(ctx, o, rec, first)
+	return l.readAll(ctx, o, rec, first)
 }
 
-func (l *values) all(ctx context.Context, o *operation, rec *checker.Recording, first int64) error {
+func (l *valueAccess) readAll(ctx context.Context, o *operation, rec *checker.Recording, first int64) error {
 	return l.read(ctx, o, rec, first, first+valueKeys)
 }
 
 // write writes a unique value to a key and records the write.
-func (l *values) write(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
+func (l *valueAccess) write(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	value := l.value.Add(1)
 	rec.Write(strconv.FormatInt(key, 10), value)
 	o.note("write %d to %d", value, key)
@@ -45,13 +45,13 @@ func (l *values) write(ctx context.Context, o *operation, rec *checker.Recording
 }
 
 // read reads the keys in [from, to).
-func (l *values) read(ctx context.Context, o *operation, rec *checker.Recording, from, to int64) error {
+func (l *valueAccess) read(ctx context.Context, o *operation, rec *checker.Recording, from, to int64) error {
 	found := make(map[int64]int64)
 	var err error
 	if to == from+1 {
-		err = collect(ctx, o.conn, found, "SELECT id, v FROM rw WHERE id = $1", from)
+		err = queryPairs(ctx, o.conn, found, "SELECT id, v FROM rw WHERE id = $1", from)
 	} else {
-		err = collect(ctx, o.conn, found, "SELECT id, v FROM rw WHERE id >= $1 AND id < $2", from, to)
+		err = queryPairs(ctx, o.conn, found, "SELECT id, v FROM rw WHERE id >= $1 AND id < $2", from, to)
 	}
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ const setRange = 1 << 20
 // scan, before it began. It must find no row of a rejected insert, and either all or none of the rows of any other
 // insert. Half of the inserts are multi-statement READ COMMITTED transactions, so the scans also detect non-atomic
 // commits and dirty reads.
-type set struct {
+type setTraffic struct {
 	mu      sync.Mutex // guards the fields below
 	next    int64
 	inserts []setInsert
@@ -45,13 +45,13 @@ type setScan struct {
 	intermediate []int64
 }
 
-func newSet() *set { return &set{} }
+func newSet() *setTraffic { return &setTraffic{} }
 
-func (s *set) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
+func (s *setTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	return w.create(ctx, conn, "item", "id bigint PRIMARY KEY, note text")
 }
 
-func (s *set) tables() []table {
+func (s *setTraffic) tables() []table {
 	return []table{{name: "item", key: func(rnd *rand.Rand) int64 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -60,9 +60,9 @@ func (s *set) tables() []table {
 }
 
 // key returns the n-th row ID.
-func (s *set) key(n int64) int64 { return n/setRows*setRange + n%setRows*37%setRange }
+func (s *setTraffic) key(n int64) int64 { return n/setRows*setRange + n%setRows*37%setRange }
 
-func (s *set) step(c *client) {
+func (s *setTraffic) step(c *client) {
 	if c.rnd.IntN(3) == 0 {
 		s.mu.Lock()
 		part := s.next / setRows
@@ -81,7 +81,7 @@ func (s *set) step(c *client) {
 }
 
 // newIDs returns n ids that were never used.
-func (s *set) newIDs(n int) (ids []int64) {
+func (s *setTraffic) newIDs(n int) (ids []int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range n {
@@ -91,7 +91,7 @@ func (s *set) newIDs(n int) (ids []int64) {
 	return ids
 }
 
-func (s *set) insertInStatement(c *client, ids []int64) []setInsert {
+func (s *setTraffic) insertInStatement(c *client, ids []int64) []setInsert {
 	res := c.run(fmt.Sprintf("insert %v", ids), func(ctx context.Context, o *operation) error {
 		return changeRows(ctx, o, len(ids), insertValues("item", ids))
 	})
@@ -99,11 +99,11 @@ func (s *set) insertInStatement(c *client, ids []int64) []setInsert {
 }
 
 // errRolledBack is the outcome of writes that the client has rolled back on purpose.
-const errRolledBack = gaveUp("rolled back")
+const errRolledBack = abandonedError("rolled back")
 
 // insertInTransaction inserts the rows one by one with an intermediate value, which it then overwrites. It also inserts
 // a row that it rolls back to a savepoint. One transaction in five is rolled back as a whole.
-func (s *set) insertInTransaction(c *client, ids []int64) []setInsert {
+func (s *setTraffic) insertInTransaction(c *client, ids []int64) []setInsert {
 	const insert = "INSERT INTO item (id, note) VALUES ($1, 'intermediate')"
 	discarded, committing := s.newIDs(1), int64(0)
 	res := c.run(fmt.Sprintf("insert %v in a transaction, and roll back %v", ids, discarded), func(ctx context.Context, o *operation) error {
@@ -113,7 +113,7 @@ func (s *set) insertInTransaction(c *client, ids []int64) []setInsert {
 					return err
 				}
 			}
-			if err := o.undone(ctx, func() error { return changeRows(ctx, o, 1, insertValues("item", discarded)) }); err != nil {
+			if err := o.withSavepointRollback(ctx, func() error { return changeRows(ctx, o, 1, insertValues("item", discarded)) }); err != nil {
 				return err
 			}
 			if err := changeRows(ctx, o, len(ids), "UPDATE item SET note = NULL WHERE id = ANY ($1)", ids); err != nil {
@@ -127,7 +127,7 @@ func (s *set) insertInTransaction(c *client, ids []int64) []setInsert {
 		})
 	})
 	aborted := res
-	aborted.outcome, aborted.err = refused, errRolledBack
+	aborted.outcome, aborted.err = rejected, errRolledBack
 	res.call = max(res.call, committing)
 	return []setInsert{{res, ids}, {aborted, discarded}}
 }
@@ -136,7 +136,7 @@ func (s *set) insertInTransaction(c *client, ids []int64) []setInsert {
 func changeRows(ctx context.Context, o *operation, rows int, sql string, args ...any) error {
 	tag, err := o.conn.Exec(ctx, sql, args...)
 	if err == nil && tag.RowsAffected() != int64(rows) {
-		return wrongAnswer(fmt.Sprintf("%s: %d rows were changed, want %d", sql, tag.RowsAffected(), rows))
+		return wrongResultError(fmt.Sprintf("%s: %d rows were changed, want %d", sql, tag.RowsAffected(), rows))
 	}
 	return err
 }
@@ -149,7 +149,7 @@ var setQueries = []string{
 }
 
 // scan reads a range of keys with one statement, by itself or in a READ COMMITTED transaction.
-func (s *set) scan(c *client, from, to int64) error {
+func (s *setTraffic) scan(c *client, from, to int64) error {
 	scan := setScan{from: from, to: to}
 	scan.result = c.run(fmt.Sprintf("scan %d to %d", from, to), func(ctx context.Context, o *operation) error {
 		read := func() error {
@@ -183,9 +183,9 @@ func (s *set) scan(c *client, from, to int64) error {
 	return nil
 }
 
-func (s *set) finish(c *client) error { return s.scan(c, 0, math.MaxInt64) }
+func (s *setTraffic) finish(c *client) error { return s.scan(c, 0, math.MaxInt64) }
 
-func (s *set) check(v *verdict) { v.add(checkSet(s.inserts, s.scans)...) }
+func (s *setTraffic) check(v *verdict) { v.add(checkSet(s.inserts, s.scans)...) }
 
 // checkSet checks the scans against the inserts and against each other.
 func checkSet(inserts []setInsert, scans []setScan) []violation {
@@ -222,7 +222,7 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 				bad(fmt.Sprintf("row %d is in a scan twice", id), scan.describe())
 			case in == nil:
 				bad(fmt.Sprintf("row %d was never inserted", id), scan.describe())
-			case in.outcome == refused:
+			case in.outcome == rejected:
 				bad(fmt.Sprintf("aborted read: row %d exists, but its insert was rejected or rolled back", id), in.describe()+": "+describeError(in.err), scan.describe())
 			case in.call > scan.returned:
 				bad(fmt.Sprintf("dirty read: row %d was seen before it was committed", id), scan.describe(), in.describe())

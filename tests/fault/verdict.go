@@ -47,7 +47,7 @@ func (v *verdict) addf(where, format string, args ...any) {
 }
 
 // markInconclusive records a reason why the run is inconclusive.
-func (v *verdict) doubt(format string, args ...any) {
+func (v *verdict) markInconclusive(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.inconclusive = append(v.inconclusive, fmt.Sprintf(format, args...))
@@ -55,7 +55,7 @@ func (v *verdict) doubt(format string, args ...any) {
 
 // Exit codes.
 const (
-	exitFine         = 0
+	exitOK           = 0
 	exitViolation    = 1
 	exitInconclusive = 2
 )
@@ -70,7 +70,7 @@ func (v *verdict) code() int {
 	case len(v.inconclusive) > 0:
 		return exitInconclusive
 	}
-	return exitFine
+	return exitOK
 }
 
 // print writes the violations and the final verdict to w.

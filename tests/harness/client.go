@@ -10,11 +10,11 @@ import (
 )
 
 // stepTimeout limits one step of a test. It is far longer than any step should take.
-const patience = time.Minute
+const stepTimeout = time.Minute
 
 // StepContext returns a context with a generous timeout for one step of a test.
-func Bounded(t Reporter) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func StepContext(t Reporter) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -30,7 +30,7 @@ func Connect(t Reporter, n *Node, changes ...func(*pgx.ConnConfig)) *pgx.Conn {
 	for _, change := range changes {
 		change(cfg)
 	}
-	conn, err := pgx.ConnectConfig(Bounded(t), cfg)
+	conn, err := pgx.ConnectConfig(StepContext(t), cfg)
 	if err != nil {
 		t.Fatalf("%s: %v", n.Name, err)
 	}
@@ -41,7 +41,7 @@ func Connect(t Reporter, n *Node, changes ...func(*pgx.ConnConfig)) *pgx.Conn {
 // MustExec executes a statement and fails the test on error.
 func MustExec(t Reporter, conn *pgx.Conn, sql string, args ...any) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	if _, err := conn.Exec(ctx, sql, args...); err != nil {
 		t.Fatalf("%s: %v", sql, err)

@@ -152,8 +152,8 @@ func Prepare(t Reporter, n int, extra ...string) *Cluster {
 // that is down. Test processes run concurrently, so each reserves its own ranges of ports. A process reserves a
 // range by listening on its first port until the process exits.
 const (
-	leastPort, mostPort = 12_000, 32_000
-	portsOfRange        = 100
+	minPort, maxPort = 12_000, 32_000
+	portsPerRange    = 100
 )
 
 var ports struct {
@@ -169,8 +169,8 @@ func FreePorts(t Reporter, n int) []string {
 	defer ports.Unlock()
 	var out []string
 	for len(out) < n {
-		if ports.next == ports.end && !takePorts() {
-			t.Fatalf("no free ports from %d to %d", leastPort, mostPort)
+		if ports.next == ports.end && !reservePortRange() {
+			t.Fatalf("no free ports from %d to %d", minPort, maxPort)
 		}
 		address := loopback(ports.next)
 		ports.next++
@@ -183,13 +183,13 @@ func FreePorts(t Reporter, n int) []string {
 }
 
 // reservePortRange reserves a range of ports that no other process has reserved. It returns false if there is none.
-func takePorts() bool {
-	const ranges = (mostPort - leastPort) / portsOfRange
+func reservePortRange() bool {
+	const ranges = (maxPort - minPort) / portsPerRange
 	for i, first := 0, rand.IntN(ranges); i < ranges; i++ {
-		port := leastPort + (first+i)%ranges*portsOfRange
+		port := minPort + (first+i)%ranges*portsPerRange
 		if guard, err := net.Listen("tcp", loopback(port)); err == nil {
 			ports.guards = append(ports.guards, guard)
-			ports.next, ports.end = port+1, port+portsOfRange
+			ports.next, ports.end = port+1, port+portsPerRange
 			return true
 		}
 	}

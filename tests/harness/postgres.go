@@ -19,7 +19,7 @@ func HavePostgres() bool { return postgresBin() != "" }
 
 // PostgresClientDirs returns the directories that hold other versions of psql, pg_dump and related tools. They come
 // from the environment variable POSTGRES_CLIENTS, which has the same format as PATH.
-func OtherClients() []string { return filepath.SplitList(os.Getenv("POSTGRES_CLIENTS")) }
+func PostgresClientDirs() []string { return filepath.SplitList(os.Getenv("POSTGRES_CLIENTS")) }
 
 // StartPostgres starts a PostgreSQL primary with servers-1 standbys and returns the primary's address. If there are
 // standbys, commits wait for one of them. The servers are stopped when the test ends. Both the user and the

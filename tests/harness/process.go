@@ -15,7 +15,7 @@ func Build(file, tags string) error {
 }
 
 // UseBinary makes later starts of the node run the given binary instead of the one that Binary builds.
-func (n *Node) Use(program string) { n.program = program }
+func (n *Node) UseBinary(program string) { n.program = program }
 
 // Setenv adds variables ("NAME=value") to the environment of later starts.
 func (n *Node) Setenv(variables ...string) { n.env = append(n.env, variables...) }

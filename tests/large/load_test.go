@@ -43,7 +43,7 @@ func lines(first, count int, more string) io.Reader {
 }
 
 func (l loader) copy(table string, data io.Reader) error {
-	_, err := l.conn.PgConn().CopyFrom(harness.Bounded(l.t), data, "COPY "+table+" (id, name, parent) FROM STDIN")
+	_, err := l.conn.PgConn().CopyFrom(harness.StepContext(l.t), data, "COPY "+table+" (id, name, parent) FROM STDIN")
 	return err
 }
 
@@ -56,7 +56,7 @@ func (l loader) loads(table string, first, count int, more, want string) {
 // does is loads of a statement.
 func (l loader) does(sql, want string) {
 	l.t.Helper()
-	_, err := l.conn.Exec(harness.Bounded(l.t), sql)
+	_, err := l.conn.Exec(harness.StepContext(l.t), sql)
 	l.ends(sql, err, want)
 }
 
@@ -74,7 +74,7 @@ func (l loader) ends(what string, err error, want string) {
 func (l loader) finds(query string, want int) {
 	l.t.Helper()
 	var got int
-	if err := l.conn.QueryRow(harness.Bounded(l.t), query).Scan(&got); err != nil || got != want {
+	if err := l.conn.QueryRow(harness.StepContext(l.t), query).Scan(&got); err != nil || got != want {
 		l.t.Fatalf("%s: %d, %v; want %d", query, got, err, want)
 	}
 }
@@ -270,7 +270,7 @@ func TestLoadEnds(t *testing.T) {
 		go func() { failed <- l.copy("t", lines(0, rows, "")) }()
 		for staging := false; !staging && len(failed) == 0; {
 			const query = "SELECT count(*) > 0 FROM ssmr.transactions WHERE state = 'preparing'"
-			if err := other.conn.QueryRow(harness.Bounded(t), query).Scan(&staging); err != nil {
+			if err := other.conn.QueryRow(harness.StepContext(t), query).Scan(&staging); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -278,7 +278,7 @@ func TestLoadEnds(t *testing.T) {
 		err := <-failed
 		other.does("INSERT INTO t VALUES (7), (8), (9), (10) ON CONFLICT DO NOTHING", "")
 		var found int
-		if err := other.conn.QueryRow(harness.Bounded(t), "SELECT count(name) FROM t").Scan(&found); err != nil {
+		if err := other.conn.QueryRow(harness.StepContext(t), "SELECT count(name) FROM t").Scan(&found); err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("%d rows, %v", found, err)
@@ -316,7 +316,7 @@ func TestLoadOutlastsReplica(t *testing.T) {
 		for known := 0; known < len(cluster.Nodes); { // it may be behind still
 			var sums int
 			const query = "SELECT min(known), max(sums) FROM (SELECT count(checksum) known, count(DISTINCT checksum) sums FROM ssmr.replicas GROUP BY partition) p"
-			if err := l.conn.QueryRow(harness.Bounded(t), query).Scan(&known, &sums); err != nil || sums > 1 {
+			if err := l.conn.QueryRow(harness.StepContext(t), query).Scan(&known, &sums); err != nil || sums > 1 {
 				t.Fatalf("%d checksums of one partition, %v", sums, err)
 			}
 		}
@@ -347,13 +347,13 @@ func TestLoadBesideReaders(t *testing.T) {
 		for turn, ended := 0, false; !ended; turn++ {
 			ended = len(done) > 0
 			query, share := queries[turn%len(queries)], 0.0
-			err := readers[turn%len(readers)].conn.QueryRow(harness.Bounded(t), query).Scan(&share)
+			err := readers[turn%len(readers)].conn.QueryRow(harness.StepContext(t), query).Scan(&share)
 			if err != nil || share != shown && share != 1 || ended && share != 1 {
 				t.Fatalf("%s: %v, %v; before it was %v", query, share, err, shown)
 			}
 			if shown = share; shown == 0 && turn%8 == 0 {
 				early.does("ROLLBACK; BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO seen DEFAULT VALUES", "")
-				if err := early.conn.QueryRow(harness.Bounded(t), queries[1]).Scan(&shown); err != nil || shown != 0 {
+				if err := early.conn.QueryRow(harness.StepContext(t), queries[1]).Scan(&shown); err != nil || shown != 0 {
 					early.does("ROLLBACK", "")
 				}
 			}

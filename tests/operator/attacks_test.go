@@ -46,7 +46,7 @@ func TestAttacksOnThreeNodes(t *testing.T) {
 				harness.MustExec(t, hostile, "SET statement_timeout = '300ms'")
 			}
 			all.Go(func() {
-				err := launch(harness.Bounded(t), hostile.PgConn(), a)
+				err := launch(harness.StepContext(t), hostile.PgConn(), a)
 				if state := harness.SQLState(err); !slices.Contains(a.states, state) || err != nil && state == "" {
 					t.Errorf("%s at %s: %v, want one of %q", a.name, node.Name, err, a.states)
 				}
@@ -66,7 +66,7 @@ func TestAttacksOnThreeNodes(t *testing.T) {
 		node.WaitReady(startLimit)
 		checkHealth(t, node)
 		n := 0
-		if err := harness.Connect(t, node).QueryRow(harness.Bounded(t), "SELECT count(*) FROM victim WHERE n = 3").Scan(&n); err != nil || n != rows {
+		if err := harness.Connect(t, node).QueryRow(harness.StepContext(t), "SELECT count(*) FROM victim WHERE n = 3").Scan(&n); err != nil || n != rows {
 			t.Errorf("%s has %d rows that were updated three times: %v", node.Name, n, err)
 		}
 	}

@@ -50,7 +50,9 @@ func TestNodesThatDoNotFit(t *testing.T) {
 			// Who comes first ends; the other one may wait for it, and has said why.
 			awaitLog(t, n1, c.want)
 			awaitLog(t, n2, c.want)
-			gaveUp := func() bool { return strings.Contains(n1.Log(100)+n2.Log(100), "ssmr-server: could not form the cluster: ") }
+			gaveUp := func() bool {
+				return strings.Contains(n1.Log(100)+n2.Log(100), "ssmr-server: could not form the cluster: ")
+			}
 			for deadline := time.Now().Add(startLimit); !gaveUp(); time.Sleep(20 * time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatalf("neither has given up:\n%s\n%s", n1.Log(100), n2.Log(100))
@@ -68,7 +70,7 @@ func TestClusterOfThree(t *testing.T) {
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	var leader string
-	if err := conn.QueryRow(harness.Bounded(t), "SELECT min(leader) FROM ssmr.partitions").Scan(&leader); err != nil {
+	if err := conn.QueryRow(harness.StepContext(t), "SELECT min(leader) FROM ssmr.partitions").Scan(&leader); err != nil {
 		t.Fatal(err)
 	}
 	i := slices.IndexFunc(cluster.Nodes, func(n *harness.Node) bool { return n.Name == leader })
@@ -97,7 +99,7 @@ func TestClusterOfThree(t *testing.T) {
 	stopped.Start()
 	stopped.WaitReady(startLimit)
 	count := -1
-	if err := harness.Connect(t, stopped).QueryRow(harness.Bounded(t), "SELECT count(*) FROM t").Scan(&count); err != nil || count != written {
+	if err := harness.Connect(t, stopped).QueryRow(harness.StepContext(t), "SELECT count(*) FROM t").Scan(&count); err != nil || count != written {
 		t.Errorf("%d rows, %v; %d were written", count, err, written)
 	}
 
@@ -114,7 +116,7 @@ func TestClusterOfThree(t *testing.T) {
 		t.Errorf("the last line is %q", last)
 	}
 	harness.MustExec(t, writer, "INSERT INTO t VALUES (-1, -1)")
-	if conn, err := stopped.Connect(harness.Bounded(t)); harness.SQLState(err) != "57P03" {
+	if conn, err := stopped.Connect(harness.StepContext(t)); harness.SQLState(err) != "57P03" {
 		t.Errorf("a node that is not let in serves clients: %v, %v", conn, err)
 	}
 }
@@ -134,7 +136,7 @@ func TestMajorityLost(t *testing.T) {
 	cluster.Nodes[2].Kill()
 	// For a moment a leader may still answer: nobody else can have been elected.
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(20 * time.Millisecond) {
-		if _, err := conn.Exec(harness.Bounded(t), "SELECT * FROM t WHERE id = 1"); err != nil {
+		if _, err := conn.Exec(harness.StepContext(t), "SELECT * FROM t WHERE id = 1"); err != nil {
 			break
 		}
 		if time.Now().After(deadline) {
@@ -181,7 +183,7 @@ func TestMajorityLost(t *testing.T) {
 	for _, s := range statements {
 		t.Run(s.sql, func(t *testing.T) {
 			t.Parallel()
-			_, err := harness.Connect(t, left).PgConn().Exec(harness.Bounded(t), s.sql).ReadAll()
+			_, err := harness.Connect(t, left).PgConn().Exec(harness.StepContext(t), s.sql).ReadAll()
 			if state := harness.SQLState(err); (state == "") != (s.want == "") || !strings.Contains(s.want, state) || err != nil && state == "" {
 				t.Errorf("got %v, want %q", err, s.want)
 			}
@@ -197,7 +199,7 @@ func TestMajorityLostUnderTransactions(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
 	harness.MustExec(t, conn, "INSERT INTO t SELECT n, n FROM generate_series(1, 20) n")
 	var leader string
-	if err := conn.QueryRow(harness.Bounded(t), "SELECT leader FROM ssmr.partitions WHERE partition = 1").Scan(&leader); err != nil {
+	if err := conn.QueryRow(harness.StepContext(t), "SELECT leader FROM ssmr.partitions WHERE partition = 1").Scan(&leader); err != nil {
 		t.Fatal(err)
 	}
 	left := cluster.Nodes[slices.IndexFunc(cluster.Nodes, func(n *harness.Node) bool { return n.Name != leader })]
@@ -222,13 +224,13 @@ func TestMajorityLostUnderTransactions(t *testing.T) {
 			n.Kill()
 		}
 	}
-	if _, err := harness.Connect(t, left).Exec(harness.Bounded(t), "DELETE FROM t WHERE id = 20"); err == nil { // no lease is left after that
+	if _, err := harness.Connect(t, left).Exec(harness.StepContext(t), "DELETE FROM t WHERE id = 20"); err == nil { // no lease is left after that
 		t.Fatal("a write without a majority")
 	}
 	var all sync.WaitGroup
 	for _, o := range open {
 		all.Go(func() {
-			_, err := o.conn.Exec(harness.Bounded(t), o.next)
+			_, err := o.conn.Exec(harness.StepContext(t), o.next)
 			if state := harness.SQLState(err); state == "" || !strings.Contains(o.want, state) {
 				t.Errorf("%s; %s: got %v, want %q", o.begin, o.next, err, o.want)
 			}

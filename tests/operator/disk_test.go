@@ -32,7 +32,7 @@ func insertMarks(t *testing.T, n *harness.Node, from, to int) {
 
 func queryInt(t *testing.T, n *harness.Node, query string) (value int) {
 	t.Helper()
-	if err := harness.Connect(t, n).QueryRow(harness.Bounded(t), query).Scan(&value); err != nil {
+	if err := harness.Connect(t, n).QueryRow(harness.StepContext(t), query).Scan(&value); err != nil {
 		t.Fatalf("%s: %s: %v", n.Name, query, err)
 	}
 	return value
@@ -334,9 +334,9 @@ func TestDamagedSingleNode(t *testing.T) {
 		flip(t, n, "state/*.sst", "")
 		n.Start()
 		for ended := false; !ended; { // a read finds the damage
-			if conn, err := n.Connect(harness.Bounded(t)); err == nil {
-				_, _ = conn.Exec(harness.Bounded(t), "SELECT count(*) FROM ssmr.replicas")
-				_ = conn.Close(harness.Bounded(t))
+			if conn, err := n.Connect(harness.StepContext(t)); err == nil {
+				_, _ = conn.Exec(harness.StepContext(t), "SELECT count(*) FROM ssmr.replicas")
+				_ = conn.Close(harness.StepContext(t))
 			}
 			select {
 			case <-n.Exited():

@@ -20,7 +20,7 @@ func TestFewFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := harness.Prepare(t, 1, "--storage-memtable", "1MiB").Nodes[0]
-	node.Use(limited)
+	node.UseBinary(limited)
 	node.Start()
 	node.WaitReady(startLimit)
 	honest := harness.Connect(t, node)

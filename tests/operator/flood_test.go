@@ -131,7 +131,7 @@ func TestFloods(t *testing.T) {
 			all.Wait()
 			for left := time.Now(); ; time.Sleep(50 * time.Millisecond) {
 				var taken int64
-				if err := conn.QueryRow(harness.Bounded(t), "SELECT value FROM ssmr.counters WHERE name = 'memory_taken'").Scan(&taken); err != nil {
+				if err := conn.QueryRow(harness.StepContext(t), "SELECT value FROM ssmr.counters WHERE name = 'memory_taken'").Scan(&taken); err != nil {
 					t.Fatal(err)
 				}
 				now := goroutines(t, debug)

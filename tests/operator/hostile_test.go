@@ -152,12 +152,12 @@ func TestHostileStatements(t *testing.T) {
 		if a.soon {
 			limit = "300ms"
 		}
-		if _, err := pg.Exec(harness.Bounded(t), "SET statement_timeout = '"+limit+"'").ReadAll(); err != nil {
+		if _, err := pg.Exec(harness.StepContext(t), "SET statement_timeout = '"+limit+"'").ReadAll(); err != nil {
 			t.Fatal(err)
 		}
 		started := time.Now()
 		before := node.PeakMemory()
-		err := launch(harness.Bounded(t), pg, a)
+		err := launch(harness.StepContext(t), pg, a)
 		state := harness.SQLState(err)
 		if !slices.Contains(a.states, state) || err != nil && state == "" {
 			t.Errorf("%s: %v, want one of %q", a.name, err, a.states)
@@ -219,7 +219,7 @@ func TestHostileCommands(t *testing.T) {
 		harness.MustExec(t, conn, "SET statement_timeout = '"+map[string]string{"57014": "2s", "": "0"}[a.state]+"'")
 		ended := make(chan error, 1)
 		go func() {
-			_, err := conn.Exec(harness.Bounded(t), "UPDATE victim SET v = "+a.value)
+			_, err := conn.Exec(harness.StepContext(t), "UPDATE victim SET v = "+a.value)
 			ended <- err
 		}()
 		var err error
@@ -250,7 +250,7 @@ func TestHostileCommands(t *testing.T) {
 	again := harness.Connect(t, node)
 	for sql, want := range map[string]int{"SELECT count(*) FROM victim WHERE v = 'X1'": 5000, "SELECT n FROM counter": counted} {
 		var n int
-		if err := again.QueryRow(harness.Bounded(t), sql).Scan(&n); err != nil || n != want {
+		if err := again.QueryRow(harness.StepContext(t), sql).Scan(&n); err != nil || n != want {
 			t.Errorf("%s after a restart: %d, %v, want %d", sql, n, err, want)
 		}
 	}

@@ -81,7 +81,7 @@ func TestGreedySessions(t *testing.T) {
 	}
 	var taken int64
 	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(100 * time.Millisecond) {
-		if err := honest.QueryRow(harness.Bounded(t), "SELECT value FROM ssmr.counters WHERE name = 'memory_taken'").Scan(&taken); err != nil {
+		if err := honest.QueryRow(harness.StepContext(t), "SELECT value FROM ssmr.counters WHERE name = 'memory_taken'").Scan(&taken); err != nil {
 			t.Fatal(err)
 		}
 		if taken <= 256<<10 {
@@ -99,7 +99,7 @@ func TestCursorsOverLargeValues(t *testing.T) {
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE seed AS SELECT 'x' AS v FROM generate_series(1, 100)")
 	state, served := "", -1
 	for ; state == "" && served < 20; served++ {
-		state = run(harness.Bounded(t), harness.Connect(t, node), "BEGIN; DECLARE c CURSOR FOR SELECT repeat(v, 4000000) FROM seed; FETCH 1 FROM c")
+		state = run(harness.StepContext(t), harness.Connect(t, node), "BEGIN; DECLARE c CURSOR FOR SELECT repeat(v, 4000000) FROM seed; FETCH 1 FROM c")
 	}
 	if peak := node.PeakMemory(); peak > limit || served == 0 || state != "53200" {
 		t.Errorf("the process took %d MiB for %d cursors, and said %q to the next", peak>>20, served, state)
@@ -153,14 +153,14 @@ func TestOneValueManyTimes(t *testing.T) {
 		statements = append(statements, repeated(sql, "large", times), repeated(sql, "(SELECT repeat(g::text, 3000000) AS v FROM generate_series(1, 4) g OFFSET 0) made", times))
 	}
 	for _, sql := range statements {
-		state := run(harness.Bounded(t), conn, sql)
+		state := run(harness.StepContext(t), conn, sql)
 		if peak := node.PeakMemory(); peak > limit || state != "" && state != "53200" && state != "54000" {
 			t.Fatalf("%.100s: %q, and the process has taken %d MiB", sql, state, peak>>20)
 		}
 		harness.MustExec(t, conn, "ROLLBACK")
 	}
 	var sum int
-	err := conn.QueryRow(harness.Bounded(t), `SELECT sum(length(l)) FROM (SELECT lag(v) OVER (ORDER BY g DESC) AS l
+	err := conn.QueryRow(harness.StepContext(t), `SELECT sum(length(l)) FROM (SELECT lag(v) OVER (ORDER BY g DESC) AS l
 		FROM (SELECT g, repeat(g::text, 500000) AS v FROM generate_series(100, 399) g OFFSET 0) made) lagged`).Scan(&sum)
 	if peak := node.PeakMemory(); err != nil || sum != 299*1_500_000 || peak > limit {
 		t.Errorf("a window over large values: %d, %v, and the process has taken %d MiB", sum, err, peak>>20)
@@ -201,7 +201,7 @@ func TestOneValueInManyPlaces(t *testing.T) {
 		{"SELECT length(max(v) OVER ()) FROM " + made + " LIMIT 1", ""},
 		{"SELECT count(*) FROM one JOIN many USING (g) GROUP BY v, n % 2", ""},
 	} {
-		state := run(harness.Bounded(t), conn, c.sql)
+		state := run(harness.StepContext(t), conn, c.sql)
 		if peak := node.PeakMemory(); peak > limit || state != c.want {
 			t.Fatalf("%.100s: %q, and the process has taken %d MiB", c.sql, state, peak>>20)
 		}
@@ -226,10 +226,10 @@ func TestArraysOfStoredRows(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE INDEX ON long (id) INCLUDE ("+strings.Join(names, ", ")+") WHERE 1 = ANY (a0)")
 	harness.MustExec(t, conn, "SET enable_seqscan = off")
 	var length int
-	if err := conn.QueryRow(harness.Bounded(t), "SELECT cardinality(a1) FROM long WHERE id = 1 AND 1 = ANY (a0)").Scan(&length); length != 340000 {
+	if err := conn.QueryRow(harness.StepContext(t), "SELECT cardinality(a1) FROM long WHERE id = 1 AND 1 = ANY (a0)").Scan(&length); length != 340000 {
 		t.Errorf("by an index: %d, %v", length, err)
 	}
-	if state := run(harness.Bounded(t), conn, "SELECT a0, a1 FROM long WHERE cardinality(a2) > 0"); state != "" {
+	if state := run(harness.StepContext(t), conn, "SELECT a0, a1 FROM long WHERE cardinality(a2) > 0"); state != "" {
 		t.Errorf("some of the arrays: %s", state)
 	}
 	lengths := "cardinality(" + strings.Join(names, ") + cardinality(") + ")"
@@ -240,7 +240,7 @@ func TestArraysOfStoredRows(t *testing.T) {
 		"DELETE FROM long WHERE g = 1 AND id = 1 AND " + strings.Join(names, " IS NULL AND ") + " IS NULL",
 		"UPDATE long SET a0 = NULL WHERE g = 1 AND id = 1 RETURNING *", "DELETE FROM long WHERE g = 1 AND id = 1 RETURNING *",
 	} {
-		state := run(harness.Bounded(t), conn, sql)
+		state := run(harness.StepContext(t), conn, sql)
 		if peak := node.PeakMemory(); peak > limit*5/4 || state != "" && state != "53200" { // garbage of the updates comes near the limit
 			t.Errorf("%.60s: %q, and the process has taken %d MiB", sql, state, peak>>20)
 		}

@@ -36,7 +36,7 @@ func (s *roleSession) expect(role, code, sql string) string {
 	s.t.Helper()
 	harness.MustExec(s.t, s.conn, "SET SESSION AUTHORIZATION "+role)
 	s.seen.Reset()
-	results, err := s.conn.PgConn().Exec(harness.Bounded(s.t), sql).ReadAll()
+	results, err := s.conn.PgConn().Exec(harness.StepContext(s.t), sql).ReadAll()
 	for _, r := range results {
 		for _, row := range r.Rows {
 			fmt.Fprintf(&s.seen, "%s\n", row)

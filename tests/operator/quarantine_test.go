@@ -26,7 +26,7 @@ func TestDeadlyEntry(t *testing.T) {
 	}
 	cluster := harness.Prepare(t, 3)
 	sick := cluster.Nodes[2]
-	sick.Use(program)
+	sick.UseBinary(program)
 	sick.Setenv("FAULT_PLANT=" + string(planted.DeadlyEntry))
 	for _, n := range cluster.Nodes {
 		n.Start()
@@ -44,7 +44,7 @@ func TestDeadlyEntry(t *testing.T) {
 	awaitLog(t, sick, "ssmr-server quarantine retry")
 	sick.WaitReady(startLimit)
 	count := 0
-	if err := harness.Connect(t, sick).QueryRow(harness.Bounded(t), "SELECT count(*) FROM t").Scan(&count); err != nil || count != 1 {
+	if err := harness.Connect(t, sick).QueryRow(harness.StepContext(t), "SELECT count(*) FROM t").Scan(&count); err != nil || count != 1 {
 		t.Errorf("%d rows, %v", count, err)
 	}
 	awaitStopped(t, conn, sick.Name)
@@ -78,7 +78,7 @@ func awaitStopped(t *testing.T, conn *pgx.Conn, want ...string) {
 // stoppedReplicas lists the nodes that have replicas which have stopped.
 func stoppedReplicas(t *testing.T, conn *pgx.Conn) []string {
 	t.Helper()
-	rows, err := conn.Query(harness.Bounded(t), "SELECT DISTINCT node FROM ssmr.replicas WHERE error IS NOT NULL")
+	rows, err := conn.Query(harness.StepContext(t), "SELECT DISTINCT node FROM ssmr.replicas WHERE error IS NOT NULL")
 	if err != nil {
 		t.Fatal(err)
 	}

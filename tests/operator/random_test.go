@@ -220,7 +220,7 @@ const hostilePeak = hostileMemory * 3 / 2
 // compareReplicas checks that the replicas of each partition hold the same, and that none has stopped.
 func (r *randomRun) compareReplicas() {
 	conn := harness.Connect(r.t, r.cluster.Nodes[0])
-	rows, err := conn.Query(harness.Bounded(r.t), "SELECT partition, node, checksum::text, coalesce(error, '') FROM ssmr.replicas")
+	rows, err := conn.Query(harness.StepContext(r.t), "SELECT partition, node, checksum::text, coalesce(error, '') FROM ssmr.replicas")
 	if err != nil {
 		r.t.Fatal(err)
 	}

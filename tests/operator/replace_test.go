@@ -76,7 +76,7 @@ func (w *inserter) finish(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	w.stop()
 	w.running.Wait()
-	rows, err := conn.Query(harness.Bounded(t), "SELECT id FROM t ORDER BY id")
+	rows, err := conn.Query(harness.StepContext(t), "SELECT id FROM t ORDER BY id")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func (w *inserter) finish(t *testing.T, conn *pgx.Conn) {
 // replace runs the operator's command, by the configuration of a node.
 func replace(t *testing.T, lost string, by *harness.Node) *exec.Cmd {
 	t.Helper()
-	cmd := exec.CommandContext(harness.Bounded(t), harness.Binary(t), "replace", lost,
+	cmd := exec.CommandContext(harness.StepContext(t), harness.Binary(t), "replace", lost,
 		"--node", by.Name, "--cluster-nodes", by.Argument("--cluster-nodes"))
 	cmd.Env = harness.Environ()
 	return cmd
@@ -176,7 +176,7 @@ func replaceOneOf(t *testing.T, nodes int) {
 	writer.goesOn(t)
 	writer.finish(t, harness.Connect(t, lost))
 	count := 0
-	if err := harness.Connect(t, lost).QueryRow(harness.Bounded(t), "SELECT count(*) FROM large").Scan(&count); err != nil || count != 20 {
+	if err := harness.Connect(t, lost).QueryRow(harness.StepContext(t), "SELECT count(*) FROM large").Scan(&count); err != nil || count != 20 {
 		t.Errorf("%d rows, %v", count, err)
 	}
 	two.Start()

@@ -182,7 +182,7 @@ func TestNothingIsReadOnTheWay(t *testing.T) {
 	harness.MustExec(t, harness.Connect(t, cluster.Nodes[0]), "CREATE USER ada PASSWORD '"+marked+"'")
 	harness.MustExec(t, harness.Connect(t, cluster.Nodes[0]), "GRANT CREATE ON SCHEMA public TO ada")
 	client := record(t, cluster.Nodes[1].SQL)
-	ctx := harness.Bounded(t)
+	ctx := harness.StepContext(t)
 	conn, err := pgx.Connect(ctx, "postgres://ada:"+marked+"@"+client.address+"/app?sslmode=verify-full&sslrootcert="+filepath.Join(dir, "ca.crt"))
 	if err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ func TestRefusedStarts(t *testing.T) {
 	file := filepath.Join(foreign, "thesis.txt")
 	refused(t, "thesis.txt", "--data-dir", file, "--listen", "127.0.0.1:0")
 
-	if err := harness.Connect(t, node).Ping(harness.Bounded(t)); err != nil {
+	if err := harness.Connect(t, node).Ping(harness.StepContext(t)); err != nil {
 		t.Errorf("the server that ran before: %v", err)
 	}
 	if code := node.Terminate(); code != 0 {

@@ -20,7 +20,7 @@ const sigterm = syscall.SIGTERM
 // come: it runs.
 func running(t *testing.T, conn *pgconn.PgConn, last string) *pgconn.MultiResultReader {
 	t.Helper()
-	results := conn.Exec(harness.Bounded(t), "SELECT generate_series(1, 50000); "+last)
+	results := conn.Exec(harness.StepContext(t), "SELECT generate_series(1, 50000); "+last)
 	if !results.NextResult() || !results.ResultReader().NextRow() {
 		t.Fatalf("no rows: %v", results.Close())
 	}
@@ -57,7 +57,7 @@ func TestStopWhileStatementsRun(t *testing.T) {
 	node.Start()
 	node.WaitReady(startLimit)
 	var count int
-	if err := harness.Connect(t, node).QueryRow(harness.Bounded(t), "SELECT count(*) FROM t").Scan(&count); err != nil || count != 1 {
+	if err := harness.Connect(t, node).QueryRow(harness.StepContext(t), "SELECT count(*) FROM t").Scan(&count); err != nil || count != 1 {
 		t.Errorf("%d rows, %v after two restarts, want 1", count, err)
 	}
 }
@@ -93,7 +93,7 @@ func TestKillKeepsWhatWasAcknowledged(t *testing.T) {
 	node.Start()
 	node.WaitReady(startLimit)
 	var count int
-	err := harness.Connect(t, node).QueryRow(harness.Bounded(t), "SELECT count(*) FROM t WHERE id < $1", want).Scan(&count)
+	err := harness.Connect(t, node).QueryRow(harness.StepContext(t), "SELECT count(*) FROM t WHERE id < $1", want).Scan(&count)
 	if err != nil || count != want {
 		t.Errorf("%d rows, %v; %d were acknowledged", count, err, want)
 	}
@@ -103,7 +103,7 @@ func TestKillKeepsWhatWasAcknowledged(t *testing.T) {
 func connectSoon(t *testing.T, n *harness.Node) *pgx.Conn {
 	t.Helper()
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(10 * time.Millisecond) {
-		conn, err := n.Connect(harness.Bounded(t))
+		conn, err := n.Connect(harness.StepContext(t))
 		if err == nil {
 			t.Cleanup(func() { _ = conn.Close(context.Background()) })
 			return conn
@@ -120,19 +120,19 @@ func TestSessions(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1, "--limits-connections", "3", "--log-format", "json").Nodes[0]
 	first, second, third := connectSoon(t, node), connectSoon(t, node), connectSoon(t, node)
-	if conn, err := node.Connect(harness.Bounded(t)); harness.SQLState(err) != "53300" {
+	if conn, err := node.Connect(harness.StepContext(t)); harness.SQLState(err) != "53300" {
 		if err == nil {
-			_ = conn.Close(harness.Bounded(t))
+			_ = conn.Close(harness.StepContext(t))
 		}
 		t.Errorf("a connection above the limit: %v", err)
 	}
-	if err := third.Close(harness.Bounded(t)); err != nil {
+	if err := third.Close(harness.StepContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	connectSoon(t, node) // the place of a closed connection is given back
 
 	results := running(t, second.PgConn(), "SELECT pg_sleep(600)")
-	if err := second.PgConn().CancelRequest(harness.Bounded(t)); err != nil {
+	if err := second.PgConn().CancelRequest(harness.StepContext(t)); err != nil {
 		t.Error(err)
 	}
 	if err := results.Close(); harness.SQLState(err) != "57014" {
@@ -140,7 +140,7 @@ func TestSessions(t *testing.T) {
 	}
 	harness.MustExec(t, second, "SELECT 1")
 	harness.MustExec(t, first, "SELECT 1")
-	if _, err := first.Exec(harness.Bounded(t), "SELECT nonsense("); err == nil {
+	if _, err := first.Exec(harness.StepContext(t), "SELECT nonsense("); err == nil {
 		t.Error("nonsense is a statement")
 	}
 	if code := node.Terminate(); code != 0 {

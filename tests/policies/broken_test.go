@@ -108,7 +108,7 @@ func TestPlacementIsCanceled(t *testing.T) {
 	refused(t, conn, "57014", "statement timeout", sql)
 	harness.MustExec(t, conn, "RESET statement_timeout")
 	time.AfterFunc(time.Second, func() {
-		if err := conn.PgConn().CancelRequest(harness.Bounded(t)); err != nil {
+		if err := conn.PgConn().CancelRequest(harness.StepContext(t)); err != nil {
 			t.Error(err)
 		}
 	})

@@ -33,7 +33,7 @@ func hearing(heard func(message string)) func(*pgx.ConnConfig) {
 // refused has a statement executed that has to fail.
 func refused(t *testing.T, conn *pgx.Conn, code, want, sql string) {
 	t.Helper()
-	_, err := conn.Exec(harness.Bounded(t), sql)
+	_, err := conn.Exec(harness.StepContext(t), sql)
 	var e *pgconn.PgError
 	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message+" "+e.Detail, want) {
 		t.Errorf("%s: %v, want %s with %q", sql, err, code, want)
@@ -43,7 +43,7 @@ func refused(t *testing.T, conn *pgx.Conn, code, want, sql string) {
 func number(t *testing.T, conn *pgx.Conn, sql string, args ...any) int64 {
 	t.Helper()
 	var n int64
-	if err := conn.QueryRow(harness.Bounded(t), sql, args...).Scan(&n); err != nil {
+	if err := conn.QueryRow(harness.StepContext(t), sql, args...).Scan(&n); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
 	return n
@@ -52,7 +52,7 @@ func number(t *testing.T, conn *pgx.Conn, sql string, args ...any) int64 {
 func text(t *testing.T, conn *pgx.Conn, sql string, args ...any) string {
 	t.Helper()
 	var s string
-	if err := conn.QueryRow(harness.Bounded(t), sql, args...).Scan(&s); err != nil {
+	if err := conn.QueryRow(harness.StepContext(t), sql, args...).Scan(&s); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
 	return s

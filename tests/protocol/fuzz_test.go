@@ -35,7 +35,7 @@ func FuzzConnection(f *testing.F) {
 		if len(input) > 64<<10 {
 			return
 		}
-		budget := memory.New(memory.Config{Bytes: 64 << 20, Patience: time.Millisecond})
+		budget := memory.New(memory.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 		log := slog.New(slog.NewTextHandler(panics{t}, &slog.HandlerOptions{Level: slog.LevelError}))
 		server, err := pgwire.New(pgwire.Config{Memory: budget, MaxMessageBytes: 1 << 20, Logger: log}, inMemory(t, log))
 		if err != nil {
@@ -101,7 +101,7 @@ func encode(t testing.TB, m pgproto3.FrontendMessage) []byte {
 // inMemory is a planner over an empty database, whose statements have 200 ms.
 func inMemory(t *testing.T, log *slog.Logger) *planner.Backend {
 	world := database.New(2)
-	executor, err := execute.New(execute.Config{Patience: 100 * time.Millisecond}, world.Dependencies())
+	executor, err := execute.New(execute.Config{RetryBudget: 100 * time.Millisecond}, world.Dependencies())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func (h *History) Check(limit time.Duration) (result porcupine.CheckResult, text
 	if result != porcupine.Illegal {
 		return result, ""
 	}
-	text = smallest(h.ops)
+	text = minimalCounterexample(h.ops)
 	file := filepath.Join(os.TempDir(), fmt.Sprintf("ssmr-register-%d.html", os.Getpid()))
 	if err := porcupine.VisualizePath(model, info, file); err == nil {
 		text += "\nvisualization: " + file
@@ -54,9 +54,9 @@ func (h *History) Check(limit time.Duration) (result porcupine.CheckResult, text
 
 // minimalCounterexample finds a row that is not linearizable and returns the shortest prefix of its history that
 // shows the violation. It omits all reads that the violation does not depend on.
-func smallest(ops []porcupine.Operation) string {
+func minimalCounterexample(ops []porcupine.Operation) string {
 	for _, part := range model.Partition(ops) {
-		if legal(part) {
+		if linearizable(part) {
 			continue
 		}
 		ends := make([]int64, 0, len(part))
@@ -65,7 +65,7 @@ func smallest(ops []porcupine.Operation) string {
 		}
 		slices.Sort(ends)
 		at, _ := slices.BinarySearchFunc(ends, false, func(end int64, _ bool) int {
-			if legal(upTo(part, end)) {
+			if linearizable(upTo(part, end)) {
 				return -1
 			}
 			return 1
@@ -75,17 +75,17 @@ func smallest(ops []porcupine.Operation) string {
 			if part[i].Input.(Input).Kind != Read {
 				continue
 			}
-			if without := slices.Delete(slices.Clone(part), i, i+1); !legal(without) {
+			if without := slices.Delete(slices.Clone(part), i, i+1); !linearizable(without) {
 				part = without
 			}
 		}
-		return list(part)
+		return formatOperations(part)
 	}
 	return ""
 }
 
 // formatOperations prints one operation per line. If there are many, it prints only the last ones.
-func list(ops []porcupine.Operation) string {
+func formatOperations(ops []porcupine.Operation) string {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return int(min(max(a.Call-b.Call, -1), 1)) })
 	var lines []string
 	const shown = 14
@@ -104,7 +104,7 @@ func list(ops []porcupine.Operation) string {
 	return strings.Join(lines, "\n")
 }
 
-func legal(ops []porcupine.Operation) bool {
+func linearizable(ops []porcupine.Operation) bool {
 	return porcupine.CheckOperationsTimeout(model, ops, 5*time.Second) != porcupine.Illegal
 }
 

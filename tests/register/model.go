@@ -7,7 +7,7 @@ import (
 )
 
 // rowState is the state of a row in the model.
-type state struct {
+type rowState struct {
 	exists bool
 	value  int64
 }
@@ -26,20 +26,20 @@ var model = porcupine.Model{
 		}
 		return parts
 	},
-	Init:              func() any { return state{} },
-	Step:              func(s, in, out any) (bool, any) { return step(s.(state), in.(Input), out.(Output)) },
+	Init:              func() any { return rowState{} },
+	Step:              func(s, in, out any) (bool, any) { return step(s.(rowState), in.(Input), out.(Output)) },
 	DescribeOperation: func(in, out any) string { return in.(Input).Describe(out.(Output)) },
 	DescribeState:     func(s any) string { return fmt.Sprintf("%+v", s) },
 }
 
-func step(s state, in Input, out Output) (bool, state) {
+func step(s rowState, in Input, out Output) (bool, rowState) {
 	next := s
 	same := out.Unknown || out.Exists == s.exists && (!s.exists || out.Value == s.value)
 	switch in.Kind {
 	case Read:
 		return same, s
 	case Upsert:
-		return true, state{exists: true, value: in.Value}
+		return true, rowState{exists: true, value: in.Value}
 	case Add:
 		if s.exists {
 			next.value += in.Value
@@ -47,11 +47,11 @@ func step(s state, in Input, out Output) (bool, state) {
 		return out.Unknown || out.Exists == s.exists && (!s.exists || out.Value == next.value), next
 	case Insert:
 		if !s.exists {
-			next = state{exists: true, value: in.Value}
+			next = rowState{exists: true, value: in.Value}
 		}
 		return out.Unknown || out.Exists == !s.exists, next
 	case Delete:
-		return same, state{}
+		return same, rowState{}
 	}
 	return false, s
 }

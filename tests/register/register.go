@@ -24,12 +24,12 @@ type Kind int
 
 // The kinds of operations.
 const (
-	Read   Kind = iota // returns the value, if the row exists
-	Upsert             // sets the value
-	Add                // adds to the value, if the row exists
-	Insert             // creates the row, unless it exists
-	Delete             // deletes the row and returns its value
-	Kinds              // the number of kinds
+	Read     Kind = iota // returns the value, if the row exists
+	Upsert               // sets the value
+	Add                  // adds to the value, if the row exists
+	Insert               // creates the row, unless it exists
+	Delete               // deletes the row and returns its value
+	NumKinds             // the number of kinds
 )
 
 // String returns the name of the kind.
@@ -52,7 +52,7 @@ type Output struct {
 }
 
 // RandomInput returns a random operation on the row with the given key.
-func Draw(rnd *rand.Rand, key int64) Input {
+func RandomInput(rnd *rand.Rand, key int64) Input {
 	in := Input{Key: key, Value: rnd.Int64N(1000)}
 	switch n := rnd.IntN(100); {
 	case n < 40:

@@ -67,7 +67,7 @@ func TestSmallestHistory(t *testing.T) {
 	for range 50 {
 		add(Read, 0, Output{Exists: true, Value: 2})
 	}
-	if text := smallest(h.ops); strings.Count(text, "\n") != 2 || !strings.Contains(text, "read of row 3: 1") {
+	if text := minimalCounterexample(h.ops); strings.Count(text, "\n") != 2 || !strings.Contains(text, "read of row 3: 1") {
 		t.Errorf("the explanation is\n%s", text)
 	}
 }

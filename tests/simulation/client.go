@@ -22,7 +22,7 @@ type client struct {
 	next  int64 // counter for nextValue
 	done  int   // number of transactions started
 	ended bool  // all transactions have finished
-	rec   *record
+	rec   *txnRecord
 }
 
 // run runs the client's remaining transactions. If the node crashes, the transaction in flight keeps an unknown
@@ -39,12 +39,12 @@ func (c *client) run(t *task) {
 	}
 	c.ended = true
 	t.w.clients--
-	t.w.say("client %d has ended", c.n)
+	t.w.tracef("client %d has ended", c.n)
 }
 
 // begin starts recording a transaction. Its outcome is unknown until end is called.
-func (c *client) begin(t *task) *record {
-	c.rec = &record{client: c.n, invoke: t.w.now, outcome: checker.Unknown}
+func (c *client) begin(t *task) *txnRecord {
+	c.rec = &txnRecord{client: c.n, invoke: t.w.now, outcome: checker.Unknown}
 	t.w.records = append(t.w.records, c.rec)
 	return c.rec
 }
@@ -52,11 +52,11 @@ func (c *client) begin(t *task) *record {
 // end records the outcome of the current transaction.
 func (c *client) end(t *task, outcome checker.Outcome, note string) {
 	c.rec.outcome, c.rec.complete, c.rec.note = outcome, t.w.now, note
-	t.w.say("%s", c.rec)
+	t.w.tracef("%s", c.rec)
 }
 
 // nextValue returns a value that is unique across all clients.
-func (c *client) value() int64 {
+func (c *client) nextValue() int64 {
 	c.next++
 	return int64(c.n+1)*1000 + c.next
 }
@@ -66,14 +66,14 @@ func (c *client) transaction(t *task, plan *transactionPlan) {
 	case wayMove:
 		c.move(t, plan)
 	case waySingle:
-		c.single(t, plan.Ops[0])
+		c.runSingleObject(t, plan.Ops[0])
 	default:
-		c.wide(t, plan)
+		c.runMultiObject(t, plan)
 	}
 }
 
 // runSingleObject runs a statement on one object, outside of a transaction.
-func (c *client) single(t *task, op opPlan) {
+func (c *client) runSingleObject(t *task, op opPlan) {
 	rec := c.begin(t)
 	rec.ops = []recordedOp{{do: op.Do, key: op.Key}}
 	o := &rec.ops[0]
@@ -86,24 +86,24 @@ func (c *client) single(t *task, op opPlan) {
 			o.known = true
 			for _, row := range chunk.Rows {
 				_, o.list = t.w.decodeRow(row)
-				o.there = true
+				o.effective = true
 			}
 			c.end(t, checker.Committed, "")
 		}
 		return
 	}
 	if op.Do != doDelete {
-		o.value = c.value()
+		o.value = c.nextValue()
 	}
 	effect, err := c.writeOne(t, op, o.value)
-	var u *unanswered
+	var u *noResponseError
 	switch {
 	case errors.As(err, &u) && u.unknown:
 		c.end(t, checker.Unknown, err.Error())
 	case err != nil:
 		c.end(t, checker.Failed, err.Error())
 	default:
-		o.known, o.there = true, effect
+		o.known, o.effective = true, effect
 		c.end(t, checker.Committed, "")
 		if op.Do == doDelete && effect {
 			c.node.release(t, op.Key)
@@ -115,18 +115,18 @@ func (c *client) single(t *task, op opPlan) {
 const maxRounds = 60
 
 // readOne reads an object, following redirects to its partition.
-func (c *client) readOne(t *task, k int) (*command.Chunk, error) {
-	r := &ref{key: k}
+func (c *client) readOne(t *task, k int) (*command.ReadChunk, error) {
+	r := &objectRef{key: k}
 	table := t.w.table(k)
 	for range maxRounds {
 		if err := c.node.locate(t, r); err != nil {
 			return nil, errGivenUp
 		}
-		if r.nowhere {
-			return &command.Chunk{}, nil
+		if r.unassigned {
+			return &command.ReadChunk{}, nil
 		}
 		chunk, err := c.node.read(t, r.part, &command.Read{
-			Table: table.ID, Schema: table.Version, Targets: []command.Target{r.target(t.w)}, Program: programs.read, Limit: -1,
+			Table: table.ID, Schema: table.Version, Targets: []command.Target{r.target(t.w)}, PushdownExpr: programs.read, Limit: -1,
 		})
 		if err != nil {
 			return nil, errGivenUp
@@ -135,7 +135,7 @@ func (c *client) readOne(t *task, k int) (*command.Chunk, error) {
 			t.w.fail("a read failed: %v", chunk.Err)
 			return chunk, nil
 		}
-		if again, err := c.refused(t, []*ref{r}, chunk.Refusal); err != nil {
+		if again, err := c.handleRejection(t, []*objectRef{r}, chunk.Rejection); err != nil {
 			return nil, err
 		} else if again {
 			continue
@@ -143,7 +143,7 @@ func (c *client) readOne(t *task, k int) (*command.Chunk, error) {
 		if len(chunk.Absent) == 0 {
 			return chunk, nil
 		}
-		if final, err := c.node.absent(t, r); err != nil {
+		if final, err := c.node.confirmAbsent(t, r); err != nil {
 			return nil, errGivenUp
 		} else if final {
 			return chunk, nil
@@ -154,20 +154,20 @@ func (c *client) readOne(t *task, k int) (*command.Chunk, error) {
 
 // handleRejection handles a partition's rejection of a command, if there is one. again is true if the statement
 // must be sent again.
-func (c *client) refused(t *task, refs []*ref, refusal *command.Refusal) (again bool, err error) {
+func (c *client) handleRejection(t *task, refs []*objectRef, refusal *command.Rejection) (again bool, err error) {
 	if refusal == nil {
 		return false, nil
 	}
 	switch refusal.Reason {
-	case command.Elsewhere:
-		c.node.elsewhere(t, refs, refusal)
+	case command.WrongPartition:
+		c.node.handleRedirects(t, refs, refusal)
 		if t.rng.IntN(3) == 0 {
 			t.sleep(between(t.rng, 100, 1000))
 		}
-	case command.Awaited, command.Busy, command.Locked:
+	case command.NotArrived, command.Busy, command.Locked:
 		t.sleep(between(t.rng, 300, 3000))
 	case command.Expired:
-		return false, &unanswered{unknown: true}
+		return false, &noResponseError{unknown: true}
 	default:
 		return false, fmt.Errorf("rejected: %s", refusal.Reason)
 	}
@@ -175,7 +175,7 @@ func (c *client) refused(t *task, refs []*ref, refusal *command.Refusal) (again 
 }
 
 // writeCommand builds the Write command for an operation.
-func (w *world) write(op do, target command.Target, k int, value int64) *command.Write {
+func (w *world) writeCommand(op opKind, target command.Target, k int, value int64) *command.Write {
 	table := w.table(k)
 	b := &command.Write{Table: table.ID, Schema: table.Version}
 	switch op {
@@ -187,7 +187,7 @@ func (w *world) write(op do, target command.Target, k int, value int64) *command
 		b.Kind = command.Delete
 	default:
 		b.Kind = command.Update
-		b.Program = programs.append
+		b.PushdownExpr = programs.append
 		b.Context.Params = []datum.Datum{datum.NewText(element(value))}
 	}
 	b.Targets = []command.Target{target}
@@ -197,12 +197,12 @@ func (w *world) write(op do, target command.Target, k int, value int64) *command
 // writeOne writes an object, following redirects to its partition. effect is true if the write changed the object.
 // A create does so only if the object did not exist, and any other write only if it did.
 func (c *client) writeOne(t *task, op opPlan, value int64) (effect bool, err error) {
-	r := &ref{key: op.Key}
+	r := &objectRef{key: op.Key}
 	for range maxRounds {
 		if err := c.node.locate(t, r); err != nil {
 			return false, errGivenUp
 		}
-		if r.nowhere {
+		if r.unassigned {
 			if op.Do != doCreate {
 				return false, nil
 			}
@@ -214,7 +214,7 @@ func (c *client) writeOne(t *task, op opPlan, value int64) (effect bool, err err
 		if t.rng.IntN(6) == 0 {
 			limit = between(t.rng, millisecond, 20*millisecond)
 		}
-		outcome, err := c.node.sendWithin(t, r.part, t.w.write(op.Do, r.target(t.w), op.Key, value), limit)
+		outcome, err := c.node.sendWithin(t, r.part, t.w.writeCommand(op.Do, r.target(t.w), op.Key, value), limit)
 		if err != nil {
 			return false, err
 		}
@@ -223,7 +223,7 @@ func (c *client) writeOne(t *task, op opPlan, value int64) (effect bool, err err
 			t.w.fail("a write failed: %v", result.Err)
 			return false, nil
 		}
-		if again, err := c.refused(t, []*ref{r}, result.Refusal); err != nil {
+		if again, err := c.handleRejection(t, []*objectRef{r}, result.Rejection); err != nil {
 			return false, err
 		} else if again {
 			continue
@@ -231,7 +231,7 @@ func (c *client) writeOne(t *task, op opPlan, value int64) (effect bool, err err
 		if op.Do == doCreate || len(result.Absent) == 0 {
 			return result.Affected == 1, nil
 		}
-		if final, err := c.node.absent(t, r); err != nil {
+		if final, err := c.node.confirmAbsent(t, r); err != nil {
 			return false, errGivenUp
 		} else if final {
 			return false, nil

@@ -15,16 +15,16 @@ import "math/rand/v2"
 // The keys starting at plan.Related are the orders, then the index entries of the labels, then one line of the
 // first order.
 const (
-	orders  = 2
-	labels  = 2
-	related = orders + labels + 1
+	orders         = 2
+	labels         = 2
+	numRelatedKeys = orders + labels + 1
 )
 
 // addConstraintOps adds the related objects to the plan, with transactions that change and move them.
-func (p *plan) relate(r *rand.Rand) {
+func (p *plan) addConstraintOps(r *rand.Rand) {
 	p.Related = len(p.Keys)
 	static := r.IntN(2) == 0
-	for i := range related {
+	for i := range numRelatedKeys {
 		isEntry := i >= orders && i < orders+labels
 		p.Keys = append(p.Keys, keyPlan{Static: static || isEntry})
 	}
@@ -32,13 +32,13 @@ func (p *plan) relate(r *rand.Rand) {
 		c := &p.Clients[i]
 		for range 2 + r.IntN(3) {
 			op := opPlan{Key: p.Related + r.IntN(orders), To: 1 + r.IntN(p.Partitions), Label: r.IntN(labels)}
-			op.Do = []do{doCreate, doCreate, doAppend, doDelete}[r.IntN(4)]
+			op.Do = []opKind{doCreate, doCreate, doAppend, doDelete}[r.IntN(4)]
 			if r.IntN(3) == 0 {
-				op.Key, op.Do = p.Related+related-1, doCreate
+				op.Key, op.Do = p.Related+numRelatedKeys-1, doCreate
 			}
 			t := transactionPlan{Way: wayRelated, Ops: []opPlan{op}}
 			if r.IntN(4) == 0 {
-				t = transactionPlan{Way: wayMove, Ops: []opPlan{{Do: doMove, Key: p.Related + r.IntN(related), To: op.To}}}
+				t = transactionPlan{Way: wayMove, Ops: []opPlan{{Do: doMove, Key: p.Related + r.IntN(numRelatedKeys), To: op.To}}}
 			}
 			at := r.IntN(len(c.Transactions) + 1)
 			c.Transactions = append(c.Transactions[:at:at], append([]transactionPlan{t}, c.Transactions[at:]...)...)
@@ -48,37 +48,37 @@ func (p *plan) relate(r *rand.Rand) {
 
 // runConstrained runs a statement on an order or a line, together with the reads and writes that enforce the
 // constraints.
-func (s *session) related(t *task, plan *transactionPlan) error {
+func (s *session) runConstrained(t *task, plan *transactionPlan) error {
 	op, first := plan.Ops[0], t.w.plan.Related
-	line, label := first+related-1, first+orders+op.Label
-	step := func(do do, key int, value int64) (recordedOp, error) {
+	line, label := first+numRelatedKeys-1, first+orders+op.Label
+	step := func(do opKind, key int, value int64) (recordedOp, error) {
 		if err := s.statement(t, plan, opPlan{Do: do, Key: key, To: op.To}, value); err != nil {
 			return recordedOp{}, err
 		}
 		return s.c.rec.ops[len(s.c.rec.ops)-1], nil
 	}
 	if op.Key == line {
-		if order, err := step(doRead, first, 0); err != nil || !order.there {
-			return broken(err)
+		if order, err := step(doRead, first, 0); err != nil || !order.effective {
+			return constraintError(err)
 		}
-		_, err := step(doCreate, line, s.c.value())
+		_, err := step(doCreate, line, s.c.nextValue())
 		return err
 	}
 	order, err := step(doRead, op.Key, 0)
-	if err != nil || order.there == (op.Do == doCreate) {
-		return broken(err)
+	if err != nil || order.effective == (op.Do == doCreate) {
+		return constraintError(err)
 	}
 	if op.Do != doDelete {
-		if taken, err := step(doRead, label, 0); err != nil || taken.there {
-			return broken(err)
+		if taken, err := step(doRead, label, 0); err != nil || taken.effective {
+			return constraintError(err)
 		}
 	}
-	value := s.c.value()
+	value := s.c.nextValue()
 	if op.Do == doCreate {
 		_, err = step(doCreate, op.Key, value)
 	} else {
 		value = order.list[0]
-		err = s.unlabel(step, value)
+		err = s.deleteLabelEntry(step, value)
 	}
 	if err == nil && op.Do != doDelete {
 		_, err = step(doCreate, label, value)
@@ -93,11 +93,11 @@ func (s *session) related(t *task, plan *transactionPlan) error {
 }
 
 // deleteLabelEntry deletes an order's index entry, which it recognises by the first value of its list.
-func (s *session) unlabel(step func(do, int, int64) (recordedOp, error), value int64) error {
+func (s *session) deleteLabelEntry(step func(opKind, int, int64) (recordedOp, error), value int64) error {
 	for i := range labels {
 		key := s.c.node.w.plan.Related + orders + i
 		entry, err := step(doRead, key, 0)
-		if err == nil && entry.there && entry.list[0] == value {
+		if err == nil && entry.effective && entry.list[0] == value {
 			_, err = step(doDelete, key, 0)
 		}
 		if err != nil {
@@ -109,7 +109,7 @@ func (s *session) unlabel(step func(do, int, int64) (recordedOp, error), value i
 
 // constraintError returns the error that ends a statement: err if a step failed, or errRolledBack if err is nil
 // because a constraint rejected the statement.
-func broken(err error) error {
+func constraintError(err error) error {
 	if err == nil {
 		return errRolledBack
 	}
@@ -140,7 +140,7 @@ func (w *world) checkConstraints(final [][]int64) {
 	if len(entries) > 0 {
 		w.fail("labels are held by orders that no longer exist: %v", final)
 	}
-	if final[related-1] != nil && final[0] == nil {
+	if final[numRelatedKeys-1] != nil && final[0] == nil {
 		w.fail("a line has no order: %v", final)
 	}
 }

@@ -9,39 +9,39 @@ import (
 
 // locationSource records how a location was obtained. It determines whether a partition's report that an object
 // does not exist can be trusted.
-type provenance uint8
+type locationSource uint8
 
 const (
-	fromNowhere provenance = iota
-	fromCache              // may be stale, so the oracle must confirm it
+	fromNowhere locationSource = iota
+	fromCache                  // may be stale, so the oracle must confirm it
 	fromOracle
 	fromHome // static placement: the home partition is authoritative
 )
 
 // objectRef is an object that a statement uses, together with its presumed location.
-type ref struct {
-	key      int
-	part     object.PartitionID // 0 if unknown
-	version  object.LocationVersion
-	arriving bool
-	from     provenance
-	doubt    bool // the location must be fetched from the oracle
-	nowhere  bool // the object has no location and so does not exist
-	tries    int  // how often the oracle confirmed a location that the partition rejected
+type objectRef struct {
+	key         int
+	part        object.PartitionID // 0 if unknown
+	version     object.LocationVersion
+	arriving    bool
+	from        locationSource
+	needsLookup bool // the location must be fetched from the oracle
+	unassigned  bool // the object has no location and so does not exist
+	tries       int  // how often the oracle confirmed a location that the partition rejected
 }
 
-func (r *ref) follow(l object.Location, from provenance, arriving bool) {
-	r.part, r.version, r.arriving, r.from, r.doubt, r.nowhere = l.Partition, l.Version, arriving, from, false, false
+func (r *objectRef) follow(l object.Location, from locationSource, arriving bool) {
+	r.part, r.version, r.arriving, r.from, r.needsLookup, r.unassigned = l.Partition, l.Version, arriving, from, false, false
 }
 
-func (r *ref) target(w *world) command.Target {
+func (r *objectRef) target(w *world) command.Target {
 	return command.Target{ID: w.id(r.key), Version: r.version, Arriving: r.arriving}
 }
 
 // askOracle sends a command to the oracle's leader. Retries may execute the command more than once.
 func (n *node) askOracle(t *task, what string, entry []byte) (any, error) {
-	t.w.say("%s -> oracle: %s", n, what)
-	outcome, _, err := ask(t, n, t.w.oracleGroup(), what, patience, func(s *task, r *replica, _ bool) (any, error) {
+	t.w.tracef("%s -> oracle: %s", n, what)
+	outcome, _, err := callLeader(t, n, t.w.oracleGroup(), what, commandTimeout, func(s *task, r *replica, _ bool) (any, error) {
 		answer := newFuture[any](s.w)
 		r.propose(entry, answer.resolve)
 		return answer.wait(s, 1000*millisecond)
@@ -51,9 +51,9 @@ func (n *node) askOracle(t *task, what string, entry []byte) (any, error) {
 
 // lookUpLocation asks the oracle's leader for an object's location. It returns the zero location if there is no
 // directory entry.
-func (n *node) confirm(t *task, k int) (object.Location, error) {
-	id := t.w.entry(k)
-	l, _, err := ask(t, n, t.w.oracleGroup(), "confirm", patience, func(s *task, r *replica, _ bool) (l object.Location, err error) {
+func (n *node) lookUpLocation(t *task, k int) (object.Location, error) {
+	id := t.w.directoryID(k)
+	l, _, err := callLeader(t, n, t.w.oracleGroup(), "confirm", commandTimeout, func(s *task, r *replica, _ bool) (l object.Location, err error) {
 		err = r.read(func() error {
 			list, err := r.machine.(*oracle.Machine).Locate([]object.ID{id})
 			if err == nil {
@@ -64,23 +64,23 @@ func (n *node) confirm(t *task, k int) (object.Location, error) {
 		return l, err
 	})
 	if err == nil {
-		t.w.say("%s: the oracle says that x%d is at %s", n, k, l)
+		t.w.tracef("%s: the oracle says that x%d is at %s", n, k, l)
 		n.learn(id, l, false)
 	}
 	return l, err
 }
 
 // locate determines an object's location, unless r already has one that is not in doubt.
-func (n *node) locate(t *task, r *ref) error {
+func (n *node) locate(t *task, r *objectRef) error {
 	w := t.w
 	static := w.keys[r.key].Static
 	switch {
-	case r.doubt:
+	case r.needsLookup:
 		return n.resolveDoubt(t, r)
 	case r.part != 0:
 		return nil
 	}
-	if c, known := n.cache[w.entry(r.key)]; known && c.Partition != 0 {
+	if c, known := n.cache[w.directoryID(r.key)]; known && c.Partition != 0 {
 		r.follow(c.Location, fromCache, c.arriving)
 		return nil
 	}
@@ -91,36 +91,36 @@ func (n *node) locate(t *task, r *ref) error {
 	return n.resolveDoubt(t, r)
 }
 
-func (n *node) resolveDoubt(t *task, r *ref) error {
-	l, err := n.confirm(t, r.key)
+func (n *node) resolveDoubt(t *task, r *objectRef) error {
+	l, err := n.lookUpLocation(t, r.key)
 	if err != nil {
 		return err
 	}
-	n.place(t, r, l)
+	n.applyLookup(t, r, l)
 	return nil
 }
 
 // applyLookup updates r with the location that the oracle returned.
-func (n *node) place(t *task, r *ref, l object.Location) {
+func (n *node) applyLookup(t *task, r *objectRef, l object.Location) {
 	switch {
 	case l.Partition != 0:
 		r.follow(l, fromOracle, false)
 	case t.w.keys[r.key].Static:
 		r.follow(object.Location{Partition: t.w.home(r.key)}, fromHome, false)
 	default:
-		*r = ref{key: r.key, nowhere: true, from: fromOracle}
+		*r = objectRef{key: r.key, unassigned: true, from: fromOracle}
 	}
 }
 
 // assign asks the oracle to assign a location to an object that has none.
-func (n *node) assign(t *task, r *ref, to int) error {
-	items := []catalog.Assignment{{ID: t.w.entry(r.key), Partition: object.PartitionID(to)}}
+func (n *node) assign(t *task, r *objectRef, to int) error {
+	items := []catalog.LocationAssignment{{ID: t.w.directoryID(r.key), Partition: object.PartitionID(to)}}
 	for range 50 {
 		outcome, err := n.askOracle(t, "assign", oracle.AssignEntry(items))
 		if err != nil {
 			return err
 		}
-		l, busy := oracle.Assigned(outcome, 0)
+		l, busy := oracle.AssignedLocation(outcome, 0)
 		if !busy && l.Partition != 0 {
 			n.learn(items[0].ID, l, false)
 			r.follow(l, fromOracle, false)
@@ -132,7 +132,7 @@ func (n *node) assign(t *task, r *ref, to int) error {
 }
 
 // handleRedirects updates refs and the location cache from a partition's rejection of objects that it does not own.
-func (n *node) elsewhere(t *task, refs []*ref, refusal *command.Refusal) {
+func (n *node) handleRedirects(t *task, refs []*objectRef, refusal *command.Rejection) {
 	found := false
 	for _, o := range refusal.Objects {
 		n.learnRedirect(o)
@@ -142,7 +142,7 @@ func (n *node) elsewhere(t *task, refs []*ref, refusal *command.Refusal) {
 			}
 			found = true
 			if o.Location.Partition == 0 || o.Location.Version <= r.version {
-				r.doubt = true
+				r.needsLookup = true
 			} else {
 				r.follow(o.Location, fromCache, true)
 			}
@@ -150,7 +150,7 @@ func (n *node) elsewhere(t *task, refs []*ref, refusal *command.Refusal) {
 	}
 	if !found {
 		for _, r := range refs {
-			r.doubt = true
+			r.needsLookup = true
 		}
 	}
 }
@@ -179,19 +179,19 @@ func (n *node) learnRedirect(r command.Redirect) {
 // oracle may be stale by the time it is used, and the partition may have forgotten that the object moved away. The
 // report is also final if the location is newer than the oracle's. Such a location belongs to an unfinished move,
 // and the object cannot leave the destination until that move finishes.
-func (n *node) absent(t *task, r *ref) (final bool, err error) {
+func (n *node) confirmAbsent(t *task, r *objectRef) (final bool, err error) {
 	if r.from == fromHome {
 		return true, nil
 	}
-	l, err := n.confirm(t, r.key)
+	l, err := n.lookUpLocation(t, r.key)
 	if err != nil {
 		return false, err
 	}
 	if l.Partition == r.part && l.Version == r.version || l.Partition != 0 && l.Version < r.version {
 		return true, nil
 	}
-	n.place(t, r, l)
-	return r.nowhere, nil
+	n.applyLookup(t, r, l)
+	return r.unassigned, nil
 }
 
 func releaseEntry(id object.ID) []byte { return oracle.ReleasesEntry([]object.ID{id}) }

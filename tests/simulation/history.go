@@ -11,7 +11,7 @@ import (
 )
 
 // txnRecord records the operations and results of one transaction.
-type record struct {
+type txnRecord struct {
 	client           int
 	invoke, complete micros
 	outcome          checker.Outcome
@@ -22,12 +22,12 @@ type record struct {
 // recordedOp is one operation of a transaction. known is true if the client saw its result. For a read, the result
 // is the list or the absence of the object. For a write, it is whether the write took effect.
 type recordedOp struct {
-	do    do
-	key   int
-	value int64 // the appended value, or the first value of a created object
-	known bool
-	there bool    // a read found the object, or a write took effect
-	list  []int64 // the result of a read
+	do        opKind
+	key       int
+	value     int64 // the appended value, or the first value of a created object
+	known     bool
+	effective bool    // a read found the object, or a write took effect
+	list      []int64 // the result of a read
 }
 
 func (o recordedOp) String() string {
@@ -38,17 +38,17 @@ func (o recordedOp) String() string {
 	switch {
 	case !o.known:
 		return s + " ?"
-	case o.do == doRead && o.there:
+	case o.do == doRead && o.effective:
 		return fmt.Sprintf("%s = %v", s, o.list)
 	case o.do == doRead:
 		return s + " = nothing"
-	case !o.there:
+	case !o.effective:
 		return s + " without effect"
 	}
 	return s
 }
 
-func (r *record) String() string {
+func (r *txnRecord) String() string {
 	s := fmt.Sprintf("client %d, %.3f to %.3f ms, %s:", r.client, float64(r.invoke)/1000, float64(r.complete)/1000, r.outcome)
 	for i, o := range r.ops {
 		if i > 0 {
@@ -105,14 +105,14 @@ func (w *world) history() *checker.History {
 		for _, o := range r.ops {
 			key := fmt.Sprintf("x%d", o.key)
 			switch {
-			case !w.keys[o.key].Lasting:
+			case !w.keys[o.key].Permanent:
 			case o.do == doRead && o.known:
-				if !o.there {
+				if !o.effective {
 					w.fail("object %d, which is never deleted, was not found: %s", o.key, r)
 				}
 				t.Operations = append(t.Operations, checker.Operation{Kind: checker.List, Key: key, Values: o.list})
 			case o.do == doAppend:
-				if o.known && !o.there {
+				if o.known && !o.effective {
 					w.fail("object %d, which is never deleted, was not found: %s", o.key, r)
 				}
 				t.Operations = append(t.Operations, checker.Operation{Kind: checker.Append, Key: key, Value: o.value})
@@ -126,11 +126,11 @@ func (w *world) history() *checker.History {
 }
 
 // modelState holds the list of every object, indexed by key. The list is nil if the object does not exist.
-type database [][]int64
+type modelState [][]int64
 
 // apply returns the state after a transaction. It returns false if the results that the client observed are
 // impossible when starting from d.
-func (d database) apply(r *record) (database, bool) {
+func (d modelState) apply(r *txnRecord) (modelState, bool) {
 	next := slices.Clone(d)
 	for i := range r.ops {
 		o := &r.ops[i]
@@ -139,7 +139,7 @@ func (d database) apply(r *record) (database, bool) {
 		if o.do == doCreate {
 			effect = !there
 		}
-		if o.known && o.there != effect {
+		if o.known && o.effective != effect {
 			return nil, false
 		}
 		switch {
@@ -158,7 +158,7 @@ func (d database) apply(r *record) (database, bool) {
 	return next, true
 }
 
-func (d database) String() string {
+func (d modelState) String() string {
 	var b strings.Builder
 	for _, list := range d {
 		if list == nil {

@@ -25,9 +25,9 @@ func main() {
 	if *schedules == 0 && *duration == 0 {
 		*duration = time.Minute
 	}
-	s := &search{
-		first: *seed, count: *schedules, most: *most,
-		report: func(p *plan, err error) { explain(p, err, *save) },
+	s := &seedSearch{
+		first: *seed, count: *schedules, maxFailures: *most,
+		report: func(p *plan, err error) { reportFailure(p, err, *save) },
 	}
 	if *duration > 0 {
 		s.until = time.Now().Add(*duration)
@@ -40,19 +40,19 @@ func main() {
 			os.Exit(2)
 		}
 		fmt.Print(p)
-		stores := &stores{}
+		stores := &storeCache{}
 		o := stores.simulate(p, os.Stdout)
 		stores.close()
-		end(o.err)
+		exitOnError(o.err)
 	case *verbose:
-		stores := &stores{}
+		stores := &storeCache{}
 		for i := range max(1, *schedules) {
 			p := newPlan(*seed + uint64(i))
 			fmt.Print(p)
 			o := stores.simulate(p, os.Stdout)
 			fmt.Println(o.counts)
 			if o.err != nil {
-				end(o.err)
+				exitOnError(o.err)
 			}
 		}
 		stores.close()
@@ -69,7 +69,7 @@ func main() {
 	}
 }
 
-func end(err error) {
+func exitOnError(err error) {
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)
@@ -78,9 +78,9 @@ func end(err error) {
 
 // reportFailure minimises a failing plan and prints it with its trace. If save is not empty, it also writes the
 // plan to that directory.
-func explain(p *plan, err error, save string) {
+func reportFailure(p *plan, err error, save string) {
 	fmt.Printf("seed %d fails: %v\n", p.Seed, err)
-	stores := &stores{}
+	stores := &storeCache{}
 	defer stores.close()
 	small := minimise(p, func(q *plan) bool { return stores.simulate(q, nil).err != nil })
 	fmt.Printf("\nThe smallest plan that still fails:\n%s\n", small)
@@ -106,7 +106,7 @@ func readPlan(name string) (*plan, error) {
 	if err := json.Unmarshal(text, p); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return p, p.check()
+	return p, p.validate()
 }
 
 func writePlan(name string, p *plan) error {

@@ -27,7 +27,7 @@ func minimise(p *plan, fails func(*plan) bool) *plan {
 	}
 	for smaller := true; smaller && tries < maxTries; {
 		smaller = false
-		for _, change := range p.changes() {
+		for _, change := range p.reductions() {
 			smaller = attempt(change) || smaller
 		}
 	}
@@ -48,7 +48,7 @@ func (p *plan) copy() *plan {
 
 // reductions returns functions that each shrink a plan in one way, the largest reductions first. Each function
 // reports whether it changed the plan.
-func (p *plan) changes() []func(q *plan) bool {
+func (p *plan) reductions() []func(q *plan) bool {
 	var list []func(q *plan) bool
 	add := func(change func(q *plan) bool) { list = append(list, change) }
 	zero := func(field func(q *plan) *float64) {
@@ -74,9 +74,9 @@ func (p *plan) changes() []func(q *plan) bool {
 		})
 	}
 	zero(func(q *plan) *float64 { return &q.Loss })
-	zero(func(q *plan) *float64 { return &q.Twice })
+	zero(func(q *plan) *float64 { return &q.Duplication })
 	zero(func(q *plan) *float64 { return &q.Slow })
-	zero(func(q *plan) *float64 { return &q.Stumble })
+	zero(func(q *plan) *float64 { return &q.CoordinatorCrash })
 	zero(func(q *plan) *float64 { return &q.Locked })
 	add(func(q *plan) bool {
 		was := q.Checkpoints
@@ -116,11 +116,11 @@ func (p *plan) changes() []func(q *plan) bool {
 }
 
 // validate rejects a plan that refers to nodes, partitions or keys that do not exist.
-func (p *plan) check() error {
+func (p *plan) validate() error {
 	if p.Partitions < 1 || p.Partitions > 64 || p.Nodes < 2 || p.Nodes > 64 {
 		return fmt.Errorf("invalid plan size: %d partitions on %d nodes", p.Partitions, p.Nodes)
 	}
-	if p.Related < 0 || p.Related > 0 && p.Related+related > len(p.Keys) {
+	if p.Related < 0 || p.Related > 0 && p.Related+numRelatedKeys > len(p.Keys) {
 		return fmt.Errorf("related keys starting at %d do not fit into %d keys", p.Related, len(p.Keys))
 	}
 	for i := range p.Clients {

@@ -10,7 +10,7 @@ var errUnreachable = errors.New("unreachable")
 
 // cut reports whether a netsplit currently drops the messages from one node to another.
 func (w *world) cut(from, to *node) bool {
-	if w.quiet || from == to {
+	if w.faultsDisabled || from == to {
 		return false
 	}
 	for i := range w.plan.Faults {
@@ -45,7 +45,7 @@ func call[T any](t *task, from, to *node, what string, limit micros, serve func(
 		t.calls++
 		to.spawn(fmt.Sprintf("serves %s, call %d of %s", what, t.calls, t.name), func(s *task) {
 			v, err := serve(s)
-			if w.cut(to, from) || from != to && !w.quiet && s.rng.Float64() < w.plan.Loss {
+			if w.cut(to, from) || from != to && !w.faultsDisabled && s.rng.Float64() < w.plan.Loss {
 				return
 			}
 			w.after(w.plan.delay(s.rng, 30, 400), func() { answer.resolve(v, err) })
@@ -55,10 +55,10 @@ func call[T any](t *task, from, to *node, what string, limit micros, serve func(
 		w.after(between(t.rng, 1, 20), deliver)
 		return answer.wait(t, limit)
 	}
-	if !w.quiet && t.rng.Float64() < w.plan.Twice {
+	if !w.faultsDisabled && t.rng.Float64() < w.plan.Duplication {
 		w.after(between(t.rng, 100, 40*millisecond), deliver)
 	}
-	if w.quiet || t.rng.Float64() >= w.plan.Loss {
+	if w.faultsDisabled || t.rng.Float64() >= w.plan.Loss {
 		w.after(w.plan.delay(t.rng, 30, 400), deliver)
 	}
 	return answer.wait(t, limit)

@@ -15,10 +15,10 @@ type node struct {
 	name        object.NodeID
 	rng         *rand.Rand
 	down        bool
-	paused      micros // the process is paused until this time
+	pausedUntil micros // the process is paused until this time
 	incarnation uint64
-	lanes       map[object.PartitionID]*lane
-	cache       map[object.ID]cached
+	sessions    map[object.PartitionID]*clientSession
+	cache       map[object.ID]cachedLocation
 	tasks       []*task                       // killed when the process crashes
 	next        uint64                        // counter for transaction sequence numbers
 	undecided   map[object.TransactionID]bool // transactions that this node is still coordinating
@@ -27,7 +27,7 @@ type node struct {
 func (n *node) String() string { return string(n.name) }
 
 // cachedLocation is an entry in a node's location cache.
-type cached struct {
+type cachedLocation struct {
 	object.Location
 	arriving bool
 }
@@ -38,7 +38,7 @@ func (n *node) learn(id object.ID, l object.Location, arriving bool) {
 	switch {
 	case l.IsZero() || known && l.Version < have.Version:
 	case !known || l.Version > have.Version:
-		n.cache[id] = cached{l, arriving}
+		n.cache[id] = cachedLocation{l, arriving}
 	case !arriving:
 		have.arriving = false
 		n.cache[id] = have
@@ -47,28 +47,28 @@ func (n *node) learn(id object.ID, l object.Location, arriving bool) {
 
 // clientSession assigns sequence numbers to a node's commands for one partition, and caches that partition's
 // leader.
-type lane struct {
+type clientSession struct {
 	base     uint64
 	answered []bool
 	leader   *node
 }
 
-func (n *node) lane(p object.PartitionID) *lane {
-	l := n.lanes[p]
+func (n *node) sessionFor(p object.PartitionID) *clientSession {
+	l := n.sessions[p]
 	if l == nil {
-		l = &lane{base: 1}
-		n.lanes[p] = l
+		l = &clientSession{base: 1}
+		n.sessions[p] = l
 	}
 	return l
 }
 
-func (l *lane) begin() (sequence, acknowledged uint64) {
+func (l *clientSession) begin() (sequence, acknowledged uint64) {
 	sequence, acknowledged = l.base+uint64(len(l.answered)), l.base
 	l.answered = append(l.answered, false)
 	return sequence, acknowledged
 }
 
-func (l *lane) end(sequence uint64) {
+func (l *clientSession) end(sequence uint64) {
 	l.answered[sequence-l.base] = true
 	for len(l.answered) > 0 && l.answered[0] {
 		l.answered = l.answered[1:]
@@ -85,11 +85,11 @@ func (n *node) spawn(name string, body func(t *task)) *task {
 }
 
 // remainingPause returns how much longer the process stays paused.
-func (n *node) stopped() micros {
-	if n == nil || n.down || n.w.quiet {
+func (n *node) remainingPause() micros {
+	if n == nil || n.down || n.w.faultsDisabled {
 		return 0
 	}
-	return max(n.paused-n.w.now, 0)
+	return max(n.pausedUntil-n.w.now, 0)
 }
 
 // pause suspends the process for d. The other nodes consider it dead, and it later resumes with its memory intact.
@@ -97,10 +97,10 @@ func (n *node) pause(d micros) {
 	if n.down {
 		return
 	}
-	n.w.say("%s is paused for %.3f ms", n, float64(d)/1000)
-	n.w.tally["pauses"]++
-	n.paused = n.w.now + d
-	for _, g := range n.w.groups {
+	n.w.tracef("%s is paused for %.3f ms", n, float64(d)/1000)
+	n.w.eventCounts["pauses"]++
+	n.pausedUntil = n.w.now + d
+	for _, g := range n.w.raftGroups {
 		if g.leader != nil && g.leader.node == n {
 			g.elect(nil)
 			g.campaign()
@@ -112,8 +112,8 @@ func (n *node) pause(d micros) {
 func (n *node) start() {
 	n.down = false
 	n.incarnation++
-	n.lanes = make(map[object.PartitionID]*lane)
-	n.cache = make(map[object.ID]cached)
+	n.sessions = make(map[object.PartitionID]*clientSession)
+	n.cache = make(map[object.ID]cachedLocation)
 	n.undecided = make(map[object.TransactionID]bool)
 	n.next = uint64(n.rng.IntN(64)) // a random start lets short runs cover all low-bit patterns
 }
@@ -129,14 +129,14 @@ func (n *node) crash() {
 	if n.down {
 		return
 	}
-	n.w.say("%s crashes", n)
-	n.w.tally["crashes"]++
+	n.w.tracef("%s crashes", n)
+	n.w.eventCounts["crashes"]++
 	n.down = true
 	for _, t := range n.tasks {
 		t.kill()
 	}
 	n.tasks = nil
-	for _, g := range n.w.groups {
+	for _, g := range n.w.raftGroups {
 		for _, r := range g.replicas {
 			if r.node == n {
 				r.crash()
@@ -151,8 +151,8 @@ func (n *node) restart() {
 		return
 	}
 	n.start()
-	n.w.say("%s starts again, incarnation %d", n, n.incarnation)
-	for _, g := range n.w.groups {
+	n.w.tracef("%s starts again, incarnation %d", n, n.incarnation)
+	for _, g := range n.w.raftGroups {
 		for _, r := range g.replicas {
 			if r.node == n {
 				r.restart()
@@ -168,7 +168,7 @@ func (n *node) restart() {
 
 // command assigns the next sequence number to a command for partition p and encodes the command.
 func (n *node) command(p object.PartitionID, body command.Body) (encoded []byte, sequence uint64) {
-	sequence, acknowledged := n.lane(p).begin()
+	sequence, acknowledged := n.sessionFor(p).begin()
 	return command.AppendCommand(nil, &command.Command{
 		ID:           object.CommandID{Node: n.name, Incarnation: n.incarnation, Sequence: sequence},
 		Acknowledged: acknowledged, Body: body,

@@ -19,11 +19,11 @@ type plan struct {
 	Faults     []fault      `json:"faults"`
 	// Loss and Duplication are the probabilities that a message is lost or delivered twice. Slow is the probability
 	// that a delay is much longer than usual.
-	Loss  float64 `json:"loss"`
-	Twice float64 `json:"twice"`
-	Slow  float64 `json:"slow"`
+	Loss        float64 `json:"loss"`
+	Duplication float64 `json:"twice"`
+	Slow        float64 `json:"slow"`
 	// CoordinatorCrash is the probability that a coordinator's node crashes before each step.
-	Stumble float64 `json:"stumble"`
+	CoordinatorCrash float64 `json:"stumble"`
 	// Locked is the probability that a move finds an object or a placement group locked.
 	Locked float64 `json:"locked,omitempty"`
 	// Checkpoints lets a crash lose recently applied entries, which are then applied again.
@@ -39,7 +39,7 @@ type plan struct {
 type keyPlan struct {
 	Static bool `json:"static,omitempty"`
 	// Permanent objects exist from the start and are never deleted.
-	Lasting bool `json:"lasting,omitempty"`
+	Permanent bool `json:"lasting,omitempty"`
 }
 
 // clientPlan lists the transactions that one client runs, in order.
@@ -50,33 +50,33 @@ type clientPlan struct {
 
 // transactionPlan describes one transaction or move.
 type transactionPlan struct {
-	Way way      `json:"way"`
-	Ops []opPlan `json:"ops"`
+	Way transactionKind `json:"way"`
+	Ops []opPlan        `json:"ops"`
 	// Pause is the maximum time in microseconds that the client waits before the transaction and between its
 	// statements.
 	Pause int64 `json:"pause,omitempty"`
 }
 
 // transactionKind selects how a transaction is executed.
-type way string
+type transactionKind string
 
 const (
-	waySingle    way = "single"    // one Write or Read of one object
-	wayWrites    way = "writes"    // one statement that writes several objects
-	wayReads     way = "reads"     // one statement that reads several objects, from a snapshot
-	wayScan      way = "scan"      // reads all objects of a table from a snapshot
-	waySweep     way = "sweep"     // appends to all objects of a table
-	waySession   way = "session"   // BEGIN, statements, COMMIT
-	wayRollback  way = "rollback"  // BEGIN, statements, ROLLBACK
-	wayScanWrite way = "scanwrite" // BEGIN, a scan, writes, COMMIT
-	wayRelated   way = "related"   // changes an order or a line and enforces the constraints
-	wayMove      way = "move"      // moves objects; not a transaction
+	waySingle    transactionKind = "single"    // one Write or Read of one object
+	wayWrites    transactionKind = "writes"    // one statement that writes several objects
+	wayReads     transactionKind = "reads"     // one statement that reads several objects, from a snapshot
+	wayScan      transactionKind = "scan"      // reads all objects of a table from a snapshot
+	waySweep     transactionKind = "sweep"     // appends to all objects of a table
+	waySession   transactionKind = "session"   // BEGIN, statements, COMMIT
+	wayRollback  transactionKind = "rollback"  // BEGIN, statements, ROLLBACK
+	wayScanWrite transactionKind = "scanwrite" // BEGIN, a scan, writes, COMMIT
+	wayRelated   transactionKind = "related"   // changes an order or a line and enforces the constraints
+	wayMove      transactionKind = "move"      // moves objects; not a transaction
 )
 
 // opPlan describes one operation.
 type opPlan struct {
-	Do  do  `json:"do"`
-	Key int `json:"key"`
+	Do  opKind `json:"do"`
+	Key int    `json:"key"`
 	// To is the destination partition of a created or moved object.
 	To int `json:"to,omitempty"`
 	// Strict makes the whole statement fail if the object to create already exists.
@@ -85,14 +85,14 @@ type opPlan struct {
 	Label int `json:"label,omitempty"`
 }
 
-type do string
+type opKind string
 
 const (
-	doRead   do = "read"
-	doAppend do = "append"
-	doCreate do = "create"
-	doDelete do = "delete"
-	doMove   do = "move"
+	doRead   opKind = "read"
+	doAppend opKind = "append"
+	doCreate opKind = "create"
+	doDelete opKind = "delete"
+	doMove   opKind = "move"
 )
 
 // fault is a failure that is injected at a given time.
@@ -133,12 +133,12 @@ func newPlan(seed uint64) *plan {
 		Checkpoints: r.IntN(3) == 0,
 	}
 	if r.IntN(2) == 0 {
-		p.Loss, p.Twice = []float64{0, 0.01, 0.05}[r.IntN(3)], []float64{0, 0.02, 0.1}[r.IntN(3)]
+		p.Loss, p.Duplication = []float64{0, 0.01, 0.05}[r.IntN(3)], []float64{0, 0.02, 0.1}[r.IntN(3)]
 	}
-	p.Stumble = []float64{0, 0.002, 0.02}[r.IntN(3)]
+	p.CoordinatorCrash = []float64{0, 0.002, 0.02}[r.IntN(3)]
 	p.Slow = []float64{0, 0.01, 0.05}[r.IntN(3)]
 	for range 2 + r.IntN(4) {
-		p.Keys = append(p.Keys, keyPlan{Static: r.IntN(2) == 0, Lasting: r.IntN(3) > 0})
+		p.Keys = append(p.Keys, keyPlan{Static: r.IntN(2) == 0, Permanent: r.IntN(3) > 0})
 	}
 	moves := r.IntN(3) > 0
 	for c := range 2 + r.IntN(4) {
@@ -152,14 +152,14 @@ func newPlan(seed uint64) *plan {
 	if r.IntN(3) == 0 {
 		p.Group = 1 + r.IntN(4)
 		if r.IntN(2) == 0 {
-			p.changeGroups(r)
+			p.addPlacementGroupChanges(r)
 		}
 		if r.IntN(2) == 0 {
-			p.moveGroup(r)
+			p.addPlacementGroupMoves(r)
 		}
 	}
 	if r.IntN(4) == 0 {
-		p.relate(r)
+		p.addConstraintOps(r)
 	}
 	p.Locked = []float64{0, 0.2, 0.4}[r.IntN(3)]
 	return p
@@ -167,10 +167,10 @@ func newPlan(seed uint64) *plan {
 
 // addPlacementGroupMoves makes clients repeatedly move a placement group of several objects while other clients use
 // it.
-func (p *plan) moveGroup(r *rand.Rand) {
+func (p *plan) addPlacementGroupMoves(r *rand.Rand) {
 	static := r.IntN(2) == 0
-	for len(p.Keys) < groupRows {
-		p.Keys = append(p.Keys, keyPlan{Static: static, Lasting: true})
+	for len(p.Keys) < placementGroupRows {
+		p.Keys = append(p.Keys, keyPlan{Static: static, Permanent: true})
 	}
 	p.Group, p.Partitions = 1, max(2, p.Partitions)
 	for i := range p.Clients {
@@ -184,16 +184,16 @@ func (p *plan) moveGroup(r *rand.Rand) {
 
 // addPlacementGroupChanges makes clients transfer objects between placement groups, like an UPDATE of the placement
 // group's columns. One transaction deletes the old object and creates the new one.
-func (p *plan) changeGroups(r *rand.Rand) {
-	for len(p.Keys) < 2*groupRows {
+func (p *plan) addPlacementGroupChanges(r *rand.Rand) {
+	for len(p.Keys) < 2*placementGroupRows {
 		p.Keys = append(p.Keys, keyPlan{Static: r.IntN(2) == 0})
 	}
 	for i := range p.Clients {
-		from, to := r.IntN(groupRows), groupRows+r.IntN(groupRows)
+		from, to := r.IntN(placementGroupRows), placementGroupRows+r.IntN(placementGroupRows)
 		if r.IntN(2) == 0 {
 			from, to = to, from
 		}
-		if p.Keys[from].Lasting || p.Keys[to].Lasting {
+		if p.Keys[from].Permanent || p.Keys[to].Permanent {
 			continue
 		}
 		c := &p.Clients[i]
@@ -205,7 +205,7 @@ func (p *plan) changeGroups(r *rand.Rand) {
 }
 
 func (p *plan) transaction(r *rand.Rand, moves bool) transactionPlan {
-	ways := []way{
+	ways := []transactionKind{
 		waySingle, waySingle, waySingle, wayWrites, wayWrites, waySession, waySession, waySession,
 		wayReads, wayScan, waySweep, wayRollback, waySession, wayScanWrite,
 	}
@@ -232,7 +232,7 @@ func (p *plan) transaction(r *rand.Rand, moves bool) transactionPlan {
 	return t
 }
 
-func (p *plan) op(r *rand.Rand, how way, k int) opPlan {
+func (p *plan) op(r *rand.Rand, how transactionKind, k int) opPlan {
 	op := opPlan{Key: k, To: 1 + r.IntN(p.Partitions), Do: doAppend}
 	switch how {
 	case wayMove:
@@ -250,8 +250,8 @@ func (p *plan) op(r *rand.Rand, how way, k int) opPlan {
 			return op
 		}
 	}
-	if !p.Keys[k].Lasting && r.IntN(3) > 0 {
-		op.Do = []do{doCreate, doDelete, doCreate}[r.IntN(3)]
+	if !p.Keys[k].Permanent && r.IntN(3) > 0 {
+		op.Do = []opKind{doCreate, doDelete, doCreate}[r.IntN(3)]
 		op.Strict = how == wayWrites && op.Do == doCreate && r.IntN(2) == 0
 	}
 	return op
@@ -283,9 +283,9 @@ func (p *plan) faults(r *rand.Rand) {
 // String returns a multi-line description of the plan.
 func (p *plan) String() string {
 	s := fmt.Sprintf("seed %d: %d partitions, %d nodes, loss %v, duplication %v, slow %v, coordinator crash %v, checkpoints %v, group %d\n",
-		p.Seed, p.Partitions, p.Nodes, p.Loss, p.Twice, p.Slow, p.Stumble, p.Checkpoints, p.Group)
+		p.Seed, p.Partitions, p.Nodes, p.Loss, p.Duplication, p.Slow, p.CoordinatorCrash, p.Checkpoints, p.Group)
 	for k, key := range p.Keys {
-		s += fmt.Sprintf("  object %d: static %v, permanent %v\n", k, key.Static, key.Lasting)
+		s += fmt.Sprintf("  object %d: static %v, permanent %v\n", k, key.Static, key.Permanent)
 	}
 	for c := range p.Clients {
 		if len(p.Clients[c].Transactions) == 0 {

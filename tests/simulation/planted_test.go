@@ -13,7 +13,7 @@ func TestPlantedBugIsFound(t *testing.T) {
 	if bug == "" {
 		t.Skip("FAULT_PLANT names no bug")
 	}
-	s := &search{first: 1, count: 1500, most: 1, report: func(p *plan, err error) {
+	s := &seedSearch{first: 1, count: 1500, maxFailures: 1, report: func(p *plan, err error) {
 		t.Logf("%s is found by seed %d: %.300s", bug, p.Seed, err)
 	}}
 	s.run(2)

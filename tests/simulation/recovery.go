@@ -14,7 +14,7 @@ import (
 
 // runPartitionMaintenance runs for as long as the replica leads. It recovers transactions that have been prepared
 // for too long, finishes committed transactions that were never forgotten, and builds indexes.
-func watch(t *task, r *replica) {
+func runPartitionMaintenance(t *task, r *replica) {
 	term := r.g.term
 	type firstSeen struct {
 		since micros
@@ -42,7 +42,7 @@ func watch(t *task, r *replica) {
 			})
 		}
 		seen = now
-		for _, b := range r.machine.(*state.Machine).Unbuilt() {
+		for _, b := range r.machine.(*state.Machine).PendingIndexBuilds() {
 			if index := (object.TransactionID{Sequence: uint64(b.Index)}); !busy[index] {
 				busy[index] = true
 				r.node.spawn(fmt.Sprintf("builds index %d in %s, term %d, %d", b.Index, r.g, term, t.calls), func(s *task) {
@@ -69,16 +69,16 @@ func transactionsOf(r *replica) []state.TransactionInfo {
 // recoverOne drives one transaction to completion in place of its coordinator.
 func recoverOne(t *task, r *replica, info *state.TransactionInfo) {
 	n := r.node
-	t.w.tally["recoveries"]++
-	t.w.say("%s: recovers %s, which is %s", r, info.ID, info.State)
+	t.w.eventCounts["recoveries"]++
+	t.w.tracef("%s: recovers %s, which is %s", r, info.ID, info.State)
 	// A real leader checks with the coordinator before it lets participants forget a transaction. Sometimes skip
 	// that check, to exercise the state machine's own safeguard.
 	careless := t.rng.IntN(2) == 0
-	x := &running{n: n, id: info.ID, forget: func(s *task) bool {
+	x := &coordinator{n: n, id: info.ID, forget: func(s *task) bool {
 		if careless {
 			return true
 		}
-		alive, known := n.lives(s, info.ID)
+		alive, known := n.coordinatorAlive(s, info.ID)
 		return known && !alive
 	}}
 	a := attempt.Recover(info.Participants)
@@ -93,12 +93,12 @@ func recoverOne(t *task, r *replica, info *state.TransactionInfo) {
 
 // coordinatorAlive asks the node that started a transaction whether it is still coordinating it. known is false if
 // the node does not respond, in which case the coordinator may still be alive.
-func (n *node) lives(t *task, id object.TransactionID) (alive, known bool) {
+func (n *node) coordinatorAlive(t *task, id object.TransactionID) (alive, known bool) {
 	for _, owner := range t.w.nodes {
 		if owner.name != id.Node {
 			continue
 		}
-		alive, err := call(t, n, owner, "lives "+id.String(), attemptFor, func(*task) (bool, error) {
+		alive, err := call(t, n, owner, "lives "+id.String(), callTimeout, func(*task) (bool, error) {
 			return owner.incarnation == id.Incarnation && owner.undecided[id], nil
 		})
 		return alive, err == nil

@@ -16,17 +16,17 @@ import (
 )
 
 // runResult is the result of one simulation run.
-type outcome struct {
+type runResult struct {
 	err    error          // nil if all checks passed
 	counts map[string]int // number of events of each kind
 }
 
 // simulate runs a plan. It writes the trace to out, unless out is nil.
-func simulate(p *plan, store *storage.Store, out io.Writer) outcome {
+func simulate(p *plan, store *storage.Store, out io.Writer) runResult {
 	return newWorld(p, store).simulate(out)
 }
 
-func (w *world) simulate(out io.Writer) outcome {
+func (w *world) simulate(out io.Writer) runResult {
 	w.out = out
 	defer w.close()
 	if w.failure == nil {
@@ -37,7 +37,7 @@ func (w *world) simulate(out io.Writer) outcome {
 	if w.failure == nil {
 		w.check()
 	}
-	return outcome{err: w.failure, counts: w.counts()}
+	return runResult{err: w.failure, counts: w.counts()}
 }
 
 // close kills all tasks and releases the run's pinned states and stored data.
@@ -48,7 +48,7 @@ func (w *world) close() {
 	for _, p := range w.pins {
 		p.Close()
 	}
-	for _, g := range w.groups {
+	for _, g := range w.raftGroups {
 		for _, r := range g.replicas {
 			batch := r.space.NewBatch()
 			batch.DeleteRange(nil, nil)
@@ -60,8 +60,8 @@ func (w *world) close() {
 
 // begin starts the leaders' background tasks and the clients, and schedules the faults.
 func (w *world) begin() {
-	for _, g := range w.groups {
-		w.lead(g.leader)
+	for _, g := range w.raftGroups {
+		w.startLeaderTasks(g.leader)
 	}
 	for i := range w.plan.Clients {
 		c := &client{n: i, node: w.nodes[w.plan.Clients[i].Node]}
@@ -73,7 +73,7 @@ func (w *world) begin() {
 		f := &w.plan.Faults[i]
 		rng := w.random(fmt.Sprintf("fault %d", i))
 		w.after(micros(f.At), func() {
-			if !w.quiet {
+			if !w.faultsDisabled {
 				w.inject(f, rng.IntN)
 			}
 		})
@@ -81,13 +81,13 @@ func (w *world) begin() {
 }
 
 // startLeaderTasks starts the background task of a new leader.
-func (w *world) lead(r *replica) {
+func (w *world) startLeaderTasks(r *replica) {
 	name := fmt.Sprintf("leads %s in term %d", r.g, r.g.term)
-	if r.g.id == object.OracleGroup {
-		r.node.spawn(name, func(t *task) { drive(t, r) })
+	if r.g.id == object.OracleRaftGroup {
+		r.node.spawn(name, func(t *task) { runOracleDriver(t, r) })
 		return
 	}
-	r.node.spawn(name, func(t *task) { watch(t, r) })
+	r.node.spawn(name, func(t *task) { runPartitionMaintenance(t, r) })
 }
 
 func (w *world) inject(f *fault, draw func(int) int) {
@@ -104,19 +104,19 @@ func (w *world) inject(f *fault, draw func(int) int) {
 			w.after(micros(f.For), n.restart)
 		}
 	case faultElection:
-		g := w.groups[f.A]
-		if r := g.replicas[draw(len(g.replicas))]; g.leader != nil && !r.down && r.node.stopped() == 0 {
+		g := w.raftGroups[f.A]
+		if r := g.replicas[draw(len(g.replicas))]; g.leader != nil && !r.down && r.node.remainingPause() == 0 {
 			g.elect(r)
 		}
 	case faultInstall:
-		g := w.groups[f.A]
+		g := w.raftGroups[f.A]
 		a, b := g.replicas[0], g.replicas[1]
 		if a == g.leader {
 			a, b = b, a
 		}
 		a.install(b)
 	case faultNetsplit:
-		w.say("%s is cut off from %d for %.3f ms, one way %v", w.nodes[f.A], f.B+1, float64(f.For)/1000, f.OneWay)
+		w.tracef("%s is cut off from %d for %.3f ms, one way %v", w.nodes[f.A], f.B+1, float64(f.For)/1000, f.OneWay)
 	}
 }
 
@@ -125,28 +125,28 @@ func (w *world) quiesce() {
 	if w.failure != nil {
 		return
 	}
-	w.quiet = true
-	w.say("all clients have finished; faults are disabled")
+	w.faultsDisabled = true
+	w.tracef("all clients have finished; faults are disabled")
 	for _, n := range w.nodes {
 		n.restart()
 	}
-	w.calm()
+	w.runUntilIdle()
 	// Raising the version floor removes the state that releases left behind.
 	if w.failure == nil {
 		w.oracleGroup().leader.propose(oracle.RaiseFloorEntry(), func(any, error) {})
-		w.calm()
+		w.runUntilIdle()
 	}
 }
 
 // runUntilIdle runs the simulation until the cluster is idle and has made no progress for a while.
-func (w *world) calm() {
+func (w *world) runUntilIdle() {
 	calm := w.now
-	last := w.fingerprint()
+	last := w.progress()
 	w.run(func() bool {
 		if w.steps%64 != 0 {
 			return false
 		}
-		if f := w.fingerprint(); f != last {
+		if f := w.progress(); f != last {
 			last, calm = f, w.now
 		}
 		return w.now-calm > 2*recoverAfter && w.idle()
@@ -154,9 +154,9 @@ func (w *world) calm() {
 }
 
 // progress returns a value that changes whenever an entry is logged or applied.
-func (w *world) fingerprint() [2]int {
+func (w *world) progress() [2]int {
 	f := [2]int{}
-	for _, g := range w.groups {
+	for _, g := range w.raftGroups {
 		f[0] += len(g.log)
 		for _, r := range g.replicas {
 			f[1] += int(r.applied)
@@ -168,8 +168,8 @@ func (w *world) fingerprint() [2]int {
 // idle reports whether every Raft group has a leader and has applied all proposals, and the oracle has no pending
 // work.
 func (w *world) idle() bool {
-	for _, g := range w.groups {
-		if g.leader == nil || !g.leader.ready || len(g.waiting)+len(g.flight)+len(g.gathering) > 0 {
+	for _, g := range w.raftGroups {
+		if g.leader == nil || !g.leader.ready || len(g.waiting)+len(g.inFlight)+len(g.queued) > 0 {
 			return false
 		}
 		for _, r := range g.replicas {
@@ -179,38 +179,38 @@ func (w *world) idle() bool {
 		}
 	}
 	work := w.oracleGroup().leader.machine.(*oracle.Machine).Work()
-	return len(work.Batches) == 0 && len(work.Settling) == 0
+	return len(work.Batches) == 0 && len(work.Cleanups) == 0
 }
 
 // check verifies the final state and the clients' history.
 func (w *world) check() {
 	w.checkReplicas()
 	w.checkLocks()
-	final := w.checkCopies()
+	final := w.checkSingleCopy()
 	w.checkConstraints(final)
 	if w.failure != nil {
 		return
 	}
 	// Record the final state as a read by one more client.
-	last := &record{client: len(w.plan.Clients), invoke: w.now + 1, complete: w.now + 2, outcome: checker.Committed, note: "final state"}
+	last := &txnRecord{client: len(w.plan.Clients), invoke: w.now + 1, complete: w.now + 2, outcome: checker.Committed, note: "final state"}
 	for k, list := range final {
-		last.ops = append(last.ops, recordedOp{do: doRead, key: k, known: true, there: list != nil, list: list})
+		last.ops = append(last.ops, recordedOp{do: doRead, key: k, known: true, effective: list != nil, list: list})
 	}
 	w.records = append(w.records, last)
 	if report := checker.Check(w.history(), checker.Options{}); !report.OK() {
 		w.fail("%s", report)
 		return
 	}
-	start := make(database, len(w.keys))
+	start := make(modelState, len(w.keys))
 	for k := range w.keys {
-		if w.keys[k].Lasting {
+		if w.keys[k].Permanent {
 			start[k] = []int64{}
 		}
 	}
-	found, decided, longest := serial(w.records, start)
+	found, decided, longest := findSerialOrder(w.records, start)
 	switch {
 	case !decided:
-		w.tally["undecided"]++
+		w.eventCounts["undecided"]++
 	case !found:
 		w.fail("%s", explainSerial(w.records, longest))
 	}
@@ -218,7 +218,7 @@ func (w *world) check() {
 
 // checkReplicas checks that replicas that have applied the same log hold the same bytes (invariant 5).
 func (w *world) checkReplicas() {
-	for _, g := range w.groups {
+	for _, g := range w.raftGroups {
 		a, b := g.replicas[0].content(), g.replicas[1].content()
 		if maps.Equal(a, b) {
 			continue
@@ -247,7 +247,7 @@ func orNone(v string, found bool) string {
 
 // checkLocks checks that no transaction, lock or outgoing move remains, and that indexes match their objects.
 func (w *world) checkLocks() {
-	for _, g := range w.groups[1:] {
+	for _, g := range w.raftGroups[1:] {
 		for _, r := range g.replicas {
 			m := r.machine.(*state.Machine)
 			if list := m.Transactions(); len(list) > 0 {
@@ -268,18 +268,18 @@ func (w *world) checkLocks() {
 
 // checkSingleCopy checks that each object exists in at most one partition (invariant 1). It returns the final list
 // of each object, indexed by key.
-func (w *world) checkCopies() [][]int64 {
+func (w *world) checkSingleCopy() [][]int64 {
 	final := make([][]int64, len(w.keys))
 	where := make([]object.PartitionID, len(w.keys))
-	for _, g := range w.groups[1:] {
+	for _, g := range w.raftGroups[1:] {
 		for _, table := range []*command.Read{w.scan(true), w.scan(false)} {
 			query := g.leader.machine.(*state.Machine).Begin(table)
 			if err := query.Pin(); err != nil {
 				w.fail("%v", err)
 				return final
 			}
-			chunk, err := whole(query)
-			if err != nil || chunk.Refusal != nil || chunk.Err != nil {
+			chunk, err := readAllChunks(query)
+			if err != nil || chunk.Rejection != nil || chunk.Err != nil {
 				w.fail("final scan of %s failed: %v %+v", g, err, chunk)
 				return final
 			}
@@ -302,7 +302,7 @@ func (w *world) scan(static bool) *command.Read {
 		table = w.tables.static
 	}
 	return &command.Read{
-		Table: table.ID, Schema: table.Version, Program: programs.read, Limit: -1,
+		Table: table.ID, Schema: table.Version, PushdownExpr: programs.read, Limit: -1,
 		Spans: w.spans(table),
 	}
 }
@@ -314,11 +314,11 @@ func (w *world) spans(table *catalog.Table) []command.Span {
 
 // counts returns the number of events of each kind, which shows how much the runs exercise.
 func (w *world) counts() map[string]int {
-	counts := w.tally
+	counts := w.eventCounts
 	for _, r := range w.records {
 		counts[r.outcome.String()]++
 	}
-	for _, g := range w.groups {
+	for _, g := range w.raftGroups {
 		counts["log entries"] += len(g.log)
 		counts["elections"] += int(g.term - 1)
 	}

@@ -13,26 +13,26 @@ import (
 
 // storeCache provides an in-memory store for runs. Opening a store costs as much as a run, so consecutive runs
 // share one store and use separate spaces in it. It is not safe for concurrent use.
-type stores struct {
+type storeCache struct {
 	store *storage.Store
 	runs  int
 }
 
 // runsPerStore is the maximum number of runs that share a store.
-const runsOfStore = 200
+const runsPerStore = 200
 
 // simulate runs a plan on the cached store.
-func (s *stores) simulate(p *plan, out io.Writer) outcome {
+func (s *storeCache) simulate(p *plan, out io.Writer) runResult {
 	store, err := s.open()
 	if err != nil {
-		return outcome{err: err}
+		return runResult{err: err}
 	}
 	return simulate(p, store, out)
 }
 
 // open returns a store for one run.
-func (s *stores) open() (*storage.Store, error) {
-	if s.store != nil && s.runs >= runsOfStore {
+func (s *storeCache) open() (*storage.Store, error) {
+	if s.store != nil && s.runs >= runsPerStore {
 		s.close()
 	}
 	if s.store == nil {
@@ -46,7 +46,7 @@ func (s *stores) open() (*storage.Store, error) {
 	return s.store, nil
 }
 
-func (s *stores) close() {
+func (s *storeCache) close() {
 	if s.store != nil {
 		_ = s.store.Close()
 		s.store = nil
@@ -54,12 +54,12 @@ func (s *stores) close() {
 }
 
 // seedSearch runs consecutive seeds until it reaches one of its limits.
-type search struct {
-	first  uint64
-	count  int       // number of seeds; 0 means no limit
-	until  time.Time // zero means no deadline
-	most   int       // stop after this many failures
-	report func(p *plan, err error)
+type seedSearch struct {
+	first       uint64
+	count       int       // number of seeds; 0 means no limit
+	until       time.Time // zero means no deadline
+	maxFailures int       // stop after this many failures
+	report      func(p *plan, err error)
 
 	mu     sync.Mutex // guards the fields below
 	next   int
@@ -69,10 +69,10 @@ type search struct {
 }
 
 // take returns the next seed. more is false once a limit is reached.
-func (s *search) take() (seed uint64, more bool) {
+func (s *seedSearch) take() (seed uint64, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failed >= s.most || s.count > 0 && s.next >= s.count || !s.until.IsZero() && time.Now().After(s.until) {
+	if s.failed >= s.maxFailures || s.count > 0 && s.next >= s.count || !s.until.IsZero() && time.Now().After(s.until) {
 		return 0, false
 	}
 	s.next++
@@ -80,12 +80,12 @@ func (s *search) take() (seed uint64, more bool) {
 }
 
 // run runs the seeds concurrently. Each run is independent and depends only on its plan.
-func (s *search) run(parallel int) {
+func (s *seedSearch) run(parallel int) {
 	s.counts = make(map[string]int)
 	var all sync.WaitGroup
 	for range max(1, parallel) {
 		all.Go(func() {
-			stores := &stores{}
+			stores := &storeCache{}
 			defer stores.close()
 			for {
 				seed, more := s.take()
@@ -100,7 +100,7 @@ func (s *search) run(parallel int) {
 	all.Wait()
 }
 
-func (s *search) note(p *plan, o outcome) {
+func (s *seedSearch) note(p *plan, o runResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.done++
@@ -110,7 +110,7 @@ func (s *search) note(p *plan, o outcome) {
 	if o.err == nil {
 		return
 	}
-	if s.failed++; s.failed <= s.most {
+	if s.failed++; s.failed <= s.maxFailures {
 		s.report(p, o.err)
 	}
 }

@@ -13,14 +13,14 @@ import (
 
 // Timeouts of the simulated nodes.
 const (
-	attemptFor   = 12 * millisecond  // a call that takes longer is retried
-	parkedFor    = 6 * millisecond   // how long a leader waits for a moving object to arrive
-	patience     = 300 * millisecond // how long a client retries one command
-	recoverAfter = 25 * millisecond  // age at which a prepared transaction is recovered
+	callTimeout    = 12 * millisecond  // a call that takes longer is retried
+	arrivalTimeout = 6 * millisecond   // how long a leader waits for a moving object to arrive
+	commandTimeout = 300 * millisecond // how long a client retries one command
+	recoverAfter   = 25 * millisecond  // age at which a prepared transaction is recovered
 )
 
 // replicaOf returns the node's replica of a Raft group, or nil if it has none.
-func (n *node) replicaOf(g *group) *replica {
+func (n *node) replicaOf(g *raftGroup) *replica {
 	for _, r := range g.replicas {
 		if r.node == n {
 			return r
@@ -30,15 +30,15 @@ func (n *node) replicaOf(g *group) *replica {
 }
 
 // hadNoEffect reports whether err guarantees that the call had no effect.
-func refusedCall(err error) bool {
-	var n *notLeader
+func hadNoEffect(err error) bool {
+	var n *notLeaderError
 	return errors.As(err, &n) || errors.Is(err, errUnreachable)
 }
 
 // callLeader finds and calls the leader of a Raft group, retrying until it gets a response or limit has passed.
 // unknown is true if a failed attempt may have had an effect.
-func ask[T any](t *task, n *node, g *group, what string, limit micros, serve func(s *task, r *replica, unknown bool) (T, error)) (answer T, unknown bool, err error) {
-	l := n.lane(object.PartitionID(g.id))
+func callLeader[T any](t *task, n *node, g *raftGroup, what string, limit micros, serve func(s *task, r *replica, unknown bool) (T, error)) (answer T, unknown bool, err error) {
+	l := n.sessionFor(object.PartitionID(g.id))
 	deadline := t.w.now + limit
 	tried := t.rng.IntN(len(g.replicas))
 	for {
@@ -48,11 +48,11 @@ func ask[T any](t *task, n *node, g *group, what string, limit micros, serve fun
 			tried++
 		}
 		before := unknown
-		answer, err = call(t, n, to, what, attemptFor, func(s *task) (T, error) {
+		answer, err = call(t, n, to, what, callTimeout, func(s *task) (T, error) {
 			r := to.replicaOf(g)
 			if r == nil || r.down {
 				var zero T
-				return zero, &notLeader{}
+				return zero, &notLeaderError{}
 			}
 			return serve(s, r, before)
 		})
@@ -60,12 +60,12 @@ func ask[T any](t *task, n *node, g *group, what string, limit micros, serve fun
 			l.leader = to
 			return answer, unknown, nil
 		}
-		var other *notLeader
+		var other *notLeaderError
 		l.leader = nil
 		if errors.As(err, &other) {
 			l.leader = other.leader
 		}
-		unknown = unknown || !refusedCall(err)
+		unknown = unknown || !hadNoEffect(err)
 		if t.w.now >= deadline {
 			return answer, unknown, err
 		}
@@ -74,9 +74,9 @@ func ask[T any](t *task, n *node, g *group, what string, limit micros, serve fun
 }
 
 // noResponseError reports that a command got no response. unknown is true if the command may have taken effect.
-type unanswered struct{ unknown bool }
+type noResponseError struct{ unknown bool }
 
-func (e *unanswered) Error() string {
+func (e *noResponseError) Error() string {
 	return "no answer" + map[bool]string{true: ", and it may have taken effect", false: ""}[e.unknown]
 }
 
@@ -88,7 +88,7 @@ func (n *node) send(t *task, p object.PartitionID, body command.Body) (any, erro
 // sendWithin is like send, but cancels the command if it is still queued after limit. A limit of 0 means no limit.
 func (n *node) sendWithin(t *task, p object.PartitionID, body command.Body, limit micros) (any, error) {
 	encoded, sequence := n.command(p, body)
-	lane := n.lane(p)
+	lane := n.sessionFor(p)
 	defer lane.end(sequence)
 	what := fmt.Sprintf("%s/%d/%d %T", n.name, n.incarnation, sequence, body)
 	if limit > 0 {
@@ -97,32 +97,32 @@ func (n *node) sendWithin(t *task, p object.PartitionID, body command.Body, limi
 		defer func() { done = true }()
 		n.spawn(fmt.Sprintf("withdraws %s for %s", id, t.name), func(s *task) {
 			if s.sleep(limit); !done {
-				_, _ = n.send(s, p, &command.Withdraw{Command: id})
+				_, _ = n.send(s, p, &command.CancelCommand{Command: id})
 			}
 		})
 	}
-	t.w.say("%s -> p%d: %s", what, p, describe(t.w, body))
-	outcome, unknown, err := ask(t, n, t.w.partition(p), what, patience, func(s *task, r *replica, unknown bool) (any, error) {
+	t.w.tracef("%s -> p%d: %s", what, p, describe(t.w, body))
+	outcome, unknown, err := callLeader(t, n, t.w.partition(p), what, commandTimeout, func(s *task, r *replica, unknown bool) (any, error) {
 		return execute(s, r, encoded, body, unknown)
 	})
 	if err != nil {
-		t.w.say("%s <- p%d: no answer (unknown %v)", what, p, unknown)
-		return nil, &unanswered{unknown}
+		t.w.tracef("%s <- p%d: no answer (unknown %v)", what, p, unknown)
+		return nil, &noResponseError{unknown}
 	}
-	t.w.say("%s <- p%d: %s", what, p, describeOutcome(t.w, outcome))
+	t.w.tracef("%s <- p%d: %s", what, p, describeOutcome(t.w, outcome))
 	return outcome, nil
 }
 
 // execute handles a command on the leader. It proposes the command and waits for the outcome.
 func execute(t *task, r *replica, encoded []byte, body command.Body, conclusive bool) (any, error) {
 	if r.g.leader != r {
-		return nil, r.hint()
+		return nil, r.redirectError()
 	}
 	if w, ok := body.(*command.Write); ok && !conclusive {
-		if waits, err := park(t, r, w); err != nil {
+		if waits, err := waitForArrivals(t, r, w); err != nil {
 			return nil, err
 		} else if waits {
-			return &command.Result{Refusal: &command.Refusal{Reason: command.Awaited}}, nil
+			return &command.Result{Rejection: &command.Rejection{Reason: command.NotArrived}}, nil
 		}
 	}
 	answer := newFuture[any](t.w)
@@ -137,11 +137,11 @@ func execute(t *task, r *replica, encoded []byte, body command.Body, conclusive 
 
 // waitForArrivals waits up to arrivalTimeout for the objects of a write to finish moving to this partition. It
 // reports whether any are still missing.
-func park(t *task, r *replica, w *command.Write) (bool, error) {
+func waitForArrivals(t *task, r *replica, w *command.Write) (bool, error) {
 	m := r.machine.(*state.Machine)
-	deadline := t.w.now + parkedFor
+	deadline := t.w.now + arrivalTimeout
 	for {
-		waits, err := m.Awaiting(w)
+		waits, err := m.AwaitsArrival(w)
 		if err != nil || !waits || t.w.now >= deadline {
 			return waits, err
 		}
@@ -154,19 +154,19 @@ func park(t *task, r *replica, w *command.Write) (bool, error) {
 }
 
 // read reads from a partition, through the node's own follower if possible and otherwise through the leader.
-func (n *node) read(t *task, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
+func (n *node) read(t *task, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
 	t.w.number++
 	what := fmt.Sprintf("read %d", t.w.number)
-	t.w.say("%s %s -> p%d: %s", n, what, p, describeRead(t.w, q))
-	if chunk := n.follow(t, p, q); chunk != nil {
-		t.w.say("%s %s <- own replica of p%d: %s", n, what, p, describeChunk(t.w, chunk))
+	t.w.tracef("%s %s -> p%d: %s", n, what, p, describeRead(t.w, q))
+	if chunk := n.followerRead(t, p, q); chunk != nil {
+		t.w.tracef("%s %s <- own replica of p%d: %s", n, what, p, describeChunk(t.w, chunk))
 		return chunk, nil
 	}
-	chunk, _, err := ask(t, n, t.w.partition(p), what, patience, func(s *task, r *replica, _ bool) (*command.Chunk, error) {
+	chunk, _, err := callLeader(t, n, t.w.partition(p), what, commandTimeout, func(s *task, r *replica, _ bool) (*command.ReadChunk, error) {
 		return readAt(s, r, q)
 	})
 	if err == nil {
-		t.w.say("%s %s <- p%d: %s", n, what, p, describeChunk(t.w, chunk))
+		t.w.tracef("%s %s <- p%d: %s", n, what, p, describeChunk(t.w, chunk))
 	}
 	return chunk, err
 }
@@ -174,12 +174,12 @@ func (n *node) read(t *task, p object.PartitionID, q *command.Read) (*command.Ch
 // followerRead sometimes serves a read from the node's own follower. The follower must have applied exactly the
 // index that the leader reports. It returns nil if the read must go to the leader, including when an object has not
 // arrived yet.
-func (n *node) follow(t *task, p object.PartitionID, q *command.Read) *command.Chunk {
+func (n *node) followerRead(t *task, p object.PartitionID, q *command.Read) *command.ReadChunk {
 	own := n.replicaOf(t.w.partition(p))
 	if own == nil || own.g.leader == own || t.rng.IntN(2) == 0 {
 		return nil
 	}
-	index, _, err := ask(t, n, own.g, "index", attemptFor, func(_ *task, r *replica, _ bool) (index uint64, err error) {
+	index, _, err := callLeader(t, n, own.g, "index", callTimeout, func(_ *task, r *replica, _ bool) (index uint64, err error) {
 		err = r.read(func() error { index = r.applied; return nil })
 		return index, err
 	})
@@ -191,18 +191,18 @@ func (n *node) follow(t *task, p object.PartitionID, q *command.Read) *command.C
 		query.Close()
 		return nil
 	}
-	chunk, err := whole(query)
-	if err != nil || awaited(chunk.Refusal) {
+	chunk, err := readAllChunks(query)
+	if err != nil || isNotArrived(chunk.Rejection) {
 		return nil
 	}
-	t.w.tally["reads of followers"]++
+	t.w.eventCounts["reads of followers"]++
 	return chunk
 }
 
 // readAt serves a read on the leader. It waits up to arrivalTimeout for objects that are still moving to the
 // partition.
-func readAt(t *task, r *replica, q *command.Read) (*command.Chunk, error) {
-	deadline := t.w.now + parkedFor
+func readAt(t *task, r *replica, q *command.Read) (*command.ReadChunk, error) {
+	deadline := t.w.now + arrivalTimeout
 	for {
 		m := r.machine.(*state.Machine)
 		query := m.Begin(q)
@@ -213,20 +213,20 @@ func readAt(t *task, r *replica, q *command.Read) (*command.Chunk, error) {
 		if t.rng.IntN(4) == 0 {
 			t.sleep(between(t.rng, 10, 500)) // the query must not see entries applied during this sleep
 		}
-		chunk, err := whole(query)
-		if err != nil || !awaited(chunk.Refusal) || t.w.now >= deadline {
+		chunk, err := readAllChunks(query)
+		if err != nil || !isNotArrived(chunk.Rejection) || t.w.now >= deadline {
 			return chunk, err
 		}
 		r.awaitArrival(t, min(deadline-t.w.now, 2*millisecond))
 	}
 }
 
-func awaited(r *command.Refusal) bool { return r != nil && r.Reason == command.Awaited }
+func isNotArrived(r *command.Rejection) bool { return r != nil && r.Reason == command.NotArrived }
 
 // readAllChunks runs a query to completion and merges its chunks.
-func whole(query *reads.Query) (*command.Chunk, error) {
+func readAllChunks(query *reads.Query) (*command.ReadChunk, error) {
 	defer query.Close()
-	all := &command.Chunk{}
+	all := &command.ReadChunk{}
 	for {
 		chunk, err := query.Next(context.Background())
 		if err != nil {
@@ -237,9 +237,9 @@ func whole(query *reads.Query) (*command.Chunk, error) {
 		if chunk.Revisions != nil {
 			all.Revisions = chunk.Revisions
 		}
-		all.Print, all.Upto = chunk.Print, chunk.Upto
-		if chunk.Refusal != nil || chunk.Err != nil || chunk.Conflict != nil || query.Done() {
-			all.Refusal, all.Err, all.Conflict = chunk.Refusal, chunk.Err, chunk.Conflict
+		all.Fingerprint, all.StoppedAt = chunk.Fingerprint, chunk.StoppedAt
+		if chunk.Rejection != nil || chunk.Err != nil || chunk.Conflict != nil || query.Done() {
+			all.Rejection, all.Err, all.Conflict = chunk.Rejection, chunk.Err, chunk.Conflict
 			return all, nil
 		}
 	}

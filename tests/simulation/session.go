@@ -11,24 +11,24 @@ import (
 // session is a multi-statement transaction. It tracks its read set and buffers its writes. COMMIT validates the
 // reads and applies the writes in one command.
 type session struct {
-	c       *client
-	refs    []*ref
-	seen    map[int]object.Revision // revision of each key read; 0 if the object did not exist
-	readIn  map[int]object.PartitionID
-	since   map[object.PartitionID]uint64 // per partition, a log index no later than any of the reads
-	own     map[int]*command.Overlaid
-	ranges  map[object.PartitionID][]command.Range
-	static  bool // ranges belong to the table with static placement
-	written bool
+	c         *client
+	refs      []*objectRef
+	seen      map[int]object.Revision // revision of each key read; 0 if the object did not exist
+	readIn    map[int]object.PartitionID
+	since     map[object.PartitionID]uint64 // per partition, a log index no later than any of the reads
+	ownWrites map[int]*command.OverlayObject
+	ranges    map[object.PartitionID][]command.ReadRange
+	static    bool // ranges belong to the table with static placement
+	written   bool
 }
 
-func (s *session) ref(k int) *ref {
+func (s *session) ref(k int) *objectRef {
 	for _, r := range s.refs {
 		if r.key == k {
 			return r
 		}
 	}
-	r := &ref{key: k}
+	r := &objectRef{key: k}
 	s.refs = append(s.refs, r)
 	return r
 }
@@ -36,9 +36,9 @@ func (s *session) ref(k int) *ref {
 // session runs a multi-statement transaction.
 func (c *client) session(t *task, plan *transactionPlan) error {
 	s := &session{
-		c: c, seen: make(map[int]object.Revision), own: make(map[int]*command.Overlaid),
+		c: c, seen: make(map[int]object.Revision), ownWrites: make(map[int]*command.OverlayObject),
 		readIn: make(map[int]object.PartitionID), since: make(map[object.PartitionID]uint64),
-		ranges: make(map[object.PartitionID][]command.Range),
+		ranges: make(map[object.PartitionID][]command.ReadRange),
 	}
 	err := s.statements(t, plan)
 	if err == nil && plan.Way == wayRollback {
@@ -47,13 +47,13 @@ func (c *client) session(t *task, plan *transactionPlan) error {
 	if err == nil && s.written {
 		err = s.commit(t, plan)
 	}
-	var u *unanswered
+	var u *noResponseError
 	if err == nil || errors.As(err, &u) && u.unknown || errors.Is(err, errResultLost) {
 		return err
 	}
 	// The transaction had no effect, but its reads must still be consistent. Keep those that did not follow one of
 	// its own writes.
-	t.w.say("client %d rolls back: %v", c.n, err)
+	t.w.tracef("client %d rolls back: %v", c.n, err)
 	var reads []recordedOp
 	wrote := make(map[int]bool)
 	for _, o := range c.rec.ops {
@@ -70,7 +70,7 @@ func (c *client) session(t *task, plan *transactionPlan) error {
 
 func (s *session) statements(t *task, plan *transactionPlan) error {
 	if plan.Way == wayRelated {
-		return s.related(t, plan)
+		return s.runConstrained(t, plan)
 	}
 	if plan.Way == wayScanWrite {
 		if err := s.scan(t, plan.Ops[0].Key); err != nil {
@@ -83,7 +83,7 @@ func (s *session) statements(t *task, plan *transactionPlan) error {
 		}
 		value := int64(0)
 		if op.Do == doAppend || op.Do == doCreate {
-			value = s.c.value()
+			value = s.c.nextValue()
 		}
 		if err := s.statement(t, plan, op, value); err != nil {
 			return err
@@ -94,10 +94,10 @@ func (s *session) statements(t *task, plan *transactionPlan) error {
 
 // view returns the View for a statement on one object. It holds the session's own write of the object, and the
 // earlier reads in the same partition for validation.
-func (s *session) view(t *task, r *ref) command.View {
-	v := command.View{Track: true}
-	if o := s.own[r.key]; o != nil {
-		v.Overlay = []command.Overlaid{*o}
+func (s *session) view(t *task, r *objectRef) command.StateView {
+	v := command.StateView{Track: true}
+	if o := s.ownWrites[r.key]; o != nil {
+		v.Overlay = []command.OverlayObject{*o}
 	}
 	v.Checks = s.checks(t.w, r.part, func(k int) bool { return k != r.key }, true)
 	return v
@@ -105,8 +105,8 @@ func (s *session) view(t *task, r *ref) command.View {
 
 // checks returns the session's reads that partition p must validate, or nil if there are none. It includes the
 // selected objects that are currently believed to be in p.
-func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool, ranges bool) *command.Part {
-	part := &command.Part{}
+func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool, ranges bool) *command.TransactionPart {
+	part := &command.TransactionPart{}
 	if ranges && len(s.ranges[p]) > 0 {
 		part.Ranges = s.ranges[p]
 		addTable(w, part, s.static)
@@ -114,7 +114,7 @@ func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool,
 	for _, r := range s.refs {
 		revision, seen := s.seen[r.key]
 		if r.part == p && seen && meant(r.key) {
-			part.Effects = append(part.Effects, command.Effect{Target: r.unsure(w), Revision: revision})
+			part.Effects = append(part.Effects, command.Effect{Target: r.transactionTarget(w), Revision: revision})
 			addTable(w, part, w.keys[r.key].Static)
 		}
 	}
@@ -124,7 +124,7 @@ func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool,
 	return part
 }
 
-func addTable(w *world, part *command.Part, static bool) {
+func addTable(w *world, part *command.TransactionPart, static bool) {
 	table := w.tables.directory
 	if static {
 		table = w.tables.static
@@ -138,7 +138,7 @@ func addTable(w *world, part *command.Part, static bool) {
 func (s *session) statement(t *task, plan *transactionPlan, op opPlan, value int64) error {
 	c, r := s.c, s.ref(op.Key)
 	for range maxRounds {
-		if err := c.locateAll(t, []*ref{r}, plan); err != nil {
+		if err := c.locateAll(t, []*objectRef{r}, plan); err != nil {
 			return err
 		}
 		var o recordedOp
@@ -170,7 +170,7 @@ func (s *session) statement(t *task, plan *transactionPlan, op opPlan, value int
 
 // recordRead records the revision of an object that was read at the given log index. It returns errConflict if the
 // session saw a different revision before.
-func (s *session) saw(r *ref, revision object.Revision, entry uint64) error {
+func (s *session) recordRead(r *objectRef, revision object.Revision, entry uint64) error {
 	have, before := s.seen[r.key]
 	if before && have != revision {
 		return errConflict
@@ -187,7 +187,7 @@ func (s *session) saw(r *ref, revision object.Revision, entry uint64) error {
 
 // checkChangesReported checks that a partition that found a conflict on an object also lists that object among the
 // changes since the session's reads.
-func (s *session) told(w *world, p object.PartitionID, out *command.Validation) {
+func (s *session) checkChangesReported(w *world, p object.PartitionID, out *command.ValidateResult) {
 	if out.Conflict == nil || s.since[p] == 0 || out.Changes.All || out.Changes.Index == 0 {
 		return
 	}
@@ -199,12 +199,12 @@ func (s *session) told(w *world, p object.PartitionID, out *command.Validation) 
 	}
 }
 
-func (s *session) read(t *task, r *ref) (o recordedOp, again bool, err error) {
+func (s *session) read(t *task, r *objectRef) (o recordedOp, again bool, err error) {
 	c, w := s.c, t.w
 	o = recordedOp{do: doRead, key: r.key, known: true}
 	table := w.table(r.key)
 	chunk, err := c.node.read(t, r.part, &command.Read{
-		Table: table.ID, Schema: table.Version, Targets: []command.Target{r.target(w)}, Program: programs.read, Limit: -1,
+		Table: table.ID, Schema: table.Version, Targets: []command.Target{r.target(w)}, PushdownExpr: programs.read, Limit: -1,
 		View: s.view(t, r),
 	})
 	switch {
@@ -213,17 +213,17 @@ func (s *session) read(t *task, r *ref) (o recordedOp, again bool, err error) {
 	case chunk.Err != nil:
 		w.fail("a read failed: %v", chunk.Err)
 		return o, false, errConflict
-	case chunk.Conflict != nil && chunk.Refusal == nil:
+	case chunk.Conflict != nil && chunk.Rejection == nil:
 		return o, false, errConflict
 	}
-	if again, err := s.refused(t, r, chunk.Refusal); again || err != nil {
+	if again, err := s.handleRejection(t, r, chunk.Rejection); again || err != nil {
 		return o, again, err
 	}
-	if s.own[r.key] == nil && len(chunk.Absent) > 0 {
-		if final, err := c.node.absent(t, r); err != nil || !final {
-			return o, true, ignore(err)
+	if s.ownWrites[r.key] == nil && len(chunk.Absent) > 0 {
+		if final, err := c.node.confirmAbsent(t, r); err != nil || !final {
+			return o, true, giveUpOnError(err)
 		}
-		if r.nowhere {
+		if r.unassigned {
 			return o, true, nil // retry, so that the object gets a location at which it can be locked
 		}
 	}
@@ -233,12 +233,12 @@ func (s *session) read(t *task, r *ref) (o recordedOp, again bool, err error) {
 	}
 	for _, row := range chunk.Rows {
 		_, o.list = w.decodeRow(row)
-		o.there = true
+		o.effective = true
 	}
-	return o, false, s.saw(r, chunk.Revisions[0], chunk.Changes.Index)
+	return o, false, s.recordRead(r, chunk.Revisions[0], chunk.Changes.Index)
 }
 
-func ignore(err error) error {
+func giveUpOnError(err error) error {
 	if err != nil {
 		return errGivenUp
 	}
@@ -246,50 +246,50 @@ func ignore(err error) error {
 }
 
 // handleRejection handles a rejection, which may concern r or an object that was read earlier.
-func (s *session) refused(t *task, r *ref, refusal *command.Refusal) (again bool, err error) {
-	return s.c.refused(t, append([]*ref{r}, s.refs...), refusal)
+func (s *session) handleRejection(t *task, r *objectRef, refusal *command.Rejection) (again bool, err error) {
+	return s.c.handleRejection(t, append([]*objectRef{r}, s.refs...), refusal)
 }
 
-func (s *session) write(t *task, r *ref, op opPlan, value int64) (o recordedOp, again bool, err error) {
+func (s *session) write(t *task, r *objectRef, op opPlan, value int64) (o recordedOp, again bool, err error) {
 	c, w := s.c, t.w
 	o = recordedOp{do: op.Do, key: r.key, value: value, known: true}
 	target := r.target(w)
-	e, err := c.node.evaluate(t, r.part, &command.Evaluate{Write: w.write(op.Do, target, op.Key, value), View: s.view(t, r)})
+	e, err := c.node.evaluate(t, r.part, &command.EvaluateRequest{Write: w.writeCommand(op.Do, target, op.Key, value), View: s.view(t, r)})
 	switch {
 	case err != nil:
 		return o, false, errGivenUp
 	case e.Err != nil:
 		w.fail("evaluate failed: %v", e.Err)
 		return o, false, errConflict
-	case e.Conflict != nil && e.Refusal == nil:
+	case e.Conflict != nil && e.Rejection == nil:
 		return o, false, errConflict
 	}
-	if again, err := s.refused(t, r, e.Refusal); again || err != nil {
+	if again, err := s.handleRejection(t, r, e.Rejection); again || err != nil {
 		return o, again, err
 	}
-	if s.own[r.key] == nil && len(e.Result.Absent) > 0 {
-		if final, err := c.node.absent(t, r); err != nil || !final || r.nowhere {
-			return o, true, ignore(err)
+	if s.ownWrites[r.key] == nil && len(e.Result.Absent) > 0 {
+		if final, err := c.node.confirmAbsent(t, r); err != nil || !final || r.unassigned {
+			return o, true, giveUpOnError(err)
 		}
 	}
 	if len(e.Effects) != 1 || e.Effects[0].ID != w.id(r.key) {
-		w.fail("evaluate returned %d effects for one object: %s", len(e.Effects), describePart(w, &command.Part{Effects: e.Effects}))
+		w.fail("evaluate returned %d effects for one object: %s", len(e.Effects), describePart(w, &command.TransactionPart{Effects: e.Effects}))
 		return o, false, errConflict
 	}
 	effect := &e.Effects[0]
-	o.there = e.Result.Affected == 1
-	if err := s.saw(r, effect.Revision, e.Changes.Index); err != nil {
+	o.effective = e.Result.Affected == 1
+	if err := s.recordRead(r, effect.Revision, e.Changes.Index); err != nil {
 		return o, false, err
 	}
 	switch effect.Kind {
 	case command.EffectPut:
-		s.own[r.key] = &command.Overlaid{ID: effect.ID, Row: effect.Row, Version: effect.Version}
+		s.ownWrites[r.key] = &command.OverlayObject{ID: effect.ID, Row: effect.Row, Version: effect.Version}
 		s.written = true
 	case command.EffectDelete:
-		s.own[r.key] = &command.Overlaid{ID: effect.ID, Version: effect.Version}
+		s.ownWrites[r.key] = &command.OverlayObject{ID: effect.ID, Version: effect.Version}
 		s.written = true
 	}
-	if o.there != (effect.Kind != command.EffectNone) {
+	if o.effective != (effect.Kind != command.EffectNone) {
 		w.fail("evaluate returned %d affected rows but effect kind %d", e.Result.Affected, effect.Kind)
 	}
 	return o, false, nil
@@ -299,9 +299,9 @@ func (s *session) write(t *task, r *ref, op opPlan, value int64) (o recordedOp, 
 // part of the read. An object that was absent may have been created and deleted again in between. If the other
 // partitions have such reads or range reads, the partition of the last read is therefore validated again
 // afterwards.
-func (s *session) validate(t *task, last *ref) error {
+func (s *session) validate(t *task, last *objectRef) error {
 	read := last.part
-	if err := s.compare(t, func(p object.PartitionID) bool { return p != read }); err != nil {
+	if err := s.validateIn(t, func(p object.PartitionID) bool { return p != read }); err != nil {
 		return err
 	}
 	fleeting := false
@@ -315,17 +315,17 @@ func (s *session) validate(t *task, last *ref) error {
 	if !fleeting {
 		return nil
 	}
-	return s.compare(t, func(p object.PartitionID) bool { return p == last.part })
+	return s.validateIn(t, func(p object.PartitionID) bool { return p == last.part })
 }
 
 // validateIn validates the session's reads in the partitions that wanted selects.
-func (s *session) compare(t *task, wanted func(object.PartitionID) bool) error {
+func (s *session) validateIn(t *task, wanted func(object.PartitionID) bool) error {
 	meant := make(map[int]bool) // chosen up front, so that objects that move are still validated
 	for _, r := range s.refs {
 		meant[r.key] = wanted(r.part)
 	}
 	for range maxRounds {
-		ids, of := groups(s.refs)
+		ids, of := groupByPartition(s.refs)
 		for p := range s.ranges {
 			if of[p] == nil {
 				ids = append(ids, p)
@@ -338,17 +338,17 @@ func (s *session) compare(t *task, wanted func(object.PartitionID) bool) error {
 			if part == nil {
 				continue
 			}
-			vote, err := s.c.node.validate(t, p, &command.Validate{Part: *part, Since: command.Since{Index: s.since[p], Most: 1 << 20}})
+			vote, err := s.c.node.validate(t, p, &command.ValidateRequest{Part: *part, Since: command.ChangeQuery{Index: s.since[p], MaxObjects: 1 << 20}})
 			if err != nil {
 				return errGivenUp
 			}
-			s.told(t.w, p, vote)
+			s.checkChangesReported(t.w, p, vote)
 			switch {
 			case vote.Err != nil:
 				t.w.fail("validate failed: %v", vote.Err)
 				return errConflict
-			case vote.Refusal != nil:
-				if _, err := s.c.refused(t, s.refs, vote.Refusal); err != nil {
+			case vote.Rejection != nil:
+				if _, err := s.c.handleRejection(t, s.refs, vote.Rejection); err != nil {
 					return err
 				}
 				again = true
@@ -379,7 +379,7 @@ func (s *session) scan(t *task, k int) error {
 		}
 		s.static = t.w.keys[k].Static
 		for p, print := range prints {
-			s.ranges[p] = []command.Range{{Table: t.w.table(k).ID, Spans: t.w.spans(t.w.table(k)), Print: print}}
+			s.ranges[p] = []command.ReadRange{{Table: t.w.table(k).ID, Spans: t.w.spans(t.w.table(k)), Fingerprint: print}}
 		}
 		s.c.recordScan(t, k, found)
 		return nil
@@ -393,28 +393,28 @@ func (s *session) commit(t *task, plan *transactionPlan) error {
 		if err := s.c.locateAll(t, s.refs, plan); err != nil {
 			return err
 		}
-		ids, of := groups(s.refs)
+		ids, of := groupByPartition(s.refs)
 		for p := range s.ranges {
 			if of[p] == nil {
 				ids = append(ids, p)
 			}
 		}
 		slices.Sort(ids)
-		var parts []command.Share
+		var parts []command.ParticipantPart
 		for _, p := range ids {
-			parts = append(parts, command.Share{Partition: p, Part: s.part(t.w, p, of[p])})
+			parts = append(parts, command.ParticipantPart{Partition: p, Part: s.part(t.w, p, of[p])})
 		}
 		votes, err := s.c.node.transact(t, parts)
 		if err != nil {
 			return err
 		}
-		if again, err := s.c.judge(t, parts, of, votes); err != nil {
+		if again, err := s.c.handleVotes(t, parts, of, votes); err != nil {
 			return err
 		} else if again {
 			continue
 		}
 		for _, r := range s.refs {
-			if o := s.own[r.key]; o != nil && o.Row == nil && s.seen[r.key] != 0 {
+			if o := s.ownWrites[r.key]; o != nil && o.Row == nil && s.seen[r.key] != 0 {
 				s.c.node.release(t, r.key)
 			}
 		}
@@ -424,8 +424,8 @@ func (s *session) commit(t *task, plan *transactionPlan) error {
 }
 
 // part returns the transaction's reads and writes in one partition.
-func (s *session) part(w *world, p object.PartitionID, refs []*ref) command.Part {
-	part := command.Part{Ranges: s.ranges[p]}
+func (s *session) part(w *world, p object.PartitionID, refs []*objectRef) command.TransactionPart {
+	part := command.TransactionPart{Ranges: s.ranges[p]}
 	if len(part.Ranges) > 0 {
 		addTable(w, &part, s.static)
 	}
@@ -434,12 +434,12 @@ func (s *session) part(w *world, p object.PartitionID, refs []*ref) command.Part
 		if !seen {
 			continue
 		}
-		e := command.Effect{Target: r.unsure(w), Revision: revision}
-		switch o := s.own[r.key]; {
+		e := command.Effect{Target: r.transactionTarget(w), Revision: revision}
+		switch o := s.ownWrites[r.key]; {
 		case o == nil:
 		case o.Row != nil:
 			e.Kind, e.Row = command.EffectPut, o.Row
-			e.Unsure = e.Unsure && revision != 0
+			e.MaybeStale = e.MaybeStale && revision != 0
 		case revision != 0:
 			e.Kind = command.EffectDelete
 		}

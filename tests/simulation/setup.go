@@ -33,13 +33,13 @@ func (w *world) table(k int) *catalog.Table {
 func (w *world) id(k int) object.ID {
 	var key []byte
 	if w.plan.Group > 0 {
-		key = appendInt(key, k/groupRows)
+		key = appendInt(key, k/placementGroupRows)
 	}
 	return object.NewID(w.table(k).ID, appendInt(key, k))
 }
 
 // placementGroupRows is the number of keys in a placement group.
-const groupRows = 4
+const placementGroupRows = 4
 
 func appendInt(key []byte, n int) []byte {
 	key, err := datum.AppendKey(key, datum.NewInt(int64(n)), datum.Int4)
@@ -50,7 +50,7 @@ func appendInt(key []byte, n int) []byte {
 }
 
 // directoryID returns the ID under which the directory stores the location of key k.
-func (w *world) entry(k int) object.ID { return w.table(k).DirectoryID(w.id(k)) }
+func (w *world) directoryID(k int) object.ID { return w.table(k).DirectoryID(w.id(k)) }
 
 // keyOf returns the key for an object ID.
 func (w *world) keyOf(id object.ID) int {
@@ -66,19 +66,19 @@ func (w *world) keyOf(id object.ID) int {
 func (w *world) row(k int, list string) []byte {
 	values := []datum.Datum{datum.NewInt(int64(k)), datum.NewText(list)}
 	if w.plan.Group > 0 {
-		values = append(values, datum.NewInt(int64(k/groupRows)))
+		values = append(values, datum.NewInt(int64(k/placementGroupRows)))
 	}
 	return datum.AppendRow(nil, values)
 }
 
 // programs holds the encoded pushed-down expressions that the statements use.
 var programs = struct{ read, append, returning []byte }{
-	read: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnID, columnV}, KeyOrder: true}),
-	append: command.EncodeProgram(&command.Program{
+	read: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnID, columnV}, KeyOrder: true}),
+	append: command.EncodePushdownExpr(&command.PushdownExpr{
 		Set:     []command.Assignment{{Column: 1, Value: operator("||", columnV, expr.NewParam(0, datum.Text))}},
 		Project: []expr.Expr{columnID},
 	}),
-	returning: command.EncodeProgram(&command.Program{Project: []expr.Expr{columnID}}),
+	returning: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnID}}),
 }
 
 var (
@@ -99,7 +99,7 @@ var spaces atomic.Uint32
 
 // newWorld sets up a cluster with its partitions, tables and permanent objects.
 func newWorld(p *plan, store *storage.Store) *world {
-	w := &world{plan: p, store: store, keys: p.Keys, tally: make(map[string]int)}
+	w := &world{plan: p, store: store, keys: p.Keys, eventCounts: make(map[string]int)}
 	for n := range p.Nodes {
 		node := &node{w: w, n: n, name: object.NodeID(fmt.Sprintf("n%d", n+1))}
 		node.rng = w.random(string(node.name))
@@ -107,11 +107,11 @@ func newWorld(p *plan, store *storage.Store) *world {
 		w.nodes = append(w.nodes, node)
 	}
 	for g := range p.Partitions + 1 {
-		w.addGroup(object.GroupID(g))
+		w.addRaftGroup(object.RaftGroupID(g))
 	}
-	w.found()
+	w.bootstrap()
 	for k := range w.keys {
-		if w.keys[k].Lasting {
+		if w.keys[k].Permanent {
 			w.create(k)
 		}
 	}
@@ -119,16 +119,16 @@ func newWorld(p *plan, store *storage.Store) *world {
 }
 
 // addRaftGroup adds a Raft group with two replicas.
-func (w *world) addGroup(id object.GroupID) {
-	g := &group{w: w, id: id, rng: w.random(fmt.Sprintf("group %d", id)), term: 1}
+func (w *world) addRaftGroup(id object.RaftGroupID) {
+	g := &raftGroup{w: w, id: id, rng: w.random(fmt.Sprintf("group %d", id)), term: 1}
 	g.machine = func(r *replica) stateMachine {
-		if id == object.OracleGroup {
+		if id == object.OracleRaftGroup {
 			return oracle.NewMachine(nil)
 		}
-		return state.New(object.PartitionID(id), state.Limits{GroupObjects: w.plan.Group}, state.Events{Arrived: r.wakeArrived})
+		return state.New(object.PartitionID(id), state.Limits{PlacementGroupObjects: w.plan.Group}, state.Events{Arrived: r.wakeArrived})
 	}
 	for i := range 2 {
-		space, err := w.store.Space(object.GroupID(spaces.Add(1)))
+		space, err := w.store.Space(object.RaftGroupID(spaces.Add(1)))
 		if err != nil {
 			w.fail("%v", err)
 			return
@@ -139,17 +139,17 @@ func (w *world) addGroup(id object.GroupID) {
 	}
 	g.leader = g.replicas[0]
 	g.leader.ready = true
-	w.groups = append(w.groups, g)
+	w.raftGroups = append(w.raftGroups, g)
 }
 
 // applyNow applies a command on all replicas immediately. It is used for setup, before simulated time starts.
-func (g *group) do(encoded []byte) any {
+func (g *raftGroup) applyNow(encoded []byte) any {
 	var outcome any
-	g.flight = []*proposal{{command: encoded, reply: func(v any, err error) { outcome = v }}}
+	g.inFlight = []*proposal{{command: encoded, reply: func(v any, err error) { outcome = v }}}
 	e := logEntry{term: g.term, commands: [][]byte{encoded}}
 	g.log = append(g.log, e)
-	g.flight[0].index = uint64(len(g.log))
-	g.waiting, g.flight = g.flight, nil
+	g.inFlight[0].index = uint64(len(g.log))
+	g.waiting, g.inFlight = g.inFlight, nil
 	for _, r := range g.replicas {
 		for r.applied < uint64(len(g.log)) && g.w.failure == nil {
 			r.step()
@@ -158,25 +158,25 @@ func (g *group) do(encoded []byte) any {
 	return outcome
 }
 
-func (w *world) oracleGroup() *group { return w.groups[0] }
+func (w *world) oracleGroup() *raftGroup { return w.raftGroups[0] }
 
-func (w *world) partition(p object.PartitionID) *group { return w.groups[p] }
+func (w *world) partition(p object.PartitionID) *raftGroup { return w.raftGroups[p] }
 
 // command applies a command on a partition during setup.
 func (w *world) command(p object.PartitionID, body command.Body) any {
 	encoded, sequence := w.nodes[0].command(p, body)
-	w.nodes[0].lane(p).end(sequence)
-	return w.partition(p).do(encoded)
+	w.nodes[0].sessionFor(p).end(sequence)
+	return w.partition(p).applyNow(encoded)
 }
 
 // bootstrap registers the partitions with the oracle, creates the tables, and installs them in the partitions.
-func (w *world) found() {
+func (w *world) bootstrap() {
 	var partitions []catalog.Partition
-	for _, g := range w.groups[1:] {
+	for _, g := range w.raftGroups[1:] {
 		partitions = append(partitions, catalog.Partition{ID: object.PartitionID(g.id), Replicas: []object.NodeID{"n1"}})
 	}
 	o := w.oracleGroup()
-	o.do(oracle.InitialiseEntry(partitions))
+	o.applyNow(oracle.InitialiseEntry(partitions))
 	machine := o.leader.machine.(*oracle.Machine)
 	make := func(name string, static bool) *catalog.Table {
 		spec := &catalog.Table{
@@ -186,9 +186,9 @@ func (w *world) found() {
 		}
 		if w.plan.Group > 0 {
 			spec.Columns = append(spec.Columns, catalog.Column{Name: "g", Type: datum.Int4, NotNull: true})
-			spec.PrimaryKey, spec.Placement.Columns, spec.Placement.Group = []int{2, 0}, []int{0}, catalog.Group{Name: name, Columns: 1}
+			spec.PrimaryKey, spec.Placement.Columns, spec.Placement.Group = []int{2, 0}, []int{0}, catalog.PlacementGroup{Name: name, Columns: 1}
 		}
-		id := oracle.CreatedTable(o.do(oracle.CreateTableEntry(oracle.RequestID{byte(len(name))}, catalog.TableSpec{Table: spec})))
+		id := oracle.CreatedTable(o.applyNow(oracle.CreateTableEntry(oracle.RequestID{byte(len(name))}, catalog.TableSpec{Table: spec})))
 		t := machine.Snapshot().Tables[id]
 		if t == nil {
 			panic("the oracle did not create the table")
@@ -197,12 +197,12 @@ func (w *world) found() {
 	}
 	w.tables.directory, w.tables.static = make("directory", false), make("hash", true)
 	w.tables.slots = machine.Snapshot().Slots
-	for _, g := range w.groups[1:] {
+	for _, g := range w.raftGroups[1:] {
 		p := object.PartitionID(g.id)
 		slots := &command.InstallSlots{Version: w.tables.slots[0].Version}
 		for s, l := range w.tables.slots {
 			if l.Partition == p {
-				slots.Slots = append(slots.Slots, object.Slot(s))
+				slots.Slots = append(slots.Slots, object.HashSlot(s))
 			}
 		}
 		w.command(p, slots)
@@ -222,7 +222,7 @@ func (w *world) create(k int) {
 	at := object.Location{Partition: w.home(k)}
 	if !w.keys[k].Static {
 		to := object.PartitionID(1 + k%w.plan.Partitions)
-		at, _ = oracle.Assigned(w.oracleGroup().do(oracle.AssignEntry([]catalog.Assignment{{ID: w.entry(k), Partition: to}})), 0)
+		at, _ = oracle.AssignedLocation(w.oracleGroup().applyNow(oracle.AssignEntry([]catalog.LocationAssignment{{ID: w.directoryID(k), Partition: to}})), 0)
 	}
 	t := w.table(k)
 	r := w.command(at.Partition, &command.Write{

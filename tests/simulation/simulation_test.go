@@ -20,7 +20,7 @@ func schedules() int {
 
 // Invariants 1, 3, 4, 5 and 7 of the design.
 func TestSchedules(t *testing.T) {
-	s := &search{first: 1, count: schedules(), most: 1, report: func(p *plan, err error) {
+	s := &seedSearch{first: 1, count: schedules(), maxFailures: 1, report: func(p *plan, err error) {
 		t.Errorf("seed %d: %v\ngo run ./tests/simulation -seed %d -schedules 1", p.Seed, err, p.Seed)
 	}}
 	s.run(2)
@@ -38,7 +38,7 @@ func TestRegressions(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	stores := &stores{}
+	stores := &storeCache{}
 	defer stores.close()
 	for _, name := range files {
 		p, err := readPlan(name)
@@ -56,7 +56,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	for _, seed := range []uint64{3, 5, 70, 592} {
 		var traces [2]bytes.Buffer
 		for i := range traces {
-			stores := &stores{}
+			stores := &storeCache{}
 			if i == 1 {
 				stores.simulate(newPlan(seed+1), nil)
 			}
@@ -87,7 +87,7 @@ func TestMinimise(t *testing.T) {
 			return t.Way == want.Way && len(t.Ops) > 0 && t.Ops[0] == want.Ops[0]
 		})
 	})
-	if small.Loss+small.Twice+small.Slow+small.Stumble > 0 || small.Checkpoints {
+	if small.Loss+small.Duplication+small.Slow+small.CoordinatorCrash > 0 || small.Checkpoints {
 		t.Errorf("the network is as it was: %s", small)
 	}
 	left := 0
@@ -105,47 +105,47 @@ func TestMinimise(t *testing.T) {
 	if left != 1 || crashes != 1 || len(small.Clients) != len(p.Clients) {
 		t.Errorf("%d operations and %d faults are left: %s", left, crashes, small)
 	}
-	if err := small.check(); err != nil {
+	if err := small.validate(); err != nil {
 		t.Error(err)
 	}
 }
 
 // The search for a serial order finds what no database shows.
 func TestSerial(t *testing.T) {
-	committed := func(from, to micros, ops ...recordedOp) *record {
-		return &record{invoke: from, complete: to, outcome: checker.Committed, ops: ops}
+	committed := func(from, to micros, ops ...recordedOp) *txnRecord {
+		return &txnRecord{invoke: from, complete: to, outcome: checker.Committed, ops: ops}
 	}
-	unknown := func(from micros, ops ...recordedOp) *record {
-		return &record{invoke: from, outcome: checker.Unknown, ops: ops}
+	unknown := func(from micros, ops ...recordedOp) *txnRecord {
+		return &txnRecord{invoke: from, outcome: checker.Unknown, ops: ops}
 	}
 	read := func(k int, list ...int64) recordedOp {
-		return recordedOp{do: doRead, key: k, known: true, there: list != nil, list: list}
+		return recordedOp{do: doRead, key: k, known: true, effective: list != nil, list: list}
 	}
 	create := func(k int, v int64, effect bool) recordedOp {
-		return recordedOp{do: doCreate, key: k, value: v, known: true, there: effect}
+		return recordedOp{do: doCreate, key: k, value: v, known: true, effective: effect}
 	}
-	remove := func(k int) recordedOp { return recordedOp{do: doDelete, key: k, known: true, there: true} }
+	remove := func(k int) recordedOp { return recordedOp{do: doDelete, key: k, known: true, effective: true} }
 	add := func(k int, v int64) recordedOp { return recordedOp{do: doAppend, key: k, value: v} }
 	for name, test := range map[string]struct {
-		records []*record
+		records []*txnRecord
 		found   bool
 	}{
-		"created, deleted, created": {[]*record{
+		"created, deleted, created": {[]*txnRecord{
 			committed(0, 1, create(0, 1, true)), committed(2, 3, remove(0)), committed(4, 5, read(0)),
 			committed(6, 7, create(0, 2, true)), committed(8, 9, read(0, 2))}, true},
-		"a deleted object comes back": {[]*record{
+		"a deleted object comes back": {[]*txnRecord{
 			committed(0, 1, create(0, 1, true)), committed(2, 3, remove(0)), committed(4, 5, read(0, 1))}, false},
-		"created twice": {[]*record{
+		"created twice": {[]*txnRecord{
 			committed(0, 9, create(0, 1, true)), committed(0, 9, create(0, 2, true))}, false},
-		"unknown, and seen late": {[]*record{
+		"unknown, and seen late": {[]*txnRecord{
 			committed(0, 1, create(0, 1, true)), unknown(2, add(0, 2)), committed(3, 4, read(0, 1)), committed(5, 6, read(0, 1, 2))}, true},
-		"unknown, seen, and gone": {[]*record{
+		"unknown, seen, and gone": {[]*txnRecord{
 			committed(0, 1, create(0, 1, true)), unknown(2, add(0, 2)), committed(3, 4, read(0, 1, 2)), committed(5, 6, read(0, 1))}, false},
-		"half of a transaction": {[]*record{
+		"half of a transaction": {[]*txnRecord{
 			committed(0, 1, create(0, 1, true), create(1, 2, true)), committed(2, 9, add(0, 3), add(1, 3)),
 			committed(3, 9, read(0, 1, 3), read(1, 2))}, false},
 	} {
-		found, decided, _ := serial(test.records, make(database, 2))
+		found, decided, _ := findSerialOrder(test.records, make(modelState, 2))
 		if found != test.found || !decided {
 			t.Errorf("%s: found %v, decided %v", name, found, decided)
 		}

@@ -12,25 +12,25 @@ import (
 )
 
 // maxApplyPause limits how long a leader pauses applying entries for a snapshot.
-const holdFor = 8 * millisecond
+const maxApplyPause = 8 * millisecond
 
 // snapshot is the state of several partitions at a single instant.
 type snapshot struct {
 	n     *node
-	parts map[object.PartitionID]*pinnedPart
+	parts map[object.PartitionID]*pinnedPartition
 }
 
-type pinnedPart struct {
-	node     *node
-	run      uint64 // incarnation of the node when it pinned the state
-	r        *replica
-	term     uint64
-	hold     *hold
-	pinned   *reads.Pinned
-	all      []command.PinnedTransaction
-	moves    []command.PinnedMove
-	include  []object.TransactionID
-	outgoing []object.LocationVersion
+type pinnedPartition struct {
+	node        *node
+	incarnation uint64 // incarnation of the node when it pinned the state
+	r           *replica
+	term        uint64
+	hold        *applyPause
+	pinned      *reads.PinnedState
+	all         []command.PinnedTransaction
+	moves       []command.PinnedMove
+	include     []object.TransactionID
+	outgoing    []object.LocationVersion
 }
 
 // snapshot pins the given partitions at a single instant. It also pins any partitions that share a prepared
@@ -43,9 +43,9 @@ func (n *node) snapshot(t *task, parts []object.PartitionID) (*snapshot, error) 
 			t.sleep(between(t.rng, 500, 4000))
 			continue
 		}
-		more, err := s.complete()
+		more, err := s.resolveInFlight()
 		if err == nil && len(more) == 0 {
-			t.w.tally["snapshots"]++
+			t.w.eventCounts["snapshots"]++
 			return s, nil
 		}
 		s.close()
@@ -57,14 +57,14 @@ func (n *node) snapshot(t *task, parts []object.PartitionID) (*snapshot, error) 
 // pinAll pauses and pins all wanted partitions, and then resumes them. It returns nil if it cannot confirm that all
 // pinned states were current at the same instant.
 func (n *node) pinAll(t *task, wanted []object.PartitionID) *snapshot {
-	t.w.say("%s: pins %v", n, wanted)
-	s := &snapshot{n: n, parts: make(map[object.PartitionID]*pinnedPart)}
-	answers := make([]*future[*pinnedPart], len(wanted))
+	t.w.tracef("%s: pins %v", n, wanted)
+	s := &snapshot{n: n, parts: make(map[object.PartitionID]*pinnedPartition)}
+	answers := make([]*future[*pinnedPartition], len(wanted))
 	for i, p := range wanted {
-		answers[i] = newFuture[*pinnedPart](t.w)
+		answers[i] = newFuture[*pinnedPartition](t.w)
 		t.calls++
 		n.spawn(fmt.Sprintf("pins p%d, %d for %s", p, t.calls, t.name), func(c *task) {
-			part, _, err := ask(c, n, t.w.partition(p), "pin", 10*millisecond, func(l *task, r *replica, _ bool) (*pinnedPart, error) {
+			part, _, err := callLeader(c, n, t.w.partition(p), "pin", 10*millisecond, func(l *task, r *replica, _ bool) (*pinnedPartition, error) {
 				return r.pin(len(wanted) > 1)
 			})
 			answers[i].resolve(part, err)
@@ -84,7 +84,7 @@ func (n *node) pinAll(t *task, wanted []object.PartitionID) *snapshot {
 	}
 	for _, p := range wanted {
 		part := s.parts[p]
-		ok, err := call(t, n, part.node, "release", attemptFor, func(*task) (bool, error) { return part.release(), nil })
+		ok, err := call(t, n, part.node, "release", callTimeout, func(*task) (bool, error) { return part.release(), nil })
 		valid = valid && ok && err == nil
 	}
 	if !valid {
@@ -95,15 +95,15 @@ func (n *node) pinAll(t *task, wanted []object.PartitionID) *snapshot {
 }
 
 // pin pins the leader's state. If held is true, it also pauses applying entries.
-func (r *replica) pin(held bool) (*pinnedPart, error) {
-	part := &pinnedPart{node: r.node, run: r.node.incarnation, r: r, term: r.g.term}
+func (r *replica) pin(held bool) (*pinnedPartition, error) {
+	part := &pinnedPartition{node: r.node, incarnation: r.node.incarnation, r: r, term: r.g.term}
 	take := func() (err error) {
 		part.pinned, err = r.machine.(*state.Machine).Pin()
 		return err
 	}
 	var err error
 	if held {
-		part.hold, err = r.hold(holdFor, take)
+		part.hold, err = r.hold(maxApplyPause, take)
 	} else {
 		err = r.read(take)
 	}
@@ -111,13 +111,13 @@ func (r *replica) pin(held bool) (*pinnedPart, error) {
 		return nil, err
 	}
 	r.g.w.pins = append(r.g.w.pins, part.pinned)
-	r.g.w.say("%s: pinned at %d", r, part.pinned.Index())
+	r.g.w.tracef("%s: pinned at %d", r, part.pinned.Index())
 	return part, nil
 }
 
 // release ends the pause. It reports whether the pinned state was still the partition's current state until now.
-func (p *pinnedPart) release() bool {
-	ok := p.lives() && p.r.g.leader == p.r && p.r.g.term == p.term
+func (p *pinnedPartition) release() bool {
+	ok := p.available() && p.r.g.leader == p.r && p.r.g.term == p.term
 	if p.hold != nil {
 		ok = p.r.release(p.hold) && ok
 	}
@@ -132,9 +132,11 @@ func (p *pinnedPart) release() bool {
 }
 
 // available reports whether the node still has the pinned state, which a crash destroys.
-func (p *pinnedPart) lives() bool { return !p.node.down && p.node.incarnation == p.run }
+func (p *pinnedPartition) available() bool {
+	return !p.node.down && p.node.incarnation == p.incarnation
+}
 
-func (p *pinnedPart) stateOf(id object.TransactionID) command.TransactionState {
+func (p *pinnedPartition) stateOf(id object.TransactionID) command.TransactionState {
 	for i := range p.all {
 		if p.all[i].ID == id {
 			return p.all[i].State
@@ -145,7 +147,7 @@ func (p *pinnedPart) stateOf(id object.TransactionID) command.TransactionState {
 
 // resolveInFlight decides which prepared transactions the snapshot includes, and in which partition each moving
 // object is visible. It returns any further partitions that must be pinned to decide this.
-func (s *snapshot) complete() (more []object.PartitionID, err error) {
+func (s *snapshot) resolveInFlight() (more []object.PartitionID, err error) {
 	for _, p := range s.ids() {
 		part := s.parts[p]
 		for i := range part.all {
@@ -195,21 +197,21 @@ func (s *snapshot) ids() []object.PartitionID {
 }
 
 // read reads from a partition's pinned state. An error means that the state is no longer available.
-func (s *snapshot) read(t *task, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
+func (s *snapshot) read(t *task, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
 	part := s.parts[p]
 	q.View.Include, q.View.Outgoing = part.include, part.outgoing
-	t.w.say("%s reads its snapshot of p%d: %s", s.n, p, describeRead(t.w, q))
-	return call(t, s.n, part.node, "read of a snapshot", attemptFor, func(*task) (*command.Chunk, error) {
-		if !part.lives() {
+	t.w.tracef("%s reads its snapshot of p%d: %s", s.n, p, describeRead(t.w, q))
+	return call(t, s.n, part.node, "read of a snapshot", callTimeout, func(*task) (*command.ReadChunk, error) {
+		if !part.available() {
 			return nil, reads.ErrUnpinned
 		}
 		query, err := part.pinned.Begin(q)
 		if err != nil {
 			return nil, err
 		}
-		chunk, err := whole(query)
+		chunk, err := readAllChunks(query)
 		if err == nil {
-			t.w.say("%s <- p%d: %s", s.n, p, describeChunk(t.w, chunk))
+			t.w.tracef("%s <- p%d: %s", s.n, p, describeChunk(t.w, chunk))
 		}
 		return chunk, err
 	})
@@ -217,7 +219,7 @@ func (s *snapshot) read(t *task, p object.PartitionID, q *command.Read) (*comman
 
 func (s *snapshot) close() {
 	for _, part := range s.parts {
-		if part.hold != nil && part.lives() {
+		if part.hold != nil && part.available() {
 			part.r.release(part.hold)
 		}
 		part.pinned.Close()
@@ -225,50 +227,50 @@ func (s *snapshot) close() {
 }
 
 // evaluate asks a partition to compute the effects of a Write without applying them.
-func (n *node) evaluate(t *task, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
-	t.w.say("%s evaluates at p%d: %s%s", n, p, describeWrite(t.w, e.Write), describeView(t.w, &e.View))
-	out, _, err := ask(t, n, t.w.partition(p), "evaluate", patience, func(s *task, r *replica, _ bool) (out *command.Evaluation, err error) {
-		err = outside(s, r, func(m *state.Machine) (bool, error) {
+func (n *node) evaluate(t *task, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	t.w.tracef("%s evaluates at p%d: %s%s", n, p, describeWrite(t.w, e.Write), describeView(t.w, &e.View))
+	out, _, err := callLeader(t, n, t.w.partition(p), "evaluate", commandTimeout, func(s *task, r *replica, _ bool) (out *command.EvaluateResult, err error) {
+		err = retryUntilArrived(s, r, func(m *state.Machine) (bool, error) {
 			q := m.Evaluate(e, nil)
 			defer q.Close()
 			if err := r.read(q.Pin); err != nil {
 				return false, err
 			}
 			out, err = q.Run(context.Background())
-			return err == nil && awaited(out.Refusal), err
+			return err == nil && isNotArrived(out.Rejection), err
 		})
 		return out, err
 	})
 	if err == nil {
-		t.w.say("%s <- p%d: %s", n, p, describeEvaluation(t.w, out))
+		t.w.tracef("%s <- p%d: %s", n, p, describeEvaluation(t.w, out))
 	}
 	return out, err
 }
 
 // validate asks a partition whether earlier reads are still valid.
-func (n *node) validate(t *task, p object.PartitionID, v *command.Validate) (*command.Validation, error) {
-	out, _, err := ask(t, n, t.w.partition(p), "validate", patience, func(s *task, r *replica, _ bool) (out *command.Validation, err error) {
-		err = outside(s, r, func(m *state.Machine) (bool, error) {
+func (n *node) validate(t *task, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error) {
+	out, _, err := callLeader(t, n, t.w.partition(p), "validate", commandTimeout, func(s *task, r *replica, _ bool) (out *command.ValidateResult, err error) {
+		err = retryUntilArrived(s, r, func(m *state.Machine) (bool, error) {
 			q := m.Validate(v)
 			defer q.Close()
 			if err := r.read(q.Pin); err != nil {
 				return false, err
 			}
 			out, err = q.Run(context.Background())
-			return err == nil && awaited(out.Refusal), err
+			return err == nil && isNotArrived(out.Rejection), err
 		})
 		return out, err
 	})
 	if err == nil {
-		t.w.say("%s validates at p%d %s: %s", n, p, describePart(t.w, &v.Part), describeVote(t.w, &out.Vote))
+		t.w.tracef("%s validates at p%d %s: %s", n, p, describePart(t.w, &v.Part), describeVote(t.w, &out.Vote))
 	}
 	return out, err
 }
 
 // retryUntilArrived runs compute on the latest state. It retries for up to arrivalTimeout while compute reports
 // that an object has not arrived yet.
-func outside(t *task, r *replica, compute func(m *state.Machine) (awaited bool, err error)) error {
-	deadline := t.w.now + parkedFor
+func retryUntilArrived(t *task, r *replica, compute func(m *state.Machine) (awaited bool, err error)) error {
+	deadline := t.w.now + arrivalTimeout
 	for {
 		waits, err := compute(r.machine.(*state.Machine))
 		if err != nil || !waits || t.w.now >= deadline {

@@ -11,16 +11,16 @@ import (
 // largeGroup is a group whose rows are copied one by one, from partition 1 to 2, while they are read and changed.
 func largeGroup(static bool) *plan {
 	p := &plan{Seed: 1, Partitions: 3, Nodes: 3, Group: 1}
-	for range groupRows {
-		p.Keys = append(p.Keys, keyPlan{Static: static, Lasting: true})
+	for range placementGroupRows {
+		p.Keys = append(p.Keys, keyPlan{Static: static, Permanent: true})
 	}
 	for c := range 3 {
 		client := clientPlan{Node: c}
 		for n := range 3 {
-			key := (c + n) % groupRows
+			key := (c + n) % placementGroupRows
 			client.Transactions = append(client.Transactions,
-				transactionPlan{Way: waySession, Pause: 2000, Ops: []opPlan{{Do: doAppend, Key: key}, {Do: doRead, Key: (key + 1) % groupRows}}},
-				transactionPlan{Way: []way{wayScan, waySweep, waySingle}[c], Ops: []opPlan{{Do: doAppend, Key: key}}})
+				transactionPlan{Way: waySession, Pause: 2000, Ops: []opPlan{{Do: doAppend, Key: key}, {Do: doRead, Key: (key + 1) % placementGroupRows}}},
+				transactionPlan{Way: []transactionKind{wayScan, waySweep, waySingle}[c], Ops: []opPlan{{Do: doAppend, Key: key}}})
 		}
 		p.Clients = append(p.Clients, client)
 	}
@@ -36,7 +36,7 @@ var strikes = []struct {
 	{"the destination's leader crashes", func(w *world, to object.PartitionID) { w.crashLeader(int(to)) }},
 	{"the leader of another partition crashes", func(w *world, to object.PartitionID) { w.crashLeader(1 + int(to)%3) }},
 	{"all leaders change", func(w *world, _ object.PartitionID) {
-		for _, g := range w.groups {
+		for _, g := range w.raftGroups {
 			if g.leader != nil {
 				g.elect(g.replicas[(int(g.term))%len(g.replicas)])
 			}
@@ -46,16 +46,16 @@ var strikes = []struct {
 		w.inject(&fault{Kind: faultAll, For: 5000}, nil)
 	}},
 	{"the move is cancelled", func(w *world, to object.PartitionID) {
-		w.tellOracle(oracle.CancelMovesEntry(to, []object.ID{w.entry(0)}))
+		w.tellOracle(oracle.CancelMovesEntry(to, []object.ID{w.directoryID(0)}))
 	}},
 	{"the move is cancelled, and the oracle's leader crashes", func(w *world, to object.PartitionID) {
-		w.tellOracle(oracle.CancelMovesEntry(to, []object.ID{w.entry(0)}))
+		w.tellOracle(oracle.CancelMovesEntry(to, []object.ID{w.directoryID(0)}))
 		w.after(3*millisecond, func() { w.crashLeader(0) })
 	}},
 }
 
 func (w *world) crashLeader(group int) {
-	if r := w.groups[group].leader; r != nil {
+	if r := w.raftGroups[group].leader; r != nil {
 		w.inject(&fault{Kind: faultCrash, A: r.node.n, For: 5000}, nil)
 	}
 }
@@ -67,7 +67,7 @@ func (w *world) moves() bool {
 		return false
 	}
 	work := r.machine.(*oracle.Machine).Work()
-	return len(work.Batches)+len(work.Settling) > 0
+	return len(work.Batches)+len(work.Cleanups) > 0
 }
 
 func (w *world) tellOracle(entry []byte) {
@@ -79,14 +79,14 @@ func (w *world) tellOracle(entry []byte) {
 // TestStrikesAtEveryStepOfAGroupsMove has strikes happen before and after every step of the move of a large group.
 // Invariants 1, 3 and 5 hold, and everything comes to its end.
 func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
-	stores := &stores{}
+	stores := &storeCache{}
 	defer stores.close()
 	every := 3
 	if testing.Short() {
 		every = 12
 	}
 	for offset, static := range []bool{false, true} {
-		run := func(at int, strike func(w *world, to object.PartitionID)) (steps int, o outcome) {
+		run := func(at int, strike func(w *world, to object.PartitionID)) (steps int, o runResult) {
 			store, err := stores.open()
 			if err != nil {
 				t.Fatal(err)
@@ -105,12 +105,12 @@ func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
 					strike(w, to)
 				}
 			}
-			w.after(5*millisecond, func() { w.tellOracle(oracle.MovesEntry(to, []object.ID{w.entry(0)}, catalog.KeepPins)) })
+			w.after(5*millisecond, func() { w.tellOracle(oracle.MovesEntry(to, []object.ID{w.directoryID(0)}, catalog.KeepPins)) })
 			o = w.simulate(nil)
 			return steps, o
 		}
 		steps, o := run(0, nil)
-		if o.err != nil || o.counts["steps of groups"] < groupRows-1 || o.counts["switches of groups"] != 1 {
+		if o.err != nil || o.counts["steps of groups"] < placementGroupRows-1 || o.counts["switches of groups"] != 1 {
 			t.Fatalf("static %v, without strikes: %v, %v", static, o.err, o.counts)
 		}
 		cancelled := 0

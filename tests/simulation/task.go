@@ -49,7 +49,7 @@ func (t *task) wake(turn uint64) {
 	if t.ended || t.turn != turn {
 		return
 	}
-	if left := t.home.stopped(); left > 0 {
+	if left := t.home.remainingPause(); left > 0 {
 		t.w.after(left, func() { t.wake(turn) })
 		return
 	}

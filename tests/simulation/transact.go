@@ -13,19 +13,19 @@ import (
 
 // noWaitAttempts is the number of attempts that prepare all participants concurrently without waiting for locks.
 // Later attempts prepare them one after another.
-const hastyAttempts = 2
+const noWaitAttempts = 2
 
 // transact executes parts atomically across their partitions, like partitions.Client.Transact. The error is a
 // *noResponseError, errResultLost or errGivenUp.
-func (n *node) transact(t *task, parts []command.Share) ([]*command.Vote, error) {
-	slices.SortFunc(parts, func(a, b command.Share) int { return cmp.Compare(a.Partition, b.Partition) })
+func (n *node) transact(t *task, parts []command.ParticipantPart) ([]*command.Vote, error) {
+	slices.SortFunc(parts, func(a, b command.ParticipantPart) int { return cmp.Compare(a.Partition, b.Partition) })
 	for attempts := 0; ; attempts++ {
-		wait := len(parts) == 1 || attempts >= hastyAttempts
+		wait := len(parts) == 1 || attempts >= noWaitAttempts
 		votes, err := n.attempt(t, parts, wait)
 		if err != nil {
 			return nil, err
 		}
-		if !again(votes) {
+		if !shouldRetry(votes) {
 			return votes, nil
 		}
 		if attempts > 40 {
@@ -36,16 +36,16 @@ func (n *node) transact(t *task, parts []command.Share) ([]*command.Vote, error)
 }
 
 // shouldRetry reports whether the votes show a failure that another attempt could overcome.
-func again(votes []*command.Vote) bool {
+func shouldRetry(votes []*command.Vote) bool {
 	again := false
 	for _, v := range votes {
 		switch {
 		case v.Yes():
-		case v.Refusal == nil:
+		case v.Rejection == nil:
 			return false
-		case v.Refusal.Reason == command.Locked, v.Refusal.Reason == command.Busy, v.Refusal.Reason == command.Awaited:
+		case v.Rejection.Reason == command.Locked, v.Rejection.Reason == command.Busy, v.Rejection.Reason == command.NotArrived:
 			again = true
-		case v.Refusal.Reason == command.Aborted, v.Refusal.Reason == command.Withdrawn:
+		case v.Rejection.Reason == command.Aborted, v.Rejection.Reason == command.Cancelled:
 		default:
 			return false
 		}
@@ -54,11 +54,11 @@ func again(votes []*command.Vote) bool {
 }
 
 // coordinator runs one attempt at two-phase commit by performing the steps of an attempt.Attempt.
-type running struct {
+type coordinator struct {
 	n        *node
 	id       object.TransactionID
 	name     string
-	parts    []command.Share // nil when recovering another node's transaction
+	parts    []command.ParticipantPart // nil when recovering another node's transaction
 	a        *attempt.Attempt
 	votes    []*command.Vote
 	decided  *future[attempt.Decision]
@@ -67,14 +67,14 @@ type running struct {
 	forget func(t *task) bool
 	// split sends each participant's part in two commands. crashProbability is the probability that the node
 	// crashes at each step.
-	split   bool
-	stumble float64
+	split            bool
+	crashProbability float64
 }
 
-func (n *node) attempt(t *task, parts []command.Share, wait bool) ([]*command.Vote, error) {
-	x := &running{
+func (n *node) attempt(t *task, parts []command.ParticipantPart, wait bool) ([]*command.Vote, error) {
+	x := &coordinator{
 		n: n, id: n.transaction(), parts: parts, votes: make([]*command.Vote, len(parts)),
-		split: t.rng.IntN(6) == 0, stumble: t.w.plan.Stumble,
+		split: t.rng.IntN(6) == 0, crashProbability: t.w.plan.CoordinatorCrash,
 	}
 	if len(parts) == 1 && (!x.split || len(parts[0].Part.Effects) < 2) { // commits in a single log entry
 		outcome, err := n.send(t, parts[0].Partition, x.prepare(0, wait))
@@ -82,8 +82,8 @@ func (n *node) attempt(t *task, parts []command.Share, wait bool) ([]*command.Vo
 			return nil, err
 		}
 		vote := outcome.(*command.Vote)
-		if vote.Refusal != nil && vote.Refusal.Reason == command.Expired {
-			return nil, &unanswered{unknown: true}
+		if vote.Rejection != nil && vote.Rejection.Reason == command.Expired {
+			return nil, &noResponseError{unknown: true}
 		}
 		return []*command.Vote{vote}, nil
 	}
@@ -100,12 +100,12 @@ func (n *node) attempt(t *task, parts []command.Share, wait bool) ([]*command.Vo
 			x.report(s, func(a *attempt.Attempt) { a.GiveUp() })
 		})
 	}
-	decision, err := x.decided.wait(t, 2*patience)
+	decision, err := x.decided.wait(t, 2*commandTimeout)
 	if err != nil {
-		return nil, &unanswered{unknown: true}
+		return nil, &noResponseError{unknown: true}
 	}
 	if decision == attempt.NotCommitted {
-		if _, err := x.released.wait(t, 2*patience); err != nil {
+		if _, err := x.released.wait(t, 2*commandTimeout); err != nil {
 			return nil, errGivenUp
 		}
 	}
@@ -115,14 +115,14 @@ func (n *node) attempt(t *task, parts []command.Share, wait bool) ([]*command.Vo
 		case decision == attempt.Committed:
 			return nil, errResultLost
 		default:
-			x.votes[i] = &command.Vote{Refusal: &command.Refusal{Reason: command.Aborted}}
+			x.votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
 		}
 	}
 	return x.votes, nil
 }
 
 // prepare builds the Prepare command for participant i.
-func (x *running) prepare(i int, wait bool) *command.Prepare {
+func (x *coordinator) prepare(i int, wait bool) *command.Prepare {
 	b := &command.Prepare{Transaction: x.id, Wait: wait, Part: x.parts[i].Part}
 	for j := range x.parts {
 		b.Participants = append(b.Participants, x.parts[j].Partition)
@@ -130,21 +130,21 @@ func (x *running) prepare(i int, wait bool) *command.Prepare {
 	return b
 }
 
-func (x *running) begin(t *task, a *attempt.Attempt) {
+func (x *coordinator) begin(t *task, a *attempt.Attempt) {
 	x.a, x.name = a, fmt.Sprintf("%s of %s", x.id, t.name)
 	x.decided, x.released = newFuture[attempt.Decision](t.w), newFuture[bool](t.w)
 	x.report(t, func(*attempt.Attempt) {})
 }
 
 // report passes an event to the attempt by calling f, and starts the steps that result.
-func (x *running) report(t *task, f func(*attempt.Attempt)) {
+func (x *coordinator) report(t *task, f func(*attempt.Attempt)) {
 	before := x.a.Decision()
 	f(x.a)
 	steps := x.a.Steps()
 	if d := x.a.Decision(); d != attempt.Undecided {
 		if before == attempt.Undecided {
-			t.w.say("%s: transaction %s is %s", x.n, x.id, d)
-			t.w.tally["transactions over several partitions "+d.String()]++
+			t.w.tracef("%s: transaction %s is %s", x.n, x.id, d)
+			t.w.eventCounts["transactions over several partitions "+d.String()]++
 		}
 		delete(x.n.undecided, x.id)
 		x.decided.resolve(d, nil)
@@ -153,18 +153,18 @@ func (x *running) report(t *task, f func(*attempt.Attempt)) {
 		}
 	}
 	for _, s := range steps {
-		if x.stumble > 0 && t.rng.Float64() < x.stumble {
-			t.w.stumble(x.n)
+		if x.crashProbability > 0 && t.rng.Float64() < x.crashProbability {
+			t.w.crashAndRestart(x.n)
 		}
 		x.n.spawn(fmt.Sprintf("%s p%d, %s", s.Kind, s.Partition, x.name), func(c *task) { x.perform(c, s) })
 	}
 }
 
 // crashAndRestart crashes a node immediately and restarts it after a random delay.
-func (w *world) stumble(n *node) {
+func (w *world) crashAndRestart(n *node) {
 	rng, incarnation := n.rng, n.incarnation
 	w.after(0, func() {
-		if w.quiet || n.incarnation != incarnation || n.down {
+		if w.faultsDisabled || n.incarnation != incarnation || n.down {
 			return
 		}
 		n.crash()
@@ -172,7 +172,7 @@ func (w *world) stumble(n *node) {
 	})
 }
 
-func (x *running) perform(t *task, s attempt.Step) {
+func (x *coordinator) perform(t *task, s attempt.Step) {
 	p := s.Partition
 	switch s.Kind {
 	case attempt.Prepare:
@@ -180,7 +180,7 @@ func (x *running) perform(t *task, s attempt.Step) {
 	case attempt.Resolve:
 		for {
 			if outcome, err := x.n.send(t, p, &command.Resolve{Transaction: x.id}); err == nil {
-				if r, ok := outcome.(*command.Resolution); ok {
+				if r, ok := outcome.(*command.ResolveResult); ok {
 					x.report(t, func(a *attempt.Attempt) { a.Resolved(p, r.State) })
 					return
 				}
@@ -189,26 +189,26 @@ func (x *running) perform(t *task, s attempt.Step) {
 		}
 	case attempt.Commit, attempt.Abort:
 		t.sleep(t.w.plan.delay(t.rng, 0, 1500)) // simulates batching with other transactions
-		x.n.conclude(t, p, x.id, s.Kind == attempt.Commit)
-		x.report(t, func(a *attempt.Attempt) { a.Concluded(p) })
+		x.n.finalize(t, p, x.id, s.Kind == attempt.Commit)
+		x.report(t, func(a *attempt.Attempt) { a.Finalized(p) })
 	case attempt.Forget:
 		if x.forget == nil || x.forget(t) {
 			t.sleep(between(t.rng, 0, 3000))
-			_, _ = x.n.send(t, p, &command.Conclude{Forget: []object.TransactionID{x.id}})
+			_, _ = x.n.send(t, p, &command.Finalize{Forget: []object.TransactionID{x.id}})
 		}
 		x.report(t, func(a *attempt.Attempt) { a.Forgotten(p) })
 	}
 }
 
 // finalize sends the commit or abort decision to a partition, retrying until the partition has applied it.
-func (n *node) conclude(t *task, p object.PartitionID, id object.TransactionID, commit bool) {
+func (n *node) finalize(t *task, p object.PartitionID, id object.TransactionID, commit bool) {
 	for {
-		b := &command.Conclude{Abort: []object.TransactionID{id}}
+		b := &command.Finalize{Abort: []object.TransactionID{id}}
 		if commit {
-			b = &command.Conclude{Commit: []object.TransactionID{id}}
+			b = &command.Finalize{Commit: []object.TransactionID{id}}
 		}
 		outcome, err := n.send(t, p, b)
-		if c, ok := outcome.(*command.Concluded); ok && err == nil && len(c.Rest) == 0 {
+		if c, ok := outcome.(*command.FinalizeResult); ok && err == nil && len(c.Rest) == 0 {
 			return
 		}
 		t.sleep(between(t.rng, 200, 3000))
@@ -216,8 +216,8 @@ func (n *node) conclude(t *task, p object.PartitionID, id object.TransactionID, 
 }
 
 // sendPrepare sends a participant its part, in one or two commands.
-func (x *running) sendPrepare(t *task, p object.PartitionID, wait bool) {
-	i := slices.IndexFunc(x.parts, func(s command.Share) bool { return s.Partition == p })
+func (x *coordinator) sendPrepare(t *task, p object.PartitionID, wait bool) {
+	i := slices.IndexFunc(x.parts, func(s command.ParticipantPart) bool { return s.Partition == p })
 	whole := x.prepare(i, wait)
 	list := []*command.Prepare{whole}
 	no := attempt.No
@@ -230,7 +230,7 @@ func (x *running) sendPrepare(t *task, p object.PartitionID, wait bool) {
 	}
 	for n, b := range list {
 		outcome, err := x.n.send(t, p, b)
-		if u, is := err.(*unanswered); is && u.unknown {
+		if u, is := err.(*noResponseError); is && u.unknown {
 			x.report(t, func(a *attempt.Attempt) { a.Lost(p) })
 			return
 		}
@@ -239,7 +239,7 @@ func (x *running) sendPrepare(t *task, p object.PartitionID, wait bool) {
 		case err != nil || !is:
 			x.report(t, func(a *attempt.Attempt) { a.Voted(p, no) })
 			return
-		case vote.Refusal != nil && vote.Refusal.Reason == command.Expired:
+		case vote.Rejection != nil && vote.Rejection.Reason == command.Expired:
 			x.report(t, func(a *attempt.Attempt) { a.Lost(p) })
 			return
 		case !vote.Yes() && planted.Is(planted.MissingPrepare) && i > 0:
@@ -257,6 +257,6 @@ func (x *running) sendPrepare(t *task, p object.PartitionID, wait bool) {
 			x.votes[i] = vote
 			x.report(t, func(a *attempt.Attempt) { a.Voted(p, attempt.Yes) })
 		}
-		no = attempt.NoHolding
+		no = attempt.NoWithLocks
 	}
 }

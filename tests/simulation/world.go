@@ -24,23 +24,23 @@ type world struct {
 	out    io.Writer // receives the trace; nil if tracing is off
 	now    micros
 	number uint64
-	events events
+	events eventQueue
 
-	nodes  []*node
-	groups []*group // the oracle's Raft group, then those of partitions 1, 2, ...
-	keys   []keyPlan
-	tables tables
+	nodes      []*node
+	raftGroups []*raftGroup // the oracle's Raft group, then those of partitions 1, 2, ...
+	keys       []keyPlan
+	tables     tables
 
-	clientList []*client
-	pins       []*reads.Pinned
-	records    []*record
-	failure    error
-	quiet      bool           // set when the clients have finished
-	tally      map[string]int // number of events of each kind
-	tasks      []*task
-	clients    int // number of clients that have not finished
-	steps      int
-	onStep     func() // optional test hook; see task.atStep
+	clientList     []*client
+	pins           []*reads.PinnedState
+	records        []*txnRecord
+	failure        error
+	faultsDisabled bool           // set when the clients have finished
+	eventCounts    map[string]int // number of events of each kind
+	tasks          []*task
+	clients        int // number of clients that have not finished
+	steps          int
+	onStep         func() // optional test hook; see task.atStep
 }
 
 // event is a function that is scheduled to run at a simulated time.
@@ -50,15 +50,15 @@ type event struct {
 	do     func()
 }
 
-type events []event
+type eventQueue []event
 
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
+func (e eventQueue) Len() int { return len(e) }
+func (e eventQueue) Less(i, j int) bool {
 	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].number < e[j].number
 }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
+func (e eventQueue) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
+func (e *eventQueue) Push(x any)   { *e = append(*e, x.(event)) }
+func (e *eventQueue) Pop() any {
 	old := *e
 	last := old[len(old)-1]
 	old[len(old)-1] = event{}
@@ -84,12 +84,12 @@ func (w *world) random(name string) *rand.Rand {
 func (w *world) fail(format string, args ...any) {
 	if w.failure == nil {
 		w.failure = fmt.Errorf(format, args...)
-		w.say("FAILURE: %v", w.failure)
+		w.tracef("FAILURE: %v", w.failure)
 	}
 }
 
 // tracef writes a line to the trace.
-func (w *world) say(format string, args ...any) {
+func (w *world) tracef(format string, args ...any) {
 	if w.out != nil {
 		fmt.Fprintf(w.out, "%9.3f ms  %s\n", float64(w.now)/1000, fmt.Sprintf(format, args...))
 	}

@@ -56,7 +56,7 @@ func TestPolicies(t *testing.T) {
 			}
 		}
 	})
-	hosttest.FetchGraph(t)
+	hosttest.FetchModuleGraph(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
 	defer cancel()
 	// The port may be taken, and the machine slow: what is tested is neither.

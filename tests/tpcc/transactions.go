@@ -49,16 +49,16 @@ func (t *Terminal) Next(ctx context.Context) (string, error) {
 func (t *Terminal) between(low, high int) int { return low + t.r.IntN(high-low+1) }
 
 // nuRand is the non-uniform random function NURand (section 2.1.6).
-func (t *Terminal) uneven(a, low, high int) int {
+func (t *Terminal) nuRand(a, low, high int) int {
 	const constant = 42
 	return ((t.between(0, a)|t.between(low, high))+constant)%(high-low+1) + low
 }
 
-func (t *Terminal) customer() int { return t.uneven(63, 1, customers) }
-func (t *Terminal) item() int     { return t.uneven(1023, 1, items) }
+func (t *Terminal) customer() int { return t.nuRand(63, 1, customers) }
+func (t *Terminal) item() int     { return t.nuRand(1023, 1, items) }
 
 // remoteWarehouse returns a random other warehouse, or the home warehouse if it is the only one.
-func (t *Terminal) remote() int {
+func (t *Terminal) remoteWarehouse() int {
 	if t.data.Warehouses == 1 {
 		return t.warehouse
 	}
@@ -78,7 +78,7 @@ func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 	for i := range ordered {
 		ordered[i] = line{t.item(), w, t.between(1, 10)}
 		if t.r.IntN(100) == 0 {
-			ordered[i].from = t.remote()
+			ordered[i].from = t.remoteWarehouse()
 		}
 		if ordered[i].from != w {
 			local = 0
@@ -140,7 +140,7 @@ func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 
 // chooseCustomer returns the ID of a random customer. In three of five cases it selects by last name and takes the
 // middle one of the matching customers.
-func (t *Terminal) find(ctx context.Context, tx pgx.Tx, w, d int) (int, error) {
+func (t *Terminal) chooseCustomer(ctx context.Context, tx pgx.Tx, w, d int) (int, error) {
 	c := t.customer()
 	if t.r.IntN(100) >= 60 {
 		return c, nil
@@ -167,7 +167,7 @@ func (t *Terminal) payment(ctx context.Context, tx pgx.Tx) error {
 	w, d, amount := t.warehouse, t.between(1, districts), float64(t.between(100, 500_000))/100
 	cw, cd := w, d
 	if t.r.IntN(100) >= 85 {
-		cw, cd = t.remote(), t.between(1, districts)
+		cw, cd = t.remoteWarehouse(), t.between(1, districts)
 	}
 	var warehouse, district, credit string
 	if err := tx.QueryRow(ctx, "UPDATE warehouse SET w_ytd = w_ytd + $2 WHERE w_id = $1 RETURNING w_name", w, amount).Scan(&warehouse); err != nil {
@@ -176,7 +176,7 @@ func (t *Terminal) payment(ctx context.Context, tx pgx.Tx) error {
 	if err := tx.QueryRow(ctx, "UPDATE district SET d_ytd = d_ytd + $3 WHERE d_w_id = $1 AND d_id = $2 RETURNING d_name", w, d, amount).Scan(&district); err != nil {
 		return err
 	}
-	c, err := t.find(ctx, tx, cw, cd)
+	c, err := t.chooseCustomer(ctx, tx, cw, cd)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (t *Terminal) payment(ctx context.Context, tx pgx.Tx) error {
 // orderStatus runs the Order-Status transaction (section 2.6).
 func (t *Terminal) orderStatus(ctx context.Context, tx pgx.Tx) error {
 	w, d := t.warehouse, t.between(1, districts)
-	c, err := t.find(ctx, tx, w, d)
+	c, err := t.chooseCustomer(ctx, tx, w, d)
 	if err != nil {
 		return err
 	}

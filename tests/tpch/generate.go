@@ -42,7 +42,7 @@ func (m money) String() string {
 }
 
 // rowGenerator writes the rows of one table in COPY's text format.
-type writer struct {
+type rowGenerator struct {
 	*rand.Rand
 	out       *bufio.Writer
 	suppliers int
@@ -54,7 +54,7 @@ type writer struct {
 // Write writes the rows of a table in the text format of COPY.
 func (d Data) Write(to io.Writer, table string) error {
 	count := func(most int) int { return max(int(float64(most)*d.Scale), 4) }
-	w := &writer{out: bufio.NewWriterSize(to, 1<<16),
+	w := &rowGenerator{out: bufio.NewWriterSize(to, 1<<16),
 		suppliers: count(10_000), parts: count(200_000), customers: count(150_000), orders: count(1_500_000)}
 	from := func(stream uint64) { w.Rand = rand.New(rand.NewPCG(d.Seed, stream)) }
 	switch table {
@@ -86,7 +86,7 @@ func (d Data) Write(to io.Writer, table string) error {
 		for i := 1; i <= w.customers; i++ {
 			nation := w.IntN(len(nations))
 			w.row(i, fmt.Sprintf("Customer#%09d", i), w.address(), nation, w.phone(nation), money(w.between(-99_999, 999_999)),
-				w.among(segments), w.comment(29, 116))
+				w.pickOne(segments), w.comment(29, 116))
 		}
 	case "orders", "lineitem":
 		from(7) // both tables come from the same random stream
@@ -99,21 +99,21 @@ func (d Data) Write(to io.Writer, table string) error {
 	return w.out.Flush()
 }
 
-func (w *writer) writeSuppliers() {
+func (w *rowGenerator) writeSuppliers() {
 	for i := 1; i <= w.suppliers; i++ {
 		nation := w.IntN(len(nations))
 		comment := w.comment(25, 70)
 		switch i % 2000 { // 5 in 10,000 suppliers get each remark
 		case 3:
-			comment += " Customer " + w.among(prose) + " Complaints"
+			comment += " Customer " + w.pickOne(prose) + " Complaints"
 		case 7:
-			comment += " Customer " + w.among(prose) + " Recommends"
+			comment += " Customer " + w.pickOne(prose) + " Recommends"
 		}
 		w.row(i, fmt.Sprintf("Supplier#%09d", i), w.address(), nation, w.phone(nation), money(w.between(-99_999, 999_999)), comment)
 	}
 }
 
-func (w *writer) writeParts() {
+func (w *rowGenerator) writeParts() {
 	for i := 1; i <= w.parts; i++ {
 		name := make([]string, 5)
 		for n, at := range w.Perm(len(colours))[:len(name)] {
@@ -121,13 +121,13 @@ func (w *writer) writeParts() {
 		}
 		maker := w.between(1, 5)
 		w.row(i, strings.Join(name, " "), fmt.Sprintf("Manufacturer#%d", maker), fmt.Sprintf("Brand#%d%d", maker, w.between(1, 5)),
-			w.among(types[0])+" "+w.among(types[1])+" "+w.among(types[2]), w.between(1, 50),
-			w.among(containers[0])+" "+w.among(containers[1]), price(i), w.comment(5, 22))
+			w.pickOne(types[0])+" "+w.pickOne(types[1])+" "+w.pickOne(types[2]), w.between(1, 50),
+			w.pickOne(containers[0])+" "+w.pickOne(containers[1]), price(i), w.comment(5, 22))
 	}
 }
 
 // writeOrder generates order i. It writes the order's row if order is true, and its line items otherwise.
-func (w *writer) writeOrder(i int, order bool) {
+func (w *rowGenerator) writeOrder(i int, order bool) {
 	key := i/8*32 + i%8 + 1 // only 8 of every 32 keys are used
 	customer := w.between(1, w.customers)
 	for customer%3 == 0 { // a third of the customers have no orders
@@ -143,7 +143,7 @@ func (w *writer) writeOrder(i int, order bool) {
 		ship := ordered + day(w.between(1, 121))
 		commit, receipt := ordered+day(w.between(30, 90)), ship+day(w.between(1, 30))
 		returned, status := "N", "O"
-		if r := w.among([]string{"R", "A"}); receipt <= today {
+		if r := w.pickOne([]string{"R", "A"}); receipt <= today {
 			returned = r
 		}
 		if ship <= today {
@@ -151,7 +151,7 @@ func (w *writer) writeOrder(i int, order bool) {
 			shipped++
 		}
 		total += extended * (100 + tax) * (100 - discount) / 10_000
-		instruction, mode, comment := w.among(instructions), spaced(w.among(modes)), w.comment(10, 43)
+		instruction, mode, comment := w.pickOne(instructions), spaced(w.pickOne(modes)), w.comment(10, 43)
 		if !order {
 			w.row(key, part, supplier, line, quantity, extended, discount, tax, returned, status, ship, commit, receipt, instruction, mode, comment)
 		}
@@ -163,7 +163,7 @@ func (w *writer) writeOrder(i int, order bool) {
 	case lines:
 		status = "F"
 	}
-	priority, clerk, comment := w.among(priorities), w.between(1, max(w.orders/1500, 1)), w.comment(19, 78)
+	priority, clerk, comment := w.pickOne(priorities), w.between(1, max(w.orders/1500, 1)), w.comment(19, 78)
 	if order {
 		w.row(key, customer, status, total, ordered, priority, fmt.Sprintf("Clerk#%09d", clerk), 0, comment)
 	}
@@ -173,13 +173,13 @@ func (w *writer) writeOrder(i int, order bool) {
 func price(part int) money { return money(90_000 + part/10%20_001 + 100*(part%1000)) }
 
 // supplierOf returns supplier i of a part's four suppliers. The four are distinct at any scale.
-func (w *writer) supplierOf(part, i int) int {
+func (w *rowGenerator) supplierOf(part, i int) int {
 	s := w.suppliers
 	return (part+(part-1)/s+i*(s/4))%s + 1
 }
 
 // row writes a row. No generated value needs escaping for COPY.
-func (w *writer) row(values ...any) {
+func (w *rowGenerator) row(values ...any) {
 	for i, v := range values {
 		if i > 0 {
 			w.out.WriteByte('\t')
@@ -195,22 +195,22 @@ func (w *writer) row(values ...any) {
 }
 
 // between returns a random number in the given range, including both ends.
-func (w *writer) between(least, most int) int { return least + w.IntN(most-least+1) }
+func (w *rowGenerator) between(least, most int) int { return least + w.IntN(most-least+1) }
 
-func (w *writer) among(list []string) string { return list[w.IntN(len(list))] }
+func (w *rowGenerator) pickOne(list []string) string { return list[w.IntN(len(list))] }
 
 // comment returns random words with a total length in the given range.
-func (w *writer) comment(least, most int) string {
+func (w *rowGenerator) comment(least, most int) string {
 	length := w.between(least, most)
 	var b strings.Builder
 	for b.Len() < length {
-		b.WriteString(w.among(prose))
+		b.WriteString(w.pickOne(prose))
 		b.WriteByte(' ')
 	}
 	return strings.TrimSpace(b.String()[:length])
 }
 
-func (w *writer) address() string {
+func (w *rowGenerator) address() string {
 	const letters = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ ,"
 	b := make([]byte, w.between(10, 40))
 	for i := range b {
@@ -219,7 +219,7 @@ func (w *writer) address() string {
 	return string(b)
 }
 
-func (w *writer) phone(nation int) string {
+func (w *rowGenerator) phone(nation int) string {
 	return fmt.Sprintf("%d-%d-%d-%d", nation+10, w.between(100, 999), w.between(100, 999), w.between(1000, 9999))
 }
 

@@ -35,17 +35,17 @@ const (
 
 // Disk is an in-memory file system with fault injection.
 type Disk struct {
-	mem *memory
+	mem *cloneableFS
 	fs  storage.FS
 
 	mu    sync.Mutex // guards the fields below
 	fails map[Op]error
 	only  string
-	stall map[Op]stall
+	stall map[Op]stallRule
 }
 
 // stallRule blocks operations on files whose path contains only, until over is closed.
-type stall struct {
+type stallRule struct {
 	only string
 	over chan struct{}
 }
@@ -54,7 +54,7 @@ type stall struct {
 func NewDisk() *Disk { return newDisk(vfs.NewCrashableMem()) }
 
 func newDisk(mem *vfs.MemFS) *Disk {
-	d := &Disk{mem: &memory{MemFS: mem}, fails: make(map[Op]error), stall: make(map[Op]stall)}
+	d := &Disk{mem: &cloneableFS{MemFS: mem}, fails: make(map[Op]error), stall: make(map[Op]stallRule)}
 	d.fs = errorfs.Wrap(d.mem, errorfs.InjectorFunc(d.inject))
 	return d
 }
@@ -81,7 +81,7 @@ func (d *Disk) StallIn(path string, op Op) (resume func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	wait := make(chan struct{})
-	d.stall[op] = stall{path, wait}
+	d.stall[op] = stallRule{path, wait}
 	return sync.OnceFunc(func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()

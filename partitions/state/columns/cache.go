@@ -15,11 +15,11 @@ const (
 	MaxBytes = 1 << 20
 	// maxChangedObjects is the number of objects that may change between two scans of a table before its cached
 	// columns are discarded.
-	mostChanged = 64
+	maxChangedObjects = 64
 	// idleReads is the number of scans of other tables after which a table's columns may be evicted.
 	idleReads = 16
 	// chunkOverhead is the memory in bytes that a chunk uses in addition to its values.
-	overhead = 256
+	chunkOverhead = 256
 )
 
 // Cache holds cached columns for the tables of one partition.
@@ -27,29 +27,29 @@ type Cache struct {
 	limit int
 
 	mu     sync.Mutex // guards the fields below
-	tables map[object.TableID]*table
+	tables map[object.TableID]*cachedTable
 	bytes  int
 	reads  uint64
 }
 
 // cachedTable holds the cached chunks of a table at one version.
-type table struct {
-	version uint64
-	desc    any
-	chunks  []*Chunk // sorted by start; copied on write
-	bytes   int
-	used    uint64 // value of Cache.reads at the table's last scan
+type cachedTable struct {
+	version  uint64
+	desc     any
+	chunks   []*Chunk // sorted by start; copied on write
+	bytes    int
+	lastUsed uint64 // value of Cache.reads at the table's last scan
 }
 
 // Chunk holds the objects of a key span in columnar form. It is immutable.
 type Chunk struct {
 	Start, End object.ID
 	Rows       int
-	Columns    []*datum.Vector // indexed by column number; nil if the column is not cached
+	Columns    []*datum.ColumnVector // indexed by column number; nil if the column is not cached
 }
 
 // Has reports whether the chunk contains every column in set.
-func (c *Chunk) Has(set datum.Columns) bool {
+func (c *Chunk) Has(set datum.ColumnSet) bool {
 	for i := range set.End() {
 		if set.Has(i) && c.Columns[i] == nil {
 			return false
@@ -59,7 +59,7 @@ func (c *Chunk) Has(set datum.Columns) bool {
 }
 
 func (c *Chunk) size() int {
-	n := overhead + len(c.Start) + len(c.End) + 8*len(c.Columns)
+	n := chunkOverhead + len(c.Start) + len(c.End) + 8*len(c.Columns)
 	for _, v := range c.Columns {
 		if v != nil {
 			n += v.Bytes()
@@ -69,7 +69,9 @@ func (c *Chunk) size() int {
 }
 
 // New returns a cache that holds at most limit bytes.
-func New(limit int) *Cache { return &Cache{limit: limit, tables: make(map[object.TableID]*table)} }
+func New(limit int) *Cache {
+	return &Cache{limit: limit, tables: make(map[object.TableID]*cachedTable)}
+}
 
 // Reset empties the cache.
 func (c *Cache) Reset() {
@@ -88,10 +90,10 @@ func (c *Cache) Forget(id object.TableID) {
 }
 
 // TableScan is a scan of a whole table at one version. It is not safe for concurrent use.
-type Reading struct {
+type TableScan struct {
 	cache   *Cache
 	id      object.TableID
-	table   *table
+	table   *cachedTable
 	version uint64
 	chunks  []*Chunk
 }
@@ -102,7 +104,7 @@ type Reading struct {
 //
 // Read returns nil if caching is not worthwhile: on the first scan of the table, on the first scan after many
 // changes, and for a version older than the cached one.
-func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(since uint64, most int) ([]object.ID, bool)) *Reading {
+func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(since uint64, most int) ([]object.ID, bool)) *TableScan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reads++
@@ -111,18 +113,18 @@ func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(s
 	case t != nil && version < t.version:
 		return nil
 	case t != nil && t.desc == desc && (version == t.version || c.catchUp(t, version, changed)):
-		t.used = c.reads
-		return &Reading{cache: c, id: id, table: t, version: version, chunks: t.chunks}
+		t.lastUsed = c.reads
+		return &TableScan{cache: c, id: id, table: t, version: version, chunks: t.chunks}
 	}
 	c.drop(id)
-	c.tables[id] = &table{version: version, desc: desc, used: c.reads}
+	c.tables[id] = &cachedTable{version: version, desc: desc, lastUsed: c.reads}
 	return nil
 }
 
 // catchUp advances t to a later version by dropping the chunks that contain changed objects. It returns false if
 // the changes are unknown or too many.
-func (c *Cache) catchUp(t *table, version uint64, changed func(since uint64, most int) ([]object.ID, bool)) bool {
-	ids, known := changed(t.version, mostChanged)
+func (c *Cache) catchUp(t *cachedTable, version uint64, changed func(since uint64, most int) ([]object.ID, bool)) bool {
+	ids, known := changed(t.version, maxChangedObjects)
 	if !known {
 		return false
 	}
@@ -134,7 +136,7 @@ func (c *Cache) catchUp(t *table, version uint64, changed func(since uint64, mos
 }
 
 // remove drops the matching chunks from t. Running scans keep their references to them.
-func (c *Cache) remove(t *table, which func(*Chunk) bool) {
+func (c *Cache) remove(t *cachedTable, which func(*Chunk) bool) {
 	left := make([]*Chunk, 0, len(t.chunks))
 	for _, k := range t.chunks {
 		if which(k) {
@@ -146,7 +148,7 @@ func (c *Cache) remove(t *table, which func(*Chunk) bool) {
 	t.chunks = left
 }
 
-func (c *Cache) resize(t *table, bytes int) {
+func (c *Cache) resize(t *cachedTable, bytes int) {
 	t.bytes += bytes
 	c.bytes += bytes
 }
@@ -160,7 +162,7 @@ func (c *Cache) drop(id object.TableID) {
 
 // At returns the chunk that starts at the given id. If there is none, it returns the start of the next chunk, or ""
 // if no chunk follows.
-func (r *Reading) At(start object.ID) (k *Chunk, next object.ID) {
+func (r *TableScan) At(start object.ID) (k *Chunk, next object.ID) {
 	i, found := slices.BinarySearchFunc(r.chunks, start, compareStart)
 	switch {
 	case found:
@@ -175,7 +177,7 @@ func compareStart(k *Chunk, id object.ID) int { return strings.Compare(string(k.
 
 // Add caches a chunk, replacing any chunks in its span. It returns false if the cache is full or the table has
 // changed since the scan started.
-func (r *Reading) Keep(k *Chunk) bool {
+func (r *TableScan) Add(k *Chunk) bool {
 	c, t := r.cache, r.table
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -184,7 +186,7 @@ func (r *Reading) Keep(k *Chunk) bool {
 	}
 	c.remove(t, func(o *Chunk) bool { return k.Start <= o.Start && o.Start < k.End })
 	size := k.size()
-	if !c.makeRoom(size) {
+	if !c.evictFor(size) {
 		return false
 	}
 	i, _ := slices.BinarySearchFunc(t.chunks, k.Start, compareStart)
@@ -194,13 +196,13 @@ func (r *Reading) Keep(k *Chunk) bool {
 }
 
 // evictFor evicts idle tables until size more bytes fit, and reports whether they do.
-func (c *Cache) makeRoom(size int) bool {
+func (c *Cache) evictFor(size int) bool {
 	for c.bytes+size > c.limit {
 		var oldest object.TableID
 		used := c.reads - min(c.reads, idleReads)
 		for id, t := range c.tables {
-			if t.bytes > 0 && t.used < used {
-				oldest, used = id, t.used
+			if t.bytes > 0 && t.lastUsed < used {
+				oldest, used = id, t.lastUsed
 			}
 		}
 		if oldest == 0 {

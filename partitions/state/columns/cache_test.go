@@ -10,13 +10,13 @@ import (
 func id(table object.TableID, key string) object.ID { return object.NewID(table, []byte(key)) }
 
 func chunk(table object.TableID, from, to string, rows int) *Chunk {
-	v := new(datum.Vector)
+	v := new(datum.ColumnVector)
 	for i := range rows {
 		d := datum.NewInt(int64(i) << 16) // they take four bytes each
 		v.Append(&d)
 	}
 	v.Pack()
-	return &Chunk{Start: id(table, from), End: id(table, to), Rows: rows, Columns: []*datum.Vector{v}}
+	return &Chunk{Start: id(table, from), End: id(table, to), Rows: rows, Columns: []*datum.ColumnVector{v}}
 }
 
 // TestChanges: a chunk stays until one of its objects changes, and the columns of a table until much does.
@@ -29,7 +29,7 @@ func TestChanges(t *testing.T) {
 		t.Fatal("columns are kept of what was read once")
 	}
 	first := c.Read(1, 5, "desc", changed())
-	if !first.Keep(chunk(1, "a", "c", 10)) || !first.Keep(chunk(1, "c", "e", 10)) {
+	if !first.Add(chunk(1, "a", "c", 10)) || !first.Add(chunk(1, "c", "e", 10)) {
 		t.Fatal("there is no room")
 	}
 	later := c.Read(1, 6, "desc", changed(id(1, "cc")))
@@ -39,7 +39,7 @@ func TestChanges(t *testing.T) {
 	if k, _ := later.At(id(1, "c")); k != nil {
 		t.Error("a chunk is there of which something has changed")
 	}
-	if first.Keep(chunk(1, "c", "e", 10)) {
+	if first.Add(chunk(1, "c", "e", 10)) {
 		t.Error("a chunk of an earlier version is kept")
 	}
 	if c.Read(1, 5, "desc", changed()) != nil {
@@ -57,20 +57,20 @@ func TestChanges(t *testing.T) {
 func TestRoom(t *testing.T) {
 	c := New(3000)
 	none := func(uint64, int) ([]object.ID, bool) { return nil, true }
-	read := func(table object.TableID) *Reading {
+	read := func(table object.TableID) *TableScan {
 		c.Read(table, 1, nil, none)
 		return c.Read(table, 1, nil, none)
 	}
-	if !read(1).Keep(chunk(1, "a", "b", 500)) {
+	if !read(1).Add(chunk(1, "a", "b", 500)) {
 		t.Fatal("there is no room for the first")
 	}
-	if read(2).Keep(chunk(2, "a", "b", 500)) {
+	if read(2).Add(chunk(2, "a", "b", 500)) {
 		t.Error("there is room for two")
 	}
 	for range idleReads {
 		read(2)
 	}
-	if !read(2).Keep(chunk(2, "a", "b", 500)) || c.tables[1] != nil {
+	if !read(2).Add(chunk(2, "a", "b", 500)) || c.tables[1] != nil {
 		t.Error("the first has not given way")
 	}
 	if c.bytes > c.limit {

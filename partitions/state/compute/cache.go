@@ -13,40 +13,40 @@ import (
 // ExprCache caches decoded pushed-down expressions by their encoding, and time formats by name. It uses two
 // generations to approximate LRU eviction. Its contents affect only performance. All partitions of a node share one
 // cache.
-type Cache struct {
+type ExprCache struct {
 	limit   int
 	budget  *memory.Budget
 	loading chan struct{} // semaphore held while Borrow decodes
 
-	mu      sync.RWMutex // guards the fields below
-	young   map[string]*Program
-	old     map[string]*Program
-	bytes   int // total size of the young generation
-	lent    map[string]*Loan
-	formats map[string]*datum.Format
+	mu       sync.RWMutex // guards the fields below
+	young    map[string]*DecodedPushdownExpr
+	old      map[string]*DecodedPushdownExpr
+	bytes    int // total size of the young generation
+	borrowed map[string]*ExprHandle
+	formats  map[string]*datum.Format
 }
 
 // maxGenerationBytes limits the memory of one cache generation. A larger expression is retained only while it is
 // borrowed.
-const programBytes = 16 << 20
+const maxGenerationBytes = 16 << 20
 
 // NewExprCache returns a cache that holds at most limit expressions per generation. Borrowed expressions are
 // charged to budget, which may be nil.
-func NewCache(limit int, budget *memory.Budget) *Cache {
-	return &Cache{
+func NewExprCache(limit int, budget *memory.Budget) *ExprCache {
+	return &ExprCache{
 		limit: limit, budget: budget, loading: make(chan struct{}, 1),
-		young: make(map[string]*Program), lent: make(map[string]*Loan), formats: make(map[string]*datum.Format),
+		young: make(map[string]*DecodedPushdownExpr), borrowed: make(map[string]*ExprHandle), formats: make(map[string]*datum.Format),
 	}
 }
 
 // ExprHandle is a reference-counted handle to a large pushed-down expression that is in use. All users share the
 // decoded expression and its memory reservation.
-type Loan struct {
-	c     *Cache
+type ExprHandle struct {
+	c     *ExprCache
 	key   string
-	prog  *Program
+	prog  *DecodedPushdownExpr
 	users int // guarded by the cache's mutex
-	held  memory.Hold
+	held  memory.Reservation
 }
 
 // Borrow decodes a large pushed-down expression and reserves memory for it. Code that runs outside the apply
@@ -56,7 +56,7 @@ type Loan struct {
 // Only one expression is decoded at a time. The partitions that serve one statement therefore decode it only once,
 // and at most one decoded expression is not charged to a budget. The error is either ctx's error or an error for
 // the client.
-func (c *Cache) Borrow(ctx context.Context, b []byte) (*Loan, error) {
+func (c *ExprCache) Borrow(ctx context.Context, b []byte) (*ExprHandle, error) {
 	if len(b) <= MaxBoundedBytes {
 		return nil, nil
 	}
@@ -75,7 +75,7 @@ func (c *Cache) Borrow(ctx context.Context, b []byte) (*Loan, error) {
 	if failure != nil {
 		return nil, cmp.Or(ctx.Err(), error(failure))
 	}
-	own := &Loan{c: c, key: string(b), prog: prog, held: memory.Hold{Account: c.budget.Open()}}
+	own := &ExprHandle{c: c, key: string(b), prog: prog, held: memory.Reservation{Account: c.budget.Open()}}
 	if err := own.held.Add(ctx, int64(prog.bytes)); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
@@ -88,48 +88,48 @@ func (c *Cache) Borrow(ctx context.Context, b []byte) (*Loan, error) {
 
 // share adds a user to the handle for expression b. If there is no such handle, it registers own, or returns nil if
 // own is nil.
-func (c *Cache) share(b []byte, own *Loan) *Loan {
+func (c *ExprCache) share(b []byte, own *ExprHandle) *ExprHandle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.lent[string(b)]
+	l := c.borrowed[string(b)]
 	if l == nil {
 		if l = own; l == nil {
 			return nil
 		}
-		c.lent[l.key] = l
+		c.borrowed[l.key] = l
 	}
 	l.users++
 	return l
 }
 
 // Return releases the handle. Call it once for each Borrow. It does nothing on a nil handle.
-func (l *Loan) Return() {
+func (l *ExprHandle) Return() {
 	if l == nil {
 		return
 	}
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
 	if l.users--; l.users == 0 {
-		delete(l.c.lent, l.key)
+		delete(l.c.borrowed, l.key)
 		l.held.Account.Close()
 	}
 }
 
 // find looks up an expression in both generations. A borrowed expression counts as young.
-func (c *Cache) find(b []byte) (young, old *Program) {
+func (c *ExprCache) find(b []byte) (young, old *DecodedPushdownExpr) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if young = c.young[string(b)]; young != nil {
 		return young, nil
 	}
-	if l := c.lent[string(b)]; l != nil {
+	if l := c.borrowed[string(b)]; l != nil {
 		return l.prog, nil
 	}
 	return nil, c.old[string(b)]
 }
 
 // Peek returns a small expression if it is already decoded, and nil otherwise.
-func (c *Cache) Known(b []byte) *Program {
+func (c *ExprCache) Peek(b []byte) *DecodedPushdownExpr {
 	if len(b) > MaxBoundedBytes {
 		return nil
 	}
@@ -137,11 +137,13 @@ func (c *Cache) Known(b []byte) *Program {
 }
 
 // Get returns the decoded form of the encoded expression b. The error is meant for the client.
-func (c *Cache) Get(b []byte) (*Program, *pgerror.Error) { return c.get(context.Background(), b) }
+func (c *ExprCache) Get(b []byte) (*DecodedPushdownExpr, *pgerror.Error) {
+	return c.get(context.Background(), b)
+}
 
-func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
+func (c *ExprCache) get(ctx context.Context, b []byte) (*DecodedPushdownExpr, *pgerror.Error) {
 	if len(b) == 0 {
-		return emptyProgram, nil
+		return emptyPushdownExpr, nil
 	}
 	p, old := c.find(b)
 	if p != nil {
@@ -149,17 +151,17 @@ func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
 	}
 	if p = old; p == nil {
 		var err error
-		if p, err = makeProgram(ctx, b); err != nil {
+		if p, err = decodePushdownExpr(ctx, b); err != nil {
 			return nil, AsError(err)
 		}
 	}
-	if p.bytes > programBytes {
+	if p.bytes > maxGenerationBytes {
 		return p, nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.young) >= c.limit || c.bytes+p.bytes > programBytes {
-		c.old, c.young, c.bytes = c.young, make(map[string]*Program), 0
+	if len(c.young) >= c.limit || c.bytes+p.bytes > maxGenerationBytes {
+		c.old, c.young, c.bytes = c.young, make(map[string]*DecodedPushdownExpr), 0
 	}
 	if _, there := c.young[string(b)]; !there {
 		c.young[string(b)] = p
@@ -172,7 +174,7 @@ func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
 const maxFormats = 1024
 
 // format parses a session's time format, using the cache. It returns nil for the default format.
-func (c *Cache) format(text string) (*datum.Format, *pgerror.Error) {
+func (c *ExprCache) format(text string) (*datum.Format, *pgerror.Error) {
 	if text == "" || text == "UTC" {
 		return nil, nil
 	}

@@ -30,7 +30,7 @@ func (c *endsAt) Err() error {
 // one's, and is done once.
 func TestLargeProgramsAreLoaded(t *testing.T) {
 	program := largeProgram(t, 20_000)
-	c := NewCache(8, nil)
+	c := NewExprCache(8, nil)
 	if _, err := c.Borrow(&endsAt{t.Context(), 5}, program); !errors.Is(err, context.Canceled) {
 		t.Errorf("a statement that ends meanwhile: %v", err)
 	}
@@ -62,24 +62,24 @@ func largeProgram(t *testing.T, n int) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return command.EncodeProgram(&command.Program{Filter: filter})
+	return command.EncodePushdownExpr(&command.PushdownExpr{Filter: filter})
 }
 
 // Large programs take from the budget while they are used, once for all users, and what stays in the cache is bounded.
 func TestLargeProgramsTakeMemory(t *testing.T) {
-	budget := memory.New(memory.Config{Bytes: 3 * programBytes, Patience: time.Millisecond})
-	c := NewCache(1000, budget)
-	program := largeProgram(t, programBytes/nodeBytes)
+	budget := memory.New(memory.Config{Bytes: 3 * maxGenerationBytes, Timeout: time.Millisecond})
+	c := NewExprCache(1000, budget)
+	program := largeProgram(t, maxGenerationBytes/nodeBytes)
 	first, err := c.Borrow(t.Context(), program)
 	taken := budget.Taken()
-	if err != nil || taken < programBytes {
+	if err != nil || taken < maxGenerationBytes {
 		t.Fatalf("%d bytes are taken: %v", taken, err)
 	}
 	second, err := c.Borrow(t.Context(), program)
 	if err != nil || budget.Taken() != taken {
 		t.Fatalf("%d bytes are taken for two users, %d for one: %v", budget.Taken(), taken, err)
 	}
-	if _, err := c.Borrow(t.Context(), largeProgram(t, programBytes/nodeBytes+1)); err == nil || AsError(err).Code != pgerror.OutOfMemory {
+	if _, err := c.Borrow(t.Context(), largeProgram(t, maxGenerationBytes/nodeBytes+1)); err == nil || AsError(err).Code != pgerror.OutOfMemory {
 		t.Errorf("one more: %v, want 53200", err)
 	}
 	first.Return()
@@ -91,7 +91,7 @@ func TestLargeProgramsTakeMemory(t *testing.T) {
 		t.Errorf("it is kept after its use; %d bytes are taken", budget.Taken())
 	}
 	for i := range 5 {
-		_, _ = c.Get(largeProgram(t, programBytes/nodeBytes/2+i))
+		_, _ = c.Get(largeProgram(t, maxGenerationBytes/nodeBytes/2+i))
 	}
 	if kept := len(c.young) + len(c.old); kept != 2 {
 		t.Errorf("%d programs are kept that fill half a generation each", kept)

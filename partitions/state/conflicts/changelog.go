@@ -95,7 +95,7 @@ func (l *ChangeLog) add(c changedObject) {
 
 // ChangesAfter returns the objects changed after the given log entry. It returns false if they are unknown or there
 // are more than most.
-func (l *ChangeLog) After(entry uint64, most int) ([]object.ID, bool) {
+func (l *ChangeLog) ChangesAfter(entry uint64, most int) ([]object.ID, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.opened || entry < l.since {
@@ -117,7 +117,7 @@ func (l *ChangeLog) After(entry uint64, most int) ([]object.ID, bool) {
 
 // TableChangesAfter returns the objects of table t changed after the given log entry. It returns false if they are
 // unknown or there are more than most.
-func (l *ChangeLog) Of(t object.TableID, entry uint64, most int) (ids []object.ID, known bool) {
+func (l *ChangeLog) TableChangesAfter(t object.TableID, entry uint64, most int) (ids []object.ID, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.opened || entry < l.since {
@@ -139,11 +139,11 @@ func (l *ChangeLog) Of(t object.TableID, entry uint64, most int) (ids []object.I
 
 // maxSearchedChanges limits the changes that are searched for one range, and maxSearchedSpans limits the range's
 // spans. Beyond these limits the range is scanned again instead.
-const mostSearched, mostSpans = 1 << 10, 1 << 17
+const maxSearchedChanges, maxSearchedSpans = 1 << 10, 1 << 17
 
 // untouched reports whether the log proves that nothing in spans has changed after the given log entry.
 func (l *ChangeLog) untouched(entry uint64, spans []command.Span) bool {
-	if len(spans) > mostSpans {
+	if len(spans) > maxSearchedSpans {
 		return false
 	}
 	set := command.NewSpanSet(spans)
@@ -157,7 +157,7 @@ func (l *ChangeLog) untouched(entry uint64, spans []command.Span) bool {
 		switch {
 		case c.entry <= entry:
 			return true
-		case len(l.list)-n > mostSearched, c.id.Key() == "", set.Has(c.id):
+		case len(l.list)-n > maxSearchedChanges, c.id.Key() == "", set.Has(c.id):
 			return false
 		}
 	}

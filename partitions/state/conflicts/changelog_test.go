@@ -19,13 +19,13 @@ func TestBounds(t *testing.T) {
 		l.ChangedTable(uint64(n/2+1), object.TableID(n+1))
 	}
 	last := uint64(maxLogged + 5)
-	if ids, known := l.After(last-2, 9); !known || len(ids) != 4 {
+	if ids, known := l.ChangesAfter(last-2, 9); !known || len(ids) != 4 {
 		t.Errorf("the last ones: %v %v", ids, known)
 	}
-	if _, known := l.After(last-maxLogged/2, maxLogged); !known {
+	if _, known := l.ChangesAfter(last-maxLogged/2, maxLogged); !known {
 		t.Error("what is kept is not known")
 	}
-	if _, known := l.After(last-maxLogged/2-1, 2*maxLogged); known {
+	if _, known := l.ChangesAfter(last-maxLogged/2-1, 2*maxLogged); known {
 		t.Error("what was dropped is not missed")
 	}
 }
@@ -55,7 +55,7 @@ func TestUntouched(t *testing.T) {
 	if l.untouched(3, in(0, 2)) {
 		t.Error("a changed table does not count")
 	}
-	for range mostSearched {
+	for range maxSearchedChanges {
 		l.Changed(5, idOf(5))
 	}
 	if l.untouched(4, in(0, 2)) != true || l.untouched(3, in(0, 2)) {
@@ -73,7 +73,7 @@ func TestLongIDs(t *testing.T) {
 		l.Changed(entry+1, id)
 	}
 	for entry := range last {
-		ids, known := l.After(entry, maxLogged)
+		ids, known := l.ChangesAfter(entry, maxLogged)
 		if known && (len(ids) != int(last-entry) || len(ids)*len(id) > maxLoggedBytes) || !known && entry == last-1 {
 			t.Fatalf("behind entry %d of %d: %d ids, known: %v", entry, last, len(ids), known)
 		}

@@ -18,28 +18,28 @@ import (
 // could enter a range, leave it before this partition is checked, and arrive in another partition after that one
 // was checked. Any departure since the range was read must therefore count as a conflict. The object's marker
 // reveals the departure, but only until the marker is removed.
-type Departures struct {
+type DepartureTracker struct {
 	mu     sync.Mutex
 	opened uint64                    // log index at which the partition was opened; applies to all tables
 	since  map[object.TableID]uint64 // last log entry that removed a departure marker of the table
 }
 
 // Reset clears the tracker. Marker removals before index are unknown afterwards.
-func (t *Departures) Reset(index uint64) {
+func (t *DepartureTracker) Reset(index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.opened, t.since = index, make(map[object.TableID]uint64)
 }
 
 // MarkerRemoved records that the log entry at index removed the marker of a departed object.
-func (t *Departures) Lost(table object.TableID, index uint64) {
+func (t *DepartureTracker) MarkerRemoved(table object.TableID, index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since[table] = index
 }
 
 // Complete reports whether the table's markers account for all departures after the given log index.
-func (t *Departures) Complete(table object.TableID, after uint64) bool {
+func (t *DepartureTracker) Complete(table object.TableID, after uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return max(t.opened, t.since[table]) <= after
@@ -50,7 +50,7 @@ func (t *Departures) Complete(table object.TableID, after uint64) bool {
 func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64) (left bool, err error) {
 	start := s.Start
 	if t.Grouped() {
-		start = schema.GroupRange(t, s, t.ID).Start
+		start = schema.PlacementGroupRange(t, s, t.ID).Start
 	}
 	it, err := r.NewIterator(stored.AppendObjectKey(nil, stored.PrefixMarkers, start), stored.AppendObjectKey(nil, stored.PrefixMarkers, s.End))
 	if err != nil {
@@ -59,7 +59,7 @@ func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64)
 	for ok := it.First(); ok && err == nil && !left; ok = it.Next() {
 		var m stored.Marker
 		m, err = stored.DecodeMarker(it.Value())
-		left = m.Left > after && (m.Upto == "" || m.Upto > s.Start)
+		left = m.DepartedAt > after && (m.Upto == "" || m.Upto > s.Start)
 	}
 	if err == nil {
 		err = it.Err()
@@ -71,10 +71,10 @@ func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64)
 }
 
 // departed reports whether an object may have left a range since the range was read.
-func (c *Comparison) departed(r *command.Range) (bool, error) {
+func (c *Validator) departed(r *command.ReadRange) (bool, error) {
 	stayed, err := command.AllSpans(c.env(), r.Spans, r.Table, func(s command.Span) (bool, error) {
-		left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables[r.Table].Desc, s, r.Print.Index)
+		left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables[r.Table].Desc, s, r.Fingerprint.Index)
 		return !left, err
 	})
-	return !stayed || !c.Departures.Complete(r.Table, r.Print.Index), err
+	return !stayed || !c.Departures.Complete(r.Table, r.Fingerprint.Index), err
 }

@@ -25,7 +25,7 @@ func (f *Fingerprint) Add(id []byte, revision object.Revision) {
 }
 
 // Summary returns the fingerprint in its wire form. index is the log index of the state that was read.
-func (f *Fingerprint) Print(index uint64) command.Fingerprint {
+func (f *Fingerprint) Summary(index uint64) command.Fingerprint {
 	return command.Fingerprint{Count: f.count, Sum: f.sum, Index: index}
 }
 

@@ -14,8 +14,8 @@ import (
 
 // Check verifies a table's local indexes in both directions: every object must have its index entries, and every
 // index entry must match an object. It calls report for each mismatch, and stops if report returns an error.
-func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(command.Mismatch) error) error {
-	c := indexCheck{ctx: ctx, r: r, report: report, built: make([]object.ID, len(t.Indexes)), indexes: t.Indexes, one: *t}
+func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(command.IndexMismatch) error) error {
+	c := indexChecker{ctx: ctx, r: r, report: report, built: make([]object.ID, len(t.Indexes)), indexes: t.Indexes, one: *t}
 	if len(t.Indexes) == 0 {
 		return nil
 	}
@@ -33,13 +33,13 @@ func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(c
 		}
 	}
 	lower, upper := stored.TableRange(objects.Prefix, t.Desc.ID)
-	if err := stored.ScanRange(r, lower, upper, c.object); err != nil {
+	if err := stored.ScanRange(r, lower, upper, c.checkObject); err != nil {
 		return err
 	}
 	for _, n := range t.Indexes {
-		c.of = stored.AppendIndexKey(nil, stored.PrefixEntries, t.Desc.ID, n.OID)
+		c.keyPrefix = stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, n.OID)
 		c.one.Indexes = []*index.Index{n}
-		if err := stored.ScanRange(r, c.of, stored.KeyEnd(c.of), c.entry); err != nil {
+		if err := stored.ScanRange(r, c.keyPrefix, stored.KeyEnd(c.keyPrefix), c.checkEntry); err != nil {
 			return err
 		}
 	}
@@ -47,21 +47,21 @@ func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(c
 }
 
 // indexChecker compares the local indexes of one table with its objects, using constant memory.
-type indexCheck struct {
-	ctx     context.Context
-	r       storage.Reader
-	report  func(command.Mismatch) error
-	indexes []*index.Index
-	built   []object.ID  // per index: the first object that the backfill has not reached
-	one     schema.Table // copy of the table with only the indexes being checked
-	of      []byte       // key prefix of the index being checked
-	deriver Writer
-	key     []byte
-	seen    int
+type indexChecker struct {
+	ctx       context.Context
+	r         storage.Reader
+	report    func(command.IndexMismatch) error
+	indexes   []*index.Index
+	built     []object.ID  // per index: the first object that the backfill has not reached
+	one       schema.Table // copy of the table with only the indexes being checked
+	keyPrefix []byte       // key prefix of the index being checked
+	deriver   Writer
+	key       []byte
+	seen      int
 }
 
 // interrupted is called at every step, and checks the context every 256 calls.
-func (c *indexCheck) interrupted() error {
+func (c *indexChecker) interrupted() error {
 	if c.seen++; c.seen%256 == 0 && c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
 	}
@@ -69,7 +69,7 @@ func (c *indexCheck) interrupted() error {
 }
 
 // checkObject verifies that an object's index entries exist.
-func (c *indexCheck) object(key, value []byte) error {
+func (c *indexChecker) checkObject(key, value []byte) error {
 	record, err := objects.Decode(value)
 	if err == nil {
 		err = c.interrupted()
@@ -79,16 +79,16 @@ func (c *indexCheck) object(key, value []byte) error {
 	}
 	id := object.ID(key[1:])
 	c.one.Indexes = c.indexes
-	entries := c.deriver.Of(&c.one, record.Row)
+	entries := c.deriver.EntriesOf(&c.one, record.Row)
 	for i, n := range c.indexes {
-		var e entry
+		var e indexEntry
 		if e, entries = cutEntry(entries); e.keys == nil || id >= c.built[i] {
 			continue
 		}
 		c.key = AppendEntryKey(c.key[:0], n.OID, e.keys, id)
 		_, found, err := c.r.Get(nil, c.key)
 		if err == nil && !found {
-			err = c.report(command.Mismatch{Index: n.OID, ID: id, Missing: true})
+			err = c.report(command.IndexMismatch{Index: n.OID, ID: id, Missing: true})
 		}
 		if err != nil {
 			return err
@@ -98,11 +98,11 @@ func (c *indexCheck) object(key, value []byte) error {
 }
 
 // checkEntry verifies that an index entry matches an existing object.
-func (c *indexCheck) entry(key, value []byte) error {
+func (c *indexChecker) checkEntry(key, value []byte) error {
 	if err := c.interrupted(); err != nil {
 		return err
 	}
-	e, id, err := readEntry(key[len(c.of):], value, c.one.Desc.ID)
+	e, id, err := readEntry(key[len(c.keyPrefix):], value, c.one.Desc.ID)
 	if err != nil {
 		return err
 	}
@@ -111,9 +111,9 @@ func (c *indexCheck) entry(key, value []byte) error {
 		return err
 	}
 	if found {
-		if wanted, _ := cutEntry(c.deriver.Of(&c.one, record.Row)); wanted.keys != nil && wanted.equal(e) {
+		if wanted, _ := cutEntry(c.deriver.EntriesOf(&c.one, record.Row)); wanted.keys != nil && wanted.equal(e) {
 			return nil
 		}
 	}
-	return c.report(command.Mismatch{Index: c.one.Indexes[0].OID, ID: id})
+	return c.report(command.IndexMismatch{Index: c.one.Indexes[0].OID, ID: id})
 }

@@ -32,7 +32,7 @@ type Writer struct {
 }
 
 // EntriesOf returns the encoded index entries of a row; see AppendEntries. The result is valid until the next call.
-func (d *Writer) Of(t *schema.Table, row []byte) []byte {
+func (d *Writer) EntriesOf(t *schema.Table, row []byte) []byte {
 	d.out = d.AppendEntries(d.out[:0], t, row)
 	return d.out
 }
@@ -43,7 +43,7 @@ func (d *Writer) Of(t *schema.Table, row []byte) []byte {
 func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 	d.row = compute.Resize(d.row, t.Width)
 	d.env.Row = d.row
-	broken := datum.DecodeRowBy(shortArrays{}, row, d.row[:t.Columns], t.Indexed, t.Missing) != nil
+	broken := datum.DecodeRowWith(boundedArrayDecoder{}, row, d.row[:t.Columns], t.Indexed, t.Missing) != nil
 	for _, n := range t.Indexes {
 		key, ok := append(d.key[:0], index.Unknown), true
 		if !broken {
@@ -68,10 +68,10 @@ const maxElements = 1 << 16
 
 // boundedArrayDecoder rejects arrays with more than maxElements elements. The index key of such a row is
 // index.Unknown.
-type shortArrays struct{}
+type boundedArrayDecoder struct{}
 
 // DecodeArray implements datum.ArrayDecoder.
-func (shortArrays) DecodeArray(encoded []byte, elements int) (datum.Datum, error) {
+func (boundedArrayDecoder) DecodeArray(encoded []byte, elements int) (datum.Datum, error) {
 	if elements > maxElements {
 		return datum.Null, errors.New("too many elements")
 	}
@@ -80,14 +80,14 @@ func (shortArrays) DecodeArray(encoded []byte, elements int) (datum.Datum, error
 }
 
 // indexEntry is an object's entry in one index. keys is nil if the object is not in the index.
-type entry struct{ keys, included []byte }
+type indexEntry struct{ keys, included []byte }
 
-func (e entry) equal(o entry) bool {
+func (e indexEntry) equal(o indexEntry) bool {
 	return bytes.Equal(e.keys, o.keys) && bytes.Equal(e.included, o.included)
 }
 
 // cutEntry splits off the first entry from the output of AppendEntries.
-func cutEntry(b []byte) (e entry, rest []byte) {
+func cutEntry(b []byte) (e indexEntry, rest []byte) {
 	if len(b) == 0 { // the object did not exist
 		return e, nil
 	}
@@ -107,7 +107,7 @@ func cutEntry(b []byte) (e entry, rest []byte) {
 // returns the unconsumed rest. old is empty if the object had no entries.
 func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, entries []byte) (rest []byte) {
 	for _, n := range t.Indexes {
-		var was, is entry
+		var was, is indexEntry
 		was, old = cutEntry(old)
 		is, entries = cutEntry(entries)
 		if was.equal(is) {
@@ -127,21 +127,21 @@ func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, e
 }
 
 func AppendEntryKey(dst []byte, index object.OID, key []byte, id object.ID) []byte {
-	return append(append(stored.AppendIndexKey(dst, stored.PrefixEntries, id.Table(), index), key...), id.Key()...)
+	return append(append(stored.AppendIndexKey(dst, stored.PrefixIndexEntries, id.Table(), index), key...), id.Key()...)
 }
 
 // CarryOver transfers to a table's new descriptor the indexes that still exist with compatible keys. It deletes the
 // entries of all other indexes.
-func Keep(b *storage.Batch, old, next *schema.Table) {
+func CarryOver(b *storage.Batch, old, next *schema.Table) {
 	for _, n := range old.Indexes {
-		if sameKeys(old.Desc, next.Desc, n.OID) && next.Maintain(n.OID) {
+		if sameKeys(old.Desc, next.Desc, n.OID) && next.MaintainIndex(n.OID) {
 			if !slices.Contains(old.Unbuilt, n.OID) {
-				next.Built(n.OID)
+				next.MarkIndexBuilt(n.OID)
 			}
 			continue
 		}
 		b.Delete(stored.AppendIndexKey(nil, stored.PrefixIndexes, old.Desc.ID, n.OID))
-		entries := stored.AppendIndexKey(nil, stored.PrefixEntries, old.Desc.ID, n.OID)
+		entries := stored.AppendIndexKey(nil, stored.PrefixIndexEntries, old.Desc.ID, n.OID)
 		b.DeleteRange(entries, stored.KeyEnd(entries))
 	}
 }
@@ -170,11 +170,11 @@ func sameKind(a, b datum.Type) bool {
 }
 
 // readEntry decodes a stored index entry. key is the part of the store key that follows the index prefix.
-func readEntry(key, value []byte, table object.TableID) (e entry, id object.ID, err error) {
+func readEntry(key, value []byte, table object.TableID) (e indexEntry, id object.ID, err error) {
 	size, n := binary.Uvarint(value)
 	if n <= 0 || size > uint64(len(key)) {
 		return e, "", stored.Corrupt("index entry")
 	}
 	at := len(key) - int(size)
-	return entry{key[:at], value[n:]}, object.NewID(table, key[at:]), nil
+	return indexEntry{key[:at], value[n:]}, object.NewID(table, key[at:]), nil
 }

@@ -16,20 +16,20 @@ import (
 // Apply adds an intent before the batch with the prepare is committed, and removes it after the batch with the
 // commit or abort is committed. A reader checks the intents before it reads the store. It therefore sees every
 // previously acknowledged transaction, either as an intent or as a value.
-type Intents struct {
+type WriteIntents struct {
 	count atomic.Int64  // number of objects and spans; lets readers skip mu
 	added atomic.Uint64 // total number of intents ever added
 
 	mu      sync.RWMutex
-	objects ordered[int]   // number of intents on each object; guarded by mu
-	spans   []command.Span // guarded by mu
+	objects orderedMap[int] // number of intents on each object; guarded by mu
+	spans   []command.Span  // guarded by mu
 
 	// Intents to remove at the next commit. Owned by the apply goroutine.
 	removed      []object.ID
 	removedSpans []command.Span
 }
 
-func (s *Intents) add(id object.ID) {
+func (s *WriteIntents) add(id object.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, _ := s.objects.get(id)
@@ -38,7 +38,7 @@ func (s *Intents) add(id object.ID) {
 	s.added.Add(1)
 }
 
-func (s *Intents) addSpan(span command.Span) {
+func (s *WriteIntents) addSpan(span command.Span) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.spans = append(s.spans, span)
@@ -47,12 +47,12 @@ func (s *Intents) addSpan(span command.Span) {
 }
 
 // remove schedules an intent for removal when the current batch is committed.
-func (s *Intents) remove(id object.ID) { s.removed = append(s.removed, id) }
+func (s *WriteIntents) remove(id object.ID) { s.removed = append(s.removed, id) }
 
-func (s *Intents) removeSpan(span command.Span) { s.removedSpans = append(s.removedSpans, span) }
+func (s *WriteIntents) removeSpan(span command.Span) { s.removedSpans = append(s.removedSpans, span) }
 
 // Committed removes the intents that were scheduled for removal, and reports whether there were any.
-func (s *Intents) Committed() bool {
+func (s *WriteIntents) Committed() bool {
 	if len(s.removed) == 0 && len(s.removedSpans) == 0 {
 		return false
 	}
@@ -60,7 +60,7 @@ func (s *Intents) Committed() bool {
 	defer s.mu.Unlock()
 	removed := s.removed
 	if len(removed) > leafSize && s.count.Load() == int64(len(removed)+len(s.removedSpans)) { // all intents are being removed
-		s.objects, removed = ordered[int]{}, nil
+		s.objects, removed = orderedMap[int]{}, nil
 	}
 	for _, id := range removed {
 		if n, _ := s.objects.get(id); n > 1 {
@@ -86,14 +86,14 @@ func (s *Intents) Committed() bool {
 }
 
 // Count returns the number of object and range intents.
-func (s *Intents) Count() int64 { return s.count.Load() }
+func (s *WriteIntents) Count() int64 { return s.count.Load() }
 
 // Added returns a counter that increases whenever an intent is added.
-func (s *Intents) Added() uint64 { return s.added.Load() }
+func (s *WriteIntents) Added() uint64 { return s.added.Load() }
 
 // List returns the objects that have intents. It returns false if there are more than most, or if a range has an
 // intent.
-func (s *Intents) List(most int) (ids []object.ID, few bool) {
+func (s *WriteIntents) List(most int) (ids []object.ID, few bool) {
 	if s.count.Load() == 0 {
 		return nil, true
 	}
@@ -110,25 +110,25 @@ func (s *Intents) List(most int) (ids []object.ID, few bool) {
 }
 
 // reset removes all intents.
-func (s *Intents) reset() {
+func (s *WriteIntents) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.objects, s.spans = ordered[int]{}, nil
+	s.objects, s.spans = orderedMap[int]{}, nil
 	s.removed, s.removedSpans = nil, nil
 	s.count.Store(0)
 }
 
 // maxCheckedSpans limits the spans that Overlaps checks individually. The check blocks Apply and cannot be
 // cancelled.
-const mostSpans = 1 << 13
+const maxCheckedSpans = 1 << 13
 
 // Overlaps reports whether any of the targets or spans has an intent. If there are very many spans, the gaps
 // between them are checked as well.
-func (s *Intents) Cover(targets []command.Target, spans []command.Span) bool {
+func (s *WriteIntents) Overlaps(targets []command.Target, spans []command.Span) bool {
 	if s.count.Load() == 0 {
 		return false
 	}
-	if len(spans) > mostSpans {
+	if len(spans) > maxCheckedSpans {
 		hull := spans[0]
 		for i := range spans {
 			hull.Start, hull.End = min(hull.Start, spans[i].Start), max(hull.End, spans[i].End)

@@ -11,14 +11,14 @@ import (
 // An intent in any of many spans is found, and one beyond all of them is not.
 func TestCoverOfManySpans(t *testing.T) {
 	id := func(n int) object.ID { return object.NewID(1, fmt.Appendf(nil, "%06d", n)) }
-	spans := make([]command.Span, mostSpans+1)
+	spans := make([]command.Span, maxCheckedSpans+1)
 	for i := range spans {
 		n := 1 + (i+100)%len(spans)
 		spans[i] = command.Span{Start: id(2 * n), End: id(2*n + 1)}
 	}
 	for n, want := range map[int]bool{1: false, 2: true, 500: true, 2 * len(spans): true, 2*len(spans) + 1: false} {
-		var intents Intents
-		if intents.add(id(n)); intents.Cover(nil, spans) != want {
+		var intents WriteIntents
+		if intents.add(id(n)); intents.Overlaps(nil, spans) != want {
 			t.Errorf("an intent of %d is found: %v", n, !want)
 		}
 	}

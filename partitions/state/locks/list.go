@@ -48,11 +48,11 @@ func (l *Table) List(limit int) []Info {
 			break
 		}
 	}
-	for _, w := range l.wide {
-		if w.print.all {
+	for _, w := range l.rangeWaiters {
+		if w.lockSet.all {
 			add(w.info(Info{Mode: command.LockExclusive}))
 		}
-		for _, s := range w.print.Ranges {
+		for _, s := range w.lockSet.Ranges {
 			add(w.info(Info{Span: s.Span, Mode: s.Mode}))
 		}
 		if len(list) >= limit {
@@ -63,7 +63,7 @@ func (l *Table) List(limit int) []Info {
 }
 
 func (w *Waiter) info(i Info) Info {
-	i.Waiting, i.Transaction, i.Command, i.Since = true, w.Transaction, w.ID, w.Ticket.Index
+	i.Waiting, i.Transaction, i.Command, i.Since = true, w.Transaction, w.ID, w.Position.Index
 	return i
 }
 
@@ -73,7 +73,7 @@ func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, most int) []obj
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.requesterOf(w)
-	l.visit(&w.print, &r, func(o Obstacle) bool {
+	l.visitBlockers(&w.lockSet, &r, func(o Blocker) bool {
 		if !slices.Contains(list, o.By) {
 			list = append(list, o.By)
 		}
@@ -94,7 +94,7 @@ func (l *Table) Check() error {
 }
 
 // DebugCounts formats the table's counters, so that tests can compare it with a table rebuilt from the store.
-func (l *Table) Counts() string {
+func (l *Table) DebugCounts() string {
 	return fmt.Sprintf("%d locks held on %d objects, %d intents on %d objects, %d waiters (%d oracle commands, %d may skip the queue, %d with ranges), %d bytes queued",
-		l.held, l.objects.len(), l.Intents.Count(), l.Intents.objects.len(), len(l.waiters), l.moves, l.holding, len(l.wide), l.bytes)
+		l.held, l.objects.len(), l.Intents.Count(), l.Intents.objects.len(), len(l.waiters), l.moves, l.queueSkippers, len(l.rangeWaiters), l.bytes)
 }

@@ -10,16 +10,16 @@ import (
 
 // waitQueue holds the commands that are blocked by locks, in log order. A command may run when it conflicts neither
 // with a held lock nor with an earlier waiter, so later commands do not overtake it.
-type queue struct {
-	waiters []*Waiter // in queue order
-	wide    []*Waiter // waiters that need a range or the whole partition, in queue order
-	byID    map[object.CommandID]*Waiter
-	bytes   int
-	moves   int // number of waiters that are oracle commands
+type waitQueue struct {
+	waiters      []*Waiter // in queue order
+	rangeWaiters []*Waiter // waiters that need a range or the whole partition, in queue order
+	byID         map[object.CommandID]*Waiter
+	bytes        int
+	moves        int // number of waiters that are oracle commands
 	// queueSkippers counts the waiters that may skip the queue: moves, and commands whose transaction may already
 	// hold locks here.
-	holding int
-	sweep   sweep // waiters that Next must recheck
+	queueSkippers int
+	candidates    waiterHeap // waiters that Next must recheck
 }
 
 // maxQueued and maxQueuedBytes limit the waiting commands. Beyond them, commands are rejected with command.Busy.
@@ -33,28 +33,28 @@ const (
 
 // QueuePosition is a command's position in the queue: the index of its log entry and its number within that entry.
 // Smaller positions come first.
-type Ticket struct {
+type QueuePosition struct {
 	Index  uint64
 	Number uint32
 }
 
-func (t Ticket) before(u Ticket) bool {
+func (t QueuePosition) before(u QueuePosition) bool {
 	return t.Index < u.Index || t.Index == u.Index && t.Number < u.Number
 }
 
 // Waiter is a command in the queue.
 type Waiter struct {
-	Ticket      Ticket
+	Position    QueuePosition
 	ID          object.CommandID
 	Body        command.Body
 	Transaction object.TransactionID // set only for a Prepare
 	bytes       int
-	print       Footprint
-	swept       bool // the waiter is in the candidates heap
+	lockSet     LockSet
+	isCandidate bool // the waiter is in the candidates heap
 }
 
 // isOracleCommand reports whether a command is one that the oracle sends: a move or a schema command.
-func isMove(body command.Body) bool {
+func isOracleCommand(body command.Body) bool {
 	switch body.(type) {
 	case *command.Write, *command.Prepare:
 		return false
@@ -64,7 +64,7 @@ func isMove(body command.Body) bool {
 
 // maySkipQueue reports whether a command may overtake other waiters, because it moves objects or its transaction
 // may already hold locks.
-func mayPass(body command.Body) bool {
+func maySkipQueue(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.Prepare:
 		return b.Continues
@@ -74,26 +74,26 @@ func mayPass(body command.Body) bool {
 	return false
 }
 
-func byTicket(a, b *Waiter) int {
+func comparePositions(a, b *Waiter) int {
 	switch {
-	case a.Ticket.before(b.Ticket):
+	case a.Position.before(b.Position):
 		return -1
-	case b.Ticket.before(a.Ticket):
+	case b.Position.before(a.Position):
 		return 1
 	}
 	return 0
 }
 
 // CanEnqueue reports whether the queue has capacity for a command of the given size.
-func (l *Table) Room(body command.Body, bytes int) bool {
-	if isMove(body) {
+func (l *Table) CanEnqueue(body command.Body, bytes int) bool {
+	if isOracleCommand(body) {
 		return l.moves < maxQueuedMoves
 	}
 	return len(l.waiters)-l.moves < maxQueued && l.bytes+bytes <= maxQueuedBytes
 }
 
 // IsQueued reports whether a command is in the queue.
-func (l *Table) Waits(id object.CommandID) bool { return len(l.waiters) > 0 && l.byID[id] != nil }
+func (l *Table) IsQueued(id object.CommandID) bool { return len(l.waiters) > 0 && l.byID[id] != nil }
 
 // Waiter returns the queued command with the given id, or nil if there is none.
 func (l *Table) Waiter(id object.CommandID) *Waiter { return l.byID[id] }
@@ -106,9 +106,9 @@ func (l *Table) Waiters() []*Waiter {
 }
 
 // Enqueue appends a command to the queue. The command's memory must stay valid until it is dequeued.
-func (l *Table) Enter(t Ticket, c *command.Command, bytes int) {
-	w := &Waiter{Ticket: t, ID: c.ID, Body: c.Body, bytes: bytes}
-	w.print.Of(c.Body)
+func (l *Table) Enqueue(t QueuePosition, c *command.Command, bytes int) {
+	w := &Waiter{Position: t, ID: c.ID, Body: c.Body, bytes: bytes}
+	w.lockSet.SetFrom(c.Body)
 	if b, ok := c.Body.(*command.Prepare); ok {
 		w.Transaction = b.Transaction
 	}
@@ -117,63 +117,63 @@ func (l *Table) Enter(t Ticket, c *command.Command, bytes int) {
 	l.waiters = append(l.waiters, w)
 	l.byID[w.ID] = w
 	l.bytes += w.bytes
-	if isMove(w.Body) {
+	if isOracleCommand(w.Body) {
 		l.moves++
 	}
-	if mayPass(w.Body) {
-		l.holding++
+	if maySkipQueue(w.Body) {
+		l.queueSkippers++
 	}
-	if w.print.wide() {
-		l.wide = append(l.wide, w)
+	if w.lockSet.hasRanges() {
+		l.rangeWaiters = append(l.rangeWaiters, w)
 	}
-	for _, o := range w.print.Objects {
+	for _, o := range w.lockSet.Objects {
 		lock := l.lock(o.ID)
 		if n := len(lock.waiting); n > 0 && lock.waiting[n-1].w == w { // the command lists this object twice
 			lock.waiting[n-1].mode = max(lock.waiting[n-1].mode, o.Mode)
 			continue
 		}
-		lock.waiting = append(lock.waiting, waiting{w, o.Mode})
+		lock.waiting = append(lock.waiting, objectWaiter{w, o.Mode})
 	}
 }
 
 // Dequeue removes a command from the queue. Next will recheck the waiters behind it.
-func (l *Table) Leave(w *Waiter) {
+func (l *Table) Dequeue(w *Waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.leave(w)
-	for _, o := range w.print.Objects {
+	l.removeWaiter(w)
+	for _, o := range w.lockSet.Objects {
 		if lock, found := l.objects.get(o.ID); found {
-			l.consider(lock.behind(w.Ticket))
+			l.addCandidate(lock.nextWaiterAfter(w.Position))
 		}
 	}
-	if w.print.wide() {
+	if w.lockSet.hasRanges() {
 		for _, v := range l.waiters {
-			l.consider(v)
+			l.addCandidate(v)
 		}
 	} else {
-		l.considerWide()
+		l.addRangeCandidates()
 	}
 }
 
 // removeWaiter is like Dequeue but schedules no waiters for rechecking. The caller holds mu.
-func (l *Table) leave(w *Waiter) {
-	if i, found := slices.BinarySearchFunc(l.waiters, w, byTicket); found {
+func (l *Table) removeWaiter(w *Waiter) {
+	if i, found := slices.BinarySearchFunc(l.waiters, w, comparePositions); found {
 		l.waiters = slices.Delete(l.waiters, i, i+1)
 	}
 	delete(l.byID, w.ID)
 	l.bytes -= w.bytes
-	if isMove(w.Body) {
+	if isOracleCommand(w.Body) {
 		l.moves--
 	}
-	if mayPass(w.Body) {
-		l.holding--
+	if maySkipQueue(w.Body) {
+		l.queueSkippers--
 	}
-	if w.print.wide() {
-		if i, found := slices.BinarySearchFunc(l.wide, w, byTicket); found {
-			l.wide = slices.Delete(l.wide, i, i+1)
+	if w.lockSet.hasRanges() {
+		if i, found := slices.BinarySearchFunc(l.rangeWaiters, w, comparePositions); found {
+			l.rangeWaiters = slices.Delete(l.rangeWaiters, i, i+1)
 		}
 	}
-	for _, o := range w.print.Objects {
+	for _, o := range w.lockSet.Objects {
 		lock, found := l.objects.get(o.ID)
 		if !found {
 			continue
@@ -184,41 +184,41 @@ func (l *Table) leave(w *Waiter) {
 				break
 			}
 		}
-		l.tidy(o.ID, lock)
+		l.dropIfUnused(o.ID, lock)
 	}
 }
 
 // nextWaiterAfter returns the first waiter for this object after position t, or nil.
-func (lock *objectLock) behind(t Ticket) *Waiter {
+func (lock *objectLock) nextWaiterAfter(t QueuePosition) *Waiter {
 	for _, w := range lock.waiting {
-		if t.before(w.w.Ticket) {
+		if t.before(w.w.Position) {
 			return w.w
 		}
 	}
 	return nil
 }
 
-func (l *Table) considerWide() {
-	for _, v := range l.wide {
-		l.consider(v)
+func (l *Table) addRangeCandidates() {
+	for _, v := range l.rangeWaiters {
+		l.addCandidate(v)
 	}
 }
 
 // addTransactionCandidates schedules a recheck of a transaction's queued commands after it acquires its first lock,
 // because they now skip the queue.
-func (l *Table) considerOwn(id object.TransactionID) {
+func (l *Table) addTransactionCandidates(id object.TransactionID) {
 	for _, w := range l.waiters {
 		if w.Transaction == id {
-			l.consider(w)
+			l.addCandidate(w)
 		}
 	}
 }
 
 // addCandidate schedules w to be rechecked by Next. w may be nil.
-func (l *Table) consider(w *Waiter) {
-	if w != nil && !w.swept {
-		w.swept = true
-		heap.Push(&l.sweep, w)
+func (l *Table) addCandidate(w *Waiter) {
+	if w != nil && !w.isCandidate {
+		w.isCandidate = true
+		heap.Push(&l.candidates, w)
 	}
 }
 
@@ -229,16 +229,16 @@ func (l *Table) consider(w *Waiter) {
 // candidate becomes one if the candidate was executed or only reads. Every waiter that is not checked is behind a
 // command that is still blocked.
 func (l *Table) Next() *Waiter {
-	for len(l.sweep) > 0 {
-		w := heap.Pop(&l.sweep).(*Waiter)
-		w.swept = false
+	for len(l.candidates) > 0 {
+		w := heap.Pop(&l.candidates).(*Waiter)
+		w.isCandidate = false
 		if l.byID[w.ID] != w {
 			continue // already executed or cancelled
 		}
 		if !l.blocked(w) {
 			return w
 		}
-		l.considerBehind(w)
+		l.addCandidatesBehind(w)
 	}
 	return nil
 }
@@ -246,45 +246,45 @@ func (l *Table) Next() *Waiter {
 // blocked reports whether a queued command must keep waiting.
 func (l *Table) blocked(w *Waiter) bool {
 	r := l.requesterOf(w)
-	_, blocked := l.meets(&w.print, &r)
+	_, blocked := l.firstBlocker(&w.lockSet, &r)
 	return blocked
 }
 
 func (l *Table) requesterOf(w *Waiter) requester {
 	r := l.requester(w.Body)
-	r.waits, r.ticket = true, w.Ticket
+	r.queued, r.position = true, w.Position
 	return r
 }
 
 // addCandidatesBehind schedules a recheck of the waiters that may overtake w, which remains blocked.
-func (l *Table) considerBehind(w *Waiter) {
-	for _, o := range w.print.Objects {
-		if o.Mode != command.LockShared && l.holding == 0 {
+func (l *Table) addCandidatesBehind(w *Waiter) {
+	for _, o := range w.lockSet.Objects {
+		if o.Mode != command.LockShared && l.queueSkippers == 0 {
 			continue
 		}
 		if lock, found := l.objects.get(o.ID); found {
-			l.consider(lock.behind(w.Ticket))
+			l.addCandidate(lock.nextWaiterAfter(w.Position))
 		}
 	}
 }
 
 // waiterHeap is a min-heap of waiters, ordered by queue position.
-type sweep []*Waiter
+type waiterHeap []*Waiter
 
 // Len implements heap.Interface.
-func (s sweep) Len() int { return len(s) }
+func (s waiterHeap) Len() int { return len(s) }
 
 // Less implements heap.Interface.
-func (s sweep) Less(i, j int) bool { return s[i].Ticket.before(s[j].Ticket) }
+func (s waiterHeap) Less(i, j int) bool { return s[i].Position.before(s[j].Position) }
 
 // Swap implements heap.Interface.
-func (s sweep) Swap(i, j int) { s[i], s[j] = s[j], s[i] }
+func (s waiterHeap) Swap(i, j int) { s[i], s[j] = s[j], s[i] }
 
 // Push implements heap.Interface.
-func (s *sweep) Push(x any) { *s = append(*s, x.(*Waiter)) }
+func (s *waiterHeap) Push(x any) { *s = append(*s, x.(*Waiter)) }
 
 // Pop implements heap.Interface.
-func (s *sweep) Pop() any {
+func (s *waiterHeap) Pop() any {
 	last := len(*s) - 1
 	w := (*s)[last]
 	(*s)[last] = nil

@@ -13,15 +13,15 @@ import (
 // modifies it under mu so that other goroutines can list it.
 type Table struct {
 	// Intents exposes the exclusive locks to readers.
-	Intents Intents
+	Intents WriteIntents
 
 	mu      sync.Mutex
 	holders map[object.TransactionID]*Holder
-	objects ordered[*objectLock]           // objects that are locked or waited for
+	objects orderedMap[*objectLock]        // objects that are locked or waited for
 	ranges  map[object.TableID][]rangeHold // held range locks, by the table of their start key
 	spare   []*objectLock                  // free list
 	held    int                            // number of held locks, counted once per holder
-	queue
+	waitQueue
 }
 
 // Holder is a transaction that holds locks or may acquire some.
@@ -36,17 +36,17 @@ func (h *Holder) Count() int { return len(h.Objects) + len(h.Ranges) }
 
 // objectLock lists the holders and waiters of one object.
 type objectLock struct {
-	holds   []hold
-	waiting []waiting // in queue order
-	room    [1]hold   // backs holds in the common case of one holder
+	holds      []objectHold
+	waiting    []objectWaiter // in queue order
+	inlineHold [1]objectHold  // backs holds in the common case of one holder
 }
 
-type hold struct {
+type objectHold struct {
 	by   *Holder
 	mode command.LockMode
 }
 
-type waiting struct {
+type objectWaiter struct {
 	w    *Waiter
 	mode command.LockMode
 }
@@ -65,8 +65,8 @@ func (l *Table) Reset() {
 	defer l.mu.Unlock()
 	l.Intents.reset()
 	l.holders = make(map[object.TransactionID]*Holder)
-	l.objects, l.ranges, l.held = ordered[*objectLock]{}, make(map[object.TableID][]rangeHold), 0
-	l.queue = queue{byID: make(map[object.CommandID]*Waiter)}
+	l.objects, l.ranges, l.held = orderedMap[*objectLock]{}, make(map[object.TableID][]rangeHold), 0
+	l.waitQueue = waitQueue{byID: make(map[object.CommandID]*Waiter)}
 }
 
 // Idle reports whether no locks are held and no commands wait, so that commands can skip conflict checks.
@@ -82,24 +82,24 @@ func compatible(a, b command.LockMode) bool {
 
 // MayHold reports whether a transaction may hold a lock on an object. It is true if the transaction has locked that
 // object or any range.
-func (l *Table) Holds(by *Holder, id object.ID) bool {
+func (l *Table) MayHold(by *Holder, id object.ID) bool {
 	if len(by.Ranges) > 0 {
 		return true
 	}
 	lock, found := l.objects.get(id)
-	return found && slices.ContainsFunc(lock.holds, func(h hold) bool { return h.by == by })
+	return found && slices.ContainsFunc(lock.holds, func(h objectHold) bool { return h.by == by })
 }
 
 // isSoleUser reports whether all held locks belong to the given holder and no command waits.
-func (l *Table) alone(by *Holder) bool { return len(l.waiters) == 0 && l.held == by.Count() }
+func (l *Table) isSoleUser(by *Holder) bool { return len(l.waiters) == 0 && l.held == by.Count() }
 
 // Acquire grants a transaction the locks in f. Locks that are new or upgraded are appended to fresh.
-func (l *Table) Acquire(by *Holder, f, fresh *Footprint) {
+func (l *Table) Acquire(by *Holder, f, fresh *LockSet) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := by.Count()
 	for _, o := range f.Objects {
-		was, more := l.hold(by, o)
+		was, more := l.grantObject(by, o)
 		if !more {
 			continue
 		}
@@ -123,15 +123,15 @@ func (l *Table) Acquire(by *Holder, f, fresh *Footprint) {
 	}
 	if before == 0 && by.Count() > 0 {
 		l.holders[by.Transaction] = by
-		if l.holding > 0 {
-			l.considerOwn(by.Transaction)
+		if l.queueSkippers > 0 {
+			l.addTransactionCandidates(by.Transaction)
 		}
 	}
 }
 
 // grantObject grants a transaction an object lock. It returns the previous mode and whether the lock is new or
 // upgraded. The caller holds mu.
-func (l *Table) hold(by *Holder, o Object) (was command.LockMode, more bool) {
+func (l *Table) grantObject(by *Holder, o Object) (was command.LockMode, more bool) {
 	lock := l.lock(o.ID)
 	for i := range lock.holds {
 		if h := &lock.holds[i]; h.by == by {
@@ -140,7 +140,7 @@ func (l *Table) hold(by *Holder, o Object) (was command.LockMode, more bool) {
 			return was, o.Mode > was
 		}
 	}
-	lock.holds = append(lock.holds, hold{by, o.Mode})
+	lock.holds = append(lock.holds, objectHold{by, o.Mode})
 	by.Objects = append(by.Objects, o.ID)
 	l.held++
 	return 0, true
@@ -151,10 +151,10 @@ func (l *Table) Release(by *Holder) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if by.Count() > 0 {
-		l.considerWide()
+		l.addRangeCandidates()
 	}
 	objects := by.Objects
-	if len(objects) > leafSize && l.alone(by) && !planted.Is(planted.LostRelease) { // dropping the whole map is much faster
+	if len(objects) > leafSize && l.isSoleUser(by) && !planted.Is(planted.LostRelease) { // dropping the whole map is much faster
 		l.objects.ascend("", func(id object.ID, lock *objectLock) bool {
 			if lock.holds[0].mode == command.LockExclusive {
 				l.Intents.remove(id)
@@ -162,7 +162,7 @@ func (l *Table) Release(by *Holder) {
 			return true
 		})
 		l.held -= len(objects)
-		l.objects, objects = ordered[*objectLock]{}, nil
+		l.objects, objects = orderedMap[*objectLock]{}, nil
 	}
 	l.releaseObjects(by, objects)
 	for _, s := range by.Ranges {
@@ -171,7 +171,7 @@ func (l *Table) Release(by *Holder) {
 		}
 		l.objects.ascend(s.Start, func(id object.ID, lock *objectLock) bool {
 			if id < s.End && len(lock.waiting) > 0 {
-				l.consider(lock.waiting[0].w)
+				l.addCandidate(lock.waiting[0].w)
 			}
 			return id < s.End
 		})
@@ -188,7 +188,7 @@ func (l *Table) Release(by *Holder) {
 // ReleaseFirst releases up to *room object locks in acquisition order, and deducts them from *room. It releases all
 // of the transaction's locks if that is equally fast. It returns the number of object locks still held.
 func (l *Table) ReleaseFirst(by *Holder, room *int) (left int) {
-	if n := len(by.Objects); n <= *room || l.alone(by) {
+	if n := len(by.Objects); n <= *room || l.isSoleUser(by) {
 		*room = max(*room-n, 0)
 		l.Release(by)
 		return 0
@@ -202,7 +202,7 @@ func (l *Table) ReleaseFirst(by *Holder, room *int) (left int) {
 func (l *Table) ReleaseObjects(by *Holder, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.considerWide()
+	l.addRangeCandidates()
 	l.releaseObjects(by, by.Objects[:n])
 	by.Objects = by.Objects[n:]
 }
@@ -221,9 +221,9 @@ func (l *Table) releaseObjects(by *Holder, objects []object.ID) {
 			continue
 		}
 		if len(lock.waiting) > 0 {
-			l.consider(lock.waiting[0].w)
+			l.addCandidate(lock.waiting[0].w)
 		}
-		l.tidy(id, lock)
+		l.dropIfUnused(id, lock)
 	}
 }
 
@@ -253,14 +253,14 @@ func (l *Table) lock(id object.ID) *objectLock {
 		lock, l.spare = l.spare[n-1], l.spare[:n-1]
 	} else {
 		lock = new(objectLock)
-		lock.holds = lock.room[:0]
+		lock.holds = lock.inlineHold[:0]
 	}
 	l.objects.set(id, lock)
 	return lock
 }
 
 // dropIfUnused removes an objectLock that has neither holders nor waiters.
-func (l *Table) tidy(id object.ID, lock *objectLock) {
+func (l *Table) dropIfUnused(id object.ID, lock *objectLock) {
 	if len(lock.holds)+len(lock.waiting) == 0 {
 		l.objects.remove(id)
 		if len(l.spare) < maxSpareLocks && cap(lock.holds)+cap(lock.waiting) <= maxSpareLocks {

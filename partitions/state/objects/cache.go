@@ -24,26 +24,26 @@ const (
 //   - A value that a reader has read is inserted only if its shard has had no write since before the read. The
 //     ticket returned by Get checks this.
 type Cache struct {
-	seed    maphash.Seed
-	shards  [cacheShards]cacheShard
-	written []object.ID // ids written since the last commit; owned by the apply goroutine
-	paused  bool        // all shards are paused; owned by the apply goroutine
-	unseen  bool        // see NoteUntrackedWrites; owned by the apply goroutine
+	seed            maphash.Seed
+	shards          [cacheShards]cacheShard
+	written         []object.ID // ids written since the last commit; owned by the apply goroutine
+	paused          bool        // all shards are paused; owned by the apply goroutine
+	untrackedWrites bool        // see NoteUntrackedWrites; owned by the apply goroutine
 
-	tail       Tail // scratch buffer for WriteTail
-	tailCopies int  // tails copied by WriteTail since the last commit
+	tail       SpanTail // scratch buffer for WriteTail
+	tailCopies int      // tails copied by WriteTail since the last commit
 }
 
 type cacheShard struct {
 	mu      sync.Mutex // guards the fields below
 	writes  uint64
 	paused  bool // lookups miss and fills are ignored
-	writing map[object.ID]written
-	objects recent
+	writing map[object.ID]pendingWrite
+	objects generationalCache
 }
 
 // pendingWrite is the value that an object will have after the next commit.
-type written struct {
+type pendingWrite struct {
 	id      object.ID // shares an allocation with the row; see copyContiguous
 	record  Record
 	present bool
@@ -58,12 +58,12 @@ func (c *Cache) Reset(limit int) {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.objects, s.paused = newRecent(limit/cacheShards), false
+		s.objects, s.paused = newGenerationalCache(limit/cacheShards), false
 		s.writes++
-		s.writing = make(map[object.ID]written)
+		s.writing = make(map[object.ID]pendingWrite)
 		s.mu.Unlock()
 	}
-	c.written, c.paused, c.unseen = c.written[:0], false, false
+	c.written, c.paused, c.untrackedWrites = c.written[:0], false, false
 }
 
 func (c *Cache) shard(id object.ID) *cacheShard {
@@ -78,7 +78,7 @@ func (c *Cache) Get(id object.ID) (r Record, found bool, ticket uint64) {
 	if s.paused {
 		return Record{}, false, noTicket
 	}
-	if r, found = s.objects.get(id); found && r.More == 0 {
+	if r, found = s.objects.get(id); found && r.OmittedBytes == 0 {
 		return r, true, noTicket
 	}
 	if len(s.writing) > 0 {
@@ -100,7 +100,7 @@ func (c *Cache) RowBytes(id object.ID) int {
 
 // copyContiguous copies an id and a row into one allocation, so that comparing the id brings the row into the CPU
 // cache.
-func copied(id object.ID, r Record) (object.ID, Record) {
+func copyContiguous(id object.ID, r Record) (object.ID, Record) {
 	both := append(append(make([]byte, 0, len(id)+len(r.Row)), id...), r.Row...)
 	r.Row = both[len(id):]
 	return object.ID(unsafe.String(unsafe.SliceData(both), len(id))), r
@@ -116,14 +116,14 @@ func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.writes == ticket && !s.paused {
-		s.objects.put(copied(id, s.objects.cut(id, r)))
+		s.objects.put(copyContiguous(id, s.objects.truncateIfLarge(id, r)))
 	}
 }
 
 // GetUncommitted returns an object, including writes since the last commit. For a large object it may return only a
 // prefix of the row. The caller must not modify the row. This method and those below may be called only on the
 // apply goroutine.
-func (c *Cache) Newest(id object.ID) (r Record, found bool) {
+func (c *Cache) GetUncommitted(id object.ID) (r Record, found bool) {
 	s := c.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,20 +140,20 @@ func (c *Cache) Newest(id object.ID) (r Record, found bool) {
 
 // Fill caches a record that was read from the batch after GetUncommitted missed. The cache takes ownership of the
 // row.
-func (c *Cache) Keep(id object.ID, r Record) {
+func (c *Cache) Fill(id object.ID, r Record) {
 	s := c.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, writes := s.writing[id]; writes {
-		s.writing[id] = written{id, r, true, true}
-	} else if !s.paused && !c.unseen {
+		s.writing[id] = pendingWrite{id, r, true, true}
+	} else if !s.paused && !c.untrackedWrites {
 		s.objects.put(id, r)
 	}
 }
 
 // NoteUntrackedWrites declares that the current log entry creates objects without calling Write. Until the commit,
 // Fill does not expose records to readers, because they may be such uncommitted objects.
-func (c *Cache) Unseen() { c.unseen = true }
+func (c *Cache) NoteUntrackedWrites() { c.untrackedWrites = true }
 
 // Write notifies the cache that the current log entry writes an object. The new value is cached if the object was
 // cached before or if nothing has to be evicted for it. The row is copied.
@@ -163,10 +163,10 @@ func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	s.writes++
 	s.objects.remove(id)
 	_, again := s.writing[id]
-	r = s.objects.cut(id, r)
-	w := written{present: present, known: !present || kept || s.objects.room(id, r)}
+	r = s.objects.truncateIfLarge(id, r)
+	w := pendingWrite{present: present, known: !present || kept || s.objects.fitsWithoutEviction(id, r)}
 	if present && w.known {
-		w.id, w.record = copied(id, r)
+		w.id, w.record = copyContiguous(id, r)
 	}
 	s.writing[id] = w
 	s.mu.Unlock()
@@ -186,7 +186,7 @@ func (c *Cache) Pause() {
 		s.writes++
 		s.objects.clear()
 		for id := range s.writing {
-			s.writing[id] = written{}
+			s.writing[id] = pendingWrite{}
 		}
 		s.mu.Unlock()
 	}
@@ -204,7 +204,7 @@ func (c *Cache) Committed() {
 		s.mu.Unlock()
 		c.written[i] = ""
 	}
-	c.written, c.unseen, c.tailCopies = c.written[:0], false, 0
+	c.written, c.untrackedWrites, c.tailCopies = c.written[:0], false, 0
 	if !c.paused {
 		return
 	}

@@ -70,7 +70,7 @@ func TestCacheIsBounded(t *testing.T) {
 		for _, m := range []map[object.ID]Record{c.shards[i].objects.young, c.shards[i].objects.old} {
 			for id, r := range m {
 				kept++
-				bytes += len(id) + len(r.Row) + recentOverhead
+				bytes += len(id) + len(r.Row) + cachedObjectOverhead
 			}
 		}
 	}
@@ -113,19 +113,19 @@ func TestCacheAgainstModel(t *testing.T) {
 			fills[i] = fills[len(fills)-1]
 			fills = fills[:len(fills)-1]
 		case n < 16: // a command of an entry
-			r, kept := c.Newest(id)
+			r, kept := c.GetUncommitted(id)
 			if kept && (string(r.Row) != batch[id] || batch[id] == "") {
 				t.Fatalf("step %d: %s is %q to commands, and %q in the batch", step, id, r.Row, batch[id])
 			}
 			if kept {
 				known++
 			} else if batch[id] != "" && rnd.IntN(3) > 0 {
-				c.Keep(id, Record{Row: []byte(batch[id])})
+				c.Fill(id, Record{Row: []byte(batch[id])})
 				kept = true
 			}
 			if batch[id] == "" && rnd.IntN(4) == 0 {
 				batch[id] = fmt.Sprint(step)
-				c.Unseen()
+				c.NoteUntrackedWrites()
 			} else if rnd.IntN(2) == 0 {
 				row := fmt.Append(nil, step)
 				if batch[id] = string(row); rnd.IntN(5) == 0 {

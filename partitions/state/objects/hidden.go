@@ -11,21 +11,21 @@ import (
 
 // HiddenSpans lists key spans whose objects are stored but invisible: copies of placement groups that another
 // partition owns, and uncommitted bulk loads. The spans are sorted and do not overlap. The list is immutable.
-type Hidden []HiddenSpan
+type HiddenSpans []HiddenSpan
 
 // HiddenSpan is the part of one table that belongs to a hidden placement group copy or to an uncommitted bulk load.
 type HiddenSpan struct {
 	command.Span
 	// BulkLoadTxn is the transaction that wrote the objects. It is zero for a placement group.
-	Load object.TransactionID
+	BulkLoadTxn object.TransactionID
 	// DepartedBy is the move that took the placement group away, or 0 if this partition did not own it before.
-	Left object.LocationVersion
+	DepartedBy object.LocationVersion
 }
 
 // Has reports whether an id is hidden.
-func (h Hidden) Has(id object.ID) bool { return len(h) > 0 && h.find(id) != nil }
+func (h HiddenSpans) Has(id object.ID) bool { return len(h) > 0 && h.find(id) != nil }
 
-func (h Hidden) find(id object.ID) *HiddenSpan {
+func (h HiddenSpans) find(id object.ID) *HiddenSpan {
 	if i := sort.Search(len(h), func(i int) bool { return id < h[i].End }); i < len(h) && h[i].Start <= id {
 		return &h[i]
 	}
@@ -33,22 +33,24 @@ func (h Hidden) find(id object.ID) *HiddenSpan {
 }
 
 // Overlapping returns the hidden spans that overlap s.
-func (h Hidden) In(s command.Span) Hidden {
+func (h HiddenSpans) Overlapping(s command.Span) HiddenSpans {
 	h = h[sort.Search(len(h), func(i int) bool { return s.Start < h[i].End }):]
 	return h[:sort.Search(len(h), func(i int) bool { return s.End <= h[i].Start })]
 }
 
 // Except returns h without the spans that belong to the given bulk load transactions and moves.
-func (h Hidden) Except(loads []object.TransactionID, moves []object.LocationVersion) Hidden {
+func (h HiddenSpans) Except(loads []object.TransactionID, moves []object.LocationVersion) HiddenSpans {
 	if len(h) == 0 || len(loads)+len(moves) == 0 {
 		return h
 	}
-	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool { return slices.Contains(loads, s.Load) || slices.Contains(moves, s.Left) })
+	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool {
+		return slices.Contains(loads, s.BulkLoadTxn) || slices.Contains(moves, s.DepartedBy)
+	})
 }
 
 // Skip advances a valid iterator over stored objects until it is at an object that is not hidden. It reports
 // whether there is one.
-func (h Hidden) Skip(it *storage.Iterator, reverse bool) bool {
+func (h HiddenSpans) Skip(it *storage.Iterator, reverse bool) bool {
 	for ok := true; ok; {
 		s := h.find(object.ID(it.Key()[1:]))
 		switch {

@@ -11,11 +11,11 @@ import (
 // mergeIterator merges the same span of ids from several layers, forwards or backwards. It uses a single storage
 // iterator and remembers only the next id of each layer.
 type mergeIterator struct {
-	it      *storage.Iterator
-	reverse bool
-	heads   []*mergeInput // heap of the inputs that have ids left
-	on      *mergeInput   // the input whose next id the iterator is at, or nil
-	key     []byte
+	it           *storage.Iterator
+	reverse      bool
+	heads        []*mergeInput // heap of the inputs that have ids left
+	positionedOn *mergeInput   // the input whose next id the iterator is at, or nil
+	key          []byte
 }
 
 type mergeInput struct {
@@ -46,7 +46,7 @@ func (s *mergeIterator) start(r storage.Reader, layers []Layer, span command.Spa
 		} else {
 			ok = s.it.SeekGE(t.lower)
 		}
-		if s.arrive(t, ok) {
+		if s.loadHead(t, ok) {
 			s.heads = append(s.heads, t)
 		}
 		if err := s.it.Err(); err != nil {
@@ -58,8 +58,8 @@ func (s *mergeIterator) start(r storage.Reader, layers []Layer, span command.Spa
 }
 
 // loadHead makes the iterator's current key the next id of t. It returns false if the key is outside t's bounds.
-func (s *mergeIterator) arrive(t *mergeInput, ok bool) bool {
-	s.on = nil
+func (s *mergeIterator) loadHead(t *mergeInput, ok bool) bool {
+	s.positionedOn = nil
 	if !ok {
 		return false
 	}
@@ -68,7 +68,7 @@ func (s *mergeIterator) arrive(t *mergeInput, ok bool) bool {
 		return false
 	}
 	t.id = append(t.id[:0], key[len(t.Prefix):]...)
-	s.on = t
+	s.positionedOn = t
 	return true
 }
 
@@ -90,7 +90,7 @@ func (s *mergeIterator) record() (r Record, present bool, err error) {
 // seekFirst positions the storage iterator at the next id in the merged order.
 func (s *mergeIterator) seekFirst() error {
 	t := s.heads[0]
-	if s.on == t {
+	if s.positionedOn == t {
 		return nil
 	}
 	s.key = append(append(s.key[:0], t.Prefix...), t.id...)
@@ -100,7 +100,7 @@ func (s *mergeIterator) seekFirst() error {
 		}
 		return errCorrupt
 	}
-	s.on = t
+	s.positionedOn = t
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (s *mergeIterator) advance() error {
 	} else {
 		ok = s.it.Next()
 	}
-	if s.arrive(s.heads[0], ok) {
+	if s.loadHead(s.heads[0], ok) {
 		heap.Fix(s, 0)
 	} else {
 		heap.Pop(s)

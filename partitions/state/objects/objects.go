@@ -22,14 +22,14 @@ type Store struct {
 	Reader storage.Reader
 	// Cache and Lookups may be set only if Reader reads the latest state. Cache is consulted before Reader, and
 	// Lookups counts the lookups.
-	Cache *Cache
-	Looks *int
+	Cache   *Cache
+	Lookups *int
 }
 
 // CountLookup increments Lookups if it is set.
-func (s Store) Look() {
-	if s.Looks != nil {
-		*s.Looks++
+func (s Store) CountLookup() {
+	if s.Lookups != nil {
+		*s.Lookups++
 	}
 }
 
@@ -38,7 +38,7 @@ func (s Store) Object(id object.ID) (Record, bool, error) {
 	if s.Cache == nil {
 		return s.Read(id)
 	}
-	s.Look()
+	s.CountLookup()
 	r, found, ticket := s.Cache.Get(id)
 	if found {
 		return r, true, nil
@@ -75,15 +75,15 @@ func (s Store) Read(id object.ID) (Record, bool, error) {
 }
 
 // LayeredView is the set of objects that a read sees: the stored objects, with layers over and under them.
-type State struct {
+type LayeredView struct {
 	Store
 	// An object in an Over layer overrides the stored object, even if the layer records a deletion. An object in an
 	// Under layer is used only if it is found nowhere else. Within each slice, the first layer wins.
 	Over, Under []Layer
-	Hidden      Hidden
+	Hidden      HiddenSpans
 	// If restrictMeter is set, iterators visit only the stored objects in matches, which is sorted by id.
-	narrowed datum.Meter
-	named    []Named
+	restrictMeter datum.WorkMeter
+	matches       []IndexMatch
 }
 
 // Layer is a key range that holds objects separately from the main object keys. Each key is Prefix followed by an
@@ -94,14 +94,14 @@ type Layer struct {
 }
 
 // HasNoLayers reports whether the view consists only of stored objects. Some of them may be hidden.
-func (s *State) Plain() bool { return len(s.Over) == 0 && len(s.Under) == 0 }
+func (s *LayeredView) HasNoLayers() bool { return len(s.Over) == 0 && len(s.Under) == 0 }
 
 // Object looks up an object in the view.
-func (s *State) Object(id object.ID) (Record, bool, error) {
+func (s *LayeredView) Object(id object.ID) (Record, bool, error) {
 	if s.Hidden.Has(id) {
 		return Record{}, false, nil
 	}
-	if s.Plain() {
+	if s.HasNoLayers() {
 		return s.Store.Object(id)
 	}
 	if r, known, present, err := s.find(s.Over, id, false); err != nil || known {
@@ -116,7 +116,7 @@ func (s *State) Object(id object.ID) (Record, bool, error) {
 
 // find looks up an object in layers. known is true if a layer has a record for it. If mustBe is true, records of
 // absent objects are skipped.
-func (s *State) find(layers []Layer, id object.ID, mustBe bool) (r Record, known, present bool, err error) {
+func (s *LayeredView) find(layers []Layer, id object.ID, mustBe bool) (r Record, known, present bool, err error) {
 	var key []byte
 	for i := range layers {
 		key = append(append(key[:0], layers[i].Prefix...), id...)

@@ -8,14 +8,14 @@ import (
 
 // Record is the stored form of an object.
 type Record struct {
-	Version  object.LocationVersion
-	Revision object.Revision
-	Row      []byte
-	More     int // trailing bytes of a large row that are not in Row
+	Version      object.LocationVersion
+	Revision     object.Revision
+	Row          []byte
+	OmittedBytes int // trailing bytes of a large row that are not in Row
 }
 
 // AppendRecordHeader appends the part of an encoded record that precedes the row.
-func AppendHead(dst []byte, r Record) []byte {
+func AppendRecordHeader(dst []byte, r Record) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(r.Version)), uint64(r.Revision))
 }
 
@@ -37,4 +37,4 @@ func (r Record) Size(id object.ID) int64 {
 	return int64(len(id) + r.RowBytes())
 }
 
-func (r Record) RowBytes() int { return len(r.Row) + r.More }
+func (r Record) RowBytes() int { return len(r.Row) + r.OmittedBytes }

@@ -16,10 +16,10 @@ import (
 
 // recordRef identifies a stored record with the outcomes of one log entry. slot is the index of the first log entry
 // that used the record's key. last is the highest sequence number in the record, or 0 if it has none.
-type record struct{ slot, last uint64 }
+type recordRef struct{ slot, last uint64 }
 
 // Store writes to the batch the changes made by the log entry at index.
-func (w *Windows) Store(b *storage.Batch, index uint64) {
+func (w *DedupTable) Store(b *storage.Batch, index uint64) {
 	for _, s := range w.touched {
 		w.store(b, s, index)
 		s.fresh, s.freshLast, s.touched, s.restarted = s.fresh[:0], 0, false, false
@@ -29,7 +29,7 @@ func (w *Windows) Store(b *storage.Batch, index uint64) {
 
 // store writes one record with the current log entry's changes to a sender's window. If an older record holds only
 // forgotten outcomes, its key is reused.
-func (w *Windows) store(b *storage.Batch, s *window, index uint64) {
+func (w *DedupTable) store(b *storage.Batch, s *senderWindow, index uint64) {
 	if len(s.fresh) == 0 && !s.restarted && s.base == s.storedBase && len(s.stored) > 0 {
 		return // nothing changed
 	}
@@ -49,32 +49,32 @@ func (w *Windows) store(b *storage.Batch, s *window, index uint64) {
 	w.value = binary.AppendUvarint(w.value, s.incarnation)
 	w.value = append(binary.AppendUvarint(w.value, s.base), s.fresh...)
 	b.Set(w.keyOf(s.node, slot), w.value)
-	s.stored, s.storedBase = append(s.stored[forgotten:], record{slot, s.freshLast}), s.base
+	s.stored, s.storedBase = append(s.stored[forgotten:], recordRef{slot, s.freshLast}), s.base
 }
 
 // keyOf returns the key of a record. The result is valid until the next call.
-func (w *Windows) keyOf(node object.NodeID, slot uint64) []byte {
+func (w *DedupTable) keyOf(node object.NodeID, slot uint64) []byte {
 	w.key = binary.AppendUvarint(append(w.key[:0], w.prefix), uint64(len(node)))
 	w.key = binary.BigEndian.AppendUint64(append(w.key, node...), slot)
 	return w.key
 }
 
 // decodedRecord is a stored record of outcomes with its header decoded.
-type loaded struct {
+type decodedRecord struct {
 	slot, index, incarnation, base uint64
 	results                        []byte
 }
 
 // Load rebuilds the table from the store.
-func (w *Windows) Load(r storage.Reader) error {
-	records := make(map[object.NodeID][]loaded)
+func (w *DedupTable) Load(r storage.Reader) error {
+	records := make(map[object.NodeID][]decodedRecord)
 	it, err := r.NewIterator([]byte{w.prefix}, []byte{w.prefix + 1})
 	if err != nil {
 		return err
 	}
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
 		var node object.NodeID
-		var one loaded
+		var one decodedRecord
 		node, one, err = decode(it.Key()[1:], slices.Clone(it.Value()))
 		records[node] = append(records[node], one)
 	}
@@ -88,23 +88,23 @@ func (w *Windows) Load(r storage.Reader) error {
 		return err
 	}
 	for node, list := range records {
-		slices.SortFunc(list, func(a, b loaded) int { return cmp.Compare(a.index, b.index) })
+		slices.SortFunc(list, func(a, b decodedRecord) int { return cmp.Compare(a.index, b.index) })
 		newest := list[len(list)-1]
-		s := &window{node: node, incarnation: newest.incarnation, base: newest.base, storedBase: newest.base}
+		s := &senderWindow{node: node, incarnation: newest.incarnation, base: newest.base, storedBase: newest.base}
 		for _, one := range list {
 			last, err := s.decodeResults(one.results)
 			if err != nil {
 				return err
 			}
-			s.stored = append(s.stored, record{one.slot, last})
+			s.stored = append(s.stored, recordRef{one.slot, last})
 		}
-		w.of[node] = s
+		w.bySender[node] = s
 	}
 	return nil
 }
 
 // decodeResults adds the outcomes of a stored record to the window, and returns the highest sequence number.
-func (s *window) decodeResults(b []byte) (last uint64, err error) {
+func (s *senderWindow) decodeResults(b []byte) (last uint64, err error) {
 	for len(b) > 0 {
 		sequence, n := binary.Uvarint(b)
 		if n <= 0 {
@@ -128,7 +128,7 @@ func (s *window) decodeResults(b []byte) (last uint64, err error) {
 var errCorrupt = fmt.Errorf("outcomes: results: %w", storage.ErrCorrupt)
 
 // decode decodes a record's key (without the prefix) and value. The results alias value.
-func decode(key, value []byte) (node object.NodeID, r loaded, err error) {
+func decode(key, value []byte) (node object.NodeID, r decodedRecord, err error) {
 	n, size := binary.Uvarint(key)
 	if size <= 0 || uint64(len(key)-size) < 8 || n != uint64(len(key)-size-8) {
 		return "", r, errCorrupt

@@ -6,16 +6,16 @@ import (
 
 // changes returns the changes to report to the caller, and is called after the read has finished. A staged change
 // is included, because it may already have been acknowledged as committed.
-func (c *moment) changes(v *command.View) command.Changes {
-	told := command.Changes{Index: c.index()}
+func (c *readView) changes(v *command.StateView) command.ChangeList {
+	told := command.ChangeList{Index: c.index()}
 	if len(v.Outgoing) > 0 {
 		told.Index = 0 // the objects that were read may now be in another partition
 	}
 	if v.Since.Index == 0 {
 		return told
 	}
-	staged, few := c.m.intents.List(v.Since.Most) // read first: an intent that commits in between is then in the change log
-	changed, known := c.m.Changes.After(v.Since.Index, v.Since.Most)
+	staged, few := c.m.intents.List(v.Since.MaxObjects) // read first: an intent that commits in between is then in the change log
+	changed, known := c.m.Changes.ChangesAfter(v.Since.Index, v.Since.MaxObjects)
 	if told.All = !few || !known; !told.All {
 		told.Objects = append(changed, staged...)
 	}

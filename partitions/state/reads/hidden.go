@@ -12,10 +12,10 @@ import (
 
 // InvalidateHidden must be called before committing a batch that changes the hidden spans. Call PublishHidden after
 // the commit.
-func (m *Partition) HiddenChanges() { m.hidden.Store(nil) }
+func (m *Partition) InvalidateHidden() { m.hidden.Store(nil) }
 
 // PublishHidden publishes the hidden spans to readers if they were invalidated.
-func (m *Partition) ShowHidden(h objects.Hidden) {
+func (m *Partition) PublishHidden(h objects.HiddenSpans) {
 	if m.hidden.Load() == nil {
 		changed := h
 		m.hidden.Store(&changed)
@@ -24,7 +24,7 @@ func (m *Partition) ShowHidden(h objects.Hidden) {
 
 // hiddenIn returns the hidden spans of a snapshot. before is the value of Partition.hidden from before the snapshot
 // was taken.
-func (m *Partition) hiddenIn(snap storage.Reader, before *objects.Hidden) (objects.Hidden, error) {
+func (m *Partition) hiddenIn(snap storage.Reader, before *objects.HiddenSpans) (objects.HiddenSpans, error) {
 	if before != nil && before == m.hidden.Load() {
 		return *before, nil
 	}
@@ -33,7 +33,7 @@ func (m *Partition) hiddenIn(snap storage.Reader, before *objects.Hidden) (objec
 
 // unpinnedState returns a view of the latest state that is not a consistent snapshot. It is suitable only for
 // hints.
-func (m *Partition) lately(space *storage.Space) (stored.Visible, error) {
+func (m *Partition) unpinnedState(space *storage.Space) (stored.VisibleState, error) {
 	hidden, err := m.hiddenIn(space, m.hidden.Load())
-	return stored.NewVisible(space, hidden, nil, nil), err
+	return stored.NewVisibleState(space, hidden, nil, nil), err
 }

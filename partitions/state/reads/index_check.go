@@ -16,7 +16,7 @@ import (
 // CheckIndexes verifies the built parts of all local indexes, and the summaries of large rows, against the objects.
 // No log entry may be applied during the check.
 func (m *Partition) CheckIndexes() error {
-	space := m.Reading.Load()
+	space := m.ReadSpace.Load()
 	if space == nil {
 		return storage.ErrClosed
 	}
@@ -25,10 +25,10 @@ func (m *Partition) CheckIndexes() error {
 		return err
 	}
 	defer snap.Close()
-	published := m.Published.Load()
+	published := m.PublishedSchema.Load()
 	tables := published.Tables
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		if err := indexes.Check(context.Background(), tables[id], snap, func(x command.Mismatch) error {
+		if err := indexes.Check(context.Background(), tables[id], snap, func(x command.IndexMismatch) error {
 			what := "entry without object"
 			if x.Missing {
 				what = "object without entry"
@@ -38,22 +38,22 @@ func (m *Partition) CheckIndexes() error {
 			return err
 		}
 	}
-	return indexes.CheckHeads(published, snap)
+	return indexes.CheckRowSummaries(published, snap)
 }
 
 // checkIndexes answers a read that asks for the mismatches between a table and its local indexes.
 func (q *Query) checkIndexes(ctx context.Context) error {
-	if err := q.gather.Finish(); err != nil {
+	if err := q.results.Finish(); err != nil {
 		return err
 	}
-	err := indexes.Check(ctx, q.t, q.visibleState.Reader, func(x command.Mismatch) error {
-		if int64(len(q.gather.Rows)) == q.read.Limit {
-			return compute.ErrEnough
+	err := indexes.Check(ctx, q.t, q.visibleState.Reader, func(x command.IndexMismatch) error {
+		if int64(len(q.results.Rows)) == q.read.Limit {
+			return compute.ErrStopScan
 		}
-		q.gather.Send(x.Append(nil))
+		q.results.Send(x.Append(nil))
 		return nil
 	})
-	if errors.Is(err, compute.ErrEnough) {
+	if errors.Is(err, compute.ErrStopScan) {
 		return nil
 	}
 	return err

@@ -19,14 +19,14 @@ import (
 // colocatedJoin joins the objects of a read with objects of other tables in the same placement group (see
 // command.Join). In each placement group it starts with a few key lookups, and then builds a hash table of the
 // other table's rows. If the hash table does not fit in memory, it continues with lookups.
-type joiner struct {
-	q      *Query
-	state  stored.Visible
-	tables []joinedTable
-	group  []byte      // key prefix of the current placement group
-	held   memory.Hold // memory of the hash tables
-	rows   memory.Hold // memory of one object's joined rows that overflow the result chunk
-	full   bool        // the result chunk is full
+type colocatedJoin struct {
+	q           *Query
+	state       stored.VisibleState
+	tables      []joinedTable
+	groupPrefix []byte             // key prefix of the current placement group
+	held        memory.Reservation // memory of the hash tables
+	rows        memory.Reservation // memory of one object's joined rows that overflow the result chunk
+	full        bool               // the result chunk is full
 }
 
 // maxJoinLookUps is the number of key lookups in one placement group after which the join builds a hash table.
@@ -36,19 +36,19 @@ const maxJoinLookUps = 8
 type joinedTable struct {
 	*command.Join
 	t       *schema.Table
-	needed  datum.Columns // needed columns, numbered within this table
-	columns []int         // needed columns, as positions in the joined row
+	needed  datum.ColumnSet // needed columns, numbered within this table
+	columns []int           // needed columns, as positions in the joined row
 
-	key      []byte // encoded values of Left for the current row
-	keyed    int    // length of the prefix of key that a lookup uses
-	matched  bool   // the current row has found a match
-	kept     bool   // the table's rows in this placement group are in the hash table
-	tooLarge bool   // the hash table did not fit in memory
-	lookUps  int    // lookups done in the current placement group
-	first    map[string]int32
-	next     []int32 // next row with the same key, or -1
-	values   []datum.Datum
-	bytes    int64
+	key          []byte // encoded values of Left for the current row
+	lookupKeyLen int    // length of the prefix of key that a lookup uses
+	matched      bool   // the current row has found a match
+	hashed       bool   // the table's rows in this placement group are in the hash table
+	tooLarge     bool   // the hash table did not fit in memory
+	lookUps      int    // lookups done in the current placement group
+	first        map[string]int32
+	next         []int32 // next row with the same key, or -1
+	values       []datum.Datum
+	bytes        int64
 }
 
 // startJoins sets up the read's joins. It rejects the read if a placement group is not entirely in this partition.
@@ -56,13 +56,13 @@ func (q *Query) startJoins() error {
 	if len(q.read.Targets) > 0 || len(q.overlay) > 0 || q.read.View.Track || !q.t.Desc.Grouped() {
 		return pgerror.New(pgerror.InternalError, "malformed read: these objects cannot be joined")
 	}
-	j := &joiner{q: q, state: q.visibleState}
+	j := &colocatedJoin{q: q, state: q.visibleState}
 	width := q.t.Width
 	for i := range q.prog.Joins {
 		join := &q.prog.Joins[i]
-		t, refusal := q.schema.Planned(join.Table, join.Schema)
+		t, refusal := q.schema.TableAtVersion(join.Table, join.Schema)
 		if refusal != nil {
-			q.refusal = &command.Refusal{Reason: command.Apart} // a separate read of that table will handle the mismatch
+			q.refusal = &command.Rejection{Reason: command.GroupsMoving} // a separate read of that table will handle the mismatch
 			return nil
 		}
 		if join.Base != width || t.Desc.Placement.Group.ID != q.t.Desc.Placement.Group.ID {
@@ -71,19 +71,19 @@ func (q *Query) startJoins() error {
 		j.tables = append(j.tables, newJoinedTable(join, t, q.prog.Needed))
 		width += t.Width
 	}
-	whole, err := q.wholeGroups()
+	whole, err := q.placementGroupsComplete()
 	if err != nil || !whole {
-		q.refusal = &command.Refusal{Reason: command.Apart}
+		q.refusal = &command.Rejection{Reason: command.GroupsMoving}
 		return err
 	}
 	j.held.Account, j.rows.Account = q.m.Config.Memory.Open(), q.m.Config.Memory.Open()
-	q.worker.Widen(width)
+	q.evaluator.ResetRow(width)
 	q.joins = j
 	return nil
 }
 
-func newJoinedTable(join *command.Join, t *schema.Table, needed datum.Columns) joinedTable {
-	out := joinedTable{Join: join, t: t, needed: datum.Columns{}}
+func newJoinedTable(join *command.Join, t *schema.Table, needed datum.ColumnSet) joinedTable {
+	out := joinedTable{Join: join, t: t, needed: datum.ColumnSet{}}
 	for c := range t.Width {
 		if needed.Has(join.Base + c) {
 			out.needed = out.needed.With(c)
@@ -95,18 +95,18 @@ func newJoinedTable(join *command.Join, t *schema.Table, needed datum.Columns) j
 
 // placementGroupsComplete reports whether every placement group that the read may see is in this partition. A
 // placement group that has left but not yet arrived counts as absent.
-func (q *Query) wholeGroups() (bool, error) {
+func (q *Query) placementGroupsComplete() (bool, error) {
 	group := q.t.Desc.Placement.Group.ID
-	return command.AllSpans(&q.worker.Env, q.read.Spans, q.read.Table, func(s command.Span) (bool, error) {
+	return command.AllSpans(&q.evaluator.Env, q.read.Spans, q.read.Table, func(s command.Span) (bool, error) {
 		whole := true
-		s = schema.GroupRange(q.t.Desc, s, group)
+		s = schema.PlacementGroupRange(q.t.Desc, s, group)
 		for _, move := range q.visibleState.Outgoing {
 			lower, upper := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, s.Start), stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, s.End)
 			if err := stored.ScanRange(q.visibleState.Reader, lower, upper, func(_, value []byte) error {
 				d, err := stored.DecodeDeparture(value)
 				whole = whole && !d.Gone
 				if err == nil {
-					err = q.worker.Env.Spend(compute.RowWork)
+					err = q.evaluator.Env.Spend(compute.RowWork)
 				}
 				return err
 			}); err != nil || !whole {
@@ -118,7 +118,7 @@ func (q *Query) wholeGroups() (bool, error) {
 }
 
 // joinHasIntents reports whether the joined tables have write intents in the placement groups that the read covers.
-func (q *Query) joinsIntents() bool {
+func (q *Query) joinHasIntents() bool {
 	if len(q.read.Spans) == 0 || q.m.intents.Count() == 0 || !q.t.Desc.Grouped() {
 		return false
 	}
@@ -127,12 +127,12 @@ func (q *Query) joinsIntents() bool {
 		return false
 	}
 	var spans []command.Span
-	for _, s := range command.SpanSet(command.OrderSpans(q.read.Spans, q.read.Table)).Cover(maxJoinedSpans/len(tables) + 1) {
+	for _, s := range command.SpanSet(command.NormalizeSpans(q.read.Spans, q.read.Table)).Cover(maxJoinedSpans/len(tables) + 1) {
 		for _, t := range tables {
-			spans = append(spans, schema.GroupRange(q.t.Desc, s, t))
+			spans = append(spans, schema.PlacementGroupRange(q.t.Desc, s, t))
 		}
 	}
-	return q.newest.hasIntents(nil, spans)
+	return q.latest.hasIntents(nil, spans)
 }
 
 // maxJoinedSpans is the approximate number of spans that joinHasIntents checks. Beyond it, spans are merged and
@@ -142,10 +142,10 @@ const maxJoinedSpans = 1 << 12
 // joinedTables returns the tables that the read may join. It does not decode a large pushed-down expression,
 // because decoding here could be neither cancelled nor charged to a budget.
 func (q *Query) joinedTables() (tables []object.TableID) {
-	if len(q.read.Program) > compute.MaxBoundedBytes {
+	if len(q.read.PushdownExpr) > compute.MaxBoundedBytes {
 		return q.schema.Members[q.t.Desc.Placement.Group.ID]
 	}
-	if prog, failure := q.m.Programs.Get(q.read.Program); failure == nil {
+	if prog, failure := q.m.ExprCache.Get(q.read.PushdownExpr); failure == nil {
 		for i := range prog.Joins {
 			tables = append(tables, prog.Joins[i].Table)
 		}
@@ -154,32 +154,32 @@ func (q *Query) joinedTables() (tables []object.TableID) {
 }
 
 // joinRow adds all joined rows for the object in Env.Row to the result.
-func (j *joiner) pair(id []byte) error {
-	if key := id[len(id)-len(object.ID(id).Key()):]; j.group == nil || !bytes.HasPrefix(key, j.group) {
-		j.enter(object.ID(id))
+func (j *colocatedJoin) joinRow(id []byte) error {
+	if key := id[len(id)-len(object.ID(id).Key()):]; j.groupPrefix == nil || !bytes.HasPrefix(key, j.groupPrefix) {
+		j.enterPlacementGroup(object.ID(id))
 	}
 	j.full = false
 	err := j.match(0)
 	j.rows.Release()
 	if err == nil && j.full {
-		err = compute.ErrEnough
+		err = compute.ErrStopScan
 	}
 	return err
 }
 
 // enterPlacementGroup resets the join state for the placement group of id.
-func (j *joiner) enter(id object.ID) {
-	j.group = []byte(j.q.t.Desc.DirectoryID(id).Key())
+func (j *colocatedJoin) enterPlacementGroup(id object.ID) {
+	j.groupPrefix = []byte(j.q.t.Desc.DirectoryID(id).Key())
 	for i := range j.tables {
-		j.tables[i].forget(&j.held)
+		j.tables[i].dropHashTable(&j.held)
 		j.tables[i].tooLarge, j.tables[i].lookUps = false, 0
 	}
 }
 
 // match joins the current row with the tables from index i onwards.
-func (j *joiner) match(i int) error {
+func (j *colocatedJoin) match(i int) error {
 	if i > 0 && j.tables[i-1].Where != nil {
-		if ok, err := j.q.worker.Holds(j.tables[i-1].Where); err != nil || !ok {
+		if ok, err := j.q.evaluator.Holds(j.tables[i-1].Where); err != nil || !ok {
 			return err
 		}
 	}
@@ -188,7 +188,7 @@ func (j *joiner) match(i int) error {
 	}
 	t := &j.tables[i]
 	t.matched = false
-	whole, err := t.keyOf(j.q.worker, t.Left)
+	whole, err := t.keyOf(j.q.evaluator, t.Left)
 	if err == nil && whole {
 		err = j.find(i)
 	}
@@ -207,46 +207,46 @@ func (j *joiner) match(i int) error {
 			return nil
 		}
 		for _, c := range t.columns {
-			j.q.worker.Row[c] = datum.Null
+			j.q.evaluator.Row[c] = datum.Null
 		}
 	}
 	return j.match(i + 1)
 }
 
 // add adds the joined row to the result. Rows that do not fit into the current chunk go into the next one.
-func (j *joiner) add() error {
-	g := &j.q.gather
+func (j *colocatedJoin) add() error {
+	g := &j.q.results
 	err := g.Add()
-	if err != compute.ErrEnough || g.Finished {
+	if err != compute.ErrStopScan || g.Finished {
 		return err
 	}
 	j.full = true
 	if over := int64(g.Bytes); over > 2*j.rows.Bytes()+maxChunkBytes {
-		return j.rows.Set(j.q.worker.Context(), over)
+		return j.rows.Set(j.q.evaluator.Context(), over)
 	}
 	return nil
 }
 
 // find joins the current row with the objects of table i that have the same join key.
-func (j *joiner) find(i int) error {
+func (j *colocatedJoin) find(i int) error {
 	t := &j.tables[i]
-	if !t.kept && !t.tooLarge {
+	if !t.hashed && !t.tooLarge {
 		if t.Keys > 0 && t.lookUps < maxJoinLookUps {
 			t.lookUps++
-		} else if err := j.keep(t); err != nil {
+		} else if err := j.buildHashTable(t); err != nil {
 			return err
 		}
 	}
-	if !t.kept {
+	if !t.hashed {
 		return j.lookUp(i)
 	}
 	at, found := t.first[string(t.key)]
 	for found && at >= 0 {
 		for n, c := range t.columns {
-			j.q.worker.Row[c] = t.values[int(at)*len(t.columns)+n]
+			j.q.evaluator.Row[c] = t.values[int(at)*len(t.columns)+n]
 		}
 		at = t.next[at]
-		if more, err := j.try(i); err != nil || !more {
+		if more, err := j.tryMatch(i); err != nil || !more {
 			return err
 		}
 	}
@@ -255,8 +255,8 @@ func (j *joiner) find(i int) error {
 
 // tryMatch continues the join with the current object of table i if it satisfies the join condition. more is false
 // if further matches are irrelevant.
-func (j *joiner) try(i int) (more bool, err error) {
-	w, t := j.q.worker, &j.tables[i]
+func (j *colocatedJoin) tryMatch(i int) (more bool, err error) {
+	w, t := j.q.evaluator, &j.tables[i]
 	if err := w.Env.Spend(compute.RowWork); err != nil {
 		return false, err
 	}
@@ -271,29 +271,29 @@ func (j *joiner) try(i int) (more bool, err error) {
 }
 
 // lookUp is like find, but reads from the store instead of the hash table.
-func (j *joiner) lookUp(i int) error {
+func (j *colocatedJoin) lookUp(i int) error {
 	t := &j.tables[i]
 	wanted := slices.Clone(t.key) // t.key is overwritten for each object found
-	return j.walk(t, wanted[:t.keyed], func(int) (bool, error) {
-		whole, err := t.keyOf(j.q.worker, t.Right)
+	return j.walk(t, wanted[:t.lookupKeyLen], func(int) (bool, error) {
+		whole, err := t.keyOf(j.q.evaluator, t.Right)
 		if err != nil || !whole || !bytes.Equal(t.key, wanted) {
 			return true, err
 		}
-		return j.try(i)
+		return j.tryMatch(i)
 	})
 }
 
 // buildHashTable loads all of t's objects in the current placement group into a hash table, if they fit in memory.
-func (j *joiner) keep(t *joinedTable) error {
-	t.first, t.kept = make(map[string]int32), true
+func (j *colocatedJoin) buildHashTable(t *joinedTable) error {
+	t.first, t.hashed = make(map[string]int32), true
 	wanted := slices.Clone(t.key)
-	limit := int64(4 * j.q.m.Config.GroupBytes)
+	limit := int64(4 * j.q.m.Config.WorkMemBytes)
 	err := j.walk(t, nil, func(size int) (bool, error) {
-		whole, err := t.keyOf(j.q.worker, t.Right)
+		whole, err := t.keyOf(j.q.evaluator, t.Right)
 		if err != nil || !whole {
 			return true, err
 		}
-		kept := t.insert(j.q.worker.Row) + int64(size)
+		kept := t.insert(j.q.evaluator.Row) + int64(size)
 		if t.bytes+kept > limit || !j.held.Try(kept) {
 			t.tooLarge = true
 			return false, nil
@@ -302,7 +302,7 @@ func (j *joiner) keep(t *joinedTable) error {
 		return true, nil
 	})
 	if t.key = append(t.key[:0], wanted...); t.tooLarge {
-		t.forget(&j.held)
+		t.dropHashTable(&j.held)
 	}
 	return err
 }
@@ -326,18 +326,18 @@ func (t *joinedTable) insert(row []datum.Datum) int64 {
 }
 
 // dropHashTable frees the hash table.
-func (t *joinedTable) forget(held *memory.Hold) {
+func (t *joinedTable) dropHashTable(held *memory.Reservation) {
 	_ = held.Add(context.Background(), -t.bytes) // releasing memory cannot fail
-	t.first, t.next, t.values, t.kept, t.bytes = nil, nil, nil, false, 0
+	t.first, t.next, t.values, t.hashed, t.bytes = nil, nil, nil, false, 0
 }
 
 // walk scans t's objects in the current placement group whose keys continue with the given prefix. For each object
 // that passes the filter, it decodes the object into the joined row and calls visit with its size.
-func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more bool, err error)) (err error) {
-	if err := j.q.worker.Env.Spend(command.SeekWork); err != nil {
+func (j *colocatedJoin) walk(t *joinedTable, key []byte, visit func(size int) (more bool, err error)) (err error) {
+	if err := j.q.evaluator.Env.Spend(command.SeekWork); err != nil {
 		return err
 	}
-	start := object.NewID(t.Table, slices.Concat(j.group, key))
+	start := object.NewID(t.Table, slices.Concat(j.groupPrefix, key))
 	it, err := j.state.Walk(command.Span{Start: start, End: object.ID(datum.PrefixEnd([]byte(start)))}, false)
 	if err != nil {
 		return err
@@ -347,7 +347,7 @@ func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more boo
 			err = closeErr
 		}
 	}()
-	w := j.q.worker
+	w := j.q.evaluator
 	for {
 		ok, err := it.Next()
 		if err != nil || !ok {
@@ -373,7 +373,7 @@ func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more boo
 }
 
 // keyOf evaluates the join keys into t.key. whole is false if one of them is NULL, which matches nothing.
-func (t *joinedTable) keyOf(w *compute.Worker, keys []expr.Expr) (whole bool, err error) {
+func (t *joinedTable) keyOf(w *compute.Evaluator, keys []expr.Expr) (whole bool, err error) {
 	t.key = t.key[:0]
 	for i, x := range keys {
 		v, err := x.Eval(&w.Env)
@@ -381,20 +381,20 @@ func (t *joinedTable) keyOf(w *compute.Worker, keys []expr.Expr) (whole bool, er
 			return false, err
 		}
 		before := len(t.key)
-		if t.key, err = datum.AppendWholeKey(t.key, v, x.Type(), &w.Env); err != nil {
+		if t.key, err = datum.AppendUntruncatedKey(t.key, v, x.Type(), &w.Env); err != nil {
 			return false, err
 		}
-		if err := w.Env.Copies(2, int64(len(t.key)-before)); err != nil {
+		if err := w.Env.ChargeCopies(2, int64(len(t.key)-before)); err != nil {
 			return false, err
 		}
 		if i < t.Keys {
-			t.keyed = len(t.key)
+			t.lookupKeyLen = len(t.key)
 		}
 	}
 	return true, nil
 }
 
-func (j *joiner) close() {
+func (j *colocatedJoin) close() {
 	j.held.Release()
 	j.held.Account.Close()
 	j.rows.Release()

@@ -17,10 +17,10 @@ import (
 
 // writeOverlay holds a transaction's own uncommitted writes, sorted by id. A read sees them instead of the stored
 // objects.
-type overlay []command.Overlaid
+type writeOverlay []command.OverlayObject
 
 // check rejects malformed overlays.
-func (o overlay) check(env *expr.Env, t *schema.Table) error {
+func (o writeOverlay) check(env *expr.Env, t *schema.Table) error {
 	if len(o) == 0 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (o overlay) check(env *expr.Env, t *schema.Table) error {
 		if o[i].Row == nil {
 			continue
 		}
-		if err := datum.DecodeRowPart(nil, o[i].Row, row, datum.Columns{}, t.Missing); err != nil {
+		if err := datum.DecodeRowForUpdate(nil, o[i].Row, row, datum.ColumnSet{}, t.Missing); err != nil {
 			return pgerror.New(pgerror.InternalError, "malformed overlay: %v", err)
 		}
 	}
@@ -43,21 +43,21 @@ func (o overlay) check(env *expr.Env, t *schema.Table) error {
 }
 
 // find returns the overlay's version of an object, or nil if it has none.
-func (o overlay) find(id object.ID) *command.Overlaid {
+func (o writeOverlay) find(id object.ID) *command.OverlayObject {
 	if i, found := o.search(id); found {
 		return &o[i]
 	}
 	return nil
 }
 
-func (o overlay) search(id object.ID) (int, bool) {
-	return slices.BinarySearchFunc(o, id, func(a command.Overlaid, id object.ID) int {
+func (o writeOverlay) search(id object.ID) (int, bool) {
+	return slices.BinarySearchFunc(o, id, func(a command.OverlayObject, id object.ID) int {
 		return strings.Compare(string(a.ID), string(id))
 	})
 }
 
 // in returns the part of the overlay that lies in a span.
-func (o overlay) in(s command.Span) overlay {
+func (o writeOverlay) in(s command.Span) writeOverlay {
 	if len(o) == 0 {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (o overlay) in(s command.Span) overlay {
 }
 
 // first returns the first object in scan direction, or nil if the overlay is empty.
-func (o overlay) first(reverse bool) *command.Overlaid {
+func (o writeOverlay) first(reverse bool) *command.OverlayObject {
 	switch {
 	case len(o) == 0:
 		return nil
@@ -78,7 +78,7 @@ func (o overlay) first(reverse bool) *command.Overlaid {
 }
 
 // rest returns the overlay without its first object in scan direction.
-func (o overlay) rest(reverse bool) overlay {
+func (o writeOverlay) rest(reverse bool) writeOverlay {
 	if reverse {
 		return o[:len(o)-1]
 	}
@@ -88,7 +88,7 @@ func (o overlay) rest(reverse bool) overlay {
 // compareHeads compares the iterator's current object (valid if ok) with the overlay's next object o (nil if there
 // is none), in scan direction. The result is negative if the iterator's object comes first, positive if o does, and
 // 0 if they have the same id.
-func compareHeads(w *objects.Walker, ok bool, o *command.Overlaid, reverse bool) int {
+func compareHeads(w *objects.Iterator, ok bool, o *command.OverlayObject, reverse bool) int {
 	switch {
 	case o == nil:
 		return -1
@@ -103,7 +103,7 @@ func compareHeads(w *objects.Walker, ok bool, o *command.Overlaid, reverse bool)
 }
 
 // visitOverlaid is visitSpan for a span in which the overlay has objects.
-func (q *Query) visitOverlaid(s *command.Span, w *objects.Walker, over overlay) error {
+func (q *Query) visitOverlaid(s *command.Span, w *objects.Iterator, over writeOverlay) error {
 	reverse := q.read.Reverse
 	ok, err := w.Next()
 	if err != nil {
@@ -115,8 +115,8 @@ func (q *Query) visitOverlaid(s *command.Span, w *objects.Walker, over overlay) 
 			return nil
 		}
 		before := compareHeads(w, ok, o, reverse)
-		id, err := q.lookAtBoth(w, o, before)
-		if err != nil && !stopsAt(err) {
+		id, err := q.processMerged(w, o, before)
+		if err != nil && !stopsScan(err) {
 			return err
 		}
 		if before >= 0 {
@@ -129,7 +129,7 @@ func (q *Query) visitOverlaid(s *command.Span, w *objects.Walker, over overlay) 
 			}
 		}
 		if err != nil {
-			q.stop(s, id, w, ok)
+			q.saveScanPosition(s, id, w, ok)
 			return err
 		}
 	}
@@ -137,9 +137,9 @@ func (q *Query) visitOverlaid(s *command.Span, w *objects.Walker, over overlay) 
 
 // processMerged processes the stored object or the overlay object, whichever comes first. If it returns an error
 // that stops the scan, it also returns the object's id.
-func (q *Query) lookAtBoth(w *objects.Walker, o *command.Overlaid, before int) (object.ID, error) {
+func (q *Query) processMerged(w *objects.Iterator, o *command.OverlayObject, before int) (object.ID, error) {
 	if before < 0 {
-		err := q.lookAt(w)
+		err := q.processCurrent(w)
 		if err == nil {
 			return "", nil // the id is needed only with an error
 		}
@@ -150,14 +150,14 @@ func (q *Query) lookAtBoth(w *objects.Walker, o *command.Overlaid, before int) (
 		own.Revision = w.Record.Revision
 		if q.read.View.Track { // the stored object joins the read set even though it is not returned
 			accepted, err := q.accepts(w.Record)
-			if err != nil && !stopsAt(err) {
+			if err != nil && !stopsScan(err) {
 				return o.ID, err
 			}
-			q.count(w, conflicts.Counts(accepted, err))
+			q.addToReadSet(w, conflicts.InReadSet(accepted, err))
 		}
 	}
 	if o.Row == nil {
-		return o.ID, q.worker.Env.Spend(compute.RowWork)
+		return o.ID, q.evaluator.Env.Spend(compute.RowWork)
 	}
-	return o.ID, q.look(own)
+	return o.ID, q.processRecord(own)
 }

@@ -20,31 +20,31 @@ import (
 
 // Config holds the resource limits for readers. It has no defaults; state.Limits documents the fields.
 type Config struct {
-	ChunkBytes, GroupBytes, RecentBytes, ColumnBytes int
-	Programs                                         *compute.Cache
+	ChunkBytes, WorkMemBytes, ObjectCacheBytes, ColumnCacheBytes int
+	ExprCache                                                    *compute.ExprCache
 
-	Memory   *memory.Budget
-	Turns    *turns.Turns
-	Panicked func(cause any, stack []byte)
+	Memory     *memory.Budget
+	TimeSlices *turns.Scheduler
+	Panicked   func(cause any, stack []byte)
 }
 
 // Partition is the part of a partition's state that readers use. The apply goroutine updates it while readers run
 // concurrently.
 type Partition struct {
 	Config     Config
-	Programs   *compute.Cache
+	ExprCache  *compute.ExprCache
 	Cache      objects.Cache
 	columns    *columns.Cache
 	Changes    conflicts.ChangeLog
-	Departures conflicts.Departures
-	intents    *locks.Intents
+	Departures conflicts.DepartureTracker
+	intents    *locks.WriteIntents
 
-	Published atomic.Pointer[schema.Schema]
-	Reading   atomic.Pointer[storage.Space]
-	shown     atomic.Uint64                  // readers see all log entries up to this index
-	turn      atomic.Uint64                  // seqlock counter, odd while applied changes await publication; see readView
-	hidden    atomic.Pointer[objects.Hidden] // nil during a change, and a new pointer after each change
-	underway  underway
+	PublishedSchema atomic.Pointer[schema.Schema]
+	ReadSpace       atomic.Pointer[storage.Space]
+	publishedIndex  atomic.Uint64                       // readers see all log entries up to this index
+	publishSeq      atomic.Uint64                       // seqlock counter, odd while applied changes await publication; see readView
+	hidden          atomic.Pointer[objects.HiddenSpans] // nil during a change, and a new pointer after each change
+	inFlight        inFlightTracker
 
 	mu    sync.Mutex
 	sizes map[object.TableID]stored.Size // guarded by mu
@@ -52,56 +52,56 @@ type Partition struct {
 
 // Configure initializes the partition and must be called before Reset. intents holds the write intents of in-flight
 // transactions.
-func (m *Partition) Configure(c Config, intents *locks.Intents) {
+func (m *Partition) Configure(c Config, intents *locks.WriteIntents) {
 	m.Config, m.intents = c, intents
-	m.Programs, m.columns = c.Programs, columns.New(c.ColumnBytes)
+	m.ExprCache, m.columns = c.ExprCache, columns.New(c.ColumnCacheBytes)
 }
 
 // Reset drops the cached state. Call Start to serve reads from the new state.
 func (m *Partition) Reset() {
-	m.Begun()
-	m.Hide()
-	m.HiddenChanges()
+	m.NoteInFlight()
+	m.BeginPublish()
+	m.InvalidateHidden()
 	m.Changes.Reset()
-	m.Cache.Reset(m.Config.RecentBytes)
+	m.Cache.Reset(m.Config.ObjectCacheBytes)
 	m.columns.Reset()
 }
 
 // Start publishes the state in space to readers. index must be at least the index of the last log entry that
 // changed a table.
-func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, sizes map[object.TableID]stored.Size, u *Underway) {
+func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, sizes map[object.TableID]stored.Size, u *InFlightSet) {
 	m.mu.Lock()
 	m.sizes = maps.Clone(sizes)
 	m.mu.Unlock()
-	m.shown.Store(index)
+	m.publishedIndex.Store(index)
 	m.Departures.Reset(index)
-	m.underway.committed(u)
-	m.Reading.Store(space)
-	m.Published.Store(s)
-	m.turn.Store((m.turn.Load() | 1) + 1)
+	m.inFlight.committed(u)
+	m.ReadSpace.Store(space)
+	m.PublishedSchema.Store(s)
+	m.publishSeq.Store((m.publishSeq.Load() | 1) + 1)
 }
 
 // NoteInFlight must be called before committing a batch that contains a new transaction or move.
-func (m *Partition) Begun() { m.underway.add() }
+func (m *Partition) NoteInFlight() { m.inFlight.add() }
 
 // BeginPublish signals that a batch is about to be committed. Optimistic reads cannot assume a consistent state
 // until Publish is called.
-func (m *Partition) Hide() { m.turn.Store(m.turn.Load() | 1) }
+func (m *Partition) BeginPublish() { m.publishSeq.Store(m.publishSeq.Load() | 1) }
 
 // Publish makes all log entries up to index visible to readers. s and u are nil if they have not changed.
-func (m *Partition) Show(index uint64, s *schema.Schema, u *Underway) {
+func (m *Partition) Publish(index uint64, s *schema.Schema, u *InFlightSet) {
 	m.Changes.Open(index)
 	m.Cache.Committed()
-	m.underway.committed(u)
-	m.shown.Store(index)
+	m.inFlight.committed(u)
+	m.publishedIndex.Store(index)
 	if s != nil {
-		m.Published.Store(s)
+		m.PublishedSchema.Store(s)
 	}
-	m.turn.Store((m.turn.Load() + 1) &^ 1)
+	m.publishSeq.Store((m.publishSeq.Load() + 1) &^ 1)
 }
 
 // PublishSizes publishes the sizes of the given tables. A table that is missing from sizes is empty or dropped.
-func (m *Partition) Resize(tables []object.TableID, sizes map[object.TableID]stored.Size) {
+func (m *Partition) PublishSizes(tables []object.TableID, sizes map[object.TableID]stored.Size) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range tables {
@@ -122,7 +122,7 @@ func (m *Partition) Sizes() map[object.TableID]stored.Size {
 }
 
 // AverageRowBytes returns the average size of a table's rows.
-func (m *Partition) Average(id object.TableID) int {
+func (m *Partition) AverageRowBytes(id object.TableID) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.sizes[id]
@@ -130,7 +130,7 @@ func (m *Partition) Average(id object.TableID) int {
 }
 
 // objectCount returns the number of objects in a table. The value may be slightly out of date.
-func (m *Partition) objects(id object.TableID) int64 {
+func (m *Partition) objectCount(id object.TableID) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.sizes[id].Objects

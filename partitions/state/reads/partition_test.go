@@ -12,15 +12,15 @@ import (
 func TestGoneTables(t *testing.T) {
 	const table = object.TableID(1)
 	m := new(Partition)
-	m.Configure(Config{ColumnBytes: 1 << 20}, new(locks.Intents))
-	m.Start(nil, nil, 1, map[object.TableID]stored.Size{table: {Objects: 5000}}, &Underway{})
+	m.Configure(Config{ColumnCacheBytes: 1 << 20}, new(locks.WriteIntents))
+	m.Start(nil, nil, 1, map[object.TableID]stored.Size{table: {Objects: 5000}}, &InFlightSet{})
 	isKept := func() bool {
 		return m.columns.Read(table, 1, nil, func(uint64, int) ([]object.ID, bool) { return nil, true }) != nil
 	}
 	if isKept() || !isKept() {
 		t.Fatal("columns are worth it from the second read on")
 	}
-	m.Resize([]object.TableID{table}, nil)
+	m.PublishSizes([]object.TableID{table}, nil)
 	if isKept() {
 		t.Error("the cache knows a table that is gone")
 	}

@@ -8,16 +8,16 @@ import (
 // lease. One snapshot of the store suffices, because a log entry changes all of these partitions atomically. It
 // returns nil if a log entry is being published. It also returns nil if transactions or moves are in flight,
 // because their status must be checked at all their participants.
-func PinTogether(partitions []*Partition) ([]*Pinned, error) {
-	pinned, spaces := make([]*Pinned, len(partitions)), make([]*storage.Space, len(partitions))
+func PinTogether(partitions []*Partition) ([]*PinnedState, error) {
+	pinned, spaces := make([]*PinnedState, len(partitions)), make([]*storage.Space, len(partitions))
 	turns := make([]uint64, len(partitions))
 	for i, m := range partitions {
-		turns[i] = m.turn.Load()
-		p := &Pinned{m: m, users: 1, index: m.shown.Load(), schema: m.Published.Load(), idle: true, hidden: m.hidden.Load()}
-		if spaces[i] = m.Reading.Load(); spaces[i] == nil {
+		turns[i] = m.publishSeq.Load()
+		p := &PinnedState{m: m, users: 1, index: m.publishedIndex.Load(), schema: m.PublishedSchema.Load(), idle: true, hidden: m.hidden.Load()}
+		if spaces[i] = m.ReadSpace.Load(); spaces[i] == nil {
 			return nil, storage.ErrClosed
 		}
-		if turns[i]%2 != 0 || !m.underway.none.Load() {
+		if turns[i]%2 != 0 || !m.inFlight.none.Load() {
 			return nil, nil
 		}
 		pinned[i] = p
@@ -29,7 +29,7 @@ func PinTogether(partitions []*Partition) ([]*Pinned, error) {
 	steady := true
 	for i, p := range pinned {
 		p.snap = snaps[i]
-		steady = steady && p.m.turn.Load() == turns[i]
+		steady = steady && p.m.publishSeq.Load() == turns[i]
 	}
 	if !steady {
 		for _, p := range pinned {
@@ -42,9 +42,9 @@ func PinTogether(partitions []*Partition) ([]*Pinned, error) {
 
 // ReleaseCaches frees resources that only speed up the next read. Call it when the pinned state has been idle for a
 // while.
-func (p *Pinned) Rest() {
-	if p.use() == nil {
-		p.snap.Rest()
+func (p *PinnedState) ReleaseCaches() {
+	if p.retain() == nil {
+		p.snap.ReleaseIdleIterator()
 		p.release()
 	}
 }

@@ -22,49 +22,49 @@ import (
 // Pin fixes the state to read, and is the only step that runs under the leader's lease. Next computes the result
 // chunks, unaffected by later log entries. Close releases the state.
 type Query struct {
-	moment // set by Pin
-	read   *command.Read
-	t      *schema.Table
-	home   bool // all objects of the spans are known to be here, without checking the snapshot
+	readView // set by Pin
+	read     *command.Read
+	t        *schema.Table
+	home     bool // all objects of the spans are known to be here, without checking the snapshot
 
-	started   bool
-	done      bool
-	prog      *compute.Program
-	loan      *compute.Loan // keeps prog alive
-	desk      *desk
-	worker    *compute.Worker // points into workspace
-	*scope                    // points into workspace
-	targets   []target        // targets not visited yet
-	absent    []int           // indexes of missing targets, reported with the first chunk
-	looked    []command.Span  // see Chunk.Looked
-	spans     []command.Span
-	tail      tailing
-	scanned   int64
-	reader    datum.RowReader // decodes the current object
-	gather    compute.Gatherer
-	joins     *joiner // nil if the read has no joins
-	*columnar         // nil if the column cache is not used
+	started       bool
+	done          bool
+	prog          *compute.DecodedPushdownExpr
+	exprHandle    *compute.ExprHandle // keeps prog alive
+	workspace     *queryWorkspace
+	evaluator     *compute.Evaluator // points into workspace
+	*queryScope                      // points into workspace
+	targets       []resolvedTarget   // targets not visited yet
+	absent        []int              // indexes of missing targets, reported with the first chunk
+	looked        []command.Span     // see ReadChunk.ScannedSpans
+	spans         []command.Span
+	tail          tailRead
+	scanned       int64
+	reader        datum.RowReader // decodes the current object
+	results       compute.ResultBuilder
+	joins         *colocatedJoin // nil if the read has no joins
+	*columnarScan                // nil if the column cache is not used
 }
 
 // queryWorkspace holds the buffers that a query needs. Workspaces are pooled.
-type desk struct {
-	worker compute.Worker
-	scope  scope
+type queryWorkspace struct {
+	evaluator compute.Evaluator
+	scope     queryScope
 }
 
 // queryScope holds the state that a query sees and the read set that it reports along with its rows.
-type scope struct {
-	visibleState stored.Visible
-	metered      storage.Metered // wraps the Reader of visibleState
-	overlay      overlay
+type queryScope struct {
+	visibleState stored.VisibleState
+	metered      storage.MeteredReader // wraps the Reader of visibleState
+	overlay      writeOverlay
 	revisions    []object.Revision
-	used         []command.Used // column checksums, parallel to revisions
-	upto         object.ID      // the key up to which the current chunk has scanned
-	print        conflicts.Fingerprint
+	used         []command.UsedColumns // column checksums, parallel to revisions
+	upto         object.ID             // the key up to which the current chunk has scanned
+	fingerprint  conflicts.Fingerprint
 }
 
 // resolvedTarget is an object that the read lists by id and that exists in this partition.
-type target struct {
+type resolvedTarget struct {
 	id     object.ID
 	record objects.Record
 	loaded bool
@@ -75,36 +75,36 @@ const maxChunkBytes = 16 << 20
 
 // maxResolvedRowBytes limits the rows of listed objects that are held in memory between looking them up and
 // visiting them.
-const keptBytes = 1 << 20
+const maxResolvedRowBytes = 1 << 20
 
-var desks = sync.Pool{New: func() any { return new(desk) }}
+var workspacePool = sync.Pool{New: func() any { return new(queryWorkspace) }}
 
 // getWorkspace returns a pooled workspace that charges the partition's memory budget. Return it with put.
-func (m *Partition) desk() *desk {
-	d := desks.Get().(*desk)
-	d.worker.Open(m.Config.Memory, m.Config.Turns)
+func (m *Partition) getWorkspace() *queryWorkspace {
+	d := workspacePool.Get().(*queryWorkspace)
+	d.evaluator.Open(m.Config.Memory, m.Config.TimeSlices)
 	return d
 }
 
-func (d *desk) put() {
-	d.worker.Close()
-	desks.Put(d)
+func (d *queryWorkspace) put() {
+	d.evaluator.Close()
+	workspacePool.Put(d)
 }
 
 // Begin creates a query on the latest state; call Pin next.
 func (m *Partition) Begin(r *command.Read) *Query {
-	q := spareQueries.Get().(*Query)
+	q := queryPool.Get().(*Query)
 	q.m, q.read = m, r
 	return q
 }
 
-var spareQueries = sync.Pool{New: func() any { return new(Query) }}
+var queryPool = sync.Pool{New: func() any { return new(Query) }}
 
 // Free closes q and recycles it. Do not use q afterwards. Chunks that it has returned remain valid.
 func (q *Query) Free() {
 	q.Close()
 	*q = Query{}
-	spareQueries.Put(q)
+	queryPool.Put(q)
 }
 
 // Pin fixes the current state for the query. It may be called again before the first Next. It does nothing for a
@@ -113,53 +113,53 @@ func (q *Query) Pin() error {
 	if q.pinned != nil {
 		return nil
 	}
-	return q.pinNewest(points(q.read.Targets, q.read.Spans, q.read.View.Checks))
+	return q.pinLatest(countPointLookups(q.read.Targets, q.read.Spans, q.read.View.Checks))
 }
 
-func (q *Query) pinNewest(points int) error {
+func (q *Query) pinLatest(points int) error {
 	q.unpin()
-	q.refusal, q.tail = nil, tailing{}
-	space := q.m.Reading.Load()
+	q.refusal, q.tail = nil, tailRead{}
+	space := q.m.ReadSpace.Load()
 	if space == nil {
 		return storage.ErrClosed
 	}
-	q.schema = q.m.Published.Load()
-	if q.t, q.refusal = q.schema.Planned(q.read.Table, q.read.Schema); q.refusal != nil {
+	q.schema = q.m.PublishedSchema.Load()
+	if q.t, q.refusal = q.schema.TableAtVersion(q.read.Table, q.read.Schema); q.refusal != nil {
 		return nil
 	}
 	v := &q.read.View
-	q.newest.begin(q.m)
+	q.latest.begin(q.m)
 	if q.read.MaxStaleness > 0 {
-		q.newest.stale = true
-	} else if q.newest.hasIntents(q.read.Targets, q.read.Spans) || q.newest.partHasIntents(v.Checks) || q.joinsIntents() {
-		q.refusal = &command.Refusal{Reason: command.Awaited}
+		q.latest.stale = true
+	} else if q.latest.hasIntents(q.read.Targets, q.read.Spans) || q.latest.partHasIntents(v.Checks) || q.joinHasIntents() {
+		q.refusal = &command.Rejection{Reason: command.NotArrived}
 		if q.read.Home && len(q.read.Spans) > 0 && v.Checks == nil {
-			q.refusal.Reason = command.Elsewhere
+			q.refusal.Reason = command.WrongPartition
 		}
 		return nil
 	}
-	before := q.groupVersion(space)
+	before := q.placementGroupVersion(space)
 	if before != 0 {
 		q.findTail()
 	}
 	if q.tail.found {
-		if q.home = before == q.groupVersion(space) && q.m.Published.Load() == q.schema; q.home {
+		if q.home = before == q.placementGroupVersion(space) && q.m.PublishedSchema.Load() == q.schema; q.home {
 			return nil
 		}
-		q.tail = tailing{}
+		q.tail = tailRead{}
 	}
-	if err := q.fix(space, points); err != nil {
+	if err := q.pinState(space, points); err != nil {
 		return err
 	}
-	q.home = before != 0 && before == q.groupVersion(space) // a placement group that left and returned would have a new version
-	q.t, q.refusal = q.schema.Planned(q.read.Table, q.read.Schema)
+	q.home = before != 0 && before == q.placementGroupVersion(space) // a placement group that left and returned would have a new version
+	q.t, q.refusal = q.schema.TableAtVersion(q.read.Table, q.read.Schema)
 	return nil
 }
 
 // placementGroupVersion returns the current location version of the single placement group that the query reads. It
 // returns 0 if the placement group is not here or that is unknown. It uses the cache, which is much faster than
 // finding the marker in a snapshot.
-func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
+func (q *Query) placementGroupVersion(space *storage.Space) object.LocationVersion {
 	if d := q.t.Desc; !q.read.Home || len(q.read.Spans) != 1 || !d.Grouped() || d.Placement.Static || q.read.Spans[0].Start.Table() != d.ID {
 		return 0
 	}
@@ -167,8 +167,8 @@ func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
 	if group.Table() != q.t.Desc.Placement.Group.ID { // the span is not within one placement group
 		return 0
 	}
-	state := stored.State{Store: objects.Store{Reader: space, Cache: &q.m.Cache}}
-	if m, found, _ := state.GroupMarker(group); found && m.Kind == stored.Vacant {
+	state := stored.Lookup{Store: objects.Store{Reader: space, Cache: &q.m.Cache}}
+	if m, found, _ := state.PlacementGroupMarker(group); found && m.Kind == stored.Vacant {
 		return m.Version
 	}
 	return 0
@@ -178,38 +178,40 @@ func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
 func (q *Query) Close() {
 	q.unpin()
 	q.done = true
-	if q.desk != nil {
-		q.desk.worker.Release()
-		q.desk.scope = scope{print: conflicts.Fingerprint{Buf: q.desk.scope.print.Buf}}
-		q.desk.put()
-		q.desk, q.worker, q.scope = nil, nil, nil
+	if q.workspace != nil {
+		q.workspace.evaluator.Release()
+		q.workspace.scope = queryScope{fingerprint: conflicts.Fingerprint{Buf: q.workspace.scope.fingerprint.Buf}}
+		q.workspace.put()
+		q.workspace, q.evaluator, q.queryScope = nil, nil, nil
 	}
 	if q.joins != nil {
 		q.joins.close()
 	}
-	q.loan.Return()
-	q.gather, q.joins, q.targets, q.columnar, q.loan = compute.Gatherer{}, nil, nil, nil, nil
+	q.exprHandle.Return()
+	q.results, q.joins, q.targets, q.columnarScan, q.exprHandle = compute.ResultBuilder{}, nil, nil, nil, nil
 }
 
 // MemoryBytes estimates the memory that the query retains until its next chunk: unsent rows, aggregation and sort
 // state, and the request if it came from another node. The scan position takes almost no memory.
-func (q *Query) Held() int64 { return q.gather.Held() + int64(len(q.tail.left)) + q.read.Received }
+func (q *Query) MemoryBytes() int64 {
+	return q.results.MemoryBytes() + int64(len(q.tail.left)) + q.read.ReceivedBytes
+}
 
 // Done reports whether the last chunk has been returned.
 func (q *Query) Done() bool { return q.done }
 
 // Next computes the next chunk. A rejection or a statement error is reported in the chunk, which is then the last
-// one. On the latest state, a rejection with command.Awaited means that an object is still moving here or has a
+// one. On the latest state, a rejection with command.NotArrived means that an object is still moving here or has a
 // staged change. The caller should then retry the read after Events.Arrived. The returned error is ctx's error or a
 // storage error.
-func (q *Query) Next(ctx context.Context) (*command.Chunk, error) {
+func (q *Query) Next(ctx context.Context) (*command.ReadChunk, error) {
 	if q.done {
-		return &command.Chunk{}, nil
+		return &command.ReadChunk{}, nil
 	}
-	chunk := new(command.Chunk)
+	chunk := new(command.ReadChunk)
 	err := q.next(ctx, chunk)
-	if q.worker != nil {
-		q.worker.Rest()
+	if q.evaluator != nil {
+		q.evaluator.Suspend()
 	}
 	if err == nil {
 		return chunk, nil
@@ -219,24 +221,24 @@ func (q *Query) Next(ctx context.Context) (*command.Chunk, error) {
 	if e == nil {
 		return nil, err
 	}
-	failed := &command.Chunk{Err: e, Revisions: chunk.Revisions, Changes: chunk.Changes}
-	if q.read.View.Track && q.scope != nil {
-		q.tell(failed)
+	failed := &command.ReadChunk{Err: e, Revisions: chunk.Revisions, Changes: chunk.Changes}
+	if q.read.View.Track && q.queryScope != nil {
+		q.reportReadSet(failed)
 	}
 	return failed, nil
 }
 
-func (q *Query) next(ctx context.Context, chunk *command.Chunk) (err error) {
-	defer q.m.caught(&err)
+func (q *Query) next(ctx context.Context, chunk *command.ReadChunk) (err error) {
+	defer q.m.recoverPanic(&err)
 	if !q.started {
 		if q.refusal == nil {
-			if err := q.startSteady(ctx, chunk); err != nil {
+			if err := q.startConsistent(ctx, chunk); err != nil {
 				return err
 			}
 		}
 		if q.refusal != nil || chunk.Conflict != nil {
 			q.done = true
-			chunk.Refusal = q.refusal
+			chunk.Rejection = q.refusal
 			return nil
 		}
 		chunk.Absent, chunk.Revisions, chunk.Used = q.absent, q.revisions, q.used
@@ -245,32 +247,32 @@ func (q *Query) next(ctx context.Context, chunk *command.Chunk) (err error) {
 		}
 	}
 	q.scanned = 0
-	q.worker.Env.Interrupt = ctx
-	if q.gather.Wants() {
-		if err := cmp.Or(q.visit(), ctx.Err(), q.worker.Env.Spend(1)); err != nil { // an interrupted comparison does not return an error itself
+	q.evaluator.Env.Interrupt = ctx
+	if q.results.NeedsInput() {
+		if err := cmp.Or(q.visit(), ctx.Err(), q.evaluator.Env.Spend(1)); err != nil { // an interrupted comparison does not return an error itself
 			return err
 		}
 	}
 	chunk.Scanned = q.scanned
 	if q.read.View.Track {
-		q.tell(chunk)
+		q.reportReadSet(chunk)
 	}
-	chunk.Rows = q.gather.Take()
-	q.done = q.gather.Done()
+	chunk.Rows = q.results.Take()
+	q.done = q.results.Done()
 	return nil
 }
 
 // reportReadSet records in chunk the fingerprint and the extent of the key ranges read so far.
-func (q *Query) tell(chunk *command.Chunk) {
-	chunk.Print, chunk.Upto, chunk.Looked = q.print.Print(q.index()), q.upto, q.looked
+func (q *Query) reportReadSet(chunk *command.ReadChunk) {
+	chunk.Fingerprint, chunk.StoppedAt, chunk.ScannedSpans = q.fingerprint.Summary(q.index()), q.upto, q.looked
 }
 
 // startConsistent calls start, and retries it if an optimistic read was torn.
-func (q *Query) startSteady(ctx context.Context, chunk *command.Chunk) error {
+func (q *Query) startConsistent(ctx context.Context, chunk *command.ReadChunk) error {
 	err := q.start(ctx, chunk)
-	for points := q.points; q.torn(); points = 0 {
-		*chunk, q.absent, q.looked = command.Chunk{}, nil, nil
-		if err := q.pinNewest(points); err != nil || q.refusal != nil {
+	for points := q.pointCount; q.torn(); points = 0 {
+		*chunk, q.absent, q.looked = command.ReadChunk{}, nil, nil
+		if err := q.pinLatest(points); err != nil || q.refusal != nil {
 			return err
 		}
 		err = q.start(ctx, chunk)
@@ -280,36 +282,36 @@ func (q *Query) startSteady(ctx context.Context, chunk *command.Chunk) error {
 
 // start decodes the pushed-down expressions, validates the transaction's earlier reads, and looks up the objects
 // that the read lists.
-func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
+func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	q.started = true
-	if q.loan == nil {
+	if q.exprHandle == nil {
 		var err error
-		if q.loan, err = q.m.Programs.Borrow(ctx, q.read.Program); err != nil {
+		if q.exprHandle, err = q.m.ExprCache.Borrow(ctx, q.read.PushdownExpr); err != nil {
 			return err
 		}
 	}
-	prog, failure := q.m.Programs.Get(q.read.Program)
+	prog, failure := q.m.ExprCache.Get(q.read.PushdownExpr)
 	if failure != nil {
 		return failure
 	}
 	q.prog = prog
-	if q.desk == nil {
-		q.desk = q.m.desk()
-		q.worker, q.scope, q.reader.Arrays = &q.desk.worker, &q.desk.scope, &q.desk.worker
+	if q.workspace == nil {
+		q.workspace = q.m.getWorkspace()
+		q.evaluator, q.queryScope, q.reader.Arrays = &q.workspace.evaluator, &q.workspace.scope, &q.workspace.evaluator
 	}
-	q.worker.Env.Interrupt = ctx
+	q.evaluator.Env.Interrupt = ctx
 	if !q.tail.found {
 		var err error
 		if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
 			return err
 		}
-		q.metered = storage.Metered{Reader: q.visibleState.Reader, Meter: &q.worker.Env}
+		q.metered = storage.MeteredReader{Reader: q.visibleState.Reader, Meter: &q.evaluator.Env}
 		q.visibleState.Reader = &q.metered
 	}
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
-		home, err := q.schema.HasAll(&q.worker.Env, q.visibleState.Reader, q.t, q.read.Spans)
+		home, err := q.schema.HoldsAllObjects(&q.evaluator.Env, q.visibleState.Reader, q.t, q.read.Spans)
 		if err != nil || !home {
-			q.refusal = &command.Refusal{Reason: command.Elsewhere}
+			q.refusal = &command.Rejection{Reason: command.WrongPartition}
 			return err
 		}
 	}
@@ -321,17 +323,17 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 			return err
 		}
 	}
-	if failure := q.worker.Start(q.m.Programs, &q.read.Context, q.t.Width); failure != nil {
+	if failure := q.evaluator.Start(q.m.ExprCache, &q.read.Context, q.t.Width); failure != nil {
 		return failure
 	}
-	q.worker.Env.Interrupt = ctx
+	q.evaluator.Env.Interrupt = ctx
 	size := q.read.ChunkBytes
 	if size <= 0 {
 		size = q.m.Config.ChunkBytes
 	}
-	q.gather.Start(prog, q.worker, q.read.Limit, min(size, maxChunkBytes), q.m.Config.GroupBytes)
-	if q.gather.SortsFirst() {
-		q.gather.DecodeBy(q.decodeRest)
+	q.results.Start(prog, q.evaluator, q.read.Limit, min(size, maxChunkBytes), q.m.Config.WorkMemBytes)
+	if q.results.FiltersBySortKey() {
+		q.results.SetLateDecoder(q.decodeRest)
 	}
 	if len(q.prog.Joins) > 0 {
 		if err := q.startJoins(); err != nil || q.refusal != nil {
@@ -339,25 +341,25 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		}
 	}
 	if len(q.read.Targets) > 0 {
-		return q.resolve()
+		return q.resolveTargets()
 	}
 	if err := q.readTail(); err != nil || q.tail.found {
 		return err
 	}
 	var err error
-	if q.spans, err = command.OrderSpansLong(ctx, q.read.Spans, q.read.Table); err != nil {
+	if q.spans, err = command.NormalizeSpansLong(ctx, q.read.Spans, q.read.Table); err != nil {
 		return err
 	}
 	if q.read.Lookup != nil {
-		if err := q.lookUp(); err != nil {
+		if err := q.applyIndexLookup(); err != nil {
 			return err
 		}
 	}
-	if err := q.takeSize(); err != nil {
+	if err := q.countFromTableSize(); err != nil {
 		return err
 	}
-	presorted := q.presorted()
-	q.gather.Presort(presorted)
+	presorted := q.presortedTerms()
+	q.results.SetPresorted(presorted)
 	if err := q.startColumns(presorted); err != nil {
 		return err
 	}

@@ -17,10 +17,10 @@ import (
 // marker is enough to return false, and a home partition keeps no markers of other kinds.
 //
 // env is as for command.AllSpans.
-func (v *Schema) HasAll(env *expr.Env, r storage.Reader, t *Table, spans []command.Span) (bool, error) {
+func (v *Schema) HoldsAllObjects(env *expr.Env, r storage.Reader, t *Table, spans []command.Span) (bool, error) {
 	if t.Desc.Grouped() {
 		return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) { // each span lies within one placement group
-			return v.hasGroup(stored.In(r), t, s.Start)
+			return v.ownsPlacementGroup(stored.NewLookup(r), t, s.Start)
 		})
 	}
 	if !t.Desc.Placement.Static {

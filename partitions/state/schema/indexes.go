@@ -11,7 +11,7 @@ import (
 
 // MaintainIndex adds an index of the descriptor to the table's maintained local indexes. It returns false if there
 // is no such local index.
-func (t *Table) Maintain(id object.OID) bool {
+func (t *Table) MaintainIndex(id object.OID) bool {
 	i := slices.IndexFunc(t.Desc.Indexes, func(d catalog.Index) bool { return d.OID == id })
 	if i < 0 {
 		return false
@@ -22,12 +22,12 @@ func (t *Table) Maintain(id object.OID) bool {
 	}
 	t.Indexes = append(t.Indexes, n)
 	if t.Indexed == nil {
-		t.Indexed = datum.Columns{}
+		t.Indexed = datum.ColumnSet{}
 	}
 	for _, c := range slices.Concat(t.Desc.Indexes[i].Reads, t.Desc.Indexes[i].Include) {
 		t.Indexed = t.Indexed.With(c)
 		if t.Desc.Columns[c].Type.Len() < 0 {
-			t.Keyed = max(t.Keyed, t.indexesOf(c))
+			t.MaxIndexesPerVarColumn = max(t.MaxIndexesPerVarColumn, t.indexesOf(c))
 		}
 	}
 	t.IndexNodes += n.Nodes
@@ -45,6 +45,6 @@ func (t *Table) indexesOf(column int) (n int) {
 }
 
 // MarkIndexBuilt records that an index is fully built.
-func (t *Table) Built(id object.OID) {
+func (t *Table) MarkIndexBuilt(id object.OID) {
 	t.Unbuilt = slices.DeleteFunc(slices.Clone(t.Unbuilt), func(o object.OID) bool { return o == id })
 }

@@ -19,7 +19,7 @@ func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Floor, err = stored.In(r).Floor(); err != nil {
+	if v.Floor, err = stored.NewLookup(r).Floor(); err != nil {
 		return nil, err
 	}
 	for _, part := range []struct {
@@ -33,7 +33,7 @@ func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
 		}
 	}
 	for _, t := range v.Tables {
-		v.joinGroup(t.Desc)
+		v.addPlacementGroupMember(t.Desc)
 		v.count(t, 1)
 	}
 	return v, nil
@@ -64,11 +64,11 @@ func (v *Schema) loadIndex(key, value []byte) error {
 		return stored.Corrupt("index key")
 	}
 	t, id := v.Tables[object.TableID(binary.BigEndian.Uint32(key))], object.OID(binary.BigEndian.Uint32(key[4:]))
-	if t == nil || len(value) == 0 || !t.Maintain(id) {
+	if t == nil || len(value) == 0 || !t.MaintainIndex(id) {
 		return stored.Corrupt("index")
 	}
 	if value[0] == stored.IndexBuilt {
-		t.Built(id)
+		t.MarkIndexBuilt(id)
 	}
 	return nil
 }

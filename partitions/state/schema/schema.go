@@ -21,18 +21,18 @@ type Schema struct {
 }
 
 // CloneMaps gives a shallow copy of a published schema its own maps, which may then be modified.
-func (v *Schema) OwnMaps() {
+func (v *Schema) CloneMaps() {
 	v.Tables, v.Dropped, v.Members = maps.Clone(v.Tables), maps.Clone(v.Dropped), maps.Clone(v.Members)
 }
 
 // SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps.
 func (v *Schema) SetTable(id object.TableID, t *Table) {
-	v.leaveGroup(id)
+	v.removePlacementGroupMember(id)
 	v.count(v.Tables[id], -1)
 	delete(v.Tables, id)
 	if t != nil {
 		v.Tables[id] = t
-		v.joinGroup(t.Desc)
+		v.addPlacementGroupMember(t.Desc)
 		v.count(t, 1)
 	}
 }
@@ -49,22 +49,22 @@ func (v *Schema) count(t *Table, n int) {
 
 // TableAtVersion returns the table that a command was planned against. It returns a rejection if the table is
 // unknown, dropped or at a different version.
-func (v *Schema) Planned(id object.TableID, version object.SchemaVersion) (*Table, *command.Refusal) {
+func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion) (*Table, *command.Rejection) {
 	t := v.Tables[id]
 	switch {
 	case v.Dropped.Has(id):
-		return nil, &command.Refusal{Reason: command.SchemaOld}
+		return nil, &command.Rejection{Reason: command.SchemaOld}
 	case t == nil:
-		return nil, &command.Refusal{Reason: command.SchemaNew}
+		return nil, &command.Rejection{Reason: command.SchemaNew}
 	case version < t.Desc.Version:
-		return nil, &command.Refusal{Reason: command.SchemaOld, Schema: t.Desc.Version}
+		return nil, &command.Rejection{Reason: command.SchemaOld, Schema: t.Desc.Version}
 	case version > t.Desc.Version:
-		return nil, &command.Refusal{Reason: command.SchemaNew, Schema: t.Desc.Version}
+		return nil, &command.Rejection{Reason: command.SchemaNew, Schema: t.Desc.Version}
 	}
 	return t, nil
 }
 
 // IsHome reports whether static placement assigns the object to this partition.
-func (v *Schema) Home(t *Table, id object.ID) bool {
+func (v *Schema) IsHome(t *Table, id object.ID) bool {
 	return t.Desc.Placement.Static && v.Slots.owns(t.Desc.Slot(id))
 }

@@ -12,7 +12,9 @@ import (
 
 // MaxIndexKeyBytes returns an upper bound for the variable-length part of the index entries of a row with the given
 // size.
-func (t *Table) KeyBytes(row int) int { return min(t.Keyed*row, len(t.Indexes)*index.MaxBytes) }
+func (t *Table) MaxIndexKeyBytes(row int) int {
+	return min(t.MaxIndexesPerVarColumn*row, len(t.Indexes)*index.MaxBytes)
+}
 
 // TailStart returns the key at which the rows of id's placement group start in this table. It returns "" if the
 // table cannot have an objects.SpanTail.
@@ -21,7 +23,7 @@ func (t *Table) TailStart(id object.ID) object.ID {
 	if !d.Grouped() || d.Placement.Static || d.Placement.Group.Columns == len(d.PrimaryKey) {
 		return ""
 	}
-	return d.GroupStart(id)
+	return d.GroupPrefix(id)
 }
 
 // Table is a table descriptor prepared for execution. It is immutable.
@@ -32,15 +34,15 @@ type Table struct {
 	Missing  []datum.Datum
 	Rules    command.RowConstraints
 	Nodes    int  // expression nodes in the CHECK constraints
-	Bounded  bool // the CHECK constraints have a known cost; see expr.Bounded
+	Bounded  bool // the CHECK constraints have a known cost; see expr.BoundedCost
 	KeyTypes []datum.Type
-	Checked  datum.Columns // columns that the CHECK constraints and the primary key read
+	Checked  datum.ColumnSet // columns that the CHECK constraints and the primary key read
 	// Indexes lists the maintained local indexes, and Indexed holds the columns that they read. Unbuilt lists the
 	// descriptor's local indexes that are not fully built, whether or not they are maintained yet.
-	Indexes []*index.Index
-	Indexed datum.Columns
-	Keyed   int // the most indexes that share one variable-length column
-	Unbuilt []object.OID
+	Indexes                []*index.Index
+	Indexed                datum.ColumnSet
+	MaxIndexesPerVarColumn int // the most indexes that share one variable-length column
+	Unbuilt                []object.OID
 	// IndexNodes is the number of expression nodes in Indexes.
 	IndexNodes int
 	// MissingBytes is how much larger a decoded row can be than its stored form, because of default values of
@@ -75,10 +77,10 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 	}
 	for _, cond := range t.Rules.Conditions() {
 		expr.Columns(cond, used)
-		nodes, ok := expr.Bounded(cond)
+		nodes, ok := expr.BoundedCost(cond)
 		t.Nodes, t.Bounded = t.Nodes+nodes, t.Bounded && ok
 	}
-	t.Checked = datum.ColumnsOf(used)
+	t.Checked = datum.ColumnSetOf(used)
 	for i := range desc.Indexes {
 		if x := &desc.Indexes[i]; index.New(desc, x) != nil {
 			t.Unbuilt = append(t.Unbuilt, x.OID)
@@ -89,16 +91,16 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 
 // Decode decodes the needed columns of a stored row into row, whose length is at
 // least the table's width, and fills the system columns.
-func (t *Table) Decode(arrays datum.ArrayDecoder, r objects.Record, row []datum.Datum, needed datum.Columns, p object.PartitionID) error {
-	if err := datum.DecodeRowBy(arrays, r.Row, row[:t.Columns], needed, t.Missing); err != nil {
+func (t *Table) Decode(arrays datum.ArrayDecoder, r objects.Record, row []datum.Datum, needed datum.ColumnSet, p object.PartitionID) error {
+	if err := datum.DecodeRowWith(arrays, r.Row, row[:t.Columns], needed, t.Missing); err != nil {
 		return err
 	}
-	t.SetSystem(row, r, p)
+	t.SetSystemColumns(row, r, p)
 	return nil
 }
 
 // SetSystemColumns fills in the system columns of a row.
-func (t *Table) SetSystem(row []datum.Datum, r objects.Record, p object.PartitionID) {
+func (t *Table) SetSystemColumns(row []datum.Datum, r objects.Record, p object.PartitionID) {
 	system := row[t.Columns:t.Width]
 	system[catalog.PartitionColumn] = datum.NewInt(int64(p))
 	system[catalog.LocationColumn] = datum.NewInt(int64(r.Version))

@@ -29,7 +29,7 @@ func (c *Decoder) Uint() uint64 {
 }
 
 func (c *Decoder) mode() command.LockMode {
-	if len(c.Rest) == 0 || c.Rest[0] != byte(command.LockShared) && c.Rest[0] != byte(command.LockExclusive) && c.Rest[0] != byte(command.LockLoading) {
+	if len(c.Rest) == 0 || c.Rest[0] != byte(command.LockShared) && c.Rest[0] != byte(command.LockExclusive) && c.Rest[0] != byte(command.LockBulkLoad) {
 		c.Bad, c.Rest = true, nil
 		return 0
 	}

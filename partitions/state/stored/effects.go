@@ -29,7 +29,7 @@ const (
 )
 
 // AppendEffectHeader appends the part of an encoded effect that precedes the row.
-func AppendEffectHead(dst []byte, e *Effect) []byte {
+func AppendEffectHeader(dst []byte, e *Effect) []byte {
 	var flags byte
 	if e.Present {
 		flags |= stagedPresent
@@ -40,7 +40,7 @@ func AppendEffectHead(dst []byte, e *Effect) []byte {
 	if e.Vacant {
 		flags |= stagedVacant
 	}
-	return objects.AppendHead(append(dst, flags), e.Record)
+	return objects.AppendRecordHeader(append(dst, flags), e.Record)
 }
 
 // DecodeEffect decodes a staged effect. The row aliases b.

@@ -19,14 +19,14 @@ func TestFormats(t *testing.T) {
 		"sizes": PrefixSizes, "results": PrefixResults, "markers": PrefixMarkers, "expiries": PrefixExpiries,
 		"moves": PrefixMoves, "outgoing": PrefixOutgoing, "arrivals": PrefixArrivals, "transactions": PrefixTransactions,
 		"locks": PrefixLocks, "staged": PrefixStaged, "queue": PrefixQueue, "aborted": PrefixAborted,
-		"aborts": PrefixAborts, "indexes": PrefixIndexes, "entries": PrefixEntries, "heads": PrefixHeads,
+		"aborts": PrefixAbortFloors, "indexes": PrefixIndexes, "entries": PrefixIndexEntries, "heads": PrefixRowSummaries,
 		"copies": PrefixCopies, "rewritten": PrefixRewritten,
 	})
 	g.Constants("marker kinds", formattest.Names{
 		"vacant": Vacant, "departed": Departed, "forwarding": Forwarding, "released": Released,
 	})
 	g.Constants("states of a move in a partition", formattest.Names{
-		"departed": MoveDeparted, "settled": MoveSettled, "arrived": MoveArrived, "at once": MoveAtOnce,
+		"departed": MoveDeparted, "settled": MoveCleanedUp, "arrived": MoveArrived, "at once": MoveNoTransit,
 	})
 	g.Constants("kinds of outgoing markers", formattest.Names{
 		"stays": outgoingStays, "gone": outgoingGone, "deferred": outgoingDeferred, "row": outgoingRow,
@@ -41,20 +41,20 @@ func TestFormats(t *testing.T) {
 	g.Bytes("key by index", AppendIndexKey(nil, PrefixIndexes, 0x0102, 0x0304))
 	g.Bytes("key by version", AppendVersionKey(nil, PrefixOutgoing, 0x0102, "id"))
 	g.Bytes("key by transaction and number", AppendNumber(AppendTransactionKey(nil, PrefixLocks, id), 0x0102))
-	g.Bytes("key of a queued command", AppendQueueKey(nil, locks.Ticket{Index: 0x0102, Number: 0x0304}))
+	g.Bytes("key of a queued command", AppendQueueKey(nil, locks.QueuePosition{Index: 0x0102, Number: 0x0304}))
 
-	formattest.Skip(g, func(r *objects.Record) []any { return []any{&r.More} })
+	formattest.Skip(g, func(r *objects.Record) []any { return []any{&r.OmittedBytes} })
 	formattest.Binary(g, "object", formattest.Fill[objects.Record](g),
-		func(r objects.Record) []byte { return append(objects.AppendHead(nil, r), r.Row...) }, objects.Decode)
+		func(r objects.Record) []byte { return append(objects.AppendRecordHeader(nil, r), r.Row...) }, objects.Decode)
 	formattest.Binary(g, "staged effect", formattest.Fill[Effect](g),
-		func(e Effect) []byte { return append(AppendEffectHead(nil, &e), e.Record.Row...) }, DecodeEffect)
+		func(e Effect) []byte { return append(AppendEffectHeader(nil, &e), e.Record.Row...) }, DecodeEffect)
 	formattest.Binary(g, "marker", formattest.Fill[Marker](g), formattest.Appender(AppendMarker), DecodeMarker)
 	formattest.Binary(g, "plain marker", Marker{Kind: Departed, Version: 300, To: 2}, formattest.Appender(AppendMarker), DecodeMarker)
-	for i, d := range []command.Departure{
+	for i, d := range []command.DepartedObject{
 		{}, {Gone: true}, {Deferred: true}, {Gone: true, Revision: 300, Row: []byte("row")},
 		{Gone: true, Copy: command.Switched}, {Locked: true, Copy: command.CaughtUp},
 	} {
-		formattest.Binary(g, fmt.Sprint("outgoing marker ", i+1), d, func(d command.Departure) []byte { return AppendDeparture(nil, &d) }, DecodeDeparture)
+		formattest.Binary(g, fmt.Sprint("outgoing marker ", i+1), d, func(d command.DepartedObject) []byte { return AppendDeparture(nil, &d) }, DecodeDeparture)
 	}
 
 	type touchedSize struct {
@@ -81,16 +81,16 @@ func TestFormats(t *testing.T) {
 	decodeTransaction := func(b []byte) (*Transaction, error) { return DecodeTransaction(AppendTransactionID(nil, id), b) }
 	transaction := formattest.Fill(g, func(t *Transaction) {
 		t.ID = id
-		t.Loads[0].Size.Markers, t.Loads[1].Size.Markers = 0, 0 // a bulk load makes no markers
+		t.BulkLoads[0].Size.Markers, t.BulkLoads[1].Size.Markers = 0, 0 // a bulk load makes no markers
 	})
 	formattest.Binary(g, "transaction", &transaction, formattest.Appender(AppendTransaction), decodeTransaction)
 	g.Constants("flags of a transaction", formattest.Names{
-		"forgotten": recordForgotten, "released": recordReleased, "loads": recordLoads, "relied": recordRelied,
+		"forgotten": recordForgotten, "released": recordReleased, "loads": recordBulkLoads, "relied": recordLockDependencies,
 	})
 
-	formattest.Skip(g, func(c *Copy) []any { return []any{&c.Reached, &c.Late} })
-	groupCopy := formattest.Fill[Copy](g)
-	formattest.Binary(g, "copy of a placement group", &groupCopy, formattest.Appender(AppendCopy), func(b []byte) (*Copy, error) {
+	formattest.Skip(g, func(c *PlacementGroupCopy) []any { return []any{&c.Reached, &c.StalledSteps} })
+	groupCopy := formattest.Fill[PlacementGroupCopy](g)
+	formattest.Binary(g, "copy of a placement group", &groupCopy, formattest.Appender(AppendCopy), func(b []byte) (*PlacementGroupCopy, error) {
 		store, err := storage.Open("state", storage.Options{FS: storage.NewMemFS()})
 		if err != nil {
 			return nil, err

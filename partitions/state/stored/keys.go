@@ -53,10 +53,10 @@ const (
 	PrefixStaged
 	PrefixQueue
 	PrefixAborted
-	PrefixAborts
+	PrefixAbortFloors
 	PrefixIndexes
-	PrefixEntries
-	PrefixHeads
+	PrefixIndexEntries
+	PrefixRowSummaries
 	PrefixCopies
 	PrefixRewritten
 )
@@ -127,7 +127,7 @@ func KeyEnd(prefix []byte) []byte {
 }
 
 // AppendQueueKey appends the key of a command in the lock queue.
-func AppendQueueKey(dst []byte, t locks.Ticket) []byte {
+func AppendQueueKey(dst []byte, t locks.QueuePosition) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, PrefixQueue), t.Index)
 	return binary.BigEndian.AppendUint32(dst, t.Number)
 }

@@ -23,7 +23,7 @@ func AppendLocks(dst []byte, objects []locks.Object, ranges []locks.Range) []byt
 }
 
 // DecodeLocks decodes the output of AppendLocks.
-func DecodeLocks(b []byte) (l locks.Footprint, err error) {
+func DecodeLocks(b []byte) (l locks.LockSet, err error) {
 	if len(b) == 0 {
 		return l, nil
 	}

@@ -29,10 +29,10 @@ const (
 // Marker records the ownership status of an id that has no object here. A marker with a newer version always
 // replaces an older one.
 type Marker struct {
-	Kind    MarkerKind
-	Version object.LocationVersion
-	To      object.PartitionID
-	Left    uint64 // log index at which the object left; 0 if it did not leave or this was not recorded
+	Kind       MarkerKind
+	Version    object.LocationVersion
+	To         object.PartitionID
+	DepartedAt uint64 // log index at which the object left; 0 if it did not leave or this was not recorded
 	// Upto is set if the marker is on a row of a placement group. All of the placement group's rows from the
 	// marker's id up to Upto have left.
 	Upto object.ID
@@ -43,8 +43,8 @@ func AppendMarker(dst []byte, m Marker) []byte {
 	dst = append(dst, byte(m.Kind))
 	dst = binary.AppendUvarint(dst, uint64(m.Version))
 	dst = binary.AppendUvarint(dst, uint64(m.To))
-	if m.Left > 0 || m.Upto != "" {
-		dst = binary.AppendUvarint(dst, m.Left)
+	if m.DepartedAt > 0 || m.Upto != "" {
+		dst = binary.AppendUvarint(dst, m.DepartedAt)
 	}
 	return append(dst, m.Upto...)
 }
@@ -65,7 +65,7 @@ func DecodeMarker(b []byte) (Marker, error) {
 	out := Marker{Kind: MarkerKind(b[0]), Version: object.LocationVersion(version), To: object.PartitionID(to)}
 	if rest := b[1+n+m:]; len(rest) > 0 {
 		var k int
-		if out.Left, k = binary.Uvarint(rest); k <= 0 {
+		if out.DepartedAt, k = binary.Uvarint(rest); k <= 0 {
 			return Marker{}, Corrupt("marker")
 		}
 		out.Upto = object.ID(rest[k:])
@@ -83,7 +83,7 @@ func (m Marker) Location() object.Location {
 
 // Expired reports whether the version floor has passed the marker. The floor alone then conveys the same
 // information.
-func (m Marker) Void(floor object.LocationVersion) bool {
+func (m Marker) Expired(floor object.LocationVersion) bool {
 	return (m.Kind == Departed || m.Kind == Released) && m.Version < floor
 }
 

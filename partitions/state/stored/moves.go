@@ -13,9 +13,9 @@ import (
 // cleaned up, the destination partition follows. The values are stored on disk, so only append new ones.
 const (
 	MoveDeparted byte = iota + 1 // the objects are in outgoing markers
-	MoveSettled
-	MoveArrived // like MoveDeparted, and known to have arrived
-	MoveAtOnce  // arrived in the same log entry, or only copied; outgoing markers hold no rows
+	MoveCleanedUp
+	MoveArrived   // like MoveDeparted, and known to have arrived
+	MoveNoTransit // arrived in the same log entry, or only copied; outgoing markers hold no rows
 )
 
 // IsOutgoing reports whether a move in this state has its rows in outgoing markers.
@@ -34,7 +34,7 @@ const (
 
 // DecodeMove decodes a value stored under PrefixMoves.
 func DecodeMove(b []byte) (state byte, to object.PartitionID, err error) {
-	if len(b) == 0 || b[0] < MoveDeparted || b[0] > MoveAtOnce {
+	if len(b) == 0 || b[0] < MoveDeparted || b[0] > MoveNoTransit {
 		return 0, 0, Corrupt("move")
 	}
 	if len(b) == 1 {
@@ -48,12 +48,12 @@ func DecodeMove(b []byte) (state byte, to object.PartitionID, err error) {
 }
 
 // AppendDeparture encodes an outgoing marker.
-func AppendDeparture(dst []byte, d *command.Departure) []byte {
-	return append(AppendDepartureHead(dst, d), d.Row...)
+func AppendDeparture(dst []byte, d *command.DepartedObject) []byte {
+	return append(AppendDepartureHeader(dst, d), d.Row...)
 }
 
 // AppendDepartureHeader is like AppendDeparture but omits the row, which must follow.
-func AppendDepartureHead(dst []byte, d *command.Departure) []byte {
+func AppendDepartureHeader(dst []byte, d *command.DepartedObject) []byte {
 	switch {
 	case d.Locked:
 		return append(dst, outgoingLocked, byte(d.Copy))
@@ -70,13 +70,13 @@ func AppendDepartureHead(dst []byte, d *command.Departure) []byte {
 }
 
 // DecodeDeparture decodes an outgoing marker. The row aliases b.
-func DecodeDeparture(b []byte) (d command.Departure, err error) {
+func DecodeDeparture(b []byte) (d command.DepartedObject, err error) {
 	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingLocked || b[0] >= outgoingCopy && (len(b) != 2 || b[1] > byte(command.Stalled)) {
 		return d, Corrupt("outgoing marker")
 	}
 	if b[0] >= outgoingCopy {
 		state := command.CopyState(b[1])
-		return command.Departure{Gone: state == command.Switched, Locked: b[0] == outgoingLocked, Copy: state}, nil
+		return command.DepartedObject{Gone: state == command.Switched, Locked: b[0] == outgoingLocked, Copy: state}, nil
 	}
 	d.Gone, d.Deferred = b[0] == outgoingGone || b[0] == outgoingRow, b[0] == outgoingDeferred
 	row := b[1:]

@@ -50,7 +50,7 @@ func DecodeSize(b []byte) (s Size, touched uint64, err error) {
 }
 
 // Size returns a table's size and the index of the last log entry that changed it. Both are zero if no entry has.
-func (s State) Size(t object.TableID) (size Size, touched uint64, err error) {
+func (s Lookup) Size(t object.TableID) (size Size, touched uint64, err error) {
 	b, found, err := s.Reader.Get(nil, AppendTableKey(nil, PrefixSizes, t))
 	if err != nil || !found {
 		return Size{}, 0, err
@@ -59,7 +59,7 @@ func (s State) Size(t object.TableID) (size Size, touched uint64, err error) {
 }
 
 // LastTouched returns the index of the last log entry that changed a table, or 0 if none did.
-func (s State) LastTouched(t object.TableID) (uint64, error) {
+func (s Lookup) LastTouched(t object.TableID) (uint64, error) {
 	_, touched, err := s.Size(t)
 	return touched, err
 }

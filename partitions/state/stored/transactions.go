@@ -17,9 +17,9 @@ type Transaction struct {
 	Since        uint64 // index of the log entry at which it reached State
 	Participants []object.PartitionID
 	Owner        object.TransactionID
-	Chunks       uint32 // number of lock records stored separately from Locks
+	LockChunks   uint32 // number of lock records stored separately from Locks
 	// Staged is the number of effects stored under PrefixStaged. The effects of a committed transaction are applied
-	// in portions, one per command.Conclude. Readers must always include the effects that remain.
+	// in portions, one per command.Finalize. Readers must always include the effects that remain.
 	Staged int
 	Bytes  int // total row size of the staged effects
 	// Released is the number of object locks that a finished transaction has released so far. Locks are released in
@@ -29,30 +29,30 @@ type Transaction struct {
 	// record may then be dropped when space is needed.
 	Forgotten bool
 	// BulkLoads lists the ranges that the transaction has written in place. It is cleared at commit.
-	Loads []Load
+	BulkLoads []BulkLoad
 	// LockDependencies lists the Owner's row locks that must remain held while the transaction is prepared; see
 	// command.Prepare.
-	Relied []command.RowLocks
-	Locks  []byte // encoded locks of its first command; see AppendLocks
+	LockDependencies []command.RowLocks
+	Locks            []byte // encoded locks of its first command; see AppendLocks
 }
 
 // BulkLoad is a previously empty range of one table into which a transaction has written new objects in place.
-type Load struct {
+type BulkLoad struct {
 	command.Span
 	Size Size // size of the objects; included in the table's size
 }
 
 // AppendHidden appends the spans of t's bulk loads to h.
-func (t *Transaction) AppendHidden(h objects.Hidden) objects.Hidden {
-	for _, l := range t.Loads {
-		h = append(h, objects.HiddenSpan{Span: l.Span, Load: t.ID})
+func (t *Transaction) AppendHidden(h objects.HiddenSpans) objects.HiddenSpans {
+	for _, l := range t.BulkLoads {
+		h = append(h, objects.HiddenSpan{Span: l.Span, BulkLoadTxn: t.ID})
 	}
 	return h
 }
 
 // PartlyApplied reports whether t is committed but still has unapplied effects. Readers of the state must include
 // those effects.
-func (t *Transaction) Partial() bool {
+func (t *Transaction) PartlyApplied() bool {
 	return t.State == command.TransactionCommitted && t.Staged > 0
 }
 
@@ -60,8 +60,8 @@ func (t *Transaction) Partial() bool {
 const (
 	recordForgotten byte = 1 << iota
 	recordReleased
-	recordLoads
-	recordRelied
+	recordBulkLoads
+	recordLockDependencies
 )
 
 // AppendTransaction encodes a transaction record without its id, which is in the key.
@@ -73,11 +73,11 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	if t.Released > 0 {
 		flags |= recordReleased
 	}
-	if len(t.Loads) > 0 {
-		flags |= recordLoads
+	if len(t.BulkLoads) > 0 {
+		flags |= recordBulkLoads
 	}
-	if len(t.Relied) > 0 {
-		flags |= recordRelied
+	if len(t.LockDependencies) > 0 {
+		flags |= recordLockDependencies
 	}
 	dst = append(dst, byte(t.State), flags)
 	dst = binary.AppendUvarint(dst, t.Since)
@@ -86,21 +86,21 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 		dst = binary.AppendUvarint(dst, uint64(p))
 	}
 	dst = AppendTransactionID(dst, t.Owner)
-	dst = binary.AppendUvarint(dst, uint64(t.Chunks))
+	dst = binary.AppendUvarint(dst, uint64(t.LockChunks))
 	dst = binary.AppendUvarint(dst, uint64(t.Staged))
 	dst = binary.AppendUvarint(dst, uint64(t.Bytes))
 	if t.Released > 0 {
 		dst = binary.AppendUvarint(dst, uint64(t.Released))
 	}
-	if len(t.Loads) > 0 {
-		dst = binary.AppendUvarint(dst, uint64(len(t.Loads)))
+	if len(t.BulkLoads) > 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(t.BulkLoads)))
 	}
-	for _, l := range t.Loads {
+	for _, l := range t.BulkLoads {
 		dst = appendText(appendText(dst, l.Start), l.End)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Size.Objects)), uint64(l.Size.Bytes))
 	}
-	if len(t.Relied) > 0 {
-		dst = appendText(dst, string(command.AppendRowLocks(nil, t.Relied)))
+	if len(t.LockDependencies) > 0 {
+		dst = appendText(dst, string(command.AppendRowLocks(nil, t.LockDependencies)))
 	}
 	return append(dst, t.Locks...)
 }
@@ -112,7 +112,7 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased|recordLoads|recordRelied {
+	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased|recordBulkLoads|recordLockDependencies {
 		return nil, Corrupt("transaction")
 	}
 	t := &Transaction{ID: id, State: command.TransactionState(b[0]), Forgotten: b[1]&recordForgotten != 0}
@@ -132,17 +132,17 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	if t.Owner, c.Rest, err = CutTransactionID(c.Rest); err != nil {
 		return nil, err
 	}
-	t.Chunks, t.Staged, t.Bytes = uint32(c.Uint()), int(c.Uint()), int(c.Uint())
+	t.LockChunks, t.Staged, t.Bytes = uint32(c.Uint()), int(c.Uint()), int(c.Uint())
 	if b[1]&recordReleased != 0 {
 		t.Released = int(c.Uint())
 	}
-	if b[1]&recordLoads != 0 {
+	if b[1]&recordBulkLoads != 0 {
 		for n := c.Uint(); n > 0 && !c.Bad; n-- {
-			t.Loads = append(t.Loads, Load{command.Span{Start: c.id(), End: c.id()}, Size{Objects: int64(c.Uint()), Bytes: int64(c.Uint())}})
+			t.BulkLoads = append(t.BulkLoads, BulkLoad{command.Span{Start: c.id(), End: c.id()}, Size{Objects: int64(c.Uint()), Bytes: int64(c.Uint())}})
 		}
 	}
-	if b[1]&recordRelied != 0 {
-		t.Relied, err = command.DecodeRowLocks([]byte(c.id()))
+	if b[1]&recordLockDependencies != 0 {
+		t.LockDependencies, err = command.DecodeRowLocks([]byte(c.id()))
 	}
 	if c.Bad || err != nil {
 		return nil, Corrupt("transaction")
@@ -164,9 +164,9 @@ func ReadTransactions(r storage.Reader, each func(*Transaction) error) error {
 }
 
 // ReadPartlyApplied returns the transactions that are committed but only partly applied.
-func ReadPartial(r storage.Reader) (partial []object.TransactionID, err error) {
+func ReadPartlyApplied(r storage.Reader) (partial []object.TransactionID, err error) {
 	err = ReadTransactions(r, func(t *Transaction) error {
-		if t.Partial() {
+		if t.PartlyApplied() {
 			partial = append(partial, t.ID)
 		}
 		return nil

@@ -6,8 +6,8 @@ import (
 )
 
 // runSpans updates or deletes the objects in the Write's spans, up to the limits of one log entry.
-func (o *Writing) runSpans() error {
-	spans, err := command.OrderSpansLong(o.Worker.Env.Interrupt, o.Write.Spans, o.Write.Table)
+func (o *Executor) runSpans() error {
+	spans, err := command.NormalizeSpansLong(o.Evaluator.Env.Interrupt, o.Write.Spans, o.Write.Table)
 	for i, s := range spans {
 		stopped, err := o.runSpan(s)
 		if stopped != "" {
@@ -22,15 +22,15 @@ func (o *Writing) runSpans() error {
 
 // runSpan processes one span. If it reaches a limit, it returns the id of the next object. If it fails, it returns
 // the key just after the failing object. Otherwise it returns "".
-func (o *Writing) runSpan(s command.Span) (stopped object.ID, err error) {
-	err = o.on.Scan(s, func(c *Cell, bytes int) (bool, error) {
-		if o.Spent.full() {
+func (o *Executor) runSpan(s command.Span) (stopped object.ID, err error) {
+	err = o.buffer.Scan(s, func(c *BufferedObject, bytes int) (bool, error) {
+		if o.Usage.limitReached() {
 			stopped = c.ID
 			return false, nil
 		}
-		o.Spent.scanned++
-		o.Spent.scannedBytes += bytes
-		if err := o.change(c); err != nil {
+		o.Usage.scanned++
+		o.Usage.scannedBytes += bytes
+		if err := o.updateOrDelete(c); err != nil {
 			stopped = c.ID + "\x00"
 			return false, err
 		}

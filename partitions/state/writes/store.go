@@ -12,31 +12,31 @@ import (
 // applied, for a transaction's staged writes, and for a reader that only collects the effects. Changes are visible
 // to later operations on the same Store, but not elsewhere until the Store's owner applies them.
 type Store interface {
-	schema.Source
+	schema.MarkerSource
 	// Object returns the buffered object for id, always the same one for the same id. A large row may be only
 	// partly loaded.
-	Object(id object.ID) (*Cell, error)
+	Object(id object.ID) (*BufferedObject, error)
 	// Load loads the complete row of an object that Object returned.
-	Load(c *Cell) error
+	Load(c *BufferedObject) error
 	// Scan calls each for the objects in a span, in ascending order, until each returns false. bytes is the amount
 	// read for the object. An object that each changes stays in the buffer. Other objects, and all scanned rows,
 	// are valid only during the call.
-	Scan(s command.Span, each func(c *Cell, bytes int) (more bool, err error)) error
+	Scan(s command.Span, each func(c *BufferedObject, bytes int) (more bool, err error)) error
 	// Clone returns a copy of row that stays valid as long as the Store's writes do.
 	Clone(row []byte) []byte
 	// Reserve reserves memory for bytes that are about to be retained for the result.
 	Reserve(bytes int) error
 	// Put writes an object and retains its row. Remove deletes an existing object. Both set the object's Command
 	// field to the current command number.
-	Put(c *Cell, r objects.Record)
-	Remove(c *Cell)
+	Put(c *BufferedObject, r objects.Record)
+	Remove(c *BufferedObject)
 	// Mark sets the marker of an id, and Unmark deletes it.
 	Mark(id object.ID, m stored.Marker) error
 	Unmark(id object.ID) error
 }
 
 // BufferedObject is an object in a Store's write buffer.
-type Cell struct {
+type BufferedObject struct {
 	ID      object.ID
 	Present bool
 	Record  objects.Record
@@ -44,10 +44,10 @@ type Cell struct {
 	Command uint64 // number of the command that last changed the object
 
 	// The state machine uses the fields below when it flushes the object.
-	Kept        bool   // the object was read, so the cache should keep it
-	SameEntries bool   // if Dirty: no column that a local index reads has changed
-	Entries     []byte // previous entries, saved on change or taken from the row summary; see indexes.Writer
-	Headed      bool   // if Dirty: the old row had a summary
+	Cached           bool   // the object was read, so the cache should keep it
+	IndexesUnchanged bool   // if Dirty: no column that a local index reads has changed
+	OldIndexEntries  []byte // previous entries, saved on change or taken from the row summary; see indexes.Writer
+	HadSummary       bool   // if Dirty: the old row had a summary
 }
 
 // StorageFailure wraps a storage error to distinguish it from evaluation errors.

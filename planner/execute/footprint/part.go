@@ -13,19 +13,19 @@ import (
 
 // AddRange records a range read. If whole is true, the range will not be extended, and a repeat of an earlier range
 // read is not stored again. In that case AddRange returns false if the fingerprint has changed.
-func (f *Footprint) AddRange(r *Range, whole bool) bool {
-	in, question := f.readsIn(r.Partition), r.question()
-	f.held = false
+func (f *ReadWriteSet) AddRange(r *TrackedRange, whole bool) bool {
+	in, question := f.readsIn(r.Partition), r.queryHash()
+	f.consistent = false
 	if whole {
-		for _, old := range in.questions[question] {
-			if old.sameQuestion(r) {
-				return old.Print.Count == r.Print.Count && old.Print.Sum == r.Print.Sum
+		for _, old := range in.rangesByQuery[question] {
+			if old.sameQuery(r) {
+				return old.Fingerprint.Count == r.Fingerprint.Count && old.Fingerprint.Sum == r.Fingerprint.Sum
 			}
 		}
 	}
 	f.ranges, in.ranges = append(f.ranges, r), append(in.ranges, r)
-	set(&in.questions, question, append(in.questions[question], r))
-	in.since = min(in.since, r.Print.Index)
+	set(&in.rangesByQuery, question, append(in.rangesByQuery[question], r))
+	in.since = min(in.since, r.Fingerprint.Index)
 	f.reads++
 	f.countParams(r.Context.Params, 1)
 	f.resize(r)
@@ -34,8 +34,8 @@ func (f *Footprint) AddRange(r *Range, whole bool) bool {
 
 // queryHash returns a hash of the range's query. Ranges for which sameQuery is true have the same hash. Extending a
 // range does not change it.
-func (r *Range) question() uint64 {
-	h := r.Context.Seed ^ xxhash.Sum64(r.Program)
+func (r *TrackedRange) queryHash() uint64 {
+	h := r.Context.Seed ^ xxhash.Sum64(r.PushdownExpr)
 	if len(r.Spans) > 0 {
 		h = datum.Hash(h, datum.NewText(string(r.Spans[0].Start)))
 	}
@@ -48,22 +48,22 @@ func (r *Range) question() uint64 {
 }
 
 // Extend replaces the spans and fingerprint of a recorded range after its scan has advanced.
-func (f *Footprint) Extend(r *Range, spans []command.Span, print command.Fingerprint) {
-	r.Spans, r.Print = spans, print
+func (f *ReadWriteSet) Extend(r *TrackedRange, spans []command.Span, print command.Fingerprint) {
+	r.Spans, r.Fingerprint = spans, print
 	in := f.readsIn(r.Partition)
 	in.since = min(in.since, print.Index) // other reads may be more recent
-	f.held = false                        // the read view may be more recent as well
+	f.consistent = false                  // the read view may be more recent as well
 	f.reads++
 	f.resize(r)
 }
 
-func (f *Footprint) resize(r *Range) {
+func (f *ReadWriteSet) resize(r *TrackedRange) {
 	f.bytes -= r.size
-	r.size = objectBytes + int64(len(r.Program))
+	r.size = objectBytes + int64(len(r.PushdownExpr))
 	for _, s := range r.Spans {
 		r.size += int64(len(s.Start)+len(s.End)) + 32
 	}
-	for _, s := range r.exactly() {
+	for _, s := range r.exactIndexSpans() {
 		r.size += int64(len(s.Start)+len(s.End)) + 32
 	}
 	r.size += int64(len(r.Context.Params)) * (datum.SlotBytes + shortParam)
@@ -81,24 +81,24 @@ const (
 
 // countParams adds more (1 or -1) to the reference counts of params. A parameter's memory is counted once, however
 // many ranges reference it.
-func (f *Footprint) countParams(params []datum.Datum, more int) {
+func (f *ReadWriteSet) countParams(params []datum.Datum, more int) {
 	for _, p := range params {
 		size := p.MemoryBytes()
 		if size <= datum.SlotBytes+shortParam {
 			continue
 		}
-		before := f.params[p.Memory()]
-		if set(&f.params, p.Memory(), before+more); before == 0 {
+		before := f.params[p.MemoryID()]
+		if set(&f.params, p.MemoryID(), before+more); before == 0 {
 			f.bytes += size + paramBytes
 		} else if before+more == 0 {
 			f.bytes -= size + paramBytes
-			delete(f.params, p.Memory())
+			delete(f.params, p.MemoryID())
 		}
 	}
 }
 
 // exactIndexSpans returns the index entries that define the range, or nil if the range does not depend on an index.
-func (r *Range) exactly() []command.Span {
+func (r *TrackedRange) exactIndexSpans() []command.Span {
 	if r.Lookup == nil || !r.Lookup.Exact {
 		return nil
 	}
@@ -106,32 +106,32 @@ func (r *Range) exactly() []command.Span {
 }
 
 // sameQuery reports whether two ranges come from identical read requests.
-func (r *Range) sameQuestion(o *Range) bool {
-	return r.Partition == o.Partition && r.Table == o.Table && r.Home == o.Home && slices.Equal(r.Spans, o.Spans) && slices.Equal(r.exactly(), o.exactly()) &&
-		bytes.Equal(r.Program, o.Program) && r.Context.Format == o.Context.Format && r.Context.Seed == o.Context.Seed &&
-		slices.EqualFunc(r.Context.Params, o.Context.Params, same)
+func (r *TrackedRange) sameQuery(o *TrackedRange) bool {
+	return r.Partition == o.Partition && r.Table == o.Table && r.Home == o.Home && slices.Equal(r.Spans, o.Spans) && slices.Equal(r.exactIndexSpans(), o.exactIndexSpans()) &&
+		bytes.Equal(r.PushdownExpr, o.PushdownExpr) && r.Context.Format == o.Context.Format && r.Context.Seed == o.Context.Seed &&
+		slices.EqualFunc(r.Context.Params, o.Context.Params, sameParam)
 }
 
-func same(a, b datum.Datum) bool {
+func sameParam(a, b datum.Datum) bool {
 	if a.IsNull() || b.IsNull() {
 		return a.IsNull() && b.IsNull()
 	}
-	if a.MemoryBytes() > longParam && a.Memory() != b.Memory() {
+	if a.MemoryBytes() > longParam && a.MemoryID() != b.MemoryID() {
 		return false
 	}
 	return a.Kind() == b.Kind() && (a.MemoryBytes() > longParam || datum.Equal(a, b))
 }
 
 // Ranges returns all key ranges that were read.
-func (f *Footprint) Ranges() []*Range { return f.ranges }
+func (f *ReadWriteSet) Ranges() []*TrackedRange { return f.ranges }
 
-// partBuilder builds the command.Part for one partition.
-type builder struct {
-	f    *Footprint
-	part command.Part
+// partBuilder builds the command.TransactionPart for one partition.
+type partBuilder struct {
+	f    *ReadWriteSet
+	part command.TransactionPart
 }
 
-func (b *builder) table(t object.TableID) {
+func (b *partBuilder) table(t object.TableID) {
 	for i := range b.part.Tables {
 		if b.part.Tables[i].Table == t {
 			return
@@ -144,15 +144,15 @@ func (b *builder) table(t object.TableID) {
 	b.part.Tables = append(b.part.Tables, v)
 }
 
-func (b *builder) add(r *Range) {
+func (b *partBuilder) add(r *TrackedRange) {
 	if len(r.Spans) == 0 {
 		return
 	}
 	b.table(r.Table)
-	b.part.Ranges = append(b.part.Ranges, r.Range)
+	b.part.Ranges = append(b.part.Ranges, r.ReadRange)
 }
 
-func (b *builder) effect(e command.Effect) {
+func (b *partBuilder) effect(e command.Effect) {
 	b.table(e.ID.Table())
 	if n := len(b.part.Effects); n == cap(b.part.Effects) {
 		b.part.Effects = slices.Grow(b.part.Effects, max(n, 1)) // doubling; append would copy a long slice about five times
@@ -160,7 +160,7 @@ func (b *builder) effect(e command.Effect) {
 	b.part.Effects = append(b.part.Effects, e)
 }
 
-func (b *builder) done() *command.Part {
+func (b *partBuilder) done() *command.TransactionPart {
 	if len(b.part.Tables) == 0 {
 		return nil
 	}
@@ -168,8 +168,8 @@ func (b *builder) done() *command.Part {
 }
 
 // Effect returns the validation check for the object. If write is true, it includes the buffered write.
-func (o *Object) Effect(target command.Target, write bool) command.Effect {
-	e := command.Effect{Target: target, Revision: o.Revision, Used: o.checkedFor()}
+func (o *TrackedObject) Effect(target command.Target, write bool) command.Effect {
+	e := command.Effect{Target: target, Revision: o.Revision, Used: o.columnsToCheck()}
 	switch {
 	case !write:
 	case o.Kind == command.EffectDelete && o.Revision == 0: // created and deleted again
@@ -184,48 +184,48 @@ func (o *Object) Effect(target command.Target, write bool) command.Effect {
 
 // columnsToCheck returns the used columns of an object that was only read. For a written object it returns the zero
 // value, which validates the whole row.
-func (o *Object) checkedFor() command.Used {
+func (o *TrackedObject) columnsToCheck() command.UsedColumns {
 	if o.Kind != command.EffectNone {
-		return command.Used{}
+		return command.UsedColumns{}
 	}
 	return o.Used
 }
 
 // PartsBuilder builds a transaction's parts, one for each participating partition.
-type Parts struct {
-	f  *Footprint
-	of map[object.PartitionID]*builder
+type PartsBuilder struct {
+	f  *ReadWriteSet
+	of map[object.PartitionID]*partBuilder
 }
 
 // Parts returns a builder that already has each of the ranges in its partition's part.
-func (f *Footprint) Parts(ranges []*Range) *Parts {
-	p := &Parts{f: f, of: make(map[object.PartitionID]*builder)}
+func (f *ReadWriteSet) Parts(ranges []*TrackedRange) *PartsBuilder {
+	p := &PartsBuilder{f: f, of: make(map[object.PartitionID]*partBuilder)}
 	for _, r := range ranges {
 		p.at(r.Partition).add(r)
 	}
 	return p
 }
 
-func (p *Parts) at(id object.PartitionID) *builder {
+func (p *PartsBuilder) at(id object.PartitionID) *partBuilder {
 	b := p.of[id]
 	if b == nil {
-		b = &builder{f: p.f}
+		b = &partBuilder{f: p.f}
 		p.of[id] = b
 	}
 	return b
 }
 
 // Add adds an object's check and write to the part for partition at.
-func (p *Parts) Add(at object.PartitionID, e command.Effect) { p.at(at).effect(e) }
+func (p *PartsBuilder) Add(at object.PartitionID, e command.Effect) { p.at(at).effect(e) }
 
 // Build returns the non-empty parts in ascending partition order.
-func (p *Parts) Shares() []command.Share {
-	var out []command.Share
+func (p *PartsBuilder) Build() []command.ParticipantPart {
+	var out []command.ParticipantPart
 	for id, b := range p.of {
 		if part := b.done(); part != nil {
-			out = append(out, command.Share{Partition: id, Part: *part})
+			out = append(out, command.ParticipantPart{Partition: id, Part: *part})
 		}
 	}
-	slices.SortFunc(out, func(a, b command.Share) int { return int(a.Partition) - int(b.Partition) })
+	slices.SortFunc(out, func(a, b command.ParticipantPart) int { return int(a.Partition) - int(b.Partition) })
 	return out
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // undoRecord is the state of an object's buffered write before it was overwritten.
-type undo struct {
-	object *Object
+type undoRecord struct {
+	object *TrackedObject
 	kind   command.EffectKind
 	row    []byte
 	turn   uint64
@@ -25,18 +25,18 @@ type savepoint struct {
 }
 
 // Savepoints returns the number of savepoints.
-func (f *Footprint) Savepoints() int { return len(f.points) }
+func (f *ReadWriteSet) Savepoints() int { return len(f.savepoints) }
 
 // Savepoint creates a savepoint. It shadows any earlier savepoint with the same name.
-func (f *Footprint) Savepoint(name string) {
-	f.points = append(f.points, savepoint{name, len(f.journal)})
+func (f *ReadWriteSet) Savepoint(name string) {
+	f.savepoints = append(f.savepoints, savepoint{name, len(f.journal)})
 	f.bytes += undoBytes + int64(len(name))
 }
 
 // find returns the index of the newest savepoint with the name, or -1.
-func (f *Footprint) find(name string) int {
-	for i := len(f.points) - 1; i >= 0; i-- {
-		if f.points[i].name == name {
+func (f *ReadWriteSet) find(name string) int {
+	for i := len(f.savepoints) - 1; i >= 0; i-- {
+		if f.savepoints[i].name == name {
 			return i
 		}
 	}
@@ -45,17 +45,17 @@ func (f *Footprint) find(name string) int {
 
 // RollbackTo undoes the writes since the newest savepoint with the name and destroys all later savepoints. It
 // reports whether the savepoint exists.
-func (f *Footprint) RollbackTo(name string) bool {
+func (f *ReadWriteSet) RollbackTo(name string) bool {
 	i := f.find(name)
 	if i < 0 {
 		return false
 	}
-	at := f.points[i].at
+	at := f.savepoints[i].at
 	for n := len(f.journal) - 1; n >= at; n-- {
 		u := f.journal[n]
 		f.bytes -= undoBytes + int64(len(u.row))
 		f.set(u.object, u.kind, u.row)
-		u.object.turn = u.turn
+		u.object.writeSeq = u.turn
 	}
 	clear(f.journal[at:])
 	f.journal = f.journal[:at]
@@ -64,7 +64,7 @@ func (f *Footprint) RollbackTo(name string) bool {
 }
 
 // CreatedObject is an object that the transaction has created but has so far stored outside the read/write set.
-type Created struct {
+type CreatedObject struct {
 	ID  object.ID
 	At  object.Location
 	Row []byte
@@ -73,8 +73,8 @@ type Created struct {
 // CreateAtSavepoint is like Create for objects that were created when the transaction had the given number of
 // savepoints. Rolling back to a later savepoint does not undo them. Objects that already have a buffered write are
 // left unchanged.
-func (f *Footprint) Backdate(savepoints int, created []Created) {
-	var undos []undo
+func (f *ReadWriteSet) CreateAtSavepoint(savepoints int, created []CreatedObject) {
+	var undos []undoRecord
 	for _, c := range created {
 		o := f.objects[c.ID]
 		if o == nil {
@@ -85,15 +85,15 @@ func (f *Footprint) Backdate(savepoints int, created []Created) {
 			f.locate(o, Place{Location: c.At}, false)
 		}
 		if savepoints > 0 {
-			undos = append(undos, undo{object: o})
+			undos = append(undos, undoRecord{object: o})
 		}
-		f.list(o)
+		f.addToWritten(o)
 		f.set(o, command.EffectPut, c.Row)
 	}
 	at := len(f.journal)
-	for i := len(f.points) - 1; i >= savepoints; i-- {
-		at = f.points[i].at
-		f.points[i].at += len(undos)
+	for i := len(f.savepoints) - 1; i >= savepoints; i-- {
+		at = f.savepoints[i].at
+		f.savepoints[i].at += len(undos)
 	}
 	f.journal = slices.Insert(f.journal, at, undos...)
 	f.bytes += undoBytes * int64(len(undos))
@@ -104,13 +104,13 @@ const CreatedBytes = objectBytes + undoBytes
 
 // Release destroys the newest savepoint with the name and all later savepoints. It reports whether the savepoint
 // exists.
-func (f *Footprint) Release(name string) bool {
+func (f *ReadWriteSet) Release(name string) bool {
 	i := f.find(name)
 	if i < 0 {
 		return false
 	}
 	f.drop(i)
-	if len(f.points) == 0 {
+	if len(f.savepoints) == 0 {
 		for i := range f.journal {
 			f.bytes -= undoBytes + int64(len(f.journal[i].row))
 		}
@@ -119,9 +119,9 @@ func (f *Footprint) Release(name string) bool {
 	return true
 }
 
-func (f *Footprint) drop(from int) {
-	for _, p := range f.points[from:] {
+func (f *ReadWriteSet) drop(from int) {
+	for _, p := range f.savepoints[from:] {
 		f.bytes -= undoBytes + int64(len(p.name))
 	}
-	f.points = f.points[:from]
+	f.savepoints = f.savepoints[:from]
 }

@@ -6,29 +6,29 @@ import (
 )
 
 // maxPastStates limits the past states that a partition remembers in order to report changes.
-const keptStates = 256
+const maxPastStates = 256
 
 // changes returns the changes in a partition for a reader of base, which is either the live state or a snapshot.
-func (w *World) changes(base *partition, since command.Since) command.Changes {
+func (w *FakeCluster) changes(base *partition, since command.ChangeQuery) command.ChangeList {
 	live := w.partition(base.id)
-	told := command.Changes{Index: base.applied}
+	told := command.ChangeList{Index: base.applied}
 	if base.outgoing {
 		told.Index = 0
 	}
-	if live.past[base.applied] == nil {
-		if live.past == nil || len(live.past) > keptStates {
-			live.past = make(map[uint64]*partition)
+	if live.pastStates[base.applied] == nil {
+		if live.pastStates == nil || len(live.pastStates) > maxPastStates {
+			live.pastStates = make(map[uint64]*partition)
 		}
-		live.past[base.applied] = base.clone()
+		live.pastStates[base.applied] = base.clone()
 	}
 	if since.Index == 0 {
 		return told
 	}
-	was := live.past[since.Index]
+	was := live.pastStates[since.Index]
 	if told.All = was == nil; !told.All {
 		told.Objects = live.changedSince(was)
 	}
-	if told.All = told.All || len(told.Objects) > since.Most; told.All {
+	if told.All = told.All || len(told.Objects) > since.MaxObjects; told.All {
 		told.Objects = nil
 	}
 	return told
@@ -45,8 +45,8 @@ func (p *partition) changedSince(was *partition) []object.ID {
 			changed[id] = true
 		}
 	}
-	for id, to := range p.gone {
-		changed[id] = changed[id] || to != was.gone[id]
+	for id, to := range p.departed {
+		changed[id] = changed[id] || to != was.departed[id]
 	}
 	for id, t := range p.tables {
 		changed[object.NewID(id, nil)] = t != was.tables[id]

@@ -11,15 +11,15 @@ import (
 )
 
 // NewTransaction returns a new transaction id.
-func (w *World) NewTransaction() object.TransactionID {
+func (w *FakeCluster) NewTransaction() object.TransactionID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.last++
-	return object.TransactionID{Node: "one", Incarnation: 1, Sequence: w.last}
+	w.lastTxn++
+	return object.TransactionID{Node: "one", Incarnation: 1, Sequence: w.lastTxn}
 }
 
 // await waits until a lock request is granted. It fails if ctx is done or on a deadlock.
-func (w *World) await(ctx context.Context, r *locks.Request) error {
+func (w *FakeCluster) await(ctx context.Context, r *locks.Request) error {
 	if w.locks.Acquire(r) {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (w *World) await(ctx context.Context, r *locks.Request) error {
 		case <-r.Ready():
 			return nil
 		case <-ticker.C:
-			if w.locks.Deadlock(r) != nil {
+			if w.locks.DetectDeadlock(r) != nil {
 				return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
 			}
 		case <-ctx.Done():
@@ -45,7 +45,7 @@ func (w *World) await(ctx context.Context, r *locks.Request) error {
 
 // awaitWriteLocks waits until no transaction other than owner holds a lock on ids or on the targets of writes. Call
 // passed after the writes have been executed.
-func (w *World) pass(ctx context.Context, owner object.TransactionID, writes []*command.Write, ids []object.ID) (passed func(), err error) {
+func (w *FakeCluster) awaitWriteLocks(ctx context.Context, owner object.TransactionID, writes []*command.Write, ids []object.ID) (passed func(), err error) {
 	r := &locks.Request{Owner: owner, Mode: command.ForUpdate, IDs: ids}
 	for _, cmd := range writes {
 		for i := range cmd.Targets {
@@ -64,31 +64,31 @@ func (w *World) pass(ctx context.Context, owner object.TransactionID, writes []*
 }
 
 // Lock locks objects for a session.
-func (w *World) Lock(ctx context.Context, id object.PartitionID, l *command.LockRequest) (*command.LockAnswer, error) {
+func (w *FakeCluster) Lock(ctx context.Context, id object.PartitionID, l *command.LockRequest) (*command.LockResponse, error) {
 	if err := w.hook("lock", id); err != nil {
 		return nil, err
 	}
 	r := &locks.Request{Owner: l.Owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: id}
-	answer := new(command.LockAnswer)
+	answer := new(command.LockResponse)
 	if l.Wait == command.LockWaits {
 		err := w.await(ctx, r)
 		if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected {
-			return &command.LockAnswer{Err: e}, nil
+			return &command.LockResponse{Err: e}, nil
 		}
 		if err != nil {
 			return nil, err
 		}
 	} else if answer.Skipped = w.locks.Try(r, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
-		return &command.LockAnswer{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
+		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
 	answer.Grant = w.locks.GrantOf(l.Owner)
 	return answer, w.hook("locked", id)
 }
 
 // lockTargets acquires the locks that l requests on targets. It does nothing if l is nil.
-func (w *World) lockTargets(ctx context.Context, p object.PartitionID, l *command.LockRequest, targets []command.Target) (*command.LockAnswer, error) {
+func (w *FakeCluster) lockTargets(ctx context.Context, p object.PartitionID, l *command.LockRequest, targets []command.Target) (*command.LockResponse, error) {
 	if l == nil {
-		return new(command.LockAnswer), nil
+		return new(command.LockResponse), nil
 	}
 	named := *l
 	for i := range targets {
@@ -98,15 +98,15 @@ func (w *World) lockTargets(ctx context.Context, p object.PartitionID, l *comman
 }
 
 // UnlockObjects releases a transaction's locks on ids.
-func (w *World) UnlockObjects(_ object.PartitionID, owner object.TransactionID, ids []object.ID) {
+func (w *FakeCluster) UnlockObjects(_ object.PartitionID, owner object.TransactionID, ids []object.ID) {
 	w.locks.ReleaseObjects(owner, ids)
 }
 
 // Unlock releases all locks of a transaction.
-func (w *World) Unlock(owner object.TransactionID) { w.locks.Release(owner) }
+func (w *FakeCluster) Unlock(owner object.TransactionID) { w.locks.Release(owner) }
 
 // Held lists the locks of sessions.
-func (w *World) Held() []locks.Held { return w.locks.List(1000) }
+func (w *FakeCluster) Held() []locks.LockInfo { return w.locks.List(1000) }
 
 // Locks returns the number of objects that sessions have locked.
-func (w *World) Locks() int { return len(w.locks.List(1000)) }
+func (w *FakeCluster) Locks() int { return len(w.locks.List(1000)) }

@@ -13,24 +13,24 @@ import (
 type partition struct {
 	id      object.PartitionID
 	applied uint64
-	objects map[object.ID]stored
+	objects map[object.ID]storedObject
 	// arrived holds the location versions of the moves that have arrived here.
 	arrived map[object.LocationVersion]bool
 	// departed maps each id that left to its new location. The location has no partition if the id was released.
-	gone    map[object.ID]object.Location
-	tables  map[object.TableID]*catalog.Table
-	dropped map[object.TableID]bool
-	cursors map[uint64][]*command.Chunk
-	last    uint64 // the last cursor id issued
+	departed   map[object.ID]object.Location
+	tables     map[object.TableID]*catalog.Table
+	dropped    map[object.TableID]bool
+	cursors    map[uint64][]*command.ReadChunk
+	lastCursor uint64 // the last cursor id issued
 	// pastStates are copies of earlier states by applied index, without their own pastStates. outgoing is set in a
 	// snapshot that includes objects in transit to another partition.
-	past     map[uint64]*partition
-	outgoing bool
+	pastStates map[uint64]*partition
+	outgoing   bool
 	// overlayIDs are the objects in a read's overlay, which the partition treats as its own.
-	own map[object.ID]bool
+	overlayIDs map[object.ID]bool
 }
 
-type stored struct {
+type storedObject struct {
 	row      []byte
 	version  object.LocationVersion
 	revision object.Revision
@@ -38,9 +38,9 @@ type stored struct {
 
 func newPartition(id object.PartitionID) *partition {
 	return &partition{
-		id: id, objects: make(map[object.ID]stored), gone: make(map[object.ID]object.Location),
+		id: id, objects: make(map[object.ID]storedObject), departed: make(map[object.ID]object.Location),
 		tables: make(map[object.TableID]*catalog.Table), dropped: make(map[object.TableID]bool),
-		cursors: make(map[uint64][]*command.Chunk), arrived: make(map[object.LocationVersion]bool),
+		cursors: make(map[uint64][]*command.ReadChunk), arrived: make(map[object.LocationVersion]bool),
 	}
 }
 
@@ -55,42 +55,42 @@ func (p *partition) count(t object.TableID) int {
 }
 
 // checkSchema returns the table's descriptor, or a rejection if the command was planned against another version.
-func (p *partition) schema(t object.TableID, v object.SchemaVersion) (*catalog.Table, *command.Refusal) {
+func (p *partition) checkSchema(t object.TableID, v object.SchemaVersion) (*catalog.Table, *command.Rejection) {
 	if p.dropped[t] {
-		return nil, &command.Refusal{Reason: command.SchemaOld}
+		return nil, &command.Rejection{Reason: command.SchemaOld}
 	}
 	have := p.tables[t]
 	switch {
 	case have == nil:
-		return nil, &command.Refusal{Reason: command.SchemaNew}
+		return nil, &command.Rejection{Reason: command.SchemaNew}
 	case have.Version < v:
-		return nil, &command.Refusal{Reason: command.SchemaNew, Schema: have.Version}
+		return nil, &command.Rejection{Reason: command.SchemaNew, Schema: have.Version}
 	case have.Version > v:
-		return nil, &command.Refusal{Reason: command.SchemaOld, Schema: have.Version}
+		return nil, &command.Rejection{Reason: command.SchemaOld, Schema: have.Version}
 	}
 	return have, nil
 }
 
 // owns returns a zero reason if the partition may execute commands on target. Otherwise it returns the reason for
 // the rejection and the object's location, if known.
-func (w *World) owns(p *partition, t *catalog.Table, target *command.Target) (command.Reason, object.Location) {
-	if _, ok := p.objects[target.ID]; ok || p.own[target.ID] {
+func (w *FakeCluster) owns(p *partition, t *catalog.Table, target *command.Target) (command.RejectionReason, object.Location) {
+	if _, ok := p.objects[target.ID]; ok || p.overlayIDs[target.ID] {
 		return 0, object.Location{}
 	}
 	if reason, where := w.ownsAbsent(p, t, target); reason != 0 {
 		return reason, where
 	}
-	if target.Unsure {
-		return command.Elsewhere, object.Location{}
+	if target.MaybeStale {
+		return command.WrongPartition, object.Location{}
 	}
 	return 0, object.Location{}
 }
 
 // ownsAbsent implements owns for an id that has no object in the partition.
-func (w *World) ownsAbsent(p *partition, t *catalog.Table, target *command.Target) (command.Reason, object.Location) {
-	marker, left := p.gone[target.ID]
+func (w *FakeCluster) ownsAbsent(p *partition, t *catalog.Table, target *command.Target) (command.RejectionReason, object.Location) {
+	marker, left := p.departed[target.ID]
 	if tr, moving := w.transit[target.ID]; moving && tr.to == p.id && target.Arriving && target.Version == tr.version {
-		return command.Awaited, object.Location{}
+		return command.NotArrived, object.Location{}
 	}
 	switch {
 	case left && target.Version <= marker.Version:
@@ -100,48 +100,48 @@ func (w *World) ownsAbsent(p *partition, t *catalog.Table, target *command.Targe
 		if marker.Partition == 0 {
 			marker.Version = 0
 		}
-		return command.Elsewhere, marker
+		return command.WrongPartition, marker
 	case t.Placement.Static && w.home(t, target.ID) == p.id:
 		return 0, object.Location{}
 	case target.Version == 0:
-		return command.Elsewhere, object.Location{}
+		return command.WrongPartition, object.Location{}
 	case (target.Arriving || t.Placement.Static) && !p.arrived[target.Version]:
-		return command.Awaited, object.Location{} // the location comes from a move that has not arrived
+		return command.NotArrived, object.Location{} // the location comes from a move that has not arrived
 	}
 	return 0, object.Location{}
 }
 
 // checkHome rejects a command that expects all objects in spans to be in their home partition, if p is not that
 // partition or some of the objects have moved away.
-func (w *World) refuseHome(p *partition, t *catalog.Table, spans []command.Span) *command.Refusal {
+func (w *FakeCluster) checkHome(p *partition, t *catalog.Table, spans []command.Span) *command.Rejection {
 	for _, s := range spans {
 		if !t.Placement.Static || w.home(t, s.Start) != p.id {
-			return &command.Refusal{Reason: command.Elsewhere}
+			return &command.Rejection{Reason: command.WrongPartition}
 		}
-		for id, where := range p.gone {
+		for id, where := range p.departed {
 			if id >= s.Start && id < s.End && where.Partition != 0 {
-				return &command.Refusal{Reason: command.Elsewhere}
+				return &command.Rejection{Reason: command.WrongPartition}
 			}
 		}
 	}
 	return nil
 }
 
-func (w *World) home(t *catalog.Table, id object.ID) object.PartitionID {
+func (w *FakeCluster) home(t *catalog.Table, id object.ID) object.PartitionID {
 	return w.catalog.Home(t, id).Partition
 }
 
 // checkOwnership returns a rejection unless the partition owns all targets.
-func (w *World) refuse(p *partition, t *catalog.Table, targets []command.Target) *command.Refusal {
-	var r *command.Refusal
+func (w *FakeCluster) checkOwnership(p *partition, t *catalog.Table, targets []command.Target) *command.Rejection {
+	var r *command.Rejection
 	for i := range targets {
 		reason, where := w.owns(p, t, &targets[i])
 		switch reason {
-		case command.Awaited:
-			return &command.Refusal{Reason: command.Awaited}
-		case command.Elsewhere:
+		case command.NotArrived:
+			return &command.Rejection{Reason: command.NotArrived}
+		case command.WrongPartition:
 			if r == nil {
-				r = &command.Refusal{Reason: command.Elsewhere}
+				r = &command.Rejection{Reason: command.WrongPartition}
 			}
 			r.Objects = append(r.Objects, command.Redirect{ID: targets[i].ID, Location: where})
 		}
@@ -150,14 +150,14 @@ func (w *World) refuse(p *partition, t *catalog.Table, targets []command.Target)
 }
 
 // Write executes a command.
-func (w *World) Write(ctx context.Context, id object.PartitionID, cmd *command.Write) (*command.Result, error) {
+func (w *FakeCluster) Write(ctx context.Context, id object.PartitionID, cmd *command.Write) (*command.Result, error) {
 	if err := w.hook("write", id); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, pgerror.New(pgerror.SerializationFailure, "not sent")
 	}
-	passed, err := w.pass(ctx, object.TransactionID{}, []*command.Write{cmd}, nil)
+	passed, err := w.awaitWriteLocks(ctx, object.TransactionID{}, []*command.Write{cmd}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (w *World) Write(ctx context.Context, id object.PartitionID, cmd *command.W
 }
 
 // Read starts a read and returns its first chunk.
-func (w *World) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (w *FakeCluster) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	if err := w.hook("read", id); err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (w *World) Read(ctx context.Context, id object.PartitionID, r *command.Read
 		return nil, err
 	}
 	if locked.Err != nil {
-		return &command.Chunk{Err: locked.Err}, nil
+		return &command.ReadChunk{Err: locked.Err}, nil
 	}
 	w.mu.Lock()
 	p := w.partition(id)
@@ -198,7 +198,7 @@ func (w *World) Read(ctx context.Context, id object.PartitionID, r *command.Read
 }
 
 // Next returns the next chunk of a read.
-func (w *World) Next(ctx context.Context, id object.PartitionID, c command.Cursor) (*command.Chunk, error) {
+func (w *FakeCluster) Next(ctx context.Context, id object.PartitionID, c command.Cursor) (*command.ReadChunk, error) {
 	if err := w.hook("next", id); err != nil {
 		return nil, err
 	}
@@ -222,14 +222,14 @@ func (w *World) Next(ctx context.Context, id object.PartitionID, c command.Curso
 }
 
 // CloseCursor ends a read.
-func (w *World) CloseCursor(id object.PartitionID, c command.Cursor) {
+func (w *FakeCluster) CloseCursor(id object.PartitionID, c command.Cursor) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.partition(id).cursors, c.ID)
 }
 
 // Cursors returns the number of open cursors.
-func (w *World) Cursors() int {
+func (w *FakeCluster) Cursors() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := 0
@@ -240,7 +240,7 @@ func (w *World) Cursors() int {
 }
 
 // Execute handles command.InstallTable and ignores all other commands.
-func (w *World) Execute(ctx context.Context, id object.PartitionID, body command.Body) (any, error) {
+func (w *FakeCluster) Execute(ctx context.Context, id object.PartitionID, body command.Body) (any, error) {
 	if err := w.hook("install", id); err != nil {
 		return nil, err
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// Placement implements bind.Policies. It supports the placement policies "hash", "column" (with option
-// column.columns) and "chosen", which calls FakeCluster.Choose.
-func (w *World) Placement(_ context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
+// Placement implements bind.PlacementPolicies. It supports the placement policies "hash", "column" (with option
+// columnPolicy.columns) and "chosen", which calls FakeCluster.Choose.
+func (w *FakeCluster) Placement(_ context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	p := catalog.Placement{Policy: policy, Options: options}
 	switch policy {
 	case "", "hash":
@@ -36,8 +36,8 @@ func (w *World) Placement(_ context.Context, t *catalog.Table, policy string, op
 		}
 	case "chosen":
 	default:
-		if slices.ContainsFunc(w.Catalog().Policies, func(p catalog.Policy) bool { return p.Name == policy }) {
-			p.Program = true
+		if slices.ContainsFunc(w.Catalog().Policies, func(p catalog.PlacementPolicy) bool { return p.Name == policy }) {
+			p.IsPlugin = true
 			return p, nil
 		}
 		return p, pgerror.New(pgerror.InvalidParameterValue, "unknown placement policy %q", policy)
@@ -46,12 +46,12 @@ func (w *World) Placement(_ context.Context, t *catalog.Table, policy string, op
 }
 
 // Builtin reports whether policy is one of the fake's built-in placement policies.
-func (w *World) Builtin(policy string) bool {
+func (w *FakeCluster) Builtin(policy string) bool {
 	return policy == "hash" || policy == "column" || policy == "chosen"
 }
 
 // Fallback accepts only "hash" as a fallback policy.
-func (w *World) Fallback(_ *catalog.Table, policy string) error {
+func (w *FakeCluster) Fallback(_ *catalog.Table, policy string) error {
 	if policy != "hash" {
 		return pgerror.New(pgerror.InvalidParameterValue, "policy %q cannot be a fall-back", policy)
 	}
@@ -59,16 +59,16 @@ func (w *World) Fallback(_ *catalog.Table, policy string) error {
 }
 
 // policyVersion is the version that all fake placement policies report.
-const version = "1.0"
+const policyVersion = "1.0"
 
 // Place calls FakeCluster.Choose. An object for which it chooses an unknown partition goes to its home partition.
 // If a partition is not allowed, the first allowed one is used instead. If Choose fails, new objects go to their
 // home partitions and existing objects stay.
-func (w *World) Place(_ context.Context, r execute.PlaceRequest) (execute.Places, error) {
+func (w *FakeCluster) Place(_ context.Context, r execute.PlacementRequest) (execute.PlacementResult, error) {
 	if err := w.hook("place", 0); err != nil {
-		return execute.Places{}, err
+		return execute.PlacementResult{}, err
 	}
-	out := execute.Places{Partitions: slices.Clone(r.Homes), Policy: r.Table.Placement.Policy, Version: version}
+	out := execute.PlacementResult{Partitions: slices.Clone(r.Homes), Policy: r.Table.Placement.Policy, Version: policyVersion}
 	if w.Choose != nil {
 		chosen, err := w.Choose(r)
 		if err != nil || len(chosen) != len(r.Homes) {
@@ -86,8 +86,8 @@ func (w *World) Place(_ context.Context, r execute.PlaceRequest) (execute.Places
 		}
 		if why, ok := allowed(snap, r.Table, p); !ok {
 			out.Notice = why
-			if p = open(snap, r.Table); p == 0 {
-				return execute.Places{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "%s", why)
+			if p = firstAllowedPartition(snap, r.Table); p == 0 {
+				return execute.PlacementResult{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "%s", why)
 			}
 		}
 		out.Partitions[i] = p
@@ -109,7 +109,7 @@ func allowed(s *catalog.Snapshot, t *catalog.Table, p object.PartitionID) (why s
 }
 
 // firstAllowedPartition returns the first partition that may receive objects of t, or 0 if there is none.
-func open(s *catalog.Snapshot, t *catalog.Table) object.PartitionID {
+func firstAllowedPartition(s *catalog.Snapshot, t *catalog.Table) object.PartitionID {
 	for _, p := range s.Partitions {
 		if _, ok := allowed(s, t, p.ID); ok {
 			return p.ID
@@ -119,10 +119,10 @@ func open(s *catalog.Snapshot, t *catalog.Table) object.PartitionID {
 }
 
 // RelocateColumns returns the columns of t that are named in FakeCluster.RelocateOn.
-func (w *World) ReplaceColumns(t *catalog.Table) []int {
+func (w *FakeCluster) RelocateColumns(t *catalog.Table) []int {
 	var out []int
 	for i := range t.Columns {
-		if slices.Contains(w.Replaces, t.Columns[i].Name) {
+		if slices.Contains(w.RelocateOn, t.Columns[i].Name) {
 			out = append(out, i)
 		}
 	}
@@ -130,11 +130,11 @@ func (w *World) ReplaceColumns(t *catalog.Table) []int {
 }
 
 // Relocate calls FakeCluster.Rechoose. If Rechoose is nil or fails, all objects stay.
-func (w *World) Replace(_ context.Context, r execute.PlaceRequest) (execute.Places, error) {
+func (w *FakeCluster) Relocate(_ context.Context, r execute.PlacementRequest) (execute.PlacementResult, error) {
 	if err := w.hook("replace", 0); err != nil {
-		return execute.Places{}, err
+		return execute.PlacementResult{}, err
 	}
-	out := execute.Places{Partitions: r.Current, Policy: r.Table.Placement.Policy, Version: version}
+	out := execute.PlacementResult{Partitions: r.Current, Policy: r.Table.Placement.Policy, Version: policyVersion}
 	if w.Rechoose == nil {
 		return out, nil
 	}
@@ -145,7 +145,7 @@ func (w *World) Replace(_ context.Context, r execute.PlaceRequest) (execute.Plac
 }
 
 // Allowed fails if the node's copy of the catalog does not let partition p receive objects of t.
-func (w *World) Allowed(t *catalog.Table, p object.PartitionID, _ int64) error {
+func (w *FakeCluster) Allowed(t *catalog.Table, p object.PartitionID, _ int64) error {
 	if why, ok := allowed(w.Catalog(), t, p); !ok {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "%s", why)
 	}
@@ -153,18 +153,18 @@ func (w *World) Allowed(t *catalog.Table, p object.PartitionID, _ int64) error {
 }
 
 // Check accepts every plugin except the one named "missing".
-func (w *World) Check(_ context.Context, p catalog.Policy) error {
+func (w *FakeCluster) Check(_ context.Context, p catalog.PlacementPolicy) error {
 	if err := w.hook("check", 0); err != nil {
 		return err
 	}
-	if p.Program == "missing" {
-		return pgerror.New(pgerror.UndefinedObject, "there is no program %q", p.Program)
+	if p.Plugin == "missing" {
+		return pgerror.New(pgerror.UndefinedObject, "there is no program %q", p.Plugin)
 	}
 	return nil
 }
 
 // ChangePolicy creates, alters or drops a placement policy in the catalog.
-func (w *World) ChangePolicy(_ context.Context, change catalog.PolicyChange) error {
+func (w *FakeCluster) ChangePolicy(_ context.Context, change catalog.PlacementPolicyChange) error {
 	if err := w.hook("policy", 0); err != nil {
 		return err
 	}
@@ -189,20 +189,20 @@ func (w *World) ChangePolicy(_ context.Context, change catalog.PolicyChange) err
 		}
 	}
 	w.change(func(s *catalog.Snapshot) {
-		s.Policies = slices.DeleteFunc(slices.Clone(s.Policies), func(p catalog.Policy) bool { return p.Name == name })
+		s.Policies = slices.DeleteFunc(slices.Clone(s.Policies), func(p catalog.PlacementPolicy) bool { return p.Name == name })
 		if change.Drop {
 			return
 		}
 		p := change.Policy
 		p.Version = s.Version
 		s.Policies = append(s.Policies, p)
-		slices.SortFunc(s.Policies, func(a, b catalog.Policy) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(s.Policies, func(a, b catalog.PlacementPolicy) int { return cmp.Compare(a.Name, b.Name) })
 	})
 	return nil
 }
 
 // ChangePartition stores a partition's limits in the catalog.
-func (w *World) ChangePartition(_ context.Context, change catalog.PartitionChange) error {
+func (w *FakeCluster) ChangePartition(_ context.Context, change catalog.PartitionChange) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.catalog.Partition(change.Partition) == nil {
@@ -219,28 +219,28 @@ func (w *World) ChangePartition(_ context.Context, change catalog.PartitionChang
 }
 
 // History returns an object's placement history.
-func (w *World) History(_ context.Context, id object.ID) ([]catalog.Placed, error) {
+func (w *FakeCluster) History(_ context.Context, id object.ID) ([]catalog.PlacementEvent, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.history[id]), nil
 }
 
 // recordPlacement appends an event to an object's placement history. The caller must hold mu.
-func (w *World) placed(id object.ID, from, to object.PartitionID, by catalog.Origin) {
-	w.history[id] = append(w.history[id], catalog.Placed{
-		At: time.Unix(int64(w.index), 0), From: from, To: to, Origin: by, Pinned: w.pinned[id],
+func (w *FakeCluster) recordPlacement(id object.ID, from, to object.PartitionID, by catalog.PlacementOrigin) {
+	w.history[id] = append(w.history[id], catalog.PlacementEvent{
+		At: time.Unix(int64(w.index), 0), From: from, To: to, PlacementOrigin: by, Pinned: w.pinned[id],
 	})
 }
 
 // forget removes an id's directory entry, pin and history. The caller must hold mu.
-func (w *World) forget(id object.ID) {
+func (w *FakeCluster) forget(id object.ID) {
 	delete(w.directory, id)
 	delete(w.pinned, id)
 	delete(w.history, id)
 }
 
 // Pinned reports whether a user has pinned an object by moving it manually.
-func (w *World) Pinned(id object.ID) bool {
+func (w *FakeCluster) Pinned(id object.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.pinned[id]

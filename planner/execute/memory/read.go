@@ -15,37 +15,37 @@ import (
 
 // read computes the whole result of a read against base, which is the live state or a snapshot, and splits it into
 // chunks. It returns the first chunk. The cursor for the others is stored in live.
-func (w *World) read(live, base *partition, r *command.Read) *command.Chunk {
-	t, refusal := base.schema(r.Table, r.Schema)
+func (w *FakeCluster) read(live, base *partition, r *command.Read) *command.ReadChunk {
+	t, refusal := base.checkSchema(r.Table, r.Schema)
 	conflict := (*command.Conflict)(nil)
 	if refusal == nil && r.View.Checks != nil {
 		refusal, conflict = w.checkRead(base, r.View.Checks)
 	}
-	p := base.overlaid(r.View.Overlay)
+	p := base.withOverlay(r.View.Overlay)
 	if refusal == nil {
-		refusal = w.refuse(p, t, r.Targets)
+		refusal = w.checkOwnership(p, t, r.Targets)
 	}
 	if refusal == nil && r.Home {
-		refusal = w.refuseHome(p, t, r.Spans)
+		refusal = w.checkHome(p, t, r.Spans)
 	}
 	if refusal != nil || conflict != nil {
-		return &command.Chunk{Refusal: refusal, Conflict: conflict}
+		return &command.ReadChunk{Rejection: refusal, Conflict: conflict}
 	}
 	if r.CheckIndexes { // the fake has no local indexes
-		return &command.Chunk{}
+		return &command.ReadChunk{}
 	}
-	var changes command.Changes
+	var changes command.ChangeList
 	if r.View.Track {
 		changes = w.changes(base, r.View.Since)
 	}
-	m, err := w.machine(p, t, r.Program, &r.Context)
+	m, err := w.newEvaluator(p, t, r.PushdownExpr, &r.Context)
 	if err != nil {
-		return &command.Chunk{Err: failed(err).Err}
+		return &command.ReadChunk{Err: errorResult(err).Err}
 	}
 	if len(m.prog.Joins) > 0 { // the fake does not join; the coordinator does
-		return &command.Chunk{Refusal: &command.Refusal{Reason: command.Apart}}
+		return &command.ReadChunk{Rejection: &command.Rejection{Reason: command.GroupsMoving}}
 	}
-	first := &command.Chunk{Changes: changes}
+	first := &command.ReadChunk{Changes: changes}
 	var ids []object.ID
 	if r.Spans != nil {
 		ids = p.within(r.Spans, r.Reverse)
@@ -59,47 +59,47 @@ func (w *World) read(live, base *partition, r *command.Read) *command.Chunk {
 		}
 		if r.View.Track {
 			first.Revisions = append(first.Revisions, base.objects[id].revision)
-			used := command.Used{}
+			used := command.UsedColumns{}
 			if o, there := base.objects[id]; there {
-				used = m.used(o)
+				used = m.usedColumns(o)
 			}
 			first.Used = append(first.Used, used)
 		}
 	}
-	rows, of, err := m.answer(ids, r.Limit)
+	rows, of, err := m.resultRows(ids, r.Limit)
 	if err != nil {
-		failed := &command.Chunk{Err: failed(err).Err, Revisions: first.Revisions, Changes: changes}
-		return w.tracked(base, t, r, []*command.Chunk{failed}, nil)[0]
+		failed := &command.ReadChunk{Err: errorResult(err).Err, Revisions: first.Revisions, Changes: changes}
+		return w.addFingerprints(base, t, r, []*command.ReadChunk{failed}, nil)[0]
 	}
 	first.Scanned = int64(len(ids))
-	chunks := cut(first, rows, w.ChunkRows)
-	return live.keep(w.tracked(base, t, r, chunks, of))
+	chunks := splitIntoChunks(first, rows, w.ChunkRows)
+	return live.openCursor(w.addFingerprints(base, t, r, chunks, of))
 }
 
 // addFingerprints sets the position and the cumulative fingerprint in each chunk of a tracked range read. of[i] is
 // the id of row i. of is nil if rows do not correspond to objects.
-func (w *World) tracked(base *partition, t *catalog.Table, r *command.Read, chunks []*command.Chunk, of []object.ID) []*command.Chunk {
+func (w *FakeCluster) addFingerprints(base *partition, t *catalog.Table, r *command.Read, chunks []*command.ReadChunk, of []object.ID) []*command.ReadChunk {
 	if !r.View.Track || r.Spans == nil {
 		return chunks
 	}
-	m, err := w.machine(base, t, r.Program, &r.Context)
+	m, err := w.newEvaluator(base, t, r.PushdownExpr, &r.Context)
 	if err != nil {
-		return []*command.Chunk{{Err: failed(err).Err}}
+		return []*command.ReadChunk{{Err: errorResult(err).Err}}
 	}
 	given := 0
 	for _, c := range chunks {
 		given += len(c.Rows)
 		if given < len(of) {
-			c.Upto = of[given]
+			c.StoppedAt = of[given]
 		}
-		c.Print = m.fingerprint(r.Spans, r.Reverse, c.Upto)
+		c.Fingerprint = m.fingerprint(r.Spans, r.Reverse, c.StoppedAt)
 	}
 	return chunks
 }
 
 // fingerprint returns the fingerprint of the objects in spans that pass the filter or make it fail. It stops before
 // upto, unless upto is empty.
-func (m *machine) fingerprint(spans []command.Span, reverse bool, upto object.ID) command.Fingerprint {
+func (m *evaluator) fingerprint(spans []command.Span, reverse bool, upto object.ID) command.Fingerprint {
 	print := command.Fingerprint{Index: m.p.applied}
 	for _, id := range m.p.within(spans, reverse) {
 		if upto != "" && (!reverse && id >= upto || reverse && id <= upto) {
@@ -121,34 +121,34 @@ func (m *machine) fingerprint(spans []command.Span, reverse bool, upto object.ID
 }
 
 // splitIntoChunks splits rows into chunks of at most size rows.
-func cut(first *command.Chunk, rows [][]byte, size int) []*command.Chunk {
+func splitIntoChunks(first *command.ReadChunk, rows [][]byte, size int) []*command.ReadChunk {
 	if size <= 0 {
 		size = 64
 	}
 	first.Rows = rows[:min(size, len(rows))]
-	chunks := []*command.Chunk{first}
+	chunks := []*command.ReadChunk{first}
 	for rows = rows[len(first.Rows):]; len(rows) > 0; {
 		n := min(size, len(rows))
-		chunks = append(chunks, &command.Chunk{Rows: rows[:n]})
+		chunks = append(chunks, &command.ReadChunk{Rows: rows[:n]})
 		rows = rows[n:]
 	}
 	return chunks
 }
 
 // openCursor returns the first chunk and stores the others, if any, under a new cursor.
-func (p *partition) keep(chunks []*command.Chunk) *command.Chunk {
+func (p *partition) openCursor(chunks []*command.ReadChunk) *command.ReadChunk {
 	if len(chunks) > 1 {
-		p.last++
-		chunks[0].Cursor = command.Cursor{Node: "one", ID: p.last}
-		p.cursors[p.last] = chunks[1:]
+		p.lastCursor++
+		chunks[0].Cursor = command.Cursor{Node: "one", ID: p.lastCursor}
+		p.cursors[p.lastCursor] = chunks[1:]
 	}
 	return chunks[0]
 }
 
 // resultRows computes the rows of a read. If the rows correspond to objects in id order, it also returns their ids.
-func (m *machine) answer(ids []object.ID, limit int64) (out [][]byte, of []object.ID, err error) {
+func (m *evaluator) resultRows(ids []object.ID, limit int64) (out [][]byte, of []object.ID, err error) {
 	aggregated := len(m.prog.GroupBy) > 0 || len(m.prog.Aggregates) > 0
-	groups := &grouping{m: m, byKey: make(map[string]int)}
+	groups := &aggregator{m: m, byKey: make(map[string]int)}
 	for _, id := range ids {
 		row, err := m.row(m.p.objects[id])
 		if err != nil {
@@ -178,7 +178,7 @@ func (m *machine) answer(ids []object.ID, limit int64) (out [][]byte, of []objec
 		return groups.rows(), nil, nil
 	}
 	if len(m.prog.OrderBy) > 0 && !m.prog.KeyOrder {
-		out, err = m.first(out, limit)
+		out, err = m.topN(out, limit)
 		return out, nil, err
 	}
 	if limit >= 0 && int64(len(out)) > limit {
@@ -192,7 +192,7 @@ func (m *machine) answer(ids []object.ID, limit int64) (out [][]byte, of []objec
 
 // topN returns the first limit rows by ORDER BY. It deliberately returns them in reverse, because only KeyOrder
 // guarantees an order.
-func (m *machine) first(rows [][]byte, limit int64) ([][]byte, error) {
+func (m *evaluator) topN(rows [][]byte, limit int64) ([][]byte, error) {
 	decoded := make([][]datum.Datum, len(rows))
 	for i, b := range rows {
 		var err error
@@ -212,7 +212,7 @@ func (m *machine) first(rows [][]byte, limit int64) ([][]byte, error) {
 	return out, nil
 }
 
-func compare(a, b []datum.Datum, order []command.Order) int {
+func compare(a, b []datum.Datum, order []command.SortKey) int {
 	for _, o := range order {
 		x, y := a[o.Column], b[o.Column]
 		c := datum.Compare(x, y)
@@ -233,15 +233,15 @@ func compare(a, b []datum.Datum, order []command.Order) int {
 }
 
 // aggregator collects the GROUP BY groups of an aggregated read.
-type grouping struct {
-	m      *machine
+type aggregator struct {
+	m      *evaluator
 	byKey  map[string]int
 	keys   [][]datum.Datum
 	states [][]expr.Accumulator
 	buf    []datum.Datum
 }
 
-func (g *grouping) add(row []datum.Datum) error {
+func (g *aggregator) add(row []datum.Datum) error {
 	g.m.env.Row = row
 	key := make([]datum.Datum, len(g.m.prog.GroupBy))
 	for i, e := range g.m.prog.GroupBy {
@@ -275,7 +275,7 @@ func (g *grouping) add(row []datum.Datum) error {
 	return nil
 }
 
-func (g *grouping) rows() [][]byte {
+func (g *aggregator) rows() [][]byte {
 	var out [][]byte
 	for i, key := range g.keys {
 		row := slices.Clone(key)

@@ -17,11 +17,11 @@ import (
 )
 
 // catalogEdit applies a schema change to a copy of the catalog. number allocates a unique id.
-type edit func(s *catalog.Snapshot, number func() uint64) error
+type catalogEdit func(s *catalog.Snapshot, number func() uint64) error
 
 // applyEdit applies an edit to a copy of old, allocating ids greater than last. It returns the new snapshot and the
 // last id allocated.
-func edited(old *catalog.Snapshot, last uint64, make edit) (*catalog.Snapshot, uint64, error) {
+func applyEdit(old *catalog.Snapshot, last uint64, make catalogEdit) (*catalog.Snapshot, uint64, error) {
 	s := *old
 	s.SetTables(maps.Clone(s.Tables))
 	s.Entries = maps.Clone(s.Entries)
@@ -32,10 +32,10 @@ func edited(old *catalog.Snapshot, last uint64, make edit) (*catalog.Snapshot, u
 }
 
 // alter applies a schema change and installs the new descriptors in all partitions.
-func (w *World) alter(make edit) error {
+func (w *FakeCluster) alter(make catalogEdit) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next, last, err := edited(w.catalog, w.index, make)
+	next, last, err := applyEdit(w.catalog, w.index, make)
 	if err == nil {
 		w.index = last
 		w.publish(next)
@@ -44,17 +44,17 @@ func (w *World) alter(make edit) error {
 }
 
 // publish makes next the current catalog. The caller must hold mu.
-func (w *World) publish(next *catalog.Snapshot) {
+func (w *FakeCluster) publish(next *catalog.Snapshot) {
 	before := w.catalog
 	if w.catalog = next; !w.lagging {
-		w.node = next
+		w.nodeCatalog = next
 	}
 	for id := range before.Tables {
 		for _, entries := range before.Tables[id].EntryTables(next.Tables[id]) {
 			w.drop(entries.ID)
 		}
 		if next.Tables[id] == nil {
-			w.seize(id)
+			w.seizeRowLocks(id)
 			w.drop(id)
 		}
 	}
@@ -62,7 +62,7 @@ func (w *World) publish(next *catalog.Snapshot) {
 		if before.Tables[id] == t {
 			continue
 		}
-		w.seize(id)
+		w.seizeRowLocks(id)
 		for _, p := range w.partitions {
 			p.applied++
 			p.tables[id] = t
@@ -71,28 +71,28 @@ func (w *World) publish(next *catalog.Snapshot) {
 }
 
 // seizeRowLocks revokes all row locks on a table.
-func (w *World) seize(t object.TableID) {
+func (w *FakeCluster) seizeRowLocks(t object.TableID) {
 	r := &locks.Request{Mode: command.ForUpdate, Spans: []command.Span{{Start: object.NewID(t, nil), End: object.NewID(t+1, nil)}}}
 	w.locks.Seize(r)
 	w.locks.Done(r)
 }
 
 // change applies a catalog edit that cannot fail. The caller must hold mu.
-func (w *World) change(make func(*catalog.Snapshot)) {
-	next, last, _ := edited(w.catalog, w.index, func(s *catalog.Snapshot, _ func() uint64) error { make(s); return nil })
+func (w *FakeCluster) change(make func(*catalog.Snapshot)) {
+	next, last, _ := applyEdit(w.catalog, w.index, func(s *catalog.Snapshot, _ func() uint64) error { make(s); return nil })
 	w.index = last
 	w.publish(next)
 }
 
 // CreateTable creates a table and installs it in all partitions.
-func (w *World) CreateTable(_ context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
-	err = w.alter(creating(spec, &t, &created))
+func (w *FakeCluster) CreateTable(_ context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
+	err = w.alter(createTableEdit(spec, &t, &created))
 	return t, created, err
 }
 
-func creating(spec catalog.TableSpec, made **catalog.Table, created *bool) edit {
+func createTableEdit(spec catalog.TableSpec, made **catalog.Table, created *bool) catalogEdit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
-		if old := s.Names[spec.Table.FullName()]; old != nil {
+		if old := s.TablesByName[spec.Table.FullName()]; old != nil {
 			if *made = old; spec.IfNotExists {
 				return nil
 			}
@@ -101,10 +101,10 @@ func creating(spec catalog.TableSpec, made **catalog.Table, created *bool) edit 
 		t := *spec.Table
 		n := number()
 		t.ID, t.OID, t.Version = object.TableID(n), object.OID(n), object.SchemaVersion(n)
-		relate(s, &t, number)
-		own(s, t.OID, catalog.TableClass, t.Schema, spec.Owner)
+		linkIndexesAndKeys(s, &t, number)
+		addOwnerEntry(s, t.OID, catalog.TableClass, t.Schema, spec.Owner)
 		t.Columns = slices.Clone(t.Columns)
-		ownSequences(s, &t, spec.Owner, number)
+		syncOwnedSequences(s, &t, spec.Owner, number)
 		s.PutTable(&t)
 		*made, *created = &t, true
 		return nil
@@ -113,7 +113,7 @@ func creating(spec catalog.TableSpec, made **catalog.Table, created *bool) edit 
 
 // linkIndexesAndKeys allocates ids for a table's new indexes and foreign keys, and registers the table with the
 // tables that it references.
-func relate(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
+func linkIndexesAndKeys(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 	t.Indexes, t.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -140,11 +140,11 @@ func relate(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 }
 
 // ChangeEntries replaces ownership and privilege entries.
-func (w *World) ChangeEntries(_ context.Context, c catalog.EntryChange) error {
-	return w.alter(replacing(c))
+func (w *FakeCluster) ChangeEntries(_ context.Context, c catalog.EntryChange) error {
+	return w.alter(changeEntriesEdit(c))
 }
 
-func replacing(c catalog.EntryChange) edit {
+func changeEntriesEdit(c catalog.EntryChange) catalogEdit {
 	return func(s *catalog.Snapshot, _ func() uint64) error {
 		for i := range c.Set {
 			if old := s.Entries[c.Set[i].OID]; old != nil && old.Version != c.Set[i].Version {
@@ -164,11 +164,11 @@ func replaceEntries(s *catalog.Snapshot, set []catalog.Entry) {
 }
 
 // ChangeSchema creates or renames a schema.
-func (w *World) ChangeSchema(_ context.Context, c catalog.SchemaChange) error {
-	return w.alter(naming(c))
+func (w *FakeCluster) ChangeSchema(_ context.Context, c catalog.SchemaChange) error {
+	return w.alter(changeSchemaEdit(c))
 }
 
-func naming(c catalog.SchemaChange) edit {
+func changeSchemaEdit(c catalog.SchemaChange) catalogEdit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
 		if s.HasSchema(c.Schema.FullName()) {
 			return pgerror.New(pgerror.SerializationFailure, "schema was changed concurrently")
@@ -186,13 +186,13 @@ func naming(c catalog.SchemaChange) edit {
 }
 
 // ForgetDescriptor removes a table's descriptor from a partition, as if the partition had not received it yet.
-func (w *World) Forget(p object.PartitionID, t object.TableID) {
+func (w *FakeCluster) ForgetDescriptor(p object.PartitionID, t object.TableID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.partition(p).tables, t)
 }
 
-func current(s *catalog.Snapshot, refs ...catalog.TableRef) error {
+func checkTableVersions(s *catalog.Snapshot, refs ...catalog.TableRef) error {
 	for _, ref := range refs {
 		if t := s.Tables[ref.ID]; t == nil || t.Version != ref.Version {
 			return pgerror.New(pgerror.SerializationFailure, "table \"%s\" was changed concurrently", ref.Name)
@@ -202,8 +202,8 @@ func current(s *catalog.Snapshot, refs ...catalog.TableRef) error {
 }
 
 // AlterTable replaces a descriptor.
-func (w *World) AlterTable(_ context.Context, c catalog.Change) (t *catalog.Table, err error) {
-	change := altering(c, &t)
+func (w *FakeCluster) AlterTable(_ context.Context, c catalog.TableChange) (t *catalog.Table, err error) {
+	change := alterTableEdit(c, &t)
 	err = w.alter(func(s *catalog.Snapshot, number func() uint64) error {
 		for _, p := range w.partitions {
 			if len(c.Empty) > 0 && p.count(c.Base.ID) > 0 {
@@ -215,9 +215,9 @@ func (w *World) AlterTable(_ context.Context, c catalog.Change) (t *catalog.Tabl
 	return t, err
 }
 
-func altering(c catalog.Change, made **catalog.Table) edit {
+func alterTableEdit(c catalog.TableChange, made **catalog.Table) catalogEdit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
-		if err := current(s, c.Base); err != nil {
+		if err := checkTableVersions(s, c.Base); err != nil {
 			return err
 		}
 		t := *c.Table
@@ -225,9 +225,9 @@ func altering(c catalog.Change, made **catalog.Table) edit {
 		if c.Rekeyed {
 			t.ID = object.TableID(number())
 		}
-		relate(s, &t, number)
+		linkIndexesAndKeys(s, &t, number)
 		t.Columns = slices.Clone(t.Columns)
-		ownSequences(s, &t, s.Entry(t.OID, catalog.TableClass).Owner, number)
+		syncOwnedSequences(s, &t, s.Entry(t.OID, catalog.TableClass).Owner, number)
 		s.PutTable(&t)
 		*made = &t
 		return nil
@@ -235,23 +235,25 @@ func altering(c catalog.Change, made **catalog.Table) edit {
 }
 
 // Drop removes tables and schemas.
-func (w *World) Drop(_ context.Context, d catalog.Drop) error { return w.alter(dropping(d)) }
+func (w *FakeCluster) Drop(_ context.Context, d catalog.DropRequest) error {
+	return w.alter(dropEdit(d))
+}
 
-func dropping(d catalog.Drop) edit {
+func dropEdit(d catalog.DropRequest) catalogEdit {
 	return func(s *catalog.Snapshot, _ func() uint64) error {
-		if err := current(s, d.Tables...); err != nil {
+		if err := checkTableVersions(s, d.Tables...); err != nil {
 			return err
 		}
 		for _, ref := range d.Tables {
 			t := s.Tables[ref.ID]
 			delete(s.Entries, t.OID)
 			for _, seq := range s.Sequences(t) {
-				undefine(s, seq.OID)
+				removeDefinition(s, seq.OID)
 			}
 			s.RemoveTable(t)
 		}
 		for _, ref := range d.Definitions {
-			undefine(s, ref.OID)
+			removeDefinition(s, ref.OID)
 		}
 		for _, ref := range d.Schemas {
 			s.Schemas = catalog.WithoutSchema(s.Schemas, ref.ID)
@@ -265,7 +267,7 @@ func dropping(d catalog.Drop) edit {
 	}
 }
 
-func (w *World) drop(t object.TableID) {
+func (w *FakeCluster) drop(t object.TableID) {
 	for _, p := range w.partitions {
 		p.applied++
 		delete(p.tables, t)
@@ -284,13 +286,13 @@ func (w *World) drop(t object.TableID) {
 }
 
 // TruncateTables empties tables by assigning them new ids.
-func (w *World) TruncateTables(_ context.Context, tr catalog.Truncate) error {
-	return w.alter(emptying(tr))
+func (w *FakeCluster) TruncateTables(_ context.Context, tr catalog.TruncateRequest) error {
+	return w.alter(truncateEdit(tr))
 }
 
-func emptying(tr catalog.Truncate) edit {
+func truncateEdit(tr catalog.TruncateRequest) catalogEdit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
-		if err := current(s, tr.Tables...); err != nil {
+		if err := checkTableVersions(s, tr.Tables...); err != nil {
 			return err
 		}
 		for _, ref := range tr.Tables {
@@ -313,11 +315,11 @@ func emptying(tr catalog.Truncate) edit {
 }
 
 // ChangeRoles applies a change to roles and their settings.
-func (w *World) ChangeRoles(_ context.Context, c catalog.RoleChange) error {
-	return w.alter(changingRoles(c))
+func (w *FakeCluster) ChangeRoles(_ context.Context, c catalog.RoleChange) error {
+	return w.alter(changeRolesEdit(c))
 }
 
-func changingRoles(c catalog.RoleChange) edit {
+func changeRolesEdit(c catalog.RoleChange) catalogEdit {
 	return func(s *catalog.Snapshot, _ func() uint64) error {
 		version, id := s.Version, object.RoleID(1<<20)+object.RoleID(s.Version)<<8
 		next, _, failure := c.Apply(s.Roles, func() object.RoleID { id++; return id }, func() uint64 { version++; return version })
@@ -334,14 +336,14 @@ func changingRoles(c catalog.RoleChange) edit {
 }
 
 // statusSource supplies the data for the tables in schema ssmr.
-type view struct{ w *World }
+type statusSource struct{ w *FakeCluster }
 
-func (v view) Nodes(context.Context) ([]status.Node, error) {
+func (v statusSource) Nodes(context.Context) ([]status.Node, error) {
 	return []status.Node{{Node: "one", Address: "127.0.0.1:7000", Alive: true, Replicas: len(v.w.partitions),
 		Leads: len(v.w.partitions), LeadsOracle: true, Version: "test"}}, nil
 }
 
-func (v view) Partitions(context.Context) ([]status.Partition, error) {
+func (v statusSource) Partitions(context.Context) ([]status.Partition, error) {
 	v.w.mu.Lock()
 	defer v.w.mu.Unlock()
 	var out []status.Partition
@@ -352,7 +354,7 @@ func (v view) Partitions(context.Context) ([]status.Partition, error) {
 	return out, nil
 }
 
-func (v view) Replicas(context.Context) ([]status.Replica, error) {
+func (v statusSource) Replicas(context.Context) ([]status.Replica, error) {
 	v.w.mu.Lock()
 	defer v.w.mu.Unlock()
 	var out []status.Replica
@@ -365,7 +367,7 @@ func (v view) Replicas(context.Context) ([]status.Replica, error) {
 	return out, nil
 }
 
-func (v view) TableSizes(context.Context) (map[object.TableID]status.Size, error) {
+func (v statusSource) TableSizes(context.Context) (map[object.TableID]status.Size, error) {
 	v.w.mu.Lock()
 	defer v.w.mu.Unlock()
 	out := make(map[object.TableID]status.Size)
@@ -379,26 +381,26 @@ func (v view) TableSizes(context.Context) (map[object.TableID]status.Size, error
 	return out, nil
 }
 
-func (v view) Moves(context.Context) ([]catalog.Move, error) {
+func (v statusSource) Moves(context.Context) ([]catalog.Move, error) {
 	v.w.mu.Lock()
 	defer v.w.mu.Unlock()
 	return append([]catalog.Move(nil), v.w.moves...), nil
 }
 
-func (v view) Policies(context.Context) ([]status.Policy, error) {
-	return []status.Policy{{Name: "hash", Kind: "builtin", Static: true, State: "ready"},
+func (v statusSource) Policies(context.Context) ([]status.PlacementPolicy, error) {
+	return []status.PlacementPolicy{{Name: "hash", Kind: "builtin", Static: true, State: "ready"},
 		{Name: "chosen", Kind: "builtin", State: "failed", Error: fmt.Sprintf("%d partitions only", len(v.w.partitions))}}, nil
 }
 
-func (v view) Transactions(context.Context) ([]status.Transaction, error) {
+func (v statusSource) Transactions(context.Context) ([]status.Transaction, error) {
 	id := object.TransactionID{Node: "two", Incarnation: 1, Sequence: 9}
 	return []status.Transaction{{Transaction: id, Partition: 1, State: command.TransactionPrepared,
 		Participants: []object.PartitionID{1, 2}, Age: 3 * time.Second}}, nil
 }
 
-func (v view) Locks(context.Context) ([]status.Lock, error) {
+func (v statusSource) Locks(context.Context) ([]status.Lock, error) {
 	list := v.w.locks.List(1000)
-	slices.SortFunc(list, func(a, b locks.Held) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(list, func(a, b locks.LockInfo) int { return cmp.Compare(a.ID, b.ID) })
 	out := make([]status.Lock, len(list))
 	for i, l := range list {
 		out[i] = status.Lock{
@@ -410,13 +412,13 @@ func (v view) Locks(context.Context) ([]status.Lock, error) {
 }
 
 // Groups returns nothing, because the fake does not track placement groups.
-func (view) Groups(context.Context) ([]status.Group, error) { return nil, nil }
+func (statusSource) Groups(context.Context) ([]status.PlacementGroup, error) { return nil, nil }
 
-func (v view) Counters(context.Context) ([]status.Counter, error) {
+func (v statusSource) Counters(context.Context) ([]status.Counter, error) {
 	return []status.Counter{{Node: "one", Name: "conflicts", Value: 0}}, nil
 }
 
-func (v view) CacheStats() catalog.CacheStats {
+func (v statusSource) CacheStats() catalog.CacheStats {
 	v.w.mu.Lock()
 	defer v.w.mu.Unlock()
 	s := v.w.stats
@@ -424,4 +426,4 @@ func (v view) CacheStats() catalog.CacheStats {
 	return s
 }
 
-func (v view) Self() object.NodeID { return "one" }
+func (v statusSource) Self() object.NodeID { return "one" }

@@ -11,13 +11,13 @@ import (
 
 // snapshot is the state of some partitions at one instant.
 type snapshot struct {
-	w      *World
+	w      *FakeCluster
 	parts  map[object.PartitionID]*partition
 	closed bool
 }
 
 // Snapshot copies the given partitions. An object in transit appears in its source partition.
-func (w *World) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+func (w *FakeCluster) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
 	if err := w.hook("snapshot", 0); err != nil {
 		return nil, err
 	}
@@ -32,8 +32,8 @@ func (w *World) Snapshot(ctx context.Context, parts []object.PartitionID) (execu
 		for id, t := range w.transit {
 			if t.from == p.id {
 				p.outgoing = true
-				delete(p.gone, id)
-				p.objects[id] = stored{row: t.row, version: t.version, revision: t.revision}
+				delete(p.departed, id)
+				p.objects[id] = storedObject{row: t.row, version: t.version, revision: t.revision}
 			}
 		}
 		s.parts[id] = p
@@ -43,7 +43,7 @@ func (w *World) Snapshot(ctx context.Context, parts []object.PartitionID) (execu
 }
 
 // Read reads from the snapshot.
-func (s *snapshot) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
+func (s *snapshot) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	if err := s.w.hook("read", id); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (s *snapshot) Read(ctx context.Context, id object.PartitionID, r *command.R
 }
 
 // Evaluate computes the effects of a write against the snapshot without applying them.
-func (s *snapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+func (s *snapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	if err := s.w.hook("evaluate", id); err != nil {
 		return nil, err
 	}
@@ -69,8 +69,8 @@ func (s *snapshot) Evaluate(ctx context.Context, id object.PartitionID, e *comma
 	return s.w.evaluate(s.parts[id], e), ctx.Err()
 }
 
-// Keep does nothing, because a fake snapshot lives until Close.
-func (s *snapshot) Keep(time.Duration) {}
+// KeepAlive does nothing, because a fake snapshot lives until Close.
+func (s *snapshot) KeepAlive(time.Duration) {}
 
 // Close releases the snapshot.
 func (s *snapshot) Close() {
@@ -83,7 +83,7 @@ func (s *snapshot) Close() {
 }
 
 // Snapshots returns the number of open snapshots.
-func (w *World) Snapshots() int {
+func (w *FakeCluster) Snapshots() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.snapshots

@@ -12,19 +12,19 @@ import (
 )
 
 // withOverlay returns the partition with a transaction's buffered writes applied on top.
-func (p *partition) overlaid(list []command.Overlaid) *partition {
+func (p *partition) withOverlay(list []command.OverlayObject) *partition {
 	if len(list) == 0 {
 		return p
 	}
 	c := p.clone()
-	c.own = make(map[object.ID]bool, len(list))
+	c.overlayIDs = make(map[object.ID]bool, len(list))
 	for _, o := range list {
-		c.own[o.ID] = true
+		c.overlayIDs[o.ID] = true
 		if o.Row == nil {
 			delete(c.objects, o.ID)
 			continue
 		}
-		c.objects[o.ID] = stored{row: o.Row, version: o.Version, revision: p.objects[o.ID].revision}
+		c.objects[o.ID] = storedObject{row: o.Row, version: o.Version, revision: p.objects[o.ID].revision}
 	}
 	return c
 }
@@ -32,16 +32,16 @@ func (p *partition) overlaid(list []command.Overlaid) *partition {
 // clone copies the partition's maps. Immutable values, such as rows and descriptors, are shared.
 func (p *partition) clone() *partition {
 	c := *p
-	c.objects, c.gone, c.arrived = maps.Clone(p.objects), maps.Clone(p.gone), maps.Clone(p.arrived)
-	c.tables, c.dropped, c.past = maps.Clone(p.tables), maps.Clone(p.dropped), nil
+	c.objects, c.departed, c.arrived = maps.Clone(p.objects), maps.Clone(p.departed), maps.Clone(p.arrived)
+	c.tables, c.dropped, c.pastStates = maps.Clone(p.tables), maps.Clone(p.dropped), nil
 	return &c
 }
 
 // checkRead is like check, for the earlier reads that accompany a statement. It reports a changed descriptor as a
 // conflict instead of a rejection.
-func (w *World) checkRead(p *partition, part *command.Part) (*command.Refusal, *command.Conflict) {
+func (w *FakeCluster) checkRead(p *partition, part *command.TransactionPart) (*command.Rejection, *command.Conflict) {
 	for _, t := range part.Tables {
-		if _, refusal := p.schema(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
+		if _, refusal := p.checkSchema(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
 			return nil, &command.Conflict{Table: t.Table}
 		}
 	}
@@ -49,21 +49,21 @@ func (w *World) checkRead(p *partition, part *command.Part) (*command.Refusal, *
 }
 
 // check validates a transaction's reads against the state of p.
-func (w *World) check(p *partition, part *command.Part) (*command.Refusal, *command.Conflict) {
+func (w *FakeCluster) check(p *partition, part *command.TransactionPart) (*command.Rejection, *command.Conflict) {
 	for _, t := range part.Tables {
-		if _, refusal := p.schema(t.Table, t.Schema); refusal != nil {
+		if _, refusal := p.checkSchema(t.Table, t.Schema); refusal != nil {
 			return refusal, nil
 		}
 	}
-	var refusal *command.Refusal
+	var refusal *command.Rejection
 	for i := range part.Effects {
 		e := &part.Effects[i]
-		if r := w.refuse(p, p.tables[e.ID.Table()], []command.Target{e.Target}); r != nil {
-			if r.Reason != command.Elsewhere {
+		if r := w.checkOwnership(p, p.tables[e.ID.Table()], []command.Target{e.Target}); r != nil {
+			if r.Reason != command.WrongPartition {
 				return r, nil
 			}
 			if refusal == nil {
-				refusal = &command.Refusal{Reason: command.Elsewhere}
+				refusal = &command.Rejection{Reason: command.WrongPartition}
 			}
 			refusal.Objects = append(refusal.Objects, r.Objects...)
 		}
@@ -73,20 +73,20 @@ func (w *World) check(p *partition, part *command.Part) (*command.Refusal, *comm
 	}
 	for i := range part.Ranges {
 		r := &part.Ranges[i]
-		m, err := w.machine(p, p.tables[r.Table], r.Program, &r.Context)
+		m, err := w.newEvaluator(p, p.tables[r.Table], r.PushdownExpr, &r.Context)
 		if err != nil {
 			return nil, &command.Conflict{Table: r.Table}
 		}
-		if r.Home && w.refuseHome(p, p.tables[r.Table], r.Spans) != nil {
+		if r.Home && w.checkHome(p, p.tables[r.Table], r.Spans) != nil {
 			return nil, &command.Conflict{Table: r.Table}
 		}
-		if print := m.fingerprint(r.Spans, false, ""); print.Count != r.Print.Count || print.Sum != r.Print.Sum {
+		if print := m.fingerprint(r.Spans, false, ""); print.Count != r.Fingerprint.Count || print.Sum != r.Fingerprint.Sum {
 			return nil, &command.Conflict{Table: r.Table}
 		}
 	}
 	w.compared += len(part.Effects)
 	for i := range part.Effects {
-		if e := &part.Effects[i]; !w.same(p, p.tables[e.ID.Table()], e) {
+		if e := &part.Effects[i]; !w.unchangedSinceRead(p, p.tables[e.ID.Table()], e) {
 			return nil, &command.Conflict{ID: e.ID, Table: e.ID.Table()}
 		}
 	}
@@ -94,33 +94,33 @@ func (w *World) check(p *partition, part *command.Part) (*command.Refusal, *comm
 }
 
 // Compared returns the number of object validations performed so far.
-func (w *World) Compared() int {
+func (w *FakeCluster) Compared() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.compared
 }
 
 // vote validates and applies a transaction's part in p. The caller keeps a copy of p in order to roll back.
-func (w *World) vote(p *partition, part *command.Part) *command.Vote {
+func (w *FakeCluster) vote(p *partition, part *command.TransactionPart) *command.Vote {
 	refusal, conflict := w.check(p, part)
 	for _, cmd := range part.Writes {
 		if refusal != nil {
 			break
 		}
-		t, r := p.schema(cmd.Table, cmd.Schema)
+		t, r := p.checkSchema(cmd.Table, cmd.Schema)
 		if r == nil {
-			r = w.refuse(p, t, cmd.Targets)
+			r = w.checkOwnership(p, t, cmd.Targets)
 		}
 		if r == nil && cmd.Home {
-			r = w.refuseHome(p, t, cmd.Spans)
+			r = w.checkHome(p, t, cmd.Spans)
 		}
-		if r == nil && w.passing(p, cmd.Spans) {
-			r = &command.Refusal{Reason: command.Awaited}
+		if r == nil && w.hasObjectInTransit(p, cmd.Spans) {
+			r = &command.Rejection{Reason: command.NotArrived}
 		}
 		refusal = r
 	}
 	if refusal != nil {
-		return &command.Vote{Refusal: refusal}
+		return &command.Vote{Rejection: refusal}
 	}
 	if conflict != nil {
 		return &command.Vote{Conflict: conflict}
@@ -142,7 +142,7 @@ func (w *World) vote(p *partition, part *command.Part) *command.Vote {
 
 // hasObjectInTransit reports whether an object in spans has left p but not yet arrived at its destination. A range
 // write would miss that object.
-func (w *World) passing(p *partition, spans []command.Span) bool {
+func (w *FakeCluster) hasObjectInTransit(p *partition, spans []command.Span) bool {
 	for id, t := range w.transit {
 		for _, s := range spans {
 			if t.from == p.id && id >= s.Start && id < s.End {
@@ -153,7 +153,7 @@ func (w *World) passing(p *partition, spans []command.Span) bool {
 	return false
 }
 
-func (w *World) apply(p *partition, e *command.Effect) {
+func (w *FakeCluster) apply(p *partition, e *command.Effect) {
 	switch e.Kind {
 	case command.EffectDelete:
 		delete(p.objects, e.ID)
@@ -162,22 +162,22 @@ func (w *World) apply(p *partition, e *command.Effect) {
 		if o, ok := p.objects[e.ID]; ok {
 			version = o.version
 		}
-		delete(p.gone, e.ID)
-		p.objects[e.ID] = stored{row: e.Row, version: version, revision: object.NewRevision(p.id, p.applied, true)}
+		delete(p.departed, e.ID)
+		p.objects[e.ID] = storedObject{row: e.Row, version: version, revision: object.NewRevision(p.id, p.applied, true)}
 	}
 }
 
 // Transact executes all parts of a transaction atomically.
-func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
+func (w *FakeCluster) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
 	if err := w.hook("transact", 0); err != nil {
 		return nil, err
 	}
 	if ctx.Err() != nil {
 		return nil, pgerror.New(pgerror.SerializationFailure, "not sent")
 	}
-	if t.Load != nil {
+	if t.BulkLoad != nil {
 		var err error
-		if t, err = w.withLoad(t); err != nil {
+		if t, err = w.withBulkLoad(t); err != nil {
 			return nil, err
 		}
 	}
@@ -187,9 +187,9 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 		if s.Grant != (command.LockGrant{}) && w.locks.GrantOf(t.Owner) != s.Grant {
 			votes := make([]*command.Vote, len(t.Parts))
 			for n := range votes {
-				votes[n] = &command.Vote{Refusal: &command.Refusal{Reason: command.Aborted}}
+				votes[n] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
 			}
-			votes[i].Refusal.Reason = command.Unlocked
+			votes[i].Rejection.Reason = command.LocksLost
 			return votes, nil
 		}
 		writes = append(writes, s.Part.Writes...)
@@ -199,7 +199,7 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 			}
 		}
 	}
-	passed, err := w.pass(ctx, t.Owner, writes, ids)
+	passed, err := w.awaitWriteLocks(ctx, t.Owner, writes, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 	}
 	for i := len(t.Parts) - 1; i >= 0 && !yes; i-- {
 		p := w.partition(t.Parts[i].Partition)
-		p.objects, p.gone = before[i].objects, before[i].gone
+		p.objects, p.departed = before[i].objects, before[i].departed
 	}
 	w.mu.Unlock()
 	if yes {
@@ -228,26 +228,26 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 }
 
 // withBulkLoad returns a copy of t whose parts also include the objects of its bulk load.
-func (w *World) withLoad(t *command.Transaction) (*command.Transaction, error) {
+func (w *FakeCluster) withBulkLoad(t *command.Transaction) (*command.Transaction, error) {
 	whole := &command.Transaction{Parts: slices.Clone(t.Parts), Owner: t.Owner}
-	return whole, t.Load.Stream(func(parts []command.Share) ([]*command.Vote, error) {
+	return whole, t.BulkLoad.Stream(func(parts []command.ParticipantPart) ([]*command.Vote, error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		votes := make([]*command.Vote, len(parts))
 		for i, s := range parts {
 			votes[i] = &command.Vote{}
-			if votes[i].Refusal, votes[i].Conflict = w.check(w.partition(s.Partition), &s.Part); !votes[i].Yes() {
+			if votes[i].Rejection, votes[i].Conflict = w.check(w.partition(s.Partition), &s.Part); !votes[i].Yes() {
 				continue
 			}
-			to := &whole.Parts[slices.IndexFunc(whole.Parts, func(o command.Share) bool { return o.Partition == s.Partition })].Part
+			to := &whole.Parts[slices.IndexFunc(whole.Parts, func(o command.ParticipantPart) bool { return o.Partition == s.Partition })].Part
 			to.Tables, to.Effects = slices.Concat(to.Tables, s.Part.Tables), slices.Concat(to.Effects, s.Part.Effects)
 		}
 		return votes, nil
 	})
 }
 
-// AssignAndCreate implements execute.Founder. Dependencies does not enable it.
-func (w *World) Found(ctx context.Context, assignments []catalog.Assignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
+// AssignAndCreate implements execute.AtomicCreator. Dependencies does not enable it.
+func (w *FakeCluster) AssignAndCreate(ctx context.Context, assignments []catalog.LocationAssignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
 	if err := w.hook("found", 0); err != nil {
 		return 0, nil, err
 	}
@@ -255,7 +255,7 @@ func (w *World) Found(ctx context.Context, assignments []catalog.Assignment, t *
 	if version == 0 {
 		votes := make([]*command.Vote, len(t.Parts))
 		for i := range votes {
-			votes[i] = &command.Vote{Refusal: &command.Refusal{Reason: command.Aborted}}
+			votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
 		}
 		return 0, votes, nil
 	}
@@ -276,7 +276,7 @@ func (w *World) Found(ctx context.Context, assignments []catalog.Assignment, t *
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range assignments {
-		w.placed(a.ID, 0, a.Partition, a.Origin)
+		w.recordPlacement(a.ID, 0, a.Partition, a.Origin)
 		w.learn(a.ID, w.directory[a.ID], false)
 	}
 	return version, votes, nil
@@ -284,7 +284,7 @@ func (w *World) Found(ctx context.Context, assignments []catalog.Assignment, t *
 
 // assignNew assigns all the locations and returns their version. It assigns none and returns 0 if an id already has
 // a location or its partition is not allowed.
-func (w *World) assignNew(assignments []catalog.Assignment) object.LocationVersion {
+func (w *FakeCluster) assignNew(assignments []catalog.LocationAssignment) object.LocationVersion {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range assignments {
@@ -300,24 +300,24 @@ func (w *World) assignNew(assignments []catalog.Assignment) object.LocationVersi
 	return version
 }
 
-// Near returns true for partitions with even ids.
-func (w *World) Near(id object.PartitionID) bool { return id%2 == 0 }
+// LeadsLocally returns true for partitions with even ids.
+func (w *FakeCluster) LeadsLocally(id object.PartitionID) bool { return id%2 == 0 }
 
 // Validate validates a transaction's reads against the current state.
-func (w *World) Validate(ctx context.Context, id object.PartitionID, v *command.Validate) (*command.Validation, error) {
+func (w *FakeCluster) Validate(ctx context.Context, id object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error) {
 	if err := w.hook("validate", id); err != nil {
 		return nil, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	refusal, conflict := w.check(w.partition(id), &v.Part)
-	return &command.Validation{
-		Vote: command.Vote{Refusal: refusal, Conflict: conflict}, Changes: w.changes(w.partition(id), v.Since),
+	return &command.ValidateResult{
+		Vote: command.Vote{Rejection: refusal, Conflict: conflict}, Changes: w.changes(w.partition(id), v.Since),
 	}, ctx.Err()
 }
 
 // Evaluate computes the effects of a write without applying them.
-func (w *World) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+func (w *FakeCluster) Evaluate(ctx context.Context, id object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
 	if err := w.hook("evaluate", id); err != nil {
 		return nil, err
 	}
@@ -326,7 +326,7 @@ func (w *World) Evaluate(ctx context.Context, id object.PartitionID, e *command.
 		return nil, err
 	}
 	if locked.Err != nil {
-		return &command.Evaluation{Err: locked.Err}, nil
+		return &command.EvaluateResult{Err: locked.Err}, nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -339,24 +339,24 @@ func (w *World) Evaluate(ctx context.Context, id object.PartitionID, e *command.
 	return out, ctx.Err()
 }
 
-func (w *World) evaluate(base *partition, e *command.Evaluate) *command.Evaluation {
-	out := &command.Evaluation{}
+func (w *FakeCluster) evaluate(base *partition, e *command.EvaluateRequest) *command.EvaluateResult {
+	out := &command.EvaluateResult{}
 	if e.View.Checks != nil {
-		if out.Refusal, out.Conflict = w.checkRead(base, e.View.Checks); out.Refusal != nil || out.Conflict != nil {
+		if out.Rejection, out.Conflict = w.checkRead(base, e.View.Checks); out.Rejection != nil || out.Conflict != nil {
 			return out
 		}
 	}
 	out.Changes = w.changes(base, e.View.Since)
 	cmd := e.Write
 	if cmd.Home {
-		if out.Refusal = w.refuseHome(base, base.tables[cmd.Table], cmd.Spans); out.Refusal != nil {
+		if out.Rejection = w.checkHome(base, base.tables[cmd.Table], cmd.Spans); out.Rejection != nil {
 			return out
 		}
 	}
-	before := base.overlaid(e.View.Overlay)
+	before := base.withOverlay(e.View.Overlay)
 	p := before.clone()
 	out.Result = w.write(p, cmd)
-	if out.Refusal, out.Err = out.Result.Refusal, out.Result.Err; out.Refusal != nil {
+	if out.Rejection, out.Err = out.Result.Rejection, out.Result.Err; out.Rejection != nil {
 		return out
 	}
 	ids := before.within(cmd.Spans, false)
@@ -378,11 +378,11 @@ func (w *World) evaluate(base *partition, e *command.Evaluate) *command.Evaluati
 		out.Effects = append(out.Effects, eff)
 	}
 	if cmd.Spans != nil {
-		m, err := w.machine(base, base.tables[cmd.Table], cmd.Program, &cmd.Context)
+		m, err := w.newEvaluator(base, base.tables[cmd.Table], cmd.PushdownExpr, &cmd.Context)
 		if err != nil {
-			return &command.Evaluation{Err: failed(err).Err}
+			return &command.EvaluateResult{Err: errorResult(err).Err}
 		}
-		out.Print = m.fingerprint(cmd.Spans, false, "")
+		out.Fingerprint = m.fingerprint(cmd.Spans, false, "")
 	}
 	return out
 }

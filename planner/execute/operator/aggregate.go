@@ -13,27 +13,27 @@ import (
 // the partial states that partitions computed. Once the groups fill work_mem, rows of new groups spill to disk,
 // prefixed with their keys.
 type aggregateRows struct {
-	run    *Runtime
-	input  Rows // the input stage, or a spilled batch
-	plan   *plan.Aggregate
-	memory Memory
-	states Memory         // memory that the accumulators have grown by
-	fixed  int64          // the part of states that cannot spill
-	inputs []orderedInput // spilled inputs of ordered aggregates; nil if none spilled
-	aside  overflow
+	run         *Runtime
+	input       Rows // the input stage, or a spilled batch
+	plan        *plan.Aggregate
+	memory      Memory
+	states      Memory         // memory that the accumulators have grown by
+	unspillable int64          // the part of states that cannot spill
+	inputs      []orderedInput // spilled inputs of ordered aggregates; nil if none spilled
+	spiller     hashSpiller
 
-	ordered bool    // some aggregate needs its input sorted
-	keys    int     // key width, including the grouping set number, if any
-	heads   []int32 // hash buckets: index of the first group in each chain
-	groups  []aggregateGroup
-	room    arena
-	filled  bool
-	again   bool // input is a spilled batch
-	at      int
-	row     []datum.Datum
-	key     []datum.Datum
-	inSet   []datum.Datum
-	buf     []datum.Datum
+	ordered      bool    // some aggregate needs its input sorted
+	keys         int     // key width, including the grouping set number, if any
+	heads        []int32 // hash buckets: index of the first group in each chain
+	groups       []aggregateGroup
+	keyArena     rowArena
+	filled       bool
+	readingSpill bool // input is a spilled batch
+	at           int
+	row          []datum.Datum
+	key          []datum.Datum
+	inSet        []datum.Datum
+	buf          []datum.Datum
 }
 
 // aggregateGroup is the state of one group.
@@ -54,7 +54,7 @@ const (
 
 func (r *Runtime) openAggregate(s *plan.Aggregate) (Rows, error) {
 	input, err := r.Open(s.Input)
-	a := &aggregateRows{run: r, input: input, plan: s, memory: r.Memory("GROUP BY"), states: r.states("An aggregate"), aside: overflow{run: r}, keys: s.GroupCount,
+	a := &aggregateRows{run: r, input: input, plan: s, memory: r.Memory("GROUP BY"), states: r.stateMemory("An aggregate"), spiller: hashSpiller{run: r}, keys: s.GroupCount,
 		ordered: slices.ContainsFunc(s.Aggregates, (*expr.Aggregate).Ordered)}
 	if s.Sets != nil {
 		a.keys++
@@ -88,12 +88,12 @@ func (r *aggregateRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 	if r.filled {
 		r.clear()
-		input, err := r.aside.nextInput()
+		input, err := r.spiller.nextInput()
 		if input == nil || err != nil {
 			return false, err
 		}
-		r.input, r.again = input, true
-	} else if err := r.always(ctx); err != nil {
+		r.input, r.readingSpill = input, true
+	} else if err := r.createEmptyKeyGroups(ctx); err != nil {
 		return false, err
 	}
 	r.filled = true
@@ -109,7 +109,7 @@ func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 		if err := r.run.Env.Spend(rowWork); err != nil {
 			return false, err
 		}
-		if err := r.take(ctx, row); err != nil {
+		if err := r.addRow(ctx, row); err != nil {
 			return false, err
 		}
 	}
@@ -122,7 +122,7 @@ func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 }
 
 // createEmptyKeyGroups creates the groups that have no grouping columns. They exist even if the input is empty.
-func (r *aggregateRows) always(ctx context.Context) error {
+func (r *aggregateRows) createEmptyKeyGroups(ctx context.Context) error {
 	if r.plan.Sets == nil && r.plan.GroupCount == 0 {
 		_, err := r.group(ctx, hashRow(r.run.Env, nil), nil, true)
 		return err
@@ -152,9 +152,9 @@ func (r *aggregateRows) keyOf(set int, groups []datum.Datum) []datum.Datum {
 
 // addRow aggregates one input row. The row is a plain row, grouping values followed by partial states, or a spilled
 // row prefixed with its key.
-func (r *aggregateRows) take(ctx context.Context, row []datum.Datum) error {
-	if r.again {
-		return r.takeInto(ctx, row[:r.keys], row[r.keys:])
+func (r *aggregateRows) addRow(ctx context.Context, row []datum.Datum) error {
+	if r.readingSpill {
+		return r.addToGroup(ctx, row[:r.keys], row[r.keys:])
 	}
 	groups := row[:min(len(row), r.plan.GroupCount)]
 	if r.plan.Partial {
@@ -168,13 +168,13 @@ func (r *aggregateRows) take(ctx context.Context, row []datum.Datum) error {
 		groups = r.key
 	}
 	if r.plan.Sets == nil {
-		return r.takeInto(ctx, groups, row)
+		return r.addToGroup(ctx, groups, row)
 	}
 	for n := range r.plan.Sets {
 		if err := r.run.Env.Spend(rowWork + int64(len(groups))); err != nil {
 			return err
 		}
-		if err := r.takeInto(ctx, r.keyOf(n, groups), row); err != nil {
+		if err := r.addToGroup(ctx, r.keyOf(n, groups), row); err != nil {
 			return err
 		}
 	}
@@ -182,7 +182,7 @@ func (r *aggregateRows) take(ctx context.Context, row []datum.Datum) error {
 }
 
 // addToGroup adds row to the group with the given key, or spills it if the group does not fit into memory.
-func (r *aggregateRows) takeInto(ctx context.Context, key, row []datum.Datum) error {
+func (r *aggregateRows) addToGroup(ctx context.Context, key, row []datum.Datum) error {
 	hash := hashRow(r.run.Env, key)
 	g, err := r.group(ctx, hash, key, false)
 	if err != nil {
@@ -190,7 +190,7 @@ func (r *aggregateRows) takeInto(ctx context.Context, key, row []datum.Datum) er
 	}
 	if g == nil {
 		r.buf = append(append(r.buf[:0], key...), row...)
-		return r.aside.put(leftSide, hash, r.buf)
+		return r.spiller.put(leftSide, hash, r.buf)
 	}
 	if r.plan.Partial {
 		return r.merge(ctx, g, row)
@@ -201,7 +201,7 @@ func (r *aggregateRows) takeInto(ctx context.Context, key, row []datum.Datum) er
 			return err
 		}
 	}
-	return r.weigh(ctx, g)
+	return r.chargeGrowth(ctx, g)
 }
 
 // merge merges partial states into a group's accumulators.
@@ -216,7 +216,7 @@ func (r *aggregateRows) merge(ctx context.Context, g *aggregateGroup, states []d
 		}
 		states = states[width:]
 	}
-	return r.weigh(ctx, g)
+	return r.chargeGrowth(ctx, g)
 }
 
 // group finds or creates the group for key. It returns nil if a new group does not fit into memory, unless always
@@ -231,23 +231,23 @@ func (r *aggregateRows) group(ctx context.Context, hash uint64, key []datum.Datu
 	}
 	size := RowBytes(key) + groupBytes + accumulatorBytes*int64(len(r.plan.Aggregates))
 	switch {
-	case always || r.aside.full() || len(r.groups) == 0:
-		if err := r.memory.Need(ctx, size); err != nil {
+	case always || r.spiller.atMaxDepth() || len(r.groups) == 0:
+		if err := r.memory.Reserve(ctx, size); err != nil {
 			return nil, err
 		}
-	case r.aside.any(): // rows with this key may already have spilled
+	case r.spiller.hasSpilled(): // rows with this key may already have spilled
 		return nil, nil
-	case r.memory.disk && r.states.used > r.states.limit/4: // leave memory for the existing groups to grow
+	case r.memory.canSpill && r.states.used > r.states.limit/4: // leave memory for the existing groups to grow
 		return nil, nil
 	default:
-		if fits, err := r.memory.Fits(ctx, size); !fits || err != nil {
+		if fits, err := r.memory.TryReserve(ctx, size); !fits || err != nil {
 			return nil, err
 		}
 	}
 	if len(r.groups) >= len(r.heads) {
 		r.grow()
 	}
-	r.groups = append(r.groups, aggregateGroup{hash: hash, key: r.room.clone(key), size: accumulatorBytes * int64(len(r.plan.Aggregates)), accs: make([]expr.Accumulator, len(r.plan.Aggregates))})
+	r.groups = append(r.groups, aggregateGroup{hash: hash, key: r.keyArena.clone(key), size: accumulatorBytes * int64(len(r.plan.Aggregates)), accs: make([]expr.Accumulator, len(r.plan.Aggregates))})
 	g := &r.groups[len(r.groups)-1]
 	for i, a := range r.plan.Aggregates {
 		g.accs[i] = a.New(r.run.Env)
@@ -275,24 +275,24 @@ func (r *aggregateRows) grow() {
 // chargeGrowth charges the growth of a group's accumulators. Beyond work_mem, the inputs of ordered aggregates
 // spill to disk. Other accumulators hold the aggregates' values, which must stay in memory like the values of
 // expressions.
-func (r *aggregateRows) weigh(ctx context.Context, g *aggregateGroup) error {
-	size := g.grown()
+func (r *aggregateRows) chargeGrowth(ctx context.Context, g *aggregateGroup) error {
+	size := g.accumulatorSize()
 	grown := size - g.size
 	if grown <= 0 {
 		return nil
 	}
 	g.size = size
-	if err := r.states.Need(ctx, grown); err != nil {
+	if err := r.states.Reserve(ctx, grown); err != nil {
 		return err
 	}
-	if r.ordered && r.states.disk && r.states.used-r.fixed > r.states.limit {
+	if r.ordered && r.states.canSpill && r.states.used-r.unspillable > r.states.limit {
 		return r.spillInputs(ctx)
 	}
 	return nil
 }
 
 // accumulatorSize returns the current size of the group's accumulators in bytes.
-func (g *aggregateGroup) grown() (size int64) {
+func (g *aggregateGroup) accumulatorSize() (size int64) {
 	for _, acc := range g.accs {
 		size += int64(acc.Size())
 	}
@@ -300,7 +300,7 @@ func (g *aggregateGroup) grown() (size int64) {
 }
 
 func (r *aggregateRows) clear() {
-	r.groups, r.heads, r.room, r.at = nil, nil, arena{}, 0
+	r.groups, r.heads, r.keyArena, r.at = nil, nil, rowArena{}, 0
 	r.clearInputs()
 	r.memory.Release()
 	r.states.Release()
@@ -309,9 +309,9 @@ func (r *aggregateRows) clear() {
 func (r *aggregateRows) Close() {
 	r.input.Close()
 	r.clear()
-	r.aside.close()
+	r.spiller.close()
 	r.filled = true
 }
 
 // Used implements UsageReporter.
-func (r *aggregateRows) Used() plan.StageUse { return r.aside.used(&r.memory) }
+func (r *aggregateRows) Used() plan.StageUsage { return r.spiller.used(&r.memory) }

@@ -12,7 +12,7 @@ import (
 // orderedInput is the spilled input of one ordered aggregate. Its runs are sorted by group index and then by the
 // aggregate's own order.
 type orderedInput struct {
-	order  []command.Order
+	order  []command.SortKey
 	runs   []*spill.Run
 	counts []int      // number of rows in each group
 	merged *mergeRows // merges the runs; nil until all input has been read
@@ -31,13 +31,13 @@ func (r *aggregateRows) spillInputs(ctx context.Context) error {
 			return err
 		}
 	}
-	r.fixed = 0
+	r.unspillable = 0
 	for i := range r.groups {
 		g := &r.groups[i]
-		g.size = max(g.grown(), accumulatorBytes*int64(len(g.accs)))
-		r.fixed += g.size - accumulatorBytes*int64(len(g.accs))
+		g.size = max(g.accumulatorSize(), accumulatorBytes*int64(len(g.accs)))
+		r.unspillable += g.size - accumulatorBytes*int64(len(g.accs))
 	}
-	return r.states.Take(ctx, min(r.fixed-r.states.used, 0))
+	return r.states.ReserveWithinLimit(ctx, min(r.unspillable-r.states.used, 0))
 }
 
 func (r *aggregateRows) spillInput(in *orderedInput, aggregate int) error {
@@ -45,16 +45,16 @@ func (r *aggregateRows) spillInput(in *orderedInput, aggregate int) error {
 	in.runs = append(in.runs, to)
 	in.counts = append(in.counts, make([]int, len(r.groups)-len(in.counts))...)
 	for place := range r.groups {
-		acc := r.groups[place].accs[aggregate].(*expr.Ordered)
+		acc := r.groups[place].accs[aggregate].(*expr.OrderedAccumulator)
 		rows, err := acc.Take()
 		if err != nil {
 			return err
 		}
 		if in.order == nil {
-			in.order = []command.Order{{Column: 0}}
+			in.order = []command.SortKey{{Column: 0}}
 			for _, o := range acc.Order() {
 				o.Column++
-				in.order = append(in.order, command.Order(o))
+				in.order = append(in.order, command.SortKey(o))
 			}
 		}
 		in.counts[place] += len(rows)
@@ -65,7 +65,7 @@ func (r *aggregateRows) spillInput(in *orderedInput, aggregate int) error {
 			}
 		}
 	}
-	r.aside.disk += to.Size()
+	r.spiller.disk += to.Size()
 	return to.Finish()
 }
 
@@ -83,7 +83,7 @@ func (r *aggregateRows) mergeInputs(ctx context.Context) error {
 		if len(in.runs) == 0 {
 			continue
 		}
-		runs, err := r.run.fewerRuns(ctx, in.runs, in.order, max(2, r.run.fanIn()/ordered))
+		runs, err := r.run.reduceRuns(ctx, in.runs, in.order, max(2, r.run.fanIn()/ordered))
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (r *aggregateRows) final(ctx context.Context, aggregate int, acc expr.Accum
 		}
 		return row[1:], nil
 	}
-	value, err := acc.(*expr.Ordered).FinalOf(rest, next)
+	value, err := acc.(*expr.OrderedAccumulator).FinalOf(rest, next)
 	for rest > 0 && err == nil { // skip the rows that the aggregate did not read
 		_, err = next()
 	}
@@ -126,5 +126,5 @@ func (r *aggregateRows) clearInputs() {
 			merged.Close()
 		}
 	}
-	r.inputs, r.fixed = nil, 0
+	r.inputs, r.unspillable = nil, 0
 }

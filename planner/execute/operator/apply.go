@@ -9,7 +9,7 @@ import (
 )
 
 // lateralMatcher implements joinMatcher for plan.Apply. It reruns the right side for each left row.
-type applied struct {
+type lateralMatcher struct {
 	run    *Runtime
 	plan   *plan.Apply
 	memory Memory // charged for the left row and params
@@ -23,16 +23,16 @@ func (r *Runtime) openApply(s *plan.Apply) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, &applied{run: r, plan: s, memory: r.Memory("The join")})
+	return r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, &lateralMatcher{run: r, plan: s, memory: r.Memory("The join")})
 }
 
-func (a *applied) begin(ctx context.Context, left []datum.Datum) error {
+func (a *lateralMatcher) begin(ctx context.Context, left []datum.Datum) error {
 	a.close()
-	if err := a.memory.Need(ctx, RowBytes(left)); err != nil {
+	if err := a.memory.Reserve(ctx, RowBytes(left)); err != nil {
 		return err
 	}
-	env, made := a.run.Env, a.run.made()
-	params, err := a.run.ownParams(&a.memory)
+	env, made := a.run.Env, a.run.valueBytes()
+	params, err := a.run.cloneParams(&a.memory)
 	if err != nil {
 		return err
 	}
@@ -42,24 +42,24 @@ func (a *applied) begin(ctx context.Context, left []datum.Datum) error {
 			return err
 		}
 		if _, given := b.Value.(*expr.Column); !given {
-			if err := a.memory.Need(ctx, params[b.Param].MemoryBytes()); err != nil {
+			if err := a.memory.Reserve(ctx, params[b.Param].MemoryBytes()); err != nil {
 				return err
 			}
 		}
 	}
-	a.run.forget(made)
+	a.run.releaseValuesTo(made)
 	a.params = params
 	defer a.run.useParams(a.run.useParams(params))
 	a.right, err = a.run.Open(a.plan.Right)
 	return err
 }
 
-func (a *applied) next(ctx context.Context) ([]datum.Datum, bool, error) {
+func (a *lateralMatcher) next(ctx context.Context) ([]datum.Datum, bool, error) {
 	defer a.run.useParams(a.run.useParams(a.params))
 	return a.right.Next(ctx)
 }
 
-func (a *applied) close() {
+func (a *lateralMatcher) close() {
 	if a.right != nil {
 		a.right.Close()
 		a.right = nil

@@ -6,12 +6,12 @@ import (
 )
 
 // Compare compares two rows by the given sort keys.
-func Compare(a, b []datum.Datum, order []command.Order) int {
+func Compare(a, b []datum.Datum, order []command.SortKey) int {
 	return compareBy(datum.Compare, a, b, order)
 }
 
 // compareBy is like Compare, with a custom function for comparing values.
-func compareBy(compare func(a, b datum.Datum) int, a, b []datum.Datum, order []command.Order) int {
+func compareBy(compare func(a, b datum.Datum) int, a, b []datum.Datum, order []command.SortKey) int {
 	for _, o := range order {
 		x, y := a[o.Column], b[o.Column]
 		if x.IsNull() || y.IsNull() {

@@ -51,16 +51,16 @@ func (r *uniqueRows) Close() { r.input.Close() }
 // distinctRows implements DISTINCT by hashing. It drops a row if its leading columns equal those of an earlier row.
 // Once the hash table fills work_mem, rows with new keys spill to disk.
 type distinctRows struct {
-	run    *Runtime
-	input  Rows // the input stage, or a spilled batch
-	memory Memory
-	seen   table // keys of the rows returned so far
-	aside  overflow
+	run     *Runtime
+	input   Rows // the input stage, or a spilled batch
+	memory  Memory
+	seen    hashTable // keys of the rows returned so far
+	spiller hashSpiller
 }
 
 func (r *Runtime) distinct(input Rows, columns int, what string) Rows {
-	d := &distinctRows{run: r, input: input, memory: r.Memory(what), aside: overflow{run: r}}
-	d.seen = table{run: r, memory: &d.memory, keys: columns}
+	d := &distinctRows{run: r, input: input, memory: r.Memory(what), spiller: hashSpiller{run: r}}
+	d.seen = hashTable{run: r, memory: &d.memory, keys: columns}
 	return d
 }
 
@@ -72,7 +72,7 @@ func (r *distinctRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		if !ok {
-			if ok, err := r.nextPart(); !ok {
+			if ok, err := r.nextBatch(); !ok {
 				return nil, false, err
 			}
 			continue
@@ -87,16 +87,16 @@ func (r *distinctRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		} else if at >= 0 {
 			continue
 		}
-		if kept, err := r.aside.keepRow(ctx, &r.seen, leftSide, hash, key, row); kept || err != nil {
+		if kept, err := r.spiller.insertOrSpill(ctx, &r.seen, leftSide, hash, key, row); kept || err != nil {
 			return row, err == nil, err
 		}
 	}
 }
 
-func (r *distinctRows) nextPart() (bool, error) {
+func (r *distinctRows) nextBatch() (bool, error) {
 	r.input.Close()
 	r.seen.clear()
-	input, err := r.aside.nextInput()
+	input, err := r.spiller.nextInput()
 	if input != nil {
 		r.input = input
 	}
@@ -107,8 +107,8 @@ func (r *distinctRows) nextPart() (bool, error) {
 func (r *distinctRows) Close() {
 	r.input.Close()
 	r.seen.clear()
-	r.aside.close()
+	r.spiller.close()
 }
 
 // Used implements UsageReporter.
-func (r *distinctRows) Used() plan.StageUse { return r.aside.used(&r.memory) }
+func (r *distinctRows) Used() plan.StageUsage { return r.spiller.used(&r.memory) }

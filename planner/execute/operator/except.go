@@ -9,18 +9,18 @@ import (
 
 // setOpRows implements INTERSECT and EXCEPT. It counts the right rows in a hash table and probes the table with
 // each left row. Right rows that do not fit into work_mem spill to disk, as do the left rows that might match them.
-type exceptRows struct {
+type setOpRows struct {
 	run         *Runtime
 	plan        *plan.SetOperation
 	left, right Rows // the input stages, or a spilled batch
 	memory      Memory
-	known       table
-	aside       overflow
+	known       hashTable
+	spiller     hashSpiller
 	built       bool
 }
 
 // Next implements Rows.
-func (r *exceptRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+func (r *setOpRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
 		if !r.built {
 			if err := r.build(ctx); err != nil {
@@ -32,7 +32,7 @@ func (r *exceptRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		if !ok {
-			if ok, err := r.nextPart(); !ok {
+			if ok, err := r.nextBatch(); !ok {
 				return nil, false, err
 			}
 			continue
@@ -46,10 +46,10 @@ func (r *exceptRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 }
 
-func (r *exceptRows) nextPart() (bool, error) {
+func (r *setOpRows) nextBatch() (bool, error) {
 	r.left.Close()
 	r.known.clear()
-	p, ok, err := r.aside.next()
+	p, ok, err := r.spiller.next()
 	if ok {
 		r.left, r.right, r.built = p.rows(leftSide), p.rows(rightSide), false
 	}
@@ -58,17 +58,17 @@ func (r *exceptRows) nextPart() (bool, error) {
 
 // passes reports whether a left row belongs in the result. With ALL, each right row matches one left row. Without
 // ALL, each distinct row is returned at most once.
-func (r *exceptRows) passes(ctx context.Context, row []datum.Datum) (bool, error) {
+func (r *setOpRows) passes(ctx context.Context, row []datum.Datum) (bool, error) {
 	hash := r.known.hash(row)
 	at, err := r.known.find(hash, row)
 	switch {
 	case err != nil:
 		return false, err
 	case at >= 0:
-	case r.aside.any():
-		return false, r.aside.put(leftSide, hash, row)
+	case r.spiller.hasSpilled():
+		return false, r.spiller.put(leftSide, hash, row)
 	case r.plan.Op == plan.Except && !r.plan.All:
-		return r.aside.keepRow(ctx, &r.known, leftSide, hash, row, row)
+		return r.spiller.insertOrSpill(ctx, &r.known, leftSide, hash, row, row)
 	default:
 		return r.plan.Op == plan.Except, nil
 	}
@@ -86,7 +86,7 @@ func (r *exceptRows) passes(ctx context.Context, row []datum.Datum) (bool, error
 	return r.plan.Op == plan.Intersect, nil
 }
 
-func (r *exceptRows) build(ctx context.Context) error {
+func (r *setOpRows) build(ctx context.Context) error {
 	r.built = true
 	for {
 		row, ok, err := r.right.Next(ctx)
@@ -106,7 +106,7 @@ func (r *exceptRows) build(ctx context.Context) error {
 			return err
 		}
 		if at < 0 {
-			kept, err := r.aside.keepRow(ctx, &r.known, rightSide, hash, row, row)
+			kept, err := r.spiller.insertOrSpill(ctx, &r.known, rightSide, hash, row, row)
 			if err != nil {
 				return err
 			}
@@ -120,12 +120,12 @@ func (r *exceptRows) build(ctx context.Context) error {
 }
 
 // Close implements Rows.
-func (r *exceptRows) Close() {
+func (r *setOpRows) Close() {
 	r.left.Close()
 	r.right.Close()
 	r.known.clear()
-	r.aside.close()
+	r.spiller.close()
 }
 
 // Used implements UsageReporter.
-func (r *exceptRows) Used() plan.StageUse { return r.aside.used(&r.memory) }
+func (r *setOpRows) Used() plan.StageUsage { return r.spiller.used(&r.memory) }

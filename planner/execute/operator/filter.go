@@ -14,12 +14,12 @@ import (
 const rowWork = 256
 
 // bufferWork returns the cost of buffering a row, in the units of expr.Env.Spend.
-func workOf(row []datum.Datum) int64 { return rowWork + int64(len(row))*datum.SlotBytes }
+func bufferWork(row []datum.Datum) int64 { return rowWork + int64(len(row))*datum.SlotBytes }
 
 // valuesRows evaluates rows of expressions.
 type valuesRows struct {
 	run    *Runtime
-	values rowValues
+	values rowMemory
 	rows   [][]expr.Expr
 	row    []datum.Datum
 }
@@ -47,7 +47,7 @@ func (r *valuesRows) Close() {
 // filterRows returns the input rows for which a condition is true.
 type filterRows struct {
 	env    *expr.Env
-	values *memory.Hold
+	values *memory.Reservation
 	input  Rows
 	cond   expr.Expr
 }
@@ -60,7 +60,7 @@ func (r *filterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		r.env.Row = row
-		pass, err := expr.Holds(r.cond, r.env)
+		pass, err := expr.EvalFilter(r.cond, r.env)
 		if err != nil {
 			return nil, false, err
 		}
@@ -76,7 +76,7 @@ func (r *filterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 func (r *filterRows) Close() { r.input.Close() }
 
 // CheckCancel returns the cause if ctx is done. It is for loops that may never block.
-func Alive(ctx context.Context) error {
+func CheckCancel(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -86,10 +86,10 @@ func Alive(ctx context.Context) error {
 // projectRows evaluates a list of expressions for each input row.
 type projectRows struct {
 	run    *Runtime
-	values rowValues
+	values rowMemory
 	input  Rows
 	exprs  []expr.Expr
-	room   room
+	output outputRow
 }
 
 func (r *Runtime) openProject(s *plan.Project) (Rows, error) {
@@ -97,12 +97,12 @@ func (r *Runtime) openProject(s *plan.Project) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := r.room(len(s.Exprs))
+	out, err := r.newOutputRow(len(s.Exprs))
 	if err != nil {
 		input.Close()
 		return nil, err
 	}
-	return &projectRows{run: r, values: rowValues{run: r}, input: input, exprs: s.Exprs, room: out}, nil
+	return &projectRows{run: r, values: rowMemory{run: r}, input: input, exprs: s.Exprs, output: out}, nil
 }
 
 func (r *projectRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
@@ -113,26 +113,26 @@ func (r *projectRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, err
 	}
 	r.run.Env.Row = row
-	row, err = r.values.eval(r.exprs, r.room.row)
+	row, err = r.values.eval(r.exprs, r.output.row)
 	return row, err == nil, err
 }
 
 func (r *projectRows) Close() {
 	r.input.Close()
-	r.room.memory.Release()
+	r.output.memory.Release()
 	r.values.release()
 }
 
 // TrimColumns returns a stream with only the leading columns of each input row.
-func Cut(input Rows, columns int) Rows { return &cutRows{input, columns} }
+func TrimColumns(input Rows, columns int) Rows { return &trimRows{input, columns} }
 
 // trimRows returns only the leading columns of each input row.
-type cutRows struct {
+type trimRows struct {
 	input   Rows
 	columns int
 }
 
-func (r *cutRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+func (r *trimRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	row, ok, err := r.input.Next(ctx)
 	if !ok {
 		return nil, false, err
@@ -140,7 +140,7 @@ func (r *cutRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row[:r.columns], true, nil
 }
 
-func (r *cutRows) Close() { r.input.Close() }
+func (r *trimRows) Close() { r.input.Close() }
 
 // limitRows implements OFFSET and LIMIT. It closes its input as early as possible.
 type limitRows struct {
@@ -149,8 +149,8 @@ type limitRows struct {
 	ended       bool
 
 	env  *expr.Env
-	ties []command.Order // sort keys for WITH TIES, or nil
-	last []datum.Datum   // last row within the limit, for WITH TIES
+	ties []command.SortKey // sort keys for WITH TIES, or nil
+	last []datum.Datum     // last row within the limit, for WITH TIES
 }
 
 func (r *limitRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {

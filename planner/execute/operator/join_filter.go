@@ -9,19 +9,19 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// bloomFilterProbe starts a join that has a plan.KeyFilter. It reads the right side and builds the Bloom filter
+// bloomFilterProbe starts a join that has a plan.JoinBloomFilter. It reads the right side and builds the Bloom filter
 // before it opens the left side.
-type filteredLefts struct{}
+type bloomFilterProbe struct{}
 
-func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error) {
+func (bloomFilterProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum, bool, error) {
 	right, fits, err := r.loadRight(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	if r.lefts = (&allLefts{begun: true}); fits && len(r.right.entries) == 0 {
+	if r.probe = (&streamingProbe{begun: true}); fits && len(r.right.entries) == 0 {
 		return nil, false, nil
 	}
-	if f := r.plan.Filter; fits && len(r.right.entries) <= f.Most {
+	if f := r.plan.Filter; fits && len(r.right.entries) <= f.MaxRows {
 		key := func(i int) (datum.Datum, error) {
 			row, err := r.right.row(int32(i))
 			if err != nil {
@@ -29,7 +29,7 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 			}
 			return row[f.Key], nil
 		}
-		if err := r.run.makeFilter(ctx, f, &r.memory, len(r.right.entries), key); err != nil {
+		if err := r.run.buildBloomFilter(ctx, f, &r.memory, len(r.right.entries), key); err != nil {
 			return nil, false, err
 		}
 	}
@@ -41,22 +41,22 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 	if r.left = left; !fits {
 		return r.spill(ctx, left, right)
 	}
-	return r.lefts.next(ctx, r)
+	return r.probe.next(ctx, r)
 }
 
 // buildBloomFilter builds a Bloom filter from count values and publishes it for the scans below the join.
-func (r *Runtime) makeFilter(ctx context.Context, f *plan.KeyFilter, memory *Memory, count int, value func(int) (datum.Datum, error)) error {
+func (r *Runtime) buildBloomFilter(ctx context.Context, f *plan.JoinBloomFilter, memory *Memory, count int, value func(int) (datum.Datum, error)) error {
 	size := expr.BloomBytes(count)
 	params := int64(len(r.Env.Params)) * datum.SlotBytes // for the copy in ParamsWithFilters
-	if err := memory.Need(ctx, 2*int64(size)+params); err != nil {
+	if err := memory.Reserve(ctx, 2*int64(size)+params); err != nil {
 		return err
 	}
-	bloom, made := make(expr.Bloom, size), r.made()
+	bloom, made := make(expr.Bloom, size), r.valueBytes()
 	for i := range count {
 		if err := r.Env.Spend(rowWork); err != nil {
 			return err
 		}
-		r.forget(made)
+		r.releaseValuesTo(made)
 		v, err := value(i)
 		if err != nil {
 			return err
@@ -76,22 +76,22 @@ func (r *Runtime) openLeft(s *plan.Join) (Rows, error) {
 	if err != nil || s.RightFilter == nil {
 		return left, err
 	}
-	return &filteringRows{run: r, plan: s, input: left, memory: r.Memory("The join")}, nil
+	return &readAheadRows{run: r, plan: s, input: left, memory: r.Memory("The join")}, nil
 }
 
 // readAheadRows is the left side of a join with a RightFilter. It reads ahead to build the Bloom filter before it
 // returns the first row.
-type filteringRows struct {
+type readAheadRows struct {
 	run          *Runtime
 	plan         *plan.Join
 	input        Rows
-	ahead        Kept
+	ahead        BufferedRows
 	memory       Memory
 	begun, ended bool
 }
 
 // Next implements Rows.
-func (r *filteringRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+func (r *readAheadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if !r.begun {
 		r.begun = true
 		if err := r.readAhead(ctx); err != nil {
@@ -105,22 +105,22 @@ func (r *filteringRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 }
 
 // readAhead buffers a limited number of rows. It builds the Bloom filter only if the input ends within that limit.
-func (r *filteringRows) readAhead(ctx context.Context) error {
-	f, room := r.plan.RightFilter, arena{}
-	for fits := true; fits && len(r.ahead.Rows) <= f.Most; {
+func (r *readAheadRows) readAhead(ctx context.Context) error {
+	f, room := r.plan.RightFilter, rowArena{}
+	for fits := true; fits && len(r.ahead.Rows) <= f.MaxRows; {
 		row, ok, err := r.input.Next(ctx)
 		if err != nil {
 			return err
 		}
 		if r.ended = !ok; r.ended {
-			return r.run.makeFilter(ctx, f, &r.memory, len(r.ahead.Rows), func(i int) (datum.Datum, error) {
+			return r.run.buildBloomFilter(ctx, f, &r.memory, len(r.ahead.Rows), func(i int) (datum.Datum, error) {
 				r.run.Env.Row = r.ahead.Rows[i]
 				return r.plan.LeftKeys[f.Key].Eval(r.run.Env)
 			})
 		}
 		r.ahead.Rows = append(r.ahead.Rows, room.clone(row))
 		if fits = r.memory.used < r.memory.limit/2; fits {
-			if fits, err = r.memory.Fits(ctx, RowBytes(row)); err != nil {
+			if fits, err = r.memory.TryReserve(ctx, RowBytes(row)); err != nil {
 				return err
 			}
 		}
@@ -129,7 +129,7 @@ func (r *filteringRows) readAhead(ctx context.Context) error {
 }
 
 // Close implements Rows.
-func (r *filteringRows) Close() {
+func (r *readAheadRows) Close() {
 	r.input.Close()
 	r.ahead.Close()
 	r.memory.Release()
@@ -137,7 +137,7 @@ func (r *filteringRows) Close() {
 }
 
 // ParamsWithFilters returns the parameters for a scan, including the Bloom filters that joins have built for it.
-func (r *Runtime) Filtered(s *plan.Scan) []datum.Datum {
+func (r *Runtime) ParamsWithFilters(s *plan.Scan) []datum.Datum {
 	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { v := r.filters[p]; return !v.IsNull() }) {
 		return r.Env.Params
 	}

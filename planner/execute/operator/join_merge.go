@@ -11,7 +11,7 @@ import (
 
 // mergeJoinMatcher implements joinMatcher for a merge join. Both sides arrive in key order, so it buffers only the
 // right rows with the current left row's key.
-type merged struct {
+type mergeJoinMatcher struct {
 	run    *Runtime
 	plan   *plan.Join
 	memory Memory
@@ -21,14 +21,14 @@ type merged struct {
 	headKey joinKey
 	ended   bool // the right side is exhausted
 
-	key, last joinKey // current left key, and last left key without NULLs
-	peers     store   // the right rows whose key equals last
-	at        int     // index of the next row in peers
+	key, last joinKey  // current left key, and last left key without NULLs
+	peers     rowStore // the right rows whose key equals last
+	at        int      // index of the next row in peers
 }
 
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
-	m := &merged{run: r, plan: s, memory: r.Memory("The join")}
-	m.peers = r.store(&m.memory)
+	m := &mergeJoinMatcher{run: r, plan: s, memory: r.Memory("The join")}
+	m.peers = r.newRowStore(&m.memory)
 	left, err := r.openLeft(s)
 	if err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
 	return r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, m)
 }
 
-func (m *merged) begin(ctx context.Context, left []datum.Datum) (err error) {
+func (m *mergeJoinMatcher) begin(ctx context.Context, left []datum.Datum) (err error) {
 	if whole, err := m.key.eval(m.run, m.plan.LeftKeys, left); !whole {
 		m.at = m.peers.count
 		return err
@@ -67,7 +67,7 @@ func (m *merged) begin(ctx context.Context, left []datum.Datum) (err error) {
 }
 
 // advance reads the next right row that has no NULL in its key.
-func (m *merged) advance(ctx context.Context) error {
+func (m *mergeJoinMatcher) advance(ctx context.Context) error {
 	for {
 		row, ok, err := m.right.Next(ctx)
 		if m.head, m.ended = row, !ok; !ok {
@@ -84,7 +84,7 @@ func (m *merged) advance(ctx context.Context) error {
 
 func compareKeys(env *expr.Env, a, b []datum.Datum) int { return slices.CompareFunc(a, b, env.Compare) }
 
-func (m *merged) next(context.Context) ([]datum.Datum, bool, error) {
+func (m *mergeJoinMatcher) next(context.Context) ([]datum.Datum, bool, error) {
 	if m.at == m.peers.count {
 		return nil, false, nil
 	}
@@ -93,7 +93,7 @@ func (m *merged) next(context.Context) ([]datum.Datum, bool, error) {
 	return row, err == nil, err
 }
 
-func (m *merged) close() {
+func (m *mergeJoinMatcher) close() {
 	if m.right != nil {
 		m.right.Close()
 	}

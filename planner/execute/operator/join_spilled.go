@@ -12,21 +12,21 @@ import (
 // split into batches by key hash and joined batch by batch (a Grace hash join). Splitting does not help if too many
 // right rows share a key or the join has no key. In that case the batch's left rows are read in several passes,
 // each against a subset of its right rows.
-type spilledLefts struct {
+type spilledProbe struct {
 	left   *spill.Run // left rows of the current batch; nil if it has none
 	reader *spill.Reader
 	row    []datum.Datum
 	at     int // number of left rows read in this pass
 
-	more    Rows          // right rows for later passes, or nil
-	first   []datum.Datum // the first right row of the next pass
-	matched []uint64      // one bit for each left row, set once it has matched
-	semi    bool          // skip matched left rows in later passes
+	remainingRight Rows          // right rows for later passes, or nil
+	first          []datum.Datum // the first right row of the next pass
+	matched        []uint64      // one bit for each left row, set once it has matched
+	semi           bool          // skip matched left rows in later passes
 }
 
 // load fills the hash table from a stream of entries. If an entry does not fit, load stores it in r.extra and stops
 // reading.
-func (r *joinRows) load(ctx context.Context, from Rows) (fits bool, err error) {
+func (r *hashJoinRows) load(ctx context.Context, from Rows) (fits bool, err error) {
 	for {
 		entry, ok, err := from.Next(ctx)
 		if !ok {
@@ -37,7 +37,7 @@ func (r *joinRows) load(ctx context.Context, from Rows) (fits bool, err error) {
 		}
 		hash := r.right.hash(entry[:r.right.keys])
 		if len(r.right.entries) == 0 {
-			err = r.right.need(ctx, hash, entry)
+			err = r.right.addUnspillable(ctx, hash, entry)
 		} else if fits, err = r.right.add(ctx, hash, entry); !fits && err == nil {
 			r.extra = entry
 			return false, nil
@@ -50,19 +50,19 @@ func (r *joinRows) load(ctx context.Context, from Rows) (fits bool, err error) {
 
 // begin takes over when the hash table is full: r.extra is the entry that did not fit, and right has the remaining
 // entries. It returns once the first batch is loaded.
-func (l *spilledLefts) begin(ctx context.Context, r *joinRows, left, right Rows) (bool, error) {
+func (l *spilledProbe) begin(ctx context.Context, r *hashJoinRows, left, right Rows) (bool, error) {
 	l.semi = r.plan.Kind.LeftOnly()
-	if r.aside.full() || r.oneKey() {
-		return true, l.passes(ctx, r, left, right)
+	if r.spiller.atMaxDepth() || r.oneKey() {
+		return true, l.beginMultiPass(ctx, r, left, right)
 	}
-	if err := l.shareOut(ctx, r, left, right); err != nil {
+	if err := l.partitionInputs(ctx, r, left, right); err != nil {
 		return false, err
 	}
-	return l.part(ctx, r)
+	return l.nextBatch(ctx, r)
 }
 
 // oneKey reports whether all right rows read so far have the same key hash.
-func (r *joinRows) oneKey() bool {
+func (r *hashJoinRows) oneKey() bool {
 	if r.right.keys == 0 {
 		return true
 	}
@@ -76,13 +76,13 @@ func (r *joinRows) oneKey() bool {
 }
 
 // partitionInputs writes both sides to disk, split into batches by key hash.
-func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Rows) error {
+func (l *spilledProbe) partitionInputs(ctx context.Context, r *hashJoinRows, left, right Rows) error {
 	defer left.Close()
 	defer right.Close()
 	for i := range r.right.entries {
 		row, err := r.right.row(int32(i))
 		if err == nil {
-			err = r.aside.put(rightSide, r.right.entries[i].hash, row)
+			err = r.spiller.put(rightSide, r.right.entries[i].hash, row)
 		}
 		if err != nil {
 			return err
@@ -91,7 +91,7 @@ func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Ro
 	for entry, ok := r.extra, true; ok; {
 		err := r.run.Env.Spend(rowWork)
 		if err == nil {
-			err = r.aside.put(rightSide, r.right.hash(entry[:r.right.keys]), entry)
+			err = r.spiller.put(rightSide, r.right.hash(entry[:r.right.keys]), entry)
 		}
 		if err == nil {
 			entry, ok, err = right.Next(ctx)
@@ -116,15 +116,15 @@ func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Ro
 		if !whole && (r.plan.Kind == plan.InnerJoin || r.plan.Kind == plan.SemiJoin) {
 			continue
 		}
-		if err := r.aside.put(leftSide, r.right.hash(r.key.values), row); err != nil {
+		if err := r.spiller.put(leftSide, r.right.hash(r.key.values), row); err != nil {
 			return err
 		}
 	}
 }
 
 // beginMultiPass stores the left rows on disk so that they can be read several times.
-func (l *spilledLefts) passes(ctx context.Context, r *joinRows, left, right Rows) error {
-	l.more, l.first = right, Clone(r.extra)
+func (l *spilledProbe) beginMultiPass(ctx context.Context, r *hashJoinRows, left, right Rows) error {
+	l.remainingRight, l.first = right, Clone(r.extra)
 	if run, ok := left.(*runRows); ok { // already on disk
 		l.left = run.run
 		return nil
@@ -134,7 +134,7 @@ func (l *spilledLefts) passes(ctx context.Context, r *joinRows, left, right Rows
 	for {
 		row, ok, err := left.Next(ctx)
 		if err == nil && !ok {
-			r.aside.batches, r.aside.disk = r.aside.batches+1, r.aside.disk+l.left.Size()
+			r.spiller.batches, r.spiller.disk = r.spiller.batches+1, r.spiller.disk+l.left.Size()
 			return l.left.Finish()
 		}
 		if err == nil {
@@ -150,10 +150,10 @@ func (l *spilledLefts) passes(ctx context.Context, r *joinRows, left, right Rows
 }
 
 // nextBatch loads the next batch. It returns false if none is left.
-func (l *spilledLefts) part(ctx context.Context, r *joinRows) (bool, error) {
+func (l *spilledProbe) nextBatch(ctx context.Context, r *hashJoinRows) (bool, error) {
 	l.end()
 	r.right.clear()
-	p, ok, err := r.aside.next()
+	p, ok, err := r.spiller.next()
 	if !ok {
 		return false, err
 	}
@@ -169,22 +169,22 @@ func (l *spilledLefts) part(ctx context.Context, r *joinRows) (bool, error) {
 
 // nextPass starts the next pass over the left rows, or else the next batch. It returns false when the join is
 // complete.
-func (l *spilledLefts) again(ctx context.Context, r *joinRows) (bool, error) {
-	if l.more == nil {
-		return l.part(ctx, r)
+func (l *spilledProbe) nextPass(ctx context.Context, r *hashJoinRows) (bool, error) {
+	if l.remainingRight == nil {
+		return l.nextBatch(ctx, r)
 	}
 	if l.reader != nil {
 		l.reader.MoveTo(0)
 	}
 	l.at = 0
 	r.right.clear()
-	if err := r.right.need(ctx, r.right.hash(l.first[:r.right.keys]), l.first); err != nil {
+	if err := r.right.addUnspillable(ctx, r.right.hash(l.first[:r.right.keys]), l.first); err != nil {
 		return false, err
 	}
-	fits, err := r.load(ctx, l.more)
+	fits, err := r.load(ctx, l.remainingRight)
 	if fits || err != nil {
-		l.more.Close()
-		l.more = nil
+		l.remainingRight.Close()
+		l.remainingRight = nil
 		return err == nil, err
 	}
 	l.first = append(l.first[:0], r.extra...)
@@ -192,7 +192,7 @@ func (l *spilledLefts) again(ctx context.Context, r *joinRows) (bool, error) {
 }
 
 // next implements probeSource. It returns false at the end of each pass.
-func (l *spilledLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error) {
+func (l *spilledProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum, bool, error) {
 	if l.left == nil {
 		return nil, false, nil
 	}
@@ -208,15 +208,15 @@ func (l *spilledLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bo
 			return nil, false, err
 		}
 		l.at++
-		if !l.semi || !l.met() {
+		if !l.semi || !l.hasMatched() {
 			return l.row, true, nil
 		}
 	}
 }
 
 // match records that the current left row has a match.
-func (l *spilledLefts) match() {
-	if l.more == nil {
+func (l *spilledProbe) match() {
+	if l.remainingRight == nil {
 		return
 	}
 	for len(l.matched) <= l.at/64 {
@@ -225,23 +225,23 @@ func (l *spilledLefts) match() {
 	l.matched[l.at/64] |= 1 << (l.at % 64)
 }
 
-func (l *spilledLefts) met() bool {
+func (l *spilledProbe) hasMatched() bool {
 	return l.at/64 < len(l.matched) && l.matched[l.at/64]>>(l.at%64)&1 == 1
 }
 
 // undecided reports whether the current left row matched in an earlier pass or may still match in a later one.
-func (l *spilledLefts) undecided() bool { return l.more != nil || l.met() }
+func (l *spilledProbe) undecided() bool { return l.remainingRight != nil || l.hasMatched() }
 
 // end releases the current batch.
-func (l *spilledLefts) end() {
+func (l *spilledProbe) end() {
 	if l.reader != nil {
 		l.reader.Close()
 	}
 	if l.left != nil {
 		l.left.Release()
 	}
-	if l.more != nil {
-		l.more.Close()
+	if l.remainingRight != nil {
+		l.remainingRight.Close()
 	}
-	*l = spilledLefts{semi: l.semi, row: l.row}
+	*l = spilledProbe{semi: l.semi, row: l.row}
 }

@@ -11,38 +11,38 @@ import (
 
 // Memory is one operator's memory account. It enforces work_mem and charges the execution's memory.
 type Memory struct {
-	what  string
-	limit int64
-	used  int64
-	most  int64 // the maximum that used has reached
-	disk  bool  // data that does not fit can spill to disk
-	held  *memory.Hold
+	what     string
+	limit    int64
+	used     int64
+	peak     int64 // the maximum that used has reached
+	canSpill bool  // data that does not fit can spill to disk
+	held     *memory.Reservation
 }
 
 // minSpillBytes is the usage below which an operator waits for memory instead of spilling when other sessions leave
 // little available.
-const smallMemory = 256 << 10
+const minSpillBytes = 256 << 10
 
 // TryReserve reserves n bytes, or returns false if the operator must spill first. If spilling is disabled,
 // exceeding work_mem is an error.
-func (m *Memory) Fits(ctx context.Context, n int64) (bool, error) {
-	if !m.disk {
-		return true, m.Take(ctx, n)
+func (m *Memory) TryReserve(ctx context.Context, n int64) (bool, error) {
+	if !m.canSpill {
+		return true, m.ReserveWithinLimit(ctx, n)
 	}
 	switch {
 	case m.used+n > m.limit:
 		return false, nil
-	case m.held.Offer(n):
+	case m.held.TrySpillable(n):
 		m.count(n)
 		return true, nil
-	case m.used >= smallMemory:
+	case m.used >= minSpillBytes:
 		return false, nil
 	}
 	return true, m.hold(ctx, n)
 }
 
 // ReserveWithinLimit reserves n bytes and fails if that exceeds work_mem. A negative n releases memory.
-func (m *Memory) Take(ctx context.Context, n int64) error {
+func (m *Memory) ReserveWithinLimit(ctx context.Context, n int64) error {
 	if m.used+n > m.limit {
 		return errMemory(m.what, m.limit)
 	}
@@ -51,9 +51,9 @@ func (m *Memory) Take(ctx context.Context, n int64) error {
 
 // Reserve reserves n bytes for data that must stay in memory. It may exceed work_mem if spilling is enabled. A
 // negative n releases memory.
-func (m *Memory) Need(ctx context.Context, n int64) error {
-	if !m.disk {
-		return m.Take(ctx, n)
+func (m *Memory) Reserve(ctx context.Context, n int64) error {
+	if !m.canSpill {
+		return m.ReserveWithinLimit(ctx, n)
 	}
 	return m.hold(ctx, n)
 }
@@ -68,7 +68,7 @@ func (m *Memory) hold(ctx context.Context, n int64) error {
 
 func (m *Memory) count(n int64) {
 	m.used += n
-	m.most = max(m.most, m.used)
+	m.peak = max(m.peak, m.used)
 }
 
 // Release releases all of the operator's memory, when it closes or starts a new batch.
@@ -80,13 +80,13 @@ func (m *Memory) Release() {
 // rowMemory accounts for the values that expressions allocated for an operator's current output row. The charge
 // lasts until the operator produces its next row. Other operators run in that time, and so do other statements if
 // the row belongs to a cursor.
-type rowValues struct {
+type rowMemory struct {
 	run   *Runtime
 	bytes int64 // charged to Runtime.Held
 }
 
 // keep takes over the charge for the values allocated since Runtime.Values was last released.
-func (v *rowValues) keep() {
+func (v *rowMemory) keep() {
 	if made := v.run.Values; made != nil && made.Bytes() > 0 {
 		v.bytes += made.Bytes()
 		v.run.Held.TakeOver(made)
@@ -95,11 +95,11 @@ func (v *rowValues) keep() {
 
 // maxUnchargedBytes is the size up to which a row's values are not charged. The operator itself is about that
 // large.
-const fewBytes = 1 << 10
+const maxUnchargedBytes = 1 << 10
 
 // hold charges values that were allocated without reserving memory first.
-func (v *rowValues) hold(bytes int64) error {
-	if bytes <= fewBytes {
+func (v *rowMemory) hold(bytes int64) error {
+	if bytes <= maxUnchargedBytes {
 		return nil
 	}
 	err := v.run.Held.Add(v.run.Context(), bytes)
@@ -110,17 +110,17 @@ func (v *rowValues) hold(bytes int64) error {
 }
 
 // eval evaluates exprs into room, overwriting the previous row, and charges the values.
-func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
+func (v *rowMemory) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
 	row, err := v.run.Env.AppendValues(room[:0], exprs)
 	if err == nil {
-		err = v.hold(expr.SmallBytes(exprs, row))
+		err = v.hold(expr.UnreservedBytes(exprs, row))
 	}
 	v.keep()
 	return row, err
 }
 
 // release releases the charge for the current row.
-func (v *rowValues) release() {
+func (v *rowMemory) release() {
 	if v.bytes > 0 {
 		_ = v.run.Held.Add(context.Background(), -v.bytes) // releasing cannot fail
 		v.bytes = 0
@@ -129,32 +129,32 @@ func (v *rowValues) release() {
 
 // valueBytes returns the bytes that expressions have allocated since Values was last released. Pass the result to
 // releaseValuesTo once the values allocated after that point have become garbage.
-func (r *Runtime) made() int64 {
+func (r *Runtime) valueBytes() int64 {
 	if r.Values == nil {
 		return 0
 	}
 	return r.Values.Bytes()
 }
 
-func (r *Runtime) forget(made int64) {
-	if r.made() > made {
+func (r *Runtime) releaseValuesTo(made int64) {
+	if r.valueBytes() > made {
 		_ = r.Values.Set(context.Background(), made) // releasing cannot fail
 	}
 }
 
 // outputRow is an operator's reusable output row. It is charged while the operator is open, because a short
 // statement can have a thousand operators with a thousand columns each.
-type room struct {
+type outputRow struct {
 	row    []datum.Datum
 	memory Memory
 }
 
-func (r *Runtime) room(width int) (room, error) {
-	out := room{memory: r.Memory("A row")}
+func (r *Runtime) newOutputRow(width int) (outputRow, error) {
+	out := outputRow{memory: r.Memory("A row")}
 	if ctx := r.Context(); ctx.Err() != nil {
 		return out, context.Cause(ctx)
 	}
-	if err := out.memory.Take(r.Context(), int64(width)*datum.SlotBytes); err != nil {
+	if err := out.memory.ReserveWithinLimit(r.Context(), int64(width)*datum.SlotBytes); err != nil {
 		return out, err
 	}
 	out.row = make([]datum.Datum, width)

@@ -9,19 +9,21 @@ import (
 
 // mergeRows merges sorted streams. Equal rows are returned in the order of their streams.
 type mergeRows struct {
-	run     *Runtime
-	order   []command.Order
-	rest    int64       // rows still to return; negative means all
-	heads   []mergeHead // a min-heap by row, once begun is set
-	begun   bool
-	compare func(a, b datum.Datum) int
+	run       *Runtime
+	order     []command.SortKey
+	remaining int64       // rows still to return; negative means all
+	heads     []mergeHead // a min-heap by row, once begun is set
+	begun     bool
+	compare   func(a, b datum.Datum) int
 }
 
 // Merge merges sorted streams. Equal rows are returned in the order of their streams.
-func (r *Runtime) Merge(inputs []Rows, order []command.Order) Rows { return r.merge(inputs, order, -1) }
+func (r *Runtime) Merge(inputs []Rows, order []command.SortKey) Rows {
+	return r.merge(inputs, order, -1)
+}
 
-func (r *Runtime) merge(inputs []Rows, order []command.Order, most int64) *mergeRows {
-	m := &mergeRows{run: r, order: order, rest: most}
+func (r *Runtime) merge(inputs []Rows, order []command.SortKey, most int64) *mergeRows {
+	m := &mergeRows{run: r, order: order, remaining: most}
 	for i, rows := range inputs {
 		m.heads = append(m.heads, mergeHead{rows: rows, place: i})
 	}
@@ -37,7 +39,7 @@ type mergeHead struct {
 
 // Next implements Rows.
 func (m *mergeRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if m.rest == 0 {
+	if m.remaining == 0 {
 		return nil, false, nil
 	}
 	if err := m.run.Env.Spend(rowWork); err != nil {
@@ -56,7 +58,7 @@ func (m *mergeRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if len(m.heads) == 0 {
 		return nil, false, nil
 	}
-	m.rest--
+	m.remaining--
 	return m.heads[0].row, true, nil
 }
 

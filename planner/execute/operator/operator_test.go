@@ -156,7 +156,7 @@ func TestJoins(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	equal := func(a, b int) bool { return a == b && a != null }
 	less := func(a, b int) bool { return a < b && a != null && b != null }
-	p := &plan.Plan{Hidden: []plan.Hidden{{Type: datum.Int4Array}, {Type: datum.Int4}}}
+	p := &plan.Plan{Hidden: []plan.HiddenParam{{Type: datum.Int4Array}, {Type: datum.Int4}}}
 	for range 200 {
 		left, right := randomRows(rnd, 80, 2), randomRows(rnd, 12, 2)
 		l, r := values(left...), values(right...)
@@ -174,11 +174,11 @@ func TestJoins(t *testing.T) {
 			}
 			if kind != plan.FullJoin {
 				stages["look-up"] = &plan.Join{Kind: kind, Left: l, Right: &plan.Filter{Input: r, Cond: anyOf}, LeftKeys: keys, RightKeys: keys,
-					Cond: cond, Arrays: []int{0}}
-				order := []command.Order{{Column: 0}}
+					Cond: cond, LookupParams: []int{0}}
+				order := []command.SortKey{{Column: 0}}
 				stages["merge"] = &plan.Join{Kind: kind, Left: &plan.Sort{Input: l, Order: order}, Right: &plan.Sort{Input: r, Order: order},
 					LeftKeys: keys, RightKeys: keys, Cond: cond, Sorted: true}
-				stages["apply"] = &plan.Apply{Kind: kind, Left: l, Cond: cond, Bind: []plan.Binding{{Param: 1, Value: column(0)}},
+				stages["apply"] = &plan.Apply{Kind: kind, Left: l, Cond: cond, Bind: []plan.ParamBinding{{Param: 1, Value: column(0)}},
 					Right: &plan.Filter{Input: r, Cond: operate("=", column(0), param(1, datum.Int4))}}
 			}
 			for how, s := range stages {
@@ -245,7 +245,7 @@ type counted struct {
 
 func (c *counted) OpenSource(plan.Stage) (Rows, error) {
 	c.opened++
-	return &Kept{Rows: [][]datum.Datum{{datum.NewInt(1)}, {datum.NewInt(2)}}}, nil
+	return &BufferedRows{Rows: [][]datum.Datum{{datum.NewInt(1)}, {datum.NewInt(2)}}}, nil
 }
 
 // TestShared guards that a query that several read is run once, and not at all where nobody
@@ -255,7 +255,7 @@ func TestShared(t *testing.T) {
 	source := &counted{}
 	r := newRuntime(p)
 	r.Sources = source
-	read := &plan.Shared{Columns: 1}
+	read := &plan.SharedScan{Columns: 1}
 	got := run(t, r, &plan.Join{Kind: plan.InnerJoin, Left: read, Right: read})
 	r.Close()
 	if want := []string{"1 1", "1 2", "2 1", "2 2"}; !slices.Equal(got, want) || source.opened != 1 {
@@ -267,7 +267,7 @@ func TestShared(t *testing.T) {
 // does not depend on it is run once.
 func TestSubqueries(t *testing.T) {
 	// Parameter 0 is the outer value that the query reads, 1 that of the test alone.
-	hidden := []plan.Hidden{{Type: datum.Int4}, {Type: datum.Int4}}
+	hidden := []plan.HiddenParam{{Type: datum.Int4}, {Type: datum.Int4}}
 	is := operate("=", param(1, datum.Int4), column(0))
 	above := operate(">", param(1, datum.Int4), column(0))
 	mod := &plan.Filter{Cond: operate("=", operate("%", column(0), param(0, datum.Int4)), expr.NewConst(datum.NewInt(0), datum.Int4)),
@@ -349,7 +349,7 @@ func TestRowsOfOperatorsAreHeld(t *testing.T) {
 	for name, longer := range chains {
 		account := memory.New(memory.Config{Bytes: 64 << 20}).Open()
 		r := newRuntime(&plan.Plan{})
-		r.Held = &memory.Hold{Account: account}
+		r.Held = &memory.Reservation{Account: account}
 		var s plan.Stage = values([]int{1})
 		for range 100 {
 			s = longer(s)

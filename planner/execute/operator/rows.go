@@ -18,28 +18,28 @@ type Rows interface {
 
 // FilterPushdown is implemented by streams that can skip rows for which a condition is not true. Skipping is
 // optional, so the caller must still filter the rows.
-type Selective interface {
+type FilterPushdown interface {
 	// Where sets the condition. It is called before the first call of Next.
 	Where(cond expr.Expr)
 }
 
 // EmptyRows is a stream without rows.
-type None struct{}
+type EmptyRows struct{}
 
 // Next implements Rows.
-func (None) Next(context.Context) ([]datum.Datum, bool, error) { return nil, false, nil }
+func (EmptyRows) Next(context.Context) ([]datum.Datum, bool, error) { return nil, false, nil }
 
 // Close implements Rows.
-func (None) Close() {}
+func (EmptyRows) Close() {}
 
 // BufferedRows is a stream over a slice of rows. It drops its reference to each row as it returns the row.
-type Kept struct {
+type BufferedRows struct {
 	Rows [][]datum.Datum
 	at   int
 }
 
 // Next implements Rows.
-func (r *Kept) Next(context.Context) ([]datum.Datum, bool, error) {
+func (r *BufferedRows) Next(context.Context) ([]datum.Datum, bool, error) {
 	if r.at >= len(r.Rows) {
 		return nil, false, nil
 	}
@@ -50,10 +50,10 @@ func (r *Kept) Next(context.Context) ([]datum.Datum, bool, error) {
 }
 
 // Returned reports how many rows Next has returned.
-func (r *Kept) Given() int { return r.at }
+func (r *BufferedRows) Returned() int { return r.at }
 
 // Close implements Rows.
-func (r *Kept) Close() { r.Rows, r.at = nil, 0 }
+func (r *BufferedRows) Close() { r.Rows, r.at = nil, 0 }
 
 // RowBytes returns the approximate size of a row in memory.
 func RowBytes(row []datum.Datum) int64 {
@@ -70,14 +70,14 @@ func Clone(row []datum.Datum) []datum.Datum {
 }
 
 // rowArena copies rows into shared blocks to save allocations.
-type arena struct {
+type rowArena struct {
 	free []datum.Datum
 	size int // size of the last block
 }
 
 // clone returns a shallow copy of a row that stays valid after the next call of Next. Rows in the same block are
 // freed together.
-func (a *arena) clone(row []datum.Datum) []datum.Datum {
+func (a *rowArena) clone(row []datum.Datum) []datum.Datum {
 	if len(row) > len(a.free) {
 		a.size = max(min(max(2*a.size, 16), 1024), len(row))
 		a.free = make([]datum.Datum, a.size)
@@ -90,13 +90,13 @@ func (a *arena) clone(row []datum.Datum) []datum.Datum {
 
 // InPlaceDecoder is implemented by streams that decode rows from received buffers. After DecodeInPlace, values
 // point into those buffers instead of being copied.
-type Encoded interface{ DecodeInPlace() }
+type InPlaceDecoder interface{ DecodeInPlace() }
 
 // AllowInPlaceDecoding enables in-place decoding if rows supports it. Use it only if all rows are sent to the
 // client, all are copied, or all are retained. An operator that retained just some rows would keep their whole
 // buffers alive.
-func PassOn(rows Rows) {
-	if r, ok := rows.(Encoded); ok {
+func AllowInPlaceDecoding(rows Rows) {
+	if r, ok := rows.(InPlaceDecoder); ok {
 		r.DecodeInPlace()
 	}
 }

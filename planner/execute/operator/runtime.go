@@ -19,10 +19,10 @@ type Runtime struct {
 	// Sources opens the stages that read data from outside the execution.
 	Sources Sources
 	// Held accounts for the execution's memory. It is released when the execution ends.
-	Held *memory.Hold
+	Held *memory.Reservation
 	// Values accounts for the values that expressions allocate for the current row. It is released before the next
 	// row.
-	Values *memory.Hold
+	Values *memory.Reservation
 	// WorkMem limits the bytes that each operator buffers in memory.
 	WorkMem int64
 	// Disk receives the data that exceeds WorkMem. If Disk is nil, exceeding WorkMem is an error.
@@ -32,20 +32,20 @@ type Runtime struct {
 	// Plan supplies the subqueries and shared stages.
 	Plan *plan.Plan
 
-	given      rowValues // memory of the row that Next last returned
-	subqueries []subquery
+	resultRow  rowMemory // memory of the row that Next last returned
+	subqueries []subqueryState
 	filters    map[*expr.Param]datum.Datum // Bloom filters of the open joins
-	shared     []*shared
+	shared     []*materializedCTE
 	working    map[int][][]datum.Datum // rows of each WorkingTable stage, by number
-	space      *spill.Space            // allocated from Disk; nil until the first spill
+	space      *spill.TempFile         // allocated from Disk; nil until the first spill
 	encoded    []byte                  // buffer that encode reuses
 	widest     int64                   // size of the largest encoded row, if it exceeds a spill buffer
-	sent       int64                   // bytes reserved for encoded parameters
+	paramBytes int64                   // bytes reserved for encoded parameters
 }
 
 // Sources opens the leaves of a plan that read data.
 type Sources interface {
-	// OpenSource opens a *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated or *plan.LockRows.
+	// OpenSource opens a *plan.Scan, *plan.VirtualScan, *plan.PlacementHistory, *plan.CopyInput, *plan.ModifyingCTE, *plan.Colocated or *plan.LockRows.
 	OpenSource(s plan.Stage) (Rows, error)
 	// TableRows returns a table's approximate current row count, or false if it is unknown.
 	TableRows(ctx context.Context, t *catalog.Table) (int64, bool)
@@ -68,42 +68,42 @@ func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 // openSource opens a leaf stage. It first reserves memory for encoding the parameters to send to partitions, since
 // one large value may occur in them many times.
 func (r *Runtime) openSource(s plan.Stage) (Rows, error) {
-	if more := datum.TupleBytes(r.Env.Params) - r.sent; more > spill.BufferBytes {
+	if more := datum.TupleBytes(r.Env.Params) - r.paramBytes; more > spill.BufferBytes {
 		if err := r.Held.Add(r.Context(), more); err != nil {
 			return nil, err
 		}
-		r.sent += more
+		r.paramBytes += more
 	}
 	return r.Sources.OpenSource(s)
 }
 
 func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	switch s := s.(type) {
-	case *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated, *plan.LockRows:
+	case *plan.Scan, *plan.VirtualScan, *plan.PlacementHistory, *plan.CopyInput, *plan.ModifyingCTE, *plan.Colocated, *plan.LockRows:
 		return r.openSource(s)
 	case *plan.Values:
-		return &valuesRows{run: r, values: rowValues{run: r}, rows: s.Rows}, nil
+		return &valuesRows{run: r, values: rowMemory{run: r}, rows: s.Rows}, nil
 	case *plan.Series:
-		return &seriesRows{env: r.Env, args: rowValues{run: r}, series: s}, nil
+		return &seriesRows{env: r.Env, args: rowMemory{run: r}, series: s}, nil
 	case *plan.RowsFrom:
-		return &rowsFromRows{env: r.Env, args: rowValues{run: r}, plan: s}, nil
+		return &rowsFromRows{env: r.Env, args: rowMemory{run: r}, plan: s}, nil
 	case *plan.Filter:
 		input, err := r.Open(s.Input)
-		if selective, ok := input.(Selective); ok {
+		if selective, ok := input.(FilterPushdown); ok {
 			selective.Where(s.Cond)
 		}
 		return &filterRows{env: r.Env, values: r.Values, input: input, cond: s.Cond}, err
 	case *plan.Project:
 		return r.openProject(s)
-	case *plan.Cut:
+	case *plan.TrimColumns:
 		input, err := r.Open(s.Input)
-		return Cut(input, s.Columns), err
+		return TrimColumns(input, s.Columns), err
 	case *plan.Aggregate:
 		return r.openAggregate(s)
 	case *plan.Distinct:
 		return r.openDistinct(s)
 	case *plan.Sort:
-		first, err := s.Limit.Needed(r.Env)
+		first, err := s.Limit.RowsNeeded(r.Env)
 		if err != nil {
 			return nil, err
 		}
@@ -129,16 +129,16 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		return r.openJoin(s)
 	case *plan.Apply:
 		return r.openApply(s)
-	case *plan.Attempt:
-		return &attemptRows{run: r, plan: s, memory: r.Memory("The query")}, nil
+	case *plan.SpeculativeLimit:
+		return &speculativeLimitRows{run: r, plan: s, memory: r.Memory("The query")}, nil
 	case *plan.SetOperation:
 		return r.openSetOperation(s)
-	case *plan.Shared:
+	case *plan.SharedScan:
 		return r.openShared(s)
 	case *plan.Recursive:
 		return r.openRecursive(s)
 	case *plan.WorkingTable:
-		return &workingRows{run: r, rows: r.working[s.Number]}, nil
+		return &workTableRows{run: r, rows: r.working[s.Number]}, nil
 	}
 	return nil, internalError("cannot execute stage %T", s)
 }
@@ -146,19 +146,19 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 // Next returns the next row of the execution's top-level stream. The row's values stay charged until the next call,
 // which for a cursor may come much later.
 func (r *Runtime) Next(ctx context.Context, rows Rows) ([]datum.Datum, bool, error) {
-	r.given.run = r
-	r.given.release()
+	r.resultRow.run = r
+	r.resultRow.release()
 	row, ok, err := rows.Next(ctx)
 	if ok {
-		r.given.keep()
+		r.resultRow.keep()
 	}
 	return row, ok, err
 }
 
 // UsageReporter is implemented by streams that report their memory and disk usage for EXPLAIN ANALYZE.
-type Measured interface {
+type UsageReporter interface {
 	// Used returns the usage. It is called at the end of the execution.
-	Used() plan.StageUse
+	Used() plan.StageUsage
 }
 
 // Close closes the shared stages and releases the temporary files. All streams must be closed first.
@@ -173,23 +173,23 @@ func (r *Runtime) Close() {
 }
 
 // Sort returns input in sorted order. Only the first first rows are needed; -1 means all rows.
-func (r *Runtime) Sort(input Rows, order []command.Order, first int64) Rows {
+func (r *Runtime) Sort(input Rows, order []command.SortKey, first int64) Rows {
 	if first < 0 {
-		PassOn(input)
+		AllowInPlaceDecoding(input)
 	}
-	return &sortRows{run: r, input: input, order: order, first: first, memory: r.Memory("The sort")}
+	return &sortRows{run: r, input: input, order: order, limit: first, memory: r.Memory("The sort")}
 }
 
 // Memory returns a new memory account for one operator. what names the operator in errors.
 func (r *Runtime) Memory(what string) Memory {
-	return Memory{what: what, limit: r.WorkMem, held: r.Held, disk: r.Disk != nil}
+	return Memory{what: what, limit: r.WorkMem, held: r.Held, canSpill: r.Disk != nil}
 }
 
 // stateMemory returns a memory account for operator state that cannot spill, such as accumulators.
-func (r *Runtime) states(what string) Memory {
+func (r *Runtime) stateMemory(what string) Memory {
 	m := r.Memory(what)
-	if m.disk {
-		m.limit = max(m.limit, smallMemory)
+	if m.canSpill {
+		m.limit = max(m.limit, minSpillBytes)
 	}
 	return m
 }

@@ -14,7 +14,7 @@ import (
 // seriesRows is the stream of a set-returning function.
 type seriesRows struct {
 	env    *expr.Env
-	args   rowValues
+	args   rowMemory
 	series *plan.Series
 	step   func() (datum.Datum, bool, error)
 	row    [1]datum.Datum
@@ -30,7 +30,7 @@ func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		r.step = step
 		r.args.keep()
 	}
-	if err := Alive(ctx); err != nil {
+	if err := CheckCancel(ctx); err != nil {
 		return nil, false, err
 	}
 	v, ok, err := r.step()
@@ -43,9 +43,9 @@ func (r *seriesRows) Close() { r.args.release() }
 // rowsFromRows implements ROWS FROM, with one column for each set-returning function.
 type rowsFromRows struct {
 	env   *expr.Env
-	args  rowValues
+	args  rowMemory
 	plan  *plan.RowsFrom
-	steps []stepper // an element is nil once its function is exhausted
+	steps []valueIterator // an element is nil once its function is exhausted
 	row   []datum.Datum
 	count int64
 }
@@ -53,7 +53,7 @@ type rowsFromRows struct {
 func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.steps == nil {
 		r.env.Row = nil
-		r.steps, r.row = make([]stepper, len(r.plan.Series)), make([]datum.Datum, r.plan.Width())
+		r.steps, r.row = make([]valueIterator, len(r.plan.Series)), make([]datum.Datum, r.plan.Width())
 		for i, s := range r.plan.Series {
 			var err error
 			if r.steps[i], err = openSeries(&r.args, s); err != nil {
@@ -62,7 +62,7 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 		r.args.keep()
 	}
-	if err := Alive(ctx); err != nil {
+	if err := CheckCancel(ctx); err != nil {
 		return nil, false, err
 	}
 	more := false
@@ -88,23 +88,23 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *rowsFromRows) Close() { r.args.release() }
 
-type stepper = func() (datum.Datum, bool, error)
+type valueIterator = func() (datum.Datum, bool, error)
 
-func ended() (datum.Datum, bool, error) { return datum.Datum{}, false, nil }
+func endOfSeries() (datum.Datum, bool, error) { return datum.Datum{}, false, nil }
 
 // openSeries returns an iterator over a set-returning function's values. The arguments are charged to held.
-func openSeries(held *rowValues, s *plan.Series) (stepper, error) {
+func openSeries(held *rowMemory, s *plan.Series) (valueIterator, error) {
 	env := held.run.Env
 	args, err := held.eval(s.Args, nil)
 	if err != nil {
 		return nil, err
 	}
-	if s.Kind == plan.Once {
+	if s.Kind == plan.SingleValue {
 		return elements(args), nil
 	}
 	for _, a := range args {
 		if a.IsNull() {
-			return ended, nil
+			return endOfSeries, nil
 		}
 	}
 	if s.Kind == plan.Unnest && len(args) == 1 && args[0].Array() != nil {
@@ -134,10 +134,10 @@ func openSeries(held *rowValues, s *plan.Series) (stepper, error) {
 	return nil, pgerror.NotSupported("generate_series of %s", s.Type)
 }
 
-func elements(elems []datum.Datum) stepper {
+func elements(elems []datum.Datum) valueIterator {
 	return func() (datum.Datum, bool, error) {
 		if len(elems) == 0 {
-			return ended()
+			return endOfSeries()
 		}
 		v := elems[0]
 		elems = elems[1:]
@@ -147,7 +147,7 @@ func elements(elems []datum.Datum) stepper {
 
 // unnest iterates over an array. It copies elements that are a small part of the array, because they could
 // otherwise keep the whole array's memory alive.
-func unnest(env *expr.Env, array datum.Datum) stepper {
+func unnest(env *expr.Env, array datum.Datum) valueIterator {
 	next, half := elements(array.Array().Elems), array.MemoryBytes()/2
 	return func() (datum.Datum, bool, error) {
 		v, ok, err := next()
@@ -162,14 +162,14 @@ func errStepZero() error {
 	return pgerror.New(pgerror.InvalidParameterValue, "step size cannot equal zero")
 }
 
-func integers(at, end, step int64) (stepper, error) {
+func integers(at, end, step int64) (valueIterator, error) {
 	if step == 0 {
 		return nil, errStepZero()
 	}
 	over := false // the next value does not fit in an integer
 	return func() (datum.Datum, bool, error) {
 		if over || step > 0 && at > end || step < 0 && at < end {
-			return ended()
+			return endOfSeries()
 		}
 		v := at
 		at += step
@@ -178,7 +178,7 @@ func integers(at, end, step int64) (stepper, error) {
 	}, nil
 }
 
-func numerics(at, end, step datum.Datum) (stepper, error) {
+func numerics(at, end, step datum.Datum) (valueIterator, error) {
 	for i, d := range []datum.Datum{at, end, step} {
 		what := [...]string{"start value", "stop value", "step size"}[i]
 		if n := d.Numeric(); n.Form == apd.NaN || n.Form == apd.NaNSignaling {
@@ -194,7 +194,7 @@ func numerics(at, end, step datum.Datum) (stepper, error) {
 	ctx := apd.BaseContext.WithPrecision(1000)
 	return func() (datum.Datum, bool, error) {
 		if datum.Compare(at, end)*sign > 0 {
-			return ended()
+			return endOfSeries()
 		}
 		v := at
 		var sum apd.Decimal
@@ -207,7 +207,7 @@ func numerics(at, end, step datum.Datum) (stepper, error) {
 }
 
 // timestamps implements generate_series for timestamps. It repeatedly adds the interval with the SQL + operator.
-func timestamps(env *expr.Env, s *plan.Series, args []datum.Datum) (stepper, error) {
+func timestamps(env *expr.Env, s *plan.Series, args []datum.Datum) (valueIterator, error) {
 	step := args[2].Interval()
 	// PostgreSQL compares intervals by their total length, counting a month as 30 days.
 	span := float64(step.Months)*30*86400e6 + float64(step.Days)*86400e6 + float64(step.Micros)
@@ -221,7 +221,7 @@ func timestamps(env *expr.Env, s *plan.Series, args []datum.Datum) (stepper, err
 	at, end := args[0], args[1]
 	return func() (datum.Datum, bool, error) {
 		if c := datum.Compare(at, end); span > 0 && c > 0 || span < 0 && c < 0 {
-			return ended()
+			return endOfSeries()
 		}
 		v := at
 		env.Row = []datum.Datum{at, args[2]}

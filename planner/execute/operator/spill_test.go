@@ -25,7 +25,7 @@ func TestSpilledStages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	order := []command.Order{{Column: 0, Descending: true}, {Column: 1, NullsFirst: true}}
+	order := []command.SortKey{{Column: 0, Descending: true}, {Column: 1, NullsFirst: true}}
 	limit := func(n int64) *plan.Limit { return &plan.Limit{Count: expr.NewConst(datum.NewInt(n), datum.Int8)} }
 	sums := []*expr.Aggregate{aggregate(t, "sum", column(2)), aggregate(t, "count", column(0))}
 	ordered := []*expr.Aggregate{orderedAggregate(t, "count", true), orderedAggregate(t, "array_agg", true), orderedAggregate(t, "array_agg", false),
@@ -70,7 +70,7 @@ func TestSpilledStages(t *testing.T) {
 		stages[fmt.Sprint("window by ", mode)] = maker{true, func(rows func() plan.Stage) plan.Stage {
 			frame := plan.Frame{Mode: mode, Start: plan.FrameBound{Kind: plan.OffsetPreceding, Offset: expr.NewConst(datum.NewInt(20), datum.Int8)},
 				End: plan.FrameBound{Kind: plan.OffsetFollowing, Offset: expr.NewConst(datum.NewInt(3), datum.Int8)}}
-			by := []command.Order{{Column: 0}, {Column: 1}, {Column: 2}}
+			by := []command.SortKey{{Column: 0}, {Column: 1}, {Column: 2}}
 			return &plan.Window{Input: &plan.Sort{Input: rows(), Order: by}, Partition: []int{0}, Order: by[1:],
 				Functions: []plan.WindowFunction{{Aggregate: sums[0], Frame: frame}, {Aggregate: sums[1], Frame: frame}}}
 		}}
@@ -102,7 +102,7 @@ func TestSpilledStages(t *testing.T) {
 				want := run(t, newRuntime(&plan.Plan{}), s)
 				account := memory.New(memory.Config{Bytes: 64 << 20}).Open()
 				r := newRuntime(&plan.Plan{})
-				r.WorkMem, r.Held, r.Disk = int64(1000+rnd.IntN(5_000)), &memory.Hold{Account: account}, store.Account()
+				r.WorkMem, r.Held, r.Disk = int64(1000+rnd.IntN(5_000)), &memory.Reservation{Account: account}, store.Account()
 				got := run(t, r, s)
 				if !c.ordered {
 					want, got = sorted(want), sorted(got)
@@ -155,14 +155,14 @@ func setAggregate(t *testing.T, name string, direct expr.Expr) *expr.Aggregate {
 type pressed struct {
 	Rows
 	size, at int
-	others   *memory.Hold
+	others   *memory.Reservation
 }
 
 // Next implements Rows.
 func (p *pressed) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	switch p.at++; p.at {
 	case p.size / 2:
-		p.others.Count(64 << 20)
+		p.others.ForceAdd(64 << 20)
 	case p.size:
 		p.others.Release()
 	}
@@ -188,12 +188,12 @@ func TestPutAsideOnce(t *testing.T) {
 	} {
 		budget := memory.New(memory.Config{Bytes: 64 << 20})
 		r := newRuntime(&plan.Plan{})
-		r.WorkMem, r.Held, r.Disk = 8<<20, &memory.Hold{Account: budget.Open()}, store.Account()
+		r.WorkMem, r.Held, r.Disk = 8<<20, &memory.Reservation{Account: budget.Open()}, store.Account()
 		r.Watch = func(stage plan.Stage, rows Rows) Rows {
 			if stage != plan.Stage(some) {
 				return rows
 			}
-			return &pressed{Rows: rows, size: keys + 1, others: &memory.Hold{Account: budget.Open()}}
+			return &pressed{Rows: rows, size: keys + 1, others: &memory.Reservation{Account: budget.Open()}}
 		}
 		if got := run(t, r, s); len(got) != keys {
 			t.Errorf("%s: %d rows, want %d", name, len(got), keys)

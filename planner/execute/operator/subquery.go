@@ -13,24 +13,24 @@ import (
 )
 
 // subqueryState is the state of one subquery during an execution.
-type subquery struct {
-	answers answers // used only if the subquery is correlated
-	last    []byte  // encoded arguments for value, if the plan has KeepsLast
-	known   bool
-	value   datum.Datum   // result of a scalar, EXISTS or ARRAY subquery
-	set     *set          // rows of an ANY or ALL subquery
-	params  []datum.Datum // parameter buffer for testing the set
+type subqueryState struct {
+	cache  subqueryCache // used only if the subquery is correlated
+	last   []byte        // encoded arguments for value, if the plan has KeepsLast
+	known  bool
+	value  datum.Datum   // result of a scalar, EXISTS or ARRAY subquery
+	set    *subquerySet  // rows of an ANY or ALL subquery
+	params []datum.Datum // parameter buffer for testing the set
 }
 
 // Subquery evaluates one of the plan's subqueries. It is the callback for expr.Env.Subquery.
 func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, error) {
 	if r.subqueries == nil {
-		r.subqueries = make([]subquery, len(r.Plan.Subqueries))
+		r.subqueries = make([]subqueryState, len(r.Plan.Subqueries))
 	}
 	s := &r.Plan.Subqueries[x.Number]
 	q := &r.subqueries[x.Number]
 	if s.Outer > 0 {
-		if value, known := q.answers.find(s, args); known {
+		if value, known := q.cache.find(s, args); known {
 			return value, nil
 		}
 		var last []byte
@@ -41,16 +41,16 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		}
 		held := r.Memory("The subquery")
 		defer held.Release()
-		params, err := r.ownParams(&held)
+		params, err := r.cloneParams(&held)
 		if err != nil {
 			return datum.Datum{}, err
 		}
 		r.bind(params, s, args)
-		var once subquery
+		var once subqueryState
 		if err := r.evaluate(s, x.Typ, &once); err != nil {
 			return datum.Datum{}, err
 		}
-		if q.answers.add(r, once.value); s.KeepsLast {
+		if q.cache.add(r, once.value); s.KeepsLast {
 			q.value, q.last = once.value, last
 		}
 		if size := once.value.MemoryBytes(); size > smallValue {
@@ -88,7 +88,7 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 
 // cloneParams copies the parameters for a subplan that rebinds some of them, because partitions may still be using
 // the old slice. The copy is charged to m: a plan with thousands of such subplans has thousands of parameters.
-func (r *Runtime) ownParams(m *Memory) ([]datum.Datum, error) {
+func (r *Runtime) cloneParams(m *Memory) ([]datum.Datum, error) {
 	if err := m.hold(r.Context(), int64(len(r.Env.Params))*datum.SlotBytes); err != nil {
 		return nil, err
 	}
@@ -111,12 +111,12 @@ const openWork = 4 << 10
 const smallValue = 64 << 10
 
 // evaluate runs a subquery.
-func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error {
+func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subqueryState) error {
 	if err := r.Env.Spend(openWork + rowWork*int64(len(r.Env.Params))); err != nil {
 		return err
 	}
 	if r.Values != nil && r.Values.Bytes() > 0 { // keep the outer row's values charged while the subquery runs
-		outer := memory.Hold{Account: r.Values.Account}
+		outer := memory.Reservation{Account: r.Values.Account}
 		outer.TakeOver(r.Values)
 		defer r.Values.TakeOver(&outer)
 	}
@@ -137,7 +137,7 @@ func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error
 		into.value, err = r.array(ctx, rows, t)
 	default:
 		if s.Outer > 0 { // correlated, so the rows are tested only once
-			into.value, err = r.search(ctx, rows, s)
+			into.value, err = r.testUntilDecided(ctx, rows, s)
 			return err
 		}
 		into.set, err = r.collect(ctx, rows, s)
@@ -168,12 +168,12 @@ func (r *Runtime) array(ctx context.Context, rows Rows, t datum.Type) (datum.Dat
 			return datum.Datum{}, err
 		}
 		if !ok {
-			return r.Env.Gather(t, elems)
+			return r.Env.BuildArray(t, elems)
 		}
 		if err := r.Env.Spend(rowWork); err != nil {
 			return datum.Datum{}, err
 		}
-		if err := memory.Need(ctx, RowBytes(row)); err != nil {
+		if err := memory.Reserve(ctx, RowBytes(row)); err != nil {
 			return datum.Datum{}, err
 		}
 		elems = append(elems, row[0])
@@ -181,19 +181,19 @@ func (r *Runtime) array(ctx context.Context, rows Rows, t datum.Type) (datum.Dat
 }
 
 // anyAllResult combines per-row test results using the three-valued logic of ANY and ALL.
-type verdict struct {
+type anyAllResult struct {
 	all  bool
 	null bool
 }
 
 // add records one row's result and reports whether it decides the outcome.
-func (v *verdict) add(isTrue, isNull bool) bool {
+func (v *anyAllResult) add(isTrue, isNull bool) bool {
 	v.null = v.null || isNull
 	return !isNull && isTrue != v.all
 }
 
 // value returns the result if no row has decided it.
-func (v *verdict) value() datum.Datum {
+func (v *anyAllResult) value() datum.Datum {
 	if v.null {
 		return datum.Datum{}
 	}
@@ -201,8 +201,8 @@ func (v *verdict) value() datum.Datum {
 }
 
 // testUntilDecided evaluates ANY or ALL over a stream and stops at the first row that decides the result.
-func (r *Runtime) search(ctx context.Context, rows Rows, s *plan.Subquery) (datum.Datum, error) {
-	v := verdict{all: s.Kind == plan.AllSubquery}
+func (r *Runtime) testUntilDecided(ctx context.Context, rows Rows, s *plan.Subquery) (datum.Datum, error) {
+	v := anyAllResult{all: s.Kind == plan.AllSubquery}
 	for {
 		row, ok, err := rows.Next(ctx)
 		if err != nil {
@@ -217,7 +217,7 @@ func (r *Runtime) search(ctx context.Context, rows Rows, s *plan.Subquery) (datu
 	}
 }
 
-func (r *Runtime) testRow(s *plan.Subquery, row []datum.Datum, v *verdict) (decided bool, err error) {
+func (r *Runtime) testRow(s *plan.Subquery, row []datum.Datum, v *anyAllResult) (decided bool, err error) {
 	if err := r.Env.Spend(rowWork); err != nil {
 		return false, err
 	}

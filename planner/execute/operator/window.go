@@ -16,22 +16,22 @@ type windowRows struct {
 	memory Memory
 	states Memory // charged for aggregate states
 
-	frames []frame       // one for each function
+	frames []windowFrame // one for each function
 	values []windowValue // one for each function, over the current partition
-	part   partition
+	part   windowPartition
 	at     int           // index of the next row in part
 	ahead  []datum.Datum // first row of the next partition, or nil
 	ended  bool          // the input is exhausted
 	begun  bool
 	width  int // number of input columns
-	held   rowValues
-	room   room
+	held   rowMemory
+	output outputRow
 	out    []datum.Datum // output.row
 }
 
 // windowPartition holds the rows of one PARTITION BY partition.
-type partition struct {
-	rows  store
+type windowPartition struct {
+	rows  rowStore
 	last  []datum.Datum // the last row added
 	peers peerGroups
 }
@@ -41,14 +41,14 @@ func (r *Runtime) openWindow(s *plan.Window) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := r.room(s.Width())
+	out, err := r.newOutputRow(s.Width())
 	if err != nil {
 		input.Close()
 		return nil, err
 	}
-	w := &windowRows{run: r, plan: s, input: input, memory: r.Memory("The window"), states: r.states("The window"),
-		held: rowValues{run: r}, width: s.Input.Width(), room: out, out: out.row}
-	w.part.rows = r.store(&w.memory)
+	w := &windowRows{run: r, plan: s, input: input, memory: r.Memory("The window"), states: r.stateMemory("The window"),
+		held: rowMemory{run: r}, width: s.Input.Width(), output: out, out: out.row}
+	w.part.rows = r.newRowStore(&w.memory)
 	return w, nil
 }
 
@@ -69,7 +69,7 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 	}
-	made := r.run.made()
+	made := r.run.valueBytes()
 	for i, value := range r.values {
 		if err := r.run.Env.Spend(rowWork); err != nil {
 			return nil, false, err
@@ -78,7 +78,7 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if r.out[r.width+i], err = value(r.at); err != nil {
 			return nil, false, err
 		}
-		r.run.forget(made)
+		r.run.releaseValuesTo(made)
 		if err := r.held.hold(r.out[r.width+i].MemoryBytes()); err != nil {
 			return nil, false, err
 		}
@@ -94,7 +94,7 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 // begin evaluates the offsets of the frames.
 func (r *windowRows) begin() error {
-	r.frames = make([]frame, len(r.plan.Functions))
+	r.frames = make([]windowFrame, len(r.plan.Functions))
 	for i := range r.frames {
 		f := &r.frames[i]
 		f.run, f.plan, f.order = r.run, &r.plan.Functions[i].Frame, r.plan.Order
@@ -121,7 +121,7 @@ func (r *windowRows) fill(ctx context.Context) error {
 			}
 			row = input
 		}
-		if err := r.run.Env.Spend(workOf(row)); err != nil {
+		if err := r.run.Env.Spend(bufferWork(row)); err != nil {
 			return err
 		}
 		if r.part.last != nil && !r.sameValues(r.part.last, row, r.plan.Partition) {
@@ -147,7 +147,7 @@ func (r *windowRows) fill(ctx context.Context) error {
 func (r *windowRows) clear() {
 	r.part.rows.clear()
 	r.states.Release()
-	r.part, r.at = partition{rows: r.part.rows}, 0
+	r.part, r.at = windowPartition{rows: r.part.rows}, 0
 }
 
 func (r *windowRows) sameValues(a, b []datum.Datum, columns []int) bool {
@@ -160,7 +160,7 @@ func (r *windowRows) sameValues(a, b []datum.Datum, columns []int) bool {
 }
 
 // add appends a row. The row starts a new peer group unless it is a peer of the previous row.
-func (p *partition) add(ctx context.Context, r *windowRows, row []datum.Datum) error {
+func (p *windowPartition) add(ctx context.Context, r *windowRows, row []datum.Datum) error {
 	p.peers.add(p.last == nil || !r.peers(p.last, row))
 	p.last = append(p.last[:0], row...)
 	return p.rows.add(ctx, row)
@@ -191,18 +191,18 @@ func (r *windowRows) Close() {
 	r.clear()
 	r.ahead, r.ended = nil, true
 	r.held.release()
-	r.room.memory.Release()
+	r.output.memory.Release()
 }
 
 // windowFrame tracks the frame of the current row: the rows that a window function is computed over.
-type frame struct {
+type windowFrame struct {
 	run   *Runtime
 	plan  *plan.Frame
-	order []command.Order
+	order []command.SortKey
 	// startOffset and endOffset are the evaluated offsets of the frame's bounds, if any. They are row counts for
 	// ROWS, peer group counts for GROUPS, and value distances for RANGE.
-	before, behind datum.Datum
+	startOffset, endOffset datum.Datum
 
-	part       *partition
+	part       *windowPartition
 	start, end int // the current frame is the rows [start, end)
 }

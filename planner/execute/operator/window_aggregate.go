@@ -17,21 +17,21 @@ import (
 type windowAggregate struct {
 	run   *Runtime
 	call  *expr.Aggregate
-	frame *frame
+	frame *windowFrame
 
-	last    [3]span // the frame that cachedValue belongs to
-	known   bool
-	valueOf datum.Datum
+	last        [3]rowSpan // the frame that cachedValue belongs to
+	known       bool
+	cachedValue datum.Datum
 
-	parts  [3]slider // one for each span; a growing frame uses the first
-	memory *Memory   // shared by all functions of the window
+	parts  [3]slidingAggregate // one for each span; a growing frame uses the first
+	memory *Memory             // shared by all functions of the window
 	buf    []datum.Datum
 }
 
 // slidingAggregate maintains the aggregate of a sliding span with the two-stacks algorithm. The front part stores
 // the partial state of each of its suffixes, so rows can leave the span. New rows are added to the back part. When
 // the front part is empty, it is rebuilt from the current span.
-type slider struct {
+type slidingAggregate struct {
 	front                 [][]datum.Datum  // front[i] is the partial state of rows [middle-1-i, middle)
 	back                  expr.Accumulator // accumulates rows [middle, upto)
 	middle, upto          int
@@ -45,23 +45,23 @@ func (w *windowAggregate) value(at int) (datum.Datum, error) {
 	}
 	spans := w.frame.spans(at)
 	if w.known && spans == w.last {
-		return w.valueOf, nil
+		return w.cachedValue, nil
 	}
 	w.known, w.last = true, spans
 	var err error
 	switch {
 	case w.frame.plan.Exclude == plan.ExcludeNothing && w.frame.plan.Start.Kind == plan.UnboundedPreceding:
-		w.valueOf, err = w.growing(spans[0].to)
-	case w.slides():
-		w.valueOf, err = w.sliding(spans)
+		w.cachedValue, err = w.growing(spans[0].to)
+	case w.canSlide():
+		w.cachedValue, err = w.sliding(spans)
 	default:
-		w.valueOf, err = w.anew(spans)
+		w.cachedValue, err = w.recompute(spans)
 	}
-	return w.valueOf, err
+	return w.cachedValue, err
 }
 
 // recompute aggregates all rows of a frame from scratch.
-func (w *windowAggregate) anew(spans [3]span) (datum.Datum, error) {
+func (w *windowAggregate) recompute(spans [3]rowSpan) (datum.Datum, error) {
 	acc := w.call.New(w.run.Env)
 	for _, s := range spans {
 		if err := w.add(acc, s.from, s.to); err != nil {
@@ -72,8 +72,8 @@ func (w *windowAggregate) anew(spans [3]span) (datum.Datum, error) {
 }
 
 func (w *windowAggregate) add(acc expr.Accumulator, from, to int) (err error) {
-	for made := w.run.made(); from < to && err == nil; from++ {
-		w.run.forget(made)
+	for made := w.run.valueBytes(); from < to && err == nil; from++ {
+		w.run.releaseValuesTo(made)
 		if err = w.run.Env.Spend(rowWork); err == nil {
 			if w.run.Env.Row, err = w.frame.part.rows.at(from); err == nil {
 				w.buf, err = w.call.Step(acc, w.run.Env, w.buf)
@@ -94,7 +94,7 @@ func (w *windowAggregate) growing(to int) (datum.Datum, error) {
 }
 
 // extend adds the rows before index to to the back part.
-func (w *windowAggregate) extend(p *slider, to int) error {
+func (w *windowAggregate) extend(p *slidingAggregate, to int) error {
 	if p.back == nil {
 		p.back = w.call.New(w.run.Env)
 	}
@@ -108,7 +108,7 @@ func (w *windowAggregate) extend(p *slider, to int) error {
 
 // hold changes the memory reservation recorded in *held to size bytes.
 func (w *windowAggregate) hold(held *int64, size int64) error {
-	err := w.memory.Need(w.run.Context(), size-*held)
+	err := w.memory.Reserve(w.run.Context(), size-*held)
 	if err == nil {
 		*held = size
 	}
@@ -117,11 +117,11 @@ func (w *windowAggregate) hold(held *int64, size int64) error {
 
 // canSlide reports whether merging partial states produces the same result as adding all rows in order.
 // Floating-point sums would differ in their last digits.
-func (w *windowAggregate) slides() bool {
+func (w *windowAggregate) canSlide() bool {
 	return w.call.PartialWidth() > 0 && !(w.call.Fn.Name == "sum" && w.call.Typ.IsFloat())
 }
 
-func (w *windowAggregate) sliding(spans [3]span) (datum.Datum, error) {
+func (w *windowAggregate) sliding(spans [3]rowSpan) (datum.Datum, error) {
 	all := w.call.New(w.run.Env)
 	for i, s := range spans {
 		if s.from < s.to {
@@ -134,7 +134,7 @@ func (w *windowAggregate) sliding(spans [3]span) (datum.Datum, error) {
 }
 
 // slide advances p to the non-empty span s and merges the span's state into an accumulator.
-func (w *windowAggregate) slide(p *slider, s span, into expr.Accumulator) error {
+func (w *windowAggregate) slide(p *slidingAggregate, s rowSpan, into expr.Accumulator) error {
 	if s.from > 0 { // a span that starts at row 0 needs no front part
 		if s.from >= p.middle {
 			if err := w.flip(p, s); err != nil {
@@ -153,7 +153,7 @@ func (w *windowAggregate) slide(p *slider, s span, into expr.Accumulator) error 
 }
 
 // flip rebuilds the front part from the whole span and empties the back part.
-func (w *windowAggregate) flip(p *slider, s span) error {
+func (w *windowAggregate) flip(p *slidingAggregate, s rowSpan) error {
 	clear(p.front)
 	p.front, p.back, p.middle, p.upto = p.front[:0], nil, s.to, s.to
 	acc, size := w.call.New(w.run.Env), int64(0)

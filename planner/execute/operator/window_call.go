@@ -12,8 +12,8 @@ import (
 type windowCall struct {
 	run   *Runtime
 	call  *expr.WindowCall
-	part  *partition
-	frame *frame
+	part  *windowPartition
+	frame *windowFrame
 	tiles int // ntile's argument, evaluated for the first row
 }
 
@@ -36,13 +36,13 @@ func (w *windowCall) function() (windowValue, error) {
 	case "ntile":
 		return w.ntile, nil
 	case "lag":
-		return func(at int) (datum.Datum, error) { return w.neighbour(at, -1) }, nil
+		return func(at int) (datum.Datum, error) { return w.lagOrLead(at, -1) }, nil
 	case "lead":
-		return func(at int) (datum.Datum, error) { return w.neighbour(at, 1) }, nil
+		return func(at int) (datum.Datum, error) { return w.lagOrLead(at, 1) }, nil
 	case "first_value":
-		return func(at int) (datum.Datum, error) { return w.ofFrame(at, 1) }, nil
+		return func(at int) (datum.Datum, error) { return w.frameValue(at, 1) }, nil
 	case "last_value":
-		return func(at int) (datum.Datum, error) { return w.ofFrame(at, -1) }, nil
+		return func(at int) (datum.Datum, error) { return w.frameValue(at, -1) }, nil
 	case "nth_value":
 		return w.nth, nil
 	}
@@ -82,7 +82,7 @@ func (w *windowCall) ntile(at int) (datum.Datum, error) {
 }
 
 // lagOrLead implements lag (sign -1) and lead (sign 1).
-func (w *windowCall) neighbour(at, sign int) (datum.Datum, error) {
+func (w *windowCall) lagOrLead(at, sign int) (datum.Datum, error) {
 	offset := int64(1)
 	if len(w.call.Args) > 1 {
 		v, err := w.arg(1, at)
@@ -109,12 +109,12 @@ func (w *windowCall) nth(at int) (datum.Datum, error) {
 	if n.Int() <= 0 {
 		return datum.Datum{}, pgerror.New(pgerror.InvalidArgumentForNthValue, "argument of nth_value must be greater than zero")
 	}
-	return w.ofFrame(at, int(n.Int()))
+	return w.frameValue(at, int(n.Int()))
 }
 
 // frameValue evaluates the first argument for the n-th row of the frame, or for its last row if n is -1. It returns
 // NULL if the frame has no such row.
-func (w *windowCall) ofFrame(at, n int) (datum.Datum, error) {
+func (w *windowCall) frameValue(at, n int) (datum.Datum, error) {
 	if err := w.frame.move(at); err != nil {
 		return datum.Datum{}, err
 	}

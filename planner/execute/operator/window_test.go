@@ -59,7 +59,7 @@ func TestFrames(t *testing.T) {
 			at += rnd.IntN(3)
 			rows[i] = []int{at, rnd.IntN(100)}
 		}
-		f := plan.Frame{Mode: plan.FrameMode(rnd.IntN(3) + 1), Exclude: plan.Exclusion(rnd.IntN(4))}
+		f := plan.Frame{Mode: plan.FrameMode(rnd.IntN(3) + 1), Exclude: plan.FrameExclusion(rnd.IntN(4))}
 		var offsets [2]int
 		for i, b := range []*plan.FrameBound{&f.Start, &f.End} {
 			for b.Kind = 0; b.Kind == 0 || i == 0 && b.Kind == plan.UnboundedFollowing || i == 1 && b.Kind < f.Start.Kind; {
@@ -73,7 +73,7 @@ func TestFrames(t *testing.T) {
 		if f.End.Kind == plan.UnboundedPreceding {
 			continue
 		}
-		w := &plan.Window{Input: values(rows...), Order: []command.Order{{Column: 0}}}
+		w := &plan.Window{Input: values(rows...), Order: []command.SortKey{{Column: 0}}}
 		for _, fn := range functions {
 			fn.Frame = f
 			w.Functions = append(w.Functions, fn)
@@ -138,7 +138,7 @@ func naiveFrame(rows [][]int, at int, f *plan.Frame, offsets [2]int) string {
 func TestWindowFunctions(t *testing.T) {
 	two := expr.NewConst(datum.NewInt(2), datum.Int4)
 	w := &plan.Window{Input: values([]int{1, 5}, []int{1, 5}, []int{1, 7}, []int{1, 9}, []int{1, 9}, []int{2, 1}, []int{null, 3}),
-		Partition: []int{0}, Order: []command.Order{{Column: 1}}}
+		Partition: []int{0}, Order: []command.SortKey{{Column: 1}}}
 	whole := plan.Frame{Mode: plan.RangeFrame, Start: plan.FrameBound{Kind: plan.UnboundedPreceding}, End: plan.FrameBound{Kind: plan.CurrentRow}}
 	for _, c := range []*expr.WindowCall{callOf(t, "row_number"), callOf(t, "rank"), callOf(t, "dense_rank"), callOf(t, "ntile", two),
 		callOf(t, "lag", column(1)), callOf(t, "lead", column(1), two, expr.NewConst(datum.NewInt(0), datum.Int4))} {
@@ -163,12 +163,12 @@ func TestExclusionIsLinear(t *testing.T) {
 	for i := range rows {
 		rows[i] = []int{i / 2, 1}
 	}
-	for exclude, want := range map[plan.Exclusion]int{plan.ExcludeCurrentRow: n - 1, plan.ExcludeGroup: n - 2, plan.ExcludeTies: n - 1} {
+	for exclude, want := range map[plan.FrameExclusion]int{plan.ExcludeCurrentRow: n - 1, plan.ExcludeGroup: n - 2, plan.ExcludeTies: n - 1} {
 		f := plan.Frame{Mode: plan.RangeFrame, Exclude: exclude,
 			Start: plan.FrameBound{Kind: plan.UnboundedPreceding}, End: plan.FrameBound{Kind: plan.UnboundedFollowing}}
 		r := newRuntime(&plan.Plan{})
 		r.Env.LimitWork(20 * n * rowWork)
-		got := run(t, r, &plan.Window{Input: values(rows...), Order: []command.Order{{Column: 0}},
+		got := run(t, r, &plan.Window{Input: values(rows...), Order: []command.SortKey{{Column: 0}},
 			Functions: []plan.WindowFunction{{Aggregate: aggregate(t, "sum", column(1)), Frame: f}}})
 		if got[n/2] != fmt.Sprint(n/4, " 1 ", want) {
 			t.Errorf("%s: %s", f.String(), got[n/2])

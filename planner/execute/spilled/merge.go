@@ -19,14 +19,14 @@ const (
 // Each merges the rows of all sets and passes them to use in batches, in ascending id order. use may modify the
 // slice and retain the rows in it.
 func Each(ctx context.Context, sets []*Rows, use func([]Row) error) error {
-	var runs []*run
+	var runs []*sortedRun
 	for _, s := range sets {
 		runs = append(runs, s.runs...)
 	}
 	return merge(ctx, runs, use)
 }
 
-func merge(ctx context.Context, runs []*run, use func([]Row) error) error {
+func merge(ctx context.Context, runs []*sortedRun, use func([]Row) error) error {
 	var inputs mergeHeap
 	for _, r := range runs {
 		in := &mergeInput{reader: r.Reader()}

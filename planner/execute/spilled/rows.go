@@ -14,21 +14,21 @@ import (
 )
 
 // Row is an object that is to be created.
-type Row = footprint.Created
+type Row = footprint.CreatedObject
 
-// Rows is a set of rows in temporary files. Like its spill.Space, it is not safe for concurrent use.
+// Rows is a set of rows in temporary files. Like its spill.TempFile, it is not safe for concurrent use.
 type Rows struct {
-	space *spill.Space
-	runs  []*run // by descending level
-	span  command.Span
-	count int64
-	mixed bool   // see Ascending
-	head  []byte // buffer for encoding a row's location and id
+	space     *spill.TempFile
+	runs      []*sortedRun // by descending level
+	span      command.Span
+	count     int64
+	unordered bool   // see Ascending
+	head      []byte // buffer for encoding a row's location and id
 }
 
 // sortedRun is a sequence of rows in id order. Each row takes two records, first its location and id and then its
 // data, so that a merge has to hold only ids in memory.
-type run struct {
+type sortedRun struct {
 	*spill.Run
 	last  object.ID
 	level int // number of merges that its rows went through
@@ -38,7 +38,7 @@ type run struct {
 const fanIn = 32
 
 // New returns an empty set that stores its rows in space.
-func New(space *spill.Space) *Rows { return &Rows{space: space} }
+func New(space *spill.TempFile) *Rows { return &Rows{space: space} }
 
 // Add sorts rows in place and writes them to disk. After an error, only Release may be called.
 func (s *Rows) Add(ctx context.Context, rows []Row) error {
@@ -47,11 +47,11 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	}
 	sortRows(rows)
 	first, last := rows[0].ID, rows[len(rows)-1].ID
-	s.mixed = s.mixed || first < s.span.End
+	s.unordered = s.unordered || first < s.span.End
 	for i := range rows[1:] {
-		s.mixed = s.mixed || rows[i].ID == rows[i+1].ID
+		s.unordered = s.unordered || rows[i].ID == rows[i+1].ID
 	}
-	s.span = Cover(s.span, command.Span{Start: first, End: last + "\x00"})
+	s.span = CoveringSpan(s.span, command.Span{Start: first, End: last + "\x00"})
 	s.count += int64(len(rows))
 	if n := len(s.runs); n == 0 || first < s.runs[n-1].last {
 		if err := s.nextRun(ctx); err != nil {
@@ -108,7 +108,7 @@ func (s *Rows) nextRun(ctx context.Context) error {
 		if n < fanIn || s.runs[n-fanIn].level != s.runs[n-1].level {
 			break
 		}
-		from, to := s.runs[n-fanIn:], &run{Run: s.space.Run(), level: s.runs[n-1].level + 1}
+		from, to := s.runs[n-fanIn:], &sortedRun{Run: s.space.Run(), level: s.runs[n-1].level + 1}
 		if err := merge(ctx, from, func(rows []Row) error { return s.write(to, rows) }); err != nil {
 			to.Release()
 			return err
@@ -118,11 +118,11 @@ func (s *Rows) nextRun(ctx context.Context) error {
 		}
 		s.runs = append(s.runs[:n-fanIn], to)
 	}
-	s.runs = append(s.runs, &run{Run: s.space.Run()})
+	s.runs = append(s.runs, &sortedRun{Run: s.space.Run()})
 	return nil
 }
 
-func (s *Rows) write(to *run, rows []Row) error {
+func (s *Rows) write(to *sortedRun, rows []Row) error {
 	for i := range rows {
 		r := &rows[i]
 		s.head = binary.AppendUvarint(binary.AppendUvarint(s.head[:0], uint64(r.At.Partition)), uint64(r.At.Version))
@@ -142,7 +142,7 @@ func (s *Rows) write(to *run, rows []Row) error {
 func (s *Rows) Span() command.Span { return s.span }
 
 // CoveringSpan returns the smallest span that contains a and b. Either may be zero.
-func Cover(a, b command.Span) command.Span {
+func CoveringSpan(a, b command.Span) command.Span {
 	if a.End == "" || b.End == "" {
 		return command.Span{Start: a.Start + b.Start, End: a.End + b.End}
 	}
@@ -150,7 +150,7 @@ func Cover(a, b command.Span) command.Span {
 }
 
 // Ascending reports whether all ids are distinct and each Add had only ids greater than all earlier ones.
-func (s *Rows) Ascending() bool { return !s.mixed }
+func (s *Rows) Ascending() bool { return !s.unordered }
 
 // Count returns the number of rows.
 func (s *Rows) Count() int64 { return s.count }

@@ -19,7 +19,7 @@ func TestOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	space := store.Account().Space(nil)
+	space := store.Account().NewTempFile(nil)
 	defer space.Close()
 	row := func(n int) Row {
 		r := Row{ID: object.ID(fmt.Sprintf("%06d", n)), At: object.Location{Partition: object.PartitionID(n % 5), Version: object.LocationVersion(n)}}

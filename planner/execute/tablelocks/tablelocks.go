@@ -27,8 +27,8 @@ type Claim struct {
 
 // A claim expires claimLease after it was last received. Its owner resends it every claimRenewInterval.
 const (
-	claimFor   = 4 * time.Second
-	claimAgain = time.Second
+	claimLease         = 4 * time.Second
+	claimRenewInterval = time.Second
 )
 
 // Locks records the tables that this node's transactions use and the claims received from all nodes. The zero value
@@ -36,22 +36,22 @@ const (
 type Locks struct {
 	mu     sync.Mutex // guards the fields below
 	users  map[object.TransactionID]map[object.TableID]struct{}
-	claims map[object.TransactionID]*heardClaim
+	claims map[object.TransactionID]*receivedClaim
 }
 
-type heardClaim struct {
+type receivedClaim struct {
 	Claim
-	until time.Time
-	over  chan struct{} // closed when the claim is replaced or removed
+	until      time.Time
+	superseded chan struct{} // closed when the claim is replaced or removed
 }
 
 // AwaitFunc is called periodically with the transaction that the caller is waiting for. If it returns an error, the
 // wait ends with that error.
-type Await func(context.Context, object.TransactionID) error
+type AwaitFunc func(context.Context, object.TransactionID) error
 
 // Use records that a transaction uses tables. It waits while another transaction claims any of them, unless that
 // claim is itself waiting for this transaction.
-func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await Await) error {
+func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await AwaitFunc) error {
 	for {
 		claim := u.tryUse(by, tables)
 		if claim == nil {
@@ -64,7 +64,7 @@ func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*cata
 		}
 		expired := time.NewTimer(time.Until(claim.until))
 		select {
-		case <-claim.over:
+		case <-claim.superseded:
 		case <-expired.C:
 		case <-ctx.Done():
 			expired.Stop()
@@ -75,7 +75,7 @@ func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*cata
 }
 
 // tryUse records the use of tables and returns nil, or returns the claim that blocks it.
-func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardClaim {
+func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *receivedClaim {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	used := u.users[by]
@@ -96,7 +96,7 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardC
 
 // UseNoWait is like Use but never waits. It is for a transaction that has locked all rows of the tables. A claimant
 // waits for those row locks, so waiting for the claim would deadlock.
-func (u *Locks) Note(by object.TransactionID, tables []*catalog.Table) {
+func (u *Locks) UseNoWait(by object.TransactionID, tables []*catalog.Table) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.note(by, tables)
@@ -117,7 +117,7 @@ func (u *Locks) note(by object.TransactionID, tables []*catalog.Table) {
 }
 
 // Release forgets the tables that a transaction has used. Call it when the transaction ends.
-func (u *Locks) Leave(by object.TransactionID) {
+func (u *Locks) Release(by object.TransactionID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.users, by)
@@ -131,7 +131,7 @@ func (u *Locks) Claim(c Claim) (users []object.TransactionID) {
 	now := time.Now()
 	for by, old := range u.claims {
 		if by == c.By || now.After(old.until) {
-			close(old.over)
+			close(old.superseded)
 			delete(u.claims, by)
 		}
 	}
@@ -139,9 +139,9 @@ func (u *Locks) Claim(c Claim) (users []object.TransactionID) {
 		return nil
 	}
 	if u.claims == nil {
-		u.claims = make(map[object.TransactionID]*heardClaim)
+		u.claims = make(map[object.TransactionID]*receivedClaim)
 	}
-	u.claims[c.By] = &heardClaim{Claim: c, until: now.Add(claimFor), over: make(chan struct{})}
+	u.claims[c.By] = &receivedClaim{Claim: c, until: now.Add(claimLease), superseded: make(chan struct{})}
 	for by, used := range u.users {
 		if by != c.By && slices.ContainsFunc(c.Tables, func(t object.TableID) bool { _, uses := used[t]; return uses }) {
 			users = append(users, by)
@@ -175,10 +175,10 @@ func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 }
 
 // maxRetryPause is the longest time that Exclusive waits between two attempts.
-const longestPause = 100 * time.Millisecond
+const maxRetryPause = 100 * time.Millisecond
 
 // errYield interrupts the lock callback of Exclusive so that other transactions can proceed.
-var errTurnOver = errors.New("yielding to other transactions")
+var errYield = errors.New("yielding to other transactions")
 
 // Exclusive waits until no other transaction uses tables and lock has locked their rows. Transactions that arrive
 // later are blocked until release is called. While Exclusive is still waiting, it periodically lets them pass,
@@ -186,29 +186,29 @@ var errTurnOver = errors.New("yielding to other transactions")
 //
 // tell must send a claim to all nodes and return the transactions that use its tables. lock must return the
 // context's cause if its context is done.
-func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await Await, lock func(context.Context) error) (release func(), err error) {
-	claim, patience := Claim{By: by, Tables: tables}, locks.TurnFirst
+func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
+	claim, patience := Claim{By: by, Tables: tables}, locks.InitialYieldPeriod
 	over := func() { tell(context.WithoutCancel(ctx), Claim{By: by}) }
-	var turn locks.Turn
-	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, longestPause) {
-		claim.Shuts = !turn.Aside()
+	var turn locks.YieldSchedule
+	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, maxRetryPause) {
+		claim.Shuts = !turn.ShouldYield()
 		users := tell(ctx, claim)
 		if len(users) == 0 && !claim.Shuts {
 			claim.Shuts = true
 			users = tell(ctx, claim)
 		}
 		if len(users) == 0 && ctx.Err() == nil {
-			stop := repeat(ctx, claim, tell)
-			locking, end := context.WithTimeoutCause(ctx, patience, errTurnOver)
+			stop := keepRenewing(ctx, claim, tell)
+			locking, end := context.WithTimeoutCause(ctx, patience, errYield)
 			err = lock(locking)
 			end()
 			stop()
 			if err == nil {
 				break
 			}
-			if errors.Is(err, errTurnOver) {
+			if errors.Is(err, errYield) {
 				over()
-				err, patience, pause = nil, min(2*patience, locks.TurnMost), longestPause
+				err, patience, pause = nil, min(2*patience, locks.MaxYieldPeriod), maxRetryPause
 			}
 		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, then about once a second
 			err = await(ctx, users[n/8%len(users)])
@@ -225,7 +225,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 		return nil, err
 	}
 	claim.Held = true
-	stop := repeat(ctx, claim, tell)
+	stop := keepRenewing(ctx, claim, tell)
 	return func() {
 		stop()
 		over()
@@ -233,11 +233,11 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 }
 
 // keepRenewing resends a claim periodically until stop is called.
-func repeat(ctx context.Context, claim Claim, tell func(context.Context, Claim) []object.TransactionID) (stop func()) {
+func keepRenewing(ctx context.Context, claim Claim, tell func(context.Context, Claim) []object.TransactionID) (stop func()) {
 	again, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var telling sync.WaitGroup
 	telling.Go(func() {
-		ticker := time.NewTicker(claimAgain)
+		ticker := time.NewTicker(claimRenewInterval)
 		defer ticker.Stop()
 		for {
 			select {

@@ -37,7 +37,7 @@ func TestAwaitedUserPassesClaim(t *testing.T) {
 	var u Locks
 	user, later := object.TransactionID{Node: "n", Sequence: 1}, object.TransactionID{Node: "n", Sequence: 2}
 	first, second := []*catalog.Table{{ID: 7}}, []*catalog.Table{{ID: 8}}
-	u.Note(user, first)
+	u.UseNoWait(user, first)
 	u.Claim(Claim{By: object.TransactionID{Node: "n", Sequence: 3}, Tables: []object.TableID{7, 8}, Shuts: true})
 	if u.tryUse(user, second) != nil {
 		t.Error("a transaction waits for the claim that waits for it")

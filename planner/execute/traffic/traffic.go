@@ -25,28 +25,28 @@ const (
 type Counter struct {
 	clock func() time.Time
 
-	mu        sync.Mutex // guards the fields below
-	now, last map[object.ID]int64
-	began     time.Time     // start of the current window
-	took      time.Duration // length of the previous window
+	mu                sync.Mutex // guards the fields below
+	current, previous map[object.ID]int64
+	began             time.Time     // start of the current window
+	took              time.Duration // length of the previous window
 }
 
 // New returns a Counter that reads the time from clock.
 func New(clock func() time.Time) *Counter { return &Counter{clock: clock} }
 
 // Record counts a command once for each placement group that its objects or key ranges belong to.
-func (c *Counter) Note(t *catalog.Table, objects *plan.Objects) {
+func (c *Counter) Record(t *catalog.Table, objects *plan.ResolvedKeys) {
 	if !t.Grouped() {
 		return
 	}
 	if objects.Home && len(objects.Spans) > 0 {
 		c.count(t.DirectoryID(objects.Spans[0].Start))
 	}
-	c.NoteIDs(t, objects.IDs)
+	c.RecordIDs(t, objects.IDs)
 }
 
 // RecordIDs counts a command that accesses ids. Consecutive ids in the same placement group count once.
-func (c *Counter) NoteIDs(t *catalog.Table, ids []object.ID) {
+func (c *Counter) RecordIDs(t *catalog.Table, ids []object.ID) {
 	if !t.Grouped() {
 		return
 	}
@@ -66,23 +66,23 @@ func (c *Counter) count(group object.ID) {
 	now := c.clock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.turn(now)
-	if _, known := c.now[group]; !known && len(c.now) >= maxCounted {
-		for id, n := range c.now {
-			if c.now[id] = n - 1; n == 1 {
-				delete(c.now, id)
+	c.rotateWindow(now)
+	if _, known := c.current[group]; !known && len(c.current) >= maxCounted {
+		for id, n := range c.current {
+			if c.current[id] = n - 1; n == 1 {
+				delete(c.current, id)
 			}
 		}
 		return
 	}
-	c.now[group]++
+	c.current[group]++
 }
 
 // rotateWindow starts a new window if the current one has ended. The caller must hold mu.
-func (c *Counter) turn(now time.Time) {
-	if took := now.Sub(c.began); c.now == nil || took >= trafficWindow {
-		c.last, c.took = c.now, took
-		c.now, c.began = make(map[object.ID]int64), now
+func (c *Counter) rotateWindow(now time.Time) {
+	if took := now.Sub(c.began); c.current == nil || took >= trafficWindow {
+		c.previous, c.took = c.current, took
+		c.current, c.began = make(map[object.ID]int64), now
 	}
 }
 
@@ -97,21 +97,21 @@ func (c *Counter) Groups() []Group {
 	now := c.clock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now == nil {
+	if c.current == nil {
 		return nil
 	}
-	c.turn(now)
+	c.rotateWindow(now)
 	seconds := max(now.Sub(c.began), 0).Seconds()
-	if c.last != nil {
+	if c.previous != nil {
 		seconds += c.took.Seconds()
 	}
 	seconds = max(seconds, 1)
-	out := make([]Group, 0, len(c.now)+len(c.last))
-	for id, n := range c.now {
-		out = append(out, Group{[]byte(id), float64(n+c.last[id]) / seconds})
+	out := make([]Group, 0, len(c.current)+len(c.previous))
+	for id, n := range c.current {
+		out = append(out, Group{[]byte(id), float64(n+c.previous[id]) / seconds})
 	}
-	for id, n := range c.last {
-		if _, both := c.now[id]; !both {
+	for id, n := range c.previous {
+		if _, both := c.current[id]; !both {
 			out = append(out, Group{[]byte(id), float64(n) / seconds})
 		}
 	}

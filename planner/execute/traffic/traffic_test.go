@@ -21,7 +21,7 @@ func (c *setClock) Now() time.Time { return c.now }
 func messages() *catalog.Table {
 	return &catalog.Table{
 		ID: 7, PrimaryKey: []int{0, 1}, Columns: []catalog.Column{{Name: "room", Type: datum.Text}, {Name: "id", Type: datum.Int4}},
-		Placement: catalog.Placement{Group: catalog.Group{ID: 9, Name: "rooms", Columns: 1}},
+		Placement: catalog.Placement{Group: catalog.PlacementGroup{ID: 9, Name: "rooms", Columns: 1}},
 	}
 }
 
@@ -37,7 +37,7 @@ func messageID(t *testing.T, room string, id int) object.ID {
 func rates(c *Counter) map[string]float64 {
 	out := make(map[string]float64)
 	for _, g := range c.Groups() {
-		out[status.GroupKey(messages(), object.ID(g.Group))[0]] = g.CommandsPerSecond
+		out[status.PlacementGroupKey(messages(), object.ID(g.Group))[0]] = g.CommandsPerSecond
 	}
 	return out
 }
@@ -48,23 +48,23 @@ func TestTrafficOfGroups(t *testing.T) {
 	c := New(clock.Now)
 	table := messages()
 	for range 10 {
-		c.NoteIDs(table, []object.ID{messageID(t, "a", 1), messageID(t, "a", 2), messageID(t, "b", 1)})
+		c.RecordIDs(table, []object.ID{messageID(t, "a", 1), messageID(t, "a", 2), messageID(t, "b", 1)})
 	}
 	start := messageID(t, "a", 1)
-	c.Note(table, &plan.Objects{Home: true, Spans: []command.Span{{Start: start, End: start + "\x00"}}})
-	c.Note(table, &plan.Objects{Spans: []command.Span{command.TableSpan(table.ID)}}) // of no group
+	c.Record(table, &plan.ResolvedKeys{Home: true, Spans: []command.Span{{Start: start, End: start + "\x00"}}})
+	c.Record(table, &plan.ResolvedKeys{Spans: []command.Span{command.TableSpan(table.ID)}}) // of no group
 	clock.now = clock.now.Add(2 * time.Second)
 	if got := fmt.Sprint(rates(c)); got != "map[a:5.5 b:5]" {
 		t.Errorf("commands a second: %s", got)
 	}
 	clock.now = clock.now.Add(trafficWindow)
-	c.NoteIDs(table, []object.ID{messageID(t, "c", 1)})
+	c.RecordIDs(table, []object.ID{messageID(t, "c", 1)})
 	if got := rates(c); len(got) != 3 || got["a"] <= got["b"] {
 		t.Errorf("in the next window: %v", got)
 	}
 	for range 2 {
 		clock.now = clock.now.Add(trafficWindow)
-		c.NoteIDs(table, []object.ID{messageID(t, "c", 1)})
+		c.RecordIDs(table, []object.ID{messageID(t, "c", 1)})
 	}
 	if got := rates(c); len(got) != 1 {
 		t.Errorf("groups that are not used any more are remembered: %v", got)
@@ -76,9 +76,9 @@ func TestTrafficIsBounded(t *testing.T) {
 	clock := &setClock{time.Unix(1000, 0)}
 	c := New(clock.Now)
 	for n := range 20 * maxCounted {
-		c.NoteIDs(messages(), []object.ID{messageID(t, fmt.Sprint("quiet ", n), 1)})
+		c.RecordIDs(messages(), []object.ID{messageID(t, fmt.Sprint("quiet ", n), 1)})
 		if n%10 == 0 {
-			c.NoteIDs(messages(), []object.ID{messageID(t, "busy", n)})
+			c.RecordIDs(messages(), []object.ID{messageID(t, "busy", n)})
 		}
 	}
 	clock.now = clock.now.Add(time.Second)

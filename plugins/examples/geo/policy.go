@@ -11,9 +11,9 @@ import (
 
 // geo places each object in a partition of the region that its country belongs to.
 type geo struct {
-	column  string            // name of the country column
-	regions map[string]string // country -> region
-	other   string            // region for unlisted countries; empty means any region
+	column        string            // name of the country column
+	regions       map[string]string // country -> region
+	defaultRegion string            // region for unlisted countries; empty means any region
 }
 
 // Name returns the policy's name.
@@ -33,7 +33,7 @@ func (geo) Configure(options placement.Options, table placement.Table) (placemen
 		case "geo.column":
 			g.column = value
 		case "geo.default":
-			g.other = value
+			g.defaultRegion = value
 		case "geo.map":
 			for pair := range strings.SplitSeq(value, ",") {
 				country, region, ok := strings.Cut(pair, "=")
@@ -50,7 +50,7 @@ func (geo) Configure(options placement.Options, table placement.Table) (placemen
 	if table.Column(g.column) < 0 && len(table.Group) == 0 { // with placement groups, another table may supply the country
 		return nil, &placement.OptionError{Option: "geo.column", Value: g.column, Allowed: "a column of the table"}
 	}
-	if len(g.regions) == 0 && g.other == "" {
+	if len(g.regions) == 0 && g.defaultRegion == "" {
 		return nil, &placement.OptionError{Option: "geo.map", Allowed: "country=region pairs, as in 'de=eu, fr=eu, us=na'"}
 	}
 	return g, nil
@@ -69,7 +69,7 @@ func (geo) Objectwise() bool { return true }
 
 // Place puts each object in a partition of its region.
 func (g geo) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
-	m := g.mapOf(b)
+	m := g.newResolver(b)
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range b.Objects {
 		placed[i] = m.place(&b.Objects[i])
@@ -83,12 +83,12 @@ func (g geo) ReplaceColumns(t placement.Table) []string { return g.ReadColumns(t
 
 // Replace relocates the objects that are no longer in their country's region.
 func (g geo) Replace(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
-	m := g.mapOf(b)
+	m := g.newResolver(b)
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range b.Objects {
 		o := &b.Objects[i]
 		at := slices.IndexFunc(b.Partitions, func(p placement.Partition) bool { return p.ID == o.Current })
-		if region := m.country(o).region; region == "" || at >= 0 && b.Partitions[at].Labels["region"] == region {
+		if region := m.targetFor(o).region; region == "" || at >= 0 && b.Partitions[at].Labels["region"] == region {
 			placed[i] = placement.Placement{Partition: o.Current, Reason: "already in its region"}
 			continue
 		}
@@ -98,23 +98,23 @@ func (g geo) Replace(_ context.Context, b *placement.Batch) ([]placement.Placeme
 }
 
 // regionResolver maps countries to regions and partitions for one batch.
-type worldMap struct {
+type regionResolver struct {
 	geo
 	batch     *placement.Batch
-	column    int                 // index of the country column; -1 if there is none
-	open      map[string][]uint32 // region -> partitions that accept objects
-	countries map[string]country  // cache of targetFor, by column value
+	column    int                      // index of the country column; -1 if there is none
+	open      map[string][]uint32      // region -> partitions that accept objects
+	countries map[string]countryTarget // cache of targetFor, by column value
 }
 
 // countryTarget is the region and the candidate partitions for the objects of one country.
-type country struct {
+type countryTarget struct {
 	region string // empty means any region
 	open   []uint32
 	reason string
 }
 
-func (g geo) mapOf(b *placement.Batch) *worldMap {
-	m := &worldMap{geo: g, batch: b, column: b.Table.Column(g.column), open: make(map[string][]uint32), countries: make(map[string]country)}
+func (g geo) newResolver(b *placement.Batch) *regionResolver {
+	m := &regionResolver{geo: g, batch: b, column: b.Table.Column(g.column), open: make(map[string][]uint32), countries: make(map[string]countryTarget)}
 	for i := range b.Partitions {
 		if p := &b.Partitions[i]; !p.Closed {
 			m.open[p.Labels["region"]] = append(m.open[p.Labels["region"]], p.ID)
@@ -124,26 +124,26 @@ func (g geo) mapOf(b *placement.Batch) *worldMap {
 }
 
 // targetFor returns the region and the candidate partitions for an object.
-func (m *worldMap) country(o *placement.Object) country {
+func (m *regionResolver) targetFor(o *placement.Object) countryTarget {
 	if m.column < 0 || m.column >= len(o.Values) || o.Values[m.column].Null {
-		return m.belongs(m.other, "no country")
+		return m.newTarget(m.defaultRegion, "no country")
 	}
 	text := o.Values[m.column].Text
 	c, known := m.countries[text]
 	if !known {
 		name := strings.ToLower(strings.TrimSpace(text))
 		if region, ok := m.regions[name]; ok {
-			c = m.belongs(region, "country "+name)
+			c = m.newTarget(region, "country "+name)
 		} else {
-			c = m.belongs(m.other, "country "+name+" has no region")
+			c = m.newTarget(m.defaultRegion, "country "+name+" has no region")
 		}
 		m.countries[text] = c
 	}
 	return c
 }
 
-func (m *worldMap) belongs(region, why string) country {
-	c := country{region: region, open: m.open[region]}
+func (m *regionResolver) newTarget(region, why string) countryTarget {
+	c := countryTarget{region: region, open: m.open[region]}
 	switch {
 	case region == "":
 		c.open, c.reason = nil, why+": its home"
@@ -157,8 +157,8 @@ func (m *worldMap) belongs(region, why string) country {
 
 // place chooses the object's home partition if that is in the right region. Otherwise it uses the home, which is a
 // hash of the key, to pick one of the region's partitions.
-func (m *worldMap) place(o *placement.Object) placement.Placement {
-	c := m.country(o)
+func (m *regionResolver) place(o *placement.Object) placement.Placement {
+	c := m.targetFor(o)
 	if len(c.open) == 0 || slices.Contains(c.open, o.Home) {
 		return placement.Placement{Partition: o.Home, Reason: c.reason}
 	}

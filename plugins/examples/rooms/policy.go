@@ -48,7 +48,7 @@ func (r rooms) Place(_ context.Context, b *placement.Batch) ([]placement.Placeme
 		case len(open) == 0:
 			placed[i] = placement.Placement{Partition: o.Home, Reason: "no partition is open: using the home partition"}
 		default:
-			placed[i] = quieter(open, r.hash(b.Table, o))
+			placed[i] = lessBusyOfTwo(open, r.hash(b.Table, o))
 		}
 	}
 	return placed, nil
@@ -66,7 +66,7 @@ func (r rooms) hash(t *placement.Table, o *placement.Object) uint64 {
 }
 
 // lessBusyOfTwo derives two candidate partitions from hash and returns the one with less traffic.
-func quieter(open []placement.Partition, hash uint64) placement.Placement {
+func lessBusyOfTwo(open []placement.Partition, hash uint64) placement.Placement {
 	n := uint64(len(open))
 	first, second := open[hash%n], open[hash/n%n]
 	if second.CommandsPerSecond < first.CommandsPerSecond {
@@ -80,21 +80,21 @@ func quieter(open []placement.Partition, hash uint64) placement.Placement {
 
 // imbalanceTolerance is the difference in load that two partitions may have before a group is moved between them,
 // as a fraction of the mean partition load.
-const uneven = 0.2
+const imbalanceTolerance = 0.2
 
 // Rebalance moves placement groups to the least busy partition, taking them from the busiest partition first, as
 // long as each move narrows the gap between the two. A group whose traffic exceeds half of the gap stays in place,
 // and the other groups move away from it.
 func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Move, error) {
-	s := scales{Balance: b, load: make(map[uint32]float64), moved: make(map[int]bool)}
+	s := rebalancePlan{Balance: b, load: make(map[uint32]float64), moved: make(map[int]bool)}
 	for _, p := range b.Partitions {
 		s.load[p.ID] = p.CommandsPerSecond
-		s.least += uneven * p.CommandsPerSecond / float64(len(b.Partitions))
+		s.minGap += imbalanceTolerance * p.CommandsPerSecond / float64(len(b.Partitions))
 	}
 	var moves []placement.Move
 	for {
-		to := s.quietest()
-		i := s.next(to)
+		to := s.leastBusy()
+		i := s.nextGroup(to)
 		if i < 0 {
 			return moves, nil
 		}
@@ -108,15 +108,15 @@ func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Mov
 }
 
 // rebalancePlan tracks the load that each partition would have after the moves chosen so far.
-type scales struct {
+type rebalancePlan struct {
 	*placement.Balance
-	load  map[uint32]float64 // commands per second, by partition
-	least float64            // smallest load difference that justifies a move
-	moved map[int]bool       // indexes of the groups already moved
+	load   map[uint32]float64 // commands per second, by partition
+	minGap float64            // smallest load difference that justifies a move
+	moved  map[int]bool       // indexes of the groups already moved
 }
 
 // leastBusy returns the open partition with the lowest load, or 0 if none is open.
-func (s *scales) quietest() (id uint32) {
+func (s *rebalancePlan) leastBusy() (id uint32) {
 	for _, p := range s.Partitions {
 		if !p.Closed && (id == 0 || s.load[p.ID] < s.load[id]) {
 			id = p.ID
@@ -126,12 +126,12 @@ func (s *scales) quietest() (id uint32) {
 }
 
 // nextGroup returns the index of the next group to move to the given partition, or -1 if no group should move.
-func (s *scales) next(to uint32) int {
+func (s *rebalancePlan) nextGroup(to uint32) int {
 	best := -1
 	for i, g := range s.Groups {
 		between := s.load[g.Partition] - s.load[to]
 		switch {
-		case to == 0, s.moved[i], g.Pinned, g.CommandsPerSecond == 0, between <= s.least, g.CommandsPerSecond > between/2:
+		case to == 0, s.moved[i], g.Pinned, g.CommandsPerSecond == 0, between <= s.minGap, g.CommandsPerSecond > between/2:
 		case best < 0 || s.load[g.Partition] > s.load[s.Groups[best].Partition]:
 			best = i
 		}

@@ -4,4 +4,4 @@ package main
 
 import "github.com/ssmr/ssmr/plugins/placement"
 
-func main() { placement.Serve(newTenants()) }
+func main() { placement.Serve(newTenantPolicy()) }

@@ -20,12 +20,12 @@ const (
 const newOption = "new"
 
 // dedicatedLabel is the partition label that dedicates a partition to one tenant.
-const ownLabel = "tenant"
+const dedicatedLabel = "tenant"
 
 // tenantPolicy implements the policy. main serves an unconfigured instance, and Configure returns a configured one
 // for each table.
-type tenants struct {
-	load bool // consider partition sizes when placing a new tenant
+type tenantPolicy struct {
+	byLoad bool // consider partition sizes when placing a new tenant
 
 	name     string // name of the tenant column
 	column   int
@@ -33,25 +33,25 @@ type tenants struct {
 	reserved []uint32          // the partitions that appear in big
 }
 
-func newTenants() *tenants { return &tenants{} }
+func newTenantPolicy() *tenantPolicy { return &tenantPolicy{} }
 
 // Name returns the policy's name.
-func (*tenants) Name() string { return "tenant" }
+func (*tenantPolicy) Name() string { return "tenant" }
 
 // Version returns the policy's version.
-func (*tenants) Version() string { return "1.0" }
+func (*tenantPolicy) Version() string { return "1.0" }
 
 // Deterministic returns true because placements depend only on the batch.
-func (*tenants) Deterministic() bool { return true }
+func (*tenantPolicy) Deterministic() bool { return true }
 
 // Initialize parses the policy-wide options.
-func (t *tenants) Initialize(options placement.Options) error {
+func (t *tenantPolicy) Initialize(options placement.Options) error {
 	for name, value := range options {
 		switch {
 		case name != newOption:
 			return &placement.OptionError{Option: name, Value: value, Allowed: "the only option is " + newOption}
 		case value == "load":
-			t.load = true
+			t.byLoad = true
 		case value != "hash":
 			return &placement.OptionError{Option: name, Value: value, Allowed: "hash or load"}
 		}
@@ -60,12 +60,12 @@ func (t *tenants) Initialize(options placement.Options) error {
 }
 
 // Configure validates a table's options and returns the policy for that table.
-func (t *tenants) Configure(options placement.Options, table placement.Table) (placement.Policy, error) {
-	p := &tenants{load: t.load, name: "tenant"}
+func (t *tenantPolicy) Configure(options placement.Options, table placement.Table) (placement.Policy, error) {
+	p := &tenantPolicy{byLoad: t.byLoad, name: "tenant"}
 	switch {
 	case len(table.Group) > 0:
 		p.name = table.Group[0]
-	case t.load: // without groups, changing sizes would scatter a tenant's rows
+	case t.byLoad: // without groups, changing sizes would scatter a tenant's rows
 		return nil, &placement.OptionError{Option: "placement.group", Allowed: "the tenant column; new = 'load' must place each tenant as a whole"}
 	}
 	for name, value := range options {
@@ -74,7 +74,7 @@ func (t *tenants) Configure(options placement.Options, table placement.Table) (p
 			p.name = value
 		case bigOption:
 			var ok bool
-			if p.big, ok = readBig(value); !ok {
+			if p.big, ok = parseBigTenants(value); !ok {
 				return nil, &placement.OptionError{Option: name, Value: value, Allowed: "tenant=partition pairs, each tenant once, as in 'acme=3, globex=4'"}
 			}
 		default:
@@ -89,7 +89,7 @@ func (t *tenants) Configure(options placement.Options, table placement.Table) (p
 }
 
 // parseBigTenants parses the "tenant=partition, ..." list of the option tenant.big.
-func readBig(text string) (map[string]uint32, bool) {
+func parseBigTenants(text string) (map[string]uint32, bool) {
 	big := make(map[string]uint32)
 	for pair := range strings.SplitSeq(text, ",") {
 		at := strings.LastIndexByte(pair, '=')

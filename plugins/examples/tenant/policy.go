@@ -10,14 +10,14 @@ import (
 )
 
 // ReadColumns returns the tenant column.
-func (t *tenants) ReadColumns(placement.Table) []string { return []string{t.name} }
+func (t *tenantPolicy) ReadColumns(placement.Table) []string { return []string{t.name} }
 
 // Objectwise returns true because a placement depends only on the tenant and the partitions.
-func (*tenants) Objectwise() bool { return true }
+func (*tenantPolicy) Objectwise() bool { return true }
 
 // Place puts each object in its tenant's partition.
-func (t *tenants) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
-	pools := t.divide(b.Partitions)
+func (t *tenantPolicy) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
+	pools := t.buildPools(b.Partitions)
 	places := make(map[string]placement.Placement, 1) // most statements involve a single tenant
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range b.Objects {
@@ -38,22 +38,22 @@ func (t *tenants) Place(_ context.Context, b *placement.Batch) ([]placement.Plac
 }
 
 // partitionPools sorts the partitions that accept objects into dedicated and shared ones.
-type pools struct {
-	own    map[string][]placement.Partition // by the tenant named in the partition's label
-	shared []placement.Partition            // for tenants without a dedicated partition
-	all    []placement.Partition
+type partitionPools struct {
+	dedicated map[string][]placement.Partition // by the tenant named in the partition's label
+	shared    []placement.Partition            // for tenants without a dedicated partition
+	all       []placement.Partition
 }
 
-func (t *tenants) divide(partitions []placement.Partition) pools {
-	out := pools{own: make(map[string][]placement.Partition)}
+func (t *tenantPolicy) buildPools(partitions []placement.Partition) partitionPools {
+	out := partitionPools{dedicated: make(map[string][]placement.Partition)}
 	for _, partition := range partitions {
 		if partition.Closed {
 			continue
 		}
 		out.all = append(out.all, partition)
-		owner, owned := partition.Labels[ownLabel]
+		owner, owned := partition.Labels[dedicatedLabel]
 		if owned {
-			out.own[owner] = append(out.own[owner], partition)
+			out.dedicated[owner] = append(out.dedicated[owner], partition)
 		}
 		if !owned && !slices.Contains(t.reserved, partition.ID) {
 			out.shared = append(out.shared, partition)
@@ -76,18 +76,18 @@ const (
 )
 
 // place chooses a tenant's partition. current is the tenant's present partition, or 0 if the tenant is new.
-func (t *tenants) place(tenant string, pools pools, current uint32) placement.Placement {
+func (t *tenantPolicy) place(tenant string, pools partitionPools, current uint32) placement.Placement {
 	who := fmt.Sprintf("%s %s", t.name, shorten(tenant))
 	if id, named := t.big[tenant]; named && slices.ContainsFunc(pools.all, func(c placement.Partition) bool { return c.ID == id }) {
 		return placement.Placement{Partition: id, Reason: who + " is big: its own partition"}
 	}
-	if own := pools.own[tenant]; len(own) > 0 {
+	if own := pools.dedicated[tenant]; len(own) > 0 {
 		first, _ := candidates(tenant, own)
 		return placement.Placement{Partition: first.ID, Reason: who + " has a partition by its label"}
 	}
 	first, second := candidates(tenant, pools.shared)
 	switch {
-	case !t.load:
+	case !t.byLoad:
 	case current == first.ID, current == second.ID:
 		return placement.Placement{Partition: current, Reason: who + " lives there"}
 	case second.Bytes > 0 && first.Bytes > loadFactor*second.Bytes+loadBytes:

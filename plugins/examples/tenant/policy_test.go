@@ -16,7 +16,7 @@ var orders = placement.Table{Name: "orders", Key: []string{"tenant", "id"}, Colu
 
 func configured(t *testing.T, own, options placement.Options) placement.Policy {
 	t.Helper()
-	root := newTenants()
+	root := newTenantPolicy()
 	if err := root.Initialize(own); err != nil {
 		t.Fatal(err)
 	}
@@ -198,11 +198,11 @@ func TestWrongOptions(t *testing.T) {
 		{"tenant.column": "nobody"}, {"tenant.column": ""}, {"tenant.big": "acme"}, {"tenant.big": "acme=0"}, {"tenant.big": "acme=x"},
 		{"tenant.big": "acme=1,acme=2"}, {"tenant.big": "=1"}, {"tenant.bug": "acme=1"},
 	} {
-		if _, err := newTenants().Configure(options, orders); !errors.As(err, &wrong) {
+		if _, err := newTenantPolicy().Configure(options, orders); !errors.As(err, &wrong) {
 			t.Errorf("%v: error %v", options, err)
 		}
 	}
-	byLoad := newTenants()
+	byLoad := newTenantPolicy()
 	if err := byLoad.Initialize(placement.Options{"new": "load"}); err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +210,7 @@ func TestWrongOptions(t *testing.T) {
 		t.Errorf("load places rows one by one: error %v", err)
 	}
 	for _, options := range []placement.Options{{"new": "random"}, {"old": "load"}} {
-		if err := newTenants().Initialize(options); !errors.As(err, &wrong) {
+		if err := newTenantPolicy().Initialize(options); !errors.As(err, &wrong) {
 			t.Errorf("%v: error %v", options, err)
 		}
 	}

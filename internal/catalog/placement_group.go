@@ -1,0 +1,197 @@
+package catalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// PlacementGroup specifies which rows of a table are stored together. Rows with equal values in the leading primary
+// key columns form one placement group. Tables with the same group name share their placement groups. Each
+// placement group has one directory entry and one location version, and moves as a unit.
+type PlacementGroup struct {
+	// ID takes the place of the table ID in the object IDs of placement groups (see Table.DirectoryID). It is
+	// allocated from the OID counter, so it never equals a table's ID. It is 0 if each row is placed individually.
+	ID      object.TableID `json:"id,omitempty"`
+	Name    string         `json:"name,omitempty"`
+	Columns int            `json:"columns,omitempty"` // number of leading primary key columns
+}
+
+// The table options that define placement groups. They are not passed to the table's placement policy.
+const (
+	GroupOption     = "placement.group"      // comma-separated column names
+	GroupNameOption = "placement.group_name" // tables with the same name share placement groups
+)
+
+// Grouped reports whether the table's rows are stored in placement groups.
+func (t *Table) Grouped() bool { return t.Placement.Group.ID != 0 }
+
+// DirectoryID returns the ID under which the directory records the location of a row. That is the ID of the row's
+// placement group if the table has groups, and otherwise the row's own ID. A group's ID consists of
+// PlacementGroup.ID and the leading key columns. The argument may be any ID whose key starts with those columns,
+// including a group's ID.
+func (t *Table) DirectoryID(id object.ID) object.ID {
+	if !t.Grouped() {
+		return id
+	}
+	start := t.GroupPrefix(id)
+	if start == "" {
+		return id
+	}
+	return object.NewID(t.Placement.Group.ID, []byte(start.Key()))
+}
+
+// GroupPrefix returns the prefix of id that all rows of its placement group share in this table. It returns "" if
+// id does not contain all of the group's columns.
+func (t *Table) GroupPrefix(id object.ID) object.ID {
+	var room [8]int
+	ends := t.keyEnds(room[:0], []byte(id.Key()), t.Placement.Group.Columns)
+	if ends == nil {
+		return ""
+	}
+	return id[:len(id)-len(id.Key())+ends[len(ends)-1]]
+}
+
+// PlacementOptions returns the table's placement options as the user specified them: the options of the placement
+// policy and those that define placement groups.
+func (t *Table) PlacementOptions() map[string]string {
+	g := &t.Placement.Group
+	if g.Columns == 0 {
+		return t.Placement.Options
+	}
+	names := make([]string, g.Columns)
+	for i := range names {
+		names[i] = t.Columns[t.PrimaryKey[i]].Name
+	}
+	options := map[string]string{GroupOption: strings.Join(names, ", "), GroupNameOption: g.Name}
+	maps.Copy(options, t.Placement.Options)
+	return options
+}
+
+// GroupsOf returns a synthetic descriptor for each PlacementGroup.ID, or nil if no table has placement groups. The
+// descriptor is a copy of that of the member table with the lowest ID, with the group's ID substituted. It is
+// fenced if any member table is fenced, and it has a Holder if every fenced member has one. Its Rules combine those
+// of all member tables.
+func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
+	var groups map[object.TableID]*Table
+	var grouped []*Table
+	for _, t := range tables {
+		if t.Grouped() {
+			grouped = append(grouped, t)
+		}
+	}
+	slices.SortFunc(grouped, func(a, b *Table) int { return cmp.Compare(a.ID, b.ID) })
+	for _, t := range grouped {
+		if groups == nil {
+			groups = make(map[object.TableID]*Table)
+		}
+		g := groups[t.Placement.Group.ID]
+		if g == nil {
+			described := *t
+			described.ID = t.Placement.Group.ID
+			groups[described.ID] = &described
+			continue
+		}
+		if !g.Fenced || t.Fenced && !g.Holder.IsZero() {
+			g.Fenced, g.Holder = t.Fenced, t.Holder
+		}
+		g.Rules.merge(&t.Rules)
+	}
+	return groups
+}
+
+// GroupedEntriesOf returns the EntryTablesInGroups of all tables, keyed by ID, or nil if there are none.
+func GroupedEntriesOf(tables map[object.TableID]*Table) (all map[object.TableID]*Table) {
+	for _, t := range tables {
+		for _, e := range t.EntryTablesInGroups() {
+			if all == nil {
+				all = make(map[object.TableID]*Table)
+			}
+			all[e.ID] = e
+		}
+	}
+	return all
+}
+
+// merge tightens r so that it also enforces other. If the two require different values for a label, the result
+// requires a value that no partition has.
+func (r *PlacementRules) merge(other *PlacementRules) {
+	if !maps.Equal(r.Require, other.Require) {
+		both := make(map[string]string)
+		maps.Copy(both, other.Require)
+		for name, value := range r.Require {
+			if second, found := both[name]; found && second != value {
+				value += ", " + name + "=" + second
+			}
+			both[name] = value
+		}
+		r.Require = both
+	}
+	lower := func(a, b int64) int64 { return cmp.Or(min(a, b), a, b) } // 0 means unlimited
+	a, b := r.Budget, other.Budget
+	r.Budget = MoveBudget{Moves: lower(a.Moves, b.Moves), Bytes: lower(a.Bytes, b.Bytes), Cooldown: max(a.Cooldown, b.Cooldown)}
+}
+
+// Allows is like PlacementRules.Allows, but checks the rules of t and of all tables that share its placement
+// groups. t may contain uncommitted changes that are not in s.
+func (s *Snapshot) Allows(t *Table, p *Partition) (why string, ok bool) {
+	why, ok = t.Rules.Allows(p.ID, &p.PartitionLimits)
+	if g := s.Groups[t.Placement.Group.ID]; ok && g != nil {
+		return g.Rules.Allows(p.ID, &p.PartitionLimits)
+	}
+	return why, ok
+}
+
+// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID.
+func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Table {
+	var members []*Table
+	for _, t := range tables {
+		if t.Grouped() && t.Placement.Group.ID == group {
+			members = append(members, t)
+		}
+	}
+	slices.SortFunc(members, func(a, b *Table) int { return cmp.Compare(a.ID, b.ID) })
+	return members
+}
+
+// TablesByGroupName returns the tables that share the placement groups with the given name in a schema, sorted by
+// ID. It ignores the table except. If concurrent transactions have given the same name to different groups, it uses
+// the groups of the oldest table.
+func TablesByGroupName(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
+	var oldest *Table
+	for _, t := range tables {
+		if t.Grouped() && t.ID != except && t.Schema == schema && t.Placement.Group.Name == name && (oldest == nil || t.ID < oldest.ID) {
+			oldest = t
+		}
+	}
+	if oldest == nil {
+		return nil
+	}
+	return slices.DeleteFunc(GroupTables(tables, oldest.Placement.Group.ID), func(t *Table) bool { return t.ID == except })
+}
+
+// PlacementDescriptor returns the descriptor that governs the placement of objects with the given table ID or
+// PlacementGroup.ID. It returns nil if the ID is unknown.
+func (s *Snapshot) PlacementDescriptor(id object.TableID) *Table {
+	if t := s.Tables[id]; t != nil {
+		return t
+	}
+	return cmp.Or(s.Groups[id], s.GroupedEntries[id])
+}
+
+// DirectoryID is like Table.DirectoryID, for an object of any table.
+func (s *Snapshot) DirectoryID(id object.ID) object.ID {
+	if s.Groups == nil {
+		return id
+	}
+	if t := s.Tables[id.Table()]; t != nil {
+		return t.DirectoryID(id)
+	}
+	if t := s.GroupedEntries[id.Table()]; t != nil {
+		return t.DirectoryID(id)
+	}
+	return id
+}

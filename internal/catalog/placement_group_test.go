@@ -1,0 +1,93 @@
+package catalog
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+func groupedTable(id, group object.TableID, columns int, types ...datum.Type) *Table {
+	t := &Table{ID: id, Placement: Placement{Policy: "p", Options: map[string]string{"p.x": "1"}, Group: PlacementGroup{ID: group, Name: "g", Columns: columns}}}
+	for i, typ := range types {
+		t.Columns = append(t.Columns, Column{Name: string(rune('a' + i)), Type: typ})
+		t.PrimaryKey = append(t.PrimaryKey, i)
+	}
+	for i := range columns {
+		t.Placement.Columns = append(t.Placement.Columns, i)
+	}
+	return t
+}
+
+func idOf(t *testing.T, table *Table, values ...datum.Datum) object.ID {
+	var key []byte
+	for i, v := range values {
+		var err error
+		if key, err = datum.AppendKey(key, v, table.Columns[table.PrimaryKey[i]].Type); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return object.NewID(table.ID, key)
+}
+
+// TestDirectoryID holds that rows of several tables with equal values in the group's columns have one entry, and
+// one slot, and others have others.
+func TestDirectoryID(t *testing.T) {
+	message := groupedTable(3, 9, 1, datum.Text, datum.Int8)
+	member := groupedTable(4, 9, 1, datum.Text)
+	plain := groupedTable(5, 0, 0, datum.Text)
+	a, b := datum.NewText("a\x00b"), datum.NewText("a")
+	group := message.DirectoryID(idOf(t, message, a, datum.NewInt(7)))
+	if group.Table() != 9 || group != message.DirectoryID(idOf(t, message, a, datum.NewInt(-1))) || group != member.DirectoryID(idOf(t, member, a)) {
+		t.Errorf("%x is not the id of all that belongs to the group", group)
+	}
+	if group == member.DirectoryID(idOf(t, member, b)) {
+		t.Error("two groups have one id")
+	}
+	if id := idOf(t, plain, a); plain.DirectoryID(id) != id {
+		t.Error("an object without a group has another id")
+	}
+	tables := map[object.TableID]*Table{3: message, 4: member, 5: plain}
+	member.Fenced = true
+	groups := GroupsOf(tables)
+	if g := groups[9]; len(groups) != 1 || g.ID != 9 || !g.Fenced || message.ID != 3 || message.Fenced {
+		t.Errorf("%+v", groups)
+	}
+	message.Fenced, message.Holder.Node = true, "n1"
+	if g := GroupsOf(tables)[9]; !g.Fenced || !g.Holder.IsZero() {
+		t.Errorf("%+v has a holder, and one of its tables has none", g)
+	}
+	member.Fenced = false
+	if g := GroupsOf(tables)[9]; !g.Fenced || g.Holder != message.Holder {
+		t.Errorf("%+v is not held as its table is", g)
+	}
+	if s := groups[9].Slot(group); s != message.Slot(idOf(t, message, a, datum.NewInt(7))) || s != member.Slot(idOf(t, member, a)) {
+		t.Error("a group and its rows have different slots")
+	}
+	if list := GroupTables(tables, 9); len(list) != 2 || list[0] != message || list[1] != member {
+		t.Errorf("%v are the tables of the group", list)
+	}
+	want := map[string]string{"p.x": "1", GroupOption: "a", GroupNameOption: "g"}
+	if got := message.PlacementOptions(); !maps.Equal(got, want) {
+		t.Errorf("options %v", got)
+	}
+}
+
+// TestRulesOfSharedGroups holds that groups get the rules of all their tables, which keep their own.
+func TestRulesOfSharedGroups(t *testing.T) {
+	shared := Placement{Group: PlacementGroup{ID: 9}}
+	first := &Table{ID: 1, Placement: shared, Rules: PlacementRules{Require: map[string]string{"disk": "ssd"}, Budget: MoveBudget{Moves: 5, Cooldown: 1}}}
+	second := &Table{ID: 2, Placement: shared, Rules: PlacementRules{Require: map[string]string{"region": "eu"}, Budget: MoveBudget{Moves: 2, Bytes: 7, Cooldown: 3}}}
+	tables := map[object.TableID]*Table{1: first, 2: second}
+	if r := GroupsOf(tables)[9].Rules; len(r.Require) != 2 || r.Budget != second.Rules.Budget || len(first.Rules.Require)+len(second.Rules.Require) != 2 {
+		t.Errorf("the groups have %+v, of %+v and %+v", r, first.Rules, second.Rules)
+	}
+	first.Rules.Require = map[string]string{"region": "us"}
+	s := &Snapshot{Groups: GroupsOf(tables)}
+	for _, table := range tables {
+		if _, ok := s.Allows(table, &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
+			t.Errorf("a partition may get groups that only table %d allows there", table.ID)
+		}
+	}
+}

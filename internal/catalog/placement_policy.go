@@ -1,0 +1,150 @@
+package catalog
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// PlacementPolicy describes a placement policy that is implemented by a plugin. Every node runs its own copy of the
+// plugin.
+type PlacementPolicy struct {
+	Name string `json:"name"`
+	// OID is 0 for a policy created by an older version that did not assign OIDs to policies.
+	OID object.OID `json:"oid,omitempty"`
+	// Version is the oracle's logical clock at the time the policy was created or last changed.
+	Version uint64 `json:"version"`
+	// Plugin is the file name of the executable in each node's plugin directory.
+	Plugin string `json:"program"`
+	// SHA256 is the required checksum of the executable, in lower-case hexadecimal. If it is empty, any file is
+	// accepted.
+	SHA256 string `json:"sha256,omitempty"`
+	// PlainText allows the plugin to connect without mutual TLS.
+	PlainText bool `json:"plainText,omitempty"`
+	// Options holds settings that are specific to the policy.
+	Options map[string]string `json:"options,omitempty"`
+}
+
+// PlacementPolicyChange asks the oracle to create, replace or drop a placement policy.
+type PlacementPolicyChange struct {
+	// Base is the version that the change was derived from. The change fails with 40001 if that version is no
+	// longer current. If Base is 0, the policy must not exist, or the change fails with 42710.
+	Base uint64 `json:"base"`
+	// Policy is the new descriptor. The oracle sets its Version.
+	Policy PlacementPolicy `json:"policy"`
+	// Drop removes the policy. This fails with 2BP01 while a table uses the policy.
+	Drop bool `json:"drop"`
+	// Owner is the owner of a new policy. It is 0 in log entries from older versions, which means the bootstrap
+	// role.
+	Owner object.RoleID `json:"owner,omitempty"`
+}
+
+// PartitionLimits holds the placement restrictions and labels that an operator has set on a partition.
+type PartitionLimits struct {
+	// Labels holds arbitrary name-value pairs for use by PlacementRules.Require and by placement policies.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Capacity is the maximum total size of the partition's objects in bytes, or 0 for no limit. It is compared
+	// with the size that the partition last reported.
+	Capacity int64 `json:"capacity,omitempty"`
+	// Closed means that the partition accepts neither new nor moved objects.
+	Closed bool `json:"closed,omitempty"`
+}
+
+// PartitionChange asks the oracle to replace a partition's limits.
+type PartitionChange struct {
+	Partition object.PartitionID `json:"partition"`
+	// Base holds the limits that the change was derived from. The change fails with 40001 if they are no longer
+	// current. If Base is nil, the change is unconditional.
+	Base   *PartitionLimits `json:"base"`
+	Limits PartitionLimits  `json:"limits"`
+}
+
+// Equal reports whether l and other specify the same limits.
+func (l *PartitionLimits) Equal(other *PartitionLimits) bool {
+	return maps.Equal(l.Labels, other.Labels) && l.Capacity == other.Capacity && l.Closed == other.Closed
+}
+
+// PlacementRules constrains the placement of a table's objects, regardless of its placement policy.
+type PlacementRules struct {
+	// Require lists the labels that a partition must have to receive objects of the table.
+	Require map[string]string `json:"require,omitempty"`
+	// Fallback is the policy that places objects if the table's own policy fails to. It must be a built-in static
+	// policy. The default is hash.
+	Fallback string `json:"fallback,omitempty"`
+	// Budget limits the moves that placement policies request.
+	Budget MoveBudget `json:"budget,omitzero"`
+}
+
+// MoveBudget limits how quickly placement policies can move a table's objects. A zero field means no limit.
+type MoveBudget struct {
+	Moves    int64         `json:"moves,omitempty"`    // moves per second
+	Bytes    int64         `json:"bytes,omitempty"`    // bytes per second
+	Cooldown time.Duration `json:"cooldown,omitempty"` // minimum time between two moves of one object
+}
+
+// Allows reports whether the rules permit placing objects in partition p, whose limits are l. If not, it also
+// returns the reason.
+func (r *PlacementRules) Allows(p object.PartitionID, l *PartitionLimits) (why string, ok bool) {
+	if l.Closed {
+		return fmt.Sprintf("partition %d accepts no objects", p), false
+	}
+	names := make([]string, 0, len(r.Require))
+	for name := range r.Require {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		if l.Labels[name] != r.Require[name] {
+			return fmt.Sprintf("partition %d does not have the label %s=%s that the table requires", p, name, r.Require[name]), false
+		}
+	}
+	return "", true
+}
+
+// ParseLabels parses a list of labels such as "region=eu, disk=ssd".
+func ParseLabels(s string) (map[string]string, error) {
+	labels := make(map[string]string)
+	for pair := range strings.SplitSeq(s, ",") {
+		if strings.TrimSpace(pair) == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(pair, "=")
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if !ok || name == "" || value == "" {
+			return nil, fmt.Errorf("%q is not a label: labels are name=value pairs, as in 'region=eu, disk=ssd'", strings.TrimSpace(pair))
+		}
+		labels[name] = value
+	}
+	return labels, nil
+}
+
+// FormatLabels is the inverse of ParseLabels.
+func FormatLabels(labels map[string]string) string {
+	pairs := make([]string, 0, len(labels))
+	for name, value := range labels {
+		pairs = append(pairs, name+"="+value)
+	}
+	slices.Sort(pairs)
+	return strings.Join(pairs, ", ")
+}
+
+// PlacementOrigin records which user or placement policy chose an object's partition, and why.
+type PlacementOrigin struct {
+	User    string // empty if the policy moved the object on its own
+	Policy  string // empty for a manual move
+	Version string // version of the policy
+	Reason  string
+}
+
+// PlacementEvent is one event in an object's placement history.
+type PlacementEvent struct {
+	At   time.Time          // by the clock of the oracle's leader
+	From object.PartitionID // 0 if the object was newly created
+	To   object.PartitionID
+	PlacementOrigin
+	Pinned bool
+}

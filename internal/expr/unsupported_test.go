@@ -1,0 +1,32 @@
+package expr
+
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// What is there must not be refused as absent, and what is unknown stays unknown.
+func TestAbsent(t *testing.T) {
+	types, functions := unsupportedNames()
+	for name := range functions {
+		if len(builtins().byName[name]) > 0 {
+			t.Errorf("function %s is there", name)
+		}
+		if _, err := ResolveFunction(name, nil); pgerror.As(err).Code != pgerror.FeatureNotSupported {
+			t.Errorf("%s(): %v", name, err)
+		}
+	}
+	for name := range types {
+		if _, err := datum.ByName(name, nil); err == nil {
+			t.Errorf("type %s is there", name)
+		}
+	}
+	if UnsupportedFunctionError("pg_stat_get_live_tuples") == nil || UnsupportedFunctionError("pg_stat_get_numscans") != nil {
+		t.Error("of the functions of statistics, only those that are not there are absent")
+	}
+	if _, err := ResolveFunction("to_tsvectorr", nil); pgerror.As(err).Code != pgerror.UndefinedFunction {
+		t.Errorf("to_tsvectorr(): %v", err)
+	}
+}

@@ -1,0 +1,106 @@
+package expr
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/datum"
+)
+
+// Interrupt is asked after each workPerCheck of work, however it is divided, and ends all
+// that follows.
+func TestSpendLooksAtInterrupt(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	env := &Env{Interrupt: ctx}
+	for range 10 {
+		if err := env.Spend(workPerCheck / 3); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cancel()
+	spent := int64(0)
+	for ; spent <= 2*workPerCheck; spent += workPerCheck / 8 {
+		if err := env.Spend(workPerCheck / 8); err != nil {
+			break
+		}
+	}
+	if spent > workPerCheck {
+		t.Errorf("%d units were spent after the cancel", spent)
+	}
+	for range 3 {
+		if err := env.Spend(1); !errors.Is(err, context.Canceled) {
+			t.Errorf("after the cancel: %v", err)
+		}
+	}
+}
+
+// LimitWork allows exactly so many units, in whatever pieces they are spent: replicas
+// must agree on it.
+func TestLimitWorkIsExact(t *testing.T) {
+	for _, piece := range []int64{1, 7, workPerCheck - 1, workPerCheck, 3 * workPerCheck} {
+		env := &Env{}
+		const limit = 10*workPerCheck + 5
+		env.LimitWork(limit)
+		spent := int64(0)
+		for ; spent+piece <= limit; spent += piece {
+			if err := env.Spend(piece); err != nil {
+				t.Fatalf("in pieces of %d: %v after %d of %d", piece, err, spent, int64(limit))
+			}
+		}
+		for range 2 {
+			wantState(t, "beyond the limit", env.Spend(piece), "54000")
+		}
+		env.LimitWork(0)
+		if err := env.Spend(100 * limit); err != nil {
+			t.Error("without a limit:", err)
+		}
+	}
+}
+
+// TestLongArgumentsAreReadInPieces: these functions look at Interrupt all along, not only before and behind their work.
+func TestLongArgumentsAreReadInPieces(t *testing.T) {
+	const n = 64 * pieceBytes
+	text, bits := datum.NewText(strings.Repeat("a", n)), datum.NewByteString(strings.Repeat("1", n))
+	folded := datum.NewCIText(strings.Repeat("É", n))
+	for _, c := range []struct {
+		name  string
+		types []datum.Type
+		args  []datum.Datum
+	}{
+		{"show_trgm", []datum.Type{datum.Text}, []datum.Datum{text}},
+		{"textlike", []datum.Type{datum.Text, datum.Text}, []datum.Datum{datum.NewText(""), datum.NewText("_" + strings.Repeat(`\a`, n))}},
+		{"bitand", []datum.Type{datum.Bit, datum.Bit}, []datum.Datum{bits, bits}},
+		{"set_byte", []datum.Type{datum.Bytea, datum.Int4, datum.Int4}, []datum.Datum{bits, datum.NewInt(1), datum.NewInt(1)}},
+		{"citext_larger", []datum.Type{datum.CIText, datum.CIText}, []datum.Datum{folded, datum.NewCIText(strings.Repeat("é", n))}},
+	} {
+		var params []Expr
+		for i, typ := range c.types {
+			params = append(params, NewParam(i, typ))
+		}
+		call, err := NewFunction(c.name, params...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := call.Eval(&Env{Params: c.args, Interrupt: &stopper{looks: 8}}); !errors.Is(err, errStopped) {
+			t.Errorf("%s was not ended: %v", c.name, err)
+		}
+	}
+}
+
+// TestLongNumbersAreComputedAside: the result is the same, and an end is heeded before it is there.
+func TestLongNumbersAreComputedAside(t *testing.T) {
+	square, _ := datum.ParseText("4e60000", datum.Numeric, nil)
+	root, _ := datum.ParseText("2e30000", datum.Numeric, nil)
+	call, err := NewFunction("sqrt", NewParam(0, datum.Numeric))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := call.Eval(&Env{Params: []datum.Datum{square}, Interrupt: t.Context()}); err != nil || !datum.Equal(got, root) {
+		t.Errorf("another root: %v", err)
+	}
+	if _, err := call.Eval(&Env{Params: []datum.Datum{square}, Interrupt: &stopper{looks: 1}}); !errors.Is(err, errStopped) {
+		t.Errorf("was not ended: %v", err)
+	}
+}

@@ -1,0 +1,72 @@
+package privilege
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+const owner object.RoleID = 1
+
+func sameRole(role, of object.RoleID) bool { return role == of }
+
+// TestEveryGrantRestsOnAnother: whatever is granted and revoked, whoever has given something could
+// still give it.
+func TestEveryGrantRestsOnAnother(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	c := ACLEditor{Owner: owner, HasPrivilegesOf: sameRole, Cascade: true}
+	refused := 0
+	for range 200 {
+		l := ACL{{Grantee: owner, Grantor: owner, Rights: Select | Insert}}
+		for range 60 {
+			it := ACLItem{Grantee: object.RoleID(1 + r.IntN(6)), Grantor: object.RoleID(1 + r.IntN(6))}
+			it.Rights = Set(1 + r.IntN(3))
+			if it.Rights &= c.effectiveGrantOptions(l, it.Grantor); it.Rights == 0 {
+				continue
+			}
+			if r.IntN(3) > 0 {
+				it.Grantable = it.Rights
+			}
+			change := c.Grant
+			if r.IntN(4) == 0 {
+				change, it.Grantable = c.Revoke, it.Rights
+			}
+			next, err := change(l, it)
+			if err != nil {
+				refused++
+				continue
+			}
+			l = next
+			checkOptions(t, &c, l)
+		}
+	}
+	if refused == 0 {
+		t.Error("nothing was circular")
+	}
+}
+
+func checkOptions(t *testing.T, c *ACLEditor, l ACL) {
+	t.Helper()
+	for _, it := range l {
+		if it.Rights&^c.effectiveGrantOptions(l, it.Grantor) != 0 {
+			t.Fatalf("%d has %s of %d, who may not give it: %+v", it.Grantee, it.Rights, it.Grantor, l)
+		}
+		if it.Grantable&^it.Rights != 0 {
+			t.Fatalf("an option without its right: %+v", it)
+		}
+	}
+}
+
+// TestRevokeRestricts: what was given on is not taken by the way.
+func TestRevokeRestricts(t *testing.T) {
+	c := ACLEditor{Owner: owner, HasPrivilegesOf: sameRole}
+	l := ACL{{Grantee: 2, Grantor: owner, Rights: Select, Grantable: Select}, {Grantee: 3, Grantor: 2, Rights: Select}}
+	if _, err := c.Revoke(l, l[0]); err == nil || err.Code != "2BP01" {
+		t.Errorf("it is %v", err)
+	}
+	c.Cascade = true
+	if left, err := c.Revoke(l, l[0]); err != nil || left == nil || len(left) != 0 || len(l) != 2 {
+		t.Errorf("%v and %v, %v are left", left, l, err)
+	}
+}

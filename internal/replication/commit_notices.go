@@ -1,0 +1,54 @@
+package replication
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// commitNotices suppresses redundant commit index messages. Raft resends the commit index to every follower of
+// every Raft group each Timing.Commit, even if there are no writes. A message that the follower has recently
+// acknowledged is not sent again. Heartbeats are not affected.
+type commitNotices struct {
+	clock       Clock
+	maxInterval time.Duration // an unchanged message is still sent at least this often
+
+	mu        sync.Mutex // guards lastAcked
+	lastAcked map[MemberID]commitNotice
+}
+
+type commitNotice struct {
+	term, previous, previousTerm, commit uint64
+	sent                                 time.Time
+}
+
+func newCommitNotices(clock Clock, every time.Duration) *commitNotices {
+	return &commitNotices{clock: clock, maxInterval: every, lastAcked: make(map[MemberID]commitNotice)}
+}
+
+func noticeOf(req *raft.AppendEntriesRequest, sent time.Time) commitNotice {
+	return commitNotice{req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex, sent}
+}
+
+// isRedundant reports whether the follower recently acknowledged an identical message. Answering in the follower's
+// place then only repeats information that was true at that time.
+func (n *commitNotices) isRedundant(to MemberID, req *raft.AppendEntriesRequest) bool {
+	if len(req.Entries) > 0 || isHeartbeat(req) {
+		return false
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	last := n.lastAcked[to]
+	return last == noticeOf(req, last.sent) && n.clock.Now().Sub(last.sent) < n.maxInterval
+}
+
+// recordAck records that a follower acknowledged a commit index message.
+func (n *commitNotices) recordAck(to MemberID, req *raft.AppendEntriesRequest, sent time.Time) {
+	if len(req.Entries) > 0 || isHeartbeat(req) {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lastAcked[to] = noticeOf(req, sent)
+}

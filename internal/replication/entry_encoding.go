@@ -1,0 +1,185 @@
+package replication
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// The first byte of a log entry's data is its kind. These values are stored on disk, so never renumber them.
+const (
+	// entryCommands is followed by the number of proposals. Each proposal is a command count and then, for each
+	// command, the state machine ID, the length and the bytes. All numbers are uvarints. A proposal with several
+	// commands is a single-entry commit.
+	entryCommands   byte = 1
+	entryChecksum   byte = 2 // followed by the ID of the state machine to hash (uvarint)
+	entryCompressed byte = 3 // an entryCommands entry, compressed as one S2 block
+	// entryBackgroundChecksum is like entryChecksum, but the checksum is computed at a limited rate.
+	entryBackgroundChecksum byte = 4
+)
+
+// maxEntryCommands limits the counts that the decoder accepts, which bounds its allocations.
+const maxEntryCommands = 1 << 20
+
+var errEntry = errors.New("could not decode log entry")
+
+// commandOverhead is the maximum number of bytes that encoding adds to a command.
+const commandOverhead = 3 * binary.MaxVarintLen32
+
+// appendCommandsHeader appends the header of an entryCommands entry with count proposals.
+func appendCommandsHeader(dst []byte, count int) []byte {
+	return binary.AppendUvarint(append(dst, entryCommands), uint64(count))
+}
+
+// appendProposal appends the commands of one proposal.
+func appendProposal(dst []byte, commands []AddressedCommand) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(commands)))
+	for _, c := range commands {
+		dst = binary.AppendUvarint(dst, uint64(c.To))
+		dst = append(binary.AppendUvarint(dst, uint64(len(c.Command))), c.Command...)
+	}
+	return dst
+}
+
+// Log entries between these sizes are compressed, because every replica writes them twice and the leader sends them
+// to each follower. Smaller entries gain little, and compressing a larger one would block the log for too long.
+const minCompressBytes, maxCompressBytes = 32 << 10, 2 << 20
+
+// compressEntry compresses an entryCommands entry if its size is in range and compression saves at least an eighth.
+// Otherwise it returns data unchanged.
+func compressEntry(data []byte) []byte {
+	if len(data) < minCompressBytes || len(data) > maxCompressBytes {
+		return data
+	}
+	room := compressionBuffers.Get().(*[]byte)
+	defer compressionBuffers.Put(room)
+	*room = slices.Grow((*room)[:0], s2.MaxEncodedLen(len(data)))
+	block := s2.Encode((*room)[:cap(*room)], data)
+	if len(block) > len(data)-len(data)/8 {
+		return data
+	}
+	return append(append(make([]byte, 0, 1+len(block)), entryCompressed), block...)
+}
+
+var compressionBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// compressionSavings returns the number of bytes that compression removed from a log entry.
+func compressionSavings(l *raft.Log) int {
+	if l.Type != raft.LogCommand || len(l.Data) == 0 || l.Data[0] != entryCompressed {
+		return 0
+	}
+	n, _ := s2.DecodedLen(l.Data[1:]) // an error is reported when the entry is applied
+	return max(min(n, maxCompressBytes)-len(l.Data), 0)
+}
+
+// decompressEntry is the inverse of compressEntry.
+func decompressEntry(data []byte) ([]byte, error) {
+	if len(data) == 0 || data[0] != entryCompressed {
+		return data, nil
+	}
+	if n, err := s2.DecodedLen(data[1:]); err != nil || n > maxCompressBytes {
+		return nil, fmt.Errorf("%w: invalid uncompressed size", errEntry)
+	}
+	data, err := s2.Decode(nil, data[1:])
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errEntry, err)
+	}
+	return data, nil
+}
+
+// appendChecksumEntry encodes a log entry that requests a checksum.
+func appendChecksumEntry(dst []byte, kind byte, of object.StateMachineID) []byte {
+	return binary.AppendUvarint(append(dst, kind), uint64(of))
+}
+
+// decodeCommands appends the commands of a log entry to dst, and the command count of each proposal to sizes. The
+// commands may share memory with data.
+func decodeCommands(dst []AddressedCommand, sizes []int, data []byte) ([]AddressedCommand, []int, error) {
+	data, err := decompressEntry(data)
+	if err != nil {
+		return dst, sizes, err
+	}
+	if len(data) == 0 || data[0] != entryCommands {
+		return dst, sizes, fmt.Errorf("%w: not a command entry", errEntry)
+	}
+	d := entryDecoder{b: data[1:]}
+	for range d.count() {
+		n := d.count()
+		if n == 0 && d.err == nil {
+			d.err = fmt.Errorf("%w: proposal has no commands", errEntry)
+		}
+		for range n {
+			dst = append(dst, AddressedCommand{d.machine(), d.bytes()})
+		}
+		sizes = append(sizes, n)
+		if d.err != nil {
+			return dst, sizes, d.err
+		}
+	}
+	return dst, sizes, d.end()
+}
+
+// decodeChecksum decodes a log entry that requests a checksum.
+func decodeChecksum(data []byte) (object.StateMachineID, error) {
+	d := entryDecoder{b: data[1:]}
+	id := d.machine()
+	return id, d.end()
+}
+
+// entryDecoder decodes a log entry and keeps the first error.
+type entryDecoder struct {
+	b   []byte
+	err error
+}
+
+func (d *entryDecoder) fail(what string) {
+	if d.err == nil {
+		d.err = fmt.Errorf("%w: %s", errEntry, what)
+	}
+	d.b = nil
+}
+
+func (d *entryDecoder) uvarint(most uint64, what string) uint64 {
+	v, n := binary.Uvarint(d.b)
+	if n <= 0 || v > most {
+		d.fail(what)
+		return 0
+	}
+	d.b = d.b[n:]
+	return v
+}
+
+// count reads an element count. Each element takes at least one byte, so the remaining length bounds the count.
+func (d *entryDecoder) count() int {
+	return int(d.uvarint(min(maxEntryCommands, uint64(len(d.b))), "count"))
+}
+
+func (d *entryDecoder) machine() object.StateMachineID {
+	return object.StateMachineID(d.uvarint(math.MaxUint32, "invalid state machine ID"))
+}
+
+func (d *entryDecoder) bytes() []byte {
+	n := d.uvarint(uint64(len(d.b)), "invalid command length")
+	if n > uint64(len(d.b)) {
+		d.fail("entry is truncated")
+		return nil
+	}
+	b := d.b[:n:n]
+	d.b = d.b[n:]
+	return b
+}
+
+func (d *entryDecoder) end() error {
+	if d.err == nil && len(d.b) > 0 {
+		d.fail(fmt.Sprintf("%d trailing bytes", len(d.b)))
+	}
+	return d.err
+}

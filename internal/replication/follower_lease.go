@@ -1,0 +1,56 @@
+package replication
+
+import "time"
+
+const (
+	// followerLeaseDuration is the length of a follower lease, measured from when the follower sent its request.
+	followerLeaseDuration = 2 * time.Millisecond
+	// followerLeaseIdleTime is how long a Raft group must have had no writes before its leader grants follower
+	// leases. Leases would otherwise delay the writes.
+	followerLeaseIdleTime = 20 * time.Millisecond
+	// followerLeaseOnLeader is how long the leader honors a follower lease. It includes a margin for clock drift.
+	followerLeaseOnLeader = followerLeaseDuration * 5 / 4
+)
+
+// A follower lease is the leader's guarantee that its visible state will briefly stay at the index that it has
+// reported. During the lease, the follower serves reads without contacting the leader.
+
+// grantFollowerLease grants a lease that starts now. It returns false if a write is pending or was committed
+// recently.
+func (g *visibilityGate) grantFollowerLease() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.clock.Now()
+	if g.batchPending || now.Sub(g.lastCommit) < followerLeaseIdleTime {
+		return false
+	}
+	g.leaseUntil = now.Add(followerLeaseOnLeader)
+	return true
+}
+
+// assumeFollowerLease blocks commits as if a lease had just been granted. A previous leader or a previous process
+// may have granted one.
+func (g *visibilityGate) assumeFollowerLease() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leaseUntil = g.clock.Now().Add(followerLeaseOnLeader)
+}
+
+// waitForFollowerLeases waits until all follower leases have expired.
+func (g *visibilityGate) waitForFollowerLeases() {
+	for {
+		g.mu.Lock()
+		left := g.leaseUntil.Sub(g.clock.Now())
+		g.mu.Unlock()
+		if left <= 0 {
+			return
+		}
+		time.Sleep(left)
+	}
+}
+
+// followerLease is the follower's record of a lease.
+type followerLease struct {
+	index uint64
+	until time.Time
+}

@@ -1,0 +1,280 @@
+package replication
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/planted"
+)
+
+const (
+	// After a follower read fails, reads go directly to the leader for a backoff period. The period doubles from
+	// minFollowerBackoff up to maxFollowerBackoff.
+	minFollowerBackoff = 2 * time.Millisecond
+	maxFollowerBackoff = 64 * time.Millisecond
+	// maxReadIndexGroups limits the number of Raft groups in one read index request.
+	maxReadIndexGroups = 1 << 12
+	// A follower asks for follower leases if its read index requests are less than followerLeaseThreshold apart.
+	followerLeaseThreshold = 3 * followerLeaseDuration
+)
+
+// ErrBehind is returned by ReadOnFollower if this replica cannot confirm that its state equals the leader's. This
+// is not a failure. The caller should read from the leader instead.
+var ErrBehind = errors.New("replica is not known to be up to date with its leader")
+
+// ReadOnFollower is like Read, but runs on a follower and reads the follower's own state. It requests the leader's
+// applied index, and returns ErrBehind unless the local state is at exactly that index. ErrBehind is common shortly
+// after a write.
+//
+// Reads that arrive while a request is in flight share the next request, across all Raft groups that the same node
+// leads. If requests are frequent and there are no writes, the leader grants a short follower lease, during which
+// no requests are needed.
+//
+// See "Follower reads" in DESIGN.md for the correctness argument.
+func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
+	clock := g.host.cfg.Clock
+	leader := g.role.Load().Leader
+	if leader == "" || leader == g.host.self || g.host.cfg.Timing.NoLease || !g.readBackoff.shouldTry(clock) {
+		return ErrBehind
+	}
+	if planted.Is(planted.StaleRead) {
+		return g.readAt(g.AppliedIndex(), fn)
+	}
+	if grant := g.readLease.Load(); grant != nil && clock.Now().Before(grant.until) {
+		err := g.readAt(grant.index, fn)
+		if !errors.Is(err, ErrBehind) && clock.Now().Before(grant.until) {
+			return err
+		}
+	}
+	grant, err := g.host.readIndexClientFor(leader).readIndex(ctx, g.id)
+	if err != nil {
+		return err
+	}
+	if err = g.readAt(grant.index, fn); errors.Is(err, ErrBehind) {
+		g.readBackoff.recordFailure(clock)
+		return err
+	}
+	g.readBackoff.recordSuccess()
+	if old := g.readLease.Load(); old == nil || old.until.Before(grant.until) {
+		g.readLease.Store(&grant)
+	}
+	return err
+}
+
+// readAt runs fn, and returns ErrBehind unless the visible state was at exactly index for the whole call.
+func (g *RaftGroup) readAt(index uint64, fn func() error) error {
+	g.stateSwap.RLock()
+	defer g.stateSwap.RUnlock()
+	if index == 0 || g.AppliedIndex() != index || g.ctx.Err() != nil {
+		return ErrBehind
+	}
+	err := fn()
+	if g.publishedIndex.Load() != index {
+		return ErrBehind
+	}
+	return err
+}
+
+// leaderReadIndex returns the index of the visible state if this replica holds the leader lease, and 0 otherwise.
+// It does not block. If granting is true it also tries to grant a follower lease, and given reports whether it did.
+func (g *RaftGroup) leaderReadIndex(granting bool) (index uint64, given bool) {
+	role := g.role.Load()
+	if !role.Leading {
+		return 0, false
+	}
+	index = g.AppliedIndex()
+	given = granting && g.gate.grantFollowerLease()
+	if g.publishedIndex.Load() != index || !g.lease.isValid(role.Term) {
+		return 0, false
+	}
+	return index, given
+}
+
+// A read index request is one byte that is 1 to ask for follower leases, followed by 4 bytes for each Raft group
+// ID. The response has an 8-byte index for each Raft group, or 0 if the node cannot provide one. followerLeaseBit
+// is set in the index if a follower lease was granted.
+const followerLeaseBit = 1 << 63
+
+func (h *Host) handleReadIndex(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
+	if len(req)%4 != 1 || len(req) > 1+4*maxReadIndexGroups || req[0] > 1 {
+		return nil, errMalformedMessage
+	}
+	granting := req[0] == 1
+	answer := make([]byte, 0, 2*len(req))
+	for req = req[1:]; len(req) > 0; req = req[4:] {
+		var index uint64
+		if g := h.RaftGroup(object.RaftGroupID(binary.BigEndian.Uint32(req))); g != nil {
+			var given bool
+			if index, given = g.leaderReadIndex(granting); given {
+				index |= followerLeaseBit
+			}
+			if f := g.onReadIndex.Load(); f != nil && index != 0 {
+				(*f)(from)
+			}
+		}
+		answer = binary.BigEndian.AppendUint64(answer, index)
+	}
+	return answer, nil
+}
+
+// OnReadIndexRequest registers f to be called with the requesting node whenever this replica, as the leader,
+// answers a read index request. One request may stand for many reads. f must not block.
+func (g *RaftGroup) OnReadIndexRequest(f func(from object.NodeID)) { g.onReadIndex.Store(&f) }
+
+// followerReadBackoff suspends follower reads with exponential backoff after they fail.
+type followerReadBackoff struct {
+	pause atomic.Int64 // last backoff period; 0 after a successful read
+	until atomic.Int64 // end of the backoff, in nanoseconds since epoch
+	epoch time.Time    // monotonic time base, because the wall clock may jump
+}
+
+func (f *followerReadBackoff) now(clock Clock) int64 { return int64(clock.Now().Sub(f.epoch)) }
+
+func (f *followerReadBackoff) shouldTry(clock Clock) bool {
+	return f.pause.Load() == 0 || f.now(clock) >= f.until.Load()
+}
+
+func (f *followerReadBackoff) recordFailure(clock Clock) {
+	now := f.now(clock)
+	if now < f.until.Load() {
+		return // a concurrent read has already recorded this failure
+	}
+	pause := min(max(2*f.pause.Load(), int64(minFollowerBackoff)), int64(maxFollowerBackoff))
+	f.until.Store(now + pause)
+	f.pause.Store(pause)
+}
+
+func (f *followerReadBackoff) recordSuccess() {
+	if f.pause.Load() != 0 {
+		f.pause.Store(0)
+	}
+}
+
+// readIndexClient requests applied indexes from one leader node. Reads that arrive while a request is in flight
+// wait for the next request. Every response therefore answers a request that was sent after all of its waiters
+// arrived.
+type readIndexClient struct {
+	h       *Host
+	node    object.NodeID
+	backoff followerReadBackoff // backs off while the node does not respond
+
+	mu      sync.Mutex        // guards the fields below
+	next    *readIndexRequest // the request that new reads join; nil if there is none
+	running bool              // the run goroutine is active
+	last    time.Time         // when the last request was sent
+}
+
+// readIndexRequest is one batched request for the applied indexes of several Raft groups.
+type readIndexRequest struct {
+	groups []object.RaftGroupID // guarded by readIndexClient.mu until the request is sent
+	sent   time.Time            // taken before sending; set before done is closed
+	answer []byte               // set before done is closed; nil if the request failed
+	done   chan struct{}
+}
+
+// readIndexClientFor returns the client for a node, creating it if needed.
+func (h *Host) readIndexClientFor(node object.NodeID) *readIndexClient {
+	if a, ok := h.readIndexClients.Load(node); ok {
+		return a.(*readIndexClient)
+	}
+	a, _ := h.readIndexClients.LoadOrStore(node, &readIndexClient{h: h, node: node})
+	return a.(*readIndexClient)
+}
+
+// readIndex returns the index of the leader's visible state at some time after the call began, and the expiry of
+// the follower lease if one was granted. It returns ErrBehind if the node does not respond.
+func (a *readIndexClient) readIndex(ctx context.Context, group object.RaftGroupID) (followerLease, error) {
+	q, i := a.joinNextRequest(group)
+	if q == nil {
+		return followerLease{}, ErrBehind
+	}
+	select {
+	case <-q.done:
+	case <-ctx.Done():
+		return followerLease{}, ctx.Err()
+	}
+	if q.answer == nil {
+		return followerLease{}, ErrBehind
+	}
+	index := binary.BigEndian.Uint64(q.answer[8*i:])
+	if index&followerLeaseBit == 0 {
+		return followerLease{index: index}, nil
+	}
+	return followerLease{index: index &^ followerLeaseBit, until: q.sent.Add(followerLeaseDuration)}, nil
+}
+
+// joinNextRequest adds a Raft group to the next request, and returns the request and the group's position in it. It
+// returns nil if the client is backing off, the host is closed or the request is full.
+func (a *readIndexClient) joinNextRequest(group object.RaftGroupID) (*readIndexRequest, int) {
+	if !a.backoff.shouldTry(a.h.cfg.Clock) {
+		return nil, 0
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.next == nil {
+		a.next = &readIndexRequest{done: make(chan struct{})}
+		if !a.running {
+			if !a.h.enter() {
+				a.next = nil
+				return nil, 0
+			}
+			a.running = true
+			go a.run()
+		}
+	}
+	q := a.next
+	for i, g := range q.groups {
+		if g == group {
+			return q, i
+		}
+	}
+	if len(q.groups) == maxReadIndexGroups {
+		return nil, 0
+	}
+	q.groups = append(q.groups, group)
+	return q, len(q.groups) - 1
+}
+
+// run sends requests until none is pending.
+func (a *readIndexClient) run() {
+	defer a.h.running.Done()
+	for {
+		// Yield so that runnable readers can still join this request.
+		runtime.Gosched()
+		a.mu.Lock()
+		q := a.next
+		a.next = nil
+		a.running = q != nil
+		last := a.last
+		if q != nil {
+			q.sent = a.h.cfg.Clock.Now() // before sending, because follower leases count from this time
+			a.last = q.sent
+		}
+		a.mu.Unlock()
+		if q == nil {
+			return
+		}
+		q.answer = a.send(q.groups, q.sent.Sub(last) < followerLeaseThreshold)
+		close(q.done)
+	}
+}
+
+// send sends one request and returns the response, or nil after a failure. A slow node delays the waiting reads by
+// at most half a heartbeat timeout, and the client then backs off.
+func (a *readIndexClient) send(groups []object.RaftGroupID, granting bool) []byte {
+	ctx, cancel := context.WithTimeout(a.h.ctx, a.h.cfg.Timing.Heartbeat/2)
+	defer cancel()
+	answer, err := a.h.cfg.Network.Call(ctx, a.node, methodReadIndex, encodeReadIndexRequest(groups, granting))
+	if err != nil || len(answer) != 8*len(groups) {
+		a.backoff.recordFailure(a.h.cfg.Clock)
+		return nil
+	}
+	a.backoff.recordSuccess()
+	return answer
+}

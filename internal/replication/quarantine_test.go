@@ -1,0 +1,80 @@
+package replication
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// An entry that has ended two attempts is not tried a third time, until that is asked for.
+func TestQuarantine(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "attempts")
+	open := func() *ApplyAttempts {
+		a, err := OpenApplyAttempts(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Attempts = open() })
+	c.add("x 1")
+	_, _ = c.leader().group.Propose(t.Context(), []byte("panic boom"))
+	// stopped waits until the replica has, and returns whether the entry was tried.
+	stopped := func() (tried bool) {
+		r := c.replicas["a"]
+		<-r.group.Done()
+		var quarantined *quarantinedError
+		if err := r.group.Err(); errors.As(err, &quarantined) {
+			return false
+		} else if !strings.Contains(err.Error(), "panicked: boom") || !strings.Contains(err.Error(), "command for state machine 7") {
+			t.Fatalf("the replica has stopped: %v", err)
+		}
+		return true
+	}
+	for start, want := range []bool{true, true, false, false} {
+		if tried := stopped(); tried != want {
+			t.Fatalf("start %d: the entry is tried: %v", start+1, tried)
+		}
+		if list := open().Quarantined(); (len(list) == 1 && list[0].Group == 7) != (start > 0) {
+			t.Errorf("start %d: quarantined are %v", start+1, list)
+		}
+		if start == 3 {
+			open().Retry()
+		}
+		c.stop("a")
+		c.start("a")
+	}
+	if !stopped() {
+		t.Error("the entry is not tried again")
+	}
+}
+
+// What was noted outlasts a process that says nothing at its end, and other entries are not to
+// blame.
+func TestAttemptsOutlastTheProcess(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "attempts")
+	for i, step := range []struct {
+		entry   uint64
+		allowed bool
+	}{{5, true}, {6, true}, {5, true}, {5, true}, {5, false}, {5, false}, {6, true}} {
+		a, err := OpenApplyAttempts(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		other, err := a.start(1)
+		if err != nil || other.begin(4) != nil {
+			t.Fatal(err)
+		}
+		other.end()
+		s, err := a.start(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.begin(step.entry); (err == nil) != step.allowed {
+			t.Errorf("step %d: %v", i, err)
+		}
+	}
+}

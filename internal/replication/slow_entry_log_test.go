@@ -1,0 +1,45 @@
+package replication
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// What is logged as slow has taken processor time; to wait for a processor is nobody's fault.
+func TestSlowEntriesAreLogged(t *testing.T) {
+	spend := func(*raft.Log) ([]any, error) {
+		for before := threadTime(); threadTime() < before+slowCPUTime; {
+		}
+		return nil, nil
+	}
+	wait := func(*raft.Log) ([]any, error) { time.Sleep(slowWallTime); return nil, nil }
+	for _, c := range []struct {
+		what    string
+		data    int
+		sampled bool // one before was measured a moment ago
+		execute func(*raft.Log) ([]any, error)
+		want    string
+	}{
+		{"it computes", 1, false, spend, "processor="},
+		{"it waits", 1, false, wait, ""},
+		{"a large one behind others", largeEntryBytes, true, spend, "processor="},
+		{"a large one that waits behind others", largeEntryBytes, true, wait, ""},
+		{"a small one behind others", 1, true, wait, "took="},
+	} {
+		var out strings.Builder
+		a := &applier{g: &RaftGroup{log: slog.New(slog.NewTextHandler(&out, nil))}}
+		if c.sampled {
+			a.slow.sampled = time.Now().Add(time.Hour)
+		}
+		if _, err := a.slow.measure(a, &raft.Log{Index: 7, Data: make([]byte, c.data)}, c.execute); err != nil {
+			t.Fatal(err)
+		}
+		if got := out.String(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: logged %q", c.what, got)
+		}
+	}
+}

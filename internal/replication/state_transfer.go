@@ -1,0 +1,253 @@
+package replication
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"net"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+// The state transfer protocol copies the whole state of a replica over a stream. The request is the Raft group ID
+// (4 bytes) and the minimum applied index (8 bytes).
+//
+// The response is a sequence of frames. Each frame has the body length (4 bytes), the body's CRC-32C (4 bytes), the
+// kind (1 byte) and the body. The kinds are:
+//
+//   - frameState, which comes first: the applied index, the applied term and the length-prefixed term history.
+//   - frameKeys: pairs of a key and a value, each with a 4-byte length prefix.
+//   - frameEnd, which ends a successful transfer: the number of keys.
+//   - frameRejected, which ends a failed transfer: an error message.
+const (
+	frameState    byte = 1
+	frameKeys     byte = 2
+	frameEnd      byte = 3
+	frameRejected byte = 4
+
+	frameHead      = 4 + 4 + 1
+	frameKeysBytes = 256 << 10 // a frameKeys frame is sent when it reaches this size
+	frameMaxBytes  = 80 << 20
+
+	// streamTimeout limits the time to read or write one frame.
+	streamTimeout = 30 * time.Second
+	// maxStateTransfers limits the number of concurrent outgoing state transfers of a node.
+	maxStateTransfers = 2
+)
+
+// fetchState receives the state that a snapshot token refers to, and returns its applied index.
+func fetchState(g *RaftGroup, t snapshotToken, into *storage.Replacement) (uint64, error) {
+	conn, err := g.host.cfg.Network.DialStream(g.ctx, t.node, streamState)
+	if err != nil {
+		return 0, err
+	}
+	stop := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
+	defer stop()
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(streamTimeout))
+	if _, err := conn.Write(encodeNumber(g.id, t.index)); err != nil {
+		return 0, err
+	}
+	g.log.Info("receiving state transfer", "from", t.node, "index", t.index)
+	started := time.Now()
+	index, keys, err := receiveState(conn, t.index, into)
+	if err == nil {
+		g.log.Info("state transfer complete", "from", t.node, "index", index, "keys", keys, "took", time.Since(started))
+	}
+	return index, err
+}
+
+func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (index, keys uint64, err error) {
+	r := bufio.NewReaderSize(conn, 256<<10)
+	var body []byte
+	for first := true; ; first = false {
+		_ = conn.SetDeadline(time.Now().Add(streamTimeout))
+		var kind byte
+		if kind, body, err = readStreamFrame(r, body); err != nil {
+			return 0, 0, err
+		}
+		switch {
+		case kind == frameRejected:
+			return 0, 0, fmt.Errorf("state transfer rejected: %s", body)
+		case first != (kind == frameState):
+			return 0, 0, errMalformedMessage
+		case kind == frameState:
+			m := messageReader{b: body}
+			index = m.u64()
+			term, terms := m.u64(), m.bytes()
+			if err := m.done(); err != nil {
+				return 0, 0, err
+			}
+			if index < atLeast {
+				return 0, 0, fmt.Errorf("received state is at index %d, but at least %d is required", index, atLeast)
+			}
+			if len(terms)%termRecordBytes != 0 || len(terms) > maxTermHistoryBytes {
+				return 0, 0, errMalformedMessage
+			}
+			into.SetMeta(keyApplied, appendU64(nil, index, term))
+			into.SetMeta(keyTerms, terms)
+			into.SetMeta(keyReceived, appendU64(nil, index))
+		case kind == frameKeys:
+			m := messageReader{b: body}
+			for !m.bad && len(m.b) > 0 {
+				key, value := m.bytes(), m.bytes()
+				if m.bad {
+					return 0, 0, errMalformedMessage
+				}
+				if err := into.Add(key, value); err != nil {
+					return 0, 0, err
+				}
+				keys++
+			}
+		case kind == frameEnd:
+			m := messageReader{b: body}
+			if sent := m.u64(); m.done() != nil || sent != keys {
+				return 0, 0, fmt.Errorf("state transfer sent %d keys, but %d arrived", sent, keys)
+			}
+			return index, keys, nil
+		default:
+			return 0, 0, errMalformedMessage
+		}
+	}
+}
+
+// readStreamFrame reads a frame into buf, if that is large enough.
+func readStreamFrame(r io.Reader, buf []byte) (kind byte, body []byte, err error) {
+	var head [frameHead]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return 0, buf, err
+	}
+	n := binary.BigEndian.Uint32(head[:])
+	if n > frameMaxBytes {
+		return 0, buf, fmt.Errorf("%w: frame of %d bytes", errMalformedMessage, n)
+	}
+	if cap(buf) < int(n) {
+		buf = make([]byte, n)
+	}
+	buf = buf[:n]
+	if _, err := io.ReadFull(r, buf); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		return 0, buf, err
+	}
+	if crc32.Checksum(buf, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
+		return 0, buf, fmt.Errorf("%w: frame checksum mismatch", errMalformedMessage)
+	}
+	return head[8], buf, nil
+}
+
+// streamWriter writes frames with a deadline for each.
+type streamWriter struct {
+	conn net.Conn
+	head [frameHead]byte
+}
+
+func (w *streamWriter) write(kind byte, body []byte) error {
+	_ = w.conn.SetDeadline(time.Now().Add(streamTimeout))
+	binary.BigEndian.PutUint32(w.head[:], uint32(len(body)))
+	binary.BigEndian.PutUint32(w.head[4:], crc32.Checksum(body, castagnoli))
+	w.head[8] = kind
+	if _, err := w.conn.Write(w.head[:]); err != nil {
+		return err
+	}
+	_, err := w.conn.Write(body)
+	return err
+}
+
+// serveState handles a state transfer request.
+func (h *Host) serveState(ctx context.Context, from object.NodeID, conn net.Conn) {
+	defer conn.Close()
+	stop := context.AfterFunc(h.ctx, func() { _ = conn.Close() })
+	defer stop()
+	if !h.enter() {
+		return
+	}
+	defer h.running.Done()
+	w := &streamWriter{conn: conn}
+	if err := h.sendState(ctx, conn, w, from); err != nil {
+		h.log.Warn("could not send state transfer", "to", from, "error", err)
+		_ = w.write(frameRejected, []byte(err.Error()))
+	}
+}
+
+func (h *Host) sendState(ctx context.Context, conn net.Conn, w *streamWriter, from object.NodeID) error {
+	_ = conn.SetDeadline(time.Now().Add(streamTimeout))
+	var ask [12]byte
+	if _, err := io.ReadFull(conn, ask[:]); err != nil {
+		return err
+	}
+	select {
+	case h.transferSlots <- struct{}{}:
+		defer func() { <-h.transferSlots }()
+	default:
+		return errors.New("too many concurrent state transfers")
+	}
+	id, index := object.RaftGroupID(binary.BigEndian.Uint32(ask[:])), binary.BigEndian.Uint64(ask[4:])
+	g := h.RaftGroup(id)
+	if g == nil {
+		return fmt.Errorf("Raft group %d has no replica on this node", id)
+	}
+	waiting, cancel := context.WithTimeout(ctx, streamTimeout/2)
+	defer cancel()
+	if err := g.WaitApplied(waiting, index); err != nil {
+		return fmt.Errorf("could not reach index %d: %w", index, err)
+	}
+	snap, err := g.space.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	g.log.Info("sending state transfer", "to", from)
+	return sendSnapshot(w, snap)
+}
+
+func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
+	index, term, err := readApplied(snap)
+	if err != nil {
+		return err
+	}
+	terms, _, err := snap.Meta(keyTerms)
+	if err != nil {
+		return err
+	}
+	if err := w.write(frameState, appendBytes(appendU64(nil, index, term), terms)); err != nil {
+		return err
+	}
+	it, err := snap.NewIterator(nil, nil)
+	if err != nil {
+		return err
+	}
+	defer it.Close()
+	keys := uint64(0)
+	body := make([]byte, 0, frameKeysBytes+4096)
+	for ok := it.First(); ok; ok = it.Next() {
+		body = appendBytes(body, it.Key())
+		body = appendBytes(body, it.Value())
+		if it.Err() != nil {
+			break
+		}
+		keys++
+		if len(body) >= frameKeysBytes {
+			if err := w.write(frameKeys, body); err != nil {
+				return err
+			}
+			body = body[:0]
+		}
+	}
+	if err := it.Err(); err != nil {
+		return err
+	}
+	if len(body) > 0 {
+		if err := w.write(frameKeys, body); err != nil {
+			return err
+		}
+	}
+	return w.write(frameEnd, appendU64(nil, keys))
+}

@@ -1,0 +1,87 @@
+package replication
+
+import (
+	"sync"
+	"time"
+)
+
+// visibilityGate delays the commit of an applied batch while the leader has guaranteed that its visible state will
+// not change. Until the commit, readers do not see the writes and proposers are not answered. The leader makes this
+// guarantee for follower leases (follower_lease.go) and for holds (hold.go).
+type visibilityGate struct {
+	clock Clock
+
+	mu         sync.Mutex // guards the fields below
+	leaseUntil time.Time  // follower leases block commits until this time
+
+	batchPending bool      // a batch is waiting or being committed
+	committing   bool      // the batch is being committed
+	batchArrived time.Time // when the pending batch reached the gate
+	lastCommit   time.Time // when the last batch became visible
+
+	holds       int       // number of active holds
+	holdsExpire time.Time // when the last active hold expires
+	epoch       uint64    // incremented by each commit and by breakHolds
+	changed     chan struct{}
+}
+
+// beginCommit waits until a batch may become visible. No follower lease is granted until endCommit, and no hold
+// starts between the return of beginCommit and endCommit.
+func (g *visibilityGate) beginCommit() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.batchPending, g.batchArrived = true, g.clock.Now()
+	for left := g.remainingDelay(); left > 0; left = g.remainingDelay() {
+		g.await(left)
+	}
+	g.committing = true
+	g.holds = 0
+	g.epoch++
+}
+
+// remainingDelay returns how much longer commits are blocked. The caller holds mu.
+func (g *visibilityGate) remainingDelay() time.Duration {
+	now := g.clock.Now()
+	left := g.leaseUntil.Sub(now)
+	if g.holds > 0 {
+		left = max(left, g.holdsExpire.Sub(now))
+	}
+	return left
+}
+
+// await waits for a state change or a timeout. The caller holds mu, which is released during the wait.
+func (g *visibilityGate) await(left time.Duration) {
+	changed := g.changeSignal()
+	g.mu.Unlock()
+	timer := time.NewTimer(left)
+	select {
+	case <-timer.C:
+	case <-changed:
+		timer.Stop()
+	}
+	g.mu.Lock()
+}
+
+// changeSignal returns a channel that is closed at the next state change. The caller holds mu.
+func (g *visibilityGate) changeSignal() <-chan struct{} {
+	if g.changed == nil {
+		g.changed = make(chan struct{})
+	}
+	return g.changed
+}
+
+// wake wakes all goroutines that wait for a state change. The caller holds mu.
+func (g *visibilityGate) wake() {
+	if g.changed != nil {
+		close(g.changed)
+		g.changed = nil
+	}
+}
+
+// endCommit records that the batch is visible.
+func (g *visibilityGate) endCommit() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.batchPending, g.committing, g.lastCommit = false, false, g.clock.Now()
+	g.wake()
+}

@@ -1,0 +1,50 @@
+package storage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+// TestGaps: it says what the reader says, and asks it seldom for keys that come one after another.
+func TestGaps(t *testing.T) {
+	_, space := openSpace(t, t.TempDir(), Options{})
+	rnd := rand.New(rand.NewPCG(3, 0))
+	b := space.NewBatch()
+	defer b.Close()
+	for range 300 {
+		key := fmt.Appendf(nil, "%c%03d", 'a'+rnd.IntN(3), rnd.IntN(600))
+		b.Set(key, append([]byte("v"), key...))
+	}
+	if err := b.Commit(NoSync); err != nil {
+		t.Fatal(err)
+	}
+	for round := range 20 {
+		g := &LookupReader{Reader: space}
+		for i := range 1000 {
+			n := rnd.IntN(700)
+			if round%2 == 0 {
+				n = i
+			}
+			key := fmt.Appendf(nil, "%c%03d", 'a'+rnd.IntN(4), n)
+			want, there, err := space.Get(nil, key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, found, err := g.Get([]byte("x"), key)
+			if err != nil || found != there || string(got) != "x"+string(want) {
+				t.Fatalf("%s: %q %v %v, want %q %v", key, got, found, err, want, there)
+			}
+		}
+		saved := 0
+		for _, at := range g.cursors {
+			saved += at.hits
+		}
+		if round%2 == 0 && saved < 600 {
+			t.Errorf("%d of 1000 looks were saved", saved)
+		}
+		if err := g.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

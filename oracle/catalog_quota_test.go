@@ -1,0 +1,125 @@
+package oracle
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// newRole makes a role that has one percent of the catalog's room.
+func (o *oracleUnderTest) newRole(name string) *catalog.Role {
+	o.t.Helper()
+	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{{Name: name, ConnectionLimit: -1}}}); err != nil {
+		o.t.Fatal(err)
+	}
+	r := o.cache.Catalog().Role(name)
+	share := catalog.SettingChange{Setting: catalog.Setting{Role: r.ID, Name: catalog.QuotaSetting, Value: "1"}}
+	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Settings: []catalog.SettingChange{share}}); err != nil {
+		o.t.Fatal(err)
+	}
+	return r
+}
+
+// TestRoleHasAShare has a role take all that it can have of the catalog. Others go on.
+func TestRoleHasAShare(t *testing.T) {
+	o := startOracle(t)
+	ctx := o.ctx()
+	greedy, honest := o.newRole("greedy"), o.newRole("honest")
+	table := func(role *catalog.Role, i int) error {
+		spec := tableSpec(fmt.Sprint(role.Name, i), true)
+		spec.Owner = role.ID
+		_, _, err := o.cache.CreateTable(ctx, spec)
+		return err
+	}
+	schema := func(role *catalog.Role, i int) error {
+		return o.cache.ChangeSchema(ctx, catalog.SchemaChange{Schema: catalog.Schema{Name: fmt.Sprint(role.Name, i)}, Owner: role.ID})
+	}
+	setting := func(role *catalog.Role, i int) error {
+		set := catalog.SettingChange{Setting: catalog.Setting{Role: role.ID, Name: fmt.Sprint("a.b", i), Value: "x"}}
+		return o.cache.ChangeRoles(ctx, catalog.RoleChange{Settings: []catalog.SettingChange{set}})
+	}
+	for what, c := range map[string]struct {
+		take func(role *catalog.Role, i int) error
+		most int
+	}{
+		"tables": {table, maxTables / 100}, "schemas": {schema, maxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the share is one
+	} {
+		for i := range c.most {
+			if err := c.take(greedy, i); err != nil {
+				t.Fatalf("%s %d: %v", what, i, err)
+			}
+		}
+		if err := c.take(greedy, c.most); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+			t.Errorf("%s beyond the share: %v, want 53400", what, err)
+		}
+		if err := c.take(honest, 0); err != nil {
+			t.Errorf("%s of another role: %v", what, err)
+		}
+	}
+	if err := setting(greedy, 0); err != nil {
+		t.Errorf("a setting that it has is changed: %v", err)
+	}
+
+	// Nor can it have more by a transaction, or by what others give it.
+	d := o.cache.BeginCatalogTxn(transaction(1), greedy.ID)
+	t.Cleanup(d.Rollback)
+	spec := tableSpec("t", true)
+	spec.Owner = greedy.ID
+	if _, _, err := d.CreateTable(ctx, spec); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Prepare(ctx, true); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+		t.Errorf("a table beyond the share is committed: %v, want 53400", err)
+	}
+	given := *o.cache.Catalog().Entry(o.cache.Catalog().Relation("public", "honest0").OID, catalog.TableClass)
+	given.ChangeOwner(greedy.ID)
+	if err := o.cache.ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{given}}); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+		t.Errorf("a table is given to it: %v, want 53400", err)
+	}
+}
+
+// TestIdleTransactionsLeaveRoom has a role hold as many transactions that change the schema as it can. Others go on.
+func TestIdleTransactionsLeaveRoom(t *testing.T) {
+	o := startOracle(t)
+	greedy := o.newRole("greedy")
+	make := func(n int, role object.RoleID) error {
+		d := o.cache.BeginCatalogTxn(transaction(uint64(n)), role)
+		t.Cleanup(d.Rollback)
+		_, _, err := d.CreateTable(o.ctx(), tableSpec(fmt.Sprint("t", n), true))
+		return err
+	}
+	most := maxCatalogTxns / 100
+	for n := range most {
+		if err := make(n+1, greedy.ID); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := make(most+1, greedy.ID); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+		t.Errorf("one more: %v, want 53400", err)
+	}
+	if err := make(most+2, catalog.BootstrapRole); err != nil {
+		t.Errorf("another role: %v", err)
+	}
+}
+
+// TestSizesAreThoseStored compares what is known of descriptions with what a restart reads.
+func TestSizesAreThoseStored(t *testing.T) {
+	o := startOracle(t)
+	ctx := o.ctx()
+	kept, gone := o.createTable("kept", true), o.createTable("gone", true)
+	if _, err := o.cache.AlterTable(ctx, alter(kept)); err != nil {
+		t.Fatal(err)
+	}
+	if err := o.cache.Drop(ctx, catalog.DropRequest{Tables: []catalog.TableRef{{ID: gone.ID, Version: gone.Version, Name: gone.Name}}}); err != nil {
+		t.Fatal(err)
+	}
+	o.free()
+	before := fmt.Sprint(o.group.machine.st.sizes)
+	o.group.restart()
+	if after := fmt.Sprint(o.group.machine.st.sizes); after != before || len(o.group.machine.st.sizes) != 1 {
+		t.Errorf("sizes are %s, and %s after a restart", before, after)
+	}
+}

@@ -1,0 +1,430 @@
+package oracle
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// CatalogTxn holds the uncommitted catalog changes of one transaction. Other transactions do not see the changes
+// until they are committed. A CatalogTxn is used by one goroutine and ends with Commit, Rollback or Abandon.
+//
+// The changes are a list of steps on top of the node's latest catalog, and are replayed when that catalog changes.
+// Each step is an oracle log command applied to an in-memory state, so it follows the oracle's own rules. DESIGN.md
+// describes the commit protocol.
+type CatalogTxn struct {
+	c    *Cache
+	id   object.TransactionID
+	role object.RoleID // the role that runs the transaction
+
+	steps []catalogTxnStep
+	// published is the committed catalog that the steps are based on. snapshot is that catalog with the steps
+	// applied.
+	published, snapshot *catalog.Snapshot
+	// failed is set if the transaction can no longer commit, for example after a conflicting catalog change.
+	failed error
+
+	claimed       atomic.Bool // the oracle has recorded a claim for this transaction
+	expired       atomic.Bool // the oracle has aborted the transaction after a timeout
+	names         map[catalog.QualifiedName]bool
+	createdTables []object.TableID // ids of all new tables, placement groups and grouped index tables, even if dropped since
+	// ownTables has the latest descriptors of the tables that this transaction holds exclusively.
+	ownTables map[object.TableID]*catalog.Table
+	// next and end delimit the claimed OIDs and versions that later steps may use. changes counts the table changes
+	// made by steps; that many versions are kept in reserve for Undo.
+	next, end idCounters
+	changes   int
+	bytes     int64
+
+	sequences map[object.OID]catalog.SequencePosition // see ownSequence
+	decision  object.TableID
+}
+
+// BeginCatalogTxn starts a catalog transaction for the given transaction and role. It does not contact the oracle.
+func (c *Cache) BeginCatalogTxn(id object.TransactionID, role object.RoleID) *CatalogTxn {
+	return &CatalogTxn{c: c, id: id, role: role, names: make(map[catalog.QualifiedName]bool), ownTables: make(map[object.TableID]*catalog.Table)}
+}
+
+// Catalog returns the node's latest catalog with the transaction's changes applied.
+func (d *CatalogTxn) Catalog() *catalog.Snapshot {
+	if public := d.c.Catalog(); public != d.published {
+		d.rebase(public)
+	}
+	return d.snapshot
+}
+
+// Own returns the latest descriptor of a table that the transaction holds exclusively, and nil for any other table.
+func (d *CatalogTxn) Own(id object.TableID) *catalog.Table {
+	d.Catalog()
+	return d.ownTables[id]
+}
+
+// Bytes returns the approximate memory used by the changes.
+func (d *CatalogTxn) Bytes() int64 { return d.bytes }
+
+const (
+	// maxCatalogTxnBytes limits the memory used by one transaction's catalog changes.
+	maxCatalogTxnBytes = 64 << 20
+	// maxPublishedBytes limits the size of the descriptors that a transaction changes. A single log entry publishes
+	// them, and should take no more than tens of milliseconds to apply.
+	maxPublishedBytes = 1 << 20
+)
+
+// stepBytes is the approximate memory used by a step, excluding its command.
+const stepBytes = 4 << 10
+
+// Changed reports whether the transaction has catalog changes to commit.
+func (d *CatalogTxn) Changed() bool { return len(d.steps) > 0 }
+
+// Failed returns the error that prevents the transaction from committing, or nil.
+func (d *CatalogTxn) Failed() error {
+	_, err := d.current()
+	return err
+}
+
+// current returns the result of Catalog together with any error that prevents a commit. Callers must keep using the
+// returned snapshot. A second call to Catalog may return a newer one, and mixing the two would undo concurrent
+// changes.
+func (d *CatalogTxn) current() (*catalog.Snapshot, error) {
+	now := d.Catalog()
+	if d.expired.Load() {
+		d.fail(errCatalogTxnExpired())
+	}
+	return now, d.failed
+}
+
+// rebase replays the steps on top of a different published catalog.
+func (d *CatalogTxn) rebase(public *catalog.Snapshot) {
+	next := d.unfenceHeldTables(public)
+	for i := range d.steps {
+		made, answer, _, err := d.steps[i].apply(next)
+		if err == nil && answer.request.Err != nil {
+			err = answer.request.Err
+		}
+		if err != nil || answer.busy {
+			d.fail(errConcurrentSchemaChange())
+			break
+		}
+		for id := range d.ownTables {
+			if t := next.Tables[id]; t != nil && made.Tables[id] == nil { // keep a dropped table's descriptor to validate reads of it
+				d.ownTables[id] = t
+			}
+		}
+		next = made
+	}
+	if d.published != nil && d.conflictsWithEnumRename(public, next) {
+		d.fail(errConcurrentSchemaChange())
+	}
+	d.published = public
+	d.setSnapshot(next)
+}
+
+func errConcurrentSchemaChange() error {
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent schema change").
+		WithDetail("The transaction did not take effect.")
+}
+
+// conflictsWithEnumRename reports whether a table or domain could be left with an enum label that no longer exists.
+// Renaming a label rewrites only the tables and domains that the renaming transaction can see. There is a conflict
+// if a concurrent rename missed this transaction's changes, or if this transaction's rename missed concurrent
+// changes.
+func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) bool {
+	if public.Relabelled(d.published) {
+		return len(d.steps) > 0
+	}
+	if !next.Relabelled(public) {
+		return false
+	}
+	for id, t := range public.Tables {
+		if old := d.published.Tables[id]; t.Holder != d.id && (old == nil || old.Version != t.Version) {
+			return true
+		}
+	}
+	for id, x := range public.Definitions {
+		if old := d.published.Definitions[id]; x.Domain != nil && (old == nil || old.Version != x.Version) {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *CatalogTxn) fail(err error) {
+	if d.failed == nil {
+		d.failed = err
+	}
+}
+
+// unfenceHeldTables returns a view of the catalog in which the tables held by this transaction are not fenced.
+func (d *CatalogTxn) unfenceHeldTables(public *catalog.Snapshot) *catalog.Snapshot {
+	s := catalogTxnStep{versions: make(map[object.TableID]object.SchemaVersion)}
+	for id, t := range public.Tables {
+		if t.Fenced && t.Holder == d.id {
+			s.versions[id] = t.Version
+		}
+	}
+	for id := range d.ownTables {
+		if t := public.Tables[id]; t != nil && s.versions[id] == 0 {
+			d.fail(errCatalogTxnExpired())
+		}
+	}
+	if len(s.versions) == 0 {
+		return public
+	}
+	next := s.applyVersions(public)
+	for id := range s.versions {
+		t := next.Tables[id]
+		t.Fenced, t.Holder = false, object.TransactionID{}
+		d.ownTables[id] = t
+	}
+	return next
+}
+
+func (d *CatalogTxn) setSnapshot(next *catalog.Snapshot) {
+	d.snapshot = next
+	for id, was := range d.ownTables {
+		t := next.Tables[id]
+		if t == nil {
+			continue
+		}
+		d.ownTables[id] = t
+		if !t.Grouped() {
+			continue
+		}
+		if was != nil && was.Grouped() && was.Placement.Group != t.Placement.Group {
+			d.fail(pgerror.New(pgerror.SerializationFailure, "placement groups of table \"%s\" were created or dropped by a concurrent transaction", t.Name).
+				WithDetail("The transaction did not take effect."))
+		}
+		d.c.catalogTxns.addGroupedTable(t)
+		for _, entries := range t.EntryTablesInGroups() {
+			if d.published.GroupedEntries[entries.ID] == nil && !slices.Contains(d.createdTables, entries.ID) {
+				d.createdTables = append(d.createdTables, entries.ID)
+				d.c.catalogTxns.addGroupedTable(entries)
+			}
+		}
+	}
+}
+
+// change applies a schema change within the transaction. It waits for tables and names that other transactions
+// hold.
+func (d *CatalogTxn) change(ctx context.Context, m *schemaRequest) (*requestRecord, error) {
+	c, err := m.command()
+	if err != nil {
+		return nil, err
+	}
+	for {
+		now, err := d.current()
+		if err != nil {
+			return nil, err
+		}
+		if d.bytes > maxCatalogTxnBytes {
+			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction").
+				WithHint("Split the changes into several transactions.")
+		}
+		s := catalogTxnStep{command: c, from: d.next}
+		if s.from == (idCounters{}) { // dry run with placeholder ids, to learn what to claim
+			s.from = idCounters{OID: 1 << 31, Clock: now.Version}
+		}
+		next, answer, to, err := s.apply(now)
+		switch {
+		case err != nil:
+			return nil, err
+		case answer.busy:
+			if err := d.waitForCatalogChange(ctx); err != nil {
+				return nil, err
+			}
+			continue
+		case answer.request.Err != nil:
+			return nil, answer.request.Err
+		}
+		want, changed := d.requiredClaims(now, next)
+		short := to.OID > d.end.OID || to.Clock+uint64(d.changes+len(changed)) > d.end.Clock
+		if short || len(want.Tables)+len(want.Names) > 0 {
+			want.OIDs = uint32(to.OID-s.from.OID) + spareOIDs
+			want.Versions = to.Clock - s.from.Clock + uint64(d.changes+len(changed)) + spareVersions
+			if err := d.claim(ctx, want); err != nil {
+				return nil, err
+			}
+			m.retarget(want.Tables, d.Catalog())
+			if c, err = m.command(); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		s.versions = changed
+		d.addStep(s, next, to)
+		return &answer.request, nil
+	}
+}
+
+// A claim requests this many extra OIDs and versions for later steps.
+const (
+	spareOIDs     = 8
+	spareVersions = 64
+)
+
+// addStep appends a step to the transaction and makes next its catalog.
+func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to idCounters) {
+	d.steps, d.next = append(d.steps, s), to
+	d.changes += len(s.versions)
+	d.bytes += stepBytes + int64(len(s.command.append(nil)))
+	for id := range s.versions {
+		d.bytes += int64(len(next.Tables[id].Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // columns are much larger in memory than encoded
+		if d.published.Tables[id] == nil && d.ownTables[id] == nil {
+			d.createdTables = append(d.createdTables, id)
+			d.ownTables[id] = next.Tables[id]
+			if g := next.Tables[id].Placement.Group.ID; g != 0 && d.published.Groups[g] == nil && !slices.Contains(d.createdTables, g) {
+				d.createdTables = append(d.createdTables, g)
+			}
+		}
+	}
+	d.setSnapshot(next)
+}
+
+// requiredClaims returns the tables and names that a step uses and that the transaction has not claimed yet.
+// changed maps each table that the step changes to its new version.
+func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want claimRequest, changed map[object.TableID]object.SchemaVersion) {
+	want.First = !d.claimed.Load()
+	changed = make(map[object.TableID]object.SchemaVersion)
+	hold := func(t *catalog.Table) {
+		if d.ownTables[t.ID] == nil {
+			want.Tables = append(want.Tables, catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name})
+		}
+	}
+	name := func(n catalog.QualifiedName) {
+		if !d.names[n] {
+			want.Names = append(want.Names, n)
+		}
+	}
+	for id, t := range next.Tables {
+		old := now.Tables[id]
+		if old != nil && old.Version == t.Version {
+			continue
+		}
+		changed[id] = t.Version
+		if old != nil {
+			hold(old)
+		}
+		if now.TablesByName[t.FullName()] == nil {
+			name(t.FullName())
+		}
+	}
+	for id, t := range now.Tables {
+		if next.Tables[id] == nil {
+			hold(t)
+		}
+	}
+	for i := range next.Schemas {
+		if n := next.Schemas[i].FullName(); !now.HasSchema(n) {
+			name(n)
+		}
+	}
+	for id, d := range next.Definitions {
+		if old := now.Definitions[id]; old == nil || old.FullName() != d.FullName() {
+			name(d.FullName())
+		}
+	}
+	return want, changed
+}
+
+// claim asks the oracle to reserve tables, names, OIDs and versions for the transaction.
+func (d *CatalogTxn) claim(ctx context.Context, want claimRequest) error {
+	want.Txn, want.Role = d.id, d.role
+	d.c.catalogTxns.register(d)
+	reply, err := d.c.client.schema(ctx, &schemaRequest{Claim: &want})
+	if err == nil {
+		err = d.c.Refresh(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	d.claimed.Store(true)
+	for _, n := range want.Names {
+		d.names[n] = true
+	}
+	d.next = *reply.Reserved
+	d.end = idCounters{OID: d.next.OID + object.OID(want.OIDs), Clock: d.next.Clock + want.Versions}
+	return nil
+}
+
+// waitForCatalogChange waits briefly for a change that blocks a step to finish, and then refreshes the catalog.
+func (d *CatalogTxn) waitForCatalogChange(ctx context.Context) error {
+	select {
+	case <-d.c.Changed():
+	case <-time.After(maxCallBackoff):
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return d.c.Refresh(ctx)
+}
+
+// retarget updates the table versions in a request after a claim, because claiming a table gives it a new version.
+func (m *schemaRequest) retarget(held []catalog.TableRef, now *catalog.Snapshot) {
+	follow := func(ref catalog.TableRef) catalog.TableRef {
+		if t := now.Tables[ref.ID]; t != nil && slices.Contains(held, ref) {
+			ref.Version = t.Version
+		}
+		return ref
+	}
+	all := func(refs []catalog.TableRef) []catalog.TableRef {
+		refs = slices.Clone(refs)
+		for i := range refs {
+			refs[i] = follow(refs[i])
+		}
+		return refs
+	}
+	switch {
+	case m.Alter != nil:
+		m.Alter.Base = follow(m.Alter.Base)
+	case m.Drop != nil:
+		m.Drop.Tables = all(m.Drop.Tables)
+	case m.Truncate != nil:
+		m.Truncate.Tables = all(m.Truncate.Tables)
+	}
+}
+
+// Mark returns a savepoint for Undo.
+func (d *CatalogTxn) Mark() int { return len(d.steps) }
+
+// Undo rolls back the changes made since mark, and returns the value that identifies the same savepoint from now
+// on. Claimed tables and names stay claimed. Partitions may have seen the rolled-back descriptors, so affected
+// tables that still exist get a new version to replace them.
+func (d *CatalogTxn) Undo(mark int) int {
+	undone := d.steps[mark:]
+	d.steps = slices.Clip(d.steps[:mark])
+	if len(undone) == 0 {
+		return mark
+	}
+	versions := make(map[object.TableID]object.SchemaVersion) // 0 means that the table needs a new version
+	for _, s := range undone {
+		for id, version := range s.versions {
+			if now, known := versions[id]; s.command != nil {
+				versions[id] = 0
+			} else if !known || now != 0 {
+				versions[id] = version
+			}
+		}
+	}
+	d.rebase(d.published)
+	for id, version := range versions {
+		switch {
+		case d.snapshot.Tables[id] == nil:
+			delete(versions, id)
+		case version == 0:
+			d.next.Clock++
+			versions[id] = object.SchemaVersion(d.next.Clock)
+		}
+	}
+	if len(versions) == 0 {
+		return mark
+	}
+	s := catalogTxnStep{versions: versions}
+	d.steps = append(d.steps, s)
+	d.setSnapshot(s.applyVersions(d.snapshot))
+	return len(d.steps)
+}

@@ -1,0 +1,305 @@
+package oracle
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+const (
+	// txnHeartbeatInterval is how often a node renews its catalog transactions. The oracle treats a transaction as
+	// orphaned after catalogTxnTimeout without a heartbeat.
+	txnHeartbeatInterval = time.Second
+	catalogTxnTimeout    = 6 * txnHeartbeatInterval
+	// finalizeTimeout limits the call that commits or aborts a catalog transaction. If the call fails, the oracle
+	// resolves the transaction itself.
+	finalizeTimeout = 10 * time.Second
+	// maxPrepares limits the retries caused by concurrent catalog changes.
+	maxPrepares = 100
+)
+
+// Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published. If
+// alone is set, the transaction writes nothing else and Prepare also commits it. Otherwise Prepare returns a
+// decision table, and the transaction commits by creating that table's object (catalog.Decision). The caller must
+// then call Commit, Rollback or Abandon.
+//
+// 40001 and the SQLSTATEs of schema changes mean that the transaction did not take effect and never will.
+func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error) {
+	if !alone && d.decision == 0 {
+		if err := d.claim(ctx, claimRequest{First: !d.claimed.Load(), OIDs: 1}); err != nil {
+			return nil, err
+		}
+		d.decision = object.TableID(d.next.OID)
+	}
+	for range maxPrepares {
+		now, err := d.current()
+		if err != nil {
+			return nil, err
+		}
+		p := &preparedChanges{Txn: d.id, Delta: diffCatalogs(d.published, now)}
+		d.prepareSequences(p)
+		for _, id := range d.createdTables {
+			if now.PlacementDescriptor(id) == nil {
+				p.Discarded = append(p.Discarded, id)
+			}
+		}
+		if !alone {
+			p.Decision, p.Discarded = d.decision, append(p.Discarded, d.decision)
+		}
+		reply, err := d.c.client.schema(ctx, &schemaRequest{Prepare: p})
+		switch {
+		case err != nil:
+			return nil, err
+		case reply.Stale:
+			if err := d.c.Refresh(ctx); err != nil {
+				return nil, err
+			}
+		case alone:
+			d.c.catalogTxns.unregister(d)
+			_ = d.c.Refresh(ctx) // already committed; readers that need the latest catalog refresh it themselves
+			d.c.catalogTxns.removeGroupedTables(d)
+			_ = d.c.awaitLeases(ctx, reply.Voided)
+			return nil, nil
+		default:
+			return catalog.DecisionTable(d.decision), nil
+		}
+	}
+	return nil, pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes").
+		WithDetail("The transaction did not take effect.")
+}
+
+// Commit publishes the prepared changes. If the oracle is unreachable, it later discovers by itself that the
+// transaction committed.
+func (d *CatalogTxn) Commit(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
+	defer cancel()
+	defer d.c.catalogTxns.removeGroupedTables(d)
+	d.c.catalogTxns.unregister(d)
+	if voided, err := d.c.finalize(ctx, &finalizeCatalogTxn{Txn: d.id, Commit: true}); err == nil {
+		_ = d.c.Refresh(ctx)
+		_ = d.c.awaitLeases(ctx, voided)
+	}
+}
+
+// Rollback aborts the catalog transaction. It does not wait for the oracle.
+func (d *CatalogTxn) Rollback() {
+	d.c.catalogTxns.removeGroupedTables(d)
+	if d.c.catalogTxns.unregister(d) {
+		d.c.catalogTxns.finalizeAsync(&finalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables})
+	}
+}
+
+// Abandon stops the heartbeats and leaves it to the oracle to determine whether the transaction committed.
+func (d *CatalogTxn) Abandon() {
+	d.c.catalogTxns.removeGroupedTables(d)
+	d.c.catalogTxns.unregister(d)
+}
+
+// finalize commits or aborts a catalog transaction at the oracle. Pass voided to awaitLeases.
+func (c *Cache) finalize(ctx context.Context, m *finalizeCatalogTxn) (voided uint64, err error) {
+	req, err := json.Marshal(m)
+	if err != nil {
+		return 0, err
+	}
+	answer, err := c.client.call(ctx, methodFinalize, req)
+	voided, _ = binary.Uvarint(answer)
+	return voided, err
+}
+
+// catalogTxnRegistry tracks this node's catalog transactions that the oracle may know about.
+type catalogTxnRegistry struct {
+	wake chan struct{} // signals that ended has transactions to finalize
+	// groupedTables holds the tables with placement groups that this node's transactions hold exclusively, or nil
+	// if there are none. The map is copy-on-write and is replaced under mu.
+	groupedTables atomic.Pointer[map[object.TableID]*catalog.Table]
+
+	mu    sync.Mutex // guards the fields below
+	live  map[*CatalogTxn]bool
+	ended []*finalizeCatalogTxn
+}
+
+func newCatalogTxnRegistry() *catalogTxnRegistry {
+	return &catalogTxnRegistry{wake: make(chan struct{}, 1), live: make(map[*CatalogTxn]bool)}
+}
+
+func (s *catalogTxnRegistry) register(d *CatalogTxn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.live[d] = true
+}
+
+// addGroupedTable records a table with placement groups that a transaction holds exclusively.
+func (s *catalogTxnRegistry) addGroupedTable(t *catalog.Table) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := make(map[object.TableID]*catalog.Table)
+	if now := s.groupedTables.Load(); now != nil {
+		if (*now)[t.ID] == t {
+			return
+		}
+		maps.Copy(next, *now)
+	}
+	next[t.ID] = t
+	s.groupedTables.Store(&next)
+}
+
+// removeGroupedTables removes the tables of a finished transaction from groupedTables.
+func (s *catalogTxnRegistry) removeGroupedTables(d *CatalogTxn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.groupedTables.Load()
+	if now == nil {
+		return
+	}
+	next := maps.Clone(*now)
+	for _, id := range slices.AppendSeq(slices.Clip(d.createdTables), maps.Keys(d.ownTables)) {
+		delete(next, id)
+	}
+	if len(next) > 0 {
+		s.groupedTables.Store(&next)
+	} else {
+		s.groupedTables.Store(nil)
+	}
+}
+
+// unregister stops the heartbeats for d and reports whether d was registered.
+func (s *catalogTxnRegistry) unregister(d *CatalogTxn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := s.live[d]
+	delete(s.live, d)
+	return was
+}
+
+// finalizeAsync queues a catalog transaction to be finalized in the background.
+func (s *catalogTxnRegistry) finalizeAsync(m *finalizeCatalogTxn) {
+	s.mu.Lock()
+	s.ended = append(s.ended, m)
+	s.mu.Unlock()
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// take drains the queue of transactions to finalize, and also returns the transactions that are still open.
+func (s *catalogTxnRegistry) take() (ended []*finalizeCatalogTxn, live []*CatalogTxn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ended, s.ended = s.ended, nil
+	return ended, slices.Collect(maps.Keys(s.live))
+}
+
+// maintainCatalogTxns sends heartbeats and queued aborts for this node's catalog transactions until the cache is
+// closed.
+func (c *Cache) maintainCatalogTxns() {
+	tick := time.NewTicker(txnHeartbeatInterval)
+	defer tick.Stop()
+	for {
+		renew := false
+		select {
+		case <-c.catalogTxns.wake:
+		case <-tick.C:
+			renew = true
+		case <-c.ctx.Done():
+			return
+		}
+		ended, live := c.catalogTxns.take()
+		for _, m := range ended {
+			ctx, cancel := context.WithTimeout(c.ctx, finalizeTimeout)
+			_, _ = c.finalize(ctx, m) // on failure, the oracle times the transaction out
+			cancel()
+		}
+		if renew && len(live) > 0 {
+			c.renewCatalogTxns(live)
+		}
+	}
+}
+
+// renewCatalogTxns sends a heartbeat for the open catalog transactions and marks those that the oracle has already
+// aborted.
+func (c *Cache) renewCatalogTxns(live []*CatalogTxn) {
+	ids := make([]object.TransactionID, len(live))
+	for i, d := range live {
+		ids[i] = d.id
+	}
+	req, err := json.Marshal(ids)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)
+	defer cancel()
+	answer, err := c.client.call(ctx, methodRenew, req)
+	if err != nil || len(answer) != len(live) {
+		return
+	}
+	for i, d := range live {
+		d.expired.Store(answer[i] == 0 && d.claimed.Load())
+	}
+}
+
+// handleFinalize commits or aborts a catalog transaction.
+func (s *Service) handleFinalize(ctx context.Context, req []byte) ([]byte, error) {
+	c := new(finalizeCatalogTxn)
+	if err := format.Unmarshal(req, c); err != nil {
+		return nil, errMalformed
+	}
+	result, err := s.propose(ctx, c)
+	voided, _ := result.(uint64)
+	return binary.AppendUvarint(nil, voided), err
+}
+
+// handleRenew records heartbeats of catalog transactions and reports for each whether the oracle still knows it.
+func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
+	var live []object.TransactionID
+	if err := format.Unmarshal(req, &live); err != nil {
+		return nil, errMalformed
+	}
+	known := make([]byte, len(live))
+	return known, s.group.Read(ctx, func() error {
+		drafts := s.machine.catalogTxns()
+		for i, id := range live {
+			s.txnLiveness.recordContact(id)
+			if _, ok := drafts[id]; ok {
+				known[i] = 1
+			}
+		}
+		return nil
+	})
+}
+
+// checkClaim rejects claims that are malformed or too large to store.
+func checkClaim(c *claimRequest) error {
+	if c.Txn.IsZero() || c.OIDs > maxClaim || c.Versions > 64*maxClaim || len(c.Names)+len(c.Tables) > maxClaim {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
+	}
+	return nil
+}
+
+// maxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
+const maxClaim = 1 << 16
+
+func checkPreparation(p *preparedChanges) error {
+	if p.Delta == nil || p.Txn.IsZero() || p.Delta.Version != p.Delta.Base { // the delta must be computed from its stated base catalog
+		return errMalformed
+	}
+	for _, t := range p.Delta.Tables {
+		if err := checkTable(t); err != nil {
+			return err
+		}
+	}
+	if len(p.Delta.Slots) > 0 || p.Delta.Policies != nil || slices.ContainsFunc(p.Delta.Entries, func(e *catalog.Entry) bool { return e == nil }) {
+		return errMalformed
+	}
+	return nil
+}

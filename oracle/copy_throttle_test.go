@@ -1,0 +1,131 @@
+package oracle
+
+import (
+	"fmt"
+	"runtime/metrics"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+)
+
+// TestPaceGivesWay holds that a pause follows a step as far as processors are busy, and that groups which move side by side share the
+// time that is left for them.
+func TestPaceGivesWay(t *testing.T) {
+	busy := 1.0
+	p := copyThrottle{cpuLoad: func() float64 { return busy }}
+	now := time.Now()
+	if rest := p.pauseAfter(10*time.Millisecond, command.Copying, now); rest != pauseFactor*10*time.Millisecond {
+		t.Errorf("the pause is %v", rest)
+	}
+	if rest := p.pauseAfter(10*time.Millisecond, command.Copying, now); rest != 2*pauseFactor*10*time.Millisecond {
+		t.Errorf("the pause of a second group is %v", rest)
+	}
+	now, busy = now.Add(time.Minute), 0.5
+	if rest := p.pauseAfter(10*time.Millisecond, command.Copying, now); rest != pauseFactor*5*time.Millisecond {
+		t.Errorf("the pause is %v where the processors are half as busy", rest)
+	}
+	now, busy = now.Add(time.Minute), 0
+	if rest := p.pauseAfter(time.Second, command.Copying, now); rest != 0 {
+		t.Errorf("the pause is %v where there is room", rest)
+	}
+}
+
+// TestPaceLosesPatience holds that pauses get shorter while a move does not end, and are as ever for the next one.
+func TestPaceLosesPatience(t *testing.T) {
+	const step = 10 * time.Millisecond
+	p := copyThrottle{cpuLoad: func() float64 { return 1 }}
+	now := time.Now()
+	var rest time.Duration
+	for end := now.Add(2*pauseHalfLife + time.Minute); now.Before(end); now = now.Add(step + rest) {
+		rest = p.pauseAfter(step, command.Copying, now)
+	}
+	if rest != pauseFactor*step/4 {
+		t.Errorf("the pause is %v in the end", rest)
+	}
+	if rest := p.pauseAfter(step, command.Copying, now.Add(2*maxStepGap)); rest != pauseFactor*step {
+		t.Errorf("the pause of the next move is %v", rest)
+	}
+}
+
+// TestPaceCatchesUp holds that pauses stay while a copy gains on its writers, end while it does not, and are as ever after its switch.
+func TestPaceCatchesUp(t *testing.T) {
+	const step = 10 * time.Millisecond
+	p := copyThrottle{cpuLoad: func() float64 { return 1 }}
+	now := time.Now()
+	var rest time.Duration
+	for range 20 * stepsPerHalving {
+		rest = p.pauseAfter(step, command.CatchingUp, now)
+		now = now.Add(step + rest)
+	}
+	if rest != pauseFactor*step>>maxHalvingsWithProgress || p.copyRows() >= stepRows {
+		t.Errorf("the pause is %v while it gains, and a step has %d rows", rest, p.copyRows())
+	}
+	for range 20 * stepsPerHalving {
+		rest = p.pauseAfter(step, command.Stalled, now)
+		now = now.Add(step + rest)
+	}
+	if rest > time.Microsecond || p.copyRows() != stepRows {
+		t.Errorf("the pause is %v in the end, and a step has %d rows", rest, p.copyRows())
+	}
+	p.switched()
+	if rest := p.pauseAfter(step, command.Stalled, now); rest != pauseFactor*step {
+		t.Errorf("the pause of the next move is %v", rest)
+	}
+}
+
+// TestCrowdForgets holds that what counts is how long goroutines have waited lately.
+func TestCrowdForgets(t *testing.T) {
+	var c cpuLoadMonitor
+	h := &metrics.Float64Histogram{Buckets: []float64{0, lateThreshold, 1}, Counts: make([]uint64, 2)}
+	look := func(quick, late uint64) float64 {
+		h.Counts[0] += quick
+		h.Counts[1] += late
+		return c.schedulerLoad(h)
+	}
+	if busy := look(0, 0); busy != 0 {
+		t.Errorf("before anything ran: %v", busy)
+	}
+	if busy := look(50, 50); busy != 1 {
+		t.Errorf("half have waited: %v", busy)
+	}
+	last := 1.0
+	for range 100 {
+		busy := look(100, 0)
+		if busy > last {
+			t.Fatalf("nobody has waited: %v after %v", busy, last)
+		}
+		last = busy
+	}
+	if last > 0.01 {
+		t.Errorf("nobody has waited for long: %v", last)
+	}
+	if busy := new(cpuLoadMonitor).measure(); busy < 0 || busy > 1 {
+		t.Errorf("this process: %v", busy)
+	}
+}
+
+// TestCrowdSeesOtherProcesses holds that processors which have no time left are busy, whoever uses them.
+func TestCrowdSeesOtherProcesses(t *testing.T) {
+	var c cpuLoadMonitor
+	user, idle := 1000, 1_000_000
+	look := func(used, left int) (busy float64) {
+		for range 20 {
+			user, idle = user+used, idle+left
+			busy = c.systemLoad(fmt.Appendf(nil, "cpu  %d 0 5 %d 3 0 1 0 %[1]d 0\ncpu0 1 2 3 4\n", user, idle))
+		}
+		return busy
+	}
+	if busy := look(18, 2); busy != 1 {
+		t.Errorf("nine tenths are used: %v", busy)
+	}
+	if busy := look(15, 5); busy <= 0 || busy >= 1 {
+		t.Errorf("three quarters are used: %v", busy)
+	}
+	if busy := look(10, 10); busy != 0 {
+		t.Errorf("half is used: %v", busy)
+	}
+	if busy := new(cpuLoadMonitor).systemLoad(nil); busy != 0 {
+		t.Errorf("nothing is known: %v", busy)
+	}
+}

@@ -1,0 +1,93 @@
+package oracle
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// resolveOrphanedTxns starts a task to resolve each catalog transaction whose heartbeats have stopped.
+func (d *driver) resolveOrphanedTxns() {
+	for id, decision := range d.machine.catalogTxns() {
+		if d.txnLiveness.sinceLastContact(id, d.began) > catalogTxnTimeout {
+			d.start('x', "draft "+id.String(), parallelJobs, func() { d.resolveOrphanedTxn(id, decision) })
+		}
+	}
+}
+
+// catalogTxns maps each open catalog transaction to the decision table that records whether it committed. The table
+// id is 0 if the transaction is not prepared.
+func (m *Machine) catalogTxns() map[object.TransactionID]object.TableID {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if len(m.st.catalogTxns) == 0 {
+		return nil
+	}
+	all := make(map[object.TransactionID]object.TableID, len(m.st.catalogTxns))
+	for id, c := range m.st.catalogTxns {
+		if all[id] = 0; c.Prepared != nil {
+			all[id] = c.Prepared.Decision
+		}
+	}
+	return all
+}
+
+// resolveOrphanedTxn commits or aborts a catalog transaction whose node is gone.
+func (d *driver) resolveOrphanedTxn(id object.TransactionID, decision object.TableID) {
+	live := func() bool { _, known := d.machine.catalogTxns()[id]; return known }
+	committed := false
+	if decision != 0 && !d.retry("decide "+id.String(), live, func() (err error) {
+		committed, err = d.forceDecision(decision)
+		return err
+	}) {
+		return
+	}
+	d.retry("finalize "+id.String(), live, func() error {
+		_, err := d.propose(d.ctx, &finalizeCatalogTxn{Txn: id, Commit: committed, Orphaned: true})
+		return err
+	})
+}
+
+// forceDecision reports whether a prepared transaction committed. It first tries to write an abort decision, so a
+// transaction that has not committed yet never will.
+func (d *driver) forceDecision(table object.TableID) (committed bool, err error) {
+	t := catalog.DecisionTable(table)
+	id, row := catalog.Decision(table, false)
+	home := d.machine.Snapshot().Home(t, id).Partition
+	if _, err := d.execute(home, 0, &command.InstallTable{Table: t}); err != nil {
+		return false, err
+	}
+	no := &command.Write{Kind: command.Create, Table: t.ID, Schema: t.Version, Targets: []command.Target{{ID: id, Row: row}}}
+	if _, err := d.execute(home, 0, no); err != nil {
+		if e := pgerror.As(err); e == nil || e.Code != pgerror.UniqueViolation {
+			return false, err
+		}
+	}
+	return d.readDecision(d.ctx, home, t)
+}
+
+// readDecision reads the commit decision from the decision table t.
+func (d *driver) readDecision(ctx context.Context, home object.PartitionID, t *catalog.Table) (committed bool, err error) {
+	said := false
+	program := &command.PushdownExpr{Project: []expr.Expr{expr.NewColumn(1, datum.Bool, "committed")}}
+	err = d.scan(ctx, home, t, program, -1, func(rows [][]byte) (bool, error) {
+		for _, row := range rows {
+			values, err := datum.DecodeTuple(row, nil)
+			if err != nil || len(values) != 1 {
+				return false, fmt.Errorf("oracle: could not read commit decision: %w", err)
+			}
+			said, committed = true, values[0].Bool()
+		}
+		return true, nil
+	})
+	if err == nil && !said {
+		err = fmt.Errorf("oracle: partition %d has no commit decision in table %d", home, t.ID)
+	}
+	return committed, err
+}

@@ -1,0 +1,31 @@
+package oracle
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestSendersThatAreGone: what is computed for a schema change goes on while its sender asks for
+// the outcome, and ends a while after it has asked last.
+func TestSendersThatAreGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s livenessTracker[RequestID]
+		ctx, stop := s.watch(t.Context(), RequestID{1})
+		defer stop()
+		for range 20 {
+			time.Sleep(longPollTimeout)
+			s.recordContact(RequestID{1})
+		}
+		time.Sleep(requesterTimeout - longPollTimeout)
+		if ctx.Err() != nil {
+			t.Fatalf("ended too early: %v", context.Cause(ctx))
+		}
+		time.Sleep(3 * longPollTimeout)
+		if !errors.Is(context.Cause(ctx), errRequesterGone) {
+			t.Errorf("got %v", context.Cause(ctx))
+		}
+	})
+}

@@ -1,0 +1,228 @@
+package oracle
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// manual is a clock that the test sets.
+type manual struct {
+	mu sync.Mutex
+	at time.Time // guarded by mu
+}
+
+func (m *manual) now() time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.at
+}
+
+func (m *manual) advance(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.at = m.at.Add(d)
+}
+
+func count(results []catalog.MoveResult, r catalog.MoveResult) (n int) {
+	for _, got := range results {
+		if got == r {
+			n++
+		}
+	}
+	return n
+}
+
+// budgeted makes a table with a budget and objects in partition 1; the leader's clock is the
+// test's.
+func budgeted(t *testing.T, b catalog.MoveBudget, objects int) (*oracleUnderTest, *manual, []object.ID) {
+	o := startOracle(t)
+	clock := &manual{at: time.Now()}
+	o.service.budgets.now = clock.now
+	spec := tableSpec("t", false)
+	spec.Table.Rules.Budget = b
+	d, _, err := o.cache.CreateTable(o.ctx(), spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ids []object.ID
+	for key := range int64(objects) {
+		id := idOf(t, d.ID, key)
+		at, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: id, Partition: 1, Origin: byAnn}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.partitions.put(1, id, "x", at[0].Version)
+		ids = append(ids, id)
+	}
+	return o, clock, ids
+}
+
+// Policies move so many objects a second; users as many as they want.
+func TestBudgetOfMoves(t *testing.T) {
+	o, clock, ids := budgeted(t, catalog.MoveBudget{Moves: 3}, 10)
+	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
+	got := o.ask(policy)
+	if count(got, catalog.Moved) != 3 || count(got, catalog.Deferred) != 7 {
+		t.Errorf("at first: %v", got)
+	}
+	if got = o.ask(policy); count(got, catalog.AlreadyThere) != 3 || count(got, catalog.Deferred) != 7 {
+		t.Errorf("again at once: %v", got)
+	}
+	// What does not move costs nothing.
+	clock.advance(time.Second)
+	if got = o.ask(catalog.MoveRequest{To: 2, IDs: ids[:3], Origin: byGeo}); !all(got, catalog.AlreadyThere) {
+		t.Errorf("what is there already: %v", got)
+	}
+	if got = o.ask(catalog.MoveRequest{To: 2, IDs: ids[3:], Origin: byGeo}); count(got, catalog.Moved) != 3 {
+		t.Errorf("a second later: %v", got)
+	}
+	clock.advance(time.Hour) // saves no more than a second's worth
+	if got = o.ask(catalog.MoveRequest{To: 3, IDs: ids, Origin: byGeo}); count(got, catalog.Moved) != 3 {
+		t.Errorf("an hour later: %v", got)
+	}
+	for _, origin := range []catalog.PlacementOrigin{byAnn, {User: "ann", Policy: "geo"}, {}} {
+		if got = o.ask(catalog.MoveRequest{To: 4, IDs: ids, Origin: origin}); count(got, catalog.Deferred) != 0 {
+			t.Errorf("asked for by %+v: %v", origin, got)
+		}
+		o.ask(catalog.MoveRequest{To: 1, IDs: ids, Origin: byAnn})
+	}
+}
+
+func TestBudgetOfBytes(t *testing.T) {
+	o, clock, ids := budgeted(t, catalog.MoveBudget{Bytes: 1000}, 4)
+	sizes := []int64{600, 5000, 10, 10}
+	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo, Bytes: sizes}
+	if got := o.ask(policy); count(got, catalog.Moved) != 2 || count(got, catalog.Deferred) != 2 {
+		t.Errorf("at first: %v", got)
+	}
+	clock.advance(2 * time.Second)
+	if got := o.ask(policy); count(got, catalog.Deferred) != 2 {
+		t.Errorf("while the large one is paid off: %v", got)
+	}
+	clock.advance(3 * time.Second)
+	if got := o.ask(policy); count(got, catalog.Moved) != 2 {
+		t.Errorf("when it is paid off: %v", got)
+	}
+}
+
+// A policy does not move what was moved a short time ago; a user does.
+func TestCooldown(t *testing.T) {
+	w := newWorld(t)
+	spec := tableSpec("c", false)
+	spec.Table.Rules.Budget.Cooldown = time.Minute
+	w.group.apply(&createTable{Request: RequestID{99}, Spec: spec})
+	d := w.group.machine.Snapshot().Relation("public", "c")
+	w.parts.install(d)
+	id := idOf(t, d.ID, 1)
+	began := time.Now()
+	a := w.group.apply(&assignLocations{at: began.UnixMicro(), items: []catalog.LocationAssignment{{ID: id, Partition: 1, Origin: byAnn}}})[0].([]assignResult)[0]
+	w.put(id, a.location)
+	begin := func(to object.PartitionID, after time.Duration, origin catalog.PlacementOrigin) beginMoveResult {
+		c := &beginMoves{to: to, ids: []object.ID{id}, allOrNothing: true, at: began.Add(after).UnixMicro(), origin: origin}
+		return w.group.apply(c)[0].([]beginMoveResult)[0]
+	}
+	end := func(move object.LocationVersion, after time.Duration) {
+		k := w.task(move)
+		for k.stage < 2 {
+			w.advance(k)
+		}
+		w.group.apply(newFinish(move, k.departed, "", began.Add(after).UnixMicro()))
+	}
+	first := begin(2, time.Second, byGeo)
+	if !first.begun {
+		t.Fatalf("a new object: %+v", first)
+	}
+	end(first.move, 2*time.Second)
+	if got := begin(3, 50*time.Second, byGeo); got.result != catalog.Deferred {
+		t.Errorf("too early: %+v", got)
+	}
+	if got := begin(2, 50*time.Second, byGeo); got.result != catalog.AlreadyThere {
+		t.Errorf("where it is: %+v", got)
+	}
+	w.group.restart()
+	w.newDriver()
+	if got := begin(3, 61*time.Second, byGeo); got.result != catalog.Deferred {
+		t.Errorf("still too early, for another leader: %+v", got)
+	}
+	byHand := begin(3, 61*time.Second, byAnn)
+	if !byHand.begun {
+		t.Errorf("by hand: %+v", byHand)
+	}
+	end(byHand.move, 62*time.Second)
+	if got := begin(4, 122*time.Second, byGeo); !got.begun {
+		t.Errorf("later: %+v", got)
+	}
+}
+
+// Who asks again for moves that are under way does not pay again, and is not deferred.
+func TestBudgetIsPaidOnce(t *testing.T) {
+	o, _, ids := budgeted(t, catalog.MoveBudget{Moves: 2}, 3)
+	request := &catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
+	w := func() *pendingMoveRequest {
+		return &pendingMoveRequest{request: request, results: make([]catalog.MoveResult, 3), todo: []int{0, 1, 2}, byBatch: make(map[object.LocationVersion][]int)}
+	}
+	o.hold(true)
+	first := w()
+	if err := o.service.proposeMoves(o.ctx(), first); err != nil || first.results[2] != catalog.Deferred || len(first.byBatch) != 1 {
+		t.Fatalf("%+v, %v", first, err)
+	}
+	again := w()
+	if err := o.service.proposeMoves(o.ctx(), again); err != nil || again.results[2] != catalog.Deferred || again.results[0] != catalog.MoveUnknown || len(again.byBatch) != 1 {
+		t.Errorf("again: %+v, %v", again, err)
+	}
+	o.hold(false)
+	o.quiet()
+	if got := o.ask(*request); count(got, catalog.AlreadyThere) != 2 || got[2] != catalog.Deferred {
+		t.Errorf("at last: %v", got)
+	}
+}
+
+// hold lets no command reach a partition.
+func (o *oracleUnderTest) hold(on bool) {
+	o.partitions.mu.Lock()
+	defer o.partitions.mu.Unlock()
+	o.partitions.before = nil
+	if on {
+		o.partitions.before = func(object.PartitionID, command.Body) error { return errInjected }
+	}
+}
+
+// TestBudgetOfGroups holds that a group counts as one move, with the bytes of all of its rows; and that the budget is that of the tables which share the groups.
+func TestBudgetOfGroups(t *testing.T) {
+	o, clock, _ := budgeted(t, catalog.MoveBudget{}, 0)
+	spec := groupedSpec("chat")
+	spec.Table.Rules.Budget = catalog.MoveBudget{Moves: 2, Bytes: 1000}
+	d, _, err := o.cache.CreateTable(o.ctx(), spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ids []object.ID
+	for key := range int64(4) {
+		id := idOf(t, d.Placement.Group.ID, key)
+		at, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: id, Partition: 1, Origin: byAnn}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at[0].Partition != 1 {
+			t.Fatalf("group %d is in partition %d", key, at[0].Partition)
+		}
+		ids = append(ids, id)
+	}
+	pays := func(when string, want int) {
+		t.Helper()
+		paid, err := o.service.chargeBudgets(&catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo, Bytes: []int64{10, 5000, 10, 10}})
+		if err != nil || len(paid) != want {
+			t.Errorf("%s: %d groups may move, not %d, %v", when, len(paid), want, err)
+		}
+	}
+	pays("at first", 2)
+	clock.advance(2 * time.Second)
+	pays("while the large one is paid off", 0)
+	clock.advance(4 * time.Second)
+	pays("when it is paid off", 2)
+}

@@ -1,0 +1,117 @@
+package partitions
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/partitions/attempt"
+)
+
+// errNotStaged means that a participant did not accept a command of a bulk load. The reason is in its
+// participantState.
+var errNotStaged = errors.New("a participant could not stage part of the bulk load")
+
+// runBulkLoad makes one commit attempt for a transaction with a bulk load. First the participants stage their parts
+// and lock the bulk load's key ranges, one at a time. Then they stage the rows concurrently. Finally, one more
+// command prepares each participant. The transaction cannot commit before that command is sent, whatever the
+// outcome of the earlier ones.
+func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*command.Vote, error) {
+	x.register()
+	x.bulkLoadSpans = l.Spans
+	err := x.lockBulkLoad()
+	if err == nil {
+		err = l.Stream(x.stageBulkLoad)
+	}
+	x.abandoned = err != nil
+	for i := range x.states {
+		x.states[i].chunks = []prepareChunk{{}}
+	}
+	x.begin(attempt.New(x.participants, false))
+	votes, failure := x.await(ctx)
+	if err != nil && !errors.Is(err, errNotStaged) {
+		return nil, err
+	}
+	return votes, failure
+}
+
+// lockBulkLoad sends each participant its part, then locks the bulk load's key ranges there. The part goes first so
+// that the key ranges that the transaction read are validated before they contain the loaded rows.
+func (x *txnCoordinator) lockBulkLoad() error {
+	for i := range x.states {
+		s := &x.states[i]
+		var commands []*command.Prepare
+		for _, c := range splitIntoChunks(s.part) {
+			commands = append(commands, &command.Prepare{Part: c.part})
+		}
+		for _, b := range append(commands, &command.Prepare{BulkLoadSpans: x.bulkLoadSpans}) {
+			vote := x.sendNonFinal(s, b)
+			if vote == nil || !vote.Yes() {
+				s.vote = vote
+				return errNotStaged
+			}
+		}
+	}
+	return nil
+}
+
+// stageBulkLoad implements command.StageFunc. A node stages only one bulk load batch at a time, so that other commands
+// do not queue behind a batch from every bulk load.
+func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vote, error) {
+	select {
+	case x.c.bulkLoadSlot <- struct{}{}:
+		defer func() { <-x.c.bulkLoadSlot }()
+	case <-x.ctx.Done():
+		return nil, x.c.notExecuted(x.ctx, x.participants[0])
+	}
+	votes := make([]*command.Vote, len(parts))
+	var sending sync.WaitGroup
+	for i := range parts {
+		s := x.stateOf(parts[i].Partition)
+		if s == nil { // the partition was added after the attempt started
+			votes[i] = rejectionVote(command.Aborted)
+			continue
+		}
+		sending.Go(func() {
+			votes[i] = x.sendNonFinal(s, &command.Prepare{Part: parts[i].Part, BulkLoadSpans: x.bulkLoadSpans})
+		})
+	}
+	sending.Wait()
+	for _, v := range votes {
+		if v == nil {
+			return nil, errNotStaged
+		}
+	}
+	return votes, nil
+}
+
+// sendNonFinal sends a participant a Prepare that more commands will follow. It returns nil if the attempt cannot
+// continue.
+func (x *txnCoordinator) sendNonFinal(s *participantState, b *command.Prepare) *command.Vote {
+	if x.ctx.Err() != nil {
+		s.err = x.c.notExecuted(x.ctx, s.partition)
+		return nil
+	}
+	b.Transaction, b.Participants, b.Owner, b.Grant = x.id, x.participants, x.owner, s.grant
+	b.Wait, b.More, b.Continues = true, true, s.sent > 0
+	patience := lockHolderTimeout // the transaction may hold locks that others are waiting for
+	if len(b.BulkLoadSpans) > 0 && len(b.Part.Effects) > 0 {
+		patience = 0 // the key ranges are already locked, so this cannot hit a lock
+	}
+	outcome, err := x.c.sendWithLockTimeout(x.ctx, s.partition, patience, b)
+	var vote *command.Vote
+	if err == nil {
+		vote, err = asVote(s.partition, outcome)
+	}
+	switch {
+	case err != nil:
+		s.err = err
+		return nil
+	case vote.Rejection != nil && (vote.Rejection.Reason == command.Aborted || vote.Rejection.Reason == command.Expired):
+		return nil // the next attempt starts from the beginning
+	case vote.Yes():
+		s.sent++
+	}
+	return vote
+}

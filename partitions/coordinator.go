@@ -1,0 +1,371 @@
+package partitions
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/partitions/attempt"
+)
+
+// resolveTimeout is how long the coordinator keeps asking participants about an undecided attempt, even after the
+// caller has returned. After that, recovery on the participants' leaders takes over.
+const resolveTimeout = time.Minute
+
+// lockHolderTimeout is how long an attempt that already holds locks waits for more. After that it releases its
+// locks and restarts.
+const lockHolderTimeout = time.Second
+
+// errOutcomeExpired means that a partition no longer remembers the outcome of a command.
+var errOutcomeExpired = errors.New("partition no longer has the outcome of the command")
+
+// txnCoordinator coordinates one commit attempt. It performs the I/O for the steps that an attempt.Attempt returns.
+type txnCoordinator struct {
+	c            *Client
+	id           object.TransactionID
+	owner        object.TransactionID
+	participants []object.PartitionID
+	states       []participantState // in the order of participants; nil during recovery
+	// forget reports whether the participants may forget the transaction. If it is nil, they may.
+	forget func() bool
+	ctx    context.Context // the statement's context, used for Prepare commands
+	// committedInOneEntry means that the transaction committed in a single log entry. The leader has then already
+	// released the session's row locks.
+	committedInOneEntry bool
+	// bulkLoadSpans holds the key ranges of the bulk load, if there is one. abandoned means that staging the bulk
+	// load failed, so no participant may be prepared.
+	bulkLoadSpans []command.Span
+	abandoned     bool
+
+	mu           sync.Mutex       // guards the fields below, and vote and err in states
+	attempt      *attempt.Attempt // nil until begin is called
+	decided      chan struct{}    // closed once the transaction has committed, or has aborted and released its locks
+	stuck        chan struct{}    // closed if a participant's state stays unknown for too long
+	releaseTimer *time.Timer      // limits the wait for an abort to release its locks; nil until needed
+	isDecided    bool
+	isStuck      bool
+	registered   bool
+}
+
+// newCoordinator creates the coordinator for one attempt. The parts may be in any order.
+func (c *Client) newCoordinator(ctx context.Context, participants []object.PartitionID, parts []command.ParticipantPart) *txnCoordinator {
+	x := &txnCoordinator{c: c, id: c.nextTransaction(), participants: participants, ctx: ctx, states: make([]participantState, len(parts))}
+	for i := range parts {
+		at := 0
+		for participants[at] != parts[i].Partition {
+			at++
+		}
+		x.states[at] = participantState{partition: parts[i].Partition, part: &parts[i].Part, grant: parts[i].Grant, index: i}
+	}
+	return x
+}
+
+// register marks the transaction as being decided by this node, so that recovery on the partition leaders leaves it
+// alone.
+func (x *txnCoordinator) register() {
+	x.registered = true
+	x.c.undecided.Store(x.id.Sequence, struct{}{})
+}
+
+// unregister undoes register. The caller holds x.mu, or has not called begin yet.
+func (x *txnCoordinator) unregister() {
+	if x.registered {
+		x.registered = false
+		x.c.undecided.Delete(x.id.Sequence)
+	}
+}
+
+// begin starts performing the steps of a.
+func (x *txnCoordinator) begin(a *attempt.Attempt) {
+	x.decided, x.stuck = make(chan struct{}), make(chan struct{})
+	x.mu.Lock()
+	x.attempt = a
+	x.mu.Unlock()
+	x.report(func(*attempt.Attempt) {})
+}
+
+// report calls f under the lock to pass an event to the attempt, and then starts the resulting steps.
+func (x *txnCoordinator) report(f func(*attempt.Attempt)) {
+	var room [8]attempt.Step
+	x.mu.Lock()
+	f(x.attempt)
+	steps := x.attempt.AppendSteps(room[:0])
+	if d := x.attempt.Decision(); d != attempt.Undecided {
+		x.unregister()
+		switch {
+		case x.isDecided:
+		case d == attempt.Committed || x.attempt.Released() || x.ctx != nil && x.ctx.Err() != nil:
+			x.isDecided = true
+			close(x.decided)
+		case x.releaseTimer == nil:
+			x.releaseTimer = time.AfterFunc(x.c.cfg.GracePeriod, x.giveUp)
+		}
+		if x.isDecided && x.releaseTimer != nil {
+			x.releaseTimer.Stop()
+		}
+	}
+	x.mu.Unlock()
+	for _, s := range steps {
+		x.perform(s)
+	}
+}
+
+// perform starts a step without blocking.
+func (x *txnCoordinator) perform(s attempt.Step) {
+	p := s.Partition
+	switch s.Kind {
+	case attempt.Prepare:
+		if !x.c.startBackground(func() { x.prepare(p, s.Wait) }) {
+			x.voted(p, attempt.No, nil, &NoResponseError{Partition: p, Cause: cluster.ErrClosed})
+		}
+	case attempt.Resolve:
+		if !x.c.startBackground(func() { x.resolve(p) }) {
+			x.giveUp()
+		}
+	case attempt.Commit:
+		x.c.finalizer(p).add(finalizeRequest{id: x.id, commit: true, coordinator: x})
+	case attempt.Abort:
+		x.c.finalizer(p).add(finalizeRequest{id: x.id, coordinator: x})
+	case attempt.Forget:
+		if x.forget == nil || x.forget() {
+			x.c.finalizer(p).forget(x.id)
+		}
+		x.report(func(a *attempt.Attempt) { a.Forgotten(p) })
+	}
+}
+
+// finalized is called by a txnFinalizer after partition p has executed the commit or abort.
+func (x *txnCoordinator) finalized(p object.PartitionID) {
+	x.report(func(a *attempt.Attempt) { a.Finalized(p) })
+}
+
+func (x *txnCoordinator) stateOf(p object.PartitionID) *participantState {
+	for i := range x.states {
+		if x.states[i].partition == p {
+			return &x.states[i]
+		}
+	}
+	return nil
+}
+
+// prepare sends a participant its part, chunk by chunk.
+func (x *txnCoordinator) prepare(p object.PartitionID, wait bool) {
+	s := x.stateOf(p)
+	if x.abandoned {
+		x.voted(p, attempt.NoWithLocks, s.vote, s.err)
+		return
+	}
+	if s.chunks == nil && s.sent == 0 {
+		s.chunks = splitIntoChunks(s.part)
+	}
+	for {
+		no := attempt.No
+		if s.sent > 0 {
+			no = attempt.NoWithLocks
+		}
+		if x.ctx.Err() != nil {
+			x.voted(p, no, nil, x.c.notExecuted(x.ctx, p))
+			return
+		}
+		patience := time.Duration(0)
+		if wait && p != x.participants[0] {
+			patience = lockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
+		}
+		outcome, err := x.c.sendWithLockTimeout(x.ctx, p, patience, &command.Prepare{
+			Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant,
+			More: len(s.chunks) > 1, Continues: s.sent > 0, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoadSpans,
+		})
+		var vote *command.Vote
+		if err == nil {
+			vote, err = asVote(p, outcome)
+		}
+		switch {
+		case err != nil && !knownNotExecuted(err):
+			x.lost(p, err)
+			return
+		case err != nil:
+			x.voted(p, no, nil, err)
+			return
+		case vote.Rejection != nil && vote.Rejection.Reason == command.Expired:
+			x.lost(p, &NoResponseError{Partition: p, Unknown: true, Cause: errOutcomeExpired})
+			return
+		case !vote.Yes() && planted.Is(planted.MissingPrepare) && p != x.participants[0]:
+			x.voted(p, attempt.Yes, &command.Vote{Results: fakeResults(s.part)}, nil)
+			return
+		case !vote.Yes():
+			if vote.Rejection != nil && vote.Rejection.Reason == command.EvaluationStale {
+				no = attempt.NoWithLocks // the leader may have staged part of it
+			}
+			x.voted(p, no, vote, nil)
+			return
+		case !s.recordYes(vote):
+			x.voted(p, attempt.Yes, s.mergedVote, nil)
+			return
+		case s.returningBytes > maxReturningBytes:
+			x.voted(p, attempt.NoWithLocks, returningTooLargeVote(), nil)
+			return
+		}
+	}
+}
+
+// fakeResults invents successful results for a part's Writes. Only the injected bug planted.MissingPrepare uses it.
+func fakeResults(part *command.TransactionPart) []*command.Result {
+	list := make([]*command.Result, len(part.Writes))
+	for i, w := range part.Writes {
+		list[i] = &command.Result{Affected: int64(len(w.Targets))}
+	}
+	return list
+}
+
+// knownNotExecuted reports whether err guarantees that the command was not executed and never will be.
+func knownNotExecuted(err error) bool {
+	var u *NoResponseError
+	if errors.As(err, &u) {
+		return !u.Unknown
+	}
+	e := pgerror.As(err)
+	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.LockNotAvailable)
+}
+
+func (x *txnCoordinator) voted(p object.PartitionID, v attempt.Vote, vote *command.Vote, err error) {
+	x.report(func(a *attempt.Attempt) {
+		s := x.stateOf(p)
+		s.vote, s.err = vote, err
+		a.Voted(p, v)
+	})
+}
+
+func (x *txnCoordinator) lost(p object.PartitionID, err error) {
+	x.report(func(a *attempt.Attempt) {
+		x.stateOf(p).err = err
+		a.Lost(p)
+	})
+}
+
+// resolve asks a participant for the transaction's state, and retries until it responds or resolveTimeout passes.
+func (x *txnCoordinator) resolve(p object.PartitionID) {
+	ctx, cancel := context.WithTimeout(x.c.closingContext, resolveTimeout)
+	defer cancel()
+	late := time.AfterFunc(x.c.cfg.GracePeriod, x.giveUp)
+	defer late.Stop()
+	for {
+		outcome, err := x.c.Execute(ctx, p, &command.Resolve{Transaction: x.id})
+		if resolution, ok := outcome.(*command.ResolveResult); ok && err == nil {
+			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
+				x.c.finalizer(p).add(finalizeRequest{id: x.id})
+			}
+			x.report(func(a *attempt.Attempt) { a.Resolved(p, resolution.State) })
+			return
+		}
+		if ctx.Err() != nil {
+			x.giveUp()
+			x.mu.Lock()
+			x.unregister() // recovery may decide the transaction from now on
+			x.mu.Unlock()
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(maxRouteBackoff):
+		}
+	}
+}
+
+// giveUp unblocks await even though the transaction is undecided or still holds locks.
+func (x *txnCoordinator) giveUp() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if !x.isStuck {
+		x.isStuck = true
+		close(x.stuck)
+	}
+}
+
+// await waits for the decision and returns the votes in the order of the parts. After an abort it also waits a
+// limited time for the locks to be released, unless the statement was canceled. An error means that the votes are
+// not available.
+func (x *txnCoordinator) await(ctx context.Context) ([]*command.Vote, error) {
+	select {
+	case <-x.decided:
+	case <-x.stuck:
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch x.attempt.Decision() {
+	case attempt.Committed:
+		votes, failure := x.votes(func(s *participantState) error { return errResultLost(s.partition, s.err) })
+		if failure != nil {
+			return nil, failure
+		}
+		return votes, nil
+	case attempt.NotCommitted:
+		votes, failure := x.votes(func(s *participantState) error {
+			if s.err == nil {
+				return nil
+			}
+			return x.notCommittedError(ctx, s.partition, s.err)
+		})
+		if failure != nil && !hasFinalFailure(votes) {
+			return nil, failure
+		}
+		return votes, nil
+	}
+	err := error(&NoResponseError{Partition: x.participants[0], Unknown: true, Cause: errOutcomeExpired})
+	for i := range x.states {
+		if x.states[i].err != nil {
+			err = x.states[i].err
+		}
+	}
+	x.c.counters.unknown.Add(1)
+	return nil, err
+}
+
+// votes returns the votes in the order of the parts. A missing vote is replaced by a command.Aborted rejection.
+// failure is the first error that missing returns for such a participant. The caller holds x.mu.
+func (x *txnCoordinator) votes(missing func(*participantState) error) (votes []*command.Vote, failure error) {
+	votes = make([]*command.Vote, len(x.states))
+	for i := range x.states {
+		s := &x.states[i]
+		if s.vote != nil {
+			votes[s.index] = s.vote
+			continue
+		}
+		votes[s.index] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
+		if failure == nil {
+			failure = missing(s)
+		}
+	}
+	return votes, failure
+}
+
+// hasFinalFailure reports whether any vote is an error or conflict that a retry would not fix.
+func hasFinalFailure(votes []*command.Vote) bool {
+	for _, v := range votes {
+		if v.Err != nil || v.Conflict != nil && v.Rejection == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// notCommittedError converts a participant's error into one that reports no effect. It is used once the transaction
+// is known to have aborted.
+func (x *txnCoordinator) notCommittedError(ctx context.Context, p object.PartitionID, err error) error {
+	if ctx.Err() != nil {
+		return x.c.notExecuted(ctx, p)
+	}
+	return markNoEffect(err)
+}
+
+// errResultLost returns the error for a committed transaction whose result from one partition was lost together
+// with that partition's leader.
+func errResultLost(p object.PartitionID, cause error) error {
+	return errors.Join(pgerror.New(pgerror.StatementCompletionUnknown,
+		"transaction was committed, but its result from partition %d was lost", p), cause)
+}

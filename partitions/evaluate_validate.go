@@ -1,0 +1,263 @@
+package partitions
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+)
+
+// linearizableRead calls pin on the latest state. It uses the leader's lease or, if following is set, a follower
+// that is known to be up to date.
+func (r *replica) linearizableRead(ctx context.Context, following bool, pin func() error) error {
+	if following {
+		return r.group.ReadOnFollower(ctx, pin)
+	}
+	return r.group.Read(ctx, pin)
+}
+
+// confirmLeadership fails unless this replica still leads. It is called after a read has seen a state that may be
+// newer than the one pinned by linearizableRead.
+func (r *replica) confirmLeadership(ctx context.Context, following bool) error {
+	if following {
+		return replication.ErrBehind
+	}
+	return r.group.Read(ctx, func() error { return nil })
+}
+
+// pinnedComputation is a read-only computation on a pinned state. It does not go through the log.
+type pinnedComputation[T any] interface {
+	Pin() error
+	Run(ctx context.Context) (*T, error)
+	MayBeNewerThanPin() bool
+	Close()
+}
+
+// computeOnLatestState runs the computation that begin creates on the latest state. If it is rejected with
+// command.NotArrived, it is run again whenever awaited objects arrive, unless hasty (no-wait) is set.
+func computeOnLatestState[T any](ctx context.Context, r *replica, following, hasty bool, begin func() pinnedComputation[T], refusal func(*T) *command.Rejection) (out *T, err error) {
+	compute := func() (awaited bool, err error) {
+		q := begin()
+		defer q.Close()
+		if err := r.linearizableRead(ctx, following, q.Pin); err != nil {
+			return false, err
+		}
+		if out, err = q.Run(ctx); err == nil && q.MayBeNewerThanPin() {
+			err = r.confirmLeadership(ctx, following)
+		}
+		if err != nil {
+			return false, err
+		}
+		refused := refusal(out)
+		return refused != nil && refused.Reason == command.NotArrived, nil
+	}
+	awaited, err := compute()
+	if err == nil && awaited && !hasty {
+		_, err = r.park(ctx, compute)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.answered.Add(1)
+	return out, nil
+}
+
+// evaluate computes the effects of a Write without applying them. It first takes row locks if e requests them.
+func (r *replica) evaluate(ctx context.Context, e *command.EvaluateRequest, following bool) (*command.EvaluateResult, error) {
+	if e.View.Lock == nil {
+		return r.evaluateOnce(ctx, e, following)
+	}
+	locked, err := r.lockTargets(ctx, e.View.Lock, e.Write.Targets)
+	if err != nil {
+		return nil, err
+	}
+	if locked.Err != nil {
+		return &command.EvaluateResult{Err: locked.Err}, nil
+	}
+	answer, err := r.evaluateOnce(ctx, e, false)
+	if err != nil {
+		return nil, err
+	}
+	answer.Grant, err = r.currentGrant(e.View.Lock.Owner, locked.Grant)
+	return answer, err
+}
+
+func (r *replica) evaluateOnce(ctx context.Context, e *command.EvaluateRequest, following bool) (*command.EvaluateResult, error) {
+	held := r.cfg.openMemoryHold()
+	defer closeMemoryHold(&held) // the result is small, and the receiver accounts for it from here on
+	return computeOnLatestState(ctx, r, following, false, func() pinnedComputation[command.EvaluateResult] { return r.machine.Evaluate(e, &held) },
+		func(out *command.EvaluateResult) *command.Rejection { return out.Rejection })
+}
+
+// evaluateForProposal evaluates a Write on the leader so that its effects can be proposed. locked means that the
+// transaction has already locked the affected objects. The memory for the result rows is charged to held.
+func (r *replica) evaluateForProposal(ctx context.Context, e *command.EvaluateRequest, held *memory.Reservation, hasty, locked bool) (*command.EvaluateResult, error) {
+	begin := r.machine.Evaluate
+	if locked {
+		begin = r.machine.EvaluateLocked
+	}
+	return computeOnLatestState(ctx, r, false, hasty, func() pinnedComputation[command.EvaluateResult] { return begin(e, held) },
+		func(out *command.EvaluateResult) *command.Rejection { return out.Rejection })
+}
+
+// validate checks whether a transaction's read set is unchanged in the latest state.
+func (r *replica) validate(ctx context.Context, v *command.ValidateRequest, following, hasty bool) (*command.ValidateResult, error) {
+	return computeOnLatestState(ctx, r, following, hasty, func() pinnedComputation[command.ValidateResult] { return r.machine.Validate(v) },
+		func(out *command.ValidateResult) *command.Rejection { return out.Rejection })
+}
+
+func (s *Service) evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest, following bool) (*command.EvaluateResult, error) {
+	r, err := s.replica(p)
+	if err != nil {
+		return nil, err
+	}
+	return r.evaluate(ctx, e, following)
+}
+
+func (s *Service) validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest, following bool) (*command.ValidateResult, error) {
+	r, err := s.replica(p)
+	if err != nil {
+		return nil, err
+	}
+	return r.validate(ctx, v, following, false)
+}
+
+func (s *Service) handleEvaluate(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	p, encoded, err := decodePartition(req)
+	if err != nil {
+		return nil, err
+	}
+	e, err := command.DecodeEvaluateRequest(encoded)
+	if err != nil {
+		return nil, err
+	}
+	var out *command.EvaluateResult
+	if e.View.Pin != (command.SnapshotPin{}) {
+		out, err = s.evaluatePinned(ctx, p, e)
+	} else {
+		out, err = s.evaluate(ctx, p, e, false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return command.AppendEvaluateResult(nil, out), nil
+}
+
+func (s *Service) handleValidate(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	p, encoded, err := decodePartition(req)
+	if err != nil {
+		return nil, err
+	}
+	v, err := command.DecodeValidateRequest(encoded)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.validate(ctx, p, v, false)
+	if err != nil {
+		return nil, err
+	}
+	return command.AppendValidateResult(nil, out), nil
+}
+
+// readOnlyRequest describes a request that does not go through the log, in both its local and its RPC form.
+type readOnlyRequest[T any] struct {
+	method uint16
+	local  func(following bool) (*T, error)
+	encode func(dst []byte) []byte
+	decode func([]byte) (*T, error)
+	// leaderOnly means that a follower cannot serve the request.
+	leaderOnly bool
+}
+
+// sendReadOnly runs q on the local replica if that is up to date, and otherwise sends it to the leader.
+func sendReadOnly[T any](ctx context.Context, c *Client, p object.PartitionID, q readOnlyRequest[T]) (*T, error) {
+	l := c.session(p)
+	if leads := l.cachedLeader() == c.node; c.service != nil && (leads || !q.leaderOnly) {
+		out, err := q.local(!leads)
+		if err == nil {
+			return out, nil
+		}
+		if leads && ctx.Err() == nil {
+			l.setLeader("")
+		}
+	}
+	r := leaderRouter{c: c, p: p, l: l, noSideEffects: true}
+	var request []byte
+	return callLeader(ctx, &r, func(node object.NodeID) (*T, error) {
+		if r.isLocal(node) {
+			return q.local(false)
+		}
+		if request == nil {
+			request = q.encode(binary.AppendUvarint(make([]byte, 0, 256), uint64(p)))
+		}
+		b, err := c.call(ctx, node, q.method, request)
+		if err != nil {
+			return nil, err
+		}
+		return q.decode(b)
+	})
+}
+
+// Evaluate computes the effects of a Write without applying them. It uses the latest state, overlaid with the
+// transaction's own writes from the View. It waits for transactions that have staged changes to the same objects.
+// If that takes too long, it is rejected with command.NotArrived.
+func (c *Client) Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	if !validWrite(e.Write) {
+		return nil, errMalformed
+	}
+	if e.View.Lock != nil {
+		return c.evaluateLocked(ctx, p, e)
+	}
+	return c.evaluate(ctx, p, e)
+}
+
+// evaluateLocked implements Evaluate for a request that takes row locks and may wait for them.
+func (c *Client) evaluateLocked(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	owner := e.View.Lock.Owner
+	if err := c.trackLocks(owner, p); err != nil {
+		return nil, err
+	}
+	ctx, stop := c.watchDeadlock(ctx, owner, false)
+	defer stop()
+	answer, err := c.evaluate(ctx, p, e)
+	if d := deadlockOf(ctx, err); d != nil {
+		return &command.EvaluateResult{Err: d}, nil
+	}
+	return answer, err
+}
+
+func (c *Client) evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	return sendReadOnly(ctx, c, p, readOnlyRequest[command.EvaluateResult]{
+		method: methodEvaluate,
+		local: func(following bool) (*command.EvaluateResult, error) {
+			return c.service.evaluate(ctx, p, e, following)
+		},
+		encode:     func(dst []byte) []byte { return command.AppendEvaluateRequest(ctx, dst, e) },
+		decode:     command.DecodeEvaluateResult,
+		leaderOnly: e.View.Lock != nil,
+	})
+}
+
+// LeadsLocally reports whether this node is the last known leader of partition p.
+func (c *Client) LeadsLocally(p object.PartitionID) bool {
+	return c.service != nil && c.session(p).cachedLeader() == c.node
+}
+
+// Validate checks whether a transaction's read set is unchanged in the latest state. It changes nothing and takes
+// no locks.
+func (c *Client) Validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error) {
+	if !validPart(&v.Part) {
+		return nil, errMalformed
+	}
+	return sendReadOnly(ctx, c, p, readOnlyRequest[command.ValidateResult]{
+		method: methodValidate,
+		local: func(following bool) (*command.ValidateResult, error) {
+			return c.service.validate(ctx, p, v, following)
+		},
+		encode: func(dst []byte) []byte { return command.AppendValidateRequest(ctx, dst, v) },
+		decode: command.DecodeValidateResult,
+	})
+}

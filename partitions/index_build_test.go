@@ -1,0 +1,33 @@
+package partitions
+
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+)
+
+// TestLeaderBuildsIndexes guards that an index is built that nobody waits for.
+func TestLeaderBuildsIndexes(t *testing.T) {
+	nodes := newClusterOf(t, 1, 1, nil)
+	ctx := testContext(t)
+	ids := make([]int, 3000)
+	for i := range ids {
+		ids[i] = i
+	}
+	if result, err := nodes[0].client.Write(ctx, testPartition, createOf(10, ids...)); err != nil || result.Err != nil || result.Rejection != nil {
+		t.Fatal(result, err)
+	}
+	next := table()
+	next.Version++
+	next.Indexes = []catalog.Index{{OID: 77, Name: "x", Method: "btree", Keys: []catalog.IndexKey{{Column: 1, Type: datum.Int4}}, Reads: []int{1}}}
+	if _, err := nodes[0].client.Execute(ctx, testPartition, &command.InstallTable{Table: next}); err != nil {
+		t.Fatal(err)
+	}
+	machine := nodes[0].service.replicas[testPartition].machine
+	eventually(t, "the index", func() bool { return len(machine.PendingIndexBuilds()) == 0 })
+	if err := machine.CheckIndexes(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,264 @@
+package partitions
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// slowly is a condition that holds, after a while.
+func slowly() expr.Expr {
+	text := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("a"), datum.Text), expr.NewConst(datum.NewInt(200_000), datum.Int4)))
+	return must(expr.NewOperator("<>", must(expr.NewFunction("md5", text)), expr.NewConst(datum.NewText("x"), datum.Text)))
+}
+
+// paint sets n of all objects of a colour to another one. Two that begin together overlap.
+func paint(from, to int) *command.Write {
+	return &command.Write{
+		Kind: command.Update, Table: testTable, Schema: schemaVersion, Spans: scanRead().Spans,
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
+			Filter: must(expr.NewAnd(slowly(), must(expr.NewOperator("=", columnN, expr.NewConst(datum.NewInt(int64(from)), datum.Int4))))),
+			Set:    []command.Assignment{{Column: 1, Value: expr.NewConst(datum.NewInt(int64(to)), datum.Int4)}},
+		}),
+	}
+}
+
+// Of two statements that paint all black objects white, and all white ones black, one comes first: then
+// all objects have one colour. Neither changes what the other one does, so only what they have read tells.
+func TestStatementsOverRangesAreSerializable(t *testing.T) { eachLayout(t, testBlackAndWhite) }
+
+func testBlackAndWhite(t *testing.T, groups layout) {
+	nodes := newClusterIn(t, 1, 2, groups, nil)
+	c := nodes[0].client
+	fill(t, c, 2, 4)
+	for round := range 30 {
+		for p := 1; p <= 2; p++ {
+			for i := range 4 {
+				w := addTo(1000*p+i, int64(i%2)-valueOf(t, c, object.PartitionID(p), 1000*p+i))
+				if r, err := c.Write(testContext(t), object.PartitionID(p), w); err != nil || r.Affected != 1 {
+					t.Fatalf("%v %+v", err, r)
+				}
+			}
+		}
+		var both sync.WaitGroup
+		for _, w := range []*command.Write{paint(0, 1), paint(1, 0)} {
+			both.Go(func() {
+				other := *w
+				votes, err := c.Transact(testContext(t), transactionOf(w, &other))
+				if err != nil || !votes[0].Yes() || !votes[1].Yes() {
+					t.Errorf("%v %+v", err, votes)
+				}
+			})
+		}
+		both.Wait()
+		want := valueOf(t, c, 1, 1000)
+		for p := 1; p <= 2; p++ {
+			for i := range 4 {
+				if got := valueOf(t, c, object.PartitionID(p), 1000*p+i); got != want {
+					t.Fatalf("round %d: object %d has the colour %d, another one %d", round, 1000*p+i, got, want)
+				}
+			}
+		}
+	}
+}
+
+// costly adds 1 to an object by an expression that is not evaluated in the log.
+func costly(id int) *command.Write {
+	text := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("x"), datum.Text), expr.NewConst(datum.NewInt(1), datum.Int4)))
+	w := addTo(id, 0)
+	w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{
+		Set:     []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, must(expr.NewFunction("length", text))))}},
+		Project: []expr.Expr{columnN},
+	})
+	return w
+}
+
+// Statements that are evaluated beside the log, over ranges and of single objects, beside others in
+// the log, while leaders change: each counts once, or not at all where its error says so.
+func TestEvaluatedStatementsCountOnce(t *testing.T) {
+	nodes := newClusterOf(t, 3, 1, nil)
+	fill(t, nodes[0].client, 1, 4)
+	var counted, unknown [4]atomic.Int64
+	count := func(err error, ids ...int) {
+		for _, i := range ids {
+			var u *NoResponseError
+			switch e := pgerror.As(err); {
+			case err == nil:
+				counted[i].Add(1)
+			case errors.As(err, &u) && !u.Unknown, e != nil && e.Code == pgerror.SerializationFailure:
+			default:
+				unknown[i].Add(1)
+			}
+		}
+	}
+	stop := make(chan struct{})
+	var changes, clients sync.WaitGroup
+	changes.Go(func() {
+		for {
+			select {
+			case <-stop:
+				return
+			case <-time.After(150 * time.Millisecond):
+			}
+			r, _ := leaderOf(t, nodes).service.replica(testPartition)
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			_ = r.group.(interface {
+				TransferLeadership(context.Context, object.NodeID) error
+			}).TransferLeadership(ctx, "")
+			cancel()
+		}
+	})
+	for i := range 6 {
+		clients.Go(func() {
+			c := nodes[i%3].client
+			for n := range 40 {
+				id := (n + i) % 4
+				switch i % 3 {
+				case 0:
+					r, err := c.Write(testContext(t), testPartition, addTo(1000+id, 1))
+					if err == nil && r.Affected != 1 {
+						t.Errorf("%+v", r)
+					}
+					count(err, id)
+				case 1:
+					r, err := c.Write(testContext(t), testPartition, costly(1000+id))
+					if err == nil && r.Affected != 1 {
+						t.Errorf("%+v", r)
+					}
+					count(err, id)
+				default:
+					all := addTo(0, 1)
+					all.Targets, all.Spans = nil, scanRead().Spans
+					votes, err := c.Transact(testContext(t), transactionOf(all))
+					if err == nil && (!votes[0].Yes() || votes[0].Results[0].Affected != 4) {
+						t.Errorf("%+v", votes[0])
+					}
+					count(err, 0, 1, 2, 3)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	close(stop)
+	changes.Wait()
+	for i := range 4 {
+		got, least := valueOf(t, nodes[0].client, 1, 1000+i), counted[i].Load()
+		if most := least + unknown[i].Load(); got < least || got > most {
+			t.Errorf("object %d has %d, want %d to %d", i, got, least, most)
+		}
+	}
+}
+
+// A statement that takes very long ends with its context, says that it had no effect, and holds nobody up.
+func TestCostlyStatementIsCancelled(t *testing.T) {
+	nodes := newCluster(t, 3, nil)
+	mustWrite(t, nodes[0].client, createOf(10, 1, 2))
+	var hashes []expr.Expr
+	for range 3000 { // each takes some milliseconds
+		text := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("a"), datum.Text), expr.NewConst(datum.NewInt(2_000_000), datum.Int4)))
+		hashes = append(hashes, must(expr.NewOperator("=", must(expr.NewFunction("md5", text)), expr.NewConst(datum.NewText("x"), datum.Text))))
+	}
+	long := incrementOf(1)
+	long.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOr(hashes...))})
+	for _, n := range nodes {
+		ctx, cancel := context.WithCancel(testContext(t))
+		ended := make(chan error)
+		go func() {
+			_, err := n.client.Write(ctx, testPartition, long)
+			ended <- err
+		}()
+		for range 20 {
+			mustWrite(t, n.client, incrementOf(2))
+		}
+		cancel()
+		var u *NoResponseError
+		if err := <-ended; !errors.As(err, &u) || u.Unknown {
+			t.Fatalf("at %s: %v", n.id, err)
+		}
+	}
+}
+
+// An UPDATE of large rows that it names is carried out in several entries, as a whole.
+func TestLargeRowsAreUpdatedInParts(t *testing.T) {
+	const rows, size = 6, 300_000
+	nodes := newCluster(t, 1, nil)
+	c, ctx := nodes[0].client, testContext(t)
+	wide := table()
+	wide.ID, wide.Name = testTable+1, "wide"
+	wide.Columns = append(wide.Columns, catalog.Column{Name: "text", Type: datum.Text})
+	id := func(i int) object.ID { return object.NewID(wide.ID, []byte(idOf(i).Key())) }
+	if _, err := c.Execute(ctx, testPartition, &command.InstallTable{Table: wide}); err != nil {
+		t.Fatal(err)
+	}
+	w := &command.Write{Kind: command.Create, Table: wide.ID, Schema: schemaVersion}
+	for i := range rows {
+		row := datum.AppendRow(nil, []datum.Datum{datum.NewInt(int64(i)), datum.NewInt(int64(i)), datum.NewText(strings.Repeat("x", size))})
+		w.Targets = append(w.Targets, command.Target{ID: id(i), Version: 10, Row: row})
+	}
+	mustWrite(t, c, w)
+	update := addTo(0, 1)
+	update.Table, update.Targets = wide.ID, nil
+	for i := range rows {
+		update.Targets = append(update.Targets, command.Target{ID: id(i), Version: 10})
+	}
+	applied := func() uint64 {
+		r, _ := nodes[0].service.replica(testPartition)
+		return r.group.Status().AppliedIndex
+	}
+	before := applied()
+	r, err := c.Write(ctx, testPartition, update)
+	if err != nil || r.Err != nil || r.Rejection != nil {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	if r.Affected != rows || len(r.Rows) != rows || applied()-before < 2 {
+		t.Fatalf("%d objects, %d rows, in %d entries", r.Affected, len(r.Rows), applied()-before)
+	}
+	for i, row := range r.Rows {
+		if n := number(t, [][]byte{row}); n != int64(i)+1 {
+			t.Errorf("row %d is %d", i, n)
+		}
+	}
+}
+
+// A statement that is staged in several entries ends, and counts once, also where its leader hands over before the last one: sent
+// again as it is, it would wait for what it has staged itself.
+func TestStagedStatementsOutlastHandOvers(t *testing.T) {
+	nodes := newClusterIn(t, 3, 2, apart, nil)
+	c, ctx := nodes[0].client, testContext(t)
+	fill(t, c, 2, maxStagedChanges+1)
+	all := costly(0)
+	all.Targets, all.Spans = nil, scanRead().Spans
+	part := command.TransactionPart{Writes: []*command.Write{all}}
+	for i := range 100 {
+		var handOver sync.WaitGroup
+		handOver.Go(func() {
+			time.Sleep(time.Duration(i%50) * 200 * time.Microsecond)
+			for _, n := range nodes {
+				if g := n.host.RaftGroup(apart(1)); g.IsLeader() {
+					_ = g.TransferLeadership(ctx, "")
+					return
+				}
+			}
+		})
+		votes, err := c.Transact(ctx, &command.Transaction{Parts: []command.ParticipantPart{{Partition: 1, Part: part}, {Partition: 2, Part: part}}})
+		handOver.Wait()
+		if err != nil && pgerror.As(err).Code != pgerror.StatementCompletionUnknown || slices.ContainsFunc(votes, notYes) {
+			t.Fatalf("statement %d: %+v, %v", i, votes, err)
+		}
+		if n := valueOf(t, c, 1, 1000); n != int64(i)+1 {
+			t.Fatalf("statement %d has counted to %d: %v", i, n, err)
+		}
+	}
+}

@@ -1,0 +1,411 @@
+package partitions
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/locks"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+)
+
+// Leadership follows the traffic. If a Raft group's clients are on another node than its leader, every command
+// needs an extra network hop. Raft groups with different leaders also cannot share messages or disk syncs. A leader
+// that receives most commands from one other node therefore transfers leadership to that node.
+//
+// The leader counts every read on its own node. For follower reads it sees only the followers' batched freshness
+// checks. The counts are therefore biased toward keeping the current leader.
+const (
+	// localityWindow is the period of traffic that a decision is based on. It is longer than a burst, such as one
+	// batch or the backlog after a disk stall. It is short enough that clients which have moved do not pay for the
+	// extra hop for long.
+	localityWindow = 3 * time.Second
+	// localityMaxTickGap is the longest acceptable gap between two ticks, which normally come once a second. A
+	// longer gap means that this node stalled, so the counts are unreliable and are discarded.
+	localityMaxTickGap = 2500 * time.Millisecond
+	// localityMinShare is the fraction of all commands that the other node must have sent. With one half,
+	// leadership would flap between two equally busy nodes. With two thirds, the traffic must really shift.
+	localityMinShare = 2.0 / 3
+	// localityMinRate is how many commands per second the other node must have sent. The extra hop costs a few
+	// hundred microseconds per command, and a transfer stalls the Raft group for tens of milliseconds. At this
+	// rate, a transfer pays off within seconds.
+	localityMinRate = 20
+	// localityMinTenure is how long this node must have been the leader before it transfers leadership. The first
+	// seconds are not representative: they bring the commands that the leader change delayed, from whichever node
+	// noticed it first.
+	localityMinTenure = 5 * time.Second
+	// localityMaxAckAge is the maximum age of the other node's last Raft acknowledgement. At localityMinRate,
+	// acknowledgements arrive continuously. Even slow heartbeats arrive this often.
+	localityMaxAckAge = 2 * time.Second
+	// localityMaxLagFraction is how far the other node's log may lag, as a fraction of the entries appended in the
+	// last second. A lag of localityLagAllowance entries is always accepted. The node must catch up fully before it
+	// can lead, and no commands are accepted until then.
+	localityMaxLagFraction = 0.1
+	localityLagAllowance   = 16
+	// lockDrainTimeout is how long a leadership transfer waits for transactions to release their row locks, which
+	// the transfer would lose. New transactions wait during that time. After a timeout the transfer is canceled,
+	// because an extra hop is better than lost locks.
+	lockDrainTimeout = 500 * time.Millisecond
+	// leaderTransferTimeout limits one leadership transfer. Raft itself gives up after an election timeout.
+	leaderTransferTimeout = 5 * time.Second
+	// minCooldown is the minimum time between two leadership transfers of one Raft group by this node. The cooldown
+	// doubles, up to maxCooldown, for each transfer that follows within cooldownResetAfter. Clients that alternate
+	// between nodes, or a node that keeps losing the leadership, therefore soon cause at most one transfer in five
+	// minutes. Failed transfers also count, because they disable lease reads for the rest of the term.
+	minCooldown = 30 * time.Second
+	maxCooldown = 5 * time.Minute
+	// cooldownResetAfter is the time without transfers after which the cooldown returns to minCooldown. It is long
+	// enough to cover this node's cooldown followed by the other node's.
+	cooldownResetAfter = 3 * maxCooldown
+	// maxOrigins limits the number of nodes that are counted separately. A Raft group has fewer voters than this.
+	maxOrigins = 64
+)
+
+// leadershipControl is the subset of replication.RaftGroup that leaderBalancer uses.
+type leadershipControl interface {
+	Role() replication.Role
+	Status() replication.Status
+	TransferLeadership(ctx context.Context, to object.NodeID) error
+}
+
+// leaderBalancer tracks which nodes send commands to the Raft groups that this node leads. It transfers the
+// leadership of a Raft group to the node that sends the most.
+type leaderBalancer struct {
+	self object.NodeID
+	log  *slog.Logger
+
+	ctx     context.Context // canceled by close
+	stop    context.CancelFunc
+	running sync.WaitGroup // running transfers; added to only under mu and before close
+
+	mu         sync.Mutex // guards the fields below
+	raftGroups map[object.RaftGroupID]*leadershipTracker
+	closed     bool
+}
+
+// newLeaderBalancer returns a balancer without Raft groups. The caller must call tick once a second from a single
+// goroutine, and close when done.
+func newLeaderBalancer(self object.NodeID, log *slog.Logger) *leaderBalancer {
+	l := &leaderBalancer{self: self, log: log, raftGroups: make(map[object.RaftGroupID]*leadershipTracker)}
+	l.ctx, l.stop = context.WithCancel(context.Background())
+	return l
+}
+
+// add registers a Raft group and returns the counters in which the caller must record its commands. Adding the same
+// Raft group again returns the same counters.
+func (l *leaderBalancer) add(id object.RaftGroupID, g leadershipControl, t *locks.Table) *originCounters {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.raftGroups[id]
+	if s == nil {
+		s = &leadershipTracker{id: id, group: g, locks: t}
+		l.raftGroups[id] = s
+	}
+	return &s.origins
+}
+
+// tick decides, for each Raft group that this node leads, whether to transfer leadership.
+func (l *leaderBalancer) tick(now time.Time) {
+	l.mu.Lock()
+	seats := make([]*leadershipTracker, 0, len(l.raftGroups))
+	for _, s := range l.raftGroups {
+		seats = append(seats, s)
+	}
+	l.mu.Unlock()
+	for _, s := range seats {
+		if !s.observe(now) {
+			continue
+		}
+		if p, hands := chooseTransfer(s.transferInputs(l.self, now)); hands && !s.transferring.Load() {
+			l.startTransfer(s, p, now)
+		}
+	}
+}
+
+// startTransfer starts a leadership transfer in the background.
+func (l *leaderBalancer) startTransfer(s *leadershipTracker, p transferCandidate, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return
+	}
+	s.cooldown.begin(now)
+	s.transferring.Store(true)
+	l.running.Go(func() {
+		defer s.transferring.Store(false)
+		log := l.log.With("group", s.id, "to", p.node)
+		defer s.locks.Resume()
+		select {
+		case <-s.locks.Drain():
+		case <-time.After(lockDrainTimeout):
+			log.Info("leadership transfer skipped because transactions hold locks")
+			return
+		case <-l.ctx.Done():
+			return
+		}
+		log.Info("transferring leadership to the node that sends most commands",
+			"share", math.Round(p.share*100)/100, "per_second", math.Round(p.perSecond))
+		ctx, cancel := context.WithTimeout(l.ctx, leaderTransferTimeout)
+		defer cancel()
+		if err := s.group.TransferLeadership(ctx, p.node); err != nil && l.ctx.Err() == nil {
+			log.Info("could not transfer leadership", "err", err)
+		}
+	})
+}
+
+// close cancels running transfers and prevents new ones. It is idempotent. Call it before the node drains its Raft
+// groups at shutdown.
+func (l *leaderBalancer) close() {
+	l.mu.Lock()
+	l.closed = true
+	l.mu.Unlock()
+	l.stop()
+	l.running.Wait()
+}
+
+// leadershipTracker holds the traffic statistics and transfer state of one Raft group.
+type leadershipTracker struct {
+	id           object.RaftGroupID
+	group        leadershipControl
+	locks        *locks.Table
+	origins      originCounters
+	transferring atomic.Bool // true while a leadership transfer is running
+
+	// Only the goroutine that calls tick uses the fields below.
+	term     uint64        // Raft term in which this node leads; 0 if it does not lead
+	since    time.Time     // time of the first tick in this term
+	lastTick time.Time     // time of the latest tick in this term
+	window   trafficWindow // recent traffic in this term
+	last     uint64        // last log index at the previous tick
+	cooldown transferCooldown
+}
+
+// observe adds the traffic since the previous tick to the window. It returns false if this node does not lead.
+func (s *leadershipTracker) observe(now time.Time) bool {
+	role := s.group.Role()
+	switch {
+	case !role.Leading:
+		s.term, s.window = 0, nil
+		s.origins.reset()
+		return false
+	case role.Term != s.term:
+		s.term, s.since, s.lastTick, s.window = role.Term, now, now, nil
+		s.origins.reset()
+	case now.Sub(s.lastTick) > localityMaxTickGap:
+		s.lastTick, s.window = now, nil
+		s.origins.reset()
+	case now.After(s.lastTick):
+		s.window = s.window.with(trafficSample{took: now.Sub(s.lastTick), counts: s.origins.take()})
+		s.lastTick = now
+	}
+	return true
+}
+
+func (s *leadershipTracker) transferInputs(self object.NodeID, now time.Time) transferInputs {
+	o := transferInputs{self: self, now: now, since: s.since, window: s.window, cooldown: s.cooldown, status: s.group.Status()}
+	o.newEntries, s.last = o.status.LastIndex-s.last, o.status.LastIndex
+	return o
+}
+
+// transferInputs holds the inputs of the decision whether to transfer leadership.
+type transferInputs struct {
+	self       object.NodeID
+	now        time.Time
+	since      time.Time // when this node became the leader
+	window     trafficWindow
+	cooldown   transferCooldown
+	status     replication.Status
+	newEntries uint64 // log entries appended in the last second
+}
+
+// transferCandidate is a possible new leader, with its share and rate of the commands in a window.
+type transferCandidate struct {
+	node      object.NodeID
+	share     float64
+	perSecond float64
+}
+
+// chooseTransfer reports whether leadership should be transferred, and to which node.
+func chooseTransfer(o transferInputs) (transferCandidate, bool) {
+	if o.now.Sub(o.since) < localityMinTenure || !o.cooldown.over(o.now) || o.window.took() < localityWindow {
+		return transferCandidate{}, false
+	}
+	p := o.window.busiestNode()
+	wants := p.node != o.self && p.share >= localityMinShare && p.perSecond >= localityMinRate && o.window.steady(p.node)
+	return p, wants && o.ready(p.node)
+}
+
+// ready reports whether node is a responsive, up-to-date voter that could take over immediately.
+func (o *transferInputs) ready(node object.NodeID) bool {
+	behind := max(uint64(localityMaxLagFraction*float64(o.newEntries)), localityLagAllowance)
+	for _, r := range o.status.Replicas {
+		if r.Node == node {
+			return r.Voter && o.now.Sub(r.LastContact) <= localityMaxAckAge && r.Match+behind >= o.status.LastIndex
+		}
+	}
+	return false
+}
+
+// transferCooldown rate-limits this node's leadership transfers of one Raft group.
+type transferCooldown struct {
+	last  time.Time     // start of the last transfer; zero if there was none
+	pause time.Duration // minimum time from last to the next transfer
+}
+
+func (c *transferCooldown) begin(now time.Time) {
+	if c.last.IsZero() || now.Sub(c.last) >= cooldownResetAfter {
+		c.pause = minCooldown
+	} else {
+		c.pause = min(2*c.pause, maxCooldown)
+	}
+	c.last = now
+}
+
+func (c *transferCooldown) over(now time.Time) bool {
+	return c.last.IsZero() || now.Sub(c.last) >= c.pause
+}
+
+// trafficSample holds the per-node command counts between two ticks.
+type trafficSample struct {
+	took   time.Duration
+	counts []nodeCount
+}
+
+type nodeCount struct {
+	node object.NodeID // "" stands for all nodes beyond maxOrigins
+	n    uint64
+}
+
+// trafficWindow holds the latest samples, oldest first. It keeps just enough to cover localityWindow.
+type trafficWindow []trafficSample
+
+func (w trafficWindow) with(s trafficSample) trafficWindow {
+	w = append(w, s)
+	for w.took()-w[0].took >= localityWindow {
+		w = w[1:]
+	}
+	return w
+}
+
+func (w trafficWindow) took() (sum time.Duration) {
+	for _, s := range w {
+		sum += s.took
+	}
+	return sum
+}
+
+// busiestNode returns the node that sent the most commands. The node ID is empty if there was no traffic or the
+// node is not counted separately.
+func (w trafficWindow) busiestNode() (p transferCandidate) {
+	var most, all uint64
+	sums := make(map[object.NodeID]uint64)
+	for _, s := range w {
+		for _, c := range s.counts {
+			all += c.n
+			sums[c.node] += c.n
+			if n := sums[c.node]; n > most {
+				p.node, most = c.node, n
+			}
+		}
+	}
+	if most == 0 {
+		return transferCandidate{}
+	}
+	p.share, p.perSecond = float64(most)/float64(all), float64(most)/w.took().Seconds()
+	return p
+}
+
+// steady reports whether node sent at least half of the commands in every sample. This rules out a total that is
+// due to a single burst.
+func (w trafficWindow) steady(node object.NodeID) bool {
+	for _, s := range w {
+		var n, all uint64
+		for _, c := range s.counts {
+			if all += c.n; c.node == node {
+				n += c.n
+			}
+		}
+		if 2*n < all {
+			return false
+		}
+	}
+	return true
+}
+
+// originCounters counts a Raft group's commands and leader reads by originating node. The zero value is ready to
+// use.
+type originCounters struct {
+	list   atomic.Pointer[[]*originCounter] // at most maxOrigins elements; copied on write under mu
+	others atomic.Uint64                    // total for the nodes that did not fit in list
+	mu     sync.Mutex
+}
+
+type originCounter struct {
+	node  object.NodeID
+	count atomic.Uint64
+}
+
+// record counts one request from a node. It runs for every command, so it takes a lock only for a node's first
+// request.
+func (o *originCounters) record(from object.NodeID) {
+	if list := o.list.Load(); list != nil {
+		for _, n := range *list {
+			if n.node == from {
+				n.count.Add(1)
+				return
+			}
+		}
+		if len(*list) >= maxOrigins {
+			o.others.Add(1)
+			return
+		}
+	}
+	o.recordSlow(from)
+}
+
+// recordSlow counts one request from a node that may not be in the list yet.
+func (o *originCounters) recordSlow(from object.NodeID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var known []*originCounter
+	if list := o.list.Load(); list != nil {
+		known = *list
+	}
+	for _, n := range known {
+		if n.node == from {
+			n.count.Add(1)
+			return
+		}
+	}
+	if len(known) >= maxOrigins {
+		o.others.Add(1)
+		return
+	}
+	n := &originCounter{node: from}
+	n.count.Add(1)
+	list := append(known[:len(known):len(known)], n)
+	o.list.Store(&list)
+}
+
+// take returns the counts and resets them to zero.
+func (o *originCounters) take() []nodeCount {
+	counts := []nodeCount{{n: o.others.Swap(0)}}
+	if list := o.list.Load(); list != nil {
+		for _, n := range *list {
+			counts = append(counts, nodeCount{node: n.node, n: n.count.Swap(0)})
+		}
+	}
+	return counts
+}
+
+// reset discards all counts and the list of nodes.
+func (o *originCounters) reset() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list.Store(nil)
+	o.others.Store(0)
+}

@@ -1,0 +1,212 @@
+package partitions
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/replication"
+)
+
+// needsEvaluation reports whether the leader must evaluate body before proposing it. commands is the number of
+// commands in the log entry.
+func (r *replica) needsEvaluation(body command.Body, commands int) bool {
+	return !r.machine.HasBoundedCost(body) || validatesOnLeader(body, commands)
+}
+
+// inheritQueue registers the commands in the state machine's lock queue as in flight, once per term. A previous
+// leader may have proposed them, and they execute whenever their lock is released.
+func (r *replica) inheritQueue() {
+	r.inheritMu.Lock()
+	defer r.inheritMu.Unlock()
+	role := r.group.Role()
+	if !role.Leading || role.Term == r.inheritedTerm {
+		return
+	}
+	for _, p := range r.machine.Waiting() {
+		r.admission.trackQueued(r.id, p)
+	}
+	r.inheritedTerm = role.Term
+}
+
+// executeEvaluated executes commands of one Raft group in one log entry, after evaluating those that need it on the
+// leader. For a single command it returns that command's outcome, and for several an []any of outcomes.
+func executeEvaluated(ctx context.Context, replicas []*replica, commands []partitionCommand) (any, error) {
+	a, g := replicas[0].admission, replicas[0].group
+	role := g.Role()
+	if !role.Leading {
+		return nil, replicas[0].notLeader()
+	}
+	list, reads := make([]*leaderEvaluation, len(commands)), make([]*readSet, 0, len(commands))
+	defer func() {
+		for _, v := range list {
+			if v != nil {
+				v.close()
+			}
+		}
+	}()
+	for i, c := range commands {
+		if !replicas[i].needsEvaluation(c.body, len(commands)) {
+			continue
+		}
+		v, err := newEvaluation(ctx, replicas[i], c.body, len(commands))
+		if err != nil && pgerror.As(err) == nil {
+			return nil, err
+		} else if err != nil {
+			return failureOutcome(commands, i, &command.Vote{Err: pgerror.As(err)}), nil
+		}
+		list[i], reads = v, append(reads, v.reads)
+	}
+	began := time.Now()
+evaluating:
+	for round := 0; ; round++ {
+		ready, all := slices.Clone(commands), true
+		for i, v := range list {
+			if v == nil {
+				continue
+			}
+			if round == optimisticRounds {
+				v.reads.latch()
+			}
+			vote, err := v.run(ctx, round == 0)
+			if err != nil {
+				return nil, err
+			}
+			if vote.Rejection != nil && vote.Rejection.Reason == command.Locked && (v.wait == 0 || time.Since(began) < v.wait) {
+				// The wait timed out. Release the latch so that it does not block other writers needlessly, then
+				// retry.
+				v.reads.unlatch()
+				round = -1
+				continue evaluating
+			}
+			if !vote.Yes() {
+				return failureOutcome(commands, i, vote), nil
+			}
+			body, last := v.next(role.Term)
+			all = all && last
+			ready[i].body, ready[i].encoded = body, encodeNext(commands[i].encoded, body, last)
+		}
+		e, entered, err := a.proposeEvaluated(ctx, g, ready, costOf(replicas, ready), reads)
+		switch {
+		case errors.Is(err, replication.ErrTooLarge):
+			return failureOutcome(commands, 0, &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
+				"changes of the statement in one partition do not fit in a log entry")}), nil
+		case err != nil:
+			return nil, err
+		case !entered:
+			continue
+		}
+		outcome, err := e.result(ctx)
+		if vote, ok := outcome.(*command.Vote); err != nil || all || !ok || !vote.Yes() {
+			return outcome, err
+		}
+		return list[0].stageRest(ctx, role.Term, ready[0].body.(*command.Prepare), commands[0].encoded)
+	}
+}
+
+// failureOutcome builds the outcome of a log entry that is not executed because commands[at] failed with vote.
+func failureOutcome(commands []partitionCommand, at int, vote *command.Vote) any {
+	if len(commands) > 1 {
+		outcomes := singleEntryRejection(nil, commands, at, command.Aborted)
+		outcomes[at] = vote
+		return outcomes
+	}
+	if _, ok := commands[0].body.(*command.Write); ok {
+		return &command.Result{Rejection: vote.Rejection, Err: vote.Err}
+	}
+	return vote
+}
+
+// toOutcomeProbes replaces commands with no-ops that have the same IDs. A probe returns the recorded outcome of an
+// earlier attempt. If there is none, the probe is rejected with command.EvaluationStale, and so is any attempt that
+// arrives later.
+func toOutcomeProbes(commands []partitionCommand) []partitionCommand {
+	out := slices.Clone(commands)
+	for i, c := range commands {
+		body := &command.Prepare{Participants: []object.PartitionID{c.partition}, Evaluated: &command.LeaderEvaluation{SingleWrite: true}}
+		if b, ok := c.body.(*command.Prepare); ok {
+			body.Transaction, body.Participants, body.Evaluated.SingleWrite = b.Transaction, b.Participants, false
+		}
+		out[i].body, out[i].encoded = body, command.WithBody(c.encoded, body)
+	}
+	return out
+}
+
+// stageRest stages the changes that did not fit in the first command, whose locks keep other writers out. If
+// staging fails, the transaction is aborted in this partition and the command must not be resent.
+func (v *leaderEvaluation) stageRest(ctx context.Context, term uint64, first *command.Prepare, encoded []byte) (any, error) {
+	v.reads.close()
+	v.staged = true
+	body, last := first, false
+	for {
+		v.bufferRows(body.Evaluated.Results[0].Rows)
+		if v.returningBytes > maxReturningBytes {
+			return v.abort(ctx, returningTooLargeVote()), nil
+		}
+		clear(v.changes[:len(body.Part.Effects)])
+		v.changes = v.changes[len(body.Part.Effects):]
+		if len(v.changes) == 0 && len(v.remaining) > 0 {
+			v.changes = nil
+			_ = v.held.Set(ctx, min(v.returningBytes, v.held.Bytes())) // only releases memory, so it cannot fail
+			vote, err := v.evaluate(ctx, true)
+			if err != nil || !vote.Yes() {
+				return v.abort(ctx, vote), nil
+			}
+		}
+		body, last = v.next(term)
+		e, err := v.r.propose(ctx, encodeNext(encoded, body, last), body)
+		if err != nil {
+			return v.abort(ctx, nil), nil
+		}
+		outcome, err := e.result(ctx)
+		vote, ok := outcome.(*command.Vote)
+		switch {
+		case last && errors.Is(err, cluster.ErrInterrupted):
+			return nil, err // it may be prepared; any other error would imply that nothing is staged
+		case err != nil || !ok || !vote.Yes():
+			return v.abort(ctx, vote), nil
+		case last:
+			whole := *vote.Results[0]
+			whole.Rows = append(v.rows, whole.Rows...)
+			return &command.Vote{Results: []*command.Result{&whole}}, nil
+		}
+	}
+}
+
+// bufferRows buffers the RETURNING rows of changes that have been staged.
+func (v *leaderEvaluation) bufferRows(rows [][]byte) {
+	v.rows = append(v.rows, rows...)
+	for _, row := range rows {
+		v.returningBytes += int64(len(row))
+	}
+}
+
+// encodeNext encodes a command built by leaderEvaluation.next. Only the last command carries the ID of the client's
+// original command. The others have no ID.
+func encodeNext(sent []byte, body *command.Prepare, last bool) []byte {
+	if last {
+		return command.WithBody(sent, body)
+	}
+	return command.AppendCommand(nil, &command.Command{Body: body})
+}
+
+// abort discards the staged changes of a transaction that is not prepared and never will be. It returns vote, or a
+// command.EvaluationStale rejection if vote is nil because the leader could not continue.
+func (v *leaderEvaluation) abort(ctx context.Context, vote *command.Vote) *command.Vote {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	body := &command.Finalize{Abort: []object.TransactionID{v.body.(*command.Prepare).Transaction}}
+	e, err := v.r.propose(ctx, command.AppendCommand(nil, &command.Command{Body: body}), body)
+	if err == nil {
+		_, _ = e.result(ctx) // if this fails, the sender or the leader's recovery aborts it later
+	}
+	if vote == nil {
+		vote = rejectionVote(command.EvaluationStale)
+	}
+	return vote
+}

@@ -1,0 +1,69 @@
+package partitions
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/locks"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// raftGroupLocks is the row lock table of a Raft group. It ensures that the locks which a prepared transaction
+// depends on stay held until the transaction is decided. A transaction that got one of them earlier might not yet
+// see the prepared transaction's writes in other partitions.
+type raftGroupLocks struct {
+	locks.Table
+
+	mu       sync.Mutex
+	replicas []*replica // the Raft group's replicas on this node; guarded by mu
+}
+
+// add registers a replica. It must be called before the replica serves requests.
+func (g *raftGroupLocks) add(r *replica) {
+	g.mu.Lock()
+	g.replicas = append(g.replicas, r)
+	g.mu.Unlock()
+	if table, err := r.rowLocks(); err == nil { // the term may have started before r was added
+		table.Inherit(r.preparedLocks())
+	}
+}
+
+// preparedLocks returns requests for all locks that the Raft group's prepared transactions depend on.
+func (g *raftGroupLocks) preparedLocks() (requests []*locks.Request) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range g.replicas {
+		requests = append(requests, r.preparedLocks()...)
+	}
+	return requests
+}
+
+func (r *replica) preparedLocks() (requests []*locks.Request) {
+	for owner, list := range r.machine.LockDependencies() {
+		for _, l := range list {
+			requests = append(requests, &locks.Request{Owner: owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id})
+		}
+	}
+	return requests
+}
+
+// withDependentLocks returns a copy of body that lists the row locks that it depends on, so that they survive a
+// leader change. It returns nil unless body is the final Prepare of a lock-dependent two-phase commit.
+func (r *replica) withDependentLocks(body command.Body) command.Body {
+	b, ok := body.(*command.Prepare)
+	if !ok || b.Grant == (command.LockGrant{}) || b.More || len(b.Participants) == 1 {
+		return nil
+	}
+	with := *b
+	with.DependentLocks = r.locks.HeldBy(b.Owner)
+	return &with
+}
+
+// releaseOrphanedLocks releases the locks of a transaction whose session appears to be gone. It keeps them and
+// returns false if the transaction may still commit.
+func (r *replica) releaseOrphanedLocks(owner object.TransactionID) bool {
+	return r.locks.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
+		return r.admission.hasLockDependent(owner) || slices.ContainsFunc(r.locks.preparedLocks(), func(q *locks.Request) bool { return q.Owner == owner })
+	})
+}

@@ -1,0 +1,337 @@
+package partitions
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// handOver has a partition's leader hand over to another node.
+func handOver(t *testing.T, nodes []*node, p object.PartitionID) {
+	t.Helper()
+	eventually(t, "a hand-over", func() bool {
+		for _, n := range nodes {
+			r := must(n.service.replica(p))
+			if r.group.IsLeader() {
+				return r.group.(interface {
+					TransferLeadership(context.Context, object.NodeID) error
+				}).TransferLeadership(testContext(t), "") == nil
+			}
+		}
+		return false
+	})
+}
+
+// TestCommitNeedsItsLocks commits transactions whose client relies on a lock: while it stands, and
+// after it was lost, with its leader or because the session seemed to be gone. The lock is in a
+// partition that is written, and in one that is not.
+func TestCommitNeedsItsLocks(t *testing.T) {
+	eachLayout(t, func(t *testing.T, groups layout) {
+		nodes := newClusterIn(t, 3, 2, groups, nil)
+		c := nodes[0].client
+		fill(t, c, 2, 1)
+		sum := int64(0)
+		for what, lose := range map[string]func(object.TransactionID){
+			"kept":       nil,
+			"new leader": func(object.TransactionID) { handOver(t, nodes, 1) },
+			"given up":   func(owner object.TransactionID) { abandonEverywhere(nodes, owner) },
+		} {
+			for _, writes := range []object.PartitionID{1, 2} {
+				owner := c.NewTransaction()
+				locked, err := c.Lock(testContext(t), 1, lockOf(owner, 1000))
+				if err != nil || locked.Err != nil {
+					t.Fatal(err, locked)
+				}
+				if lose != nil {
+					lose(owner)
+				}
+				x := transactionOf(addTo(1000, 1))
+				if writes == 2 {
+					x = transactionOf(addTo(1000, 0), addTo(2000, 1))
+					x.Parts[0].Part = command.TransactionPart{}
+				}
+				x.Owner, x.Parts[0].Grant = owner, locked.Grant
+				votes, err := c.Transact(testContext(t), x)
+				if err != nil {
+					t.Fatal(err)
+				}
+				first := votes[0]
+				if lost := first.Rejection != nil && first.Rejection.Reason == command.LocksLost; lost != (lose != nil) || !lost && !first.Yes() {
+					t.Errorf("%s, written in %d: %+v", what, writes, first.Rejection)
+				}
+				c.Unlock(owner)
+				if lose == nil {
+					sum++
+				}
+			}
+		}
+		if got := valueOf(t, c, 1, 1000) + valueOf(t, c, 2, 2000); got != sum {
+			t.Errorf("%d were written, want %d", got, sum)
+		}
+		nothingLeft(t, nodes, 2)
+	})
+}
+
+// isLocked reports whether another transaction than those of a test is refused an object of partition 1.
+func isLocked(t *testing.T, c *Client, id int, mode command.RowLockMode) bool {
+	t.Helper()
+	l := lockOf(c.NewTransaction(), id)
+	l.Mode, l.Wait = mode, command.LockFails
+	answer, err := c.Lock(testContext(t), 1, l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if answer.Err == nil {
+		c.UnlockObjects(1, l.Owner, l.IDs) // Unlock does not wait
+	}
+	c.Unlock(l.Owner)
+	return answer.Err != nil
+}
+
+// halfCommitted has a session lock object 1000 FOR KEY SHARE, and returns the first of the two Prepares of a commit that relies
+// on that. Its coordinator keeps it undecided until it is unregistered.
+func halfCommitted(t *testing.T, c *Client) (*txnCoordinator, *command.Prepare) {
+	t.Helper()
+	l := lockOf(c.NewTransaction(), 1000)
+	l.Mode = command.ForKeyShare
+	locked, err := c.Lock(testContext(t), 1, l)
+	if err != nil || locked.Err != nil {
+		t.Fatal(err, locked)
+	}
+	x := c.newCoordinator(context.Background(), []object.PartitionID{1, 2}, nil)
+	x.states = nil
+	x.register()
+	return x, &command.Prepare{Transaction: x.id, Participants: x.participants, Owner: l.Owner, Grant: locked.Grant}
+}
+
+// forgetSession ends a session without a word to the leaders.
+func forgetSession(c *Client, owner object.TransactionID) {
+	c.lockOwners.take(owner)
+	c.Unlock(owner)
+}
+
+func abandonEverywhere(nodes []*node, owner object.TransactionID) {
+	for _, n := range nodes {
+		must(n.service.replica(1)).releaseOrphanedLocks(owner)
+	}
+}
+
+// TestLocksStandBetweenPrepares loses the lock of a transaction that is prepared in the lock's partition, and not yet in
+// the other one. Whoever got it now would miss what is written there: a new child of the parent that it deletes.
+func TestLocksStandBetweenPrepares(t *testing.T) {
+	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
+	c := nodes[0].client
+	fill(t, c, 2, 2)
+	for _, loss := range []struct {
+		name string
+		lose func(owner object.TransactionID)
+	}{
+		{"new leader", func(object.TransactionID) { handOver(t, nodes, 1) }},
+		{"given up", func(owner object.TransactionID) { abandonEverywhere(nodes, owner) }},
+		{"given up by a new leader", func(owner object.TransactionID) {
+			handOver(t, nodes, 1)
+			isLocked(t, c, 1001, command.ForUpdate) // it has begun its term
+			abandonEverywhere(nodes, owner)
+		}},
+		{"schema change", func(object.TransactionID) {
+			next := table()
+			next.Version++
+			next.Fenced = true
+			if _, err := c.Execute(testContext(t), 1, &command.InstallTable{Table: next}); err != nil {
+				t.Fatal(err)
+			}
+		}},
+	} {
+		x, first := halfCommitted(t, c)
+		if outcome, err := c.Execute(testContext(t), 1, first); err != nil || !must(asVote(1, outcome)).Yes() {
+			t.Fatalf("%s: %v %+v", loss.name, err, outcome)
+		}
+		loss.lose(first.Owner)
+		if !isLocked(t, c, 1000, command.ForUpdate) {
+			t.Errorf("%s: the lock is gone", loss.name)
+		}
+		if isLocked(t, c, 1000, command.ForNoKeyUpdate) || isLocked(t, c, 1001, command.ForUpdate) {
+			t.Errorf("%s: more is locked than was", loss.name)
+		}
+		forgetSession(c, first.Owner)
+		x.unregister()
+		nothingLeft(t, nodes, 2)
+	}
+}
+
+// TestLocksStandWhileQueued has the first Prepare wait in the partition's queue. Its sender gives up, and its session seems to be gone.
+func TestLocksStandWhileQueued(t *testing.T) {
+	nodes := newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
+	c := nodes[0].client
+	fill(t, c, 2, 2)
+	ahead, blocking := halfCommitted(t, c)
+	blocking.Part = transactionOf(addTo(1001, 1)).Parts[0].Part
+	if _, err := c.Execute(testContext(t), 1, blocking); err != nil {
+		t.Fatal(err)
+	}
+	c.Unlock(blocking.Owner)
+
+	x, first := halfCommitted(t, c)
+	first.Wait, first.Part = true, blocking.Part
+	r := must(nodes[0].service.replica(1))
+	ctx, cancel := context.WithCancel(testContext(t))
+	sent := make(chan struct{})
+	go func() {
+		defer close(sent)
+		header := command.AppendHeader(nil, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0)
+		_, _ = r.execute(ctx, nodes[0].id, command.AppendBody(header, first), first, false)
+	}()
+	eventually(t, "it to be queued", func() bool { return r.lockWaits.Load() > 0 })
+	cancel()
+	<-sent
+	if r.releaseOrphanedLocks(first.Owner) || !isLocked(t, c, 1000, command.ForUpdate) {
+		t.Error("the lock is gone")
+	}
+	forgetSession(c, first.Owner)
+	ahead.unregister()
+	x.unregister()
+	nothingLeft(t, nodes, 2)
+}
+
+// silentB is a network in which calls reach node b, and are never answered.
+type silentB struct {
+	Network
+	called func()
+}
+
+func (n silentB) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+	if to != "b" {
+		return n.Network.Call(ctx, to, method, req)
+	}
+	n.called()
+	<-ctx.Done()
+	return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
+}
+
+// TestLocksOutlastUnknownOutcome ends a session whose commit may still be prepared in a partition that does not answer.
+func TestLocksOutlastUnknownOutcome(t *testing.T) {
+	a := newCluster(t, 1, nil)[0]
+	fill(t, a.client, 1, 1)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	c, err := NewClient(ClientConfig{
+		Incarnation: 2, GracePeriod: time.Millisecond,
+		Replicas: func(p object.PartitionID) []object.NodeID { return []object.NodeID{"a", "b"}[p-1 : p] },
+	}, silentB{a.transport, func() {
+		for ctx.Err() == nil && len(must(a.service.replica(1)).machine.LockDependencies()) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		cancel()
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	owner := c.NewTransaction()
+	locked, err := c.Lock(ctx, 1, lockOf(owner, 1000))
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := transactionOf(addTo(1000, 0), addTo(2000, 1))
+	x.Owner, x.Parts[0].Part, x.Parts[0].Grant = owner, command.TransactionPart{}, locked.Grant
+	if _, err := c.Transact(ctx, x); !mayStillCommit(err) {
+		t.Fatalf("the outcome is known: %v", err)
+	}
+	for p := range c.lockOwners.take(owner) { // as Unlock does, which does not wait
+		_ = a.service.unlock(p, owner, nil)
+	}
+	if !isLocked(t, a.client, 1000, command.ForUpdate) {
+		t.Error("the lock is gone")
+	}
+}
+
+// TestMoveOfWhatIsLocked moves an object that a session has locked, and one that is free: to a partition of the same group,
+// where the lock holds on, and to another one, which waits for a while, and leaves the object behind then.
+func TestMoveOfWhatIsLocked(t *testing.T) {
+	eachLayout(t, func(t *testing.T, groups layout) {
+		nodes := newClusterIn(t, 3, 2, groups, nil)
+		c := nodes[0].client
+		fill(t, c, 2, 4)
+		depart := func(move int, ids ...int) (fates string) {
+			b := &command.Depart{Move: object.LocationVersion(move), To: 2}
+			for _, id := range ids {
+				b.Objects = append(b.Objects, idOf(id))
+			}
+			out, err := nodes[1].client.Execute(testContext(t), 1, b)
+			d, ok := out.(*command.DepartResult)
+			if err != nil || !ok || d.Rejection != nil {
+				t.Fatalf("%v %+v", err, out)
+			}
+			for _, o := range d.Objects {
+				fates += map[[2]bool]string{{true, false}: "gone ", {false, true}: "locked "}[[2]bool{o.Gone, o.Locked}]
+			}
+			return fates
+		}
+		owner := c.NewTransaction()
+		defer c.Unlock(owner)
+		grant := func() command.LockGrant {
+			answer, err := c.Lock(testContext(t), 1, &command.LockRequest{Owner: owner, Mode: command.ForUpdate})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return answer.Grant
+		}
+		mustLock(t, c, owner, 1, 1000)
+		before, want := grant(), "locked gone "
+		if groups(1) == groups(2) {
+			want = "gone gone "
+		}
+		if got := depart(100, 1000, 1001); got != want || grant() != before {
+			t.Errorf("the objects are %q, want %q; the lock %+v became %+v", got, want, before, grant())
+		}
+		mustLock(t, c, owner, 1, 1001) // by somebody who does not know that it has left
+		if got := depart(100, 1000, 1001); got != want {
+			t.Errorf("sent again: the objects are %q, want %q", got, want)
+		}
+		mustLock(t, c, owner, 1, 1002)
+		c.Unlock(owner)
+		move := 101
+		for ; depart(move, 1002) != "gone " && move < 1000; move++ { // Unlock does not wait
+			time.Sleep(time.Millisecond)
+		}
+		if move == 1000 {
+			t.Error("what is not locked any more stays")
+		}
+	})
+}
+
+// TestLocksInChangedTable changes the schema of a table whose objects are locked: from then on the locks do not stand for
+// what was read, but for those of the transaction that changes it.
+func TestLocksInChangedTable(t *testing.T) {
+	c := newCluster(t, 1, nil)[0].client
+	fill(t, c, 1, 2)
+	grantOf := func(owner object.TransactionID) command.LockGrant {
+		answer, err := c.Lock(testContext(t), 1, &command.LockRequest{Owner: owner, Mode: command.ForUpdate})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer.Grant
+	}
+	changing, other := c.NewTransaction(), c.NewTransaction()
+	defer c.Unlock(changing)
+	defer c.Unlock(other)
+	next := table()
+	next.Version++
+	next.Fenced, next.Holder = true, changing
+	for _, lost := range []bool{true, false} { // it may be told twice
+		mustLock(t, c, changing, 1, 1000)
+		mustLock(t, c, other, 1, 1001)
+		own, others := grantOf(changing), grantOf(other)
+		if _, err := c.Execute(testContext(t), 1, &command.InstallTable{Table: next}); err != nil {
+			t.Fatal(err)
+		}
+		if grantOf(changing) != own || (grantOf(other) != others) != lost {
+			t.Errorf("the locks of the one who changes it stand: %v; those of another: %v", grantOf(changing) == own, grantOf(other) == others)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package partitions
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// The copy of a large, moving placement group never catches up if writers change more rows than each copy step
+// transfers. The leader then blocks those writers until the final switch is in the log, for at most maxWriterBlock.
+// If the move still has not finished, the writers run unblocked for writerBlockGap.
+const (
+	maxWriterBlock = time.Second
+	writerBlockGap = 4 * maxWriterBlock
+)
+
+// onCopyLagging blocks writes to a placement group whose copy is lagging. It does nothing if this node does not
+// lead the partition or has blocked writers there recently.
+func (s *Service) onCopyLagging(p object.PartitionID, spans []command.Span) {
+	r, err := s.replica(p)
+	if err != nil || !r.group.IsLeader() || !r.blockedWriters.CompareAndSwap(false, true) {
+		return
+	}
+	time.AfterFunc(maxWriterBlock, r.admission.blockWriters(p, spans).close)
+	time.AfterFunc(maxWriterBlock+writerBlockGap, func() { r.blockedWriters.Store(false) })
+}
+
+// blockWriters latches the spans of a placement group. The latch is released when a command.Depart that may move
+// the placement group is admitted, or when the returned read set is closed.
+func (a *logAdmission) blockWriters(p object.PartitionID, spans []command.Span) *readSet {
+	s := a.newReadSet(p, nil, command.NewSpanSet(spans))
+	a.mu.Lock()
+	s.forMove = true
+	a.mu.Unlock()
+	s.latch()
+	return s
+}
+
+// moveLatchFor returns the read set that blockWriters latched for a command.Depart in commands, or nil if there is
+// none. The caller holds a.mu.
+func (a *logAdmission) moveLatchFor(commands []partitionCommand) *readSet {
+	for _, c := range commands {
+		if b, ok := c.body.(*command.Depart); ok && !b.CopyOnly {
+			for _, s := range a.readSets {
+				if s.forMove && s.latched != nil && s.partition == c.partition && slices.ContainsFunc(b.Spans, s.overlaps) {
+					return s
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package partitions
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// keepAliveInterval is how often a snapshot renews its pins on the nodes that hold them. It must be shorter than
+// Config.PinIdle.
+const keepAliveInterval = 15 * time.Second
+
+// snapshotKeepAlive holds the timer and deadline that keep an idle snapshot from expiring.
+type snapshotKeepAlive struct {
+	mu      sync.Mutex // guards the fields below
+	timer   *time.Timer
+	until   time.Time
+	expired bool // the deadline in until has passed
+}
+
+func errSnapshotTooOld() *pgerror.Error {
+	return pgerror.New(pgerror.SnapshotTooOld, "snapshot too old").
+		WithDetail("Data that is visible to a snapshot cannot be removed from disk while the snapshot is open.").
+		WithHint("The setting limits.snapshot-age controls the maximum age of a snapshot.")
+}
+
+// KeepAlive keeps the snapshot from expiring while it is idle, until Close or for at most the given duration. After
+// that duration, its methods fail with 72000. The snapshot is still lost if a node that holds one of its pinned
+// states stops, because no other node has that state.
+func (s *Snapshot) KeepAlive(most time.Duration) {
+	k := &s.keepAlive
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.until = s.c.cfg.Clock.Now().Add(most)
+	k.timer = time.AfterFunc(min(keepAliveInterval, most), s.renew)
+}
+
+// renew refreshes the snapshot's pins and schedules the next renewal. It closes the snapshot once the deadline has
+// passed.
+func (s *Snapshot) renew() {
+	k := &s.keepAlive
+	k.mu.Lock()
+	left := k.until.Sub(s.c.cfg.Clock.Now())
+	k.expired = left <= 0
+	k.mu.Unlock()
+	if left <= 0 {
+		s.Close()
+		return
+	}
+	if s.local != nil {
+		s.local.releaseCaches()
+	}
+	s.c.startBackground(func() {
+		ctx, cancel := context.WithTimeout(s.c.closingContext, closeTimeout)
+		defer cancel()
+		for p, part := range s.parts { // any request refreshes a pin; the next read reports a lost one
+			_, _ = s.c.movesArrived(ctx, p, part.pinned.Pin, nil)
+		}
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if k.timer != nil {
+			k.timer.Reset(min(keepAliveInterval, left))
+		}
+	})
+}
+
+// end stops the renewals.
+func (k *snapshotKeepAlive) end() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.timer != nil {
+		k.timer.Stop()
+		k.timer = nil
+	}
+}
+
+func (k *snapshotKeepAlive) tooOld() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.expired
+}

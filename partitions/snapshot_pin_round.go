@@ -1,0 +1,223 @@
+package partitions
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// pinTimeout limits how long a round waits for all pins. Partitions that are already pinned delay their writers
+// during that time.
+const pinTimeout = 500 * time.Millisecond
+
+// pinRound is one attempt to take a snapshot. First every partition withholds new writes and pins its state. Then
+// all partitions resume. Between the two phases there is an instant at which every partition's visible state equals
+// its pinned state.
+type pinRound struct {
+	c                *Client
+	wanted           []object.PartitionID
+	held             bool
+	node             map[object.PartitionID]object.NodeID // node that is asked to pin each partition
+	partitionsByNode map[object.NodeID][]object.PartitionID
+
+	mu     sync.Mutex // guards the fields below
+	pins   map[object.PartitionID]command.SnapshotPin
+	failed map[object.PartitionID]error
+}
+
+// pinnedState describes a partition's pinned state after the partition has resumed writes.
+type pinnedState struct {
+	partition object.PartitionID
+	*command.PinnedSnapshot
+}
+
+func (c *Client) newPinRound(wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) *pinRound {
+	g := &pinRound{
+		c: c, wanted: wanted, held: len(wanted) > 1,
+		node: make(map[object.PartitionID]object.NodeID), partitionsByNode: make(map[object.NodeID][]object.PartitionID),
+		pins: make(map[object.PartitionID]command.SnapshotPin), failed: make(map[object.PartitionID]error),
+	}
+	for _, p := range wanted {
+		if routes[p] == nil {
+			routes[p] = &leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
+		}
+		node := routes[p].node()
+		g.node[p] = node
+		g.partitionsByNode[node] = append(g.partitionsByNode[node], p)
+	}
+	return g
+}
+
+// pin pins all partitions. It returns the errors of those that could not be pinned.
+func (g *pinRound) pin(ctx context.Context) map[object.PartitionID]error {
+	ctx, cancel := context.WithTimeout(ctx, pinTimeout)
+	defer cancel()
+	g.forEachNode(func(node object.NodeID, list []object.PartitionID) {
+		answers, err := g.c.pinAt(ctx, node, list, g.held)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for i, p := range list {
+			switch {
+			case err != nil && ctx.Err() != nil:
+				g.failed[p] = cluster.ErrUnreachable // timed out; treat as retryable
+			case err != nil:
+				g.failed[p] = err
+			case answers[i].leads:
+				g.pins[p] = answers[i].pin
+				g.c.session(p).setLeader(node)
+			default:
+				g.failed[p] = &cluster.NotLeader{Leader: answers[i].leader}
+			}
+		}
+	})
+	return g.failed
+}
+
+// release lets all pinned partitions resume writes. If whole is false, the round has failed and the pins are
+// dropped. Otherwise valid reports whether every partition withheld writes for the whole round.
+func (g *pinRound) release(ctx context.Context, whole bool) (list []*pinnedState, valid bool) {
+	if !whole {
+		for node, parts := range g.partitionsByNode {
+			var pins []command.SnapshotPin
+			for _, p := range parts {
+				if pin, ok := g.pins[p]; ok {
+					pins = append(pins, pin)
+				}
+			}
+			if len(pins) > 0 {
+				g.c.unpin(node, pins)
+			}
+		}
+		return nil, false
+	}
+	valid = true
+	g.forEachNode(func(node object.NodeID, parts []object.PartitionID) {
+		pins := make([]command.SnapshotPin, len(parts))
+		for i, p := range parts {
+			pins[i] = g.pins[p]
+		}
+		answers, err := g.c.releaseAt(ctx, node, parts, pins)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for i, p := range parts {
+			if err != nil || answers[i] == nil {
+				valid = false
+				continue
+			}
+			list = append(list, &pinnedState{p, answers[i]})
+		}
+	})
+	return list, valid
+}
+
+// forEachNode calls f concurrently for each node and waits for all calls.
+func (g *pinRound) forEachNode(f func(object.NodeID, []object.PartitionID)) {
+	var all sync.WaitGroup
+	for node, list := range g.partitionsByNode {
+		if len(g.partitionsByNode) == 1 {
+			f(node, list)
+			continue
+		}
+		all.Go(func() { f(node, list) })
+	}
+	all.Wait()
+}
+
+// pinResponse is a node's response to a request to pin one partition.
+type pinResponse struct {
+	leads  bool
+	pin    command.SnapshotPin
+	leader object.NodeID // leader hint; set only if leads is false
+}
+
+// pinLocally pins partitions on this node. Different Raft groups are pinned concurrently.
+func (s *Service) pinLocally(ctx context.Context, list []object.PartitionID, held bool) ([]pinResponse, error) {
+	answers := make([]pinResponse, len(list))
+	errs := make([]error, len(list))
+	var groups [][]*replica
+	at := make(map[*replica]int, len(list)) // index in list
+	for i, p := range list {
+		r, err := s.replica(p)
+		if errs[i] = err; err != nil {
+			continue
+		}
+		at[r] = i
+		n := slices.IndexFunc(groups, func(g []*replica) bool { return g[0].group.ID() == r.group.ID() })
+		if n < 0 {
+			n, groups = len(groups), append(groups, nil)
+		}
+		groups[n] = append(groups[n], r)
+	}
+	var all sync.WaitGroup
+	for n, group := range groups {
+		one := func() {
+			pins, err := s.pinRaftGroup(ctx, group, held)
+			for i, r := range group {
+				if errs[at[r]] = err; err == nil {
+					answers[at[r]] = pinResponse{leads: true, pin: pins[i]}
+				}
+			}
+		}
+		if n == len(groups)-1 {
+			one()
+		} else {
+			all.Go(one)
+		}
+	}
+	all.Wait()
+	var failure error
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		if leader, not := notLeader(err); not {
+			answers[i].leader = leader
+		} else if failure == nil {
+			failure = err
+		}
+	}
+	if failure != nil {
+		for i := range answers {
+			if answers[i].leads {
+				s.pins.end(answers[i].pin)
+			}
+		}
+	}
+	return answers, failure
+}
+
+// releaseLocally lets pinned partitions resume writes, and then describes their pinned states. An element is nil if
+// its partition did not withhold writes for the whole round.
+func (s *Service) releaseLocally(ctx context.Context, parts []object.PartitionID, pins []command.SnapshotPin) []*command.PinnedSnapshot {
+	out := make([]*command.PinnedSnapshot, len(pins))
+	valid := make([]bool, len(pins))
+	for i := range pins {
+		valid[i] = s.release(ctx, parts[i], pins[i])
+	}
+	for i := range pins {
+		if valid[i] {
+			out[i], _ = s.describe(parts[i], pins[i])
+		}
+	}
+	return out
+}
+
+func partitionRequest(p object.PartitionID) []byte {
+	return binary.AppendUvarint(make([]byte, 0, 256), uint64(p))
+}
+
+// notLeader reports whether err is a cluster.NotLeader, and returns its leader hint.
+func notLeader(err error) (leader object.NodeID, not bool) {
+	var n *cluster.NotLeader
+	if errors.As(err, &n) {
+		return n.Leader, true
+	}
+	return "", false
+}

@@ -1,0 +1,287 @@
+package partitions
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/partitions/state/reads"
+)
+
+// pinRegistry holds the partition states that this node has pinned for snapshots.
+type pinRegistry struct {
+	node  object.NodeID
+	limit int
+
+	mu     sync.Mutex // guards the fields below
+	open   map[uint64]*pinEntry
+	last   uint64 // most recently assigned ID
+	closed bool
+}
+
+// pinEntry is the pinned state of one partition. Its hold on writes is released once, and then the state can be
+// read.
+type pinEntry struct {
+	partition object.PartitionID
+	pinned    *reads.PinnedState
+	used      time.Time                   // time of last use; guarded by pinRegistry.mu
+	hold      *replication.VisibilityHold // withholds the Raft group's new writes; may be nil; guarded by pinRegistry.mu
+}
+
+// errPinLost returns the error for a snapshot whose pinned state can no longer be read.
+func errPinLost() *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "multi-partition snapshot is no longer available").
+		WithHint("The statement changed nothing and can be retried.")
+}
+
+// add registers a pinned state and returns its ID. IDs are based on the clock, so they are not reused after a
+// restart.
+func (s *pinRegistry) add(p *pinEntry, now time.Time) (command.SnapshotPin, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return command.SnapshotPin{}, cluster.ErrClosed
+	}
+	if len(s.open) >= s.limit {
+		return command.SnapshotPin{}, pgerror.New(pgerror.ConfigurationLimitExceeded, "too many snapshots are open on node %s", s.node).
+			WithHint("At most %d partition states can be pinned. A state is released when its statement ends.", s.limit)
+	}
+	s.last = max(s.last+1, uint64(now.UnixNano()))
+	p.used = now
+	s.open[s.last] = p
+	return command.SnapshotPin{Node: s.node, ID: s.last}, nil
+}
+
+// get returns a pinned state. Its owner may close it concurrently, in which case its methods fail.
+func (s *pinRegistry) get(id command.SnapshotPin, p object.PartitionID, now time.Time) (*pinEntry, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	found := s.open[id.ID]
+	if found == nil || id.Node != s.node || found.partition != p {
+		return nil, errPinLost()
+	}
+	found.used = now
+	return found, nil
+}
+
+// end drops a pinned state.
+func (s *pinRegistry) end(id command.SnapshotPin) {
+	if id.Node == s.node {
+		s.endWhere(func(have uint64, _ *pinEntry) bool { return have == id.ID }, id.ID)
+	}
+}
+
+func (s *pinRegistry) endIdle(since time.Time) {
+	s.endWhere(func(_ uint64, p *pinEntry) bool { return p.used.Before(since) })
+}
+
+// endAll drops all pinned states and rejects new ones.
+func (s *pinRegistry) endAll() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	s.endWhere(func(uint64, *pinEntry) bool { return true })
+}
+
+// endWhere drops the pinned states for which the predicate returns true. If IDs are given, it considers only those.
+func (s *pinRegistry) endWhere(which func(uint64, *pinEntry) bool, named ...uint64) {
+	var ended []*pinEntry
+	s.mu.Lock()
+	for _, id := range named {
+		if p := s.open[id]; p != nil && which(id, p) {
+			delete(s.open, id)
+			ended = append(ended, p)
+		}
+	}
+	if len(named) == 0 {
+		for id, p := range s.open {
+			if which(id, p) {
+				delete(s.open, id)
+				ended = append(ended, p)
+			}
+		}
+	}
+	holds := make([]*replication.VisibilityHold, len(ended))
+	for i, p := range ended {
+		holds[i], p.hold = p.hold, nil
+	}
+	s.mu.Unlock()
+	over, cancel := context.WithCancel(context.Background())
+	cancel()
+	for i, p := range ended {
+		if holds[i] != nil {
+			holds[i].Release(over)
+		}
+		p.pinned.Close()
+	}
+}
+
+func (s *pinRegistry) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open)
+}
+
+// pinRaftGroup pins partitions of one Raft group that this node leads. If held is set, the Raft group withholds
+// newer writes until one of the pins is released. Otherwise the pinned states are only guaranteed to be no older
+// than the call.
+func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bool) ([]command.SnapshotPin, error) {
+	group, pinned := replicas[0].group, make([]*reads.PinnedState, 0, len(replicas))
+	if !group.IsLeader() {
+		return nil, replicas[0].notLeader()
+	}
+	letGo := func() {
+		for _, p := range pinned {
+			p.Close()
+		}
+		pinned = pinned[:0]
+	}
+	take := func() error {
+		letGo()
+		for _, r := range replicas {
+			p, err := r.machine.Pin()
+			if err != nil {
+				return err
+			}
+			pinned = append(pinned, p)
+		}
+		return nil
+	}
+	var hold *replication.VisibilityHold
+	var err error
+	if held {
+		hold, err = group.Hold(ctx, s.cfg.HoldTime, take)
+	} else {
+		err = group.Read(ctx, take)
+	}
+	if err != nil {
+		letGo()
+		return nil, err
+	}
+	pins := make([]command.SnapshotPin, len(replicas))
+	for i, r := range replicas {
+		if pins[i], err = s.pins.add(&pinEntry{partition: r.id, pinned: pinned[i], hold: hold}, s.cfg.Clock.Now()); err != nil {
+			for _, before := range pins[:i] {
+				s.pins.end(before)
+			}
+			if pinned = pinned[i:]; hold != nil {
+				hold.Release(ctx)
+			}
+			letGo()
+			return nil, err
+		}
+	}
+	return pins, nil
+}
+
+// release ends a pin's hold on writes. It reports whether the hold lasted until now and this node remained the
+// leader. If not, it drops the pinned state.
+func (s *Service) release(ctx context.Context, p object.PartitionID, id command.SnapshotPin) bool {
+	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
+	if err != nil {
+		return false
+	}
+	s.pins.mu.Lock()
+	hold := one.hold
+	one.hold = nil
+	s.pins.mu.Unlock()
+	if hold != nil && !hold.Release(ctx) {
+		s.pins.end(id)
+		return false
+	}
+	return true
+}
+
+// describe returns the pending transactions and outgoing moves in a pinned state.
+func (s *Service) describe(p object.PartitionID, id command.SnapshotPin) (*command.PinnedSnapshot, error) {
+	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	pinned := &command.PinnedSnapshot{Pin: id, Index: one.pinned.Index()}
+	if pinned.Transactions, err = one.pinned.Transactions(); err == nil {
+		pinned.Outgoing, err = one.pinned.Outgoing()
+	}
+	if err != nil {
+		s.pins.end(id)
+		return nil, translateUnpinned(err)
+	}
+	return pinned, nil
+}
+
+// movesArrived reports, for each move, whether its objects are present in a pinned state.
+func (s *Service) movesArrived(p object.PartitionID, id command.SnapshotPin, moves []object.LocationVersion) ([]bool, error) {
+	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	arrived, err := one.pinned.Arrived(moves)
+	return arrived, translateUnpinned(err)
+}
+
+func translateUnpinned(err error) error {
+	if errors.Is(err, reads.ErrUnpinned) {
+		return errPinLost()
+	}
+	return err
+}
+
+// readPinned starts a read of the pinned state that q.StateView.Pin identifies.
+func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *command.Read) (*command.ReadChunk, error) {
+	one, err := s.pins.get(q.View.Pin, p, s.cfg.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	return s.readState(ctx, p, one.pinned, q)
+}
+
+// readState starts a read of a pinned state. The state's owner may close it concurrently.
+func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *reads.PinnedState, q *command.Read) (*command.ReadChunk, error) {
+	query, err := pinned.Begin(q)
+	if err != nil {
+		return nil, s.wrapStorageError(ctx, p, translateUnpinned(err), errPinLost)
+	}
+	chunk, err := query.Next(ctx)
+	if err != nil || query.Done() {
+		query.Free()
+		return chunk, s.wrapStorageError(ctx, p, err, errPinLost)
+	}
+	return s.attachCursor(ctx, p, chunk, query)
+}
+
+// evaluatePinned is like evaluate, but uses the pinned state that e.StateView.Pin identifies.
+func (s *Service) evaluatePinned(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	one, err := s.pins.get(e.View.Pin, p, s.cfg.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	return s.evaluateState(ctx, p, one.pinned, e)
+}
+
+func (s *Service) evaluateState(ctx context.Context, p object.PartitionID, pinned *reads.PinnedState, e *command.EvaluateRequest) (*command.EvaluateResult, error) {
+	held := s.cfg.openMemoryHold()
+	defer closeMemoryHold(&held)
+	evaluating, err := pinned.Evaluate(e, &held)
+	if err != nil {
+		return nil, s.wrapStorageError(ctx, p, translateUnpinned(err), errPinLost)
+	}
+	defer evaluating.Close()
+	out, err := evaluating.Run(ctx)
+	return out, s.wrapStorageError(ctx, p, err, errPinLost)
+}
+
+// wrapStorageError reports a local storage failure as the retryable loss of a cursor or snapshot. When the
+// statement is retried, another node may be able to serve it.
+func (s *Service) wrapStorageError(ctx context.Context, p object.PartitionID, err error, loss func() *pgerror.Error) error {
+	if err == nil || ctx.Err() != nil || pgerror.As(err) != nil {
+		return err
+	}
+	s.cfg.Logger.Error("storage failed during a read", "partition", p, "error", err)
+	return errors.Join(loss(), err)
+}

@@ -1,0 +1,464 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/indexes"
+	"github.com/ssmr/ssmr/partitions/state/locks"
+	"github.com/ssmr/ssmr/partitions/state/objects"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+	"github.com/ssmr/ssmr/partitions/state/writes"
+)
+
+// applyContext holds the state of the log entry that is being applied. Commands write to a write buffer of objects
+// and markers. The buffer is flushed to the batch at the end of the entry, or before anything iterates over the
+// batch. A thousand updates of one object in an entry therefore cost one read and one write of the store.
+type applyContext struct {
+	m     *Machine
+	batch *storage.Batch
+	index uint64
+	term  uint64
+
+	objects map[object.ID]*writes.BufferedObject
+	markers map[object.ID]*bufferedMarker
+	rows    []byte // arena for computed rows; see Clone
+	// written holds the dirty objects, in the order of their first write.
+	written     []*writes.BufferedObject
+	marked      []*bufferedMarker
+	changed     []object.ID // reusable buffer for noteChanges
+	undoObjects []objectUndo
+	undoMarkers []markerUndo
+	sizeDelta   map[object.TableID]stored.Size // size changes made by the current command
+	sizeTables  []object.TableID               // the keys of sizeDelta
+	command     uint64                         // number of the current command within the entry
+	key         []byte
+	value       []byte
+
+	granted     bool          // the command comes from the lock queue and may run now
+	blocked     bool          // the command conflicts with a lock and must wait
+	queuedCount uint32        // commands of this entry that were queued
+	lockSet     locks.LockSet // locks that the current command needs
+	newLocks    locks.LockSet // locks that the current command newly acquired
+	staging     stagingBuffer
+	executor    writes.Executor // executes the current Write
+	indexWriter indexes.Writer
+	// indexesUnaffected is true if the current command changes no column that a local index reads.
+	indexesUnaffected bool
+}
+
+type bufferedMarker struct {
+	id      object.ID
+	present bool
+	dirty   bool
+	marker  stored.Marker
+}
+
+type objectUndo struct {
+	cell    *writes.BufferedObject
+	present bool
+	record  objects.Record
+	command uint64
+}
+
+type markerUndo struct {
+	cell    *bufferedMarker
+	present bool
+	marker  stored.Marker
+}
+
+func (x *applyContext) reset(m *Machine, batch *storage.Batch, e replication.Entry) {
+	x.clearBuffer()
+	if x.rows = x.rows[:0]; cap(x.rows) > maxRetainedRowBytes {
+		x.rows = nil
+	}
+	x.m, x.batch, x.index, x.term = m, batch, e.Index, e.Term
+	x.written, x.marked = x.written[:0], x.marked[:0]
+	x.command = 0
+	x.granted, x.blocked, x.queuedCount = false, false, 0
+}
+
+// Object implements writes.Store.
+func (x *applyContext) Object(id object.ID) (*writes.BufferedObject, error) {
+	if x.m.hidden.Has(id) {
+		x.assumeAbsent(id)
+	}
+	return x.objectIncludingHidden(id)
+}
+
+// objectIncludingHidden is like Object, but also finds hidden objects. A caller that asks for a hidden object must
+// flush the write buffer before and afterwards.
+func (x *applyContext) objectIncludingHidden(id object.ID) (*writes.BufferedObject, error) {
+	if c := x.objects[id]; c != nil {
+		return c, nil
+	}
+	c := &writes.BufferedObject{ID: id}
+	x.objects[id] = c
+	c.Record, c.Cached = x.m.Cache.GetUncommitted(id)
+	if c.Present = c.Cached; c.Cached && c.Record.RowBytes() < indexes.MinSummarizedRowBytes {
+		return c, nil
+	}
+	head, found, err := x.readRowSummary(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case found:
+		c.OldIndexEntries = head.IndexEntries(x.m.live.Tables[id.Table()])
+		if !c.Cached {
+			c.Record, c.Present = head.Record, true
+		}
+	case !c.Cached || c.Record.OmittedBytes > 0: // an existing object is usually in the cache
+		if c.Record, c.Present, err = x.read(id); err != nil {
+			return nil, err
+		}
+	}
+	if c.Present && !c.Cached {
+		c.Cached = true
+		x.m.Cache.Fill(id, c.Record)
+	}
+	return c, nil
+}
+
+// read reads an object with its complete row from the batch.
+func (x *applyContext) read(id object.ID) (r objects.Record, found bool, err error) {
+	x.key = objects.AppendKey(x.key[:0], id)
+	b, found, err := x.batch.Probe(nil, x.key)
+	if err == nil && found {
+		r, err = objects.Decode(b)
+	}
+	return r, found, err
+}
+
+// Load implements writes.Store.
+func (x *applyContext) Load(c *writes.BufferedObject) error {
+	if c.Record.OmittedBytes == 0 {
+		return nil
+	}
+	r, found, err := x.read(c.ID)
+	if err == nil && !found {
+		err = stored.Corrupt("object")
+	}
+	c.Record = r
+	return err
+}
+
+// assumeAbsent records in the write buffer that id has no object, which saves a lookup in the store.
+func (x *applyContext) assumeAbsent(id object.ID) {
+	if x.objects[id] == nil {
+		x.objects[id] = &writes.BufferedObject{ID: id}
+	}
+}
+
+// revision returns the revision for objects that this log entry writes.
+func (x *applyContext) revision() object.Revision {
+	return object.NewRevision(x.m.partition, x.index, false)
+}
+
+// Clone implements writes.Store. The copy is valid until the end of the log entry. A large row gets its own
+// allocation, which is never overwritten, so that the batch does not have to copy it again.
+func (x *applyContext) Clone(row []byte) []byte {
+	if len(row) >= storage.LargeValue {
+		return slices.Clone(row)
+	}
+	if len(row) > cap(x.rows)-len(x.rows) {
+		x.rows = make([]byte, 0, max(len(row), 2*cap(x.rows), 4<<10)) // earlier rows keep the old array
+	}
+	start := len(x.rows)
+	x.rows = append(x.rows, row...)
+	return x.rows[start:len(x.rows):len(x.rows)]
+}
+
+// Reserve implements writes.Store. It does nothing, because the memory that one log entry can use is already
+// bounded.
+func (x *applyContext) Reserve(int) error { return nil }
+
+// Put writes an object. The row is retained until the end of the log entry.
+func (x *applyContext) Put(c *writes.BufferedObject, r objects.Record) {
+	d := stored.Size{Bytes: r.Size(c.ID)}
+	if c.Present {
+		d.Bytes -= c.Record.Size(c.ID)
+	} else {
+		d.Objects = 1
+	}
+	x.set(c, true, r, d)
+}
+
+// Remove deletes an object.
+func (x *applyContext) Remove(c *writes.BufferedObject) {
+	if c.Present {
+		x.set(c, false, objects.Record{}, stored.Size{Objects: -1, Bytes: -c.Record.Size(c.ID)})
+	}
+}
+
+func (x *applyContext) set(c *writes.BufferedObject, present bool, r objects.Record, d stored.Size) {
+	x.undoObjects = append(x.undoObjects, objectUndo{c, c.Present, c.Record, c.Command})
+	if !c.Dirty {
+		c.Dirty = true
+		x.written = append(x.written, c)
+		c.HadSummary, c.IndexesUnchanged = c.Present && c.Record.RowBytes() >= indexes.MinSummarizedRowBytes, true
+	}
+	if c.IndexesUnchanged && !x.indexesUnaffected {
+		c.IndexesUnchanged = false
+		if x.m.live.Indexed > 0 && c.OldIndexEntries == nil {
+			c.OldIndexEntries = x.Clone(x.indexEntriesOf(c))
+		}
+	}
+	c.Present, c.Record, c.Command = present, r, x.command
+	x.adjustSize(c.ID.Table(), d)
+}
+
+// tableHasNoMarkers reports whether id's table has no markers at all.
+func (x *applyContext) tableHasNoMarkers(id object.ID) bool {
+	return x.m.sizes.byTable[id.Table()].Markers == 0
+}
+
+func (x *applyContext) lookupBufferedMarker(id object.ID) (*bufferedMarker, error) {
+	if c := x.markers[id]; c != nil {
+		return c, nil
+	}
+	c := &bufferedMarker{id: id}
+	if !x.tableHasNoMarkers(id) {
+		b, found, err := x.findMarker(id)
+		if err != nil {
+			return nil, err
+		}
+		if c.present = found; found {
+			if c.marker, err = stored.DecodeMarker(b); err != nil {
+				return nil, err
+			}
+		}
+	}
+	x.markers[id] = c
+	return c, nil
+}
+
+// findMarker looks up an encoded marker. Markers of placement groups are cached, because every insert into a
+// placement group reads its marker.
+func (x *applyContext) findMarker(id object.ID) (b []byte, found bool, err error) {
+	ofGroup := x.m.live.Members[id.Table()] != nil
+	if ofGroup {
+		if r, kept := x.m.Cache.GetUncommitted(id); kept {
+			return r.Row, true, nil
+		}
+	}
+	x.key = stored.AppendObjectKey(x.key[:0], stored.PrefixMarkers, id)
+	if b, found, err = x.batch.Get(nil, x.key); found && ofGroup {
+		x.m.Cache.Fill(id, objects.Record{Row: b})
+	}
+	return b, found, err
+}
+
+// Marker implements schema.MarkerSource.
+func (x *applyContext) Marker(id object.ID) (stored.Marker, bool, error) {
+	if x.tableHasNoMarkers(id) {
+		return stored.Marker{}, false, nil
+	}
+	c, err := x.lookupBufferedMarker(id)
+	if err != nil {
+		return stored.Marker{}, false, err
+	}
+	return c.marker, c.present, nil
+}
+
+// Arrived implements schema.MarkerSource.
+func (x *applyContext) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
+	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixArrivals, move, id)
+	_, found, err := x.batch.Get(nil, x.key)
+	return found, err
+}
+
+// Mark sets the marker of an id.
+func (x *applyContext) Mark(id object.ID, m stored.Marker) error { return x.setMarker(id, true, m) }
+
+// Unmark deletes the marker of an id.
+func (x *applyContext) Unmark(id object.ID) error { return x.setMarker(id, false, stored.Marker{}) }
+
+func (x *applyContext) setMarker(id object.ID, present bool, m stored.Marker) error {
+	c, err := x.lookupBufferedMarker(id)
+	if err != nil || !c.present && !present {
+		return err
+	}
+	if c.present && c.marker.DepartedAt > 0 && (m.DepartedAt == 0 || m.Upto < c.marker.Upto) {
+		x.m.Departures.MarkerRemoved(id.Table(), x.index)
+	}
+	x.undoMarkers = append(x.undoMarkers, markerUndo{c, c.present, c.marker})
+	d := stored.Size{}
+	if c.present {
+		d.Markers--
+	}
+	if present {
+		d.Markers++
+	}
+	c.present, c.marker = present, m
+	if !c.dirty {
+		c.dirty = true
+		x.marked = append(x.marked, c)
+	}
+	x.adjustSize(id.Table(), d)
+	return nil
+}
+
+func (x *applyContext) adjustSize(t object.TableID, d stored.Size) {
+	if _, known := x.sizeDelta[t]; !known {
+		x.sizeTables = append(x.sizeTables, t)
+	}
+	x.sizeDelta[t] = x.sizeDelta[t].Plus(d)
+	x.m.sizes.add(t, d)
+}
+
+// begin starts a new command. A later undo rolls back to this point.
+func (x *applyContext) begin() {
+	x.command++
+	x.undoObjects, x.undoMarkers = x.undoObjects[:0], x.undoMarkers[:0]
+	clear(x.sizeDelta)
+	x.sizeTables = x.sizeTables[:0]
+}
+
+// discardBuffer rolls back the current command by discarding the whole write buffer. The command must have started
+// with a flush, so that the buffer holds only its writes.
+func (x *applyContext) discardBuffer() {
+	x.written, x.marked = x.written[:0], x.marked[:0]
+	x.clearBuffer()
+	x.undoSizes()
+	x.begin()
+}
+
+// undo rolls back the current command's changes to the write buffer.
+func (x *applyContext) undo() {
+	for i := len(x.undoObjects) - 1; i >= 0; i-- {
+		u := x.undoObjects[i]
+		u.cell.Present, u.cell.Record, u.cell.Command = u.present, u.record, u.command
+	}
+	for i := len(x.undoMarkers) - 1; i >= 0; i-- {
+		u := x.undoMarkers[i]
+		u.cell.present, u.cell.marker = u.present, u.marker
+	}
+	x.undoSizes()
+	x.begin()
+}
+
+func (x *applyContext) undoSizes() {
+	for _, t := range x.sizeTables {
+		x.m.sizes.add(t, stored.Size{}.Minus(x.sizeDelta[t]))
+	}
+}
+
+// flush writes the buffered objects and markers to the batch and empties the write buffer.
+func (x *applyContext) flush() {
+	if len(x.written)+len(x.marked) > 0 {
+		x.noteChanges()
+	}
+	for _, c := range x.written {
+		if c.Record.OmittedBytes > 0 {
+			continue // the write to this object was rolled back
+		}
+		x.m.Cache.Write(c.ID, c.Record, c.Present, c.Cached)
+		x.writeObject(c)
+	}
+	for _, c := range x.marked {
+		x.key, x.value = stored.AppendObjectKey(x.key[:0], stored.PrefixMarkers, c.id), stored.AppendMarker(x.value[:0], c.marker)
+		if x.m.live.Members[c.id.Table()] != nil {
+			x.m.Cache.Write(c.id, objects.Record{Row: x.value}, c.present, true)
+		}
+		if c.present {
+			x.batch.Set(x.key, x.value)
+		} else {
+			x.batch.Delete(x.key)
+		}
+	}
+	x.written, x.marked = x.written[:0], x.marked[:0]
+	x.clearBuffer()
+}
+
+// noteChanges records in the change log the objects that are about to be flushed.
+func (x *applyContext) noteChanges() {
+	ids := x.changed[:0]
+	for _, c := range x.written {
+		ids = append(ids, c.ID)
+	}
+	for _, c := range x.marked {
+		switch {
+		case c.present && c.marker.Kind == stored.Vacant: // the object was deleted, or a row was added to this placement group
+		case x.m.live.Members[c.id.Table()] != nil: // a placement group, whose rows have other ids
+			ids = append(ids, object.NewID(c.id.Table(), nil))
+		default:
+			ids = append(ids, c.id)
+		}
+	}
+	x.m.Changes.Changed(x.index, ids...)
+	x.changed = ids
+}
+
+// writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary,
+// the cached tail and the rewritten mark.
+func (x *applyContext) writeObject(c *writes.BufferedObject) {
+	x.key = objects.AppendKey(x.key[:0], c.ID)
+	if c.Present {
+		x.value = objects.AppendRecordHeader(x.value[:0], c.Record)
+		x.batch.SetParts(x.key, x.value, c.Record.Row)
+	} else {
+		x.batch.Delete(x.key)
+	}
+	x.noteRewritten(c.ID)
+	t := x.m.live.Tables[c.ID.Table()]
+	headed := t != nil && c.Present && len(c.Record.Row) >= indexes.MinSummarizedRowBytes
+	var entries []byte
+	if x.m.live.Indexed > 0 && !c.IndexesUnchanged {
+		entries = x.writeIndexEntries(c)
+	} else if headed {
+		entries = x.indexEntriesOf(c)
+	}
+	if t != nil {
+		if start := t.TailStart(c.ID); start != "" {
+			x.m.Cache.WriteTail(start, c.ID, c.Record, c.Present)
+		}
+	}
+	if headed {
+		x.writeRowSummary(t, c.ID, c.Record, entries)
+	} else if c.HadSummary {
+		x.batch.Delete(stored.AppendObjectKey(nil, stored.PrefixRowSummaries, c.ID))
+	}
+}
+
+// clearBuffer empties the write buffer without writing it.
+func (x *applyContext) clearBuffer() {
+	x.objects, x.markers = clearedMap(x.objects), clearedMap(x.markers)
+}
+
+// clearedMap returns an empty map. It reuses m only if m is small, because a map that once was large stays slow to
+// clear.
+func clearedMap[V any](m map[object.ID]V) map[object.ID]V {
+	if len(m) > 128 {
+		return make(map[object.ID]V)
+	}
+	clear(m)
+	return m
+}
+
+// maxRetainedRowBytes limits the size of the row arena that is reused from one log entry to the next.
+const maxRetainedRowBytes = 1 << 20
+
+// finish completes the log entry by writing the buffered objects, the table sizes and the command outcomes to the
+// batch.
+func (x *applyContext) finish() {
+	x.flush()
+	for _, t := range x.m.sizes.changed {
+		x.key = stored.AppendTableKey(x.key[:0], stored.PrefixSizes, t)
+		s := x.m.sizes.byTable[t]
+		if s == (stored.Size{}) {
+			delete(x.m.sizes.byTable, t)
+		}
+		if x.m.live.Dropped.Has(t) {
+			x.batch.Delete(x.key)
+			delete(x.m.sizes.touched, t)
+			continue
+		}
+		x.m.sizes.touched[t] = x.index
+		x.value = stored.AppendSize(x.value[:0], s, x.index)
+		x.batch.Set(x.key, x.value)
+	}
+	x.m.publishSizes()
+	x.m.outcomes.Store(x.batch, x.index)
+}

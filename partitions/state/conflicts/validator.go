@@ -1,0 +1,279 @@
+package conflicts
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/partitions/state/compute"
+	"github.com/ssmr/ssmr/partitions/state/indexes"
+	"github.com/ssmr/ssmr/partitions/state/objects"
+	"github.com/ssmr/ssmr/partitions/state/schema"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+)
+
+// Validator checks whether the objects and key ranges that a transaction has read are unchanged.
+type Validator struct {
+	Schema       *schema.Schema
+	VisibleState stored.VisibleState
+	Evaluator    *compute.Evaluator
+	// Ctx cancels the validation. It is nil on the apply goroutine.
+	Ctx context.Context
+	// Touched returns the index of the last log entry that changed a table.
+	Touched   func(object.TableID) (uint64, error)
+	ExprCache *compute.ExprCache
+	// Objects and Bytes are the remaining scan budget. They are ignored if Ctx is set.
+	Objects, Bytes int
+	// The fields below are used only if Ctx is set. Changes and Departures describe the partition's recent log
+	// entries. LookupBytes limits the memory of an index lookup.
+	Changes     *ChangeLog
+	Departures  *DepartureTracker
+	LookupBytes int
+}
+
+// env returns the environment that work is charged to, or nil on the apply goroutine.
+func (c *Validator) env() *expr.Env {
+	if c.Ctx == nil {
+		return nil
+	}
+	c.Evaluator.Env.Interrupt = c.Ctx
+	return &c.Evaluator.Env
+}
+
+// Validate checks a transaction's whole read set against one state.
+func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) {
+	for i := range p.Tables {
+		if _, refusal := c.Schema.TableAtVersion(p.Tables[i].Table, p.Tables[i].Schema); refusal != nil {
+			return &command.Vote{Rejection: refusal}, nil
+		}
+	}
+	refusal, conflict, err := c.validateObjects(p.Effects)
+	if err != nil || refusal != nil || conflict != nil {
+		return &command.Vote{Rejection: refusal, Conflict: conflict}, err
+	}
+	conflict, failure, err := c.ValidateRanges(p.Ranges)
+	return &command.Vote{Err: failure, Conflict: conflict}, err
+}
+
+// ValidateEarlierReads is like Validate, for the reads that a transaction made before the current statement. A
+// table that was altered or dropped since is reported as a conflict. A rejection would only cause the statement to
+// be replanned, which would not help.
+func (c *Validator) ValidateEarlierReads(p *command.TransactionPart) (*command.Vote, error) {
+	for _, t := range p.Tables {
+		if _, refusal := c.Schema.TableAtVersion(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
+			return &command.Vote{Conflict: &command.Conflict{Table: t.Table}}, nil
+		}
+	}
+	return c.Validate(p)
+}
+
+// ValidateRanges returns a conflict for the first range that has changed. The *pgerror.Error is meant for the
+// client, and the last result is a storage error.
+func (c *Validator) ValidateRanges(ranges []command.ReadRange) (*command.Conflict, *pgerror.Error, error) {
+	for i := range ranges {
+		r := &ranges[i]
+		same, failure, err := c.validateRange(r)
+		if failure != nil || err != nil {
+			return nil, failure, err
+		}
+		if !same {
+			return &command.Conflict{Table: r.Table}, nil, nil
+		}
+	}
+	return nil, nil, nil
+}
+
+// validateRange reports whether a range still contains exactly the objects that the transaction read.
+func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pgerror.Error, err error) {
+	t := c.Schema.Tables[r.Table]
+	if t == nil {
+		return false, nil, nil
+	}
+	if r.Home {
+		if home, err := c.Schema.HoldsAllObjects(c.env(), c.VisibleState.Reader, t, r.Spans); err != nil || !home {
+			return false, nil, err
+		}
+	}
+	// Each object that was read was either stored by a log entry up to Print.Index, or came from a staged effect or
+	// an outgoing move. The shortcuts below apply only if the current state has no such extra layers.
+	if c.VisibleState.HasNoLayers() {
+		if c.Ctx != nil && c.Changes.untouched(r.Fingerprint.Index, r.Spans) { // not usable in Apply: replicas' change logs differ
+			return true, nil, nil
+		}
+		if touched, err := c.Touched(r.Table); err != nil || touched <= r.Fingerprint.Index {
+			return err == nil, nil, err
+		}
+	}
+	if c.Ctx != nil {
+		if left, err := c.departed(r); err != nil || left {
+			return false, nil, err
+		}
+		loan, err := c.ExprCache.Borrow(c.Ctx, r.PushdownExpr)
+		if err != nil {
+			if failure := pgerror.As(err); failure != nil {
+				return false, failure, nil
+			}
+			return false, nil, err
+		}
+		defer loan.Return()
+	}
+	prog, failure := c.ExprCache.Get(r.PushdownExpr)
+	if failure == nil {
+		failure = c.Evaluator.Start(c.ExprCache, &r.Context, t.Width)
+	}
+	if failure != nil {
+		return false, failure, nil
+	}
+	defer c.Evaluator.Release()
+	if c.Ctx == nil {
+		c.Evaluator.Env.LimitWork(compute.MaxCommandWork)
+	} else {
+		if err := indexes.RestrictScan(c.env(), &c.VisibleState.LayeredView, t, r.Lookup, prog, nil, c.LookupBytes); err != nil {
+			return false, nil, err
+		}
+		defer c.VisibleState.ClearRestriction()
+	}
+	of := rangeValidation{r: r, t: t, prog: prog, needed: prog.Needed}
+	if r.Lookup != nil && r.Lookup.Exact {
+		at := slices.IndexFunc(t.Indexes, func(n *index.Index) bool { return n.OID == r.Lookup.Index })
+		if at < 0 {
+			return false, nil, nil
+		}
+		of.exact, of.needed = t.Indexes[at], of.needed.Union(t.Indexes[at].Columns)
+	}
+	var found Fingerprint
+	complete, err := command.AllSpans(c.env(), r.Spans, r.Table, func(s command.Span) (complete bool, err error) {
+		complete, failure, err = c.fingerprintSpan(&of, s, &found)
+		return complete, err
+	})
+	return complete && found.Equals(r.Fingerprint), failure, err
+}
+
+// rangeValidation holds the state for validating one range.
+type rangeValidation struct {
+	r      *command.ReadRange
+	t      *schema.Table
+	prog   *compute.DecodedPushdownExpr
+	exact  *index.Index // the index of the range's lookup, if the lookup is Exact
+	needed datum.ColumnSet
+}
+
+// accepts reports whether an object matches the range's filter and exact index lookup.
+func (c *Validator) accepts(of *rangeValidation, id object.ID, r objects.Record) (bool, error) {
+	if err := of.t.Decode(c.Evaluator, r, c.Evaluator.Row, of.needed, c.Schema.Partition); err != nil {
+		return false, err
+	}
+	if of.exact != nil && !indexes.MatchesLookup(of.exact, of.r.Lookup, id, &c.Evaluator.Env) {
+		return false, nil
+	}
+	return c.Evaluator.Holds(of.prog.Filter)
+}
+
+// fingerprintSpan adds the matching objects of a span to found. complete is false if there are more objects than
+// the transaction read, or if the scan budget runs out.
+func (c *Validator) fingerprintSpan(of *rangeValidation, s command.Span, found *Fingerprint) (complete bool, failure *pgerror.Error, err error) {
+	w, err := c.VisibleState.Walk(s, false)
+	if err != nil {
+		return false, nil, err
+	}
+	defer func() {
+		if closeErr := w.Close(); err == nil {
+			err = closeErr
+		}
+	}()
+	for {
+		ok, err := w.Next()
+		if err != nil || !ok {
+			return err == nil, nil, err
+		}
+		if found.count > of.r.Fingerprint.Count {
+			return false, nil, nil
+		}
+		if c.Ctx == nil {
+			c.Objects, c.Bytes = c.Objects-1, c.Bytes-len(w.Record.Row)
+			if c.Objects < 0 || c.Bytes < 0 {
+				return false, nil, nil
+			}
+		} else if err := c.Evaluator.Env.Spend(compute.RowWork + int64(len(w.Record.Row))); err != nil {
+			return false, nil, err
+		}
+		if (of.prog.Filter != nil || of.exact != nil) && !of.prog.VolatileFilter {
+			accepted, err := c.accepts(of, object.ID(w.ID), w.Record)
+			if err != nil && c.Ctx != nil && c.Ctx.Err() != nil {
+				return false, nil, c.Ctx.Err()
+			}
+			if e := pgerror.As(err); e != nil && e.Code == pgerror.ProgramLimitExceeded {
+				return false, e, nil
+			}
+			if !InReadSet(accepted, err) {
+				if err != nil {
+					return false, nil, nil
+				}
+				continue
+			}
+		}
+		found.Add(w.ID, w.Record.Revision)
+	}
+}
+
+// validateObjects checks that objects still have the revisions that the transaction read.
+func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejection, *command.Conflict, error) {
+	var refusal *command.Rejection
+	var conflict *command.Conflict
+	for i := range effects {
+		e := &effects[i]
+		r, found, err := c.VisibleState.Object(e.ID)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !found {
+			st, where, err := c.ownership(&e.Target)
+			if err != nil {
+				return nil, nil, err
+			}
+			refusal = schema.AddToRejection(refusal, st, e.ID, where)
+			if st != schema.Owned {
+				continue
+			}
+		}
+		same := found && r.Revision == e.Revision || !found && e.Revision == 0
+		if found && !same {
+			if same, err = UsedColumnsUnchanged(c.Schema.Tables[e.ID.Table()], c.Evaluator, r.Row, e.Used); err != nil {
+				return nil, nil, err
+			}
+		}
+		if !same && conflict == nil {
+			conflict = &command.Conflict{ID: e.ID, Table: e.ID.Table()}
+		}
+		if env := c.env(); env != nil {
+			if err := env.Spend(compute.RowWork + int64(len(r.Row))); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	if refusal != nil {
+		conflict = nil
+	}
+	return refusal, conflict, nil
+}
+
+// ownership decides whether the partition owns an id for which it has no object. The sender does not check with the
+// oracle after a validation. As in a Prepare, a location version below the floor is therefore not trusted.
+func (c *Validator) ownership(target *command.Target) (schema.Ownership, object.Location, error) {
+	t := c.Schema.Tables[target.ID.Table()]
+	if t == nil {
+		return schema.Owned, object.Location{}, nil
+	}
+	return c.Schema.ResolveOwnershipForRead(t, &c.VisibleState, target, true)
+}
+
+// InReadSet reports whether an object belongs to the read set of a range read, given the result of its filter. An
+// object on which the filter fails is included, because the client sees the error.
+func InReadSet(accepted bool, err error) bool {
+	return accepted || err != nil && pgerror.As(err) != nil
+}

@@ -1,0 +1,286 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+	"github.com/ssmr/ssmr/partitions/state/writes"
+)
+
+// finalize runs the second phase of two-phase commit: it commits, aborts or forgets the listed transactions.
+func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*command.FinalizeResult, error) {
+	l := &x.m.transactions
+	answer := &command.FinalizeResult{}
+	left := finalizeBudget{writeBudget{maxFinalizeObjects * objectCost, maxFinalizeBytes}, maxFinalizeLocks}
+	if b.Objects > 0 {
+		left.writeBudget = writeBudget{b.Objects * objectCost, b.Objects * finalizeBytesPerObject}
+	}
+	for _, id := range b.Commit {
+		t := l.byID[id]
+		if t == nil || t.State != command.TransactionPrepared && (t.uncommitted() || t.Staged == 0 && t.Released == 0) {
+			continue
+		}
+		done, err := x.commit(t, &left)
+		if err != nil {
+			return nil, err
+		}
+		if !done {
+			answer.Rest = append(answer.Rest, id)
+		}
+	}
+	for _, id := range b.Abort {
+		if t := l.byID[id]; t != nil && t.uncommitted() && !x.abort(t, &left.locks) {
+			answer.Rest = append(answer.Rest, id)
+		}
+	}
+	if len(b.Abort) > 0 {
+		gone := make(map[object.TransactionID]bool, len(b.Abort))
+		for _, id := range b.Abort {
+			gone[id] = true
+		}
+		x.rejectWaiting(func(id object.TransactionID) bool { return gone[id] })
+	}
+	for _, id := range b.Forget {
+		x.forgetTransaction(id, by)
+	}
+	return answer, nil
+}
+
+// finalizeBudget is the amount that one command.Finalize may still write, and the number of object locks that it
+// may still release.
+type finalizeBudget struct {
+	writeBudget
+	locks int
+}
+
+// commit applies a transaction's staged effects as far as the budget allows, and reports whether it finished. After
+// that, only the transaction's record remains, to answer status requests.
+func (x *applyContext) commit(t *transaction, room *finalizeBudget) (done bool, err error) {
+	if t.State == command.TransactionPrepared && room.hasCapacity() {
+		x.setTransactionState(t, command.TransactionCommitted)
+		x.m.counters.committed.Add(1)
+		x.publishBulkLoads(t)
+	}
+	if t.large {
+		err = x.applyStoredEffects(t, &room.writeBudget)
+	} else {
+		err = x.applyCachedEffects(t, &room.writeBudget)
+	}
+	if err != nil || t.Staged > 0 || t.uncommitted() {
+		x.saveTransaction(t)
+		return false, err
+	}
+	x.dropStaged(t)
+	done = !x.releaseSome(t, &room.locks)
+	x.saveTransaction(t)
+	return done, nil
+}
+
+// applyCachedEffects applies the staged effects of a transaction that keeps them in memory.
+func (x *applyContext) applyCachedEffects(t *transaction, room *writeBudget) error {
+	n := 0
+	for n < len(t.effects) && room.hasCapacity() {
+		e := &t.effects[n]
+		if err := x.applyEffect(e.id, e.Effect, room); err != nil {
+			return err
+		}
+		x.key = append(stored.AppendStagedPrefix(x.key[:0], t.ID), e.id...)
+		x.batch.Delete(x.key)
+		x.m.transactions.effectBytes -= len(e.Record.Row)
+		n++
+	}
+	t.effects = t.effects[n:]
+	x.countAppliedEffects(t, n)
+	return nil
+}
+
+// applyStoredEffects applies the staged effects of a large transaction, which exist only in the store.
+func (x *applyContext) applyStoredEffects(t *transaction, room *writeBudget) (err error) {
+	prefix := stored.AppendStagedPrefix(nil, t.ID)
+	lower := t.next
+	if lower == nil {
+		lower = prefix
+	}
+	it, err := x.batch.NewIterator(lower, stored.KeyEnd(prefix))
+	if err != nil {
+		return err
+	}
+	var last []byte
+	n := 0
+	for ok := it.First(); ok && room.hasCapacity(); ok = it.Next() {
+		id := object.ID(it.Key()[len(prefix):])
+		e, err := stored.DecodeEffect(it.Value())
+		if err == nil {
+			err = it.Err()
+		}
+		switch {
+		case err != nil:
+		case !t.overwrites && x.objects[id] == nil && e.Creates():
+			err = x.applyCreateEffect(id, e, room, t.Staged > maxCachedRows)
+		default:
+			e.Record.Row = slices.Clone(e.Record.Row)
+			err = x.applyEffect(id, e, room)
+		}
+		if err != nil {
+			_ = it.Close()
+			return err
+		}
+		last = append(last[:0], it.Key()...)
+		n++
+	}
+	if err := it.Err(); err != nil {
+		_ = it.Close()
+		return err
+	}
+	if err := it.Close(); err != nil {
+		return err
+	}
+	if n > 0 {
+		t.next = append(last, 0)
+		x.batch.DeleteRange(lower, t.next)
+	}
+	x.countAppliedEffects(t, n)
+	return nil
+}
+
+// countAppliedEffects subtracts n applied effects from t's count of staged effects.
+func (x *applyContext) countAppliedEffects(t *transaction, n int) {
+	x.m.transactions.mu.Lock()
+	defer x.m.transactions.mu.Unlock()
+	t.Staged -= n
+}
+
+// applyEffect applies one object's staged effect to the partition's state.
+func (x *applyContext) applyEffect(id object.ID, e stored.Effect, room *writeBudget) error {
+	c, err := x.Object(id)
+	if err != nil {
+		return err
+	}
+	replaced := c.Record.RowBytes()
+	room.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), replaced)
+	room.cost -= readCost(replaced)
+	if e.Present {
+		if !c.Present {
+			if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
+				return err
+			}
+		}
+		x.Put(c, e.Record)
+	} else {
+		x.Remove(c)
+	}
+	switch {
+	case e.Vacant:
+		return x.Mark(id, stored.Marker{Kind: stored.Vacant, Version: e.Record.Version})
+	case e.Unmark:
+		return x.Unmark(id)
+	}
+	return nil
+}
+
+// maxCachedRows limits how many of a transaction's new rows are added to the object cache. Without it, a bulk load
+// would fill the cache with rows that no query has asked for.
+const maxCachedRows = 1024
+
+// applyCreateEffect is a faster applyEffect for an object that is known not to exist and is not in the write
+// buffer. It writes directly to the batch.
+func (x *applyContext) applyCreateEffect(id object.ID, e stored.Effect, room *writeBudget, bulk bool) error {
+	room.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), 0)
+	if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
+		return err
+	}
+	x.adjustSize(id.Table(), stored.Size{Objects: 1, Bytes: e.Record.Size(id)})
+	x.m.Changes.Changed(x.index, id)
+	if bulk {
+		x.m.Cache.NoteUntrackedWrites()
+	} else {
+		x.m.Cache.Write(id, e.Record, true, false)
+	}
+	x.writeObject(&writes.BufferedObject{ID: id, Present: true, Record: e.Record})
+	return nil
+}
+
+// abort aborts an uncommitted transaction and reports whether all its locks were released. A transaction with many
+// locks releases them over several log entries, and its record stays in the aborted state until then.
+func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
+	if t.State != command.TransactionAborted {
+		x.m.counters.aborted.Add(1)
+		x.dropStaged(t)
+		x.setTransactionState(t, command.TransactionAborted)
+	}
+	if x.releaseSome(t, locks) {
+		x.saveTransaction(t)
+		return false
+	}
+	x.dropTransaction(t)
+	return true
+}
+
+// forgetTransaction drops the record of a transaction that all participants have committed. If the request comes
+// from the coordinator, the record is dropped at once. If another node recovered the transaction, the coordinator
+// may merely have been paused, and must still learn that the transaction committed. The record is then kept until
+// maxForgotten is exceeded or the coordinator has restarted.
+func (x *applyContext) forgetTransaction(id object.TransactionID, by object.CommandID) {
+	l := &x.m.transactions
+	t := l.byID[id]
+	if t == nil || t.uncommitted() || t.Staged+t.Released > 0 {
+		return
+	}
+	own := by.Node == id.Node && by.Incarnation >= id.Incarnation
+	if own || x.m.outcomes.Restarted(id.Node, id.Incarnation) {
+		x.removeFromForgotten(t)
+		x.dropTransaction(t)
+		return
+	}
+	if t.Forgotten {
+		return
+	}
+	x.setTransactionState(t, command.TransactionCommitted)
+	l.mu.Lock()
+	t.Forgotten = true
+	l.mu.Unlock()
+	x.saveTransaction(t)
+	i, _ := slices.BinarySearchFunc(l.forgotten, t, compareForgetTime)
+	l.forgotten = slices.Insert(l.forgotten, i, t)
+	if len(l.forgotten) > maxForgotten {
+		oldest := l.forgotten[0]
+		x.removeFromForgotten(oldest)
+		x.dropTransaction(oldest)
+	}
+}
+
+// compareForgetTime orders transactions by the log index at which they were marked as forgotten.
+func compareForgetTime(a, b *transaction) int {
+	return cmp.Or(cmp.Compare(a.Since, b.Since), stored.CompareTransactions(a.ID, b.ID))
+}
+
+func (x *applyContext) removeFromForgotten(t *transaction) {
+	l := &x.m.transactions
+	if !t.Forgotten {
+		return
+	}
+	if i, found := slices.BinarySearchFunc(l.forgotten, t, compareForgetTime); found {
+		l.forgotten = slices.Delete(l.forgotten, i, i+1)
+	}
+}
+
+// resolve returns the status of a transaction. If the transaction is not prepared, resolve ensures that it never
+// will be. The status is unknown only if there is no capacity to record the abort, and the caller must then retry.
+func (x *applyContext) resolve(b *command.Resolve) *command.ResolveResult {
+	t := x.m.transactions.byID[b.Transaction]
+	if t != nil && (t.State == command.TransactionPrepared || t.State == command.TransactionCommitted) {
+		return &command.ResolveResult{State: t.State}
+	}
+	if !x.recordAbort(b.Transaction) {
+		return &command.ResolveResult{State: command.TransactionUnknown}
+	}
+	if t != nil {
+		locks := maxFinalizeLocks
+		x.abort(t, &locks) // later finalize commands release the remaining locks
+	}
+	x.rejectWaiting(func(id object.TransactionID) bool { return id == b.Transaction })
+	return &command.ResolveResult{State: command.TransactionAborted}
+}

@@ -1,0 +1,318 @@
+package indexes
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/compute"
+	"github.com/ssmr/ssmr/partitions/state/objects"
+	"github.com/ssmr/ssmr/partitions/state/schema"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+)
+
+// A range read may carry an index lookup that finds its objects. The matching ids are collected first, from the
+// same state. The scan then visits only those objects, in id order as usual. An index therefore affects only
+// performance: staged and outgoing objects are visited as they are without an index, and every object is still
+// filtered.
+
+// One point lookup costs as much as reading lookupCost objects sequentially. The index is abandoned for a full scan
+// if it matches more than 1/lookupCost of the table plus minMatchBudget objects, or more than maxMatches objects.
+const (
+	lookupCost     = 8
+	minMatchBudget = 64
+	maxMatches     = 1 << 17
+)
+
+// entryWork is the fixed cost of reading one index entry, in the units of expr.Env.Spend. The entry's size is
+// charged separately.
+const entryWork = 64
+
+// Scanner scans the entries of one local index and collects the objects that they point to.
+type Scanner struct {
+	env         *expr.Env // is charged for the work
+	state       *objects.LayeredView
+	table       *schema.Table
+	lookup      *command.IndexLookup
+	keyPrefix   []byte               // prefix of all store keys of the index
+	rows        *index.RowDecoder    // builds rows for an index-only scan; nil if objects must be read
+	objectsLeft int                  // number of objects that may still be collected
+	bytesLeft   int                  // bytes of ids and rows that may still be collected
+	Matches     []objects.IndexMatch // the objects collected so far
+}
+
+// NewScanner returns a Scanner, or nil if the index is not fully built in this state. needed holds the columns that
+// the read uses, and enables an index-only scan if the index covers them. If needed is nil, the objects are always
+// read.
+func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, needed datum.ColumnSet, bytes int) (*Scanner, error) {
+	built, found, err := s.Reader.Get(nil, stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, l.Index))
+	if err != nil || !found || built[0] != stored.IndexBuilt {
+		return nil, err
+	}
+	size, _, err := (stored.Lookup{Store: s.Store}).Size(t.Desc.ID)
+	if err != nil {
+		return nil, err
+	}
+	f := &Scanner{
+		env: env, state: s, table: t, lookup: l, keyPrefix: stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, l.Index),
+		objectsLeft: min(int(size.Objects)/lookupCost+minMatchBudget, maxMatches), bytesLeft: bytes,
+	}
+	if needed != nil {
+		if f.rows = index.NewRowDecoder(t.Desc, f.index(), needed); f.rows != nil {
+			f.objectsLeft = maxMatches
+		}
+	}
+	return f, nil
+}
+
+// index returns the descriptor of the scanned index.
+func (f *Scanner) index() *catalog.Index {
+	at := slices.IndexFunc(f.table.Desc.Indexes, func(x catalog.Index) bool { return x.OID == f.lookup.Index })
+	return &f.table.Desc.Indexes[at]
+}
+
+// RestrictScan makes the iterators of s skip stored objects that the index lookup does not match. If l is nil or
+// using the index would not pay off, they skip nothing. needed is as for NewScanner.
+func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, p *compute.DecodedPushdownExpr, needed datum.ColumnSet, bytes int) error {
+	s.ClearRestriction()
+	if l == nil || p.VolatileFilter {
+		return nil
+	}
+	var all []objects.IndexMatch
+	whole := false
+	var err error
+	l.Each(func(one *command.IndexLookup) bool {
+		if object.TableID(one.Index) == t.Desc.ID { // a lookup by object id, whether or not the objects are here
+			if len(one.Spans) > maxMatches {
+				whole = false
+				return false
+			}
+			for _, s := range one.Spans {
+				all, bytes = append(all, objects.IndexMatch{ID: s.Start}), bytes-len(s.Start)
+			}
+			whole = bytes >= 0
+			return whole
+		}
+		var f *Scanner
+		if f, err = NewScanner(env, s, t, one, needed, bytes); f == nil || err != nil {
+			whole = false
+			return false
+		}
+		f.Matches = all
+		whole, err = f.collectMatches()
+		all, bytes = f.Matches, f.bytesLeft
+		return whole && err == nil
+	})
+	if whole && err == nil {
+		err = s.RestrictTo(env, all)
+	}
+	return err
+}
+
+// collectMatches collects the objects that the lookup matches, and reports whether all of them fit within the
+// limits.
+func (f *Scanner) collectMatches() (whole bool, err error) {
+	for i := range f.lookup.Spans {
+		if err := f.env.Spend(compute.RowWork); err != nil {
+			return false, err
+		}
+		if lower, upper := f.keyBounds(f.lookup.Spans[i]); len(lower) == len(f.keyPrefix) && bytes.Equal(upper, stored.KeyEnd(f.keyPrefix)) {
+			return false, nil // the lookup covers the whole index
+		}
+	}
+	whole = true
+	for i := 0; i <= len(f.lookup.Spans) && whole && err == nil; i++ {
+		s := f.unknownKeySpan()
+		if i < len(f.lookup.Spans) {
+			s = f.lookup.Spans[i]
+		}
+		err = f.scanEntries(s, false, func(e indexEntry, id object.ID) (bool, error) {
+			whole = f.add(e, id)
+			return whole, nil
+		})
+	}
+	return whole, err
+}
+
+// unknownKeySpan returns the span of the index entries whose keys could not be computed.
+func (f *Scanner) unknownKeySpan() command.Span {
+	table := object.TableID(f.lookup.Index)
+	return command.Span{Start: object.NewID(table, []byte{index.Unknown}), End: object.NewID(table+1, nil)}
+}
+
+// add collects one object. It returns false if a limit is exceeded.
+func (f *Scanner) add(e indexEntry, id object.ID) bool {
+	n := objects.IndexMatch{ID: id}
+	if f.rows != nil {
+		n.Row = f.rows.Row(e.keys, []byte(id.Key()), e.included)
+	}
+	f.objectsLeft, f.bytesLeft = f.objectsLeft-1, f.bytesLeft-len(id)-len(n.Row)
+	f.Matches = append(f.Matches, n)
+	return f.objectsLeft >= 0 && f.bytesLeft >= 0
+}
+
+// keyBounds returns the store key range for a span of index entries.
+func (f *Scanner) keyBounds(s command.Span) (lower, upper []byte) {
+	start, end := index.Range(s.Start.Key(), s.End.Key())
+	if end == "" || s.End.Table() != s.Start.Table() {
+		return append(slices.Clip(f.keyPrefix), start...), stored.KeyEnd(f.keyPrefix)
+	}
+	return append(slices.Clip(f.keyPrefix), start...), append(slices.Clip(f.keyPrefix), end...)
+}
+
+// scanEntries calls each for the index entries in a span, forwards or backwards, until each returns false. An entry
+// is valid only during the call.
+func (f *Scanner) scanEntries(s command.Span, reverse bool, each func(e indexEntry, id object.ID) (more bool, err error)) (err error) {
+	if err := f.env.Spend(command.SeekWork); err != nil {
+		return err
+	}
+	it, err := f.state.Reader.NewIterator(f.keyBounds(s))
+	if err != nil {
+		return err
+	}
+	defer func() { err = closeAfter(it, err) }()
+	first, next := it.First, it.Next
+	if reverse {
+		first, next = it.Last, it.Prev
+	}
+	for ok := first(); ok; ok = next() {
+		if err := f.env.Spend(entryWork + int64(len(it.Key()))); err != nil {
+			return err
+		}
+		e, id, err := readEntry(it.Key()[len(f.keyPrefix):], it.Value(), f.table.Desc.ID)
+		if err != nil {
+			return err
+		}
+		if f.state.Hidden.Has(id) {
+			continue
+		}
+		if more, err := each(e, id); err != nil || !more {
+			return err
+		}
+	}
+	return it.Err()
+}
+
+func closeAfter(it *storage.Iterator, err error) error {
+	if closeErr := it.Close(); err == nil {
+		return closeErr
+	}
+	return err
+}
+
+// CollectTopN collects objects in index order until accepts has accepted limit of them, and then adds all ties with
+// the last one. whole reports whether everything that had to be examined fit within the limits. looked holds the
+// index spans that were scanned, or nil if the whole lookup was.
+func (f *Scanner) CollectTopN(limit int64, accepts func(object.ID, objects.Record) (bool, error)) (looked []command.Span, whole bool, err error) {
+	whole = true
+	if err := f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {
+		whole = f.add(e, id)
+		return whole, nil
+	}); err != nil || !whole {
+		return nil, false, err
+	}
+	types := f.index().Keys[:f.lookup.Order]
+	var last []byte // sort key of the last object within the limit
+	look := func(e indexEntry, id object.ID) (bool, error) {
+		keys := keyPrefixOf(e.keys, types)
+		if last != nil && !bytes.Equal(keys, last) {
+			return false, nil
+		}
+		if whole = f.add(e, id); !whole {
+			return false, nil
+		}
+		r, found, err := f.object(&f.Matches[len(f.Matches)-1])
+		if found && err == nil {
+			found, err = accepts(id, r)
+		}
+		if err != nil || !found {
+			return err == nil, err
+		}
+		if limit--; limit == 0 {
+			last = bytes.Clone(keys)
+		}
+		return true, nil
+	}
+	for _, s := range spansInSortOrder(f.lookup) {
+		if err != nil || !whole || last != nil || s.Start >= s.End {
+			continue
+		}
+		if err = f.scanEntries(s, f.lookup.Reverse, look); last != nil {
+			s = scannedPart(s, last, f.lookup.Reverse)
+		}
+		looked = append(looked, s)
+	}
+	if last == nil {
+		return nil, whole, err
+	}
+	slices.SortFunc(looked, func(a, b command.Span) int { return strings.Compare(string(a.Start), string(b.Start)) })
+	return looked, whole, err
+}
+
+// scannedPart returns the part of span s that a scan from one end covered, given the key prefix at which it
+// stopped.
+func scannedPart(s command.Span, last []byte, reverse bool) command.Span {
+	index := s.Start.Table()
+	if reverse {
+		s.Start = max(s.Start, object.NewID(index, last))
+	} else if end := datum.PrefixEnd(last); end != nil {
+		s.End = min(s.End, object.NewID(index, end))
+	}
+	return s
+}
+
+// object returns the record for a match. It uses the row from the index entry if there is one.
+func (f *Scanner) object(n *objects.IndexMatch) (r objects.Record, found bool, err error) {
+	if n.Row != nil {
+		return objects.Record{Row: n.Row}, true, nil
+	}
+	return f.state.Object(n.ID)
+}
+
+// MatchesLookup reports whether the row in env has an index entry inside the spans of an Exact lookup, or an entry
+// with an unknown key.
+func MatchesLookup(n *index.Index, l *command.IndexLookup, id object.ID, env *expr.Env) bool {
+	keys, ok := n.Append(nil, env)
+	if !ok || len(keys) > 0 && keys[0] == index.Unknown {
+		return ok
+	}
+	entry := object.NewID(object.TableID(l.Index), append(keys, id.Key()...))
+	return slices.ContainsFunc(l.Spans, func(s command.Span) bool {
+		from, to := index.Range(s.Start.Key(), s.End.Key())
+		return object.NewID(entry.Table(), []byte(from)) <= entry && (s.End.Table() != entry.Table() || to == "" || entry.Key() < to)
+	})
+}
+
+// spansInSortOrder splits the lookup's single span at the NULL boundary, and returns the pieces in the order in
+// which they must be scanned.
+func spansInSortOrder(l *command.IndexLookup) []command.Span {
+	s := l.Spans[0]
+	if l.Nulls == "" {
+		return []command.Span{s}
+	}
+	values, nulls := command.Span{Start: s.Start, End: min(s.End, l.Nulls)}, command.Span{Start: max(s.Start, l.Nulls), End: s.End}
+	if l.Reverse { // a reverse scan would otherwise return the NULLs first
+		return []command.Span{values, nulls}
+	}
+	return []command.Span{nulls, values}
+}
+
+// keyPrefixOf returns the encoding of an index entry's leading key columns. If the key was truncated, it returns
+// the whole key.
+func keyPrefixOf(keys []byte, first []catalog.IndexKey) []byte {
+	rest := keys
+	for _, k := range first {
+		var err error
+		if _, rest, err = datum.DecodeKeyPart(rest, k.Type); err != nil {
+			return keys
+		}
+	}
+	return keys[:len(keys)-len(rest)]
+}

@@ -1,0 +1,200 @@
+package locks
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// requester describes the command that requests a LockSet.
+type requester struct {
+	id object.TransactionID // zero if the command has no transaction
+	// queued is true if the command is in the queue, at position. A command that is not queued comes after all
+	// waiters.
+	queued   bool
+	position QueuePosition
+	// holdsLocks is true if the transaction already holds a lock here. It then skips the queue, because the waiters
+	// may be waiting for it.
+	holdsLocks bool
+	// fromOracle is true if the command moves objects or changes a table. Such commands skip the queue.
+	fromOracle bool
+}
+
+func (l *Table) requester(body command.Body) requester {
+	var r requester
+	switch b := body.(type) {
+	case *command.Prepare:
+		r.id = b.Transaction
+	case *command.Depart, *command.Arrive, *command.InstallTable, *command.DropTable:
+		return requester{fromOracle: true}
+	}
+	r.holdsLocks = l.holders[r.id] != nil
+	return r
+}
+
+func (r *requester) isHolder(t *Holder) bool {
+	return t.Transaction == r.id && !r.id.IsZero()
+}
+
+// skipsQueue reports whether the requester ignores queued waiters and is blocked only by held locks.
+func (r *requester) skipsQueue() bool { return r.holdsLocks || r.fromOracle }
+
+// isBehind reports whether w is ahead of the requester in the queue.
+func (r *requester) isBehind(w *Waiter) bool { return !r.queued || w.Position.before(r.position) }
+
+// Blocker is a held lock or an earlier waiter that blocks a request. By is zero for a waiter outside any
+// transaction. ID is empty if the conflict is between ranges.
+type Blocker struct {
+	ID object.ID
+	By object.TransactionID
+}
+
+// visitBlockers calls each for every blocker of f, until each returns false.
+func (l *Table) visitBlockers(f *LockSet, r *requester, each func(Blocker) bool) bool {
+	if f.all && !l.visitAll(r, each) {
+		return false
+	}
+	for _, o := range f.Objects {
+		if !l.visitObject(o, r, each) {
+			return false
+		}
+	}
+	for _, s := range f.Ranges {
+		if !l.visitSpan(s, r, each) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *Table) visitObject(o Object, r *requester, each func(Blocker) bool) bool {
+	if lock, found := l.objects.get(o.ID); found && !lock.visit(o.ID, o.Mode, r, each) {
+		return false
+	}
+	for _, h := range l.ranges[o.ID.Table()] {
+		if h.Has(o.ID) && !compatible(h.Mode, o.Mode) && !r.isHolder(h.by) {
+			if !each(Blocker{o.ID, h.by.Transaction}) {
+				return false
+			}
+		}
+	}
+	if r.skipsQueue() {
+		return true
+	}
+	for _, w := range l.rangeWaiters {
+		if !r.isBehind(w) {
+			break
+		}
+		if w.lockSet.conflictsWithObject(o) && !each(Blocker{o.ID, w.Transaction}) {
+			return false
+		}
+	}
+	return true
+}
+
+// visit calls each for the holders and earlier waiters of this object that block the request.
+func (lock *objectLock) visit(id object.ID, mode command.LockMode, r *requester, each func(Blocker) bool) bool {
+	for _, h := range lock.holds {
+		if !compatible(h.mode, mode) && !r.isHolder(h.by) && !each(Blocker{id, h.by.Transaction}) {
+			return false
+		}
+	}
+	if r.skipsQueue() {
+		return true
+	}
+	for _, w := range lock.waiting {
+		if !r.isBehind(w.w) {
+			break
+		}
+		if !compatible(w.mode, mode) && !each(Blocker{id, w.w.Transaction}) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *Table) visitSpan(s Range, r *requester, each func(Blocker) bool) bool {
+	going := true
+	l.objects.ascend(s.Start, func(id object.ID, lock *objectLock) bool {
+		if id >= s.End {
+			return false
+		}
+		going = lock.visit(id, s.Mode, r, each)
+		return going
+	})
+	if !going {
+		return false
+	}
+	for _, h := range l.ranges[s.Start.Table()] {
+		if h.Overlaps(s.Span) && !compatible(h.Mode, s.Mode) && !r.isHolder(h.by) && !each(Blocker{By: h.by.Transaction}) {
+			return false
+		}
+	}
+	if r.skipsQueue() {
+		return true
+	}
+	for _, w := range l.rangeWaiters {
+		if !r.isBehind(w) {
+			break
+		}
+		if w.lockSet.conflictsWithRange(s) && !each(Blocker{By: w.Transaction}) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *Table) visitAll(r *requester, each func(Blocker) bool) bool {
+	going := true
+	l.objects.ascend("", func(id object.ID, lock *objectLock) bool {
+		if len(lock.holds) > 0 {
+			going = each(Blocker{id, lock.holds[0].by.Transaction})
+		}
+		return going
+	})
+	if !going {
+		return false
+	}
+	for h := range l.allRanges {
+		if !each(Blocker{By: h.by.Transaction}) {
+			return false
+		}
+	}
+	for _, w := range l.waiters {
+		if !r.isBehind(w) {
+			break
+		}
+		if !each(Blocker{By: w.Transaction}) {
+			return false
+		}
+	}
+	return true
+}
+
+// allRanges yields the held range locks in ascending table order.
+func (l *Table) allRanges(yield func(rangeHold) bool) {
+	for _, table := range slices.Sorted(maps.Keys(l.ranges)) {
+		for _, h := range l.ranges[table] {
+			if !yield(h) {
+				return
+			}
+		}
+	}
+}
+
+// FindBlocker returns the first blocker of a command that is not queued yet. f is the command's lock set.
+func (l *Table) FindBlocker(f *LockSet, body command.Body) (first Blocker, blocked bool) {
+	r := l.requester(body)
+	return l.firstBlocker(f, &r)
+}
+
+// firstBlocker returns the first blocker of a request.
+func (l *Table) firstBlocker(f *LockSet, r *requester) (first Blocker, blocked bool) {
+	l.visitBlockers(f, r, func(o Blocker) bool {
+		first, blocked = o, true
+		return false
+	})
+	return first, blocked
+}

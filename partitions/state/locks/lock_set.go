@@ -1,0 +1,149 @@
+package locks
+
+import (
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// Object is a lock on one object, held or requested.
+type Object struct {
+	ID   object.ID
+	Mode command.LockMode
+}
+
+// Range is a lock on a key range, held or requested.
+type Range struct {
+	command.Span
+	Mode command.LockMode
+}
+
+// LockSet is the set of shared and exclusive locks that a command needs.
+type LockSet struct {
+	Objects []Object
+	Ranges  []Range
+	all     bool // locks the whole partition
+}
+
+// Reset empties the set.
+func (f *LockSet) Reset() {
+	f.Objects, f.Ranges, f.all = f.Objects[:0], f.Ranges[:0], false
+}
+
+func (f *LockSet) add(id object.ID, mode command.LockMode) {
+	f.Objects = append(f.Objects, Object{id, mode})
+}
+
+func (f *LockSet) addSpans(spans []command.Span, t object.TableID, mode command.LockMode) {
+	if len(spans) == 0 {
+		return
+	}
+	for _, s := range command.NormalizeSpans(spans, t) {
+		f.Ranges = append(f.Ranges, Range{s, mode})
+	}
+}
+
+// hasRanges reports whether the set locks a range or the whole partition.
+func (f *LockSet) hasRanges() bool { return f.all || len(f.Ranges) > 0 }
+
+// conflictsWithObject reports whether the set's range locks or its whole-partition lock conflict with o.
+func (f *LockSet) conflictsWithObject(o Object) bool {
+	if f.all {
+		return true
+	}
+	for _, s := range f.Ranges {
+		if s.Has(o.ID) && !compatible(s.Mode, o.Mode) {
+			return true
+		}
+	}
+	return false
+}
+
+// conflictsWithRange is like conflictsWithObject for a range lock.
+func (f *LockSet) conflictsWithRange(o Range) bool {
+	if f.all {
+		return true
+	}
+	for _, s := range f.Ranges {
+		if s.Overlaps(o.Span) && !compatible(s.Mode, o.Mode) {
+			return true
+		}
+	}
+	return false
+}
+
+// SetFrom replaces the set's contents with the locks that a command needs. The set is empty for a command that
+// never waits.
+func (f *LockSet) SetFrom(body command.Body) {
+	f.Reset()
+	switch b := body.(type) {
+	case *command.Write:
+		f.addWrite(b)
+	case *command.Prepare:
+		if len(b.BulkLoadSpans) > 0 {
+			f.addBulkLoad(b)
+			return
+		}
+		ranges := command.LockShared
+		if b.Evaluated != nil && b.Evaluated.Exclusive {
+			ranges = command.LockExclusive
+		}
+		for i := range b.Part.Ranges {
+			f.addSpans(b.Part.Ranges[i].Spans, b.Part.Ranges[i].Table, ranges)
+		}
+		for i := range b.Part.Effects {
+			e := &b.Part.Effects[i]
+			if ranges == command.LockExclusive && f.conflictsWithObject(Object{e.ID, ranges}) {
+				continue
+			}
+			mode := command.LockExclusive
+			if e.Kind == command.EffectNone {
+				mode = command.LockShared
+			}
+			f.add(e.ID, mode)
+		}
+		for _, w := range b.Part.Writes {
+			f.addWrite(w)
+		}
+	case *command.Depart:
+		if b.CopyOnly {
+			return
+		}
+		for _, id := range b.Objects {
+			f.add(id, command.LockExclusive)
+		}
+		for _, s := range b.Spans {
+			f.Ranges = append(f.Ranges, Range{s, command.LockExclusive})
+		}
+	case *command.Arrive:
+		for i := range b.Objects {
+			f.add(b.Objects[i].ID, command.LockExclusive)
+		}
+		for _, s := range b.Spans {
+			f.Ranges = append(f.Ranges, Range{s, command.LockExclusive})
+		}
+	case *command.InstallTable:
+		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table.ID), command.LockExclusive})
+	case *command.DropTable:
+		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table), command.LockExclusive})
+	case *command.InstallSlots:
+		f.all = true
+	}
+}
+
+// addBulkLoad adds the ranges of a bulk load. They block readers only from the bulk load's last command onwards.
+func (f *LockSet) addBulkLoad(b *command.Prepare) {
+	mode := command.LockExclusive
+	if b.More {
+		mode = command.LockBulkLoad
+	}
+	for _, s := range b.BulkLoadSpans {
+		f.Ranges = append(f.Ranges, Range{s, mode})
+	}
+}
+
+func (f *LockSet) addWrite(w *command.Write) {
+	for i := range w.Targets {
+		f.add(w.Targets[i].ID, command.LockExclusive)
+	}
+	f.addSpans(w.Spans, w.Table, command.LockExclusive)
+}

@@ -1,0 +1,70 @@
+package objects
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// IndexMatch is an object that an index lookup has found.
+type IndexMatch struct {
+	ID  object.ID
+	Row []byte // the needed columns, built from the index entry; nil if the object must be read
+}
+
+// RestrictTo makes iterators skip all stored objects except those in list. Sorting the list is charged to m, and so
+// are later seeks for objects that do not exist.
+func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
+	compare := func(a, b IndexMatch) int { return strings.Compare(string(a.ID), string(b.ID)) }
+	if len(list) <= 1<<12 {
+		slices.SortFunc(list, compare)
+	} else if err := datum.Sort(m, list, compare); err != nil {
+		return err
+	}
+	s.restrictMeter, s.matches = m, slices.CompactFunc(list, func(a, b IndexMatch) bool { return a.ID == b.ID })
+	return nil
+}
+
+// ClearRestriction undoes RestrictTo.
+func (s *LayeredView) ClearRestriction() { s.restrictMeter, s.matches = nil, nil }
+
+// matchesIn returns the index matches that lie in span.
+func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
+	compare := func(n IndexMatch, id object.ID) int { return strings.Compare(string(n.ID), string(id)) }
+	from, _ := slices.BinarySearchFunc(s.matches, span.Start, compare)
+	to, _ := slices.BinarySearchFunc(s.matches, span.End, compare)
+	return s.matches[from:max(from, to)]
+}
+
+// moveToNextMatch advances to the next index match. It positions the storage iterator there, unless the index entry
+// already supplies the row.
+func (w *Iterator) moveToNextMatch() bool {
+	for len(w.matches) > 0 {
+		var n IndexMatch
+		if last := len(w.matches) - 1; w.reverse {
+			n, w.matches = w.matches[last], w.matches[:last]
+		} else {
+			n, w.matches = w.matches[0], w.matches[1:]
+		}
+		if w.hidden.Has(n.ID) {
+			continue
+		}
+		if w.fromIndex = n.Row != nil; w.fromIndex {
+			w.buf = append(w.buf[:0], n.ID...)
+			w.ID, w.Record = w.buf, Record{Row: n.Row}
+			return true
+		}
+		w.seek = AppendKey(w.seek[:0], n.ID)
+		if w.it.SeekGE(w.seek) && bytes.Equal(w.it.Key(), w.seek) {
+			return true
+		}
+		if w.meterErr = w.restrictMeter.Spend(command.SeekWork); w.err() != nil {
+			return false
+		}
+	}
+	return false
+}

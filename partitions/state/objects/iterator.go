@@ -1,0 +1,196 @@
+package objects
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+// Iterator visits the objects of a span in ascending or descending key order. It merges the stored objects with the
+// view's layers, using memory that is independent of the number of objects.
+type Iterator struct {
+	it            *storage.Iterator
+	reverse       bool
+	started       bool
+	storedValid   bool // the storage iterator is at an unconsumed object
+	ended         bool
+	merging       bool
+	over          mergeIterator
+	under         mergeIterator
+	restrictMeter datum.WorkMeter // if set, only the stored objects in matches are visited
+	meterErr      error           // error returned by restrictMeter
+	matches       []IndexMatch
+	hidden        HiddenSpans
+	fromIndex     bool // the current row was built from an index entry
+	seek          []byte
+	buf           []byte // backs ID
+
+	// ID and Record describe the current object. They are valid until the next call of Next or Close.
+	ID     []byte
+	Record Record
+}
+
+// Walk returns an iterator over the objects of a span, which must lie within one table.
+func (s *LayeredView) Walk(span command.Span, reverse bool) (*Iterator, error) {
+	it, err := s.Reader.NewIterator(AppendKey(nil, span.Start), AppendKey(nil, span.End))
+	if err != nil {
+		return nil, err
+	}
+	w := &Iterator{it: it, reverse: reverse, restrictMeter: s.restrictMeter, matches: s.matchesIn(span)}
+	if len(s.Hidden) > 0 {
+		w.hidden = s.Hidden.Overlapping(span)
+	}
+	if s.HasNoLayers() {
+		return w, nil
+	}
+	w.merging = true
+	err = w.over.start(s.Reader, s.Over, span, reverse)
+	if err == nil {
+		err = w.under.start(s.Reader, s.Under, span, reverse)
+	}
+	if err != nil {
+		_ = w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// Next moves to the next object and reports whether there is one.
+func (w *Iterator) Next() (bool, error) {
+	if w.merging {
+		return w.nextMerged()
+	}
+	if !w.move() {
+		return false, w.err()
+	}
+	if w.fromIndex {
+		return true, nil
+	}
+	w.ID = w.it.Key()[1:]
+	return true, w.decode()
+}
+
+// err returns the error, if any, that made move return false.
+func (w *Iterator) err() error { return cmp.Or(w.meterErr, w.it.Err()) }
+
+// move advances to the next visible stored object.
+func (w *Iterator) move() bool {
+	if w.restrictMeter != nil {
+		return w.moveToNextMatch()
+	}
+	return w.step() && (len(w.hidden) == 0 || w.hidden.Skip(w.it, w.reverse))
+}
+
+func (w *Iterator) step() bool {
+	switch {
+	case w.started && w.reverse:
+		return w.it.Prev()
+	case w.started:
+		return w.it.Next()
+	}
+	w.started = true
+	if w.reverse {
+		return w.it.Last()
+	}
+	return w.it.First()
+}
+
+func (w *Iterator) decode() (err error) {
+	value := w.it.Value()
+	if value == nil && w.it.Err() != nil {
+		return w.it.Err()
+	}
+	w.Record, err = Decode(value)
+	return err
+}
+
+// nextMerged advances to the next object, merging the Over layers, the stored objects and the Under layers.
+func (w *Iterator) nextMerged() (bool, error) {
+	for {
+		if err := w.skip(); err != nil {
+			return false, err
+		}
+		if !w.storedValid && !w.ended {
+			w.storedValid = w.move()
+			w.ended = !w.storedValid
+			if err := w.err(); err != nil {
+				return false, err
+			}
+		}
+		id, found := w.first()
+		if !found {
+			return false, nil
+		}
+		w.buf = append(w.buf[:0], id...)
+		w.ID = w.buf
+		if present, err := w.take(); err != nil || present {
+			return present, err
+		}
+	}
+}
+
+// first returns the next id in scan direction among the three sources.
+func (w *Iterator) first() (id []byte, found bool) {
+	if w.storedValid {
+		id, found = w.it.Key()[1:], true
+	}
+	for _, s := range [...]*mergeIterator{&w.over, &w.under} {
+		if len(s.heads) == 0 {
+			continue
+		}
+		head := s.heads[0].id
+		if c := bytes.Compare(head, id); !found || c != 0 && (c < 0) != w.reverse {
+			id, found = head, true
+		}
+	}
+	return id, found
+}
+
+// take reads the object w.ID from the source with the highest precedence, and reports whether it exists.
+func (w *Iterator) take() (present bool, err error) {
+	if w.over.at(w.ID) {
+		w.Record, present, err = w.over.record()
+		return present, err
+	}
+	if w.storedValid && bytes.Equal(w.it.Key()[1:], w.ID) {
+		return true, w.decode()
+	}
+	for w.under.at(w.ID) {
+		if w.Record, present, err = w.under.record(); err != nil || present {
+			return present, err
+		}
+		if err := w.under.advance(); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// skip advances all sources past the current object.
+func (w *Iterator) skip() error {
+	for _, s := range [...]*mergeIterator{&w.over, &w.under} {
+		for s.at(w.ID) {
+			if err := s.advance(); err != nil {
+				return err
+			}
+		}
+	}
+	if w.storedValid && bytes.Equal(w.it.Key()[1:], w.ID) {
+		w.storedValid = false
+	}
+	return nil
+}
+
+// Close releases the iterator.
+func (w *Iterator) Close() error {
+	err := w.it.Close()
+	for _, s := range []*mergeIterator{&w.over, &w.under} {
+		if closeErr := s.close(); err == nil {
+			err = closeErr
+		}
+	}
+	return err
+}

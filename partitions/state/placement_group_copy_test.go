@@ -1,0 +1,536 @@
+package state
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/indexes"
+	"github.com/ssmr/ssmr/partitions/state/reads"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+)
+
+// largeMoves is group 7 going to and fro between two partitions. Both have groups 6 and 8 beside it.
+type largeMoves struct {
+	t           *testing.T
+	r           *rand.Rand
+	home, other *fixture
+	// with and without are what the one should show that has the group, and the other one. Nothing moves there.
+	with, without *fixture
+	move, version object.LocationVersion // the last one, and the one that has brought the group
+}
+
+var groupTables = []object.TableID{groupTable, groupSibling}
+
+func newLargeMoves(t *testing.T, seed uint64) *largeMoves {
+	static := seed%2 == 0
+	l := &largeMoves{t: t, r: rand.New(rand.NewPCG(seed, 1)), move: 20, version: groupVersion(static)}
+	l.home, l.other = grouped(t, static)
+	l.with, l.without = grouped(t, false)
+	beside := &command.Arrive{Move: 5, Objects: []command.ArrivingObject{{ID: groupID(t, 6)}, {ID: groupID(t, 8)}}}
+	for n := range 8 {
+		group := 6 + n/4*2
+		beside.Objects = append(beside.Objects, command.ArrivingObject{ID: memberID(t, groupTables[n%2], group, n), Row: rowOf(group, n, "b"), Revision: 1})
+	}
+	for _, f := range []*fixture{l.home, l.other, l.with, l.without} {
+		f.m.limits.PlacementGroupObjects = 25
+		f.do(beside)
+	}
+	l.write(120)
+	return l
+}
+
+// write creates, changes and deletes rows of the group. Only the partition where it lives does that.
+func (l *largeMoves) write(count int) {
+	l.t.Helper()
+	for range count {
+		table, n := groupTables[l.r.IntN(2)], l.r.IntN(60)
+		s := []string{"a", "b", "c", "d", strings.Repeat("e", indexes.MinSummarizedRowBytes)}[l.r.IntN(4)+l.r.IntN(20)/19]
+		w := command.Write{Kind: command.Create, Table: table}
+		target := command.Target{ID: memberID(l.t, table, 7, n)}
+		switch l.r.IntN(4) {
+		case 0:
+			w.Kind = command.Delete
+		case 1:
+			w.Kind = command.Update
+			w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 2, Value: expr.NewConst(datum.NewText(s), datum.Text)}}})
+		default:
+			target.Row = rowOf(7, n, s)
+		}
+		at := func(f *fixture, version object.LocationVersion) string {
+			target.Version = version
+			w.Targets = []command.Target{target}
+			return outcome(f.write(&w))
+		}
+		l.home.expect("a write", at(l.home, l.version), at(l.with, 10))
+		if got := at(l.other, 0); !strings.HasPrefix(got, "elsewhere") {
+			l.t.Fatalf("a write where the group is not: %s", got)
+		}
+	}
+}
+
+// shown tells what can be read of the tables, in all ways.
+func shown(f *fixture, read func(*command.Read) *command.ReadChunk) (list []string) {
+	count := must(expr.NewAggregate("count", true, nil, nil, false, nil))
+	b := datum.NewText("b")
+	isB := must(expr.NewOperator("=", columnS, expr.NewConst(b, datum.Text)))
+	all := command.Span{Start: object.NewID(object.TableID(indexN), nil), End: object.NewID(object.TableID(indexN)+1, nil)}
+	for _, table := range groupTables {
+		for _, r := range []command.Read{
+			{}, {Reverse: true},
+			{Spans: []command.Span{{Start: memberID(f.t, table, 7, 20), End: memberID(f.t, table, 7, 40)}}},
+			{PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})},
+			{PushdownExpr: filtered(isB), Lookup: lookupOf(indexSN, []datum.Datum{b}, nil)},
+			{Lookup: &command.IndexLookup{Index: object.OID(table), Spans: []command.Span{{Start: memberID(f.t, table, 7, 3)}}},
+				PushdownExpr: filtered(must(expr.NewAnd(must(expr.NewOperator("=", columnN, number(3))), must(expr.NewOperator("=", columnI, number(7))))))},
+			{Limit: 3, Lookup: &command.IndexLookup{Index: indexN, Order: 1, Reverse: true, Spans: []command.Span{all}},
+				PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{OrderBy: []command.SortKey{{Column: 1, Descending: true, NullsFirst: true}, {Column: 0}},
+					Project: []expr.Expr{columnI, columnN}})},
+		} {
+			if r.Table = table; r.Spans == nil {
+				r.Spans = wholeTable(table)
+			}
+			list = append(list, chunkOutcome(f.t, read(&r)))
+		}
+		for n := range 12 {
+			list = append(list, values(f.t, read(&command.Read{Table: table, Targets: []command.Target{{ID: memberID(f.t, table, 7, 5*n)}}}).Rows))
+		}
+	}
+	return list
+}
+
+func (l *largeMoves) same(what string, got []string, like *fixture) {
+	l.t.Helper()
+	for i, want := range shown(like, like.read) {
+		if got[i] != want {
+			l.t.Fatalf("move %d, %s, read %d: %.300s, not %.300s", l.move, what, i, got[i], want)
+		}
+	}
+}
+
+// check holds that all of the group is in one partition, and nothing of it in the other.
+func (l *largeMoves) check() {
+	l.t.Helper()
+	for f, like := range map[*fixture]*fixture{l.home: l.with, l.other: l.without} {
+		l.same(fmt.Sprint("partition ", f.m.partition), shown(f, f.read), like)
+		f.expect("a join", f.joinSiblings(command.LeftJoin, 1, 0), like.joinSiblings(command.LeftJoin, 1, 0))
+		f.expect("as the group's home", fmt.Sprint(f.ofGroup(groupTable, 7)), fmt.Sprint(like.ofGroup(groupTable, 7)))
+		f.checkIndexes()
+	}
+}
+
+// between is what may happen between two commands.
+func (l *largeMoves) between() {
+	l.write(l.r.IntN(6))
+	switch f := []*fixture{l.home, l.other}[l.r.IntN(2)]; l.r.IntN(5) {
+	case 0:
+		f.reopen()
+		f.m.limits.PlacementGroupObjects = 25
+	case 1:
+		x := []object.OID{indexN, indexSN}[l.r.IntN(2)]
+		f.build(groupTables[l.r.IntN(2)], x)
+	}
+}
+
+// onItsWay holds that a group which has left, and not arrived, is in no partition; and that all of it is there for who counts its move in.
+func (l *largeMoves) onItsWay(b *command.Depart) {
+	l.t.Helper()
+	p := must(l.home.m.Pin())
+	defer p.Close()
+	for _, f := range []*fixture{l.home, l.other} {
+		l.same("on its way", shown(f, f.read), l.without)
+	}
+	l.home.says("a statement over all rows", &command.Prepare{Transaction: transitID(uint64(b.Move)), Participants: two, Part: command.TransactionPart{
+		Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}}, Ranges: []command.ReadRange{{Table: groupTable, Spans: wholeTable(groupTable)}},
+	}}, "awaited")
+	row := &command.Write{Kind: command.Delete, Table: groupTable, Targets: []command.Target{{ID: memberID(l.t, groupTable, 7, 5), Version: b.Move, Arriving: true}}}
+	l.other.expect("who was sent on", fmt.Sprint(must(l.other.m.AwaitsArrival(row)), " ", outcome(l.other.write(row))), "true awaited")
+	l.same("outgoing", shown(l.home, func(r *command.Read) *command.ReadChunk {
+		r.Schema, r.View.Outgoing = schemaVersion, []object.LocationVersion{b.Move}
+		if r.PushdownExpr == nil {
+			r.PushdownExpr = projectAll()
+		}
+		if r.Limit == 0 {
+			r.Limit = -1
+		}
+		q := must(p.Begin(r))
+		defer q.Close()
+		return must(q.Next(context.Background()))
+	}), l.with)
+}
+
+// step takes one step, in one entry or in two, begun in the one way and ended in the other, and sent again.
+func (l *largeMoves) step(copyOnly bool) command.CopyState {
+	l.t.Helper()
+	l.move += 10
+	from, to := l.home, l.other
+	b := departure(l.t, l.move, to.m.partition, 7)
+	b.Rows, b.CopyOnly = uint32(5+l.r.IntN(30)), copyOnly
+	var answers []*command.DepartResult
+	atOnce := l.r.IntN(4) == 0
+	if atOnce {
+		transfer(l.t, from, to, b)
+	}
+	for range 1 + l.r.IntN(2) {
+		d := from.do(b).(*command.DepartResult)
+		answers = append(answers, d)
+		if !d.Objects[0].Gone {
+			l.between()
+		} else if !atOnce {
+			l.onItsWay(b)
+		}
+	}
+	if l.r.IntN(4) == 0 {
+		transfer(l.t, from, to, b)
+	}
+	for _, i := range l.r.Perm(len(answers)) { // whichever comes first
+		to.do(b.ArriveCommand(answers[i]))
+	}
+	from.do(&command.CleanUpMove{Moves: []object.LocationVersion{l.move}})
+	if from.m.Outgoing() != 0 || len(from.m.movesInTransit) != 0 {
+		l.t.Fatalf("move %d is outgoing still", l.move)
+	}
+	if answers[0].Objects[0].Gone {
+		l.home, l.other, l.version = to, from, l.move
+	}
+	if l.r.IntN(3) == 0 {
+		from.do(&command.RaiseVersionFloor{Floor: l.move + 1})
+		to.do(&command.RaiseVersionFloor{Floor: l.move + 1})
+	}
+	l.between()
+	l.check()
+	return answers[0].Objects[0].Copy
+}
+
+// discard holds that nothing is left of a copy.
+func (l *largeMoves) discard() *command.Discard {
+	l.t.Helper()
+	l.move += 10
+	b := &command.Discard{Move: l.move, Groups: []object.ID{groupID(l.t, 7)}}
+	for f, like := range map[*fixture]*fixture{l.home: l.with, l.other: l.without} {
+		for len(f.do(b).(*command.Result).Rest) > 0 {
+			l.check()
+		}
+		for key := range content(l.t, f.space) {
+			if key[0] == stored.PrefixCopies || key[0] == stored.PrefixRewritten {
+				l.t.Fatalf("%q is left", key)
+			}
+		}
+		f.expect("rows that are stored", fmt.Sprint(count(f)), fmt.Sprint(count(like)))
+	}
+	return b
+}
+
+// TestLargeGroupsAreCopied holds invariant 1 for a group that is too large for one step: while it is copied, and written, all of
+// it is in one partition and nothing in the other, however they are read; and so it is when it was switched, or its move cancelled.
+func TestLargeGroupsAreCopied(t *testing.T) {
+	seen := map[command.CopyState]int{}
+	for seed := range uint64(4) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			l := newLargeMoves(t, seed)
+			last := &command.Discard{}
+			for range 3 {
+				state, cancelled := command.NotCopied, false
+				for state != command.Switched && !cancelled {
+					state, cancelled = l.step(state.Incomplete()), l.r.IntN(20) == 0
+					seen[state]++
+					l.home.do(last) // a late one
+					l.other.do(last)
+				}
+				last = l.discard()
+			}
+		})
+	}
+	if len(seen) != 5 || seen[command.NotCopied] > 0 {
+		t.Errorf("steps by their states: %v", seen)
+	}
+}
+
+// copied is group 7 with rows 0, 2, .. 198, of which the second partition has a copy that lacks nothing, and the Depart that switches.
+func copied(t *testing.T) (a, b *fixture, last *command.Depart) {
+	a, b = grouped(t, false)
+	for n := range 100 {
+		a.createMember(groupTable, 7, 2*n, 10)
+	}
+	for i := range 2 {
+		step := departure(t, object.LocationVersion(20+i), 2, 7)
+		step.Rows, step.CopyOnly = 60, i > 0
+		b.do(step.ArriveCommand(a.do(step).(*command.DepartResult)))
+	}
+	return a, b, departure(t, 30, 2, 7)
+}
+
+// TestLockedGroupStays holds that a switch which meets locks leaves the group where it is, and its copy in use; and that the first answer
+// to a Depart counts, whatever is locked when it is sent again.
+func TestLockedGroupStays(t *testing.T) {
+	a, b, last := copied(t)
+	for _, step := range []struct {
+		move   object.LocationVersion
+		locked bool
+		want   command.DepartedObject
+		rows   string
+	}{
+		{30, true, command.DepartedObject{Locked: true, Copy: command.Copying}, "101 -1"},
+		{30, false, command.DepartedObject{Locked: true, Copy: command.Copying}, "101 -1"},
+		{40, false, command.DepartedObject{Gone: true, Copy: command.Switched}, "-1 101"},
+		{40, true, command.DepartedObject{Gone: true, Copy: command.Switched}, "-1 101"},
+	} {
+		if last.Move, last.Locked = step.move, nil; step.locked {
+			last.Locked = last.Objects
+		}
+		departed := a.do(last).(*command.DepartResult)
+		b.do(last.ArriveCommand(departed))
+		if step.move == 30 && step.locked {
+			a.createMember(groupTable, 7, 1, 10) // by the holder
+		}
+		a.expect("the answer", fmt.Sprint(departed.Objects[0]), fmt.Sprint(step.want))
+		a.expect("rows in both partitions", fmt.Sprint(a.ofGroup(groupTable, 7), b.ofGroup(groupTable, 7)), step.rows)
+		a.reopen()
+	}
+}
+
+// TestSwitchIsAChange holds that who has read ranges of a group is not disturbed by its copy, and is told of the switch in both partitions,
+// also where it has found no rows.
+func TestSwitchIsAChange(t *testing.T) {
+	a, b, last := copied(t)
+	read := func(f *fixture, from, to int) *command.TransactionPart {
+		spans := []command.Span{{Start: memberID(t, groupTable, 7, from), End: memberID(t, groupTable, 7, to)}}
+		c := f.readTracked(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: spans, Limit: -1, View: command.StateView{Track: true}})
+		return &command.TransactionPart{Ranges: []command.ReadRange{{Table: groupTable, Spans: spans, Fingerprint: c.Fingerprint}}}
+	}
+	some, none, nothingYet := read(a, 30, 40), read(a, 31, 32), read(b, 30, 40)
+	a.createMember(groupTable, 7, 1, 10)
+	step := departure(t, 25, 2, 7)
+	step.CopyOnly = true
+	b.do(step.ArriveCommand(a.do(step).(*command.DepartResult)))
+	a.expect("the source, while it is copied", a.validate(some)+a.validate(none), "yesyes")
+	b.expect("the destination, while it is copied", b.validate(nothingYet), "yes")
+	nothingYet = read(b, 30, 40)
+	b.do(last.ArriveCommand(a.do(last).(*command.DepartResult)))
+	a.expect("rows have left", a.validate(some), "conflict")
+	a.expect("some might have", a.validate(none), "conflict")
+	b.expect("rows have come", b.validate(nothingYet), "conflict")
+}
+
+// TestOnlyTheSwitchWaits holds that locks do not stand in the way of a copy, and that what a transaction writes under them is in it; and that
+// the switch waits for them in both partitions.
+func TestOnlyTheSwitchWaits(t *testing.T) {
+	a, b, last := copied(t)
+	a.says("a transaction deletes a row", prep(tx(1), two, &command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion,
+		Targets: []command.Target{{ID: memberID(t, groupTable, 7, 4), Version: 10}}}), "yes")
+	b.says("another has read all rows", &command.Prepare{Transaction: tx(2), Participants: two, Part: command.TransactionPart{
+		Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
+		Ranges: []command.ReadRange{{Table: groupTable, Spans: []command.Span{{Start: memberID(t, groupTable, 7, 30), End: memberID(t, groupTable, 7, 40)}}}},
+	}}, "yes")
+	step := departure(t, 25, 2, 7)
+	step.CopyOnly = true
+	if _, done := transfer(t, a, b, step); !done {
+		t.Fatal("the copy has met a lock")
+	}
+	a.pends("the switch", last)
+	a.do(commits(tx(1)))
+	b.pends("its arrival", last.ArriveCommand(a.do(last).(*command.DepartResult)))
+	b.do(aborts(tx(2)))
+	b.expect("rows", fmt.Sprint(b.ofGroup(groupTable, 7)), "99")
+}
+
+// TestCopiesThatLagAreTold holds that a copy lags whose steps get no further, and not one that has much to catch up with.
+func TestCopiesThatLagAreTold(t *testing.T) {
+	a, _ := grouped(t, false)
+	told, move := 0, object.LocationVersion(20)
+	a.m.events.Lagging = func([]command.Span) { told++ }
+	create := func(from, to int) {
+		for n := from; n < to; n++ {
+			a.createMember(groupTable, 7, n, 10)
+		}
+	}
+	step := func() command.CopyState {
+		move++
+		b := departure(t, move, 2, 7)
+		b.Rows, b.CopyOnly = 1, move > 21
+		return a.do(b).(*command.DepartResult).Objects[0].Copy
+	}
+	create(500, 502)
+	step()
+	create(0, 2*maxStalledSteps)
+	for range 2 * maxStalledSteps {
+		step()
+	}
+	a.expect("while it gets on", fmt.Sprint(told, step() == command.CaughtUp), "0 true")
+	for n := range maxStalledSteps {
+		create(600+2*n, 602+2*n)
+		step()
+	}
+	a.expect("beside writers who are faster", fmt.Sprint(told), "1")
+}
+
+// TestHiddenRowsAreNoDuplicates holds that a load is sent on where it meets a row of a copy.
+func TestHiddenRowsAreNoDuplicates(t *testing.T) {
+	_, b, _ := copied(t)
+	b.says("a load", &command.Prepare{Transaction: tx(1), Participants: two, BulkLoadSpans: wholeTable(groupTable), Part: command.TransactionPart{
+		Tables:  []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
+		Effects: []command.Effect{effectOn(memberID(t, groupTable, 7, 4), 0, command.EffectPut, 0, rowOf(7, 4, "x"))},
+	}}, "elsewhere")
+}
+
+// TestCopiesGoWithTheirTables holds that nothing is left of a copy when the last table with its groups is dropped.
+func TestCopiesGoWithTheirTables(t *testing.T) {
+	a, b, _ := copied(t)
+	a.createMember(groupTable, 7, 1, 10)
+	for _, f := range []*fixture{a, b} {
+		for _, table := range groupTables {
+			f.do(&command.DropTable{Table: table})
+		}
+		for key := range content(t, f.space) {
+			if key[0] == stored.PrefixCopies || key[0] == stored.PrefixRewritten {
+				t.Errorf("%q is left", key)
+			}
+		}
+	}
+}
+
+// TestCopiesGoWithTheirRows holds that a destination forgets a copy whose tables were replaced, and that the group can come all the same.
+func TestCopiesGoWithTheirRows(t *testing.T) {
+	a, b, last := copied(t)
+	for _, f := range []*fixture{a, b} {
+		f.do(&command.DropTable{Table: groupTable})
+	}
+	b.expect("copies", fmt.Sprint(len(b.m.copies)), "0")
+	a.createMember(groupSibling, 7, 1, 10)
+	b.do(last.ArriveCommand(a.do(last).(*command.DepartResult)))
+	b.expect("rows", fmt.Sprint(b.ofGroup(groupSibling, 7)), "1")
+}
+
+// TestHiddenRowsAreInNoRange holds that what means key ranges in the log does not meet a copy, and that it is not measured.
+func TestHiddenRowsAreInNoRange(t *testing.T) {
+	_, b, _ := copied(t)
+	all := func() *command.Write {
+		return &command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable)}
+	}
+	b.expect("a write", outcome(b.write(all())), "0")
+	vote := b.do(&command.Prepare{Transaction: tx(1), Participants: two, Part: command.TransactionPart{
+		Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
+		Ranges: []command.ReadRange{{Table: groupTable, Spans: wholeTable(groupTable)}}, Writes: []*command.Write{all()},
+	}}).(*command.Vote)
+	if !vote.Yes() || vote.Results[0].Affected != 0 {
+		t.Errorf("a transaction that has found no rows, and deletes all: %s", voteText(vote))
+	}
+	room := 1000
+	if size, _, err := b.m.PlacementGroupSize(context.Background(), groupID(t, 7), &room); err != nil || size.Objects != 0 {
+		t.Errorf("its size: %+v, %v", size, err)
+	}
+}
+
+// TestCopiesShareEntries holds that commands in the entry of an arrival see the rows exactly from the switch on, and that a state which was pinned
+// before stays as it was.
+func TestCopiesShareEntries(t *testing.T) {
+	a, b, last := copied(t)
+	deletion := func(n int, version object.LocationVersion) *command.Command {
+		return b.command(&command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion,
+			Targets: []command.Target{{ID: memberID(t, groupTable, 7, n), Version: version}}})
+	}
+	a.createMember(groupTable, 7, 1, 10)
+	step := departure(t, 25, 2, 7)
+	step.CopyOnly = true
+	o := b.entry(b.command(step.ArriveCommand(a.do(step).(*command.DepartResult))), deletion(1, 0))
+	if got := outcome(o[1].(*command.Result)); !strings.HasPrefix(got, "elsewhere") {
+		t.Errorf("behind a step: %s", got)
+	}
+	a.do(deletion(6, 10).Body)
+	before := []*reads.PinnedState{must(a.m.Pin()), must(b.m.Pin())}
+	defer before[0].Close()
+	defer before[1].Close()
+	o = b.entry(deletion(4, 0), deletion(6, 0), b.command(last.ArriveCommand(a.do(last).(*command.DepartResult))), deletion(4, last.Move))
+	b.expect("behind the switch", fmt.Sprint(outcome(o[3].(*command.Result)), " ", b.ofGroup(groupTable, 7)), "1 99")
+	for i, p := range before {
+		q := must(p.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable), Limit: -1, PushdownExpr: projectAll()}))
+		defer q.Close()
+		b.expect("pinned rows", fmt.Sprint(len(must(q.Next(context.Background())).Rows)), []string{"100", "0"}[i])
+	}
+}
+
+// TestSwitchDuringARead holds that a read without a snapshot goes by what is hidden when it looks.
+func TestSwitchDuringARead(t *testing.T) {
+	a, _, last := copied(t)
+	q := a.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Limit: -1, PushdownExpr: projectAll(),
+		Targets: []command.Target{{ID: memberID(t, groupTable, 7, 4), Version: 10}}})
+	defer q.Close()
+	if err := q.Pin(); err != nil {
+		t.Fatal(err)
+	}
+	a.do(last)
+	if got := chunkOutcome(t, must(q.Next(context.Background()))); !strings.HasPrefix(got, "elsewhere") {
+		t.Errorf("a row that has left: %s", got)
+	}
+}
+
+// TestSmallGroupsAreNotCopied holds that a group which does not fit into what others have left of a step waits for the next one.
+func TestSmallGroupsAreNotCopied(t *testing.T) {
+	a, _ := grouped(t, false)
+	for n := range 20 {
+		a.createMember(groupTable, 7+n%2, n, 10)
+	}
+	b := departure(t, 20, 2, 7, 8)
+	b.Rows = 15
+	if d := a.do(b).(*command.DepartResult); !d.Objects[0].Gone || !d.Objects[1].Deferred || len(d.Members) != 10 {
+		t.Errorf("%+v, %d rows", d.Objects, len(d.Members))
+	}
+}
+
+// BenchmarkCatchingUp is a step that copies rows again, of a group all of whose rows were written while it was copied, and are written still.
+func BenchmarkCatchingUp(b *testing.B) {
+	const rows, each = 100_000, 512
+	source, _ := grouped(b, false)
+	source.keepLog = false
+	write := func(kind command.WriteKind, from, to int) {
+		w := &command.Write{Kind: kind, Table: groupTable, Schema: schemaVersion}
+		for n := from; n < to; n++ {
+			w.Targets = append(w.Targets, command.Target{ID: memberID(b, groupTable, 7, -n), Version: 10, Row: rowOf(7, -n, "x")})
+		}
+		if kind == command.Update {
+			w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 2, Value: expr.NewConst(datum.NewText("y"), datum.Text)}}})
+		}
+		if got := source.write(w); got.Affected != int64(to-from) {
+			b.Fatal(outcome(got))
+		}
+	}
+	move := object.LocationVersion(20)
+	step := func(most uint32) command.CopyState {
+		move++
+		d := departure(b, move, 2, 7)
+		d.Rows, d.CopyOnly = most, move > 21
+		state := source.do(d).(*command.DepartResult).Objects[0].Copy
+		source.do(&command.CleanUpMove{Moves: []object.LocationVersion{move}})
+		return state
+	}
+	for n := 0; n < rows; n += 100 {
+		write(command.Create, n, n+100)
+	}
+	for step(512) != command.CaughtUp {
+	}
+	var steps int
+	var longest time.Duration
+	for b.Loop() {
+		for _, c := range source.m.copies {
+			c.Reached = ""
+		}
+		for n := 0; n < rows; n += 100 {
+			write(command.Update, n, n+100)
+		}
+		for state := command.CatchingUp; state != command.CaughtUp; steps++ {
+			write(command.Update, steps*7919%rows, steps*7919%rows+1)
+			began := time.Now()
+			state = step(each)
+			longest = max(longest, time.Since(began))
+		}
+	}
+	b.ReportMetric(float64(steps)/float64(b.N), "steps/op")
+	b.ReportMetric(longest.Seconds()*1000, "longest-ms")
+}

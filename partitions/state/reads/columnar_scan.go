@@ -1,0 +1,286 @@
+package reads
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/columns"
+	"github.com/ssmr/ssmr/partitions/state/compute"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+)
+
+const (
+	// minColumnarObjects is the minimum number of objects that a table needs for its columns to be cached.
+	minColumnarObjects = 1024
+	// columnarWork is the cost of examining one object in columnar form, in the units of expr.Env.Spend.
+	columnarWork = 16
+	// acceptedRowWork is the additional cost if the filter accepts the object.
+	acceptedRowWork = 64
+	// maxColumnarResultBytes limits the result rows that one column chunk may produce. They may exceed the size of
+	// a result chunk.
+	maxColumnarResultBytes = 4 * columns.MaxBytes
+)
+
+// columnarScan is the state of a query that scans a whole table through the column cache.
+type columnarScan struct {
+	version      uint64             // index of the last log entry that changed the table
+	reading      *columns.TableScan // nil between result chunks, so that evicted columns can be freed
+	wanted       datum.ColumnSet    // columns to cache; the one after the table's last holds the keys
+	loaded       []int              // the table columns in wanted
+	sortKeysOnly bool               // wanted has only filter and sort columns; see decodeRest
+	chunk        *columns.Chunk     // the current column chunk
+	row          int                // the current row in chunk
+}
+
+// startColumns decides whether the query uses the column cache. The query must scan the whole table as it is
+// stored. It must also need few columns, or filter and need only some columns, or reduce many rows to a few by
+// aggregation or a top-N sort.
+func (q *Query) startColumns(presorted int) error {
+	p := q.prog
+	aggregates := len(p.Aggregates)+len(p.GroupBy) > 0
+	first := q.results.FiltersBySortKey()
+	few := 2*p.Needed.Count() <= q.t.Columns || p.Filter != nil && p.Needed.Count() < q.t.Columns
+	switch {
+	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.objectCount(q.read.Table) < minColumnarObjects,
+		first && presorted > 0,
+		!first && !aggregates && (q.read.Limit >= 0 || !few):
+		return nil
+	}
+	touched, err := q.visibleState.Stored().LastTouched(q.read.Table)
+	if err != nil {
+		return err
+	}
+	reading := q.readColumns(touched)
+	if reading == nil {
+		return nil
+	}
+	q.columnarScan = &columnarScan{version: touched, reading: reading, wanted: p.Needed, sortKeysOnly: first}
+	if first {
+		q.wanted = slices.Clone(p.Early).With(q.t.Columns)
+	}
+	for c := range min(q.wanted.End(), q.t.Columns) {
+		if q.wanted.Has(c) {
+			q.loaded = append(q.loaded, c)
+		}
+	}
+	return nil
+}
+
+// UsesColumnCache reports whether the query reads from the column cache.
+func (q *Query) UsesColumnCache() bool { return q.columnarScan != nil }
+
+func (q *Query) readColumns(version uint64) *columns.TableScan {
+	return q.m.columns.Read(q.read.Table, version, q.t, func(since uint64, most int) ([]object.ID, bool) {
+		return q.m.Changes.TableChangesAfter(q.read.Table, since, most)
+	})
+}
+
+// visitColumns scans the table through the column cache. If it returns nil, the objects still in q.spans must be
+// read from the store.
+func (q *Query) visitColumns() error {
+	if q.columnarScan == nil || len(q.spans) == 0 {
+		return nil
+	}
+	if q.reading == nil {
+		q.reading = q.readColumns(q.version)
+	}
+	err := q.visitChunks()
+	if err == nil && len(q.spans) > 0 {
+		q.columnarScan = nil
+	} else if q.columnarScan != nil {
+		q.reading, q.chunk = nil, nil
+	}
+	return err
+}
+
+func (q *Query) visitChunks() error {
+	for q.reading != nil && len(q.spans) > 0 {
+		s := &q.spans[0]
+		if err := q.nextChunk(*s); err != nil || q.chunk == nil {
+			return err
+		}
+		err := q.visitChunk()
+		if err != nil && err != compute.ErrStopScan {
+			return err
+		}
+		left := q.row+1 < q.chunk.Rows && !q.results.Finished
+		if left {
+			if failure := q.skipSeen(s); failure != nil {
+				return failure
+			}
+		} else if s.Start = q.chunk.End; s.Start >= s.End {
+			q.spans = q.spans[1:]
+		}
+		if left || !q.columnsSuffice() {
+			q.columnarScan = nil // read the rest row by row
+			return err
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// columnsSuffice reports whether the cached columns are still enough to produce the result. A top-N sort caches
+// only some of the needed columns, which is no longer enough if it runs out of memory and falls back to sending all
+// rows.
+func (q *Query) columnsSuffice() bool { return !q.sortKeysOnly || q.results.FiltersBySortKey() }
+
+// skipSeen advances span s, which starts at the current chunk, to just after the current row.
+func (q *Query) skipSeen(s *command.Span) error {
+	w, err := q.visibleState.Walk(*s, false)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = w.Close() }()
+	for range q.row + 2 {
+		if ok, err := w.Next(); err != nil {
+			return err
+		} else if !ok {
+			return stored.Corrupt("cached columns of a table")
+		}
+	}
+	s.Start = object.ID(w.ID)
+	return nil
+}
+
+// visitChunk processes all rows of the current column chunk, even if the result chunk fills up first. It stops
+// early only if the result grows beyond maxColumnarResultBytes or the cached columns no longer suffice.
+func (q *Query) visitChunk() (enough error) {
+	w, k := q.evaluator, q.chunk
+	w.Stored = nil // there is no stored encoding to reuse
+	q.scanned += int64(k.Rows)
+	if err := w.Env.Spend(columnarWork * int64(k.Rows)); err != nil {
+		return err
+	}
+	rows, err := w.Select(q.prog.Conditions, k.Columns, k.Rows)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if err := w.Env.Spend(acceptedRowWork); err != nil {
+			return err
+		}
+		q.row = int(row)
+		for _, c := range q.loaded {
+			k.Columns[c].Load(q.row, &w.Row[c])
+		}
+		w.NextRow()
+		if err := q.results.Add(); err == compute.ErrStopScan && !q.results.Finished {
+			enough = err
+		} else if err != nil {
+			return err
+		}
+		if q.results.Bytes > maxColumnarResultBytes || !q.columnsSuffice() {
+			return enough
+		}
+	}
+	q.row = k.Rows - 1
+	return enough
+}
+
+// decodeRest completes Env.Row for an object of which only the filter and sort columns have been decoded.
+func (q *Query) decodeRest() error {
+	if q.columnarScan != nil {
+		var key datum.Datum
+		q.chunk.Columns[q.t.Columns].Load(q.row, &key)
+		r, found, err := q.visibleState.Object(object.NewID(q.read.Table, []byte(key.ByteString())))
+		if err == nil && !found {
+			err = stored.Corrupt("cached columns of a table")
+		}
+		if err == nil {
+			err = q.evaluator.Env.Spend(command.SeekWork + int64(len(r.Row)))
+		}
+		if err == nil {
+			err = q.reader.Start(r.Row, q.prog.PassThrough)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return q.decodeTo(q.prog.NeededEnd)
+}
+
+// nextChunk sets q.chunk to the column chunk at the start of span s, building it if necessary. It leaves q.chunk
+// nil if the chunk cannot be cached.
+func (q *Query) nextChunk(s command.Span) error {
+	q.chunk = nil
+	old, next := q.reading.At(s.Start)
+	switch {
+	case old == nil:
+		old = &columns.Chunk{Start: s.Start, Columns: make([]*datum.ColumnVector, q.t.Columns+1)}
+		if next != "" {
+			s.End = next
+		}
+	case old.Has(q.wanted):
+		q.chunk = old
+		return nil
+	default:
+		s.End = old.End
+	}
+	made, err := q.makeChunk(s, old)
+	if err == nil && made != nil && q.reading.Add(made) {
+		q.chunk = made
+	}
+	return err
+}
+
+// makeChunk returns a copy of old with the missing columns read from the store. If old has no rows, the new chunk
+// takes as many rows as the limits allow. makeChunk returns nil if the values do not fit into a vector.
+func (q *Query) makeChunk(s command.Span, old *columns.Chunk) (*columns.Chunk, error) {
+	w, err := q.visibleState.Walk(s, false)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = w.Close() }()
+	made := &columns.Chunk{Start: old.Start, End: s.End, Columns: slices.Clone(old.Columns)}
+	missing := datum.ColumnSet{}
+	var added []int
+	for c := range q.wanted.End() {
+		if q.wanted.Has(c) && old.Columns[c] == nil {
+			made.Columns[c], added = new(datum.ColumnVector), append(added, c)
+			if c < q.t.Columns {
+				missing = missing.With(c)
+			}
+		}
+	}
+	row := make([]datum.Datum, q.t.Columns+1)
+	for size := 0; ; made.Rows++ {
+		ok, err := w.Next()
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			break
+		}
+		if old.Rows == 0 && (made.Rows == columns.MaxRows || size > columns.MaxBytes) {
+			made.End = object.ID(w.ID)
+			break
+		}
+		size += len(w.Record.Row) + q.t.MissingBytes
+		if err := q.evaluator.Env.Spend(compute.RowWork + int64(len(w.Record.Row))); err != nil {
+			return nil, err
+		}
+		if err := q.reader.Start(w.Record.Row, datum.ColumnSet{}); err != nil {
+			return nil, err
+		}
+		if err := q.reader.Read(row, missing.End(), missing, q.t.Missing); err != nil {
+			return nil, err
+		}
+		if made.Columns[q.t.Columns] != nil {
+			row[q.t.Columns] = datum.NewBytes(w.ID[len(object.NewID(q.read.Table, nil)):])
+		}
+		for _, c := range added {
+			if !made.Columns[c].Append(&row[c]) {
+				return nil, nil
+			}
+		}
+	}
+	for _, c := range added {
+		made.Columns[c].Pack()
+	}
+	return made, nil
+}

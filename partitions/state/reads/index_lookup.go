@@ -1,0 +1,44 @@
+package reads
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/conflicts"
+	"github.com/ssmr/ssmr/partitions/state/indexes"
+	"github.com/ssmr/ssmr/partitions/state/objects"
+)
+
+// applyIndexLookup restricts the read to the objects that its index lookup finds.
+func (q *Query) applyIndexLookup() error {
+	l, env := q.read.Lookup, &q.evaluator.Env
+	first := q.results.TopNLimit()
+	var needed datum.ColumnSet
+	if q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
+		needed = q.prog.Needed
+	}
+	if l.Order == 0 || first == 0 || len(l.Spans) != 1 || !q.visibleState.HasNoLayers() || q.prog.VolatileFilter {
+		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog, needed, q.m.Config.WorkMemBytes)
+	}
+	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, needed, q.m.Config.WorkMemBytes)
+	if f == nil || err != nil {
+		return err
+	}
+	looked, whole, err := f.CollectTopN(first, func(id object.ID, r objects.Record) (bool, error) {
+		if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
+			return false, nil
+		}
+		accepted, err := q.accepts(r)
+		if !conflicts.InReadSet(accepted, err) {
+			return false, err
+		}
+		return q.overlay.find(id) == nil, nil // otherwise the overlay replaces this object
+	})
+	if err != nil || !whole {
+		return err
+	}
+	q.looked = looked
+	return q.visibleState.RestrictTo(env, f.Matches)
+}

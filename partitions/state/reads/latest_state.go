@@ -1,0 +1,77 @@
+package reads
+
+import (
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/objects"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+)
+
+// latestState holds the information, apart from the snapshot, that a read of the latest state needs. Call begin,
+// hasIntents and snapshot in that order, under the leader's lease.
+type latestState struct {
+	m     *Partition
+	index uint64 // index of a log entry that the snapshot contains
+	added uint64 // WriteIntents.Added before the intents were checked
+	stale bool   // this is a stale read, which does not check intents
+	torn  bool   // the snapshot may contain a partly applied transaction
+
+	hidden *objects.HiddenSpans // the partition's hidden spans when the read began
+}
+
+func (n *latestState) begin(m *Partition) {
+	*n = latestState{m: m, added: m.intents.Added(), hidden: m.hidden.Load()}
+}
+
+// hasIntents reports whether the read must wait, because its objects have staged changes of a transaction that may
+// already have been acknowledged as committed. Events.Arrived signals when to retry.
+func (n *latestState) hasIntents(targets []command.Target, spans []command.Span) bool {
+	return n.m.intents.Overlaps(targets, spans)
+}
+
+// partHasIntents is like hasIntents for a transaction's read set. p may be nil.
+func (n *latestState) partHasIntents(p *command.TransactionPart) bool {
+	if p == nil || n.m.intents.Count() == 0 {
+		return false
+	}
+	targets := make([]command.Target, len(p.Effects))
+	for i := range p.Effects {
+		targets[i].ID = p.Effects[i].ID
+	}
+	if n.hasIntents(targets, nil) {
+		return true
+	}
+	for i := range p.Ranges {
+		if n.hasIntents(nil, p.Ranges[i].Spans) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayBePartial reports whether the store may contain a partly applied transaction. A large transaction is applied
+// over several log entries, so this is possible if anything was staged after the intents were checked.
+func (n *latestState) mayBePartial() bool {
+	return n.stale && n.m.intents.Count() > 0 || n.m.intents.Added() != n.added
+}
+
+// snapshot takes a snapshot and records whether it may contain a partly applied transaction.
+func (n *latestState) snapshot(space *storage.Space) (*storage.Snapshot, error) {
+	n.index = n.m.publishedIndex.Load()
+	n.torn = n.mayBePartial()
+	snap, err := space.Snapshot()
+	n.torn = n.torn || n.mayBePartial()
+	return snap, err
+}
+
+// visibleState returns the objects that are visible in the snapshot, including the remaining effects of partly
+// applied transactions.
+func (n *latestState) visibleState(snap *storage.Snapshot) (stored.VisibleState, error) {
+	hidden, err := n.m.hiddenIn(snap, n.hidden)
+	var partial []object.TransactionID
+	if n.torn && err == nil {
+		partial, err = stored.ReadPartlyApplied(snap)
+	}
+	return stored.NewVisibleState(snap, hidden, partial, nil), err
+}

@@ -1,0 +1,41 @@
+package reads
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/datum"
+)
+
+// presortedTerms returns the number of leading ORDER BY terms that scanning in key order already satisfies. Primary
+// key columns that are constant in the read may be skipped.
+func (q *Query) presortedTerms() int {
+	if q.prog.SortColumns == nil || len(q.spans) == 0 {
+		return 0
+	}
+	fixed := q.fixedKeys()
+	next := fixed
+	for i, o := range q.prog.OrderBy {
+		at := slices.Index(q.t.Desc.PrimaryKey, q.prog.SortColumns[i])
+		switch {
+		case at >= 0 && at < fixed:
+		case at == next && o.Descending == q.read.Reverse:
+			next++
+		default:
+			return i
+		}
+	}
+	return len(q.prog.OrderBy)
+}
+
+// fixedKeys returns the number of leading primary key columns that have a single value across all spans.
+func (q *Query) fixedKeys() int {
+	start, end := q.spans[0].Start, q.spans[len(q.spans)-1].End
+	rest := []byte(start.Key())
+	for n, t := range q.t.KeyTypes {
+		var err error
+		if _, rest, err = datum.DecodeKeyPart(rest, t); err != nil || string(end) > string(datum.PrefixEnd([]byte(start[:len(start)-len(rest)]))) {
+			return n
+		}
+	}
+	return len(q.t.KeyTypes)
+}

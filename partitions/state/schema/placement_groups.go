@@ -1,0 +1,117 @@
+package schema
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/stored"
+)
+
+// addPlacementGroupMember adds a table to Members if it uses placement groups. The caller must own the schema's
+// maps.
+func (v *Schema) addPlacementGroupMember(d *catalog.Table) {
+	if !d.Grouped() {
+		return
+	}
+	if v.Members == nil {
+		v.Members = make(map[object.TableID][]object.TableID)
+	}
+	group := d.Placement.Group.ID
+	at, _ := slices.BinarySearch(v.Members[group], d.ID)
+	v.Members[group] = slices.Insert(slices.Clone(v.Members[group]), at, d.ID)
+}
+
+// removePlacementGroupMember removes a table from Members.
+func (v *Schema) removePlacementGroupMember(id object.TableID) {
+	t := v.Tables[id]
+	if t == nil || !t.Desc.Grouped() {
+		return
+	}
+	group := t.Desc.Placement.Group.ID
+	left := slices.DeleteFunc(slices.Clone(v.Members[group]), func(other object.TableID) bool { return other == id })
+	if len(left) == 0 {
+		delete(v.Members, group)
+	} else {
+		v.Members[group] = left
+	}
+}
+
+// Knows reports whether id is a current or dropped table, or a set of placement groups that a current table uses.
+func (v *Schema) Knows(id object.TableID) bool {
+	return v.Tables[id] != nil || v.Dropped.Has(id) || v.Members[id] != nil
+}
+
+// PlacementTable returns a table whose descriptor defines the placement of id, which may be an object id or a
+// placement group id. It returns nil if there is none.
+func (v *Schema) PlacementTable(id object.ID) *Table {
+	if t := v.Tables[id.Table()]; t != nil {
+		return t
+	}
+	if members := v.Members[id.Table()]; members != nil {
+		return v.Tables[members[0]]
+	}
+	return nil
+}
+
+// ownsPlacementGroup reports whether this partition owns a placement group. id is the id of the placement group or
+// of one of its rows.
+func (v *Schema) ownsPlacementGroup(src MarkerSource, t *Table, id object.ID) (bool, error) {
+	group := id
+	if id.Table() == t.Desc.ID {
+		group = t.Desc.DirectoryID(id)
+	}
+	m, found, err := src.Marker(group)
+	if err != nil || found && !m.Expired(v.Floor) {
+		return m.Kind == stored.Vacant, err
+	}
+	return v.IsHome(t, id), nil
+}
+
+// PlacementGroupSpans returns the key spans of a placement group's rows, one per member table.
+func (v *Schema) PlacementGroupSpans(group object.ID) []command.Span {
+	var spans []command.Span
+	for _, t := range v.Members[group.Table()] {
+		spans = append(spans, command.GroupSpan(t, group))
+	}
+	return spans
+}
+
+// DepartCoversAllTables reports whether a Depart of placement groups lists every span that may contain their rows.
+// A table may have joined the placement groups since the command was sent.
+func (v *Schema) DepartCoversAllTables(b *command.Depart) bool {
+	named := make(map[command.Span]bool, len(b.Spans))
+	for _, s := range b.Spans {
+		named[s] = true
+	}
+	for _, id := range b.Objects {
+		for _, s := range v.PlacementGroupSpans(id) {
+			if !named[s] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// PlacementGroupRange maps span s of table t to the span of another table (or of the directory) that covers the
+// same placement groups in full.
+func PlacementGroupRange(t *catalog.Table, s command.Span, other object.TableID) command.Span {
+	edge := func(id object.ID) (key []byte, whole bool) {
+		if group := t.DirectoryID(id); group.Table() == t.Placement.Group.ID {
+			return []byte(group.Key()), true
+		}
+		return []byte(id.Key()), false
+	}
+	start, _ := edge(s.Start)
+	out := command.Span{Start: object.NewID(other, start), End: object.NewID(other+1, nil)}
+	if s.End.Table() == t.ID {
+		end, whole := edge(s.End)
+		if out.End = object.NewID(other, end); whole {
+			out.End = object.ID(datum.PrefixEnd([]byte(out.End)))
+		}
+	}
+	return out
+}

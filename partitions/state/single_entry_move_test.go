@@ -1,0 +1,145 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// transfer has two partitions of one log carry a Depart out in one entry.
+func transfer(t testing.TB, from, to *fixture, b *command.Depart) (departed *command.DepartResult, done bool) {
+	t.Helper()
+	o := applyShared(t, []proposal{{to: []*fixture{from, to}, commands: []*command.Command{from.command(b), to.command(b)}}})[0]
+	return o.results[0].(*command.DepartResult), o.carriedOut
+}
+
+// TestGroupsMoveAtOnce holds that a group goes to another partition of the same log without being on its way, in steps if it is large:
+// after each one nothing is outgoing, and all rows are in one of them.
+func TestGroupsMoveAtOnce(t *testing.T) {
+	for _, static := range []bool{false, true} {
+		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
+			a, b := grouped(t, static)
+			version := groupVersion(static)
+			rows := 100
+			for n := range rows {
+				a.createMember([]object.TableID{groupTable, groupSibling}[n%2], 7, 8*n, version)
+			}
+			move := object.LocationVersion(20)
+			for steps := 0; ; steps++ {
+				depart := departure(t, move, 2, 7)
+				depart.Rows = 30
+				departed, done := transfer(t, a, b, depart)
+				if !done || len(departed.Members) > 0 {
+					t.Fatalf("step %d: done %v, %d rows are answered", steps, done, len(departed.Members))
+				}
+				if again, done := transfer(t, a, b, depart); !done || again.Objects[0].Gone != departed.Objects[0].Gone {
+					t.Fatalf("step %d again: done %v, %+v", steps, done, again)
+				}
+				b.do(depart.ArriveCommand(a.do(depart).(*command.DepartResult))) // as a leader does who does not know of it
+				if n := max(a.ofGroup(groupTable, 7)+a.ofGroup(groupSibling, 7), b.ofGroup(groupTable, 7)+b.ofGroup(groupSibling, 7)); n != rows || a.m.Outgoing() != 0 || len(a.m.movesInTransit) != 0 {
+					t.Fatalf("step %d: %d rows of %d, %d moves outgoing", steps, n, rows, a.m.Outgoing())
+				}
+				for _, f := range []*fixture{a, b} {
+					f.reopen()
+				}
+				if a.m.Outgoing() != 0 {
+					t.Fatalf("step %d: %d moves outgoing after a restart", steps, a.m.Outgoing())
+				}
+				a.do(&command.CleanUpMove{Moves: []object.LocationVersion{move}})
+				if again, done := transfer(t, a, b, depart); done {
+					t.Fatalf("step %d is settled, and done again: %+v", steps, again)
+				}
+				if a.m.Outgoing() != 0 {
+					t.Fatalf("step %d: %d moves outgoing after it was settled", steps, a.m.Outgoing())
+				}
+				if departed.Objects[0].Gone {
+					if steps < 3 {
+						t.Fatalf("it has moved in %d steps", steps+1)
+					}
+					break
+				}
+				a.expect("create among what was copied", outcome(a.createMember(groupTable, 7, 1+steps, version)), "1")
+				a.expect("create behind it", outcome(a.createMember(groupSibling, 7, 900+steps, version)), "1")
+				rows += 2
+				move += 10
+			}
+			if n := b.ofGroup(groupTable, 7) + b.ofGroup(groupSibling, 7); n != rows || a.ofGroup(groupTable, 7) != -1 {
+				t.Errorf("%d rows of %d have arrived", n, rows)
+			}
+		})
+	}
+}
+
+func count(f *fixture) int {
+	sizes := f.m.Sizes()
+	return int(sizes[groupTable].Objects + sizes[groupSibling].Objects)
+}
+
+// TestGroupsMoveAtOnceOrStay holds that nothing moves where one of both partitions cannot do it now: because a transaction has locked what it
+// means, or because it lacks a table.
+func TestGroupsMoveAtOnceOrStay(t *testing.T) {
+	for _, where := range []int{0, 1} {
+		a, b := grouped(t, false)
+		a.createMember(groupTable, 7, 1, 10)
+		both, depart := []*fixture{a, b}, departure(t, 20, 2, 7)
+		both[where].says("a statement over a part of the group that has no rows", &command.Prepare{Transaction: transitID(1), Participants: two, Part: command.TransactionPart{
+			Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
+			Ranges: []command.ReadRange{{Table: groupTable, Spans: []command.Span{{Start: memberID(t, groupTable, 7, 500), End: memberID(t, groupTable, 7, 900)}}}},
+		}}, "yes")
+		if _, done := transfer(t, a, b, depart); done || count(a) != 1 || count(b) != 0 {
+			t.Errorf("locked in partition %d: done %v, %d rows have stayed", where+1, done, count(a))
+		}
+		both[where].says("it ends", aborts(transitID(1)), "rest 0")
+		both[where].do(&command.InstallTable{Table: groupedTable(t, groupSibling+1, false)})
+		if _, done := transfer(t, a, b, depart); done {
+			t.Errorf("partition %d knows of another table: done", where+1)
+		}
+		both[1-where].do(&command.InstallTable{Table: groupedTable(t, groupSibling+1, false)})
+		depart.Spans = append(depart.Spans, command.GroupSpan(groupSibling+1, groupID(t, 7)))
+		if _, done := transfer(t, a, b, depart); !done || count(b) != 1 {
+			t.Errorf("in the end: done %v", done)
+		}
+	}
+}
+
+// TestStartedMovesEndAtOnce holds that a group which has departed by itself, and has not arrived, comes with the next attempt.
+func TestStartedMovesEndAtOnce(t *testing.T) {
+	a, b := grouped(t, false)
+	a.createMember(groupTable, 7, 1, 10)
+	depart := departure(t, 20, 2, 7)
+	a.do(depart)
+	if _, done := transfer(t, a, b, depart); !done || b.ofGroup(groupTable, 7) != 1 {
+		t.Errorf("done %v, %d rows have come", done, b.ofGroup(groupTable, 7))
+	}
+	a.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
+	if a.m.Outgoing() != 0 || len(a.m.movesInTransit) != 0 {
+		t.Errorf("%d moves outgoing", a.m.Outgoing())
+	}
+}
+
+// TestGroupsStayWhereTheirTablesAreDropped holds that rows do not leave for a partition that has dropped all tables with their groups, and would
+// not take them.
+func TestGroupsStayWhereTheirTablesAreDropped(t *testing.T) {
+	a, b := grouped(t, false)
+	a.createMember(groupTable, 7, 1, 10)
+	for _, table := range []object.TableID{groupTable, groupSibling} {
+		b.do(&command.DropTable{Table: table})
+	}
+	if _, done := transfer(t, a, b, departure(t, 20, 2, 7)); done || count(a) != 1 {
+		t.Errorf("done %v, %d rows have stayed", done, count(a))
+	}
+}
+
+// TestArrivalsNeedADeparture holds that a partition takes no rows, and goes on, where an entry has them arrive without the part in which
+// they leave.
+func TestArrivalsNeedADeparture(t *testing.T) {
+	a, b := grouped(t, false)
+	a.createMember(groupTable, 7, 1, 10)
+	depart := departure(t, 20, 2, 7)
+	applyShared(t, []proposal{{to: []*fixture{b}, commands: []*command.Command{b.command(depart)}}})
+	if count(a) != 1 || count(b) != 0 {
+		t.Errorf("%d and %d rows", count(a), count(b))
+	}
+}

@@ -1,0 +1,81 @@
+package pgwire
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/auth"
+)
+
+// A crowd that says nothing keeps nobody out, and its oldest members go first.
+func TestStrangersKeepNobodyOut(t *testing.T) {
+	srv, _, addr := start(t, Config{MaxConnections: 2})
+	inside := dial(t, addr)
+	inside.login()
+	other, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP("127.0.0.2")}}).Dial("tcp", addr)
+	if err != nil {
+		t.Skipf("the system has no second address on loopback: %v", err)
+	}
+	defer other.Close()
+	var crowd []net.Conn
+	for range 2 + extraPendingConns + 20 {
+		c, err := net.Dial("tcp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		crowd = append(crowd, c)
+	}
+	_ = crowd[0].SetReadDeadline(time.Now().Add(60 * time.Second))
+	if n, err := crowd[0].Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("the oldest of the crowd: %d, %v", n, err)
+	}
+	_ = other.SetDeadline(time.Now().Add(60 * time.Second))
+	greeting := make([]byte, 1)
+	if _, err = other.Write(packet(3<<16, "user\x00me\x00\x00")); err == nil {
+		_, err = io.ReadFull(other, greeting)
+	}
+	if err != nil || greeting[0] != 'R' {
+		t.Errorf("who comes from elsewhere, before the crowd: %q, %v", greeting, err)
+	}
+	if srv.Connections() != 2 {
+		t.Errorf("%d clients are served", srv.Connections())
+	}
+}
+
+// passwords is Access that wants a password of everybody.
+type passwords struct{}
+
+func (passwords) Rule(*auth.Client) *auth.Rule                   { return &auth.Rule{Method: auth.Password} }
+func (passwords) Secret(context.Context, string) (string, error) { return "", nil }
+func (passwords) ClusterSecret() []byte                          { return []byte("c") }
+
+// lines are what a log has written.
+type lines chan string
+
+func (l lines) Write(b []byte) (int, error) {
+	l <- string(b)
+	return len(b), nil
+}
+
+// Who takes too long to prove who he is hears why he is sent away, and the log tells of it.
+func TestSlowLogin(t *testing.T) {
+	logged := make(lines, 10)
+	_, _, addr := start(t, Config{StartupTimeout: 200 * time.Millisecond, Access: passwords{}, Audit: slog.New(slog.NewTextHandler(logged, nil))})
+	p := dial(t, addr)
+	if _, err := p.conn.Write(packet(3<<16, "user\x00me\x00\x00")); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := io.ReadAll(p.conn)
+	if err != nil || !strings.Contains(string(answer), "SFATAL\x00") || !strings.Contains(string(answer), "C57014\x00") {
+		t.Errorf("%q, %v", answer, err)
+	}
+	if line := <-logged; !strings.Contains(line, "canceling authentication due to timeout") {
+		t.Errorf("logged: %s", line)
+	}
+}

@@ -1,0 +1,47 @@
+package ast
+
+// CreatePlacementPolicy is the ssmr extension CREATE PLACEMENT POLICY <name> FROM '<plugin>' [WITH (...)]. PostgreSQL's
+// CREATE POLICY is CreateRowSecurityPolicy.
+type CreatePlacementPolicy struct {
+	Pos
+	Name    Ident
+	Program Literal // a string literal that names the plugin executable
+	Options []Option
+}
+
+// AlterPlacementPolicy is ALTER PLACEMENT POLICY <name> USING '<plugin>' [WITH (...)] | SET (...) | RESET (...).
+type AlterPlacementPolicy struct {
+	Pos
+	Name    Ident
+	Program *Literal // the plugin executable; nil for SET and RESET
+	Reset   bool
+	Options []Option // for RESET, the options have no values
+}
+
+// DropPlacementPolicy is DROP PLACEMENT POLICY [IF EXISTS] <name>.
+type DropPlacementPolicy struct {
+	Pos
+	IfExists bool
+	Name     Ident
+}
+
+// AlterPartition is ALTER PARTITION <n> SET (...) | RESET (...).
+type AlterPartition struct {
+	Pos
+	Partition Literal // the partition number, an integer literal
+	Reset     bool
+	Options   []Option // for RESET, the options have no values
+}
+
+// ShowPlacementHistory is SHOW PLACEMENT HISTORY FOR <table> WHERE ...
+type ShowPlacementHistory struct {
+	Pos
+	Table Table
+	Where Expr
+}
+
+func (*CreatePlacementPolicy) statement() {}
+func (*AlterPlacementPolicy) statement()  {}
+func (*DropPlacementPolicy) statement()   {}
+func (*AlterPartition) statement()        {}
+func (*ShowPlacementHistory) statement()  {}

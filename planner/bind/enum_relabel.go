@@ -1,0 +1,74 @@
+package bind
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// enumRelabeler finds the literals in stored SQL text that use an enum label which is being renamed.
+type enumRelabeler struct {
+	enum  *catalog.Definition
+	table *catalog.Table    // the view or table that the text belongs to
+	found map[int][2]string // old and new label, keyed by text position
+}
+
+// watch makes n report its literals to r, but only for the text of r.table itself and not for the views and
+// policies that the text reads. r may be nil.
+func (r *enumRelabeler) watch(n *storedNames, expanding []*catalog.Table) *storedNames {
+	if r != nil && len(expanding) == 1 && expanding[0] == r.table {
+		n.onLiteral = r.note
+	}
+	return n
+}
+
+func (r *enumRelabeler) note(l *ast.Literal, v datum.Datum, typ datum.Type) {
+	if catalog.UserTypeOID(typ) != r.enum.OID {
+		return
+	}
+	if v, other := r.enum.Enum.Relabel(v); other {
+		r.found[l.Position()] = [2]string{l.Text, datum.TextOf(v, typ, nil)}
+	}
+}
+
+func newRelabelBinder(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) *Binder {
+	b := New(ctx, c)
+	b.relabeler = &enumRelabeler{enum, t, make(map[int][2]string)}
+	return b
+}
+
+// RelabelView returns a copy of t's view definition in which enum literals use the labels of the new enum
+// definition. It returns nil if no literal changes. It fails with SQLSTATE 0A000 if an affected literal is not a
+// plain single-quoted string.
+func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) (*catalog.View, error) {
+	b := newRelabelBinder(ctx, c, t, enum)
+	found := b.relabeler.found
+	_, err := b.viewQuery(t)
+	if e := pgerror.As(err); e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName) {
+		e.WithHint("View %q references it and must be searched for the label. Replace or drop the view.", t.Name)
+	}
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	v := *t.View
+	for _, at := range slices.Backward(slices.Sorted(maps.Keys(found))) {
+		if !v.Replace(c.Catalog, expr.QuoteIdent, at, catalog.QuoteLiteral(found[at][0]), catalog.QuoteLiteral(found[at][1])) {
+			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that view %q does not write as a plain quoted string", t.Name)
+		}
+	}
+	return &v, nil
+}
+
+// HasOldLabel reports whether a row security condition of t, which must be one that has subqueries, contains a
+// literal whose label the new enum definition renames.
+func HasOldLabel(ctx context.Context, c Config, t *catalog.Table, condition *catalog.StoredExpr, enum *catalog.Definition) (bool, error) {
+	b := newRelabelBinder(ctx, c, t, enum)
+	_, err := b.policyCondition(t, condition)
+	return len(b.relabeler.found) > 0, err
+}

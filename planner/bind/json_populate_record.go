@@ -1,0 +1,132 @@
+package bind
+
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// isPopulateRecord reports whether call is json_populate_record(row, object) or jsonb_populate_record(row, object).
+func isPopulateRecord(call *ast.Call) bool {
+	return len(call.Args) == 2 && (call.Name == "json_populate_record" || call.Name == "jsonb_populate_record")
+}
+
+// populateRecord binds json[b]_populate_record as a scalar expression. The result is the base row with its fields
+// overridden by those of the JSON object.
+func (b *Binder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr, error) {
+	base, fields, err := b.populatedRow(call, p)
+	if err != nil {
+		return nil, err
+	}
+	object, err := b.Expr(call.Args[1], p)
+	if err != nil {
+		return nil, err
+	}
+	t := datum.JSON
+	if call.Name == "jsonb_populate_record" {
+		t = datum.JSONB
+	}
+	if !expr.CanCoerce(object.Type(), t, expr.Implicit) {
+		return nil, undefinedFunctionError(call.Name, call, []expr.Expr{base, object})
+	}
+	if object, err = expr.Coerce(object, t, expr.Implicit); err != nil {
+		return nil, At(err, call.Args[1])
+	}
+	record, err := expr.NewFunction("json_record", object)
+	if err != nil {
+		return nil, At(err, call)
+	}
+	for _, x := range []expr.Expr{base, object} {
+		if err := b.prepareRepeatedArg(x, 2*len(fields), call); err != nil {
+			return nil, err
+		}
+	}
+	names, values := make([]string, len(fields)), make([]expr.Expr, len(fields))
+	for i := range fields {
+		names[i] = fields[i].name
+		if values[i], err = fields[i].extractOrBase(b, base, i, record); err != nil {
+			return nil, At(err, call)
+		}
+	}
+	row, err := b.newRow(names, values, call)
+	if err != nil {
+		return nil, err
+	}
+	if base.Type() == datum.Unknown {
+		base = expr.NewConst(datum.Null, row.Type())
+	}
+	row, err = ifNull(object, base, row)
+	return row, At(err, call)
+}
+
+// populatedRow binds the base row argument and returns its fields. NULL::table is bound as a NULL of unknown type.
+func (b *Binder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.Expr, fields []jsonRecordField, err error) {
+	if nullTableCast(call) != nil {
+		fields, err = b.recordFields(&ast.TableFunc{Call: call})
+		return expr.NewNull(), fields, err
+	}
+	if base, err = b.Expr(call.Args[0], p); err != nil {
+		return nil, nil, err
+	}
+	row := b.rowTypes.fields(base.Type())
+	switch {
+	case !base.Type().Is(datum.Record):
+		return nil, nil, errNoRow(call)
+	case row == nil:
+		return nil, nil, notCompositeError(base.Type()).At(call.Position())
+	}
+	for i, name := range row.Names {
+		fields = append(fields, jsonRecordField{name: name, typ: row.Types[i], at: call})
+	}
+	return base, fields, nil
+}
+
+func errNoRow(call *ast.Call) error {
+	return pgerror.New(pgerror.DatatypeMismatch, "first argument of %s must be a row type", call.Name).At(call.Position())
+}
+
+// extractOrBase returns an expression for field f of the JSON record. It falls back to field i of base if the
+// record has no such key.
+func (f *jsonRecordField) extractOrBase(b *Binder, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
+	c, err := f.extract(b, record)
+	if err != nil || base.Type() == datum.Unknown {
+		return c.x, err
+	}
+	given, err := expr.NewOperator("->", record, expr.NewConst(datum.NewText(f.name), datum.Text))
+	if err != nil {
+		return nil, err
+	}
+	old, err := expr.NewField(base, i, f.name, f.typ)
+	if err != nil {
+		return nil, err
+	}
+	return ifNull(given, old, c.x)
+}
+
+// ifNull builds CASE WHEN x IS NULL THEN then ELSE otherwise END.
+func ifNull(x, then, otherwise expr.Expr) (expr.Expr, error) {
+	null, err := expr.NewIsNull(x, false)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewCase(nil, []expr.When{{Cond: null, Then: then}}, otherwise)
+}
+
+// prepareRepeatedArg prepares the argument x to be used in the given number of places. It rejects a volatile
+// argument, whose copies could differ, and counts every copy toward the statement's limits.
+func (b *Binder) prepareRepeatedArg(x expr.Expr, places int, call *ast.Call) error {
+	if expr.VolatilityOf(x) == expr.Volatile {
+		return pgerror.NotSupported("a volatile argument of %s", call.Name).At(call.Position())
+	}
+	b.markRepeated(x)
+	before := b.exprCount
+	expr.Walk(x, func(expr.Expr) bool {
+		b.exprCount += places
+		return b.exprCount <= expr.MaxNodes
+	})
+	if err := b.countNode(); err != nil {
+		return err
+	}
+	return b.reserveNodes(2 * (b.exprCount - before)) // once for binding, once for planning
+}

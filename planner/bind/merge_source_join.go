@@ -1,0 +1,52 @@
+package bind
+
+import (
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// mergeSourceJoin handles a MERGE source that is a join without an alias. The WHEN clauses refer to the joined
+// relations by their own names, but actually read from WITH queries in which all the columns form one row.
+type mergeSourceJoin struct {
+	join      *ast.Join
+	relations []scopeRelation // the joined relations, with their columns in that row
+}
+
+// bind binds the join and adds a relation named mergeSource that has the columns of all joined relations.
+func (m *mergeSourceJoin) bind(b *Binder, f *fromClause) (logical.Relation, error) {
+	first := len(f.scope.relations)
+	rows, err := b.join(f, m.join)
+	if err != nil {
+		return nil, err
+	}
+	all := &scopeRelation{name: mergeSource}
+	m.relations = nil
+	for _, r := range f.scope.relations[first:] {
+		own := scopeRelation{name: r.name, schema: r.schema, originalName: r.originalName, scalar: r.scalar}
+		for _, c := range r.columns {
+			if !c.hidden {
+				own.columns = append(own.columns, c)
+				c.merged = true
+				all.columns = append(all.columns, c)
+			}
+		}
+		m.relations = append(m.relations, own)
+	}
+	f.scope.relations = append(f.scope.relations, all)
+	return rows, b.reserveMemory(len(all.columns) * columnBytes)
+}
+
+// split adds the joined relations to f's scope under their own names, mapped to the leading columns of all.
+func (m *mergeSourceJoin) split(f *fromClause, all *scopeRelation) {
+	next := 0
+	for _, r := range m.relations {
+		columns := make([]scopeColumn, len(r.columns))
+		for i, c := range r.columns {
+			columns[i] = all.columns[next]
+			columns[i].merged, all.columns[next].merged = c.merged, true
+			next++
+		}
+		r.columns = columns
+		f.add(&r, nil)
+	}
+}

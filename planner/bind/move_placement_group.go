@@ -1,0 +1,136 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan
+// is not cacheable, because another table may join them later.
+func (b *Binder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
+	tables, err := b.placementGroupTables(s.Table.Name)
+	if err != nil {
+		return nil, err
+	}
+	first := tables[0]
+	r, err := b.tableRelation(first, &s.Table, 0)
+	if err != nil {
+		return nil, err
+	}
+	if s.Table.Alias == "" {
+		r.name = s.Table.Name.Name
+	}
+	var where expr.Expr
+	if s.Where != nil {
+		if where, err = b.moveCondition(s.Where, &Scope{relations: []*scopeRelation{r}}); err != nil {
+			return nil, err
+		}
+		if err := checkPlacementGroupCondition(first, where, s); err != nil {
+			return nil, err
+		}
+	}
+	var root *plan.Move
+	for _, t := range tables {
+		b.DependOnTable(t)
+		b.RequirePrivilege(t.OID, privilege.Move)
+		m := &plan.Move{Table: t, Groups: true}
+		own := where
+		if where != nil {
+			if own, err = expr.MapColumns(where, func(i int) int { return correspondingColumn(first, t, i) }); err != nil {
+				return nil, err
+			}
+			b.requireConditionColumns(t, own)
+		}
+		secure, err := b.visibilityCondition(t, catalog.SelectRows) // only visible rows select a placement group, but all of its rows move
+		if err != nil {
+			return nil, err
+		}
+		if m.Access, err = b.optimizer.ChooseAccess(&m.Program, t, secure, own); err != nil {
+			return nil, err
+		}
+		if err := b.destination(s, m); err != nil {
+			return nil, err
+		}
+		b.registerPushdown(&m.Program)
+		if root == nil {
+			root = m
+		} else {
+			root.Others = append(root.Others, m)
+		}
+	}
+	return &plan.Plan{Tag: "MOVE", Root: root}, nil
+}
+
+// requireConditionColumns requires SELECT on the columns of t that the condition of a MOVE GROUP reads, because the
+// number of placement groups moved reveals which keys the table contains.
+func (b *Binder) requireConditionColumns(t *catalog.Table, where expr.Expr) {
+	columns := make(map[int]bool)
+	expr.Columns(where, columns)
+	for c := range columns {
+		if c >= len(t.Columns) {
+			c = catalog.WholeTable
+		}
+		b.RequirePrivilege(t.OID, privilege.Select, c)
+	}
+}
+
+// placementGroupTables returns the tables that share the placement groups named n. It looks in n's schema or, if n
+// is unqualified, in the first schema of the search path that has such tables.
+func (b *Binder) placementGroupTables(n ast.TableName) ([]*catalog.Table, error) {
+	path := b.SearchPath()
+	if n.Schema != "" {
+		schema := b.LookupSchema(n.Schema)
+		if schema == nil {
+			return nil, UndefinedSchemaError(n.Schema).At(n.Position())
+		}
+		path = []object.OID{schema.ID}
+	}
+	for _, schema := range path {
+		if tables := catalog.TablesByGroupName(b.Config.Catalog.Tables, schema, n.Name, 0); tables != nil {
+			return tables, nil
+		}
+	}
+	err := pgerror.New(pgerror.UndefinedObject, "placement group %q does not exist", QualifiedName(n)).At(n.Position())
+	if found, failed := b.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
+		return nil, err.WithHint("The placement group of table \"%s\" is named %s.", found.Table.Name, found.Table.Placement.Group.Name)
+	}
+	return nil, err.WithHint("Use the table option %q to define placement groups.", catalog.GroupOption)
+}
+
+// checkPlacementGroupCondition rejects a condition that could match only some of the rows of a placement group.
+func checkPlacementGroupCondition(t *catalog.Table, where expr.Expr, s *ast.Move) error {
+	columns := make(map[int]bool)
+	expr.Columns(where, columns)
+	for i := range columns {
+		if !slices.Contains(t.PrimaryKey[:t.Placement.Group.Columns], i) && i != len(t.Columns)+catalog.PartitionColumn {
+			return pgerror.New(pgerror.InvalidColumnReference, "WHERE clause of MOVE GROUP references a column outside the placement group key").
+				WithHint("The condition can reference only %s and _partition.", strings.Join(placementGroupColumnNames(t), ", ")).At(s.Where.Position())
+		}
+	}
+	return nil
+}
+
+func placementGroupColumnNames(t *catalog.Table) []string {
+	names := make([]string, t.Placement.Group.Columns)
+	for i := range names {
+		names[i] = t.Columns[t.PrimaryKey[i]].Name
+	}
+	return names
+}
+
+// correspondingColumn maps column i of table from to the equivalent column of table to. The two tables must share
+// their placement groups.
+func correspondingColumn(from, to *catalog.Table, i int) int {
+	if i >= len(from.Columns) {
+		return i - len(from.Columns) + len(to.Columns)
+	}
+	return to.PrimaryKey[slices.Index(from.PrimaryKey, i)]
+}

@@ -1,0 +1,189 @@
+package bind
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// QueryBindings records what each node of a query's syntax tree was bound to. The deparser uses it to turn the
+// query back into SQL text.
+type QueryBindings struct {
+	Query *ast.Select
+	// Bound maps each expression to its bound form. Columns maps each column reference to the columns that it
+	// denotes, of which a * has several.
+	Bound   map[ast.Expr]expr.Expr
+	Columns map[*ast.ColumnRef][]ColumnOrigin
+	// Tables maps the table references in FROM clauses to their descriptors. It omits WITH queries and system
+	// relations.
+	Tables map[*ast.Table]*catalog.Table
+	// Sequences maps the references to sequences in FROM clauses to their OIDs.
+	Sequences map[*ast.Table]object.OID
+	// Names holds the column names of each FROM item. Merged holds the names of the columns that each USING or
+	// NATURAL join merges.
+	Names  map[ast.TableExpr][]string
+	Merged map[*ast.Join][]string
+
+	binder     *Binder
+	selections map[*ast.Select]*selectBuilder
+	items      map[*scopeRelation]ast.TableExpr
+	origins    map[logical.ColumnID]ColumnOrigin
+	replace    func(ast.Expr) (expr.Expr, error) // set while Rebind is running
+}
+
+// ColumnOrigin identifies a column of a FROM item.
+type ColumnOrigin struct {
+	From ast.TableExpr // nil if the column is computed from several items
+	Name string        // the column's current name; empty for a whole-row reference
+	Type datum.Type
+}
+
+// BindViewQuery binds a view's stored query and returns its bindings.
+func BindViewQuery(ctx context.Context, view *catalog.Table, c Config) (*QueryBindings, error) {
+	b := New(ctx, c)
+	s, _, err := b.enterView(view) // stay in the view's context, so Rebind parses literals with its settings
+	if err != nil {
+		return nil, err
+	}
+	return b.recordBindings(s)
+}
+
+// BindQueryText parses and binds a query and returns its bindings.
+func BindQueryText(ctx context.Context, text string, c Config) (*QueryBindings, error) {
+	b := New(ctx, c)
+	stmt, err := b.parse(text)
+	if err != nil {
+		return nil, err
+	}
+	s, ok := stmt.(*ast.Select)
+	if !ok {
+		return nil, b.unsupportedExprError(nil)
+	}
+	return b.recordBindings(s)
+}
+
+func (b *Binder) recordBindings(s *ast.Select) (*QueryBindings, error) {
+	b.bindings = &QueryBindings{
+		Query: s, Bound: map[ast.Expr]expr.Expr{}, Columns: map[*ast.ColumnRef][]ColumnOrigin{}, Tables: map[*ast.Table]*catalog.Table{},
+		Names: map[ast.TableExpr][]string{}, Merged: map[*ast.Join][]string{},
+		binder: b, selections: map[*ast.Select]*selectBuilder{}, items: map[*scopeRelation]ast.TableExpr{}, origins: map[logical.ColumnID]ColumnOrigin{},
+	}
+	_, err := b.query(s, nil, nil)
+	return b.bindings, err
+}
+
+// Output returns the names and types of the output columns of s, which is the query or one of its subqueries.
+func (m *QueryBindings) Output(s *ast.Select) (names []string, types []datum.Type) {
+	if sel := m.selections[s]; sel != nil {
+		for i := range sel.items {
+			names, types = append(names, sel.items[i].name), append(types, sel.items[i].x.Type())
+		}
+	}
+	return names, types
+}
+
+// Rebind binds e again, without any columns in scope. It first calls replace for each subexpression. If replace
+// returns nil, the subexpression is bound normally.
+func (m *QueryBindings) Rebind(e ast.Expr, replace func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
+	around := m.replace
+	defer func() { m.replace = around }()
+	m.replace = replace
+	return m.binder.Expr(e, &ClauseContext{})
+}
+
+// expr wraps Binder.expr and records the result.
+func (m *QueryBindings) expr(e ast.Expr, p *ClauseContext) (x expr.Expr, err error) {
+	if err := m.binder.reserveMemory(nodeBytes); err != nil {
+		return nil, err
+	}
+	if m.replace != nil {
+		if x, err = m.replace(e); x != nil || err != nil {
+			return x, err
+		}
+		return m.binder.expr(e, p)
+	}
+	if x, err = m.binder.expr(e, p); err != nil {
+		return nil, err
+	}
+	m.Bound[e] = x
+	if ref, ok := e.(*ast.ColumnRef); ok && m.Columns[ref] == nil {
+		if r, _, err := m.binder.findRelation(p.Scope, ref.Parts, ref); err == nil && m.items[r] != nil && !r.scalar {
+			m.Columns[ref] = []ColumnOrigin{{From: m.items[r], Type: x.Type()}}
+		}
+	}
+	return x, nil
+}
+
+// The note methods below do nothing if m is nil.
+
+func (m *QueryBindings) noteSelection(s *ast.Select, sel *selectBuilder) {
+	if m != nil {
+		m.selections[s] = sel
+	}
+}
+
+func (m *QueryBindings) noteTable(e *ast.Table, t *catalog.Table) {
+	if m != nil {
+		m.Tables[e] = t
+	}
+}
+
+func (m *QueryBindings) noteSequence(e *ast.Table, sequence object.OID) {
+	if m == nil {
+		return
+	}
+	if m.Sequences == nil {
+		m.Sequences = map[*ast.Table]object.OID{}
+	}
+	m.Sequences[e] = sequence
+}
+
+func (m *QueryBindings) noteItem(e ast.TableExpr, r *scopeRelation) {
+	if m == nil {
+		return
+	}
+	m.items[r], m.Names[e] = e, nil
+	_, join := e.(*ast.Join)
+	for _, c := range r.columns {
+		if !c.hidden {
+			m.Names[e] = append(m.Names[e], c.name)
+		}
+		if !join {
+			m.origins[c.index] = m.columnOrigin(r, c)
+		}
+	}
+}
+
+func (m *QueryBindings) noteMerged(e *ast.Join, r *scopeRelation) {
+	if m == nil {
+		return
+	}
+	m.Merged[e] = nil
+	for _, c := range r.columns {
+		m.Merged[e] = append(m.Merged[e], c.name)
+	}
+}
+
+// noteColumn records the column that ref denotes. For a *, before is the number of columns already recorded.
+func (m *QueryBindings) noteColumn(ref *ast.ColumnRef, r *scopeRelation, c scopeColumn, before int) {
+	if m != nil {
+		m.Columns[ref] = append(slices.Clip(m.Columns[ref][:before]), m.columnOrigin(r, c))
+	}
+}
+
+func (m *QueryBindings) columnOrigin(r *scopeRelation, c scopeColumn) ColumnOrigin {
+	item := m.items[r]
+	if _, plain := c.x.(*expr.Column); item == nil && plain { // a column merged by USING
+		return m.origins[c.index]
+	}
+	if e, ok := item.(*ast.Table); ok && m.Tables[e] != nil && c.attr > 0 && e.Columns == nil {
+		c.name = m.Tables[e].Columns[c.attr-1].Name
+	}
+	return ColumnOrigin{item, c.name, c.typ}
+}

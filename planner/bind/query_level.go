@@ -1,0 +1,165 @@
+package bind
+
+import (
+	"maps"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// queryLevel describes how a subquery is nested in its outer query.
+type queryLevel struct {
+	outer    *ClauseContext   // the outer clause whose columns are visible, or nil
+	refs     *outerRefs       // the subquery's references to those columns
+	siblings []*scopeRelation // other items of the same FROM, which are not visible
+	barred   []*scopeRelation // items that LATERAL cannot reference because of the join type
+}
+
+// outerRefs holds a correlated subquery's references to outer queries. Each becomes a parameter whose value changes
+// with the outer row.
+type outerRefs struct {
+	// lateral is true if the subquery is a FROM item. It then runs as part of the enclosing query and shares that
+	// query's parameters.
+	lateral bool
+	logical.Outer
+	byColumn, byParam map[int]*expr.Param
+	uses              int // number of outer references bound so far
+}
+
+// uses returns the number of outer references bound so far at this level.
+func (l *queryLevel) uses() int {
+	if l == nil || l.refs == nil {
+		return 0
+	}
+	return l.refs.uses
+}
+
+// paramOwner returns the outerRefs of the nearest enclosing level that is not lateral. Queries with the same
+// paramOwner run together and share their parameters.
+func (l *queryLevel) paramOwner() *outerRefs {
+	for l != nil && l.refs != nil && l.refs.lateral {
+		l = l.outer.Scope.level
+	}
+	if l == nil {
+		return nil
+	}
+	return l.refs
+}
+
+// outer returns the enclosing scope, or nil if there is none.
+func (s *Scope) outer() *Scope {
+	if s == nil || s.level == nil || s.level.outer == nil {
+		return nil
+	}
+	return s.level.outer.Scope
+}
+
+// findColumn resolves a column reference in s or, failing that, in the nearest enclosing scope that has a match.
+func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
+	for in = s; in != nil; in = in.outer() {
+		if in.skipped {
+			continue
+		}
+		found, r, e := b.column(in, ref)
+		if e == nil {
+			b.bindings.noteColumn(ref, r, found, 0)
+			return found, in, nil
+		}
+		if r != nil || pgerror.As(e) == nil { // found here but invalid; do not search outer scopes
+			return found, nil, e
+		}
+		if err == nil {
+			err = e
+		}
+	}
+	return c, nil, err
+}
+
+// correlate converts x, an expression over the columns of scope from, into one that the nested scope to can
+// evaluate.
+func (b *Binder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
+	if from == to {
+		return x, nil
+	}
+	x, err := b.correlate(x, from, to.outer())
+	if err != nil {
+		return nil, err
+	}
+	return b.capture(to.level.refs, x)
+}
+
+// capture replaces the outer columns and outer parameters in x with parameters of the subquery that o belongs to.
+func (b *Binder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
+	return expr.RewriteInterruptible(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
+		switch n := n.(type) {
+		case *expr.Column:
+			o.uses++
+			return b.outerParam(o, &o.byColumn, n.Index, n), nil
+		case *expr.Param:
+			if !n.Outer {
+				break
+			}
+			o.uses++
+			if !o.lateral {
+				return b.outerParam(o, &o.byParam, n.Index, n), nil
+			}
+		}
+		return n, nil
+	})
+}
+
+func (b *Binder) outerParam(o *outerRefs, known *map[int]*expr.Param, index int, x expr.Expr) expr.Expr {
+	if p := (*known)[index]; p != nil {
+		return p
+	}
+	p := b.optimizer.NewOuterParam(x.Type())
+	if *known == nil {
+		*known = map[int]*expr.Param{}
+	}
+	(*known)[index] = p
+	o.Params, o.Args = append(o.Params, p), append(o.Args, x)
+	return p
+}
+
+// findRelation resolves a table qualifier in s or in an enclosing scope.
+func (b *Binder) findRelation(s *Scope, parts []string, at ast.Node) (r *scopeRelation, in *Scope, err error) {
+	for in = s; in != nil; in = in.outer() {
+		if in.skipped {
+			continue
+		}
+		r, e := b.qualifier(in, parts, at)
+		if e == nil {
+			return r, in, nil
+		}
+		if err == nil {
+			err = e
+		}
+	}
+	return nil, nil, err
+}
+
+// outerParamCounts returns the current number of outer parameters at each query level from s outward, for
+// truncateOuterParams.
+func (s *Scope) outerParamCounts() []int {
+	var counts []int
+	for ; s.outer() != nil; s = s.outer() {
+		counts = append(counts, len(s.level.refs.Params))
+	}
+	return counts
+}
+
+// truncateOuterParams removes the outer parameters that were added since outerParamCounts returned counts.
+func (s *Scope) truncateOuterParams(counts []int) {
+	for _, n := range counts {
+		o := s.level.refs
+		for _, p := range o.Params[n:] {
+			gone := func(_ int, known *expr.Param) bool { return known == p }
+			maps.DeleteFunc(o.byColumn, gone)
+			maps.DeleteFunc(o.byParam, gone)
+		}
+		o.Params, o.Args = o.Params[:n:n], o.Args[:n:n]
+		s = s.outer()
+	}
+}

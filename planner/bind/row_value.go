@@ -1,0 +1,275 @@
+package bind
+
+import (
+	"encoding/binary"
+	"slices"
+	"strconv"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// Composite values have type record. During binding, the type modifier is an index into rowTypeRegistry, which
+// holds the field names and types. Fields can therefore be selected from a composite value of any origin.
+
+// rowTypeRegistry holds the row types that occur in a statement.
+type rowTypeRegistry struct {
+	list  []*datum.RowType
+	known map[string]int // index into list, keyed by field names and types
+}
+
+// register returns the record type whose modifier identifies the given fields.
+func (r *rowTypeRegistry) register(names []string, fields []expr.Expr) datum.Type {
+	t := &datum.RowType{Names: names, Types: typesOf(fields)}
+	var key []byte
+	for i, name := range names {
+		key = append(binary.AppendUvarint(key, uint64(len(name))), name...)
+		key = binary.AppendVarint(binary.AppendUvarint(key, uint64(t.Types[i].OID)), int64(t.Types[i].Mod))
+	}
+	n, ok := r.known[string(key)]
+	if !ok {
+		if r.known == nil {
+			r.known = map[string]int{}
+		}
+		n = len(r.list)
+		r.list, r.known[string(key)] = append(r.list, t), n
+	}
+	return datum.Record.WithMod(int32(n))
+}
+
+// fields returns the fields of record type t, or nil if they are unknown.
+func (r *rowTypeRegistry) fields(t datum.Type) *datum.RowType {
+	if !t.Is(datum.Record) || t.Mod < 0 || int(t.Mod) >= len(r.list) {
+		return nil
+	}
+	return r.list[t.Mod]
+}
+
+// preserveRowType returns the result type of an aggregate or window function. If the function returns one of its
+// composite arguments, or an array of them, the result keeps the argument's type modifier so that its fields stay
+// known.
+func preserveRowType(result datum.Type, args []expr.Expr) datum.Type {
+	isRows := func(t datum.Type) bool { return t.Is(datum.Record) || t.Is(datum.RecordArray) }
+	if !isRows(result) || len(args) == 0 || !isRows(args[0].Type()) {
+		return result
+	}
+	mod := args[0].Type().Mod
+	if slices.ContainsFunc(args, func(x expr.Expr) bool { return isRows(x.Type()) && x.Type().Mod != mod }) {
+		return result
+	}
+	return result.WithMod(mod)
+}
+
+// newRow builds a composite value with the given field names.
+func (b *Binder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
+	for i := range fields {
+		var err error
+		if fields[i], err = expr.ResolveUnknown(fields[i]); err != nil {
+			return nil, At(err, n)
+		}
+	}
+	x, err := expr.NewRow(names, fields, b.rowTypes.register(names, fields))
+	return x, At(err, n)
+}
+
+// row binds ROW(...). As in PostgreSQL, the fields are named f1, f2 and so on.
+func (b *Binder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
+	fields, _, err := b.fieldList(e.Args, p)
+	if err != nil {
+		return nil, err
+	}
+	if len(fields) > maxResultColumns {
+		return nil, pgerror.New(pgerror.TooManyColumns, "ROW expressions can have at most %d entries", maxResultColumns).At(e.Position())
+	}
+	names := make([]string, len(fields))
+	for i := range names {
+		names[i] = "f" + strconv.Itoa(i+1)
+	}
+	return b.newRow(names, fields, e)
+}
+
+// fieldList binds an expression list, expanding t.* and (x).* into their fields. at holds the syntax node that each
+// value came from.
+func (b *Binder) fieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
+	for _, e := range list {
+		items, expanded, err := b.expandStar(e, p)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !expanded {
+			x, err := b.Expr(e, p)
+			if err != nil {
+				return nil, nil, err
+			}
+			values, at = append(values, x), append(at, e)
+		}
+		for i := range items {
+			values, at = append(values, items[i].x), append(at, e)
+		}
+	}
+	return values, at, nil
+}
+
+// isStar reports whether e is *, t.* or (x).*.
+func isStar(e ast.Expr) bool {
+	ref, _ := e.(*ast.ColumnRef)
+	field, _ := e.(*ast.Field)
+	return ref != nil && ref.Star || field != nil && field.Name == ""
+}
+
+// expandStar expands *, t.* or (x).* into its columns. expanded is false if e is any other expression.
+func (b *Binder) expandStar(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
+	switch e := e.(type) {
+	case *ast.ColumnRef:
+		if e.Star {
+			items, err = b.star(e, p.Scope)
+			return items, true, err
+		}
+	case *ast.Field:
+		if e.Name != "" {
+			break
+		}
+		if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.relationNamed(ref, p) != nil {
+			items, err = b.star(&ast.ColumnRef{Pos: ref.Pos, Parts: ref.Parts, Star: true}, p.Scope)
+			return items, true, err
+		}
+		x, err := b.Expr(e.X, p)
+		if err != nil {
+			return nil, true, err
+		}
+		row := b.rowTypes.fields(x.Type())
+		if row == nil {
+			return nil, true, notCompositeError(x.Type()).At(e.Position())
+		}
+		for i, name := range row.Names {
+			b.countMemory(columnBytes + expr.Size(x)*nodeBytes)
+			if err := b.countNode(); err != nil {
+				return nil, true, err
+			}
+			field, err := expr.NewField(x, i, name, row.Types[i])
+			if err != nil {
+				return nil, true, At(err, e)
+			}
+			items = append(items, outputColumn{x: field, name: name, at: e})
+		}
+		return items, true, nil
+	}
+	return nil, false, nil
+}
+
+func notCompositeError(t datum.Type) *pgerror.Error {
+	if t.Is(datum.Record) {
+		return pgerror.New(pgerror.FeatureNotSupported, "record type has not been registered")
+	}
+	return pgerror.New(pgerror.WrongObjectType, "type %s is not composite", t.WithMod(-1))
+}
+
+// field binds (x).name.
+func (b *Binder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
+	if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.relationNamed(ref, p) != nil {
+		return b.columnRef(&ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), e.Name)}, p)
+	}
+	x, err := b.Expr(e.X, p)
+	if err != nil {
+		return nil, err
+	}
+	row := b.rowTypes.fields(x.Type())
+	switch {
+	case e.Name == "":
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(e.Position())
+	case !x.Type().Is(datum.Record):
+		return nil, pgerror.New(pgerror.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type", e.Name, x.Type().WithMod(-1)).At(e.X.Position())
+	case row == nil || !slices.Contains(row.Names, e.Name):
+		return nil, pgerror.New(pgerror.UndefinedColumn, "could not identify column \"%s\" in record data type", e.Name).At(e.X.Position())
+	}
+	i := slices.Index(row.Names, e.Name)
+	x, err = expr.NewField(x, i, e.Name, row.Types[i])
+	return x, At(err, e)
+}
+
+// relationNamed returns the relation if ref is a whole-row reference. It returns nil if ref names a column or is
+// undefined.
+func (b *Binder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *scopeRelation {
+	if p.Scope == nil || len(ref.Parts) != 1 {
+		return nil
+	}
+	if _, _, err := b.findColumn(p.Scope, ref); !isUndefinedColumn(err) {
+		return nil
+	}
+	r, _, err := b.findRelation(p.Scope, ref.Parts, ref)
+	if err != nil || r.scalar {
+		return nil
+	}
+	return r
+}
+
+func isUndefinedColumn(err error) bool {
+	e := pgerror.As(err)
+	return e != nil && e.Code == pgerror.UndefinedColumn
+}
+
+// wholeRow binds a relation name as a whole-row reference. It returns nil if there is no such relation.
+func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
+	r, in, err := b.findRelation(s, ref.Parts, ref)
+	if err != nil {
+		return nil, nil
+	}
+	if r.scalar {
+		return b.correlate(b.reference(r.columns[0], ref), in, s)
+	}
+	if err := b.reserveMemory(len(r.columns) * columnBytes); err != nil {
+		return nil, err
+	}
+	var names []string
+	var fields []expr.Expr
+	for _, c := range r.columns {
+		if !c.hidden {
+			names, fields = append(names, c.name), append(fields, b.reference(c, ref))
+		}
+	}
+	x, err := b.newRow(names, fields, ref)
+	if err != nil {
+		return nil, err
+	}
+	if len(in.relations) > 1 {
+		missing, err := b.isNullExtended(r, fields, ref)
+		if err != nil {
+			return nil, At(err, ref)
+		}
+		if x, err = expr.NewCase(nil, []expr.When{{Cond: missing, Then: expr.NewConst(datum.Null, x.Type())}}, x); err != nil {
+			return nil, At(err, ref)
+		}
+	}
+	return b.correlate(x, in, s)
+}
+
+// isNullExtended returns an expression that is true if an outer join found no matching row in r.
+func (b *Binder) isNullExtended(r *scopeRelation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
+	switch rows := r.rows.(type) {
+	case *logical.Table:
+		at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 })
+		if at >= 0 {
+			system := r.columns[at]
+			system.derived = true // its value is not revealed, so it needs no privilege
+			return expr.NewIsNull(b.reference(system, n), false)
+		}
+	case *logical.Subquery: // add a marker column that is never NULL
+		q := rows.Query
+		if r.matchMarker == nil {
+			r.matchMarker = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")
+			q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
+		}
+		return expr.NewIsNull(r.matchMarker, false)
+	}
+	all := make([]expr.Expr, len(fields))
+	for i, x := range fields {
+		var err error
+		if all[i], err = expr.NewIsNull(x, false); err != nil {
+			return nil, err
+		}
+	}
+	return expr.NewAnd(all...)
+}

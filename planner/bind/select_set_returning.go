@@ -1,0 +1,223 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// maxSeries limits the set-returning functions in a select list.
+const maxSeries = 64
+
+// seriesBase is added to the column numbers of set-returning functions during binding, which puts them above all
+// other placeholder columns.
+const seriesBase = groupingBase << 1
+
+// setReturningCalls collects the set-returning functions of a select list. They are evaluated in lockstep, as in
+// ROWS FROM. Their output is joined laterally to each row of FROM, or to each row of the grouped result.
+type setReturningCalls struct {
+	levels []*setReturningLevel
+	// afterGrouping is true if the functions are evaluated after grouping and window functions.
+	afterGrouping bool
+	// afterDistinct is true if they are also evaluated after DISTINCT ON.
+	afterDistinct bool
+}
+
+// setReturningLevel is a list of set-returning functions that are evaluated in lockstep. A function whose arguments
+// call other set-returning functions belongs to the level after theirs.
+type setReturningLevel struct {
+	base logical.ColumnID
+	rows []*plan.Series
+}
+
+// column binds a set-returning function call in a select list and returns the placeholder column for its values.
+// For a function with several output columns, it returns a row of placeholders.
+func (s *setReturningCalls) column(b *Binder, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
+	list, err := b.series(call, p)
+	if err != nil {
+		return nil, err
+	}
+	at := 0
+	for n, step := range s.levels {
+		if slices.ContainsFunc(list, func(f *plan.Series) bool { return slices.ContainsFunc(f.Args, step.usedBy) }) {
+			at = n + 1
+		}
+	}
+	if at == len(s.levels) {
+		s.levels = append(s.levels, &setReturningLevel{base: seriesBase + b.optimizer.NewColumnIDs(maxSeries)})
+	}
+	step := s.levels[at]
+	columns := make([]expr.Expr, len(list))
+	for i, f := range list {
+		n := -1
+		if p.Name != "SELECT" { // ORDER BY and GROUP BY reuse identical calls from the select list
+			n = slices.IndexFunc(step.rows, func(other *plan.Series) bool {
+				return other.Kind == f.Kind && slices.EqualFunc(other.Args, f.Args, expr.Same)
+			})
+		}
+		if n < 0 {
+			if n = len(step.rows); n == maxSeries {
+				return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a select list can have at most %d set-returning functions", maxSeries)
+			}
+			step.rows = append(step.rows, f)
+		}
+		columns[i] = expr.NewColumn(step.base+n, f.Type, call.Name)
+	}
+	if len(columns) == 1 {
+		return columns[0], nil
+	}
+	return b.newRow(outputColumnNames(call), columns, call)
+}
+
+// withoutSetReturning returns a context like p that rejects set-returning functions. name is the construct to name
+// in the error.
+func (p *ClauseContext) withoutSetReturning(name string) *ClauseContext {
+	if p.series == nil {
+		return p
+	}
+	inner := *p
+	inner.series, inner.Name = nil, name
+	return &inner
+}
+
+// usedBy reports whether x reads the output of a function of this level.
+func (s *setReturningLevel) usedBy(x expr.Expr) bool {
+	used := map[int]bool{}
+	expr.Columns(x, used)
+	for c := range used {
+		if c >= s.base && c < s.base+maxSeries {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *setReturningCalls) usedBy(x expr.Expr) bool {
+	return slices.ContainsFunc(s.levels, func(step *setReturningLevel) bool { return step.usedBy(x) })
+}
+
+// each calls f for every argument of every function.
+func (s *setReturningCalls) each(f func(*expr.Expr) error) error {
+	for _, step := range s.levels {
+		for _, series := range step.rows {
+			for i := range series.Args {
+				if err := f(&series.Args[i]); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// placeSeries decides when the set-returning functions are evaluated. They are joined directly to the rows of FROM
+// if the query has no grouping or window functions, or if it groups by their results. Otherwise they are evaluated
+// after grouping and window functions.
+func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
+	series := sel.series
+	switch {
+	case series == nil:
+		return nil
+	case len(series.levels) == 0:
+		sel.series = nil
+		return nil
+	case len(sel.distinctOn) > 0 && len(s.OrderBy) > 0 && !slices.ContainsFunc(sel.order, func(k sortKey) bool { return series.usedBy(k.expr(sel)) }):
+		if slices.ContainsFunc(sel.groups, series.usedBy) {
+			return pgerror.NotSupported("a set-returning function in GROUP BY of a query with DISTINCT ON").At(s.Position())
+		}
+		series.afterGrouping, series.afterDistinct = true, true
+		return nil
+	case !slices.ContainsFunc(sel.groups, series.usedBy):
+		series.afterGrouping = grouped || len(sel.windows.calls) > 0
+		return nil
+	}
+	for _, step := range series.levels {
+		for n := range step.rows {
+			if !slices.ContainsFunc(sel.groups, func(x expr.Expr) bool {
+				c, ok := x.(*expr.Column)
+				return ok && c.Index == step.base+n
+			}) {
+				return pgerror.NotSupported("a set-returning function in the select list of a query that groups by another one").At(s.Position())
+			}
+		}
+	}
+	return nil
+}
+
+// withSeries returns q with the output of the set-returning functions joined in.
+func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
+	b := sel.aggregates.binder
+	if !sel.series.afterGrouping {
+		number := func(i int) int { return i &^ seriesBase }
+		out, err := q.RenumberColumns(nil, number)
+		if err != nil { // not expected: renumbering does not deepen expressions
+			return q
+		}
+		if out.From = q.From; sel.from.noFrom {
+			out.From = nil
+		}
+		out.From = sel.series.join(b, out.From, number)
+		return sel.addWindowStage(out)
+	}
+	inner, outer := splitAfterGrouping(q)
+	if sel.series.afterDistinct {
+		inner.Distinct, inner.On, outer.Distinct, outer.On = true, q.On, false, nil
+		for _, k := range sel.order {
+			inner.Order = append(inner.Order, logical.SortKey{Column: -1, Expr: k.expr(sel), Descending: k.descending, NullsFirst: k.nullsFirst})
+		}
+	}
+	s := querySplitter{sel: sel, inner: inner, columns: map[int]int{}, end: seriesBase}
+	s.each(outer, s.projectColumns)
+	_ = sel.series.each(func(x *expr.Expr) error {
+		s.projectColumns(x)
+		return nil
+	})
+	s.ensureOutput()
+	from := &logical.Subquery{Base: b.optimizer.NewColumnIDs(len(inner.Output)), Query: sel.addWindowStage(inner)}
+	number := func(i int) int {
+		if i >= seriesBase {
+			return i - seriesBase
+		}
+		return from.Base + s.columns[i]
+	}
+	s.each(outer, func(x *expr.Expr) { *x = s.renumber(*x, number) })
+	outer.From = sel.series.join(b, from, number)
+	return outer
+}
+
+// join joins the output of the functions laterally to from, which is nil if the query has no FROM clause. number
+// maps the columns in their arguments to final column numbers.
+func (s *setReturningCalls) join(b *Binder, from logical.Relation, number func(int) int) logical.Relation {
+	for _, step := range s.levels {
+		outer := &outerRefs{lateral: true}
+		list := make([]*plan.Series, len(step.rows))
+		for i, f := range step.rows {
+			over := *f
+			over.Args = slices.Clone(f.Args)
+			for n := range over.Args {
+				x, err := expr.MapColumns(f.Args[n], number)
+				if err == nil {
+					x, err = b.capture(outer, x)
+				}
+				if err == nil { // always true: renumbering does not deepen expressions
+					over.Args[n] = x
+				}
+			}
+			list[i] = &over
+		}
+		rows := &logical.ComputedRows{Base: step.base - seriesBase, Stage: &plan.RowsFrom{Series: list}, Outer: outer.Outer}
+		if len(list) == 1 {
+			rows.Stage = list[0]
+		}
+		if from == nil {
+			from = rows
+			continue
+		}
+		from = &logical.Join{Kind: plan.InnerJoin, Left: from, Right: rows}
+	}
+	return from
+}

@@ -1,0 +1,98 @@
+package bind
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// ColumnRewrite describes the new value of a column during a table rewrite: either an expression over the old row
+// or the next value of the column's sequence.
+type ColumnRewrite struct {
+	Column int
+	Value  expr.Expr // nil to use the column's sequence
+}
+
+// PlanTableRewrite plans the UPDATE that rewrites the rows of an altered table. It covers the rows that satisfy the
+// condition, or all rows if the condition is nil.
+func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []ColumnRewrite, where expr.Expr) (*plan.Plan, error) {
+	b := New(ctx, c)
+	b.DependOnTable(t)
+	m := &modifyBinder{binder: b, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}}
+	m.table.Base = b.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
+	own := func(i int) int { return m.table.Base + i }
+	var err error
+	if m.where, err = expr.MapColumns(where, own); err != nil {
+		return nil, err
+	}
+	row := &setClauseBinder{binder: b, table: t}
+	for _, n := range set {
+		s := boundAssignment{Assignment: command.Assignment{Column: n.Column}, serial: n.Value == nil}
+		if s.serial {
+			s.Value = expr.NewConst(expr.NewNull().Value, t.Columns[n.Column].Type)
+		} else if s.Value, err = expr.MapColumns(n.Value, own); err != nil {
+			return nil, err
+		}
+		row.set = append(row.set, s)
+	}
+	root, err := m.root(row, &plan.Modify{Kind: command.Update, Table: t}, nil)
+	if err != nil {
+		return nil, err
+	}
+	p := &plan.Plan{Tag: "UPDATE", Root: root}
+	return p, b.finish(p)
+}
+
+// PlanReinsert plans an INSERT that copies all rows of old into its replacement t. It is needed after a primary key
+// change, because rows are identified by their primary key.
+func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []ColumnRewrite) (*plan.Plan, error) {
+	b := New(ctx, c)
+	b.DependOnTable(t)
+	b.DependOnTable(old)
+	from := &logical.Table{Table: old}
+	from.Base = b.optimizer.NewColumnIDs(len(old.Columns) + len(catalog.SystemColumns))
+	q := &logical.Select{From: from}
+	row := make([]expr.Expr, len(t.Columns))
+	for i := range old.Columns {
+		c := &old.Columns[i]
+		q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(from.Base+i, c.Type, c.Name), Name: c.Name})
+		if !t.Columns[i].Dropped {
+			row[i] = expr.NewColumn(i, c.Type, c.Name)
+		}
+	}
+	for i := len(old.Columns); i < len(row); i++ {
+		var err error
+		if row[i], err = b.missingValue(&t.Columns[i]); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range set {
+		row[s.Column] = s.Value
+	}
+	n := &plan.Insert{Table: t, Rows: [][]expr.Expr{row}}
+	b.deferPlanning(&n.Source, q)
+	if err := n.DecodeRules(); err != nil {
+		return nil, err
+	}
+	b.registerPushdown(&n.Program)
+	p := &plan.Plan{Tag: "INSERT", Root: n}
+	return p, b.finish(p)
+}
+
+// missingValue returns the value of a newly added column in rows that predate it, or nil for NULL. This can differ
+// from the column's current default.
+func (b *Binder) missingValue(c *catalog.Column) (expr.Expr, error) {
+	switch {
+	case c.Hidden && !c.Dropped:
+		return b.defaultOf(c)
+	case c.Missing == nil:
+		return nil, nil
+	}
+	v, _, err := datum.DecodeDatum(c.Missing)
+	return expr.NewConst(v, c.Type), err
+}

@@ -1,0 +1,257 @@
+package bind
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// TypeName resolves the name of a built-in or user-defined type. For a domain it returns the base type.
+func (b *Binder) TypeName(n ast.TypeName) (datum.Type, error) {
+	t, _, err := b.TypeOrDomain(n)
+	return t, err
+}
+
+// informationSchemaTypes maps the domains of information_schema to their base types. Queries only ever expose the
+// base types.
+var informationSchemaTypes = map[string]datum.Type{
+	"cardinal_number": datum.Int4, "character_data": datum.Varchar, "sql_identifier": datum.Name,
+	"time_stamp": datum.TimestampTZ, "yes_or_no": datum.Varchar,
+}
+
+// TypeOrDomain is like TypeName, but also returns the domain if n names a domain or an array of one. Otherwise the
+// domain is nil.
+func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
+	if t, ok := informationSchemaTypes[n.Name]; ok && n.Schema == "information_schema" {
+		if len(n.Bounds) > 0 {
+			t, _ = t.Array()
+		}
+		return t, nil, nil
+	}
+	own := n.Schema != "" && n.Schema != "pg_catalog"
+	if !own {
+		t, err := BuiltinType(n)
+		b.warnReducedPrecision(n, t)
+		if e := pgerror.As(err); e == nil || e.Code != pgerror.UndefinedObject || n.Schema != "" {
+			return t, nil, err
+		}
+	}
+	d := b.NamedType(n)
+	if d == nil {
+		if _, err := b.search(ast.TableName{Schema: n.Schema, Name: n.Name}); err == nil {
+			return datum.Type{}, nil, pgerror.NotSupported("the row of table %q as a type", n.Name).At(n.Position())
+		}
+		name := n.Name
+		if own {
+			name = n.Schema + "." + name
+		}
+		if len(n.Bounds) > 0 {
+			name += "[]"
+		}
+		return datum.Type{}, nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", name).At(n.Position())
+	}
+	if len(n.Mods) > 0 {
+		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
+	}
+	if catalog.UserTypeOID(datum.Type{OID: uint32(d.OID)}) != 0 { // other types never change, so they need no dependency
+		b.definitions = append(b.definitions, d.Ref())
+	}
+	b.storedNames.noteName(n, catalog.NameReference{Type: d.OID})
+	if d.Domain != nil {
+		domain := b.useDomain(d, len(n.Bounds) > 0)
+		if !domain.Array {
+			return d.Domain.Base, domain, nil
+		}
+		t, ok := d.Domain.Base.Array()
+		if !ok {
+			return t, nil, pgerror.NotSupported("an array of a domain over arrays").At(n.Position())
+		}
+		return t, domain, nil
+	}
+	t := datum.Type{OID: uint32(d.OID), Mod: -1}
+	if len(n.Bounds) > 0 {
+		t, _ = t.Array()
+	}
+	return t, nil, nil
+}
+
+// BuiltinType resolves the name of a built-in PostgreSQL type.
+func BuiltinType(n ast.TypeName) (datum.Type, error) {
+	name := n.Name
+	if err := expr.UnsupportedTypeError(name); err != nil {
+		return datum.Type{}, err.At(n.Position())
+	}
+	if len(n.Bounds) > 0 {
+		name += "[]"
+	}
+	t, err := datum.ByName(name, n.Mods)
+	if err == nil && t.IsUserDefined() { // an extension's type must be looked up in its schema
+		err = pgerror.New(pgerror.UndefinedObject, "type %q does not exist", n.Name)
+	}
+	if err != nil {
+		if len(n.Bounds) > 0 && pgerror.As(err).Code == pgerror.UndefinedObject {
+			err = pgerror.New(pgerror.UndefinedObject, "type %q does not exist", n.Name+"[]")
+		}
+		return t, At(err, n)
+	}
+	if n.Fields != "" {
+		mask, ok := intervalFields(n.Fields)
+		if !ok {
+			return t, pgerror.New(pgerror.SyntaxError, "invalid interval fields %q", n.Fields).At(n.Position())
+		}
+		precision := int32(0xffff)
+		if len(n.Mods) > 0 {
+			precision = min(n.Mods[0], 6)
+		}
+		t.Mod = mask<<16 | precision
+	}
+	return t, nil
+}
+
+// warnReducedPrecision notifies the client if the requested precision of a time type exceeds the maximum and is
+// reduced.
+func (b *Binder) warnReducedPrecision(n ast.TypeName, t datum.Type) {
+	const most = 6
+	if len(n.Mods) == 0 || b.Config.Notice == nil {
+		return
+	}
+	precision := n.Mods[len(n.Mods)-1]
+	if precision <= most || precision == datum.IntervalFullPrecision {
+		return
+	}
+	if elem, ok := t.Elem(); ok {
+		t = elem
+	}
+	name, zone := "", ""
+	switch t.OID {
+	case datum.Interval.OID:
+		name = "INTERVAL"
+	case datum.Time.OID, datum.TimeTZ.OID:
+		name = "TIME"
+	case datum.Timestamp.OID, datum.TimestampTZ.OID:
+		name = "TIMESTAMP"
+	default:
+		return
+	}
+	if t.OID == datum.TimeTZ.OID || t.OID == datum.TimestampTZ.OID {
+		zone = " WITH TIME ZONE"
+	}
+	b.Config.Notice(plan.Notice{
+		Code:    pgerror.InvalidParameterValue,
+		Message: fmt.Sprintf("%s(%d)%s precision reduced to maximum allowed, %d", name, precision, zone, most),
+	})
+}
+
+// intervalFields converts an interval field list such as "day to second" to the bit mask that PostgreSQL stores in
+// the type modifier.
+func intervalFields(fields string) (int32, bool) {
+	bits := []struct {
+		name string
+		bit  int
+	}{{"year", 2}, {"month", 1}, {"day", 3}, {"hour", 10}, {"minute", 11}, {"second", 12}}
+	from, to, found := strings.Cut(fields, " to ")
+	if !found {
+		to = from
+	}
+	mask, within := int32(0), false
+	for _, f := range bits {
+		if f.name == from {
+			within = true
+		}
+		if within {
+			mask |= 1 << f.bit
+		}
+		if f.name == to {
+			return mask, within
+		}
+	}
+	return 0, false
+}
+
+// NamedType looks up a user-defined type. It returns nil if there is none with that name.
+func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
+	snap := b.Config.Catalog
+	name := catalog.QualifiedName{Name: n.Name, Space: catalog.TypeNames}
+	if n.Schema != "" {
+		schema := b.LookupSchema(n.Schema)
+		if schema == nil {
+			return nil
+		}
+		name.Schema = schema.ID
+		return snap.Definition(name)
+	}
+	var passed []catalog.QualifiedName
+	for _, schema := range b.SearchPath() {
+		name.Schema = schema
+		if d := snap.Definition(name); d != nil {
+			b.SearchPathMisses = append(b.SearchPathMisses, passed...)
+			return d
+		}
+		passed = append(passed, name)
+	}
+	return nil
+}
+
+// useDomain makes the plan depend on a domain and on the domains that it is based on. It returns their combined
+// constraints.
+func (b *Binder) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
+	chain := catalog.ChainOf(d.OID, b.Config.Catalog.Definitions)
+	for _, one := range chain {
+		b.definitions = append(b.definitions, one.Ref())
+	}
+	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
+}
+
+// declaredDomain returns the domain of a cast or column reference, which the bound expression does not retain. It
+// returns nil if e has no domain. e must already have been bound successfully.
+func (b *Binder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.ColumnDomain {
+	switch e := e.(type) {
+	case *ast.Cast:
+		_, domain, _ := b.TypeOrDomain(e.Type)
+		return domain
+	case *ast.ColumnRef:
+		if e.Star {
+			return nil
+		}
+		found, _, err := b.findColumn(p.Scope, e)
+		if c := b.Config.Catalog.ColumnOf(found.table, int(found.attr)); err == nil && c != nil {
+			return c.Domain
+		}
+	}
+	return nil
+}
+
+// domainOf returns the domain if t is a domain or an array of one, and nil otherwise.
+func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
+	if !t.IsUserDefined() {
+		return nil, false
+	}
+	if d = c.Catalog.Type(t); d == nil || d.Domain == nil {
+		return nil, false
+	}
+	_, array = t.Elem()
+	return d, array
+}
+
+// paramTypes returns the initial parameter types from the client's declarations. A domain is replaced by its base
+// type.
+func (c *Config) paramTypes() *expr.ParamTypes {
+	types := slices.Clone(c.Params)
+	for i, t := range c.Params {
+		d, array := c.domainOf(t)
+		if d == nil {
+			continue
+		}
+		if types[i] = d.Domain.Base; array {
+			types[i], _ = d.Domain.Base.Array()
+		}
+	}
+	return expr.NewParamTypes(types)
+}

@@ -1,0 +1,365 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
+)
+
+// writeTarget is the table whose rows a statement writes. The statement may name the table directly or through
+// automatically updatable views, as in PostgreSQL.
+type writeTarget struct {
+	binder *Binder
+	table  *catalog.Table
+	base   logical.ColumnID // number of the table's first column
+	// relation holds the columns as the statement sees them. writeTarget.where is the AND of the WHERE conditions
+	// of the views.
+	relation *scopeRelation
+	where    expr.Expr
+	barrier  bool // at least one of the views has security_barrier
+	// conditions holds the WHERE condition of each view. checks holds those that CHECK OPTION enforces on the new
+	// row. Both number the table's columns from 0.
+	conditions, checks []command.RowCheck
+	correlatedChecks   bool            // checks has correlated subqueries, which partitions cannot evaluate
+	views              []updatableView // outermost first, starting with the view that the statement names
+	ownerView          object.OID      // the view whose owner's privileges apply; 0 for the current role
+	verb               string          // the operation in error messages, such as "insert into"
+}
+
+// updatableView is a view through which a statement writes to a table.
+type updatableView struct {
+	view      *catalog.Table
+	ownerView object.OID // as in writeTarget, but for access to this view
+	columns   []int      // the table column for each view column; -1 if not updatable
+}
+
+// fillVerb is the writeTarget.verb of the INSERT that populates a materialized view or the table of CREATE TABLE
+// AS.
+const fillVerb = "fill"
+
+// resolveWriteTarget resolves the table or view that a statement writes to. begin returns the number to assign to
+// the base table's first column.
+func (b *Binder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
+	lookup := b.Lookup
+	if verb == fillVerb {
+		lookup = b.lookupFillTarget
+	}
+	t, err := lookup(ref.Name)
+	if err == nil && t.Table != nil && t.Table.IsView() {
+		b.DependOnTable(t.Table)
+		return b.resolveUpdatableView(t.Table, ref, verb, begin)
+	}
+	w := &writeTarget{binder: b, ownerView: b.ownerView, verb: verb}
+	if verb == fillVerb {
+		w.table, err = b.checkModifiable(ref.Name, t, err)
+	} else {
+		w.table, err = b.lookupWritable(ref.Name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := b.reserveMemory(b.writeTargetBytes(w.table)); err != nil {
+		return nil, err
+	}
+	w.base = begin(w.table)
+	w.relation, err = b.tableRelation(w.table, ref, w.base)
+	return w, err
+}
+
+// lookupFillTarget finds the relation that CREATE TABLE AS or REFRESH populates. The caller has resolved the name
+// already, and the owner of a materialized view needs no USAGE privilege on its schema.
+func (b *Binder) lookupFillTarget(n ast.TableName) (ResolvedRelation, error) {
+	if schema := b.SchemaNamed(n.Schema); schema != nil {
+		if t := b.Config.Catalog.TablesByName[catalog.QualifiedName{Schema: schema.ID, Name: n.Name}]; t != nil {
+			return ResolvedRelation{Table: t}, nil
+		}
+	}
+	return ResolvedRelation{}, undefinedTableError(n)
+}
+
+// resolveUpdatableView resolves a write to view v into a write to its base table.
+func (b *Binder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
+	owner := b.ownerView
+	s, back, err := b.enterView(v)
+	if err != nil {
+		return nil, err
+	}
+	defer back()
+	defer func(was bool) { b.hasCheckOption = was }(b.hasCheckOption)
+	b.hasCheckOption = b.hasCheckOption || v.View.Check != catalog.NoCheck
+	from, reason := singleTable(s)
+	if reason != "" {
+		return nil, notUpdatable(v, verb, reason)
+	}
+	w, err := b.resolveWriteTarget(from, verb, begin)
+	if err != nil {
+		return nil, WithoutPosition(err)
+	}
+	w.views = append([]updatableView{{view: v, ownerView: owner}}, w.views...)
+	return w, w.applyView(s, ref)
+}
+
+// singleTable returns the only relation that s reads, if each result row corresponds to one of its rows. Otherwise
+// it returns the reason why a view with this query is not updatable.
+func singleTable(s *ast.Select) (from *ast.Table, reason string) {
+	switch {
+	case s.Distinct:
+		reason = "Views containing DISTINCT"
+	case len(s.GroupBy) > 0:
+		reason = "Views containing GROUP BY"
+	case s.Having != nil:
+		reason = "Views containing HAVING"
+	case s.Op != ast.NoSetOp:
+		reason = "Views containing UNION, INTERSECT, or EXCEPT"
+	case s.With != nil:
+		reason = "Views containing WITH"
+	case s.Limit != nil || s.Offset != nil:
+		reason = "Views containing LIMIT or OFFSET"
+	}
+	if len(s.From) == 1 {
+		from, _ = s.From[0].(*ast.Table)
+	}
+	if from == nil && reason == "" {
+		reason = "Views that do not select from a single table or view"
+	}
+	return from, reason
+}
+
+func notUpdatable(v *catalog.Table, verb, reason string) error {
+	how := map[string]string{"insert into": "INSERT", "update": "UPDATE", "delete from": "DELETE"}[verb]
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", verb, v.Name).
+		WithDetail("%s are not automatically updatable.", reason).
+		WithHint("To enable %s, provide an INSTEAD OF %s trigger or an unconditional ON %s DO INSTEAD rule.",
+			map[string]string{"INSERT": "inserting into the view", "UPDATE": "updating the view", "DELETE": "deleting from the view"}[how], how, how)
+}
+
+// applyView binds the view's query s on top of the underlying relation, and makes the view's columns the ones that
+// the statement sees.
+func (w *writeTarget) applyView(s *ast.Select, ref *ast.Table) error {
+	b, v := w.binder, w.views[0].view
+	sel := &selectBuilder{from: &fromClause{scope: &Scope{relations: []*scopeRelation{w.relation}}}, series: &setReturningCalls{}}
+	sel.aggregates.binder = b
+	var needs [][]catalog.RequiredPrivilege // the privileges needed to read each column
+	statement := b.requirements
+	for _, it := range s.Items {
+		b.requirements = nil
+		if err := b.items([]ast.SelectItem{it}, sel); err != nil {
+			return WithoutPosition(err)
+		}
+		for len(needs) < len(sel.items) {
+			needs = append(needs, b.requirements)
+		}
+	}
+	b.requirements = statement
+	switch {
+	case len(sel.aggregates.calls) > 0:
+		return notUpdatable(v, w.verb, "Views that return aggregate functions")
+	case len(sel.windows.calls) > 0:
+		return notUpdatable(v, w.verb, "Views that return window functions")
+	case len(sel.series.levels) > 0:
+		return notUpdatable(v, w.verb, "Views that return set-returning functions")
+	}
+	if err := w.addViewCondition(s); err != nil {
+		return err
+	}
+	return w.exposeViewColumns(sel, needs, ref)
+}
+
+// addViewCondition adds the view's WHERE condition to w, along with the checks that its CHECK OPTION requires.
+func (w *writeTarget) addViewCondition(s *ast.Select) error {
+	b, v := w.binder, w.views[0].view
+	if s.Where != nil {
+		x, err := b.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}})
+		if err != nil {
+			return WithoutPosition(err)
+		}
+		own, err := expr.MapColumns(w.pushableCheck(s.Where, x), func(id int) int { return id - w.base })
+		if err != nil {
+			return err
+		}
+		w.conditions = append(w.conditions, command.RowCheck{View: v.Name, Cond: own})
+		if w.where, err = w.restrictToView(x); err != nil {
+			return err
+		}
+	}
+	w.barrier = w.barrier || v.View.Barrier
+	for i, c := range w.conditions {
+		own := s.Where != nil && i == len(w.conditions)-1
+		if v.View.Check == catalog.NoCheck || v.View.Check == catalog.LocalCheck && !own || slices.Contains(w.checks, c) {
+			continue
+		}
+		if w.verb == "delete from" {
+			continue
+		}
+		if readsSystemColumn(c.Cond, w.table) { // a row has no system columns until it is written
+			return pgerror.NotSupported("CHECK OPTION with a system column in the condition of view \"%s\"", c.View)
+		}
+		if hasCorrelatedSubquery(c.Cond) {
+			w.correlatedChecks = true
+			b.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
+		}
+		w.checks = append(w.checks, c)
+	}
+	return nil
+}
+
+// restrictToView combines cond, which may be nil, with the conditions of the views. Under security_barrier, the
+// views' conditions are evaluated first.
+func (w *writeTarget) restrictToView(cond expr.Expr) (expr.Expr, error) {
+	switch {
+	case w.where == nil:
+		return cond, nil
+	case cond == nil:
+		return w.where, nil
+	case !w.barrier:
+		return expr.NewAnd(w.where, cond)
+	}
+	w.binder.markRepeated(w.where)
+	if err := w.binder.reserveMemory(expr.Size(w.where) * nodeBytes); err != nil { // the condition doubles in size with each view
+		return nil, err
+	}
+	return optimize.BehindBarrier(w.where, cond)
+}
+
+// readsSystemColumn reports whether x reads a system column of t. x must number t's columns from 0.
+func readsSystemColumn(x expr.Expr, t *catalog.Table) bool {
+	read := map[int]bool{}
+	expr.Columns(x, read)
+	for i := range catalog.SystemColumns {
+		if read[len(t.Columns)+i] {
+			return true
+		}
+	}
+	return false
+}
+
+// pushableCheck returns a form of the view condition x that partitions can evaluate for CHECK OPTION. Its
+// subqueries are made uncorrelated, as in row security policies. It returns x itself if that is unnecessary or
+// impossible.
+func (w *writeTarget) pushableCheck(where ast.Expr, x expr.Expr) expr.Expr {
+	b := w.binder
+	if !b.hasCheckOption || w.verb == "delete from" || !expr.HasSubquery(x) {
+		return x
+	}
+	once, err := b.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}, uncorrelatedOnly: true})
+	if err != nil {
+		return x
+	}
+	return once
+}
+
+// exposeViewColumns replaces w.relation with a relation that has the view's name and columns, and maps those
+// columns to the table's.
+func (w *writeTarget) exposeViewColumns(sel *selectBuilder, needs [][]catalog.RequiredPrivilege, ref *ast.Table) error {
+	b, level := w.binder, &w.views[0]
+	r := &scopeRelation{name: level.view.Name, schema: b.SchemaName(level.view.Schema), read: w.where != nil}
+	if ref.Alias != "" {
+		r.name, r.schema, r.originalName = ref.Alias, "", level.view.Name
+	}
+	level.columns = make([]int, len(level.view.Columns))
+	for i, c := range viewColumns(level.view, 0) {
+		if i >= len(sel.items) {
+			return pgerror.New(pgerror.InternalError, "columns of view \"%s\" do not match its query", level.view.Name)
+		}
+		c.x, c.relation, c.requirements = sel.items[i].x, r, needs[i]
+		b.markRepeated(c.x) // evaluated wherever the statement references the column
+		level.columns[c.attr-1] = -1
+		if column, ok := c.x.(*expr.Column); ok && column.Index-w.base < len(w.table.Columns) {
+			level.columns[c.attr-1] = column.Index - w.base
+		}
+		r.columns = append(r.columns, c)
+	}
+	if w.verb != "delete from" && !slices.ContainsFunc(viewColumns(level.view, 0), func(c scopeColumn) bool { return level.columns[c.attr-1] >= 0 }) {
+		return notUpdatable(level.view, w.verb, "Views that have no updatable columns")
+	}
+	w.relation = r
+	return r.rename(ref.Columns, "table")
+}
+
+// column resolves an assignment target and returns its index in the base table.
+func (w *writeTarget) column(name ast.Ident) (int, error) {
+	if len(w.views) == 0 {
+		return ColumnByName(w.table, name)
+	}
+	i, err := ColumnByName(w.views[0].view, name)
+	if err != nil {
+		return 0, err
+	}
+	if own := w.views[0].columns[i]; own >= 0 {
+		return own, nil
+	}
+	return 0, w.nonUpdatableColumnError(i)
+}
+
+// viewDefault finds the first of views that defines a default for the given table column, directly or through a
+// domain. It returns that view's column, or nil if there is none.
+func (b *Binder) viewDefault(views []updatableView, column int) *catalog.Column {
+	for _, l := range views {
+		for i, c := range l.columns {
+			if own := &l.view.Columns[i]; c == column && b.Config.Catalog.DefaultOf(own) != nil && !own.Hidden {
+				return own
+			}
+		}
+	}
+	return nil
+}
+
+// nonUpdatableColumnError returns the error for an assignment to view column i, which is not updatable.
+func (w *writeTarget) nonUpdatableColumnError(i int) error {
+	v := w.views[0].view
+	return pgerror.New(pgerror.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"", w.verb, v.Columns[i].Name, v.Name).
+		WithDetail("View columns that are not columns of their base relation are not updatable.")
+}
+
+// requirePrivilege records the privileges needed to write the given columns, on each view and on the base table.
+func (w *writeTarget) requirePrivilege(rights privilege.Set, columns ...int) {
+	b := w.binder
+	around := b.ownerView
+	defer func() { b.ownerView = around }()
+	for _, l := range w.views {
+		named := make([]int, 0, len(columns))
+		for _, c := range columns {
+			if i := slices.Index(l.columns, c); i >= 0 {
+				named = append(named, i)
+			}
+		}
+		b.ownerView = l.ownerView
+		b.RequirePrivilege(l.view.OID, rights, named...)
+	}
+	b.ownerView = w.ownerView
+	b.RequirePrivilege(w.table.OID, rights, columns...)
+}
+
+// asOwner calls fn with the effective role set to the role that writes the base table.
+func (w *writeTarget) asOwner(fn func() error) error {
+	around := w.binder.ownerView
+	defer func() { w.binder.ownerView = around }()
+	w.binder.ownerView = w.ownerView
+	return fn()
+}
+
+// UpdatableViewColumns returns the indexes of the updatable columns of a new view. If the view is not updatable,
+// the error explains why.
+func (b *Binder) UpdatableViewColumns(v *catalog.Table) ([]int, error) {
+	needs, nodes := b.requirements, b.optimizer.SubqueryCount()
+	defer func() { b.requirements = needs; b.optimizer.TruncateSubqueries(nodes) }()
+	w, err := b.resolveUpdatableView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
+	if err != nil {
+		return nil, err
+	}
+	var list []int
+	for i, c := range w.views[0].columns {
+		if c >= 0 && !v.Columns[i].Hidden {
+			list = append(list, i)
+		}
+	}
+	return list, nil
+}

@@ -1,0 +1,89 @@
+package planner
+
+import (
+	"context"
+	"runtime/debug"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// BuildResumer resumes builds of unique indexes and foreign keys that were orphaned when their node stopped. It is
+// harmless to resume a build whose session is still running but was not reported. Both builders check all rows in
+// transactions, and the first to finish decides the outcome.
+type BuildResumer struct {
+	backend *Backend
+	// candidates holds the tables that had unfinished builds at the previous call of Resume, with their versions. A
+	// build is resumed only if the version is unchanged, because a session may have only just started it.
+	candidates map[object.OID]object.SchemaVersion
+}
+
+// NewBuildResumer returns a BuildResumer, which is not safe for concurrent use.
+func (b *Backend) NewBuildResumer() *BuildResumer { return &BuildResumer{backend: b} }
+
+// Resume completes the builds that the previous call found orphaned and that are still orphaned. If existing rows
+// violate the index or constraint, the build is rolled back.
+func (u *BuildResumer) Resume(ctx context.Context) {
+	b, seen := u.backend, u.candidates
+	u.candidates = make(map[object.OID]object.SchemaVersion)
+	var left []*catalog.Table
+	for _, t := range b.deps.Catalog.Catalog().Tables {
+		if len(t.BuildsInProgress()) > 0 {
+			left = append(left, t)
+		}
+	}
+	if len(left) == 0 {
+		return
+	}
+	built := make(map[object.OID]bool)
+	sessions, err := b.allActivity(ctx)
+	if err != nil {
+		return
+	}
+	for _, s := range sessions {
+		if s.Building != nil {
+			built[object.OID(s.Building.Table)] = true
+		}
+	}
+	for _, t := range left {
+		switch version, known := seen[t.OID]; {
+		case built[t.OID]:
+		case !known || version != t.Version:
+			u.candidates[t.OID] = t.Version
+		default:
+			for _, id := range t.BuildsInProgress() {
+				b.cfg.Logger.Info("resuming orphaned index or constraint build", "table", t.Name, "oid", id)
+				if err := b.finishBuild(ctx, t, id); err != nil {
+					b.cfg.Logger.Warn("could not complete index or constraint build", "table", t.Name, "oid", id, "reason", err)
+				}
+			}
+		}
+	}
+}
+
+// finishBuild builds an index or a foreign key of a table in an internal session.
+func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
+	return b.withInternalSession(b.deps.Catalog.Catalog().ForDatabase(0).DatabaseOf(t.Schema), func(s *Session) error {
+		return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
+			Spec: catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, NoOp: true, Validate: []object.OID{id}}})
+	})
+}
+
+// withInternalSession runs background work in a database, in a session without a client. It converts a panic to an
+// error so that the node keeps running.
+func (b *Backend) withInternalSession(database object.OID, work func(*Session) error) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			b.cfg.Logger.Error("background work panicked", "panic", cause, "stack", string(debug.Stack()))
+			err = pgerror.OpaqueInternal()
+		}
+	}()
+	s, err := b.openInternal(database)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	return work(s)
+}

@@ -1,0 +1,121 @@
+package planner
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// TestUnfinishedBuildsGoOn holds that a unique index and a foreign key whose session has ended with its node are
+// built by another, or are gone where the rows do not allow them.
+func TestUnfinishedBuildsGoOn(t *testing.T) {
+	w, ctx := memory.New(2), context.Background()
+	b := newBackend(t, w, Config{})
+	c := connect(t, b, nil)
+	exec := func(sql string) {
+		t.Helper()
+		if err := c.query(ctx, sql); err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	table := func() *catalog.Table { return w.Catalog().Relation("public", "t") }
+	exec("CREATE TABLE t (id int PRIMARY KEY, a int, b int, c int REFERENCES t)")
+	exec("INSERT INTO t VALUES (1, 1, 1, 1), (2, 2, 1, 1)")
+	next := *table()
+	for i, name := range []string{"good", "wrong"} {
+		next.Indexes = append(next.Indexes, catalog.Index{Name: name, Method: "btree", Unique: true, Building: true, Reads: []int{i + 1},
+			Keys: []catalog.IndexKey{{Column: i + 1, Type: next.Columns[i+1].Type}}})
+	}
+	key := next.ForeignKeys[0]
+	key.Building = true
+	next.ForeignKeys = []catalog.ForeignKey{key}
+	if _, err := w.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: "t"}, Table: &next}); err != nil {
+		t.Fatal(err)
+	}
+	builds := b.NewBuildResumer()
+	builds.Resume(ctx)
+	if n := len(table().BuildsInProgress()); n != 3 {
+		t.Fatalf("%d are unfinished: a session may just have begun", n)
+	}
+	builds.Resume(ctx)
+	if x := table().Indexes; len(table().BuildsInProgress()) != 0 || len(x) != 1 || x[0].Name != "good" || len(table().ForeignKeys) != 1 {
+		t.Errorf("indexes are %+v, foreign keys %+v", x, table().ForeignKeys)
+	}
+	if err := c.query(ctx, "INSERT INTO t VALUES (3, 2)"); sqlState(err) != "23505" {
+		t.Errorf("a duplicate: %v", err)
+	}
+}
+
+// TestUnfinishedBuildsOfEmptiedTable holds that builds go on with the table that has taken the place of theirs meanwhile.
+func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
+	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
+	c := j.connect()
+	c.do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID, ADD FOREIGN KEY (n) REFERENCES queue NOT VALID")
+	table := func() *catalog.Table { return j.world.Catalog().Relation("public", "job") }
+	next := *table()
+	next.ForeignKeys = slices.Clone(next.ForeignKeys)
+	for i := range next.ForeignKeys {
+		next.ForeignKeys[i].Building, next.ForeignKeys[i].NotValid = true, false
+	}
+	if _, err := j.world.AlterTable(ctx, catalog.TableChange{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: "job"}, Table: &next}); err != nil {
+		t.Fatal(err)
+	}
+	var emptied atomic.Bool
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" && emptied.CompareAndSwap(false, true) {
+			c.do(t, "TRUNCATE job")
+		}
+		return nil
+	})
+	builds := j.backend.NewBuildResumer()
+	for range 4 {
+		builds.Resume(ctx)
+	}
+	if keys := table().ForeignKeys; !emptied.Load() || len(keys) != 2 || len(table().BuildsInProgress()) != 0 {
+		t.Errorf("emptied: %v, foreign keys: %+v", emptied.Load(), keys)
+	}
+}
+
+// TestPanicOfResumedBuild holds that a panic ends a build that the node goes on with, and not the node.
+func TestPanicOfResumedBuild(t *testing.T) {
+	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
+	j.connect().do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID")
+	table := j.world.Catalog().Relation("public", "job")
+	var panicked atomic.Bool
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		// The first one ends the build. The second comes while that is taken back, on the goroutine of the caller.
+		if step == "snapshot" || step == "refresh" && panicked.Load() {
+			panicked.Store(true)
+			panic("a bug")
+		}
+		return nil
+	})
+	if err := j.backend.finishBuild(ctx, table, table.ForeignKeys[0].OID); sqlState(err) != "XX000" {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// TestAddedKeyLeavesNothingToResume holds that nobody sees the NOT NULL of a new primary key before that is built: who resumes a build
+// could not take it back, and another session could rely on it.
+func TestAddedKeyLeavesNothingToResume(t *testing.T) {
+	w, ctx := memory.New(2), context.Background()
+	c := connect(t, newBackend(t, w, Config{}), nil)
+	if err := c.query(ctx, "CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)"); err != nil {
+		t.Fatal(err)
+	}
+	var seen atomic.Bool
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" && w.Catalog().Relation("public", "t").Columns[0].NotNull {
+			seen.Store(true)
+		}
+		return nil
+	})
+	if err := c.query(ctx, "ALTER TABLE t ADD PRIMARY KEY (a) DEFERRABLE"); sqlState(err) != "23505" || seen.Load() {
+		t.Errorf("the error is %v, NOT NULL was seen: %v", err, seen.Load())
+	}
+}

@@ -1,0 +1,145 @@
+package planner
+
+import (
+	"context"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// CREATE TABLE AS, CREATE MATERIALIZED VIEW and REFRESH are compound statements. They run two substatements in one
+// transaction: the first creates or truncates the relation, and the second inserts the rows of the query.
+
+// CREATE SCHEMA with schema elements is also a compound statement.
+
+// isCompound reports whether a statement is executed as several substatements.
+func isCompound(tree ast.Statement) bool {
+	switch st := tree.(type) {
+	case *ast.CreateTableAs, *ast.RefreshView:
+		return true
+	case *ast.CreateSchema:
+		return len(st.Elements) > 0
+	}
+	return false
+}
+
+// runCompound executes a compound statement. If the statement is alone in its transaction, it is retried after a
+// conflict.
+func (r *statementRun) runCompound(ctx context.Context) error {
+	s := r.s
+	if !s.singleStatement || s.tx.txn != nil || s.tx.block == explicitBlock {
+		s.ensureTxn()
+		s.disableReplay()
+		return r.runCompoundOnce(ctx)
+	}
+	for tries := 1; ; tries++ {
+		work := s.ensureTxn()
+		err := r.runCompoundOnce(ctx)
+		if err == nil {
+			err = s.runOnCommitActions(ctx)
+		}
+		if err == nil {
+			err = work.Commit(ctx)
+		}
+		work.Rollback()
+		s.tx.txn = nil
+		if err == nil || !isConflict(err) || tries == maxRestarts {
+			return err
+		}
+	}
+}
+
+func (r *statementRun) runCompoundOnce(ctx context.Context) error {
+	alone := r.s.singleStatement
+	r.s.singleStatement = false
+	defer func() { r.s.singleStatement = alone }()
+	into := &ast.Insert{Fills: true}
+	tag, filled, owner := "", true, r.s.role()
+	switch st := r.st.tree.(type) {
+	case *ast.CreateSchema:
+		return r.makeSchema(ctx, st)
+	case *ast.CreateTableAs:
+		if st.Execute != nil {
+			copied := *st
+			var err error
+			if copied.Query, r.types, r.params, err = r.preparedQuery(ctx, st.Execute); err != nil {
+				return err
+			}
+			st = &copied
+		}
+		made, err := r.runSubstatement(ctx, st)
+		if err != nil {
+			return err
+		}
+		create, _ := made.plan.Root.(*plan.CreateTable)
+		if tag, filled = made.plan.Tag, !st.Empty && create != nil && !create.Exists; st.Kind == ast.PlainTable {
+			into.Source = st.Query
+			if st.Execute != nil && create != nil && !create.Exists {
+				tag = "SELECT 0" // even WITH NO DATA, because PostgreSQL starts executing the query
+			}
+		}
+		if into.Table.Name = st.Name; filled { // qualify the name, or the search path might find another table
+			into.Table.Name.Schema = r.s.currentCatalog().SchemaName(create.Spec.Table.Schema)
+		}
+	case *ast.RefreshView:
+		made, err := r.runSubstatement(ctx, st)
+		if err != nil {
+			return err
+		}
+		emptied, err := r.runSubstatement(ctx, &ast.Truncate{Tables: []ast.Table{{Name: st.Name}}, Refresh: true})
+		if err != nil {
+			return err
+		}
+		view := emptied.plan.Tables[0]
+		into.Table.Name = ast.TableName{Schema: r.s.currentCatalog().SchemaName(view.Schema), Name: view.Name}
+		tag, filled, owner = made.plan.Tag, !st.Empty, r.s.currentCatalog().Entry(view.OID, catalog.TableClass).Owner
+	}
+	if filled {
+		in, err := r.insertRows(ctx, into, owner)
+		if err != nil {
+			return err
+		}
+		if _, create := r.st.tree.(*ast.CreateTableAs); create {
+			tag = "SELECT " + in.tag[strings.LastIndexByte(in.tag, ' ')+1:]
+		}
+	}
+	r.result, r.columns = &staticResult{tag: tag}, nil
+	return nil
+}
+
+// insertRows executes the INSERT that populates a relation. The query of a materialized view is its owner's code,
+// so it runs as the owner in a security-restricted operation, regardless of which role refreshes the view.
+func (r *statementRun) insertRows(ctx context.Context, into *ast.Insert, owner object.RoleID) (in *substatementResult, err error) {
+	if into.Source != nil { // CREATE TABLE AS
+		return r.runSubstatement(ctx, into)
+	}
+	err = r.s.runAs(owner, securityRestricted, func() (err error) {
+		in, err = r.runSubstatement(ctx, into)
+		return err
+	})
+	return in, err
+}
+
+// runSubstatement executes one substatement of a compound statement.
+func (r *statementRun) runSubstatement(ctx context.Context, tree ast.Statement) (*substatementResult, error) {
+	in := statementRun{s: r.s, st: &statement{tree: tree, deferred: true, offset: r.st.offset, declared: r.types}, params: r.params, isSubstatement: true}
+	defer in.close()
+	if err := in.start(ctx); err != nil {
+		return nil, err
+	}
+	if in.plan == nil {
+		return nil, pgerror.New(pgerror.InternalError, "substatement has no plan")
+	}
+	r.execution = in.execution
+	return &substatementResult{in.plan, in.result.Tag(0)}, nil
+}
+
+// substatementResult holds the plan and command tag of an executed substatement.
+type substatementResult struct {
+	plan *plan.Plan
+	tag  string
+}

@@ -1,0 +1,108 @@
+package planner
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// holdCursors reads the remaining rows of all WITH HOLD cursors before a commit, so that the cursors can outlive
+// the transaction.
+func (s *Session) holdCursors(ctx context.Context) error {
+	for _, p := range s.portals {
+		if !p.hold || p.detached {
+			continue
+		}
+		var err error
+		if p.scroll != nil {
+			_, err = p.scroll.load(ctx, math.MaxInt64)
+		} else if !p.done {
+			err = p.materialize(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		p.detached, p.savepointDepth = true, -1
+	}
+	return nil
+}
+
+// materialize reads the remaining rows of a portal into memory, to be returned later.
+func (p *portal) materialize(ctx context.Context) error {
+	r := &p.run
+	rest := &staticResult{tag: "SELECT"}
+	take := func(row []datum.Datum) error {
+		rest.rows = append(rest.rows, operator.Clone(row))
+		return p.held.Add(ctx, operator.RowBytes(row))
+	}
+	if r.peeked && r.peekedOK {
+		if err := take(r.peekedRow); err != nil {
+			return err
+		}
+	}
+	for more := !r.peeked || r.peekedOK; more; {
+		row, ok, err := r.pull(ctx)
+		if more = ok; err == nil && ok {
+			err = take(row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	r.stop()
+	r.result, r.peeked, r.joined = rest, false, false
+	return nil
+}
+
+// bufferPortalsBeforeWrite is called before a statement that writes. A portal must show the rows that its
+// transaction saw when the portal started, but some plans start reads after they have returned their first row. If
+// the write could affect those reads, the portal's remaining rows are buffered now.
+func (s *Session) bufferPortalsBeforeWrite(ctx context.Context, writes *plan.Plan) error {
+	for _, p := range s.portals {
+		r := &p.run
+		if p == s.active || p.done || !r.returnedRow || r.result == nil || r.plan == nil || !r.plan.ReadsAfterFirstRow() {
+			continue
+		}
+		if _, read := r.result.(*bufferedResult); read || !slices.ContainsFunc(r.plan.Tables, writes.MayChange) {
+			continue
+		}
+		if r.peekedRow = operator.Clone(r.peekedRow); r.currentRow != nil { // the stream owns these rows, so copy them
+			r.currentRow = operator.Clone(r.currentRow)
+		}
+		rows, err := r.execution.Gather(ctx, noCloseResult{r.result})
+		if err != nil {
+			p.run.close()
+			p.done, p.scroll, r.currentRow = true, nil, nil
+			return s.clientError(ctx, err) // must not restart the writing statement
+		}
+		r.result = &bufferedResult{statementResult: r.result, rows: rows}
+	}
+	return nil
+}
+
+// bufferedResult is a result whose remaining rows have been read ahead into a buffer.
+type bufferedResult struct {
+	statementResult
+	rows operator.Rows
+}
+
+// Next returns the next row.
+func (g *bufferedResult) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	return g.rows.Next(ctx)
+}
+
+// Close discards the buffered rows and ends the execution.
+func (g *bufferedResult) Close() {
+	g.rows.Close()
+	g.statementResult.Close()
+}
+
+// noCloseResult wraps a result so that it stays open after its rows have been consumed.
+type noCloseResult struct{ statementResult }
+
+// Close does nothing.
+func (noCloseResult) Close() {}

@@ -1,0 +1,123 @@
+package define
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// inPrimaryKeyIndex reports whether a column belongs to a primary key that is enforced by an index instead of by
+// the storage key.
+func (a *tableAlterer) inPrimaryKeyIndex(column int) bool {
+	x := a.table.PrimaryKeyIndex()
+	return x != nil && slices.Contains(x.Columns(), column)
+}
+
+// replaceHiddenKey makes the primary key the storage key of a table that has a hidden key, and drops the primary
+// key's index. It does so only if the primary key is new or the rows are being reinserted anyway. A table that is
+// loaded first and gets its key later, as with pg_dump and pgbench, thus ends up like a table created with the key.
+// Tables with placement groups keep their storage key.
+func (a *tableAlterer) replaceHiddenKey() error {
+	t := a.table
+	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool {
+		return x.Primary && !x.Deferrable && a.canBeStorageKey(x.Columns()) && (x.OID == 0 || a.plan.Spec.Rekeyed)
+	})
+	if i < 0 || len(t.PrimaryKey) != 1 || !t.Columns[t.PrimaryKey[0]].Hidden || !a.plan.Spec.Rekeyed && hasNotValidChecks(t) {
+		return nil
+	}
+	hidden := t.PrimaryKey[0]
+	a.promoteIndexToKey(i)
+	a.scheduleReinsert()
+	if slices.Contains(t.PrimaryKey, hidden) {
+		return pgerror.NotSupported("a primary key with the hidden column %q", t.Columns[hidden].Name)
+	}
+	return a.removeColumn(hidden, false)
+}
+
+// promoteIndexToKey makes the columns of index i the storage key and removes the index.
+func (a *tableAlterer) promoteIndexToKey(i int) {
+	t := a.table
+	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
+	t.Indexes = slices.Delete(t.Indexes, i, i+1)
+}
+
+// hasNotValidChecks reports whether t has a NOT VALID check constraint, directly or through a domain. Existing rows
+// may violate it, so reinserting them could fail.
+func hasNotValidChecks(t *catalog.Table) bool {
+	notValid := func(c catalog.CheckConstraint) bool { return c.NotValid }
+	return slices.ContainsFunc(t.Checks, notValid) ||
+		slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain != nil && slices.ContainsFunc(c.Domain.Checks, notValid) })
+}
+
+// addConstraintUsingIndex handles ADD CONSTRAINT ... USING INDEX, which turns an existing unique index into a
+// constraint.
+func (a *tableAlterer) addConstraintUsingIndex(con *ast.Constraint) error {
+	t := a.table
+	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Name == con.Index })
+	if i < 0 {
+		if a.binder.relationExists(catalog.QualifiedName{Schema: t.Schema, Name: con.Index}) {
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "index %q does not belong to table %q", con.Index, t.Name).At(con.Position())
+		}
+		return pgerror.New(pgerror.UndefinedObject, "index %q does not exist", con.Index).At(con.Position())
+	}
+	x := &t.Indexes[i]
+	// Consult the original descriptor, because a change of the storage key in this statement marks the indexes for
+	// a rebuild.
+	if err := checkConstraintIndex(x, slices.Contains(a.base.BuildsInProgress(), x.OID)); err != nil {
+		return err.At(con.Position())
+	}
+	for _, r := range a.binder.Config.Catalog.ReferencingKeys(a.base) {
+		if con.Deferrable && a.needsIndex(r.Key, x.OID) {
+			return pgerror.NotSupported("using index %q, which foreign key %q depends on, for a deferrable constraint", x.Name, r.Key.Name).At(con.Position())
+		}
+	}
+	if con.Kind == ast.PrimaryKeyConstraint {
+		if a.hasPrimaryKey {
+			return pgerror.New(pgerror.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", t.Name).At(con.Position())
+		}
+		for _, c := range x.Columns() {
+			t.Columns[c].NotNull = true
+		}
+		a.hasPrimaryKey, x.Primary = true, true
+	}
+	if con.Name != "" && con.Name != x.Name {
+		if hasConstraint(t, con.Name) {
+			return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", con.Name, t.Name)
+		}
+		if a.binder.relationExists(catalog.QualifiedName{Schema: t.Schema, Name: con.Name}) {
+			return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", con.Name)
+		}
+		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion,
+			Message: fmt.Sprintf("ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index %q to %q", x.Name, con.Name)})
+		x.Name = con.Name
+	}
+	x.Constraint, x.Deferrable, x.Deferred = true, con.Deferrable, con.Deferred
+	return nil
+}
+
+// checkConstraintIndex fails if x cannot back a primary key or unique constraint.
+func checkConstraintIndex(x *catalog.Index, unfinished bool) *pgerror.Error {
+	wrong := func(format string, args ...any) *pgerror.Error {
+		return pgerror.New(pgerror.WrongObjectType, format, args...).WithDetail("Cannot create a primary key or unique constraint using such an index.")
+	}
+	switch {
+	case x.Constraint:
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "index %q is already associated with a constraint", x.Name)
+	case unfinished:
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "index %q is not valid", x.Name)
+	case !x.Unique:
+		return wrong("%q is not a unique index", x.Name)
+	case x.Columns() == nil:
+		return wrong("index %q contains expressions", x.Name)
+	case x.Where != nil:
+		return wrong("%q is a partial index", x.Name)
+	}
+	if i := slices.IndexFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Descending || k.NullsFirst }); i >= 0 {
+		return wrong("index %q column number %d does not have default sorting behavior", x.Name, i+1)
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package define
+
+import (
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// alterDefaultPrivileges binds ALTER DEFAULT PRIVILEGES.
+func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error) {
+	class, what := catalog.TableClass, "relation"
+	if s.Grant.On == ast.OnSequence {
+		class, what = catalog.SequenceClass, "sequence"
+	}
+	if s.Grant.On == ast.OnSchema {
+		if class, what = catalog.SchemaClass, "schema"; len(s.Schemas) > 0 {
+			return nil, pgerror.New(pgerror.InvalidGrant, "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+		}
+	}
+	all, routines := class.AllPrivileges(), s.Grant.On == ast.OnRoutinesOfSchema
+	if routines {
+		all, what = privilege.Execute, "function"
+	}
+	var rights privilege.Set
+	if len(s.Grant.Privileges) == 0 {
+		rights = all
+	}
+	for _, p := range s.Grant.Privileges {
+		if p.Columns != nil {
+			return nil, pgerror.New(pgerror.InvalidGrant, "default privileges cannot be set for columns")
+		}
+		one, err := parsePrivilege(&p, all, what)
+		if err != nil {
+			return nil, err
+		}
+		rights |= one
+	}
+	to, err := b.grantees(s.Grant.Roles)
+	if err != nil {
+		return nil, err
+	}
+	schemas := []object.OID{0}
+	for i, name := range s.Schemas {
+		schema := b.Config.Catalog.Schema(name.Name)
+		if schema == nil {
+			return nil, bind.UndefinedSchemaError(name.Name)
+		}
+		schemas = append(schemas[:i], schema.ID)
+	}
+	makers := s.For
+	if makers == nil {
+		makers = []ast.RoleName{{}} // CURRENT_USER
+	}
+	r := &roleChanges{b: b}
+	for _, name := range makers {
+		id, err := b.ownerOrGranteeID(name)
+		if err != nil {
+			return nil, err
+		}
+		if holder := b.Config.Catalog.RoleByID(id); holder != nil {
+			name = ast.RoleName{Ident: ast.Ident{Name: holder.Name}}
+		}
+		maker, err := r.mutableRole(name)
+		if err != nil {
+			return nil, err
+		}
+		b.RequireRolePrivileges(maker.ID)
+		if routines {
+			continue // users cannot create routines
+		}
+		for _, schema := range schemas {
+			in := catalog.PrivilegeScope{Database: b.Config.Catalog.Database, Schema: schema}
+			l, err := b.changeDefaultPrivileges(maker, maker.DefaultsOf(class, in), &s.Grant, to, rights)
+			if err != nil {
+				return nil, err
+			}
+			maker.SetDefaults(class, in, l)
+		}
+	}
+	return &plan.Plan{Tag: "ALTER DEFAULT PRIVILEGES", Root: &plan.Grant{Defaults: catalog.RoleChange{Set: r.changed}}}, nil
+}
+
+// changeDefaultPrivileges returns l after granting or revoking rights on the objects that maker creates in the
+// future.
+func (b *binder) changeDefaultPrivileges(maker *catalog.Role, l privilege.ACL, g *ast.Grant, to []object.RoleID, rights privilege.Set) (privilege.ACL, error) {
+	change := privilege.ACLEditor{Owner: maker.ID, HasPrivilegesOf: b.Config.Catalog.HasPrivileges(), Cascade: g.Cascade}
+	for _, role := range to {
+		if err := b.Interrupted(); err != nil {
+			return nil, err
+		}
+		next, err := change.Apply(l, privilege.ACLItem{Grantee: role, Grantor: maker.ID, Rights: rights}, g.Revoke, g.Option)
+		if err != nil {
+			return nil, err
+		}
+		l = next
+	}
+	return l, nil
+}

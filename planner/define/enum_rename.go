@@ -1,0 +1,266 @@
+package define
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// enumRenamer implements ALTER TYPE ... RENAME VALUE. A stored enum value includes its label, so everything that
+// contains the value is rewritten: rows, the expressions of tables and domains, and view definitions.
+type enumRenamer struct {
+	*binder
+	enum     *catalog.Definition // the definition with the new label
+	old, new *expr.Const         // the value with its old and new label; they compare equal
+	found    bool                // the current table or domain may contain the value
+}
+
+// renameEnumValue returns the change that gives an enum value a new label.
+func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.ChangeDefinitions, error) {
+	if err := checkLabel(to); err != nil {
+		return nil, err
+	}
+	at := d.Enum.Find(from)
+	switch {
+	case at < 0:
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "%q is not an existing enum label", from)
+	case d.Enum.Find(to) >= 0:
+		return nil, pgerror.New(pgerror.DuplicateObject, "enum label %q already exists", to)
+	}
+	d.Enum = &catalog.Enum{Values: slices.Clone(d.Enum.Values)}
+	d.Enum.Values[at].Label = to
+	place, typ := d.Enum.Values[at].SortKey, datum.Type{OID: uint32(d.OID), Mod: -1}
+	r := &enumRenamer{binder: b, enum: &d, old: expr.NewConst(datum.NewEnum(place, from), typ), new: expr.NewConst(datum.NewEnum(place, to), typ)}
+
+	snap := b.Config.Catalog
+	out := &plan.EnumRename{Catalog: snap.Version}
+	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
+		if err := r.domain(*snap.Definitions[id], &out.Domains); err != nil {
+			return nil, err
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Tables)) {
+		if t := snap.Tables[id]; snap.SchemaByID(t.Schema) != nil { // in the current database
+			if err := r.table(t, out); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, EnumRename: out}, nil
+}
+
+// domain adds d to the change if it is a domain whose expressions contain the value.
+func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionChange) error {
+	if d.Domain == nil {
+		return nil
+	}
+	next := *d.Domain
+	r.found = false
+	err := cmp.Or(r.Interrupted(), r.inDefault(&next.Default), r.inChecks(&next.Checks))
+	if d.Domain = &next; r.found {
+		change.Set = append(change.Set, d)
+	}
+	return err
+}
+
+// table adds a change for t to out if t may contain the value.
+func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
+	a := newTableAlterer(r.binder, t)
+	r.found = false
+	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a), r.rewriteRows(a)); err != nil || !r.found {
+		return err
+	}
+	for _, k := range t.ForeignKeys {
+		if slices.ContainsFunc(k.Columns, func(i int) bool { return r.isEnumType(t.Columns[i].Type) }) {
+			out.Keys = append(out.Keys, k.OID)
+		}
+	}
+	r.DependOnTable(t)
+	a.changed, out.Tables = true, append(out.Tables, a.plan)
+	return a.finish(r.Context)
+}
+
+// isEnumType reports whether t is the enum or its array type.
+func (r *enumRenamer) isEnumType(t datum.Type) bool { return catalog.UserTypeOID(t) == r.enum.OID }
+
+// rewriteRows schedules a rewrite of the rows that contain the value.
+func (r *enumRenamer) rewriteRows(a *tableAlterer) error {
+	if a.table.IsView() {
+		return nil
+	}
+	var has []expr.Expr
+	for i, c := range a.table.Columns {
+		if c.Dropped || !r.isEnumType(c.Type) {
+			continue
+		}
+		test, value, err := r.replacement(expr.NewColumn(i, c.Type, c.Name))
+		if err != nil {
+			return err
+		}
+		r.found, has = true, append(has, test)
+		a.rewriteColumn(i, value)
+		if slices.Contains(a.table.PrimaryKey, i) {
+			a.scheduleReinsert()
+		}
+	}
+	if len(has) == 0 {
+		return nil
+	}
+	for n := range a.table.Indexes {
+		if x := &a.table.Indexes[n]; x.Global() && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return r.isEnumType(k.Type) }) {
+			x.Entries, x.Building = 0, true
+		}
+	}
+	var err error
+	a.rewriteFilter, err = expr.NewOr(has...)
+	return err
+}
+
+// replacement returns a condition that tests whether column contains the value, and an expression for the column
+// with the new label.
+func (r *enumRenamer) replacement(column expr.Expr) (has, value expr.Expr, err error) {
+	if column.Type().IsArray() {
+		if has, err = expr.NewAnyAll(r.old, "=", column, false); err == nil {
+			value, err = expr.NewFunction("array_replace", column, r.old, r.new)
+		}
+		return has, value, err
+	}
+	if has, err = expr.NewOperator("=", column, r.old); err == nil {
+		value, err = expr.NewCase(nil, []expr.When{{Cond: has, Then: r.new}}, column)
+	}
+	return has, value, err
+}
+
+func (r *enumRenamer) columns(t *catalog.Table) error {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Dropped {
+			continue
+		}
+		err := cmp.Or(r.inDefault(&c.Default), r.inDefault(&c.Generated))
+		if c.Domain != nil {
+			domain := *c.Domain
+			c.Domain, err = &domain, cmp.Or(err, r.inChecks(&domain.Checks))
+		}
+		if c.Missing != nil && r.isEnumType(c.Type) && err == nil {
+			var v datum.Datum
+			v, _, err = datum.DecodeDatum(c.Missing)
+			v, _ = r.enum.Enum.Relabel(v)
+			c.Missing = datum.AppendDatum(nil, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *enumRenamer) indexes(t *catalog.Table) error {
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		x.Keys = slices.Clone(x.Keys)
+		for n := range x.Keys {
+			k, was := &x.Keys[n], x.Keys[n].Value
+			if err := r.inCondition(&k.Value); err != nil {
+				return err
+			}
+			if k.Value != was && r.isEnumType(k.Type) { // partitions would not find the existing index entries
+				return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for a value used in a key expression of index %q", x.Name).
+					WithHint("Drop the index, and create it again afterwards.")
+			}
+		}
+		if err := r.inCondition(&x.Where); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *enumRenamer) policies(a *tableAlterer) error {
+	return a.eachPolicyCondition(func(p *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error {
+		if (*c).Names == nil {
+			return r.inCondition(c)
+		}
+		has, err := bind.HasOldLabel(r.Context, r.Config, a.base, *c, r.enum)
+		if has {
+			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for a label that policy %q uses together with a subquery", p.Name).
+				WithHint("Drop the policy, and create it again afterwards.")
+		}
+		return err
+	})
+}
+
+func (r *enumRenamer) view(a *tableAlterer) error {
+	if a.base.View == nil {
+		return nil
+	}
+	v, err := bind.RelabelView(r.Context, r.Config, a.base, r.enum)
+	if v != nil {
+		a.table.View, r.found = v, true
+	}
+	return err
+}
+
+func (r *enumRenamer) inDefault(d **catalog.DefaultExpr) error {
+	if *d == nil {
+		return nil
+	}
+	next := **d
+	*d = &next
+	_, err := r.inExpression(&next.Text, &next.Expr)
+	return err
+}
+
+func (r *enumRenamer) inCondition(c **catalog.StoredExpr) error {
+	if *c == nil {
+		return nil
+	}
+	next := **c
+	changed, err := r.inExpression(&next.Text, &next.Expr)
+	if changed {
+		*c = &next
+	}
+	return err
+}
+
+func (r *enumRenamer) inChecks(list *[]catalog.CheckConstraint) error {
+	*list = slices.Clone(*list)
+	for i := range *list {
+		if _, err := r.inExpression(&(*list)[i].Text, &(*list)[i].Expr); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inExpression relabels the constants in an encoded expression and updates its text.
+func (r *enumRenamer) inExpression(text *string, encoded *[]byte) (changed bool, err error) {
+	if len(*encoded) == 0 {
+		return false, nil
+	}
+	x, err := expr.Decode(*encoded)
+	if err != nil {
+		return false, err
+	}
+	x, err = expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if c, ok := e.(*expr.Const); ok && r.isEnumType(c.Typ) {
+			if v, other := r.enum.Enum.Relabel(c.Value); other {
+				e, changed = expr.NewConst(v, c.Typ), true
+			}
+		}
+		return e, nil
+	})
+	if err != nil || !changed {
+		return false, err
+	}
+	r.found, *text = true, expr.Format(x)
+	*encoded, err = bind.EncodeStoredExpr(x)
+	return true, err
+}

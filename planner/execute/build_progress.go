@@ -1,0 +1,49 @@
+package execute
+
+import (
+	"context"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// buildProgress reports the progress of an index build or constraint validation.
+type buildProgress struct {
+	report func(*pgcatalog.BuildProgress) // nil if progress is not reported
+	mu     sync.Mutex                     // guards now
+	now    pgcatalog.BuildProgress
+}
+
+// startProgress begins progress reporting for an index or constraint. The caller must call end.
+func (e *Execution) startProgress(ctx context.Context, t *catalog.Table, id object.OID) *buildProgress {
+	p := &buildProgress{report: e.settings.BuildProgress}
+	if p.report == nil {
+		return p
+	}
+	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: e.plan.Tag}
+	if sizes, err := e.x.TableSizes(ctx); err == nil {
+		p.now.Rows = sizes[t.ID].Objects
+	}
+	p.addRows(0)
+	return p
+}
+
+// addRows adds to the number of processed rows and reports the new total.
+func (p *buildProgress) addRows(rows int64) {
+	if p.report == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.RowsDone += rows
+	now := p.now
+	p.report(&now)
+}
+
+func (p *buildProgress) end() {
+	if p.report != nil {
+		p.report(nil)
+	}
+}

@@ -1,0 +1,123 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// addedConstraints lists the indexes and foreign keys that a statement has added to a table or is validating.
+type addedConstraints struct {
+	table   object.OID
+	made    map[object.OID]bool // indexes and foreign keys that the statement created
+	checked []object.OID        // existing ones that the statement validates
+}
+
+// removeFrom returns a copy of t without the added constraints, or nil if there is nothing to remove. A constraint
+// that another session has completed in the meantime is kept, because that session relies on it.
+func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
+	goes := func(id object.OID, unfinished bool) bool {
+		return unfinished && (a.made[id] || slices.Contains(a.checked, id))
+	}
+	next := *t
+	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return goes(x.OID, x.Building || !x.Global()) })
+	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return goes(k.OID, k.Building) })
+	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
+		return nil
+	}
+	return &next
+}
+
+// rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table
+// has been altered since. It waits for the table's users only as long as the statement may wait. If a transaction
+// holds the table or the oracle is unreachable, the rollback continues in the background.
+func (e *Execution) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) {
+	x := e.x
+	if t := e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, ErrLockTimeout) {
+		if release, err := e.lockTablesExclusive(ctx, []*catalog.Table{t}); err == nil {
+			defer release()
+		}
+	}
+	for range x.cfg.MaxRounds {
+		err := x.tryRollBackBuild(context.WithoutCancel(ctx), a)
+		if err == nil {
+			return
+		}
+		if !notExecuted(err) {
+			break
+		}
+	}
+	x.background.start(func(ctx context.Context) {
+		var lost error
+		defer x.recoverPanic(&lost)
+		for sleep(ctx, schemaPollInterval) == nil && x.tryRollBackBuild(ctx, a) != nil {
+		}
+	})
+}
+
+// answerGrace is how long a canceled statement keeps waiting to learn whether the oracle has added its index or
+// constraint.
+const answerGrace = time.Second
+
+// withGracePeriod returns a context that ends the given duration after ctx ends.
+func withGracePeriod(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		_ = sleep(longer, by)
+		cancel()
+	})
+	return longer, func() { stop(); cancel() }
+}
+
+// tryRollBackBuild is one attempt of rollBackBuild.
+func (x *Executor) tryRollBackBuild(ctx context.Context, a *addedConstraints) error {
+	if err := x.deps.Catalog.Refresh(ctx); err != nil {
+		return err
+	}
+	t := x.deps.Catalog.Catalog().TableByOID(a.table)
+	if t == nil {
+		return nil
+	}
+	next := a.removeFrom(t)
+	switch {
+	case next == nil:
+		return nil
+	case !t.Holder.IsZero():
+		return errSchemaChanged()
+	}
+	_, err := x.deps.Schema.AlterTable(ctx, descriptorChange(t, next))
+	return err
+}
+
+// descriptorChange returns the catalog change that replaces descriptor t with next.
+func descriptorChange(t, next *catalog.Table) catalog.TableChange {
+	return catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: next}
+}
+
+// backgroundTasks runs work that outlives its statement, until the executor is closed.
+type backgroundTasks struct {
+	ctx     context.Context
+	stop    context.CancelFunc
+	mu      sync.Mutex // serializes start and close
+	running sync.WaitGroup
+}
+
+func (b *backgroundTasks) start(run func(context.Context)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() == nil {
+		b.running.Go(func() { run(b.ctx) })
+	}
+}
+
+func (b *backgroundTasks) close() {
+	b.mu.Lock()
+	b.stop()
+	b.mu.Unlock()
+	b.running.Wait()
+}

@@ -1,0 +1,300 @@
+package execute
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+)
+
+// bulkLoad is a set of objects that a statement has created and that wait on disk for COMMIT. No id is in two bulk
+// loads. A write of the same id in the read/write set takes precedence. Code that reads or writes the table must
+// call readBackBulkLoads first.
+type bulkLoad struct {
+	table       object.TableID
+	objectTable *catalog.Table // the table itself, or the entry table of one of its indexes
+	index       *globalIndex   // the index whose entries are loaded; nil for table rows
+	rows        *spilled.Rows
+	savepoints  int // number of savepoints that were created before this bulk load
+}
+
+// duplicate returns the unique violation error for one of the bulk load's objects.
+func (l *bulkLoad) duplicate(row []byte, f *datum.Format) error {
+	values := make([]datum.Datum, len(l.objectTable.Columns))
+	if err := datum.DecodeRow(row, values, nil, nil); err != nil {
+		return err
+	}
+	if l.index != nil {
+		return l.index.duplicate(values)
+	}
+	return command.DuplicateKey(l.objectTable, values, f)
+}
+
+// bulkLoadSet holds the bulk loads of a transaction.
+type bulkLoadSet struct {
+	space *spill.TempFile // nil until the first bulk load
+	list  []*bulkLoad
+	bytes int64 // memory used by the bulk loads
+}
+
+// begin returns an empty bulk load, without adding it to the list.
+func (l *bulkLoadSet) begin(disk *spill.Account, table, of *catalog.Table) *bulkLoad {
+	if l.space == nil {
+		l.space = disk.NewTempFile(nil) // its buffers are charged together with the rows
+	}
+	return &bulkLoad{table: table.ID, objectTable: of, rows: spilled.New(l.space)}
+}
+
+func (l *bulkLoadSet) none() bool { return len(l.list) == 0 }
+
+// drop removes the bulk loads that satisfy which.
+func (l *bulkLoadSet) drop(which func(*bulkLoad) bool) {
+	l.list = slices.DeleteFunc(l.list, func(one *bulkLoad) bool {
+		if !which(one) {
+			return false
+		}
+		l.bytes -= one.rows.Memory()
+		one.rows.Release()
+		return true
+	})
+}
+
+// rollbackTo drops the bulk loads that were created after the given savepoint.
+func (l *bulkLoadSet) rollbackTo(savepoints int) {
+	l.drop(func(one *bulkLoad) bool { return one.savepoints >= savepoints })
+}
+
+// release adjusts the bulk loads to the number of remaining savepoints.
+func (l *bulkLoadSet) release(savepoints int) {
+	for _, one := range l.list {
+		one.savepoints = min(one.savepoints, savepoints)
+	}
+}
+
+func (l *bulkLoadSet) close() {
+	l.space.Close()
+	*l = bulkLoadSet{}
+}
+
+// byTable returns the rows of the bulk loads, grouped by the table that stores them.
+func (l *bulkLoadSet) byTable() map[object.TableID][]*spilled.Rows {
+	sets := make(map[object.TableID][]*spilled.Rows)
+	for _, one := range l.list {
+		if one.rows.Count() > 0 {
+			sets[one.objectTable.ID] = append(sets[one.objectTable.ID], one.rows)
+		}
+	}
+	return sets
+}
+
+// spans returns one key range per table that covers its bulk loads, in ascending order.
+func (l *bulkLoadSet) spans() (spans []command.Span) {
+	sets := l.byTable()
+	for _, table := range slices.Sorted(maps.Keys(sets)) {
+		var span command.Span
+		for _, rows := range sets[table] {
+			span = spilled.CoveringSpan(span, rows.Span())
+		}
+		spans = append(spans, span)
+	}
+	return spans
+}
+
+// adoptBulkLoads takes ownership of a statement's bulk loads.
+func (t *Transaction) adoptBulkLoads(ctx context.Context, list []*bulkLoad) error {
+	for _, one := range list {
+		one.savepoints = t.readWriteSet.Savepoints()
+		t.bulkLoads.list, t.bulkLoads.bytes = append(t.bulkLoads.list, one), t.bulkLoads.bytes+one.rows.Memory()
+	}
+	for _, one := range list {
+		if !t.readWriteSet.UseTable(one.objectTable) {
+			return t.fail(errTableChanged(one.objectTable.Name))
+		}
+	}
+	if list[0].rows.Count() == 0 {
+		t.bulkLoads.drop(func(one *bulkLoad) bool { return slices.Contains(list, one) })
+	}
+	return t.chargeMemory(ctx)
+}
+
+// hasBulkLoad reports whether the transaction has a bulk load for a table. t may be nil.
+func (t *Transaction) hasBulkLoad(table object.TableID) bool {
+	return t != nil && slices.ContainsFunc(t.bulkLoads.list, func(one *bulkLoad) bool { return one.objectTable.ID == table })
+}
+
+// maxSmallBulkLoads is the number of bulk loads of one table from which a small INSERT reads them back into memory,
+// if they fit, instead of adding another. Each bulk load has its own buffers.
+const maxSmallBulkLoads = 16
+
+// prefersBulkLoad reports whether a small INSERT into a table should add another bulk load instead of reading the
+// existing ones back. t may be nil.
+func (t *Transaction) prefersBulkLoad(table *catalog.Table) bool {
+	if !t.hasBulkLoad(table.ID) {
+		return false
+	}
+	count, bytes := t.bulkLoads.sizeOf(table)
+	return count < maxSmallBulkLoads || t.bytes()+bytes > t.readWriteSet.Max()/2
+}
+
+// belongsTo reports whether the bulk load is for a table or for one of its indexes.
+func (l *bulkLoad) belongsTo(table *catalog.Table) bool {
+	return l.table == table.ID || l.objectTable.ID == table.ID
+}
+
+// sizeOf returns the number of bulk loads that belong to a table, and the memory needed to read them back.
+func (l *bulkLoadSet) sizeOf(table *catalog.Table) (count int, bytes int64) {
+	for _, one := range l.list {
+		if one.belongsTo(table) {
+			count, bytes = count+1, bytes+one.rows.Size()+one.rows.Count()*footprint.CreatedBytes
+		}
+	}
+	return count, bytes
+}
+
+// wrote reports whether the transaction may have written objects of a table.
+func (t *Transaction) wrote(table *catalog.Table) bool {
+	return t.readWriteSet.Wrote(table.ID) || t.hasBulkLoad(table.ID)
+}
+
+// readBackBulkLoads moves the bulk loads of a table and its indexes into the read/write set, which makes them
+// visible to statements. t may be nil.
+func (t *Transaction) readBackBulkLoads(ctx context.Context, table *catalog.Table) error {
+	if t == nil || t.bulkLoads.none() {
+		return nil
+	}
+	wanted := func(one *bulkLoad) bool { return one.belongsTo(table) }
+	count, bytes := t.bulkLoads.sizeOf(table)
+	if bytes += t.bytes(); count == 0 {
+		return nil
+	}
+	why := "The rows that were bulk loaded into table \"" + table.Name + "\" have to be in memory when the transaction uses the table again. Commit first."
+	if bytes > t.readWriteSet.Max() {
+		return addMemoryDetail(errTooLarge("the transaction", t.readWriteSet.Max()), why)
+	}
+	if err := t.held.Set(ctx, bytes); err != nil {
+		return addMemoryDetail(err, why)
+	}
+	for _, one := range t.bulkLoads.list {
+		if !wanted(one) {
+			continue
+		}
+		var last object.ID
+		err := spilled.Each(ctx, []*spilled.Rows{one.rows}, func(rows []spilled.Row) error {
+			if r := repeatedRow(rows, &last); r != nil {
+				return t.errDuplicateKey(r.ID, r.Row)
+			}
+			t.readWriteSet.CreateAtSavepoint(one.savepoints, rows)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	t.bulkLoads.drop(wanted)
+	return nil
+}
+
+// lockBulkLoads locks the key ranges of the bulk loads, as LOCK TABLE would, and reserves the memory for sending
+// them.
+func (t *Transaction) lockBulkLoads(ctx context.Context) error {
+	var parts []object.PartitionID
+	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+		parts = append(parts, p.ID)
+	}
+	slices.Sort(parts)
+	if err := t.lockRanges(ctx, parts, t.bulkLoads.spans(), command.Create.WriteLock()); err != nil {
+		return err
+	}
+	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
+}
+
+// attachBulkLoads adds the bulk loads to a commit request, which makes every partition a participant. If staging
+// fails for any reason other than an unresponsive partition, the error is stored in failed.
+func (t *Transaction) attachBulkLoads(ctx context.Context, whole *command.Transaction, failed *error) {
+	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p.ID }) {
+			whole.Parts = append(whole.Parts, command.ParticipantPart{Partition: p.ID})
+		}
+	}
+	for table := range t.bulkLoads.byTable() { // a descriptor cannot be installed once the range is locked
+		version := command.TableVersion{Table: table, Schema: t.readWriteSet.Table(table).Version}
+		for i := range whole.Parts {
+			if part := &whole.Parts[i].Part; !slices.Contains(part.Tables, version) {
+				part.Tables = append(part.Tables, version)
+			}
+		}
+	}
+	whole.BulkLoad = &command.BulkLoad{Spans: t.bulkLoads.spans(), Stream: func(stage command.StageFunc) error {
+		var lost error
+		err := t.streamBulkLoads(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
+			votes, lost = stage(parts)
+			return votes, lost
+		})
+		if lost == nil {
+			*failed = err
+		}
+		return err
+	}}
+}
+
+// repeatedRow returns the first of the sorted rows that has the same id as its predecessor, or nil. last carries
+// the previous id from one call to the next.
+func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
+	for i := range rows {
+		if rows[i].ID == *last {
+			return &rows[i]
+		}
+		*last = rows[i].ID
+	}
+	return nil
+}
+
+// awaitBulkLoads waits until the partitions have applied the committed bulk loads, or until a probe fails. Reads by
+// key block until then, and a client that has altered a table expects to be able to use it immediately.
+func (t *Transaction) awaitBulkLoads(ctx context.Context) {
+	for _, one := range t.bulkLoads.list {
+		if one.rows.Count() == 0 {
+			continue
+		}
+		for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+			if _, err := t.x.readFirstKey(ctx, p.ID, one, nil); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// readFirstKey reads the first key that a partition has in the range of a bulk load. It closes the chunk's cursor.
+func (x *Executor) readFirstKey(ctx context.Context, p object.PartitionID, one *bulkLoad, f *execStats) (*command.ReadChunk, error) {
+	program := projectKeyAndColumns(one.objectTable, nil)
+	chunk, err := x.read(ctx, nil, p, one.objectTable, &command.Read{
+		Table: one.objectTable.ID, Schema: one.objectTable.Version, Spans: []command.Span{one.rows.Span()}, PushdownExpr: command.EncodePushdownExpr(&program), Limit: 1,
+	}, f)
+	if err == nil && !chunk.Cursor.IsZero() {
+		x.deps.Partitions.CloseCursor(p, chunk.Cursor)
+	}
+	return chunk, err
+}
+
+// errDuplicateKey returns the error for a bulk-loaded object that occurs twice or that another transaction has
+// created concurrently. The transaction's reads have already been validated at this point.
+func (t *Transaction) errDuplicateKey(id object.ID, row []byte) error {
+	one := t.bulkLoads.list[slices.IndexFunc(t.bulkLoads.list, func(one *bulkLoad) bool { return one.objectTable.ID == id.Table() })]
+	table := t.readWriteSet.Table(one.table)
+	err := one.duplicate(row, nil)
+	if failed := pgerror.As(err); failed != nil {
+		failed.Schema = t.Catalog().SchemaName(table.Schema)
+		if !mayRead(t.opts.Actor, table, shownColumns(table, failed)) {
+			failed.Detail = ""
+		}
+	}
+	return err
+}

@@ -1,0 +1,341 @@
+package execute
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// An INSERT spills its rows to disk once they exceed bulkLoadBytes or a quarter of the transaction size limit. If
+// the session is short of memory, it spills from minBulkLoadBytes on.
+const (
+	bulkLoadBytes    = 16 << 20
+	minBulkLoadBytes = 1 << 20
+)
+
+// entryRunBytes limits the total key size of the index entries in one sorted run. Index keys can be much longer
+// than their rows.
+const entryRunBytes = 2 << 20
+
+// bulkLoader spills the rows of a large INSERT to disk and turns them into bulk loads of the transaction.
+type bulkLoader struct {
+	in *insertExecution
+	c  *multiRowConstraints // nil if there are no multi-row constraints
+	// loads has one bulk load for the rows, followed by one for each global index. It is nil until the first spill.
+	loads  []*bulkLoad
+	rows   []spilled.Row      // reusable buffer for the rows to spill next
+	held   memory.Reservation // memory of in.newRows
+	disk   memory.Reservation // buffer memory of loads
+	ownTxn bool               // true if the loader started the statement's transaction
+}
+
+// enableBulkLoad allows the rows to spill to disk, unless the statement needs all of them in memory.
+func (in *insertExecution) enableBulkLoad(c *multiRowConstraints) {
+	e, n := in.e, in.n
+	switch {
+	case n.Source == nil || e.settings.Disk == nil || e.traces() || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.neverWrites):
+	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.HasModifyingCTE():
+		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
+	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
+		in.noSpillReason = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
+	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.defers(x.OID, x.Deferrable, x.Deferred) }):
+		in.noSpillReason = "All rows are kept in memory while a unique constraint of the table is deferred."
+	default:
+		in.keepsValues = in.keepsValues || hasGlobalIndex(n.Table)
+		in.loader = &bulkLoader{in: in, c: c, held: memory.Reservation{Account: e.settings.Memory}, disk: memory.Reservation{Account: e.settings.Memory}}
+	}
+}
+
+// used reports whether the rows must become a bulk load: either they have spilled, or the transaction has earlier
+// bulk loads of the table that should stay on disk.
+func (l *bulkLoader) used() bool {
+	return l != nil && (l.loads != nil || l.in.e.tx.prefersBulkLoad(l.in.n.Table))
+}
+
+// defersDuplicateCheck reports whether detecting duplicate keys can be left to check, because the rows are only
+// written to disk.
+func (l *bulkLoader) defersDuplicateCheck() bool {
+	return l != nil && l.loads != nil && !l.in.keepsValues
+}
+
+// chargeRow charges the memory of the latest row, or spills the buffered rows.
+func (l *bulkLoader) chargeRow(ctx context.Context, bytes int64) error {
+	switch size := l.in.size; {
+	case size >= min(bulkLoadBytes, l.in.e.x.cfg.TransactionBytes/4):
+	case l.held.TrySpillable(bytes):
+		return nil
+	case size < minBulkLoadBytes:
+		return l.held.Add(ctx, bytes)
+	}
+	return l.spill(ctx)
+}
+
+// begin creates the bulk loads, and starts a transaction if there is none.
+func (l *bulkLoader) begin() error {
+	e, t := l.in.e, l.in.n.Table
+	if l.ownTxn = e.tx == nil; l.ownTxn {
+		e.beginOwnTxn()
+	}
+	l.loads = []*bulkLoad{e.tx.bulkLoads.begin(e.settings.Disk, t, t)}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Entries != 0 {
+			n, err := newGlobalIndex(t, x)
+			if err != nil {
+				return err
+			}
+			one := e.tx.bulkLoads.begin(e.settings.Disk, t, n.entryTable)
+			one.index, l.loads = n, append(l.loads, one)
+		}
+	}
+	return nil
+}
+
+// spill writes the buffered rows and their index entries to disk. It also checks their foreign keys.
+func (l *bulkLoader) spill(ctx context.Context) error {
+	in := l.in
+	if l.loads == nil {
+		if err := l.begin(); err != nil {
+			return err
+		}
+	}
+	if err := l.spillRows(ctx); err != nil {
+		return err
+	}
+	for _, one := range l.loads[1:] {
+		if err := l.spillEntries(ctx, one.index, one); err != nil {
+			return err
+		}
+	}
+	in.items = nil
+	if err := l.findParents(ctx); err != nil {
+		return err
+	}
+	in.affected += int64(len(in.newRows))
+	clear(in.newRows)
+	clear(l.rows[:cap(l.rows)])
+	in.newRows, in.ascending, in.seen, in.size, in.chosen, in.groupFirstRow = in.newRows[:0], 0, nil, 0, nil, nil
+	l.held.Release()
+	bytes := int64(0)
+	for _, one := range l.loads {
+		bytes += one.rows.Memory()
+	}
+	return l.disk.Set(ctx, bytes)
+}
+
+func (l *bulkLoader) spillRows(ctx context.Context) error {
+	in := l.in
+	if err := in.prepareCreate(ctx); err != nil {
+		return err
+	}
+	if err := in.place(ctx); err != nil {
+		return err
+	}
+	l.rows = l.rows[:0]
+	for i := range in.items {
+		it := &in.items[i]
+		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.place().Location, Row: it.Row})
+	}
+	return l.loads[0].rows.Add(ctx, l.rows)
+}
+
+func (l *bulkLoader) spillEntries(ctx context.Context, n *globalIndex, to *bulkLoad) error {
+	e := l.in.e
+	snap := e.x.deps.Catalog.Catalog()
+	l.rows = l.rows[:0]
+	bytes := 0
+	for i := range l.in.newRows {
+		if err := pollCancel(ctx, i); err != nil {
+			return err
+		}
+		id, values, err := n.entry(&e.env, l.in.newRows[i].Values)
+		if err != nil {
+			return err
+		}
+		if id != "" {
+			at := l.in.items[i].place().Location
+			if !n.index.InGroup {
+				at = object.Location{Partition: snap.Home(n.entryTable, id).Partition}
+			}
+			l.rows = append(l.rows, spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)})
+		}
+		if bytes += len(id); bytes >= entryRunBytes {
+			if err := to.rows.Add(ctx, l.rows); err != nil {
+				return err
+			}
+			l.rows, bytes = l.rows[:0], 0
+		}
+	}
+	return to.rows.Add(ctx, l.rows)
+}
+
+func (l *bulkLoader) findParents(ctx context.Context) error {
+	if l.c == nil || len(l.c.keys) == 0 {
+		return nil
+	}
+	sub := l.in.e.subExecution(ctx, l.in.e.tx)
+	defer sub.Close()
+	changes := make([]rowChange, len(l.in.newRows))
+	for i := range changes {
+		changes[i].new = l.in.newRows[i].Values
+	}
+	sub.unchecked = []pendingForeignKeyCheck{{l.c, changes}}
+	err := sub.enforceForeignKeys(ctx)
+	if err == nil {
+		err = sub.tx.chargeMemory(ctx)
+	}
+	return addMemoryDetail(err, "The key of each row that a foreign key references is kept in memory. Add the foreign key after loading.")
+}
+
+// finish checks for duplicate keys and hands the bulk loads to the transaction. It commits the transaction if the
+// loader started it.
+func (l *bulkLoader) finish(ctx context.Context) error {
+	if err := l.spill(ctx); err != nil {
+		return err
+	}
+	l.in.newRows, l.rows = nil, nil
+	if err := l.disk.Add(ctx, batchBytes); err != nil {
+		return err
+	}
+	e := l.in.e
+	err := e.tx.withSavepoint(func() error {
+		for i := range l.loads {
+			if err := l.check(ctx, i); err != nil {
+				return err
+			}
+		}
+		l.disk.Release()
+		loads := l.loads
+		l.loads = nil
+		return e.tx.adoptBulkLoads(ctx, loads)
+	})
+	if err == nil && l.ownTxn {
+		err = restartOnDeadlock(e.tx.Commit(ctx))
+	}
+	e.affected = l.in.affected
+	return err
+}
+
+// close releases everything that was not handed to the transaction.
+func (l *bulkLoader) close() {
+	for _, one := range l.loads {
+		one.rows.Release()
+	}
+	l.disk.Release()
+	l.held.Release()
+	if l.ownTxn {
+		l.in.e.endOwnTxn()
+	}
+}
+
+// check fails if an id in bulk load i occurs twice, occurs in an earlier bulk load, or belongs to an existing
+// object. It adds nothing to the read set, because partitions check again when they stage the bulk load.
+func (l *bulkLoader) check(ctx context.Context, i int) error {
+	one, tx := l.loads[i], l.in.e.tx
+	if one.rows.Count() == 0 {
+		return nil
+	}
+	sets := []*spilled.Rows{one.rows}
+	for _, earlier := range tx.bulkLoads.list {
+		if earlier.objectTable.ID == one.objectTable.ID && earlier.rows.Span().Overlaps(one.rows.Span()) {
+			sets = append(sets, earlier.rows)
+		}
+	}
+	atCommit := tx.singleStatement && len(l.loads) == 1 // the commit is part of the statement and scans the rows anyway
+	if len(sets) > 1 || !one.rows.Ascending() && !atCommit {
+		var last object.ID
+		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
+			if r := repeatedRow(rows, &last); r != nil {
+				return l.duplicate(i, r)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if i == 0 && l.in.n.NewKeys() {
+		return nil
+	}
+	occupied, err := l.occupied(ctx, one)
+	if err != nil || !occupied && !tx.readWriteSet.Wrote(one.objectTable.ID) {
+		return err
+	}
+	return spilled.Each(ctx, sets[:1], func(rows []spilled.Row) error { return l.createConflicting(ctx, i, rows, occupied) })
+}
+
+// duplicate returns the unique violation error for a row of bulk load i.
+func (l *bulkLoader) duplicate(i int, row *spilled.Row) error {
+	return l.loads[i].duplicate(row.Row, l.in.e.env.Format)
+}
+
+// occupied reports whether objects may already exist in the key range of a bulk load.
+func (l *bulkLoader) occupied(ctx context.Context, one *bulkLoad) (bool, error) {
+	e := l.in.e
+	parts, err := e.partitions()
+	if err != nil {
+		return false, err
+	}
+	for _, p := range parts {
+		chunk, err := e.x.readFirstKey(ctx, p, one, e.stats)
+		if err != nil {
+			return false, err
+		}
+		if len(chunk.Rows) > 0 || !chunk.Cursor.IsZero() || chunk.Rejection != nil || chunk.Err != nil {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// createConflicting uses the ordinary INSERT path for those rows of bulk load i that already exist or that the
+// transaction has written. This fails unless the existing rows were deleted. Partitions are asked only if the range
+// is occupied.
+func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spilled.Row, occupied bool) error {
+	e, t := l.in.e.subExecution(ctx, l.in.e.tx), l.loads[i].objectTable
+	defer e.Close()
+	var exist map[object.ID]bool
+	if occupied {
+		ids := make([]object.ID, len(rows))
+		for n := range rows {
+			ids[n] = rows[n].ID
+		}
+		outside := objectRouter{x: e.x, f: e.stats, table: t}
+		var err error
+		if exist, err = outside.existing(ctx, ids); err != nil {
+			return err
+		}
+	}
+	var ids []object.ID
+	var taken []spilled.Row
+	for n, row := range rows {
+		o, own := e.tx.readWriteSet.OwnWrite(row.ID)
+		if own && o.Kind == command.EffectPut {
+			return l.duplicate(i, &rows[n])
+		}
+		if own || exist[row.ID] {
+			ids, taken = append(ids, row.ID), append(taken, row)
+		}
+	}
+	if len(taken) == 0 {
+		return nil
+	}
+	w := &writeOperation{}
+	if err := w.prepare(ctx, e, t, command.Create, &plan.PushdownExpr{}, ids); err != nil {
+		return err
+	}
+	for n, row := range taken {
+		w.items[n].Row = row.Row
+	}
+	err := w.run(ctx)
+	if first := slices.IndexFunc(taken, func(r spilled.Row) bool { _, own := e.tx.readWriteSet.OwnWrite(r.ID); return !own }); isUniqueViolation(err) && first >= 0 {
+		return l.duplicate(i, &taken[first])
+	}
+	return err
+}

@@ -1,0 +1,229 @@
+package execute
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+)
+
+// A bulk load batch is normally one piece, as delivered by spilled.Each. If partitions write the rows in place,
+// processing a piece is faster than the round trip, so several pieces are combined within these limits.
+const (
+	maxPieces     = 4
+	maxBatchBytes = 2 << 20
+	maxPartBytes  = 640 << 10
+	// rowOverhead is the size of a row in a command, excluding its id and values.
+	rowOverhead = 16
+)
+
+// batchBytes is the approximate memory needed to stream a bulk load to the partitions.
+const batchBytes = 8 << 20
+
+// streamBulkLoads stages all bulk loads in the partitions. It fails if an id occurs twice.
+func (t *Transaction) streamBulkLoads(ctx context.Context, stage command.StageFunc) error {
+	for table, sets := range t.bulkLoads.byTable() {
+		if err := t.streamTable(ctx, t.readWriteSet.Table(table), sets, stage); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// streamTable stages the bulk loads of one table. It prepares the next batch while the previous one is being
+// staged.
+func (t *Transaction) streamTable(ctx context.Context, table *catalog.Table, sets []*spilled.Rows, stage command.StageFunc) error {
+	next, sent := &bulkLoadBatch{t: t, table: table}, &bulkLoadBatch{t: t, table: table}
+	defer func() { sent.staging.Wait() }()
+	inPlace := false
+	flush := func() (err error) {
+		if inPlace, err = sent.finish(ctx, stage); err == nil {
+			next, sent = sent, next
+			sent.send(stage)
+		}
+		return err
+	}
+	var last object.ID
+	err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
+		if r := repeatedRow(rows, &last); r != nil {
+			return t.errDuplicateKey(r.ID, r.Row)
+		}
+		if err := next.add(ctx, rows); err != nil || inPlace && next.hasCapacity() {
+			return err
+		}
+		return flush()
+	})
+	if err == nil {
+		err = flush()
+	}
+	if err == nil {
+		_, err = sent.finish(ctx, stage)
+	}
+	return err
+}
+
+// bulkLoadBatch is a batch of new objects of one table that is being sent to the partitions. It is reused for later
+// batches.
+type bulkLoadBatch struct {
+	t     *Transaction
+	table *catalog.Table
+	// direct holds the objects of a static table, by the partition that was chosen when they were inserted. pieces
+	// counts the calls of add.
+	direct map[object.PartitionID]*partitionEffects
+	pieces int
+	// txnRouter locates the objects of other tables, and objects that were rejected.
+	*txnRouter
+	parts []command.ParticipantPart
+
+	staging sync.WaitGroup // the staging goroutine owns the fields below while it runs
+	votes   []*command.Vote
+	err     error
+}
+
+type partitionEffects struct {
+	effects []command.Effect
+	bytes   int
+}
+
+// add appends rows to the batch, skipping those that the transaction has overwritten since.
+func (b *bulkLoadBatch) add(ctx context.Context, rows []spilled.Row) error {
+	if print := b.t.readWriteSet; print.Wrote(b.table.ID) {
+		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { _, own := print.OwnWrite(r.ID); return own })
+	}
+	if !b.table.Placement.Static {
+		return b.route(ctx, rows)
+	}
+	if b.pieces++; b.direct == nil {
+		b.direct = make(map[object.PartitionID]*partitionEffects)
+	}
+	for i := range rows {
+		r := &rows[i]
+		part := b.direct[r.At.Partition]
+		if part == nil {
+			part = new(partitionEffects)
+			b.direct[r.At.Partition] = part
+		}
+		part.effects = append(part.effects, command.Effect{Target: command.Target{ID: r.ID, Version: r.At.Version, Row: r.Row}, Kind: command.EffectPut})
+		part.bytes += len(r.ID) + len(r.Row) + rowOverhead
+	}
+	return nil
+}
+
+// hasCapacity reports whether another piece of average size fits in the batch.
+func (b *bulkLoadBatch) hasCapacity() bool {
+	all, largest := 0, 0
+	for _, part := range b.direct {
+		all, largest = all+part.bytes, max(largest, part.bytes)
+	}
+	n := b.pieces
+	return n > 0 && n < maxPieces && all+all/n <= maxBatchBytes && largest+largest/n <= maxPartBytes
+}
+
+// buildDirectParts converts the objects in direct to transaction parts.
+func (b *bulkLoadBatch) buildDirectParts() {
+	tables := []command.TableVersion{{Table: b.table.ID, Schema: b.table.Version}}
+	for _, p := range slices.Sorted(maps.Keys(b.direct)) {
+		part := b.direct[p]
+		if len(part.effects) == 0 { // free the buffer, since rows may arrive one partition at a time
+			delete(b.direct, p)
+			continue
+		}
+		b.parts = append(b.parts, command.ParticipantPart{Partition: p, Part: command.TransactionPart{Tables: tables, Effects: part.effects}})
+		*part = partitionEffects{effects: part.effects[:0]}
+	}
+	b.pieces = 0
+}
+
+// route locates rows with a txnRouter and builds their transaction parts.
+func (b *bulkLoadBatch) route(ctx context.Context, rows []spilled.Row) (err error) {
+	room, objects := make([]footprint.TrackedObject, len(rows)), make([]*footprint.TrackedObject, len(rows))
+	for i, r := range rows {
+		room[i] = footprint.TrackedObject{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row}
+		objects[i] = &room[i]
+	}
+	if b.txnRouter, err = b.t.newRouter(ctx, nil, objects, nil, true); err != nil {
+		return err
+	}
+	return b.buildRoutedParts(ctx)
+}
+
+func (b *bulkLoadBatch) buildRoutedParts(ctx context.Context) (err error) {
+	if err = b.place(ctx); err == nil {
+		b.parts, err = b.buildParts(ctx)
+	}
+	return err
+}
+
+// send starts staging the batch in the background.
+func (b *bulkLoadBatch) send(stage command.StageFunc) {
+	if b.pieces > 0 {
+		b.buildDirectParts()
+	}
+	if len(b.parts) > 0 {
+		b.staging.Go(func() {
+			defer b.t.x.recoverPanic(&b.err)
+			b.votes, b.err = stage(b.parts)
+		})
+	}
+}
+
+// finish waits until the whole batch is staged, resending objects that partitions rejected. It reports whether the
+// batch was written in place.
+func (b *bulkLoadBatch) finish(ctx context.Context, stage command.StageFunc) (inPlace bool, err error) {
+	for len(b.parts) > 0 {
+		if b.staging.Wait(); b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
+			b.parts, b.txnRouter = nil, nil
+			return !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.InPlace }), b.err
+		}
+		if err := b.requeueRejected(ctx); err != nil {
+			return false, err
+		}
+		b.send(stage)
+	}
+	return false, nil
+}
+
+// requeueRejected builds new transaction parts from the objects that were not staged.
+func (b *bulkLoadBatch) requeueRejected(ctx context.Context) error {
+	var rows []spilled.Row
+	for i, v := range b.votes {
+		part := &b.parts[i]
+		if v.Yes() {
+			if b.txnRouter != nil {
+				b.tables[0].removePartition(part.Partition)
+			}
+			continue
+		}
+		for _, e := range part.Part.Effects {
+			if v.Rejection == nil && v.Conflict != nil && v.Conflict.ID == e.ID {
+				return b.t.errDuplicateKey(e.ID, e.Row)
+			}
+			rows = append(rows, spilled.Row{ID: e.ID, At: object.Location{Partition: part.Partition, Version: e.Version}, Row: e.Row})
+		}
+	}
+	if b.txnRouter == nil { // the new router will receive the same rejections again
+		return b.route(ctx, rows)
+	}
+	if _, err := b.processVotes(ctx, b.parts, b.votes); err != nil {
+		return err
+	}
+	return b.buildRoutedParts(ctx)
+}
+
+// removePartition removes the objects that are located in partition p.
+func (b *txnTableRouter) removePartition(p object.PartitionID) {
+	n := 0
+	for i := range b.items {
+		if b.items[i].part != p {
+			b.items[n], b.objects[n] = b.items[i], b.objects[i]
+			n++
+		}
+	}
+	b.items, b.objects = b.items[:n], b.objects[:n]
+}

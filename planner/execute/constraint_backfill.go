@@ -1,0 +1,372 @@
+package execute
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+const (
+	// buildBatchRows and buildBytes are the approximate number of rows and bytes that one build transaction
+	// processes.
+	buildBatchRows = 1000
+	buildBytes     = 1 << 20
+	// maxBuildObjects limits the rows, index entries and parent rows in one build transaction, so that it fits in
+	// one log entry.
+	maxBuildObjects = 4000
+	// buildWorkers is the number of build transactions that are prepared concurrently.
+	buildWorkers = 2
+)
+
+// rowsPerBatch returns buildBatchRows, or fewer for a wide table, because each row in memory has a slot for every
+// column.
+func rowsPerBatch(t *catalog.Table) int {
+	return min(buildBatchRows, 4*buildBytes/(len(t.Columns)*int(datum.SlotBytes)))
+}
+
+// constraintBuilder scans a table to backfill new global indexes and validate new foreign keys. Several goroutines
+// share it.
+type constraintBuilder struct {
+	*multiRowConstraints
+	progress *buildProgress
+	columns  []int // columns that the constraints depend on, ascending
+
+	reading    sync.Mutex // guards rows
+	rows       operator.Rows
+	committing sync.Mutex // serializes commits
+}
+
+// scannedRow is a row as of the start of the build.
+type scannedRow struct {
+	id       object.ID
+	at       object.Location
+	revision object.Revision
+	values   []datum.Datum // only constraintBuilder.columns are set; the others are NULL
+}
+
+// buildRows backfills the indexes and validates the foreign keys in c for all existing rows.
+func (e *Execution) buildRows(ctx context.Context, c *multiRowConstraints, told *buildProgress) error {
+	if len(c.indexes)+len(c.keys) == 0 {
+		return nil
+	}
+	t, b := c.table, &constraintBuilder{multiRowConstraints: c, progress: told, columns: c.reads()}
+	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
+	scan.Program.PushdownExpr = projectKeyAndColumns(t, append(slices.Clip(b.columns), len(t.Columns)+catalog.PartitionColumn,
+		len(t.Columns)+catalog.LocationColumn, len(t.Columns)+catalog.RevisionColumn))
+	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
+	var err error
+	if b.rows, err = e.openScan(scan); err != nil {
+		return err
+	}
+	defer b.rows.Close()
+	if e.tx != nil { // a transaction cannot be used concurrently
+		return b.work(ctx, e)
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var working sync.WaitGroup
+	for range buildWorkers {
+		working.Go(func() {
+			growStack()
+			settings := *e.settings
+			settings.Memory = settings.Memory.OpenSibling()
+			defer settings.Memory.Close()
+			if err := b.work(ctx, &Execution{x: e.x, settings: &settings, stats: e.stats}); err != nil {
+				stop(err)
+			}
+		})
+	}
+	working.Wait()
+	return context.Cause(ctx)
+}
+
+// work processes batches until the scan is exhausted.
+func (b *constraintBuilder) work(ctx context.Context, e *Execution) (err error) {
+	defer e.x.recoverPanic(&err)
+	for {
+		some, err := b.nextBatch(ctx)
+		if err != nil || len(some) == 0 {
+			return err
+		}
+		done, err := b.buildOptimistically(ctx, e, some)
+		if err == nil && !done {
+			err = b.buildByRereading(ctx, e, some)
+		}
+		if err != nil {
+			return err
+		}
+		b.progress.addRows(int64(len(some)))
+	}
+}
+
+// nextBatch reads the next batch of rows. The batch is empty at the end of the scan.
+func (b *constraintBuilder) nextBatch(ctx context.Context) (some []scannedRow, err error) {
+	b.reading.Lock()
+	defer b.reading.Unlock()
+	most := max(min(2*rowsPerBatch(b.table), maxBuildObjects/(1+len(b.indexes)+len(b.keys))), 1)
+	for bytes := int64(0); len(some) < most && bytes < buildBytes; {
+		row, ok, err := b.rows.Next(ctx)
+		if err != nil || !ok {
+			return some, err
+		}
+		bytes += operator.RowBytes(row)
+		s := scannedRow{values: make([]datum.Datum, len(b.table.Columns))}
+		if s.id, err = plan.KeyOf(b.table, row); err != nil {
+			return nil, err
+		}
+		row = row[len(b.table.PrimaryKey):]
+		for i, column := range b.columns {
+			s.values[column] = row[i]
+		}
+		system := row[len(b.columns):]
+		s.at.Partition = object.PartitionID(system[catalog.PartitionColumn].Int())
+		s.at.Version = object.LocationVersion(system[catalog.LocationColumn].Int())
+		s.revision = object.Revision(system[catalog.RevisionColumn].Int())
+		some = append(some, s)
+	}
+	return some, nil
+}
+
+// reads returns the columns that the constraints depend on, in ascending order.
+func (c *multiRowConstraints) reads() (columns []int) {
+	columns = slices.Clone(c.table.PrimaryKey)
+	for _, x := range c.indexes {
+		columns = append(columns, x.Reads...)
+	}
+	for _, k := range c.keys {
+		columns = append(columns, k.Columns...)
+	}
+	slices.Sort(columns)
+	return slices.Compact(columns)
+}
+
+// begin returns a sub-execution in e's transaction, or in a new transaction if e has none.
+func (b *constraintBuilder) begin(ctx context.Context, e *Execution) *Execution {
+	tx := e.tx
+	if tx == nil {
+		tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory})
+		tx.lockTimeout = e.settings.LockTimeout
+	}
+	return e.subExecution(ctx, tx)
+}
+
+// commit commits build transactions one at a time. After each it sleeps for half as long as the commit took. Other
+// sessions compete with the build for the log and for CPU, and this lets them keep about half of their throughput.
+func (b *constraintBuilder) commit(ctx context.Context, tx *Transaction) error {
+	b.committing.Lock()
+	defer b.committing.Unlock()
+	began := time.Now()
+	err := tx.Commit(ctx)
+	_ = sleep(ctx, time.Since(began)/2)
+	return err
+}
+
+// buildOptimistically creates the index entries of rows without reading the rows again. At commit, partitions
+// verify that the rows are unchanged since the scan and that the entries do not exist. If either check fails, it
+// returns false and has had no effect.
+func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Execution, rows []scannedRow) (done bool, err error) {
+	if e.tx != nil || len(b.keys) > 0 {
+		return false, nil
+	}
+	sub := b.begin(ctx, e)
+	defer sub.Close()
+	defer sub.tx.Rollback()
+	print := sub.tx.readWriteSet
+	print.UseTable(b.table)
+	var used datum.ColumnSet
+	for _, column := range b.columns {
+		used = used.With(column)
+	}
+	var room []byte
+	for i := range rows {
+		r, use := &rows[i], command.UsedColumns{Columns: used}
+		if use.Sum, room, err = command.UsedSum(ctx, r.values, room); err != nil {
+			return false, interrupted(ctx, err)
+		}
+		print.Read(r.id, footprint.Place{Location: r.at}, r.revision, use)
+	}
+	for _, x := range b.indexes {
+		n, err := newGlobalIndex(b.table, x)
+		if err != nil {
+			return false, err
+		}
+		print.UseTable(n.entryTable)
+		made, places := make(map[object.ID][]datum.Datum, len(rows)), make(map[object.ID]footprint.Place)
+		for i := range rows {
+			id, values, err := n.chargedEntry(ctx, sub, rows[i].values)
+			if err != nil || made[id] != nil { // the slow path checks whether the problem still exists
+				return false, nil
+			}
+			if id == "" {
+				continue
+			}
+			if made[id] = values; x.InGroup {
+				places[id] = footprint.Place{Location: rows[i].at}
+			}
+		}
+		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions look up sorted ids faster
+			print.Read(id, places[id], 0, command.UsedColumns{})
+			print.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
+		}
+	}
+	if err = sub.tx.chargeMemory(ctx); err == nil {
+		err = b.commit(ctx, sub.tx)
+	}
+	if restartable(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// buildByRereading processes rows in their current state, retrying on conflicts.
+func (b *constraintBuilder) buildByRereading(ctx context.Context, e *Execution, rows []scannedRow) error {
+	for tries, some := 1, len(rows); len(rows) > 0; tries++ {
+		some = min(some, len(rows))
+		err := b.buildBatch(ctx, e, rows[:some])
+		switch {
+		case err == nil:
+			rows, some, tries = rows[some:], 2*some, 0
+		case !restartable(err) || tries >= e.x.cfg.MaxRounds:
+			return err
+		default: // a smaller batch is less likely to conflict
+			some = max(1, some/2)
+		}
+	}
+	return nil
+}
+
+// buildBatch processes one batch of rows in a transaction.
+func (b *constraintBuilder) buildBatch(ctx context.Context, e *Execution, rows []scannedRow) error {
+	sub := b.begin(ctx, e)
+	defer sub.Close()
+	if e.tx == nil {
+		defer sub.tx.Rollback()
+	}
+	if err := b.addMissingEntries(ctx, sub, rows); err != nil {
+		return err
+	}
+	for _, k := range b.keys {
+		if err := b.validateForeignKey(ctx, sub, k, rows); err != nil {
+			return err
+		}
+	}
+	if e.tx != nil {
+		return nil
+	}
+	return b.commit(ctx, sub.tx)
+}
+
+// addMissingEntries reads the current version of the rows and creates the index entries that they lack.
+func (b *constraintBuilder) addMissingEntries(ctx context.Context, e *Execution, rows []scannedRow) error {
+	if len(b.indexes) == 0 {
+		return nil
+	}
+	ids := make([]object.ID, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].id
+	}
+	found, err := e.readByIDs(ctx, b.table, b.columns, ids, 0)
+	if err != nil {
+		return err
+	}
+	changes := make([]rowChange, 0, len(found))
+	for _, id := range ids {
+		if read := found[id]; read != nil {
+			changes = append(changes, rowChange{new: expandRow(b.table, b.columns, read)})
+		}
+	}
+	for _, x := range b.indexes {
+		missing, taken, err := e.rowsWithoutEntries(ctx, b.table, x, changes)
+		if taken != nil {
+			return errDuplicated(taken)
+		}
+		if err == nil {
+			err = e.maintainIndexEntries(ctx, b.table, x, missing)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// validateForeignKey checks that each foreign key value seen by the scan either has a parent row or is no longer
+// used by any row. It checks values instead of rows, because a row's primary key may have changed since the scan,
+// and such an update does not check the foreign key.
+func (b *constraintBuilder) validateForeignKey(ctx context.Context, e *Execution, k *catalog.ForeignKey, rows []scannedRow) error {
+	changes := make([]rowChange, len(rows))
+	for i := range rows {
+		changes[i].new = rows[i].values
+	}
+	err := e.findParents(ctx, b.table, k, changes)
+	if !isForeignKeyViolation(err) {
+		return err
+	}
+	searched := make(map[string]bool)
+	for _, c := range changes {
+		key := referenceOf(c, k)
+		if text := string(datum.AppendTuple(nil, key.values)); key.values != nil && !searched[text] {
+			searched[text] = true
+			if err := e.rejectOrphans(ctx, b.table, k, key); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// rowsWithoutEntries returns the rows that have no entry in an index yet. If another row owns one of the entries,
+// taken is the unique violation.
+func (e *Execution) rowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []rowChange) (missing []rowChange, taken *pgerror.Error, err error) {
+	n, err := newGlobalIndex(t, x)
+	if err != nil {
+		return nil, nil, err
+	}
+	ids, values := make([]object.ID, len(rows)), make([][]datum.Datum, len(rows))
+	var wanted []object.ID
+	for i, c := range rows {
+		if ids[i], values[i], err = n.chargedEntry(ctx, e, c.new); err != nil {
+			return nil, nil, err
+		}
+		if ids[i] != "" {
+			wanted = append(wanted, ids[i])
+		}
+	}
+	there, err := e.readByIDs(ctx, n.entryTable, n.rowColumns(), wanted, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, c := range rows {
+		switch have := there[ids[i]]; {
+		case ids[i] == "":
+		case have == nil:
+			there[ids[i]] = values[i]
+			missing = append(missing, c)
+		case !n.sameRow(have, values[i]):
+			return nil, n.duplicate(values[i]), nil
+		}
+	}
+	return missing, nil, nil
+}
+
+// errDuplicated rewords a duplicate key error as the failure of an index build.
+func errDuplicated(taken *pgerror.Error) *pgerror.Error {
+	e := *taken
+	e.Message = "could not create unique index \"" + e.Constraint + "\""
+	if key, found := strings.CutSuffix(e.Detail, "already exists."); found {
+		e.Detail = key + "is duplicated."
+	}
+	return &e
+}

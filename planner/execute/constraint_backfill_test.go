@@ -1,0 +1,311 @@
+package execute_test
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// TestBuildOfUnchangedRows guards that the rows of a unique index are read once while nobody changes them.
+func TestBuildOfUnchangedRows(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		var mu sync.Mutex // guards steps
+		steps := map[string]int{}
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			mu.Lock()
+			defer mu.Unlock()
+			steps[step]++
+			return nil
+		})
+		b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
+		b.w.SetHook(nil)
+		if steps["read"] > 3 || steps["evaluate"] > 0 {
+			t.Errorf("it took %v", steps)
+		}
+	})
+}
+
+// TestBuildBesideChanges has rows change between the moment that the building of an index has seen and its COMMIT.
+func TestBuildBesideChanges(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "DELETE FROM a")
+		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 5), (6, 6)")
+		for _, change := range []struct{ sql, taken string }{
+			{"UPDATE a SET n = n + 10", ""},
+			{"DELETE FROM a WHERE id = 3", ""},
+			{"INSERT INTO a VALUES (7, 7)", ""},
+			{"UPDATE a SET n = 12 WHERE id = 1", "Key (n)=(12) is duplicated."},
+			{"", "Key (n)=(12) is duplicated."},
+		} {
+			var changed atomic.Bool
+			b.w.SetHook(func(step string, _ object.PartitionID) error {
+				if change.sql != "" && step == "transact" && changed.CompareAndSwap(false, true) {
+					b.move(2)
+					b.must(nil, change.sql)
+				}
+				return nil
+			})
+			_, _, err := b.in(nil, "CREATE UNIQUE INDEX u ON a (n)")
+			b.w.SetHook(nil)
+			if change.taken != "" {
+				if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.UniqueViolation || !strings.HasPrefix(failed.Detail, change.taken) {
+					t.Errorf("%s: %v", change.sql, err)
+				}
+				continue
+			}
+			if err != nil {
+				t.Errorf("%s: %v", change.sql, err)
+			}
+			b.agrees(t, change.sql)
+			b.must(nil, "DROP INDEX u")
+		}
+	})
+}
+
+// agrees fails the test where the indexes of table a do not agree with its rows.
+func (b *bank) agrees(t *testing.T, when string) {
+	t.Helper()
+	a := b.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "a"}]
+	problems, err := b.x.CheckTable(t.Context(), a.OID, &b.s)
+	for range 10 { // not all partitions have all descriptors yet
+		if err != nil {
+			problems, err = b.x.CheckTable(t.Context(), a.OID, &b.s)
+		}
+	}
+	if err != nil || len(problems) > 0 {
+		t.Errorf("%s: %v %v", when, problems, err)
+	}
+}
+
+// uniqueKinds add a constraint that is checked at once, and one that is deferred.
+var uniqueKinds = []string{"ALTER TABLE a ADD CONSTRAINT u UNIQUE (n)", "ALTER TABLE a ADD CONSTRAINT u UNIQUE (n) DEFERRABLE INITIALLY DEFERRED"}
+
+// TestBuildBesideDuplicatesThatGo has two rows with the same key while an index is built, of which one has the entry. When the other
+// loses the key, the entry stays.
+func TestBuildBesideDuplicatesThatGo(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		for _, add := range uniqueKinds {
+			for _, changes := range []string{
+				"INSERT INTO a VALUES (9, 3); DELETE FROM a WHERE id = 3",
+				"INSERT INTO a VALUES (9, 3); UPDATE a SET n = 30 WHERE id = 3",
+				"UPDATE a SET n = 3 WHERE id = 1; DELETE FROM a WHERE id = 3",
+				"INSERT INTO a VALUES (9, 3); DELETE FROM a WHERE n = 3; INSERT INTO a VALUES (8, 3)",
+				"INSERT INTO a VALUES (9, 3); DELETE FROM a WHERE id = 9",
+				"INSERT INTO a VALUES (9, 3); UPDATE a SET n = id WHERE n = 3",
+			} {
+				b.must(nil, "DELETE FROM a")
+				b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+				var changed atomic.Bool
+				b.w.SetHook(func(step string, _ object.PartitionID) error {
+					if step == "transact" && changed.CompareAndSwap(false, true) {
+						for sql := range strings.SplitSeq(changes, "; ") {
+							b.must(nil, sql)
+						}
+					}
+					return nil
+				})
+				b.must(nil, add)
+				b.w.SetHook(nil)
+				b.agrees(t, add+" beside "+changes)
+				b.must(nil, "ALTER TABLE a DROP CONSTRAINT u")
+			}
+		}
+	})
+}
+
+// TestBuildBesideDeferredCheck has the building come between the check of a deferred constraint and its COMMIT.
+func TestBuildBesideDeferredCheck(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "DELETE FROM a")
+		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+		tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		var commits atomic.Int32
+		checked, ended := make(chan struct{}), make(chan error, 1)
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step != "transact" {
+				return nil
+			}
+			switch commits.Add(1) {
+			case 1: // of the building
+				b.must(tx, "DELETE FROM a WHERE id = 3")
+				go func() { ended <- tx.Commit(t.Context()) }()
+				<-checked
+			case 2:
+				close(checked)
+				time.Sleep(20 * time.Millisecond)
+			}
+			return nil
+		})
+		b.must(nil, uniqueKinds[1])
+		b.w.SetHook(nil)
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+		b.agrees(t, "in the end")
+	})
+}
+
+// TestValidationBesideNewKey has a row without a parent get another primary key while its foreign key is checked.
+func TestValidationBesideNewKey(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "CREATE TABLE child (id int PRIMARY KEY, parent int)")
+		b.must(nil, "INSERT INTO child VALUES (1, 1), (2, 999)")
+		b.must(nil, "ALTER TABLE child ADD CONSTRAINT unchecked FOREIGN KEY (parent) REFERENCES a NOT VALID")
+		for _, sql := range []string{"ALTER TABLE child ADD FOREIGN KEY (parent) REFERENCES a", "ALTER TABLE child VALIDATE CONSTRAINT unchecked"} {
+			var scanned, changed atomic.Bool
+			b.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "snapshot" {
+					scanned.Store(true)
+				} else if step == "read" && scanned.Load() && changed.CompareAndSwap(false, true) {
+					b.must(nil, "UPDATE child SET id = id + 10 WHERE parent = 999")
+				}
+				return nil
+			})
+			_, _, err := b.in(nil, sql)
+			b.w.SetHook(nil)
+			if failed := pgerror.As(err); !changed.Load() || failed == nil || failed.Code != pgerror.ForeignKeyViolation {
+				t.Errorf("%s: %v, changed: %v", sql, err, changed.Load())
+			}
+		}
+	})
+}
+
+// TestDeferredBehindSavepoint guards that a transaction leaves the entries of rows alone which a savepoint has taken from it: others
+// may change these.
+func TestDeferredBehindSavepoint(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "DELETE FROM a")
+		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+		b.must(nil, uniqueKinds[1])
+		for reads := range int32(6) {
+			tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+			b.must(tx, "UPDATE a SET n = n + 10 WHERE id = 3")
+			_ = tx.Savepoint("s")
+			b.must(tx, "UPDATE a SET n = 0 WHERE id = 1")
+			_ = tx.RollbackTo("s")
+			var seen atomic.Int32
+			b.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "read" && seen.Add(1) == reads+1 {
+					b.must(nil, "UPDATE a SET n = 3 - n WHERE id IN (1, 2)")
+				}
+				return nil
+			})
+			b.commit(tx)
+			b.w.SetHook(nil)
+			b.agrees(t, "beside a swap")
+		}
+	})
+}
+
+// TestBuildBesideTransaction has a transaction take a row away that has no entry yet, and end only when the building would have
+// written that: no entry is left without its row, and the transaction does not fail.
+func TestBuildBesideTransaction(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		for _, sql := range []string{"DELETE FROM a WHERE id = 3", "UPDATE a SET n = 30 WHERE id = 3"} {
+			for _, committed := range []bool{false, true} {
+				b.must(nil, "DELETE FROM a")
+				b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+				tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: committed})
+				var once sync.Once
+				ended := make(chan error, 1)
+				b.w.SetHook(func(step string, _ object.PartitionID) error {
+					if step == "transact" {
+						once.Do(func() {
+							b.must(tx, sql)
+							time.AfterFunc(20*time.Millisecond, func() { ended <- tx.Commit(t.Context()) })
+						})
+					}
+					return nil
+				})
+				b.must(nil, "CREATE UNIQUE INDEX u ON a (n)")
+				b.w.SetHook(nil)
+				if err := <-ended; err != nil {
+					t.Errorf("%s: %v", sql, err)
+				}
+				b.must(nil, "INSERT INTO a VALUES (4, 3)") // nobody has this value any more
+				b.must(nil, "DROP INDEX u")
+			}
+		}
+	})
+}
+
+// buildGivingWay builds a unique index, which is told of a deadlock at its first lock where due says so. due sees all steps.
+func (b *bank) buildGivingWay(t *testing.T, due func(step string) bool) {
+	t.Helper()
+	var gaveWay atomic.Bool
+	b.w.SetHook(func(step string, _ object.PartitionID) error {
+		if due(step) && step == "lock" && gaveWay.CompareAndSwap(false, true) {
+			return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
+		}
+		return nil
+	})
+	defer b.w.SetHook(nil)
+	b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
+	if !gaveWay.Load() {
+		t.Error("it did not give way")
+	}
+}
+
+// TestBuildMeetsDeadlock guards that an index is built though a transaction of the building had to give way.
+func TestBuildMeetsDeadlock(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		var changed, waits atomic.Bool
+		b.buildGivingWay(t, func(step string) bool {
+			if step == "transact" && changed.CompareAndSwap(false, true) {
+				b.must(nil, "UPDATE a SET n = n + 1000 WHERE id = 1")
+				waits.Store(true)
+			}
+			return waits.Load()
+		})
+	})
+}
+
+// TestChangeMeetsDeadlock guards that a schema change outside of a transaction tries again where it had to give way for its table.
+func TestChangeMeetsDeadlock(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) { b.buildGivingWay(t, func(string) bool { return true }) })
+}
+
+// TestConflictBesideBuild has ON CONFLICT meet rows that have no entries yet: they are in its way all the same.
+func TestConflictBesideBuild(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "CREATE TABLE c (id int PRIMARY KEY, n int, m int)")
+		for _, c := range []struct {
+			add, conflict string
+			tag           string
+		}{
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE (n)", "DO NOTHING", "INSERT 0 2"},
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE (n)", "ON CONSTRAINT u DO UPDATE SET m = 7", "INSERT 0 3"},
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE (n)", "ON CONSTRAINT u DO UPDATE SET id = excluded.id", "INSERT 0 3"},
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE NULLS NOT DISTINCT (m, n)", "DO NOTHING", "INSERT 0 1"},
+			{"CREATE UNIQUE INDEX u ON c ((6 / n)) WHERE n * n > 0", "DO NOTHING", "INSERT 0 2"},
+		} {
+			for _, committed := range []bool{false, true} {
+				b.must(nil, "DELETE FROM c")
+				b.must(nil, "INSERT INTO c VALUES (1, 0, 1), (2, 2, 1), (3, 3, NULL), (4, NULL, NULL)")
+				var changed atomic.Bool
+				b.w.SetHook(func(step string, _ object.PartitionID) error {
+					if step == "transact" && changed.CompareAndSwap(false, true) {
+						tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: committed})
+						_, tag, err := b.in(tx, "INSERT INTO c VALUES (7, 3, NULL), (8, 6, 1), (9, NULL, NULL) ON CONFLICT "+c.conflict)
+						if err != nil || tag != c.tag {
+							t.Errorf("%v: %s, %v", c, tag, err)
+						}
+						b.commit(tx)
+					}
+					return nil
+				})
+				b.must(nil, c.add)
+				b.w.SetHook(nil)
+				b.must(nil, "ALTER TABLE c DROP CONSTRAINT IF EXISTS u")
+				b.must(nil, "DROP INDEX IF EXISTS u")
+			}
+		}
+	})
+}

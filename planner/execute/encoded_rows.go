@@ -1,0 +1,42 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/datum"
+)
+
+// encodedRows decodes a list of rows in the encoding that partitions send.
+type encodedRows struct {
+	rows  [][]byte
+	width int
+	row   []datum.Datum
+}
+
+func (r *encodedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if len(r.rows) == 0 {
+		return nil, false, nil
+	}
+	var err error
+	r.row, err = decodeRow(ctx, r.rows[0], r.row, r.width, false)
+	r.rows = r.rows[1:]
+	return r.row, err == nil, err
+}
+
+func (r *encodedRows) Close() { r.rows = nil }
+
+// decodeRow decodes a row from a partition, reusing the buffer room. If inPlace is true, text values alias b.
+func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
+	decode := datum.DecodeTupleCancelable
+	if inPlace {
+		decode = datum.DecodeTupleInPlace
+	}
+	row, err := decode(ctx, b, room[:0])
+	if err != nil {
+		return row, interrupted(ctx, internalError("invalid row from partition: %w", err))
+	}
+	if len(row) != width {
+		return row, internalError("row from partition has %d columns, expected %d", len(row), width)
+	}
+	return row, nil
+}

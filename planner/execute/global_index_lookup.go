@@ -1,0 +1,134 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// errManyEntries means that a global index lookup found more than Config.LookUpRows entries in a standalone query
+// that neither writes nor locks. The query is restarted on a snapshot.
+var errManyEntries = errors.New("execute: too many index entries for a lookup")
+
+// objects resolves an access to object ids or key ranges. It uses a global index if the access has one, except for
+// stale reads and while the index's maintenance is deferred. locks is true if the objects will be locked.
+func (e *Execution) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+	if e.tx != nil && !e.tx.bulkLoads.none() {
+		if err := e.tx.readBackBulkLoads(e.run.Context(), a.Table); err != nil {
+			return plan.ResolvedKeys{}, err
+		}
+	}
+	o, err := e.objectsBy(a, locks)
+	for _, other := range a.Or {
+		if err != nil || len(o.Spans) > 0 {
+			break
+		}
+		var more plan.ResolvedKeys
+		if more, err = e.objectsBy(other, locks); len(more.Spans) > 0 {
+			return a.Resolve(&e.env)
+		}
+		o.IDs = append(o.IDs, more.IDs...)
+	}
+	if len(a.Or) > 0 {
+		slices.Sort(o.IDs)
+		o.IDs = slices.Compact(o.IDs)
+	}
+	return o, err
+}
+
+// objectsBy resolves a single access path, ignoring a.Or.
+func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+	if a.Entries == nil || e.tx == nil && e.snapshot == nil || e.tx != nil && e.tx.deferred[a.Index.OID] != nil {
+		return a.Resolve(&e.env)
+	}
+	ctx, ok := e.env.Interrupt.(context.Context)
+	if !ok {
+		return a.Resolve(&e.env)
+	}
+	named, err := a.Entries.Resolve(&e.env)
+	if err != nil || len(named.IDs)+len(named.Spans) == 0 {
+		return plan.ResolvedKeys{}, err
+	}
+	n, err := newGlobalIndex(a.Table, a.Index)
+	if err != nil {
+		return plan.ResolvedKeys{}, err
+	}
+	var there map[object.ID][]datum.Datum
+	switch {
+	case !a.Index.Unique:
+		if there, err = e.findRange(ctx, n.entryTable, &named, locks); err == nil && len(there) > e.x.cfg.LookUpRows {
+			if _, query := e.plan.Root.(*plan.Query); query && e.tx != nil && e.tx.singleStatement && !locks && !e.plan.ReadsAndWrites() {
+				return plan.ResolvedKeys{}, errManyEntries
+			}
+			return a.Resolve(&e.env)
+		}
+	case e.snapshotOf(n.entryTable) != nil && !locks:
+		there, err = e.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
+	default:
+		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
+		mode := command.RowLockMode(0)
+		if e.tx.opts.ReadCommitted {
+			mode = command.ForKeyShare
+		}
+		there, err = e.readByIDs(ctx, n.entryTable, n.rowColumns(), named.IDs, mode)
+	}
+	if err != nil {
+		return plan.ResolvedKeys{}, err
+	}
+	e.stats.endIndexLookup()
+	ids := make([]object.ID, 0, len(there))
+	for _, values := range there {
+		id, err := n.rowOf(values)
+		if err != nil {
+			return plan.ResolvedKeys{}, err
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return plan.ResolvedKeys{IDs: ids}, nil
+}
+
+// findRange reads key ranges of a non-unique index from the state that the statement sees. It stops after
+// Config.LookUpRows+1 entries, and in that case adds nothing to the transaction's read set.
+func (e *Execution) findRange(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys, locks bool) (map[object.ID][]datum.Datum, error) {
+	program := projectKeyAndColumns(t, nil)
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(e.x.cfg.LookUpRows) + 1, ChunkBytes: e.x.cfg.ChunkBytes, Spans: o.Spans}
+	scan, err := e.scanHome(t, read, len(program.Project), nil, o)
+	if err != nil {
+		return nil, err
+	}
+	defer scan.Close()
+	if !locks {
+		scan.useSnapshot(e.snapshotOf(t))
+	}
+	scan.provisional = true
+	there, err := collectByID(ctx, t, scan)
+	if err != nil || len(there) > e.x.cfg.LookUpRows || scan.tx == nil {
+		return there, err
+	}
+	return there, scan.addToReadSet(ctx, true)
+}
+
+// findInSnapshot is like readByIDs, but reads the statement's snapshot. Empty ids are ignored.
+func (e *Execution) findInSnapshot(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	if ids = slices.DeleteFunc(ids, func(id object.ID) bool { return id == "" }); len(ids) == 0 {
+		return map[object.ID][]datum.Datum{}, nil
+	}
+	program := projectKeyAndColumns(t, columns)
+	objects := e.idsAsRanges(t, plan.ResolvedKeys{IDs: ids})
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes, Spans: objects.Spans}
+	scan, err := e.scanHome(t, read, len(program.Project), nil, &objects)
+	if err != nil {
+		return nil, err
+	}
+	defer scan.Close()
+	scan.useSnapshot(e.snapshot)
+	return collectByID(ctx, t, scan)
+}

@@ -1,0 +1,192 @@
+package execute_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// asked runs a statement and returns the partitions that were read.
+func (f *fixture) asked(sql string) (parts []object.PartitionID, rows string) {
+	f.t.Helper()
+	var mu sync.Mutex
+	f.w.SetHook(func(step string, p object.PartitionID) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if step == "read" || step == "snapshot" {
+			parts = append(parts, p)
+		}
+		return nil
+	})
+	defer f.w.SetHook(nil)
+	rows = f.must(nil, sql)
+	slices.Sort(parts)
+	return slices.Compact(parts), rows
+}
+
+func (f *fixture) checked(table string) {
+	f.t.Helper()
+	t := f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: table}]
+	problems, err := f.x.CheckTable(context.Background(), t.OID, &f.s)
+	for tries := 0; err != nil && tries < 10; tries++ { // not all partitions have all descriptors yet
+		problems, err = f.x.CheckTable(context.Background(), t.OID, &f.s)
+	}
+	if err != nil || len(problems) > 0 {
+		f.t.Errorf("%s: %q %v", table, problems, err)
+	}
+}
+
+// TestGlobalIndexOfEqualValues guards that a look-up by a global index that is not unique asks the partition that has the entries of
+// the value, and those of the rows, and that entries follow their rows.
+func TestGlobalIndexOfEqualValues(t *testing.T) {
+	f := newFixture(t)
+	f.run("CREATE TABLE g (id int PRIMARY KEY, a int, b int)")
+	f.run("INSERT INTO g SELECT g, g % 100, g FROM generate_series(1, 300) AS g")
+	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
+	f.run("INSERT INTO g SELECT g, g % 100, g FROM generate_series(301, 400) AS g")
+	f.checked("g")
+	if parts, rows := f.asked("SELECT id FROM g WHERE a = 1000"); rows != "" || len(parts) != 1 {
+		t.Errorf("nothing is found by asking %v: %q", parts, rows)
+	}
+	if _, rows := f.asked("SELECT id FROM g WHERE a = 7 ORDER BY id"); rows != "7 107 207 307" {
+		t.Errorf("found %q", rows)
+	}
+	if _, rows := f.asked("SELECT id FROM g WHERE a IN (7, 8) AND b > 200 ORDER BY id"); rows != "207 208 307 308" {
+		t.Errorf("found %q", rows)
+	}
+	f.run("UPDATE g SET a = 8 WHERE a = 7 AND id > 200")
+	f.run("DELETE FROM g WHERE a = 8 AND id < 200")
+	f.run("UPDATE g SET a = NULL WHERE id = 7")
+	f.run("UPDATE g SET id = 1000 WHERE id = 107")
+	f.checked("g")
+	for sql, want := range map[string]string{
+		"SELECT id FROM g WHERE a = 7 ORDER BY id": "1000", "SELECT id FROM g WHERE a = 8 ORDER BY id": "207 208 307 308",
+		"SELECT id FROM g WHERE a IS NULL": "7", "SELECT count(*) FROM g WHERE a > 97": "8",
+	} {
+		if rows := f.must(nil, sql); rows != want {
+			t.Errorf("%s: %q, not %q", sql, rows, want)
+		}
+	}
+	f.run("DROP INDEX ga")
+	if parts, rows := f.asked("SELECT id FROM g WHERE a = 7"); rows != "1000" || len(parts) < 4 {
+		t.Errorf("without the index %q, from %v", rows, parts)
+	}
+}
+
+// TestGlobalIndexIsCheckedAtCommit guards that a transaction fails if others have changed what it has found by a global index,
+// or not found.
+func TestGlobalIndexIsCheckedAtCommit(t *testing.T) {
+	f := newFixture(t)
+	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
+	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
+	f.run("INSERT INTO g SELECT g, g % 10 FROM generate_series(1, 40) AS g")
+	for _, c := range []struct {
+		read, others string
+		fails        bool
+	}{
+		{"SELECT count(*) FROM g WHERE a = 77", "INSERT INTO g VALUES (100, 77)", true},
+		{"SELECT count(*) FROM g WHERE a = 5", "INSERT INTO g VALUES (101, 5)", true},
+		{"SELECT count(*) FROM g WHERE a = 5", "UPDATE g SET a = 6 WHERE id = 5", true},
+		{"SELECT count(*) FROM g WHERE a = 5", "DELETE FROM g WHERE id = 15", true},
+		{"SELECT count(*) FROM g WHERE a = 5", "INSERT INTO g VALUES (102, 4)", false},
+	} {
+		tx := f.x.Begin(execute.TransactionOptions{})
+		f.must(tx, c.read)
+		f.must(tx, "UPDATE t SET a = a + 1 WHERE id = 1")
+		f.must(nil, c.others)
+		if err := tx.Commit(t.Context()); c.fails != (code(err) == pgerror.SerializationFailure) {
+			t.Errorf("%s, then %s: %v", c.read, c.others, err)
+		}
+		tx.Rollback()
+	}
+	tx := f.x.Begin(execute.TransactionOptions{})
+	f.must(tx, "INSERT INTO g VALUES (200, 200)")
+	if rows := f.must(tx, "SELECT id FROM g WHERE a = 200"); rows != "200" {
+		t.Errorf("a transaction finds %q of what it has written", rows)
+	}
+	tx.Rollback()
+	if rows := f.must(nil, "SELECT id FROM g WHERE a = 200"); rows != "" {
+		t.Errorf("what was rolled back is found: %q", rows)
+	}
+	f.checked("g")
+}
+
+// TestGlobalIndexOfOneValue guards that a value which many rows have is not looked up row by row.
+func TestGlobalIndexOfOneValue(t *testing.T) {
+	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.LookUpRows = 100 })
+	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
+	f.run("INSERT INTO g SELECT g, 1 FROM generate_series(1, 200) AS g")
+	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
+	tx := f.x.Begin(execute.TransactionOptions{})
+	defer tx.Rollback()
+	for _, in := range []*execute.Transaction{nil, tx} {
+		if rows := f.must(in, "SELECT count(*) FROM g WHERE a = 1"); rows != "200" {
+			t.Errorf("there are %s", rows)
+		}
+		if rows := strings.Fields(f.must(in, "SELECT id FROM g WHERE a = 1")); len(rows) != 200 {
+			t.Errorf("%d are found", len(rows))
+		}
+	}
+	f.run("CREATE TABLE z (id int PRIMARY KEY)")
+	for _, c := range [][2]string{ // these are transactions, which cannot go on without one
+		{"WITH w AS (INSERT INTO z VALUES (5) RETURNING id) SELECT (SELECT id FROM w), count(*) FROM g WHERE a = 1", "5,200"},
+		{"SELECT id FROM z WHERE EXISTS (SELECT FROM g WHERE a = 1) FOR UPDATE", "5"},
+		{"SELECT id FROM z WHERE EXISTS (SELECT FROM g WHERE a = 1 AND g.id <> z.id) FOR UPDATE", "5"},
+		{"WITH w AS (DELETE FROM z RETURNING id) SELECT (SELECT id FROM w), count(*) FROM g WHERE a = 1", "5,200"},
+		{"SELECT count(*) FROM z", "0"},
+	} {
+		if rows := f.must(nil, c[0]); rows != c[1] {
+			t.Errorf("%s: %q, not %q", c[0], rows, c[1])
+		}
+	}
+}
+
+// TestGlobalIndexOfQueue guards that who takes the first row of a value neither locks others nor fails for what becomes of them.
+func TestGlobalIndexOfQueue(t *testing.T) {
+	f := newFixture(t)
+	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
+	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
+	f.run("INSERT INTO g SELECT g, g % 10 FROM generate_series(1, 80) AS g")
+	for _, order := range []string{"", "ORDER BY id "} {
+		taken := make(map[string]*execute.Transaction)
+		for range 4 {
+			tx := f.x.Begin(execute.TransactionOptions{})
+			taken[f.must(tx, "SELECT id FROM g WHERE a = 5 "+order+"LIMIT 1 FOR UPDATE SKIP LOCKED")] = tx
+		}
+		if len(taken) != 4 || taken[""] != nil {
+			t.Fatalf("%s: four take %v", order, taken)
+		}
+		for id, tx := range taken {
+			f.must(tx, "UPDATE g SET a = 6 WHERE id = "+id)
+			f.commit(tx)
+		}
+	}
+}
+
+// TestDescriptorOnItsWay guards that a query does not fail, when it has given out rows, for a partition that had not heard of a
+// new index when its snapshot was taken.
+func TestDescriptorOnItsWay(t *testing.T) {
+	f := newFixture(t)
+	f.run("CREATE TABLE g (b int UNIQUE)")
+	f.run("INSERT INTO g SELECT -id FROM t") // all partitions have the entries' descriptor now
+	entries := f.w.Catalog().Relation("public", "g").EntryTables(nil)[0]
+	const sql = "SELECT 1 FROM t WHERE NOT EXISTS (SELECT FROM g WHERE g.b = t.id LIMIT 1 OFFSET 1)"
+	for p := object.PartitionID(1); p <= 4; p++ {
+		f.w.DelayInstall(p, entries)
+		if rows, _, err := f.rows(t.Context(), sql); err != nil || len(rows) != 200 {
+			t.Errorf("partition %d is late: %d rows, and %v", p, len(rows), err)
+		}
+	}
+	f.w.DelayInstall(1, entries)
+	tx := f.x.Begin(execute.TransactionOptions{ReadOnly: true})
+	defer tx.Rollback()
+	f.must(tx, "SELECT count(*) FROM t")
+	f.must(tx, sql)
+}

@@ -1,0 +1,155 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// home returns the partition that normally stores all objects in the given key ranges: the location of their
+// placement group, or their static home. That partition knows whether it really has them all. home returns 0 if all
+// partitions should be asked, because the objects have several homes or the cluster has only one partition.
+//
+// If a transaction reads only from the home partition, COMMIT validates the read there, and also checks that the
+// partition is still the home.
+func (e *Execution) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys) object.PartitionID {
+	if !e.hasHome(o) {
+		return 0
+	}
+	if t.Grouped() {
+		home, _ := e.x.locatePlacementGroup(ctx, t, o.Spans[0].Start)
+		return home
+	}
+	return e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
+}
+
+// hasHome reports whether the objects share a home partition and the cluster has more than one partition.
+func (e *Execution) hasHome(o *plan.ResolvedKeys) bool {
+	return o.Home && len(e.x.deps.Catalog.Catalog().Partitions) > 1
+}
+
+// locatePlacementGroup returns the last known partition of an object's placement group. nowhere is true if the
+// group did not exist at some point during the call.
+func (x *Executor) locatePlacementGroup(ctx context.Context, t *catalog.Table, id object.ID) (at object.PartitionID, nowhere bool) {
+	if l, ok := x.deps.Directory.Lookup(id); ok {
+		return l.Partition, false
+	}
+	if t.Placement.Static {
+		return x.deps.Catalog.Catalog().Home(t, id).Partition, false
+	}
+	located, err := x.deps.Directory.Locate(ctx, []object.ID{id})
+	if err != nil || len(located) != 1 {
+		return 0, false
+	}
+	return located[0].Partition, located[0].Partition == 0 && !located[0].Cached
+}
+
+// refreshGroupLocation updates the directory cache after a placement group was not found at its cached location.
+func (x *Executor) refreshGroupLocation(ctx context.Context, t *catalog.Table, id object.ID) {
+	if t.Grouped() {
+		_, _ = x.deps.Directory.Confirm(ctx, []object.ID{id}) // on failure the next statement also asks all partitions
+	}
+}
+
+// scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
+// if the home does not store all the objects.
+func (e *Execution) scanHome(t *catalog.Table, read command.Read, width int, order []command.SortKey, o *plan.ResolvedKeys) (*scanRows, error) {
+	if !e.hasHome(o) {
+		parts, err := e.readable(t)
+		if err != nil {
+			return nil, err
+		}
+		return e.scan(t, read, width, order, parts), nil
+	}
+	r := e.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
+	r.streams[0].read.Home = true
+	r.home = func(ctx context.Context) (object.PartitionID, bool) {
+		if t.Grouped() && e.tx == nil && e.snapshot == nil {
+			return e.x.locatePlacementGroup(ctx, t, o.Spans[0].Start)
+		}
+		return e.home(ctx, t, o), false
+	}
+	r.useAllPartitions = func() error {
+		parts, err := e.readable(t)
+		if err == nil {
+			r.streams = e.scan(t, read, width, order, parts).streams
+		}
+		return err
+	}
+	return r, nil
+}
+
+// atHome reads the first chunk from the home partition, or prepares the fallback to all partitions.
+func (r *scanRows) atHome(ctx context.Context) error {
+	s := r.streams[0]
+	part, nowhere := r.home(ctx)
+	switch s.part = part; {
+	case nowhere:
+		r.streams = nil
+		return nil
+	case part == 0:
+		return r.useAllPartitions()
+	}
+	r.f.recordHomeOnly(s.part)
+	if r.tx != nil {
+		var err error
+		if s.read.View, err = r.tx.rangeView(ctx, s.part, r.table, s.read.Spans, true, true); err != nil {
+			return err
+		}
+		r.reads = r.tx.readWriteSet.Reads()
+	}
+	chunk, err := r.chunk(ctx, s)
+	switch {
+	case err != nil:
+		return err
+	case chunk.Rejection != nil && chunk.Rejection.Reason == command.WrongPartition:
+		r.x.refreshGroupLocation(ctx, r.table, s.read.Spans[0].Start)
+		return r.useAllPartitions()
+	}
+	if err := r.setChunk(ctx, s, chunk); err != nil {
+		return err
+	}
+	if err := r.note(ctx, s, chunk); err != nil || r.tx == nil || r.provisional {
+		return err
+	}
+	r.reads = r.tx.readWriteSet.Reads()
+	return r.finishBegin(ctx, []object.PartitionID{s.part})
+}
+
+// handleHomeRejection reports whether a request to the home partition was rejected because objects are elsewhere.
+// If so, the next attempt goes to all partitions.
+func (w *writeOperation) handleHomeRejection(ctx context.Context, refusal *command.Rejection) bool {
+	if !w.cmd.Home || refusal.Reason != command.WrongPartition {
+		return false
+	}
+	w.cmd.Home = false
+	w.x.refreshGroupLocation(ctx, w.table, w.ranges.spans[0].Start)
+	return true
+}
+
+// writeRanges executes a write over key ranges: in the home partition if that stores all the objects, and otherwise
+// in all partitions.
+func (w *writeOperation) writeRanges(ctx context.Context) error {
+	if w.cmd.Home {
+		groups := []partitionBatch{{part: w.ranges.home}}
+		if err := w.transact(ctx, groups); err != nil || w.cmd.Home {
+			return err
+		}
+		w.x.refreshGroupLocation(ctx, w.table, w.ranges.spans[0].Start)
+	}
+	return w.transact(ctx, w.allPartitionBatches())
+}
+
+// recordHomeOnly records a round that addresses only the home partition.
+func (f *execStats) recordHomeOnly(home object.PartitionID) {
+	f.recordPartitions([]object.PartitionID{home})
+	if !f.explains() {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.f.Prefix = true
+}

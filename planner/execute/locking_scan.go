@@ -1,0 +1,490 @@
+package execute
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// lockingScan implements SELECT ... FOR UPDATE and FOR SHARE on one table. It locks the rows of a scan and returns
+// their state under the lock. All the work happens on the first call of Next.
+//
+// Objects addressed by key are locked in order, and only as many as a LIMIT needs. Key ranges are searched first
+// and the matching objects are locked. The search is repeated until it finds only locked objects, and then the
+// ranges are added to the read set. With SKIP LOCKED the ranges are not added, because the transaction has not seen
+// the skipped rows and must not fail if they change.
+//
+// A READ COMMITTED statement that has a snapshot searches the snapshot once, even for objects addressed by key.
+// Newer rows would be inconsistent with its other reads.
+//
+// Locks on rows that are not returned are released immediately. Outside a transaction, all locks are. Rows that the
+// transaction modifies before the cursor reaches them are skipped.
+type lockingScan struct {
+	e       *Execution
+	tx      *Transaction
+	s       *plan.Scan
+	objects plan.ResolvedKeys
+	read    command.Read    // also projects the primary key, and the revision if requiresUnchanged
+	find    []byte          // pushed-down expression for search, without volatile conditions
+	from    *SharedSnapshot // the snapshot to search; nil for the latest state
+	width   int
+	first   int64 // number of rows needed; -1 means all
+	memory  operator.Memory
+
+	kept      *operator.BufferedRows
+	ids       []object.ID // object ids of the rows in kept
+	writeSeq  uint64      // the transaction's write counter when the rows were read
+	lockCalls uint64      // number of lockCandidates calls so far
+}
+
+func (e *Execution) openLocking(s *plan.Scan, objects plan.ResolvedKeys, read command.Read, first int64) (operator.Rows, error) {
+	r := &lockingScan{e: e, tx: e.tx, s: s, objects: objects, read: read, first: first, memory: e.run.Memory("FOR UPDATE")}
+	p := s.Program.PushdownExpr
+	p.Project, r.from = withKey(p.Project, s.Table), e.snapshotOf(s.Table)
+	if r.requiresUnchanged() {
+		c := &catalog.SystemColumns[catalog.RevisionColumn]
+		p.Project = append(p.Project, expr.NewColumn(len(s.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
+	}
+	r.read.PushdownExpr, r.read.MaxStaleness, r.width = command.EncodePushdownExpr(&p), 0, len(p.Project)
+	if r.find = r.read.PushdownExpr; s.Program.Volatile {
+		var err error
+		if p.Filter, err = withoutVolatile(p.Filter); err != nil {
+			return nil, err
+		}
+		r.find = command.EncodePushdownExpr(&p)
+	}
+	if objects.Spans != nil {
+		r.read.Lookup = s.Access.Lookup.Resolve(&e.env)
+	}
+	return r, nil
+}
+
+// requiresUnchanged reports whether the locked rows must be unchanged since the snapshot.
+func (r *lockingScan) requiresUnchanged() bool { return r.from != nil && r.s.Lock.RequiresUnchanged }
+
+// withoutVolatile removes the volatile conjuncts from a filter, so that it can be applied twice. Applying random()
+// < 0.5 twice would keep only a quarter of the rows.
+func withoutVolatile(filter expr.Expr) (expr.Expr, error) {
+	all := []expr.Expr{filter}
+	if and, ok := filter.(*expr.And); ok {
+		all = slices.Clone(and.Args)
+	}
+	all = slices.DeleteFunc(all, func(x expr.Expr) bool { return x == nil || expr.VolatilityOf(x) == expr.Volatile })
+	if len(all) == 0 {
+		return nil, nil
+	}
+	return expr.NewAnd(all...)
+}
+
+// withKey returns a copy of a projection with the primary key columns appended.
+func withKey(project []expr.Expr, t *catalog.Table) []expr.Expr {
+	project = append([]expr.Expr(nil), project...)
+	for _, c := range t.PrimaryKey {
+		project = append(project, expr.NewColumn(c, t.Columns[c].Type, t.Columns[c].Name))
+	}
+	return project
+}
+
+func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if r.kept == nil {
+		r.kept = &operator.BufferedRows{}
+		locked := 0
+		if r.tx != nil {
+			locked = len(r.tx.locks.order)
+		}
+		if err := r.fill(ctx); err != nil {
+			return nil, false, err
+		}
+		if err := r.unlockUnreturned(ctx, locked); err != nil {
+			return nil, false, err
+		}
+		r.writeSeq = r.tx.readWriteSet.WriteSeq()
+	}
+	for {
+		row, ok, err := r.kept.Next(ctx)
+		if err != nil || !ok {
+			return nil, false, err
+		}
+		if !r.tx.readWriteSet.WrittenSince(r.writeSeq, r.ids[r.kept.Returned()-1]) {
+			return row, true, nil
+		}
+	}
+}
+
+// unlockUnreturned releases the locks on rows that are not returned. since is the number of locks held before the
+// scan.
+func (r *lockingScan) unlockUnreturned(ctx context.Context, since int) error {
+	if r.e.tx == nil || slices.Equal(r.tx.locks.order[since:], r.ids) {
+		return nil
+	}
+	return r.tx.unlockOthers(ctx, since, r.ids)
+}
+
+func (r *lockingScan) Close() {
+	if r.kept == nil {
+		r.kept = &operator.BufferedRows{}
+	}
+	r.kept.Close()
+}
+
+func (r *lockingScan) fill(ctx context.Context) (err error) {
+	if r.tx == nil {
+		r.tx = r.e.x.Begin(TransactionOptions{})
+		r.tx.singleStatement, r.tx.lockTimeout = true, r.e.settings.LockTimeout
+		defer func() {
+			r.tx.Rollback()
+			err = restartOnDeadlock(err)
+		}()
+	}
+	if r.tx.opts.ReadOnly && !r.tx.Catalog().Temporary(r.s.Table) {
+		return errReadOnly("SELECT FOR UPDATE")
+	}
+	r.tx.relyOn(r.s.Lock)
+	switch {
+	case r.objects.Spans != nil && r.from == nil && r.s.Lock.Wait != command.LockSkips:
+		return r.searchUntilLocked(ctx)
+	case r.objects.Spans != nil:
+		return r.search(ctx)
+	}
+	return r.lockByIDs(ctx)
+}
+
+// lockCandidate is an object that may be locked and returned. row is the version that the search found, or nil if
+// the object has not been read.
+type lockCandidate struct {
+	id  object.ID
+	row []datum.Datum
+}
+
+// needed returns the number of rows that are still needed, or -1 for all.
+func (r *lockingScan) needed() int64 {
+	if r.first < 0 {
+		return -1
+	}
+	return max(0, r.first-int64(len(r.kept.Rows)))
+}
+
+// lockByIDs locks the objects that the statement addresses by key.
+func (r *lockingScan) lockByIDs(ctx context.Context) error {
+	ids := r.objects.IDs
+	for len(ids) > 0 && r.needed() != 0 {
+		n := int64(len(ids))
+		if r.needed() > 0 {
+			n = min(n, r.needed())
+		}
+		list := make([]lockCandidate, n)
+		for i := range list {
+			list[i].id = ids[i]
+		}
+		if err := r.lockCandidates(ctx, list); err != nil {
+			return err
+		}
+		ids = ids[n:]
+	}
+	return nil
+}
+
+// lockCandidates locks candidates and adds those that it gets to the result, in their state under the lock.
+func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) error {
+	ids := make([]object.ID, len(list))
+	for i := range list {
+		ids[i] = list[i].id
+	}
+	read, batch := r.tx.readWriteSet.Mark(), r.read
+	batch.Context.Reseed(r.lockCalls)
+	r.lockCalls++
+	found, err := r.e.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.s.Columns)
+	if err != nil {
+		return err
+	}
+	if r.s.Lock.SkipsLocked() { // a transaction that got a row first may keep changing it
+		r.tx.readWriteSet.ForgetObjects(read, func(id object.ID) bool { return found[id] != nil })
+	}
+	for _, c := range list {
+		row := found[c.id]
+		if r.requiresUnchanged() && !r.unchanged(c, row) {
+			r.e.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
+		}
+		if err := r.keep(ctx, c.id, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readLocked locks objects in order, using the scan's lock mode, and returns the locked rows in their state under
+// the lock. Each row has width columns, and its primary key starts at column key.
+func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
+	lock := s.Lock
+	if lock.SkipsLocked() {
+		skipped, err := tx.lockIDs(ctx, e.stats, s.Table, ids, nil, lock.Mode, lock.Wait)
+		if err != nil {
+			return nil, err
+		}
+		others, err := idSet(ctx, skipped)
+		if err != nil {
+			return nil, err
+		}
+		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
+		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
+	} else if len(ids)+len(tx.locks.kept) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
+		if err := tx.lockInOrder(ctx, e.stats, s.Table, ids, nil, lock.Mode); err != nil {
+			return nil, err
+		}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	held := memory.Reservation{Account: e.settings.Memory}
+	defer held.Release()
+	k := &pointReadRows{read: read, width: width, lock: lock, held: &held}
+	if err := k.begin(ctx, e.x, e.stats, tx, s.Table, ids); err != nil {
+		return nil, err
+	}
+	defer k.Close()
+	found := make(map[object.ID][]datum.Datum, min(len(ids), maxPresized))
+	for {
+		row, ok, err := k.Next(ctx)
+		if !ok {
+			return found, lockError(s, err)
+		}
+		if err := e.env.Spend(lockWork); err != nil {
+			return nil, err
+		}
+		id, err := plan.KeyOf(s.Table, row[key:])
+		if err != nil {
+			return nil, err
+		}
+		found[id] = operator.Clone(row)
+	}
+}
+
+// unchanged reports whether a candidate's row has the same revision under the lock as in the snapshot.
+func (r *lockingScan) unchanged(c lockCandidate, locked []datum.Datum) bool {
+	if o := r.tx.readWriteSet.Object(c.id); o != nil && o.Kind != command.EffectNone {
+		return true // the transaction wrote the row itself
+	}
+	return locked != nil && locked[r.width-1].Int() == c.row[r.width-1].Int()
+}
+
+// lockError adds the table name to a NOWAIT error.
+func lockError(s *plan.Scan, err error) error {
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.LockNotAvailable && s.Lock != nil && s.Lock.Wait == command.LockFails {
+		return errNoWait(s.Table.Name)
+	}
+	return err
+}
+
+// keep adds a row to the result. A nil row is ignored.
+func (r *lockingScan) keep(ctx context.Context, id object.ID, row []datum.Datum) error {
+	if row == nil {
+		return nil
+	}
+	if err := r.memory.Reserve(ctx, operator.RowBytes(row)); err != nil {
+		return err
+	}
+	r.kept.Rows, r.ids = append(r.kept.Rows, row[:r.s.Columns]), append(r.ids, id)
+	return nil
+}
+
+// search scans the key ranges and locks the matching rows until it has enough. It does not look for rows that
+// appear concurrently.
+func (r *lockingScan) search(ctx context.Context) error {
+	tried := make(map[object.ID]bool)
+	for limit := r.firstLimit(); ; limit *= 8 {
+		found, seen, err := r.searchOnce(ctx, limit, tried)
+		if err != nil {
+			return err
+		}
+		if r.needed() == 0 || limit < 0 || !seen || found < limit {
+			return nil
+		}
+	}
+}
+
+// firstLimit returns the row limit per partition for the first search.
+func (r *lockingScan) firstLimit() int64 {
+	if r.first < 0 {
+		return -1
+	}
+	return r.first + 64
+}
+
+// searchOnce runs one search with a row limit per partition. found is the number of rows examined, and seen is true
+// if it examined all the rows that the search returned.
+func (r *lockingScan) searchOnce(ctx context.Context, limit int64, tried map[object.ID]bool) (found int64, seen bool, err error) {
+	input, scan, err := r.open(r.find, limit)
+	if err != nil {
+		return 0, false, err
+	}
+	defer scan.Close()
+	defer input.Close()
+	var list []lockCandidate
+	for {
+		var row []datum.Datum
+		ok := false
+		if limit < 0 || found < limit { // beyond the limit, one partition's unread rows may sort before another's
+			if row, ok, err = input.Next(ctx); err != nil {
+				return found, false, r.searchError(ctx, scan, err)
+			}
+		}
+		if ok {
+			found++
+			c, err := r.candidate(row)
+			if err != nil {
+				return found, false, err
+			}
+			if tried[c.id] {
+				continue
+			}
+			tried[c.id] = true
+			list = append(list, c)
+		}
+		if need := r.needed(); !ok || need > 0 && int64(len(list)) >= need || len(list) >= maxReadTargets {
+			if err := r.lockCandidates(ctx, list); err != nil {
+				return found, false, err
+			}
+			list = nil
+		}
+		if !ok || r.needed() == 0 {
+			return found, !ok, nil
+		}
+	}
+}
+
+// open starts a search of the key ranges, with a row limit per partition. The scan is provisional: its reads enter
+// the read set only through addToReadSet. The caller must close both results.
+func (r *lockingScan) open(program []byte, limit int64) (operator.Rows, *scanRows, error) {
+	read := r.read
+	read.PushdownExpr, read.Spans, read.Limit = program, r.objects.Spans, limit
+	order := r.s.Order
+	if !r.s.Program.KeyOrder {
+		order = nil
+	}
+	scan, err := r.e.scanHome(r.s.Table, read, r.width, order, &r.objects)
+	if err != nil {
+		return nil, nil, err
+	}
+	scan.useSnapshot(r.from)
+	scan.provisional, scan.addsPartition = true, true
+	if r.s.Order == nil || order != nil {
+		return scan, scan, nil
+	}
+	return r.e.run.Sort(noCloseRows{scan}, r.s.Order, limit), scan, nil
+}
+
+// noCloseRows ignores Close. It wraps the input of a sort, which would close the scan before its reads are added to
+// the read set.
+type noCloseRows struct{ operator.Rows }
+
+func (noCloseRows) Close() {}
+
+// searchError handles an error from a search. The error may reveal data from the searched rows, so they are first
+// added to the read set and validated.
+func (r *lockingScan) searchError(ctx context.Context, scan *scanRows, err error) error {
+	if r.e.tx == nil || pgerror.As(err) == nil || isSerializationFailure(err) {
+		return err
+	}
+	if conflict := scan.addToReadSet(ctx, false); conflict != nil {
+		return conflict
+	}
+	return err
+}
+
+// lockWork is the approximate cost of finding, locking and keeping one row, in the units of expr.Env.Spend.
+const lockWork = 2048
+
+func (r *lockingScan) candidate(row []datum.Datum) (lockCandidate, error) {
+	if err := r.e.env.Spend(lockWork); err != nil {
+		return lockCandidate{}, err
+	}
+	row = operator.Clone(row)
+	id, err := plan.KeyOf(r.s.Table, row[r.s.Columns:])
+	return lockCandidate{id: id, row: row}, err
+}
+
+// searchUntilLocked searches the key ranges and locks the matching rows, until a search finds only rows that are
+// already locked. Under READ COMMITTED, and outside a transaction, it repeats at most maxSearches times.
+func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
+	wait := retryBackoff{budget: r.e.x.cfg.RetryBudget, rand: r.e.x.cfg.Rand}
+	for round := 0; ; round++ {
+		if round > r.e.x.cfg.MaxRounds {
+			return errRetryBudgetExhausted("the rows to lock keep changing concurrently")
+		}
+		found := objectPartitions{}
+		missing, err := r.searchForUnlocked(ctx, found)
+		if err != nil || missing == nil {
+			return err
+		}
+		if r.e.tx == nil && round >= maxSearches { // the rows are consistent, and their locks would be released immediately
+			return nil
+		}
+		if r.tx.opts.ReadCommitted && round >= maxSearches && !r.e.inReferentialAction { // a referential action must reach all rows
+			r.forget()
+			return r.search(ctx)
+		}
+		if lock := r.s.Lock; lock.Wait == command.LockWaits && len(missing) > 1 {
+			err = r.tx.lockInOrder(ctx, r.e.stats, r.s.Table, missing, found, lock.Mode)
+		} else {
+			_, err = r.tx.lockIDs(ctx, r.e.stats, r.s.Table, missing, found, lock.Mode, lock.Wait)
+		}
+		if err != nil {
+			return lockError(r.s, err)
+		}
+		wait.shouldWait = round > 3
+		if err := wait.pause(ctx, "the rows to lock keep changing concurrently"); err != nil {
+			return err
+		}
+	}
+}
+
+// forget discards the result rows collected so far.
+func (r *lockingScan) forget() {
+	r.kept.Rows, r.ids = nil, nil
+	r.memory.Release()
+}
+
+// searchForUnlocked runs one search, returns the matching objects that are not locked yet, and records their
+// partitions in found. If there are none, the rows of this search are the result.
+func (r *lockingScan) searchForUnlocked(ctx context.Context, found objectPartitions) (missing []object.ID, err error) {
+	input, scan, err := r.open(r.read.PushdownExpr, r.first)
+	if err != nil {
+		return nil, err
+	}
+	defer scan.Close()
+	defer input.Close()
+	r.forget()
+	for r.needed() != 0 {
+		row, ok, err := input.Next(ctx)
+		if err != nil {
+			return nil, r.searchError(ctx, scan, err)
+		}
+		if !ok {
+			break
+		}
+		c, err := r.candidate(row)
+		if err != nil {
+			return nil, err
+		}
+		part := object.PartitionID(row[r.width].Int())
+		if !r.tx.locks.has(c.id, r.s.Lock.Mode) || r.tx.locks.objects[c.id].in != part {
+			missing, found[c.id] = append(missing, c.id), part
+		}
+		if err := r.keep(ctx, c.id, c.row); err != nil {
+			return nil, err
+		}
+	}
+	if missing != nil || r.e.tx == nil {
+		return missing, nil
+	}
+	return nil, scan.addToReadSet(ctx, true)
+}

@@ -1,0 +1,64 @@
+package operator
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// TestAnswers: a subquery is run once for equal values of the outer row, where it may be, as long as that pays.
+func TestAnswers(t *testing.T) {
+	few, many := values(), values()
+	for i := range 3000 {
+		few.Rows = append(few.Rows, values([]int{i % 7}).Rows...)
+		many.Rows = append(many.Rows, values([]int{i}).Rows...)
+	}
+	few.Columns, many.Columns = 1, 1
+	for _, c := range []struct {
+		name       string
+		input      *plan.Values
+		repeatable bool
+		runs       int
+	}{
+		{"few values", few, true, 7},
+		{"not the same again", few, false, 3000},
+		{"many values", many, true, 3000},
+	} {
+		query := &plan.Project{Input: values([]int{1}), Exprs: []expr.Expr{operate("+", param(0, datum.Int4), column(0))}}
+		x, err := expr.NewSubquery(0, datum.Int4, column(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := newRuntime(&plan.Plan{Hidden: []plan.HiddenParam{{Type: datum.Int4}},
+			Subqueries: []plan.Subquery{{Kind: plan.ScalarSubquery, Stage: query, Params: []int{0}, Outer: 1, Deterministic: c.repeatable}}})
+		runs := 0
+		r.Watch = func(s plan.Stage, rows Rows) Rows {
+			if s == plan.Stage(query) {
+				runs++
+			}
+			return rows
+		}
+		got := run(t, r, &plan.Project{Exprs: []expr.Expr{operate("-", x, column(0))}, Input: c.input})
+		if strings.Trim(strings.Join(got, ""), "1") != "" || len(got) != 3000 {
+			t.Errorf("%s: %d rows, not all 1: %.100s", c.name, len(got), got)
+		}
+		if runs != c.runs {
+			t.Errorf("%s: it was run %d times, want %d", c.name, runs, c.runs)
+		}
+		if kept := len(r.subqueries[0].cache.results); c.name == "many values" && kept > 0 {
+			t.Errorf("%s: %d answers are kept", c.name, kept)
+		}
+	}
+}
+
+// TestLargeArgumentsAreNotKept: a plan may have thousands of subqueries, and none keeps a copy of a large value.
+func TestLargeArgumentsAreNotKept(t *testing.T) {
+	var a subqueryCache
+	a.find(&plan.Subquery{Deterministic: true}, []datum.Datum{datum.NewText(strings.Repeat("x", 2*maxCacheKeyBytes))})
+	if cap(a.key) > maxCacheKeyBytes {
+		t.Errorf("the key takes %d bytes", cap(a.key))
+	}
+}

@@ -1,0 +1,98 @@
+package execute
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// changePolicy creates, alters or drops a placement policy. Before the change is sent to the oracle, the policy's
+// plugin must start on this node and accept the tables that use it.
+func (e *Execution) changePolicy(ctx context.Context, c *plan.ChangePlacementPolicy) error {
+	if c.Missing {
+		e.settings.notice(plan.MissingPolicyNotice(c.Change.Policy.Name))
+		return nil
+	}
+	if !c.Change.Drop {
+		if err := e.x.deps.Policies.Check(ctx, c.Change.Policy); err != nil {
+			return interrupted(ctx, err)
+		}
+	}
+	return schemaError(ctx, e.x.deps.Schema.ChangePolicy(ctx, c.Change))
+}
+
+func (e *Execution) changePartition(ctx context.Context, c *plan.ChangePartition) error {
+	return schemaError(ctx, e.x.deps.Schema.ChangePartition(ctx, c.Change))
+}
+
+// HomeReason is the placement reason that is reported for an object of a static table that was never moved.
+const HomeReason = "the home of its key"
+
+// placementHistoryRows returns the placement history of objects.
+type placementHistoryRows struct {
+	e      *Execution
+	table  *catalog.Table
+	ids    []object.ID
+	places []catalog.PlacementEvent
+}
+
+// openHistory opens the row stream for SHOW PLACEMENT HISTORY.
+func (e *Execution) openHistory(h *plan.PlacementHistory) (operator.Rows, error) {
+	objects, err := h.Access.Resolve(&e.env)
+	if err != nil {
+		return nil, err
+	}
+	ids := objects.IDs
+	if len(objects.Spans) > 0 { // the start of the range identifies the placement group
+		ids = []object.ID{objects.Spans[0].Start}
+	}
+	return &placementHistoryRows{e: e, table: h.Table, ids: ids}, nil
+}
+
+func (r *placementHistoryRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for len(r.places) == 0 {
+		if len(r.ids) == 0 {
+			return nil, false, nil
+		}
+		if err := r.ask(ctx, r.ids[0]); err != nil {
+			return nil, false, err
+		}
+		r.ids = r.ids[1:]
+	}
+	p := &r.places[0]
+	r.places = r.places[1:]
+	return status.PlacementHistoryRow(p), true, nil
+}
+
+// ask fetches an object's history from the directory. An object of a static table that has no directory entry is in
+// its home partition.
+func (r *placementHistoryRows) ask(ctx context.Context, id object.ID) error {
+	x := r.e.x
+	places, err := x.deps.Directory.History(ctx, id)
+	if err != nil {
+		return x.oracleError(ctx, err)
+	}
+	if len(places) == 0 && r.table.Placement.Static {
+		home := x.deps.Catalog.Catalog().Home(r.table, id).Partition
+		if home == 0 {
+			return errNotFormed()
+		}
+		places = []catalog.PlacementEvent{{To: home, PlacementOrigin: catalog.PlacementOrigin{Policy: r.table.Placement.Policy, Reason: HomeReason}}}
+	}
+	if !r.e.actor().MayReadPlacement(r.table) { // the reason may quote a row of another table in the placement group
+		places = slices.Clone(places)
+		for i := range places {
+			places[i].Reason = ""
+		}
+	}
+	r.places = places
+	return nil
+}
+
+func (r *placementHistoryRows) Close() { r.ids, r.places = nil, nil }

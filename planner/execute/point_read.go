@@ -1,0 +1,364 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// pointReadRows reads objects by id, all at one instant. It reads the latest state if they are in one partition,
+// and a snapshot otherwise. If an object has moved, or the oracle does not confirm its absence, all objects are
+// read again.
+//
+// A read of a single object starts no goroutine and allocates only for the read itself.
+type pointReadRows struct {
+	objectRouter
+	read  command.Read
+	width int
+	held  *memory.Reservation // the execution's memory
+	lock  *plan.Lock          // lock to take on the objects; nil for none
+
+	inPlace bool // see DecodeInPlace
+
+	begun    bool
+	complete bool // all rows have been returned
+	batches  []partitionBatch
+	answers  []readResponse // responses whose rows have not all been returned yet
+
+	row         []datum.Datum
+	oneTarget   [1]command.Target
+	oneBatch    [1]partitionBatch
+	oneResponse [1]readResponse
+}
+
+// readResponse is a partition's response to one batch of a point read.
+type readResponse struct {
+	group partitionBatch
+	chunk *command.ReadChunk
+	err   error
+	at    int // number of rows already returned from chunk
+}
+
+func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if !r.begun {
+		r.begun = true
+		if err := r.fetch(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	for len(r.answers) > 0 {
+		a := &r.answers[0]
+		if a.at < len(a.chunk.Rows) {
+			var err error
+			r.row, err = decodeRow(ctx, a.chunk.Rows[a.at], r.row, r.width, r.inPlace)
+			a.at++
+			return r.row, err == nil, err
+		}
+		if a.chunk.Cursor.IsZero() {
+			r.answers = r.answers[1:]
+			continue
+		}
+		chunk, err := r.x.deps.Partitions.Next(ctx, a.group.part, a.chunk.Cursor)
+		if err != nil {
+			return nil, false, readError(ctx, err)
+		}
+		if chunk.Err != nil { // the reads that caused it are already recorded
+			return nil, false, chunk.Err
+		}
+		r.f.chunk(chunk)
+		a.chunk, a.at = chunk, 0
+	}
+	r.complete = true
+	return nil, false, nil
+}
+
+// fetch repeats the read until all responses are final and from the same instant.
+func (r *pointReadRows) fetch(ctx context.Context) error {
+	for {
+		again, err := r.readRound(ctx)
+		if err != nil && !errors.Is(err, errSnapshotTooOld) {
+			return err
+		}
+		if err == nil && !again && len(r.items) > 1 && r.read.MaxStaleness == 0 {
+			if again, err = r.recheckUnlocated(ctx); err != nil {
+				return err
+			}
+		}
+		if err == nil && !again {
+			if err := r.hold(ctx); err != nil {
+				return err
+			}
+			return r.note(ctx)
+		}
+		r.drop()
+		r.restart()
+		if err := r.objectRouter.nextRound(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// hold charges the memory of the responses.
+func (r *pointReadRows) hold(ctx context.Context) error {
+	size := int64(0)
+	for i := range r.answers {
+		if c := r.answers[i].chunk; c != nil {
+			size += chunkBytes(c)
+		}
+	}
+	return r.held.Add(ctx, size)
+}
+
+// readRound sends one round of reads and processes the responses. again is true if another round is needed.
+func (r *pointReadRows) readRound(ctx context.Context) (again bool, err error) {
+	if err := r.locate(ctx); err != nil {
+		return false, err
+	}
+	if len(r.items) == 1 {
+		if r.items[0].done {
+			return false, nil
+		}
+		r.oneBatch[0] = partitionBatch{part: r.items[0].part, at: zeroIndex[:]}
+		r.batches = r.oneBatch[:]
+		r.answers = r.oneResponse[:1]
+	} else {
+		most := maxReadTargets
+		if r.lock != nil {
+			most = maxLockTargets
+		}
+		if r.batches, err = r.objectRouter.partitionBatches(ctx, r.batches, most); err != nil {
+			return false, err
+		}
+		r.answers = make([]readResponse, len(r.batches))
+	}
+	r.f.recordRound(r.table, r.items, r.batches)
+	if err := r.send(ctx); err != nil {
+		return false, err
+	}
+	for i := range r.answers {
+		a := &r.answers[i]
+		switch {
+		case a.err != nil:
+			return false, a.err
+		case i > 0 && ctx.Err() != nil:
+			return false, context.Cause(ctx)
+		case a.chunk.Conflict != nil:
+			return false, r.tx.conflict(a.chunk.Conflict)
+		case a.chunk.Rejection != nil:
+			r.handleRejection(a.group, a.chunk.Rejection)
+			again = true
+		case len(a.chunk.Absent) > 0:
+			elsewhere, err := r.handleAbsent(ctx, a.group, a.chunk.Absent)
+			if err != nil {
+				return false, err
+			}
+			again = again || elsewhere
+		}
+	}
+	return again, nil
+}
+
+// zeroIndex is the index list of a batch with a single item. It must not be modified.
+var zeroIndex = [1]int{0}
+
+// send sends the batches and stores the responses. A single batch is sent inline, and several in parallel.
+func (r *pointReadRows) send(ctx context.Context) error {
+	switch len(r.batches) {
+	case 0:
+	case 1:
+		room := r.oneTarget[:0]
+		if len(r.items) > 1 {
+			room = make([]command.Target, 0, len(r.items))
+		}
+		r.read.Targets = r.targets(room, r.batches[0])
+		a := readResponse{group: r.batches[0]}
+		if r.tx != nil {
+			if r.read.View, a.err = r.tx.viewOf(ctx, a.group, r.read.Targets); a.err != nil {
+				return a.err
+			}
+		}
+		if r.lock != nil {
+			return r.sendLocking(ctx, a)
+		}
+		a.chunk, a.err = r.x.read(ctx, nil, a.group.part, r.table, &r.read, r.f)
+		r.answers[0] = a
+	default:
+		return r.sendAll(ctx)
+	}
+	return nil
+}
+
+// sendLocking locks and reads the objects of one partition in a single call.
+func (r *pointReadRows) sendLocking(ctx context.Context, a readResponse) error {
+	r.read.View.Lock = r.tx.lockRequest(r.lock.Mode, r.lock.Wait)
+	ctx, stop := withLockTimeout(ctx, r.tx.lockTimeout)
+	defer stop()
+	a.chunk, a.err = r.x.read(ctx, nil, a.group.part, r.table, &r.read, r.f)
+	r.answers[0] = a
+	if a.err != nil {
+		return nil
+	}
+	if a.chunk.Err != nil && a.chunk.Grant == (command.LockGrant{}) {
+		return a.chunk.Err // nothing was locked or read
+	}
+	return r.tx.recordLocks(a.group, r.items, r.lock.Mode, a.chunk.Grant)
+}
+
+// sendAll reads several batches from one snapshot, or, with MaxStaleness, from the current state of each replica.
+func (r *pointReadRows) sendAll(ctx context.Context) error {
+	var from Snapshot
+	if r.lock != nil {
+		if _, err := r.lockBatches(ctx, r.batches, r.lock.Mode, r.lock.Wait); err != nil {
+			return err
+		}
+	}
+	if r.read.MaxStaleness == 0 {
+		var err error
+		if from, err = r.x.snapshot(ctx, partitionsOf(r.batches)); err != nil {
+			return err
+		}
+		defer from.Close()
+	}
+	var wait sync.WaitGroup
+	slots := make(chan struct{}, r.x.cfg.Parallelism)
+	come := responseMemory{held: r.held}
+	defer come.release() // hold charges it again once the responses are final
+	for i, g := range r.batches {
+		if ctx.Err() != nil {
+			break
+		}
+		read := r.read
+		read.Targets = r.targets(make([]command.Target, 0, len(g.at)), g)
+		read.Context.Reseed(uint64(i))
+		if r.tx != nil {
+			var ended error
+			if read.View, ended = r.tx.viewOf(ctx, g, read.Targets); ended != nil {
+				break
+			}
+		}
+		slots <- struct{}{}
+		wait.Add(1)
+		go func() {
+			defer func() { <-slots; wait.Done() }()
+			growStack()
+			a := readResponse{group: g}
+			a.chunk, a.err = r.x.read(ctx, from, g.part, r.table, &read, r.f)
+			if a.err == nil {
+				if a.err = come.add(ctx, chunkBytes(a.chunk)); a.err != nil {
+					a.chunk = &command.ReadChunk{Cursor: a.chunk.Cursor} // keep the cursor so that drop can close it
+				}
+			}
+			r.answers[i] = a
+		}()
+	}
+	wait.Wait()
+	if ctx.Err() != nil {
+		return interrupted(ctx, ctx.Err())
+	}
+	return nil
+}
+
+// responseMemory charges the memory of responses as they arrive. There may be hundreds of them, each with a large
+// row.
+type responseMemory struct {
+	mu    sync.Mutex // guards the fields below and held's account
+	held  *memory.Reservation
+	bytes int64
+	err   error // the first allocation failure, also returned by all later calls
+}
+
+func (a *responseMemory) add(ctx context.Context, bytes int64) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.err == nil {
+		if a.err = a.held.Add(ctx, bytes); a.err == nil {
+			a.bytes += bytes
+		}
+	}
+	return a.err
+}
+
+func (a *responseMemory) release() {
+	_ = a.held.Add(context.Background(), -a.bytes) // releasing memory cannot fail
+}
+
+// handleRejection processes a rejection that concerns the location of objects.
+func (j *objectRouter) handleRejection(g partitionBatch, refusal *command.Rejection) {
+	if j.tx != nil {
+		j.tx.learn(refusal.Objects)
+	}
+	if refusal.Reason == command.WrongPartition {
+		j.handleRedirects(g, refusal.Objects)
+		return
+	}
+	for _, i := range g.at { // the partition has waited too long for an object to arrive
+		j.items[i].needsConfirm = !j.items[i].ownWrite
+	}
+}
+
+// note adds the reads to the transaction's read set and validates that they are consistent with earlier reads. It
+// then returns the statement's own error, if any.
+func (r *pointReadRows) note(ctx context.Context) error {
+	if r.tx != nil && !r.tx.opts.ReadCommitted {
+		if err := r.noteReads(ctx); err != nil {
+			return err
+		}
+	}
+	for i := range r.answers {
+		if failure := r.answers[i].chunk.Err; failure != nil {
+			return failure
+		}
+	}
+	return nil
+}
+
+func (r *pointReadRows) noteReads(ctx context.Context) error {
+	for i := range r.answers {
+		a := &r.answers[i]
+		if a.chunk.Err != nil && a.chunk.Revisions == nil { // the partition failed before reading anything
+			continue
+		}
+		if len(a.chunk.Revisions) != len(a.group.at) {
+			return internalError("partition %d returned %d revisions for %d objects", a.group.part, len(a.chunk.Revisions), len(a.group.at))
+		}
+		if !a.group.more {
+			r.tx.recordChanges(a.group.part, &a.chunk.Changes)
+		}
+		for n, k := range a.group.at {
+			if err := pollCancel(ctx, n); err != nil {
+				return err
+			}
+			used := command.UsedColumns{}
+			if n < len(a.chunk.Used) {
+				used = a.chunk.Used[n]
+			}
+			if err := r.tx.noteRead(r.table, &r.items[k], a.chunk.Revisions[n], used); err != nil {
+				return err
+			}
+		}
+	}
+	return r.tx.finishPointRead(ctx, &r.objectRouter, r.batches, command.LockGrant{})
+}
+
+// drop discards the responses of a round and closes their cursors.
+func (r *pointReadRows) drop() {
+	for i := range r.answers {
+		if a := &r.answers[i]; a.chunk != nil && !a.chunk.Cursor.IsZero() {
+			r.x.deps.Partitions.CloseCursor(a.group.part, a.chunk.Cursor)
+		}
+	}
+	r.answers = nil
+}
+
+func (r *pointReadRows) Close() {
+	r.drop()
+	r.begun = true
+}
+
+// DecodeInPlace implements operator.InPlaceDecoder.
+func (r *pointReadRows) DecodeInPlace() { r.inPlace = true }

@@ -1,0 +1,133 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+)
+
+// This file adds the ranges that a scan reads to the transaction's read set, and passes on the partitions' reports
+// about earlier reads.
+
+// finishBegin validates the transaction's reads once all partitions have sent their first chunk. Chunks that are
+// recorded later belong to the same instant.
+func (r *scanRows) finishBegin(ctx context.Context, parts []object.PartitionID) error {
+	later, err := r.tx.advanceReadView(ctx, r.f, parts)
+	r.needsValidation = r.needsValidation || later
+	return err
+}
+
+// reportChanges passes the change report in a stream's first chunk to the transaction, which uses it to validate
+// earlier reads.
+func (r *scanRows) reportChanges(s *partitionStream, chunk *command.ReadChunk) {
+	if r.tx != nil && !s.changesReported {
+		s.changesReported = true
+		r.tx.recordChanges(s.part, &chunk.Changes)
+	}
+}
+
+// note adds a chunk's range to the read set. If the chunk carries a statement error, note returns it after
+// validating that the chunk is consistent with all earlier reads.
+func (r *scanRows) note(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
+	if err := r.noteChunk(ctx, s, chunk); err != nil || chunk.Err == nil {
+		return err
+	}
+	if r.tx != nil && !r.provisional {
+		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
+			return err
+		}
+	}
+	return chunk.Err
+}
+
+func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) error {
+	switch {
+	case chunk.Conflict != nil:
+		return r.tx.conflict(chunk.Conflict)
+	case chunk.Rejection != nil && chunk.Rejection.Reason == command.GroupsMoving:
+		return errNotColocated
+	case chunk.Rejection != nil: // the rejection concerns objects that are being validated
+		if r.tx != nil {
+			r.tx.learn(chunk.Rejection.Objects)
+		}
+		return markRestartable(errRetryBudgetExhausted("it is waiting for an object"))
+	case r.tx == nil || !s.read.View.Track:
+		return nil
+	}
+	r.reportChanges(s, chunk)
+	if r.provisional {
+		if s.readRange == nil && r.provisionalReads != nil {
+			*r.provisionalReads = append(*r.provisionalReads, provisionalRead{r.table, s})
+		}
+		s.readRange = r.rangeOf(s, chunk)
+		return nil
+	}
+	r.needsValidation = r.needsValidation || r.tx.readWriteSet.Reads() != r.reads
+	if s.readRange == nil {
+		s.readRange = r.rangeOf(s, chunk)
+		if !r.tx.noteRange(r.table, s.readRange, chunk.Cursor.IsZero()) {
+			return r.tx.conflict(&command.Conflict{Table: r.table.ID})
+		}
+	} else {
+		r.tx.readWriteSet.Extend(s.readRange, readSpans(s.read.Spans, chunk.StoppedAt, s.read.Reverse), chunk.Fingerprint)
+	}
+	if r.needsValidation {
+		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
+			return err
+		}
+	}
+	r.reads = r.tx.readWriteSet.Reads()
+	return r.tx.chargeMemory(ctx)
+}
+
+// rangeOf returns the range that a stream has read up to and including chunk.
+func (r *scanRows) rangeOf(s *partitionStream, chunk *command.ReadChunk) *footprint.TrackedRange {
+	lookup := s.read.Lookup
+	if len(chunk.ScannedSpans) > 0 {
+		lookup = &command.IndexLookup{Index: lookup.Index, Spans: chunk.ScannedSpans, Exact: true}
+	}
+	return &footprint.TrackedRange{Partition: s.part, ReadRange: command.ReadRange{
+		Table: r.table.ID, Spans: readSpans(s.read.Spans, chunk.StoppedAt, s.read.Reverse), PushdownExpr: s.read.PushdownExpr,
+		Context: s.read.Context, Fingerprint: chunk.Fingerprint, Home: s.read.Home, Lookup: lookup,
+	}}
+}
+
+// addToReadSet adds the ranges that a provisional scan has read so far to the read set, and validates them. last is
+// true if the transaction has read nothing else since the scan began.
+func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
+	var parts []object.PartitionID
+	for _, s := range r.streams {
+		if last {
+			parts = append(parts, s.part)
+		}
+		if s.readRange != nil && !r.tx.noteRange(r.table, s.readRange, true) {
+			return r.tx.conflict(&command.Conflict{Table: r.table.ID})
+		}
+	}
+	if err := r.tx.chargeMemory(ctx); err != nil {
+		return err
+	}
+	return r.tx.finishRead(ctx, r.f, parts)
+}
+
+// readSpans returns the part of spans that a read has covered. upto is the first key that was not examined, or
+// empty if the read is complete.
+func readSpans(spans []command.Span, upto object.ID, reverse bool) []command.Span {
+	if upto == "" {
+		return spans
+	}
+	var out []command.Span
+	for _, s := range spans {
+		if reverse {
+			s.Start = max(s.Start, upto+"\x00")
+		} else {
+			s.End = min(s.End, upto)
+		}
+		if s.Start < s.End {
+			out = append(out, s)
+		}
+	}
+	return out
+}

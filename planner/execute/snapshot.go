@@ -1,0 +1,178 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A READ ONLY transaction, except under READ COMMITTED, reads one snapshot of all partitions. The first statement
+// takes the snapshot, and it is kept until the transaction ends. Such a transaction records and validates no reads,
+// so other transactions cannot make it fail.
+
+// SharedSnapshot is a reference-counted snapshot that is shared by the scans of a statement, or by a transaction
+// and those that import its snapshot. Closing a scan does not release it.
+type SharedSnapshot struct {
+	Snapshot
+	parts        []object.PartitionID
+	users        atomic.Int32 // reference count
+	perStatement bool         // true if it belongs to one statement, which can be restarted
+}
+
+// Close does nothing.
+func (*SharedSnapshot) Close() {}
+
+func (s *SharedSnapshot) unref() {
+	if s.users.Add(-1) == 0 {
+		s.Snapshot.Close()
+	}
+}
+
+// Export returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction does
+// not read from a snapshot. Other transactions may import the snapshot until this one ends.
+func (t *Transaction) Export(ctx context.Context) (*SharedSnapshot, error) {
+	err := t.takeSnapshot(ctx)
+	return t.snapshot, err
+}
+
+// Import makes a READ ONLY transaction that has not read anything yet use another transaction's snapshot.
+func (t *Transaction) Import(s *SharedSnapshot) {
+	s.users.Add(1)
+	t.snapshot = s
+}
+
+// takeSnapshot takes the transaction's snapshot if the transaction can never write and has not read anything yet.
+func (t *Transaction) takeSnapshot(ctx context.Context) error {
+	t.readsNewest = t.readsNewest || !t.neverWrites
+	if t.readsNewest || t.opts.ReadCommitted || !t.Empty() {
+		return nil
+	}
+	kept, err := t.x.newSharedSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	t.Import(kept)
+	return nil
+}
+
+// newSharedSnapshot takes a snapshot of all partitions.
+func (x *Executor) newSharedSnapshot(ctx context.Context) (*SharedSnapshot, error) {
+	snap := x.deps.Catalog.Catalog()
+	if len(snap.Partitions) == 0 {
+		return nil, errNotFormed()
+	}
+	kept := &SharedSnapshot{}
+	for i := range snap.Partitions {
+		kept.parts = append(kept.parts, snap.Partitions[i].ID)
+	}
+	s, err := x.snapshot(ctx, kept.parts)
+	if err != nil {
+		return nil, err
+	}
+	s.KeepAlive(x.cfg.SnapshotAge)
+	kept.Snapshot = s
+	return kept, nil
+}
+
+// takeSnapshot decides which state the statement reads. Outside a transaction and under READ COMMITTED, a statement
+// with several scans takes one snapshot for all of them. Other transactions have their own snapshot or validate
+// their reads.
+func (e *Execution) takeSnapshot(ctx context.Context) error {
+	if e.tx != nil && e.tx.snapshot != nil {
+		e.snapshot = e.tx.snapshot
+		return nil
+	}
+	if !e.plan.HasMultipleReads() && !e.readsByIndex() && !e.settings.SnapshotAtStart {
+		return nil
+	}
+	return e.takeStatementSnapshot(ctx)
+}
+
+// takeStatementSnapshot makes all later scans of the statement read one consistent state. The statement must not
+// have read anything yet, unless it already has such a state.
+func (e *Execution) takeStatementSnapshot(ctx context.Context) error {
+	if e.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
+		return nil
+	}
+	kept, err := e.x.newSharedSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	kept.perStatement = true
+	kept.users.Add(1)
+	e.snapshot = kept
+	return nil
+}
+
+// releaseSnapshot makes later scans read the latest state.
+func (e *Execution) releaseSnapshot() {
+	if e.snapshot != nil && e.snapshot.perStatement {
+		e.snapshot.unref()
+	}
+	e.snapshot = nil
+}
+
+// snapshotOf returns the snapshot that scans of a table read, or nil for the latest state. Temporary tables are
+// exempt from a transaction's snapshot. No other session writes them, so a READ ONLY transaction may write them and
+// must see its own writes.
+func (e *Execution) snapshotOf(t *catalog.Table) *SharedSnapshot {
+	if e.snapshot == nil || !e.snapshot.perStatement && e.tx != nil && e.tx.Catalog().Temporary(t) {
+		return nil
+	}
+	return e.snapshot
+}
+
+// readsByIndex reports whether the statement reads entries of a global index, and then their rows.
+func (e *Execution) readsByIndex() bool {
+	_, query := e.plan.Root.(*plan.Query)
+	return query && e.plan.ByGlobalIndex() || e.plan.ReadsGlobalIndex
+}
+
+// idsAsRanges converts object ids to single-key ranges for reading a snapshot. Objects may have moved since the
+// snapshot was taken, and their earlier locations are not recorded. They are therefore searched for like ranges, in
+// their home partition or in all partitions.
+func (e *Execution) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.ResolvedKeys {
+	if len(o.IDs) == 0 {
+		return o
+	}
+	snap := e.x.deps.Catalog.Catalog()
+	together := func(a, b object.ID) bool {
+		if t.Grouped() {
+			return t.DirectoryID(a) == t.DirectoryID(b)
+		}
+		return snap.Home(t, a).Partition == snap.Home(t, b).Partition
+	}
+	out := plan.ResolvedKeys{Home: t.Placement.Static || t.Grouped()}
+	for _, id := range o.IDs {
+		out.Spans = append(out.Spans, command.Span{Start: id, End: id + "\x00"})
+		out.Home = out.Home && together(id, o.IDs[0])
+	}
+	return out
+}
+
+// lostSnapshot converts the error of a read from the transaction's snapshot. Restarting the statement would not
+// help. If the partition has no quorum, restarting the transaction would not help either, so that error is returned
+// instead.
+func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err error) error {
+	var again *restartError
+	switch {
+	case errors.Is(err, errSnapshotTooOld):
+		return errTableChanged(r.table.Name)
+	case errors.As(err, &again):
+		another, err := r.x.snapshot(ctx, []object.PartitionID{p})
+		if err == nil {
+			another.Close()
+		} else if !errors.As(err, &again) {
+			return err
+		}
+		return pgerror.New(pgerror.SerializationFailure, "the snapshot of the transaction was lost").
+			WithDetail("A node that held part of the snapshot has stopped or is unreachable.").WithHint(retryHint)
+	}
+	return err
+}

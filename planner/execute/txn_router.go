@@ -1,0 +1,326 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// txnRouter routes a transaction's read set, and its writes if write is true, to the partitions that currently
+// store the objects. It works in rounds, with one objectRouter per table.
+type txnRouter struct {
+	x      *Executor
+	f      *execStats
+	t      *Transaction
+	write  bool
+	ranges []*footprint.TrackedRange
+
+	tables     []*txnTableRouter
+	wait       retryBackoff
+	round      int
+	awaited    int
+	freeRounds int         // rounds that do not count towards Config.MaxRounds
+	assigned   []object.ID // ids given a temporary location so that their absence can be checked
+}
+
+// txnTableRouter holds a txnRouter's objects of one table. objects[i] corresponds to items[i].
+type txnTableRouter struct {
+	objectRouter
+	objects []*footprint.TrackedObject
+}
+
+// newRouter returns a txnRouter for the given objects and ranges.
+func (t *Transaction) newRouter(ctx context.Context, f *execStats, objects []*footprint.TrackedObject, ranges []*footprint.TrackedRange, write bool) (*txnRouter, error) {
+	p := &txnRouter{x: t.x, f: f, t: t, write: write, ranges: ranges}
+	p.wait = retryBackoff{budget: t.x.cfg.RetryBudget, rand: t.x.cfg.Rand}
+	byTable := make(map[object.TableID]*txnTableRouter)
+	for i, o := range objects {
+		if err := pollCancel(ctx, i); err != nil {
+			return nil, err
+		}
+		b := byTable[o.ID.Table()]
+		if b == nil {
+			b = &txnTableRouter{}
+			byTable[o.ID.Table()] = b
+			p.tables = append(p.tables, b)
+		}
+		b.objects = append(b.objects, o)
+	}
+	for _, b := range p.tables {
+		if err := b.begin(ctx, t.x, f, nil, t.readWriteSet.Table(b.objects[0].ID.Table()), nil); err != nil {
+			return nil, err
+		}
+		if err := b.makeItems(ctx, len(b.objects)); err != nil {
+			return nil, err
+		}
+		for i, o := range b.objects {
+			if err := pollCancel(ctx, i); err != nil {
+				return nil, err
+			}
+			b.items[i] = targetObject{Target: command.Target{ID: o.ID}, rank: i}
+			b.initLocation(&b.items[i], o)
+		}
+	}
+	return p, nil
+}
+
+// initLocation starts with the location at which the object was read, unless the cache has a newer one.
+func (b *txnTableRouter) initLocation(it *targetObject, o *footprint.TrackedObject) {
+	switch l, ok := b.x.deps.Directory.Lookup(it.ID); {
+	case ok && l.Partition != 0 && l.Version >= o.Version:
+		it.setLocation(l.Location, plan.FromCache, l.Arriving)
+	case o.Version != 0:
+		it.setLocation(o.Location, plan.FromCache, o.Arriving)
+		it.needsConfirm = o.InDoubt
+	case !b.table.Placement.Static:
+		it.needsConfirm = true // it had no location when it was read
+	}
+}
+
+// place locates all objects. An object that did not exist when it was read, and still has no location, is
+// unchanged. At commit such an object is assigned a location, either to write it or to prevent others from creating
+// it concurrently.
+func (p *txnRouter) place(ctx context.Context) error {
+	for _, b := range p.tables {
+		if p.write && !b.table.Placement.Static {
+			if err := p.assign(ctx, b); err != nil {
+				return err
+			}
+		}
+		if err := b.locate(ctx); err != nil {
+			return p.failed(err)
+		}
+		for i := range b.items {
+			if o := b.objects[i]; b.items[i].noLocation && (o.Revision != 0 || p.write) {
+				return p.t.conflict(&command.Conflict{ID: o.ID, Table: b.table.ID})
+			}
+		}
+	}
+	return nil
+}
+
+// assign gives locations to objects that did not exist when they were read.
+func (p *txnRouter) assign(ctx context.Context, b *txnTableRouter) error {
+	at, refused, err := b.assign(ctx, p.t, func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
+	p.wait.shouldWait = p.wait.shouldWait || refused
+	for _, i := range at {
+		if b.objects[i].Kind != command.EffectPut {
+			p.assigned = append(p.assigned, b.items[i].ID)
+		}
+	}
+	return p.failed(err)
+}
+
+// assignments returns locations for the items that did not exist when they were read and have no location, together
+// with their indexes. It keeps the policy's original choice if that partition may still receive the object.
+func (b *txnTableRouter) assignments() (out []catalog.LocationAssignment, at []int, err error) {
+	for i := range b.items {
+		it, o := &b.items[i], b.objects[i]
+		if o.Revision != 0 || it.part != 0 && !it.needsConfirm {
+			continue
+		}
+		a, err := reassignment(b.snap, b.table, o.ID, o)
+		if err != nil {
+			return nil, nil, err
+		}
+		out, at = append(out, a), append(at, i)
+	}
+	return out, at, nil
+}
+
+// reassignment assigns id to the partition that was chosen for o, or to a substitute if that partition may no
+// longer receive it.
+func reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *footprint.TrackedObject) (catalog.LocationAssignment, error) {
+	wanted := catalog.LocationAssignment{ID: id, Partition: o.Partition}
+	if o.Origin != nil {
+		wanted.Origin = *o.Origin
+	}
+	to := snap.Partition(o.Partition)
+	if to != nil && allows(snap, t, to) {
+		return wanted, nil
+	}
+	a, err := temporaryAssignment(snap, t, id)
+	if a.Origin.User = wanted.Origin.User; to != nil && o.Kind == command.EffectPut {
+		a.Origin.Reason = fmt.Sprintf("partition %d may not get it any more", to.ID)
+	}
+	return a, err
+}
+
+func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool {
+	_, ok := snap.Allows(t, p)
+	return ok
+}
+
+// failed fails the transaction if err is ErrReplan, which means that a table was altered. It returns other errors
+// unchanged.
+func (p *txnRouter) failed(err error) error {
+	if err == ErrReplan {
+		return p.t.fail(errTableChanged(p.tables[0].table.Name))
+	}
+	return err
+}
+
+// buildParts builds the request for each participating partition in this round.
+func (p *txnRouter) buildParts(ctx context.Context) ([]command.ParticipantPart, error) {
+	parts := p.t.readWriteSet.Parts(p.ranges)
+	for _, b := range p.tables {
+		for i := range b.items {
+			if err := pollCancel(ctx, i); err != nil {
+				return nil, err
+			}
+			it, o := &b.items[i], b.objects[i]
+			if it.noLocation {
+				continue
+			}
+			t := it.Target
+			// A cached location must be verified by the partition, unless the transaction creates the object.
+			t.MaybeStale = it.from == plan.FromCache && !(p.write && o.Revision == 0 && o.Kind == command.EffectPut)
+			parts.Add(it.part, o.Effect(t, p.write))
+		}
+	}
+	return parts.Build(), nil
+}
+
+// processVotes handles the partitions' votes. done is true if all are yes. If done is false and there is no error,
+// another round is needed.
+func (p *txnRouter) processVotes(ctx context.Context, shares []command.ParticipantPart, votes []*command.Vote) (done bool, err error) {
+	if len(votes) != len(shares) {
+		return false, internalError("got %d votes for %d parts", len(votes), len(shares))
+	}
+	done = true
+	others, waits := false, true // waits: every rejection is a wait for an operation in flight
+	for i, v := range votes {
+		switch {
+		case v.Yes():
+			continue
+		case v.Rejection != nil && v.Rejection.Reason == command.Aborted:
+			done = false // usually caused by another partition's vote
+			continue
+		case v.Rejection == nil && v.Conflict != nil:
+			return false, p.t.conflict(v.Conflict)
+		case v.Rejection == nil:
+			return false, p.t.fail(v.Err)
+		}
+		done, others = false, true
+		waits = waits && v.Rejection.Reason == command.NotArrived
+		if err := p.handleRejection(ctx, &shares[i], v); err != nil {
+			return false, err
+		}
+	}
+	if done {
+		p.rememberLocations()
+		return true, nil
+	}
+	p.wait.shouldWait = p.wait.shouldWait || !others
+	p.f.retried()
+	if others && waits && p.freeRounds < freeRoundsFactor*p.x.cfg.MaxRounds { // the second commit phase of a large transaction may take a minute
+		p.freeRounds++
+		return false, p.wait.pause(ctx, "it is waiting for an object")
+	}
+	if p.round++; p.round > p.x.cfg.MaxRounds {
+		return false, p.t.fail(errCannotLocate("an object of the transaction"))
+	}
+	if p.round > 3 {
+		p.wait.shouldWait = true
+	}
+	return false, p.wait.pause(ctx, "it is waiting for an object")
+}
+
+// rememberLocations stores the objects' locations in the read/write set. An object without a location keeps its
+// intended one, marked as unconfirmed. The transaction has written it or is about to, so some partition must be
+// able to return it.
+func (p *txnRouter) rememberLocations() {
+	for _, b := range p.tables {
+		for i, o := range b.objects {
+			if it := &b.items[i]; it.noLocation {
+				p.t.readWriteSet.MarkInDoubt(o)
+			} else {
+				p.t.readWriteSet.ConfirmLocation(o, it.place())
+			}
+		}
+	}
+}
+
+// handleRejection handles a partition's rejection. The request has had no effect.
+func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantPart, v *command.Vote) error {
+	switch r := v.Rejection; r.Reason {
+	case command.WrongPartition:
+		p.handleRedirects(s, r.Objects)
+		return nil
+	case command.SchemaOld:
+		return p.t.fail(errTableChanged(p.name(s)))
+	case command.SchemaNew:
+		for _, tv := range s.Part.Tables {
+			if t := p.t.readWriteSet.Table(tv.Table); t != nil {
+				if err := p.x.installDescriptor(ctx, s.Partition, t); err != nil {
+					return err
+				}
+			}
+		}
+		p.wait.shouldWait = true
+		return nil
+	case command.Expired:
+		return errExpired()
+	case command.LocksLost:
+		return p.t.LocksLost()
+	case command.Locked, command.RowLocked:
+		p.wait.shouldWait = true
+		return nil
+	case command.NotArrived:
+		if p.awaited++; p.awaited > maxArrivalWaits {
+			p.awaited = 0
+			p.handleRedirects(s, nil)
+		}
+		p.wait.shouldWait = true
+		return nil
+	case command.Busy, command.Cancelled, command.EvaluationStale:
+		p.wait.shouldWait = true
+		return nil
+	default:
+		return internalError("partition %d rejected the request with unexpected reason %d", s.Partition, r.Reason)
+	}
+}
+
+// name returns a table name for an error about a part, preferring a table whose version has changed.
+func (p *txnRouter) name(s *command.ParticipantPart) string {
+	snap := p.x.deps.Catalog.Catalog()
+	name := ""
+	for _, tv := range s.Part.Tables {
+		mine := p.t.readWriteSet.Table(tv.Table)
+		if mine == nil {
+			continue
+		}
+		if now := snap.Tables[tv.Table]; now == nil || now.Version != tv.Schema {
+			return mine.Name
+		}
+		name = mine.Name
+	}
+	return name
+}
+
+// handleRedirects applies a partition's redirects for objects that it does not own.
+func (p *txnRouter) handleRedirects(s *command.ParticipantPart, redirects []command.Redirect) {
+	p.t.learn(redirects)
+	for _, b := range p.tables {
+		g := partitionBatch{part: s.Partition}
+		for i := range b.items {
+			if !b.items[i].noLocation && b.items[i].part == s.Partition {
+				g.at = append(g.at, i)
+			}
+		}
+		mine := redirects
+		if len(redirects) > 0 {
+			mine = slices.DeleteFunc(slices.Clone(redirects), func(r command.Redirect) bool { return r.ID.Table() != b.table.ID })
+			if len(mine) == 0 {
+				continue
+			}
+		}
+		b.handleRedirects(g, mine)
+	}
+}

@@ -1,0 +1,461 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+)
+
+// partitionEvaluation is one partition's answer to an Evaluate request: the effects that the write would have
+// there.
+type partitionEvaluation struct {
+	group partitionBatch
+	spans []command.Span // the key ranges that this answer covers
+	got   *command.EvaluateResult
+	err   error
+}
+
+// evaluationState is the state of a write while partitions evaluate it for a transaction.
+type evaluationState struct {
+	// blocksCreates makes a delete also cover absent objects, so that no other transaction can create them before
+	// this one ends.
+	blocksCreates bool
+	// failsOnMoreRows makes the write fail with errMoreRows if it cannot lock all matching rows in its ranges.
+	failsOnMoreRows bool
+	// needsSnapshot is set after evaluation against the latest state of the home partition has proved insufficient.
+	needsSnapshot bool
+
+	// locks is the lock grant that was valid at the time of the read. It is set only if one call both locked and
+	// read the objects.
+	locks command.LockGrant
+	mu    sync.Mutex         // guards held
+	held  memory.Reservation // memory for the answers; the transaction takes it over later
+}
+
+// maxSearches is how often a statement searches again for rows that appeared while it was locking the others. After
+// that, READ COMMITTED ignores newer rows, as PostgreSQL does from the start.
+const maxSearches = 2
+
+// errMoreRows means that every search for the rows to write found more rows that were not locked yet. Nothing was
+// written.
+var errMoreRows = errors.New("execute: new rows keep appearing while others are being locked")
+
+// evaluateInTxn asks partitions to compute the effects of the write and buffers them in the transaction. Nothing
+// takes effect before commit.
+func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
+	if w.tx.opts.ReadOnly && !w.tx.Catalog().Temporary(w.table) {
+		return errReadOnly(w.cmd.Kind.String())
+	}
+	locked := len(w.tx.locks.order)
+	w.evaluation.held.Account = w.tx.opts.Memory
+	defer w.evaluation.held.Release()
+	for {
+		groups, answers, again, err := w.evaluateOnce(ctx)
+		if err != nil && !errors.Is(err, errSnapshotTooOld) {
+			return err
+		}
+		if err == nil && !again && w.ranges.spans == nil && w.placer == nil {
+			if again, err = w.recheckUnlocated(ctx); err != nil {
+				return err
+			}
+		}
+		if err == nil && !again && w.ranges.spans != nil {
+			if again, err = w.lockFound(ctx, answers); err != nil {
+				return err
+			}
+			if again && w.round >= maxSearches {
+				if err := w.endSearches(ctx, groups); err != nil {
+					return err
+				}
+			}
+		}
+		if err == nil && !again {
+			if err := w.bufferEffects(ctx, groups, answers); err != nil {
+				return err
+			}
+			return w.unlockUnmodified(ctx, locked)
+		}
+		w.restart()
+		w.evaluation.held.Release()
+		if err := w.nextRound(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// endSearches prevents concurrent writers from starving a search. A statement that is its own transaction locks its
+// whole key ranges, as a single command would.
+func (w *writeOperation) endSearches(ctx context.Context, groups []partitionBatch) error {
+	switch {
+	case w.evaluation.failsOnMoreRows:
+		return errMoreRows
+	case w.tx.singleStatement:
+		return w.tx.lockRanges(ctx, partitionsOf(groups), w.ranges.spans, w.cmd.Kind.WriteLock())
+	}
+	return nil
+}
+
+// unlockUnmodified releases the rows that an UPDATE or DELETE locked but did not modify, because the rest of its
+// WHERE clause rejected them. since is the number of locks held before the write.
+func (w *writeOperation) unlockUnmodified(ctx context.Context, since int) error {
+	if w.cmd.Kind == command.Create || w.tx.singleStatement {
+		return nil
+	}
+	return w.tx.unlockExcept(ctx, since, func(id object.ID) bool { _, own := w.tx.readWriteSet.OwnWrite(id); return own })
+}
+
+// evaluateOnce runs one round of evaluation. again is true if another round is needed.
+func (w *writeOperation) evaluateOnce(ctx context.Context) (groups []partitionBatch, answers []partitionEvaluation, again bool, err error) {
+	if w.cmd.Home {
+		groups = []partitionBatch{{part: w.ranges.home}}
+	} else if w.ranges.spans != nil {
+		groups = w.allPartitionBatches()
+	} else {
+		if err := w.place(ctx); err != nil {
+			return nil, nil, false, err
+		}
+		if groups, err = w.partitionBatches(ctx, nil, maxLockTargets); err != nil {
+			return nil, nil, false, err
+		}
+		groups = w.splitOversized(groups)
+		w.f.recordRound(w.table, w.items, groups)
+	}
+	if answers, err = w.evaluateBatches(ctx, groups); err != nil {
+		return nil, nil, false, err
+	}
+	for i := range answers {
+		a := &answers[i]
+		switch {
+		case a.err != nil:
+			return nil, nil, false, a.err
+		case i > 0 && ctx.Err() != nil:
+			return nil, nil, false, context.Cause(ctx)
+		case a.got.Conflict != nil:
+			return nil, nil, false, w.tx.conflict(a.got.Conflict)
+		case a.got.Rejection != nil:
+			if !w.handleHomeRejection(ctx, a.got.Rejection) {
+				w.handleRejection(a.group, a.got.Rejection)
+			}
+			again = true
+		case a.got.Result == nil:
+			return nil, nil, false, a.got.Err // the partition failed before reading anything
+		case len(a.got.Result.Absent) > 0 && w.ranges.spans == nil:
+			elsewhere, err := w.handleAbsent(ctx, a.group, a.got.Result.Absent)
+			if err != nil {
+				return nil, nil, false, err
+			}
+			again = again || elsewhere
+		}
+	}
+	return groups, answers, again, nil
+}
+
+// effectBytes is the approximate memory overhead of an effect, excluding its id and row.
+const effectBytes = 100
+
+// maxComputeBytes limits the row bytes in one Evaluate request, so that it fits in a message.
+const maxComputeBytes = 4 << 20
+
+// splitOversized splits batches whose rows are too large for one message.
+func (w *writeOperation) splitOversized(groups []partitionBatch) []partitionBatch {
+	if w.cmd.Kind != command.Create {
+		return groups
+	}
+	out := groups[:0:0]
+	for _, g := range groups {
+		from, size := 0, 0
+		for n, i := range g.at {
+			row := len(w.items[i].Row)
+			if n > from && size+row > maxComputeBytes {
+				out = append(out, partitionBatch{part: g.part, at: g.at[from:n:n], more: true})
+				from, size = n, 0
+			}
+			size += row
+		}
+		out = append(out, partitionBatch{part: g.part, at: g.at[from:], more: g.more})
+	}
+	return out
+}
+
+// evaluateBatches evaluates the write against the latest state of a single partition, or against a snapshot.
+func (w *writeOperation) evaluateBatches(ctx context.Context, groups []partitionBatch) ([]partitionEvaluation, error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	w.evaluation.locks = command.LockGrant{}
+	requests := make([]*command.EvaluateRequest, len(groups))
+	for i, g := range groups {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		var err error
+		if requests[i], err = w.request(ctx, g); err != nil {
+			return nil, err
+		}
+	}
+	if w.ranges.spans == nil && !w.tx.exceedsLockLimit(len(w.items)) {
+		mode := w.cmd.Kind.WriteLock()
+		if len(groups) == 1 {
+			return w.evaluateLocking(ctx, groups[0], requests[0], mode)
+		}
+		if _, err := w.lockBatches(ctx, groups, mode, command.LockWaits); err != nil {
+			return nil, err
+		}
+	}
+	if len(groups) == 1 && w.ranges.spans == nil { // several batches must all see the same snapshot
+		return w.evaluate(ctx, nil, groups[0], requests[0]), nil
+	}
+	if w.cmd.Home && !w.evaluation.needsSnapshot {
+		if answer, ok := w.evaluateAtHome(ctx, groups[0], requests[0]); ok {
+			return []partitionEvaluation{answer}, nil
+		}
+		w.evaluation.needsSnapshot = true
+	}
+	from, err := w.x.snapshot(ctx, partitionsOf(groups))
+	if err != nil {
+		return nil, err
+	}
+	defer from.Close()
+	answers := make([][]partitionEvaluation, len(groups))
+	var wait sync.WaitGroup
+	slots := make(chan struct{}, w.x.cfg.Parallelism)
+	for i, g := range groups {
+		slots <- struct{}{}
+		wait.Add(1)
+		go func() {
+			defer func() { <-slots; wait.Done() }()
+			answers[i] = w.evaluate(ctx, from, g, requests[i])
+		}()
+	}
+	wait.Wait()
+	return slices.Concat(answers...), nil
+}
+
+// evaluateAtHome evaluates key ranges against the latest state of their home partition. This avoids a snapshot,
+// which would also pin the other participants of transactions prepared there. It returns false if a snapshot is
+// needed after all, because evaluation takes several calls or is blocked by a long transaction.
+func (w *writeOperation) evaluateAtHome(ctx context.Context, g partitionBatch, e *command.EvaluateRequest) (partitionEvaluation, bool) {
+	got, err := w.x.deps.Partitions.Evaluate(ctx, g.part, e)
+	switch {
+	case err != nil:
+		return partitionEvaluation{group: g, err: readError(ctx, err)}, true
+	case got.Rejection != nil && got.Rejection.Reason == command.WrongPartition, got.Conflict != nil:
+	case got.Result == nil || len(got.Result.Rest) > 0:
+		return partitionEvaluation{}, false
+	}
+	if err := w.hold(ctx, got); err != nil {
+		return partitionEvaluation{group: g, err: err}, true
+	}
+	return partitionEvaluation{group: g, spans: e.Write.Spans, got: got}, true
+}
+
+// evaluateLocking locks the target objects and evaluates the write in one call.
+func (w *writeOperation) evaluateLocking(ctx context.Context, g partitionBatch, e *command.EvaluateRequest, mode command.RowLockMode) ([]partitionEvaluation, error) {
+	e.View.Lock = w.tx.lockRequest(mode, command.LockWaits)
+	ctx, stop := withLockTimeout(ctx, w.lockTimeout)
+	defer stop()
+	answers := w.evaluate(ctx, nil, g, e)
+	got := answers[0].got
+	if answers[0].err != nil {
+		return answers, nil
+	}
+	if got.Err != nil && got.Grant == (command.LockGrant{}) {
+		return nil, got.Err // nothing was locked or read
+	}
+	w.evaluation.locks = got.Grant
+	return answers, w.tx.recordLocks(g, w.items, mode, got.Grant)
+}
+
+// lockFound locks the objects that a range search found, in the partitions that returned them, since the directory
+// cache may not know their locations. again is true if some were not locked during the search. They may have
+// changed, so the search must be repeated.
+func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvaluation) (again bool, err error) {
+	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.locks
+	missing := objectRouter{tx: w.tx}
+	for i := range answers {
+		part := answers[i].group.part
+		for n := range answers[i].got.Effects {
+			if e := &answers[i].got.Effects[n]; e.Kind != command.EffectNone && (!locks.has(e.ID, mode) || locks.objects[e.ID].in != part) {
+				missing.items = append(missing.items, targetObject{Target: command.Target{ID: e.ID}, part: part})
+			}
+		}
+	}
+	if len(missing.items) == 0 || w.tx.exceedsLockLimit(len(missing.items)) {
+		return false, nil
+	}
+	groups, err := missing.partitionBatches(ctx, nil, maxLockTargets)
+	if err == nil {
+		_, err = missing.lockBatches(ctx, groups, mode, command.LockWaits)
+	}
+	return true, err
+}
+
+// request builds the Evaluate request for one batch.
+func (w *writeOperation) request(ctx context.Context, g partitionBatch) (*command.EvaluateRequest, error) {
+	cmd, err := w.commandFor(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	e := &command.EvaluateRequest{Write: cmd}
+	if w.cmd.Home || w.ranges.spans != nil {
+		e.View, err = w.tx.rangeView(ctx, g.part, w.table, w.ranges.spans, w.cmd.Home, true)
+		return e, err
+	}
+	for i := range cmd.Targets {
+		cmd.Targets[i].MaybeStale = false // evaluation has no effect, and reports absent objects
+	}
+	e.View, err = w.tx.viewOf(ctx, g, cmd.Targets)
+	return e, err
+}
+
+// evaluate sends a request to one partition. For key ranges it repeats the call until the ranges are exhausted.
+func (w *writeOperation) evaluate(ctx context.Context, from Snapshot, g partitionBatch, e *command.EvaluateRequest) []partitionEvaluation {
+	var out []partitionEvaluation
+	for {
+		cmd := e.Write
+		a := partitionEvaluation{group: g, spans: cmd.Spans}
+		if a.got, a.err = w.x.evaluate(ctx, from, g.part, w.table, e, w.f); a.err == nil {
+			a.err = w.hold(ctx, a.got)
+		}
+		if a.err != nil {
+			return append(out, partitionEvaluation{group: g, err: a.err}) // drop the answer; there may be no memory for it
+		}
+		if a.got.Result == nil || len(a.got.Result.Rest) == 0 {
+			return append(out, a)
+		}
+		rest := *cmd
+		rest.Spans = a.got.Result.Rest
+		rest.Context.Reseed(0)
+		a.spans = readSpans(cmd.Spans, rest.Spans[0].Start, false)
+		if out = append(out, a); a.got.Err != nil {
+			return out
+		}
+		e = &command.EvaluateRequest{Write: &rest, View: e.View}
+		e.View.Checks, e.View.Since = nil, command.ChangeQuery{}
+	}
+}
+
+// hold charges the memory of an answer before the next one is requested. It is called concurrently for different
+// partitions.
+func (w *writeOperation) hold(ctx context.Context, got *command.EvaluateResult) error {
+	size := int64(len(got.Effects)) * effectBytes
+	for i := range got.Effects {
+		size += int64(len(got.Effects[i].ID) + len(got.Effects[i].Row))
+	}
+	if got.Result != nil {
+		size += rowsBytes(got.Result.Rows)
+	}
+	w.evaluation.mu.Lock()
+	defer w.evaluation.mu.Unlock()
+	return w.evaluation.held.Add(ctx, size)
+}
+
+// bufferEffects validates the transaction's earlier reads and then adds the write's effects to the read/write set.
+// The reads of a failed write are also recorded, because its error reveals data to the client.
+func (w *writeOperation) bufferEffects(ctx context.Context, groups []partitionBatch, answers []partitionEvaluation) error {
+	items := make(map[object.ID]*targetObject, min(len(w.items), maxPresized))
+	for i := range w.items {
+		if err := pollCancel(ctx, i); err != nil {
+			return err
+		}
+		items[w.items[i].ID] = &w.items[i]
+	}
+	for i := range answers {
+		if err := w.noteAnswer(ctx, &answers[i], items); err != nil {
+			return err
+		}
+	}
+	if err := w.tx.finishPointRead(ctx, &w.objectRouter, groups, w.evaluation.locks); err != nil {
+		return err
+	}
+	for i := range answers {
+		if failure := answers[i].got.Err; failure != nil {
+			return failure
+		}
+	}
+	for i := range answers {
+		a := &answers[i]
+		for n := range a.got.Effects {
+			if err := pollCancel(ctx, n); err != nil {
+				return err
+			}
+			e := &a.got.Effects[n]
+			if e.Kind == command.EffectNone {
+				continue
+			}
+			if w.updates.enabled && e.Kind == command.EffectPut {
+				if old := w.tx.readWriteSet.Object(e.ID); old.Revision != 0 || old.Kind == command.EffectPut { // an update, not an insert
+					w.tx.readWriteSet.MarkForRelocation(e.ID)
+				}
+			}
+			w.tx.readWriteSet.Write(e.ID, e.Kind, e.Row)
+		}
+		if w.evaluation.blocksCreates {
+			for _, n := range a.got.Result.Absent {
+				w.tx.readWriteSet.Write(w.items[a.group.at[n]].ID, command.EffectDelete, nil)
+			}
+		}
+		w.f.recordWrite(a.group, a.got.Result)
+		_ = w.evaluation.held.Add(ctx, -rowsBytes(a.got.Result.Rows)) // w.output accounts for these rows from now on
+		if err := w.collectOutput(ctx, a.group, a.got.Result); err != nil {
+			return err
+		}
+	}
+	for i := range w.items {
+		w.items[i].done = true
+	}
+	w.tx.held.TakeOver(&w.evaluation.held)
+	return w.tx.chargeMemory(ctx)
+}
+
+// noteAnswer adds the objects and ranges that a partition read to the transaction's read set.
+func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation, items map[object.ID]*targetObject) error {
+	if !a.group.more {
+		w.tx.recordChanges(a.group.part, &a.got.Changes)
+	}
+	for n := range a.got.Effects {
+		if err := pollCancel(ctx, n); err != nil {
+			return err
+		}
+		e := &a.got.Effects[n]
+		it := items[e.ID]
+		if it == nil { // found by a range search
+			it = &targetObject{Target: command.Target{ID: e.ID}}
+			if _, own := w.tx.readWriteSet.OwnWrite(e.ID); own {
+				continue
+			}
+			it.setLocation(object.Location{Partition: a.group.part, Version: e.Version}, 0, false)
+		}
+		if err := w.tx.noteRead(w.table, it, e.Revision, command.UsedColumns{}); err != nil {
+			return err
+		}
+	}
+	if w.ranges.spans == nil {
+		for k, n := range a.got.Result.Absent {
+			if err := pollCancel(ctx, k); err != nil {
+				return err
+			}
+			if it := &w.items[a.group.at[n]]; !it.noLocation {
+				if err := w.tx.noteRead(w.table, it, 0, command.UsedColumns{}); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	r := &footprint.TrackedRange{Partition: a.group.part, ReadRange: command.ReadRange{
+		Table: w.table.ID, Spans: a.spans, PushdownExpr: w.cmd.PushdownExpr, Context: w.cmd.Context, Fingerprint: a.got.Fingerprint,
+		Home: w.cmd.Home, Lookup: w.cmd.Lookup,
+	}}
+	r.Context.Reseed(uint64(a.group.part))
+	if !w.tx.noteRange(w.table, r, true) {
+		return w.tx.conflict(&command.Conflict{Table: w.table.ID})
+	}
+	return nil
+}

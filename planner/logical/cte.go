@@ -1,0 +1,34 @@
+package logical
+
+import (
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// CTE is a common table expression: one query of a WITH clause.
+type CTE struct {
+	Name string
+	// Query is the CTE's query. It is nil if the CTE is recursive.
+	Query *Select
+	// Base and Step are the two sides of a recursive CTE's UNION. All means UNION ALL.
+	Base, Step *Select
+	All        bool
+	Columns    int
+	// Change is the finished plan of a data-modifying CTE (INSERT, UPDATE or DELETE). Query is then nil.
+	Change plan.Root
+	Hint   ast.MaterializeHint
+	// References counts the references to the CTE from outside its own definition.
+	References int
+	// Correlated means that the CTE refers to an outer query's row, so its result differs for each outer row.
+	Correlated bool
+}
+
+// CTEReference reads the rows of a CTE. If Working is set, it reads only the rows from the previous iteration of a
+// recursive CTE.
+type CTEReference struct {
+	Base    ColumnID
+	With    *CTE
+	Working bool
+}
+
+func (*CTEReference) relation() {}

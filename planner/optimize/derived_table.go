@@ -1,0 +1,194 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// planDerivedTable plans a subquery in FROM separately. It pushes conditions into the subquery if possible, and
+// returns the remaining ones.
+func (p *Planner) planDerivedTable(r *logical.Subquery, conds []condition) (plan.Stage, []condition, error) {
+	q := r.Query
+	var rest []condition
+	for _, c := range conds {
+		inner, err := p.pushIntoQuery(q, r.Base, c.Expr)
+		if err != nil {
+			return nil, nil, err
+		}
+		if inner == nil {
+			rest = append(rest, c)
+		} else {
+			q = inner
+		}
+	}
+	stage, err := p.Query(q)
+	return stage, rest, err
+}
+
+// maxPushdownGrowth limits the nodes that a condition may gain when a subquery's output expressions are substituted
+// for its columns. Without a limit, the condition could double at each nesting level.
+const maxPushdownGrowth = 1024
+
+// pushIntoQuery returns a copy of q that also applies cond, a condition on q's output columns, whose ids start at
+// base. It returns nil if pushing the condition down could change the result.
+func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.Select, error) {
+	if err := p.countNodes(expr.Size(cond)); err != nil {
+		return nil, err
+	}
+	if q.Limit != nil || len(q.On) > 0 || q.Sets != nil || expr.HasSubquery(cond) || expr.VolatilityOf(cond) == expr.Volatile {
+		return nil, nil
+	}
+	possible, added := true, 0
+	inner, err := expr.RewriteInterruptible(p.Folder.Interrupt, cond, func(e expr.Expr) (expr.Expr, error) {
+		c, ok := e.(*expr.Column)
+		if !ok {
+			return e, nil
+		}
+		x := q.Output[c.Index-base].Expr
+		if q.Grouped { // only GROUP BY columns qualify
+			group, ok := x.(*expr.Column)
+			if !ok || group.Index >= len(q.Groups) {
+				possible = false
+				return e, nil
+			}
+			x = q.Groups[group.Index]
+		}
+		added += expr.Size(x) - 1
+		if possible = possible && added <= maxPushdownGrowth && expr.VolatilityOf(x) != expr.Volatile && !expr.HasSubquery(x); !possible {
+			return e, nil
+		}
+		return x, nil
+	})
+	if err != nil || !possible || q.Grouped && len(q.Groups) == 0 || q.SecurityBarrier && !(leakproof(inner) && onlyTables(q.From)) {
+		return nil, err
+	}
+	out := *q
+	if set, ok := q.From.(*logical.SetOperation); ok && q.Where == nil {
+		left, err := p.pushIntoQuery(set.Left, set.Base, inner)
+		if left == nil || err != nil {
+			return nil, err
+		}
+		right, err := p.pushIntoQuery(set.Right, set.Base, inner)
+		if right == nil || err != nil {
+			return nil, err
+		}
+		copied := *set
+		copied.Left, copied.Right = left, right
+		out.From = &copied
+		return &out, nil
+	}
+	if q.Where != nil {
+		inner, err = expr.NewAnd(q.Where, inner)
+	}
+	out.Where = inner
+	return &out, err
+}
+
+// setOperation plans UNION, INTERSECT or EXCEPT.
+func (p *Planner) setOperation(r *logical.SetOperation) (plan.Stage, error) {
+	left, err := p.Query(r.Left)
+	if err != nil {
+		return nil, err
+	}
+	right, err := p.Query(r.Right)
+	if err != nil {
+		return nil, err
+	}
+	return &plan.SetOperation{Op: r.Op, All: r.All, Left: left, Right: right}, nil
+}
+
+// shouldInlineCTE reports whether a WITH query is planned at each reference. It follows PostgreSQL's rule, and also
+// inlines a query that has no single result for all references to share.
+func (p *Planner) shouldInlineCTE(w *logical.CTE) bool {
+	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
+	return w.Correlated || wanted && !hasVolatileQuery(&logical.Subquery{Query: w.Query})
+}
+
+// hasVolatileQuery reports whether any query within a relation is volatile.
+func hasVolatileQuery(r logical.Relation) bool {
+	deep := func(q *logical.Select) bool { return isVolatileQuery(q) || hasVolatileQuery(q.From) }
+	switch r := r.(type) {
+	case *logical.Subquery:
+		return deep(r.Query)
+	case *logical.Windows:
+		return deep(r.Query)
+	case *logical.SetOperation:
+		return deep(r.Left) || deep(r.Right)
+	case *logical.Join:
+		return hasVolatileQuery(r.Left) || hasVolatileQuery(r.Right)
+	}
+	return false
+}
+
+// isVolatileQuery reports whether q has volatile expressions, so that running it again could return different rows.
+func isVolatileQuery(q *logical.Select) bool {
+	changes := func(x expr.Expr) bool { return expr.VolatilityOf(x) == expr.Volatile }
+	if w, ok := q.From.(*logical.Windows); ok && isVolatileQuery(w.Query) {
+		return true
+	}
+	return q.AnyExpr(changes) || slices.ContainsFunc(q.Output, func(c logical.Column) bool { return changes(c.Expr) })
+}
+
+// planCTEReference plans a reference to a WITH query.
+func (p *Planner) planCTEReference(r *logical.CTEReference) (plan.Stage, error) {
+	w := r.With
+	if r.Working {
+		return &plan.WorkingTable{Number: p.workingTables[w], Columns: w.Columns}, nil
+	}
+	if w.Query == nil && w.Change == nil && (w.Correlated || w.References <= 1) {
+		return p.planRecursiveCTE(w)
+	}
+	if p.sharedIndex == nil {
+		p.sharedIndex = map[*logical.CTE]int{}
+	}
+	number, known := p.sharedIndex[w]
+	if !known {
+		var stage plan.Stage
+		var err error
+		if w.Query == nil {
+			stage, err = p.planRecursiveCTE(w)
+		} else {
+			stage, err = p.Query(w.Query)
+		}
+		if err != nil {
+			return nil, err
+		}
+		number = p.addShared(w, stage)
+	}
+	return &plan.SharedScan{Number: number, Columns: w.Columns}, nil
+}
+
+// AddModifyingCTE registers a data-modifying WITH statement, which runs whether or not its rows are read.
+func (p *Planner) AddModifyingCTE(w *logical.CTE) {
+	if p.sharedIndex == nil {
+		p.sharedIndex = map[*logical.CTE]int{}
+	}
+	p.addShared(w, &plan.ModifyingCTE{Root: w.Change, Columns: w.Columns})
+}
+
+// addShared registers the stage of a WITH query and returns its index in plan.Plan.Shared.
+func (p *Planner) addShared(w *logical.CTE, stage plan.Stage) int {
+	p.sharedIndex[w] = len(p.shared)
+	p.shared, p.sharedNames = append(p.shared, stage), append(p.sharedNames, w.Name)
+	return p.sharedIndex[w]
+}
+
+// planRecursiveCTE plans a WITH RECURSIVE query.
+func (p *Planner) planRecursiveCTE(w *logical.CTE) (plan.Stage, error) {
+	base, err := p.Query(w.Base)
+	if err != nil {
+		return nil, err
+	}
+	p.recursions++
+	s := &plan.Recursive{Number: p.recursions - 1, Base: base, All: w.All}
+	if p.workingTables == nil {
+		p.workingTables = map[*logical.CTE]int{}
+	}
+	p.workingTables[w] = s.Number
+	s.Step, err = p.Query(w.Step)
+	return s, err
+}

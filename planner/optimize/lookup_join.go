@@ -1,0 +1,287 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// lookUpJoinParams pairs a lookup join with the parameters that hold the arrays of left-side keys.
+type lookUpJoinParams struct {
+	stage  *plan.Join
+	arrays []*expr.Param
+}
+
+// lookUpKey is an equality between a key column of the right table and a value of the left side.
+type lookUpKey struct {
+	cond        condition
+	left, right expr.Expr   // coerced to a common type
+	value       *expr.Param // placeholder for the left value during key analysis
+}
+
+// lookUpJoin plans a join that fetches right rows by key, for a few hundred left rows at a time. It returns nil if
+// the left side does not determine the keys, or if a full scan is likely to be cheaper.
+func (j *joinPlanner) lookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
+	t, ok := l.rel.(*logical.Table)
+	if !ok || len(l.lateralParams) > 0 {
+		return nil, nil
+	}
+	keys, rest := j.lookUpKeys(t, left, l, on)
+	for len(keys) > 0 {
+		scan, err := j.keyScan(t, l, keys)
+		if scan == nil || err != nil {
+			return nil, err
+		}
+		used := keys[:0:0]
+		for _, k := range keys {
+			if k.prefixPosition(scan.Access) >= 0 {
+				used = append(used, k)
+			} else { // not usable for the lookup; keep it as a join condition
+				rest = append(rest, k.cond)
+			}
+		}
+		if len(used) < len(keys) {
+			keys = used
+			continue
+		}
+		if !j.worthLookUp(left, t, scan.Access) || !canUseKeyArrays(scan.Access, keys) {
+			return nil, nil
+		}
+		return j.buildKeyLookUpJoin(kind, left, l, keys, rest, scan)
+	}
+	return nil, nil
+}
+
+// lookUpKeys splits the join conditions into equalities on key columns of t and the rest.
+func (j *joinPlanner) lookUpKeys(t *logical.Table, left *subplan, l *relationLeaf, on []condition) (keys []lookUpKey, rest []condition) {
+	known := map[int]bool{}
+	for _, c := range on {
+		if j.planner.checkCancelled() != nil {
+			return nil, on
+		}
+		lx, rx := j.equalSides(c, left.relations, l.self)
+		if rx != nil {
+			if own, err := expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, rx, func(id logical.ColumnID) int { return id - t.Base }); err == nil {
+				if column, ok := keyColumn(t.Table, own); ok && !known[column] {
+					known[column] = true
+					keys = append(keys, lookUpKey{c, lx, rx, expr.NewParam(2*outerParamBase+len(keys), rx.Type())})
+					continue
+				}
+			}
+		}
+		rest = append(rest, c)
+	}
+	return keys, rest
+}
+
+// keyScan returns the scan that finds the matches of one left row. It returns nil unless the access has exactly one
+// key alternative.
+func (j *joinPlanner) keyScan(t *logical.Table, l *relationLeaf, keys []lookUpKey) (*plan.Scan, error) {
+	var conds []condition
+	for _, c := range l.conds {
+		if CanPushDown(c.Expr) {
+			conds = append(conds, c)
+		}
+	}
+	for _, k := range keys {
+		x, err := expr.NewOperator("=", k.right, k.value)
+		if err != nil {
+			return nil, nil
+		}
+		conds = append(conds, j.condition(x))
+	}
+	where, err := j.planner.allOf(conds)
+	if err != nil {
+		return nil, err
+	}
+	scan, err := j.scanOf(t, where)
+	if err != nil || scan.Access.All || len(scan.Access.Alternatives) != 1 {
+		return nil, err
+	}
+	return scan, nil
+}
+
+// prefixPosition returns the key column that the access a matches against k.value, or -1 if there is none.
+func (k *lookUpKey) prefixPosition(a *plan.Access) int {
+	for i, v := range a.Alternatives[0].Prefix {
+		if len(v.Exprs) != 1 {
+			continue
+		}
+		if p, ok := v.Exprs[0].(*expr.Param); ok && p.Index == k.value.Index {
+			return i
+		}
+	}
+	return -1
+}
+
+// canUseKeyArrays reports whether the lookup values can be replaced with arrays. With several keys, every other
+// prefix column must have a single value.
+func canUseKeyArrays(a *plan.Access, keys []lookUpKey) bool {
+	for _, v := range a.Alternatives[0].Prefix {
+		if len(keys) > 1 && (v.Array != nil || len(v.Exprs) != 1) {
+			return false
+		}
+	}
+	for _, k := range keys {
+		if _, ok := k.value.Type().Array(); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// worthLookUp reports whether the left side has few enough rows for one lookup per row.
+func (j *joinPlanner) worthLookUp(left *subplan, t *logical.Table, a *plan.Access) bool {
+	cost := left.rows * j.planner.prefixLookUpCost(t)
+	if a.IsPointLookup() {
+		cost = left.rows * lookUpCost
+	}
+	for _, v := range a.Alternatives[0].Prefix { // one lookup per combination of key values
+		cost *= float64(max(len(v.Exprs), 1))
+	}
+	return j.planner.preferLookUps(cost, j.planner.fullScanCost(t))
+}
+
+// preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.
+func (p *Planner) preferLookUps(lookUps, all float64) bool {
+	return lookUps < all || p.Disabled.nestedLoopOnly()
+}
+
+func (j *joinPlanner) buildKeyLookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*subplan, error) {
+	a := scan.Access
+	a.Optional = nil // these refer to the placeholders that the arrays replace
+	arrays := make([]*expr.Param, len(keys))
+	a.Alternatives[0].Paired = len(keys) > 1
+	for i, k := range keys {
+		t, _ := k.value.Type().Array()
+		arrays[i] = j.planner.NewOuterParam(t)
+		v := &a.Alternatives[0].Prefix[k.prefixPosition(a)]
+		v.Exprs, v.Array = nil, arrays[i]
+	}
+	return j.joinWithArrayScan(kind, left, l, keys, arrays, on, scan)
+}
+
+// joinWithArrayScan joins the left side with a scan that finds rows by arrays of keys.
+func (j *joinPlanner) joinWithArrayScan(kind plan.JoinKind, left *subplan, l *relationLeaf, keys []lookUpKey, arrays []*expr.Param, on []condition, scan *plan.Scan) (*subplan, error) {
+	right := &subplan{planner: j.planner, relations: l.self}
+	var here []condition
+	for _, c := range l.conds {
+		if !CanPushDown(c.Expr) {
+			here = append(here, c)
+		}
+	}
+	t := l.rel.(*logical.Table)
+	if err := j.projectScan(right, t, scan, here); err != nil {
+		return nil, err
+	}
+	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
+}
+
+// joinBatches builds a join that runs the right side once per batch of a few hundred left rows, passing their keys
+// as arrays. The right side is the relation l, which reads table t.
+func (j *joinPlanner) joinBatches(kind plan.JoinKind, left, right *subplan, l *relationLeaf, t *logical.Table, keys []lookUpKey, arrays []*expr.Param, on []condition) (*subplan, error) {
+	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage, LookupParams: []int{}} // filled in by NumberOuterParams
+	both := j.combinedSubplan(kind, left, right, on)
+	both.stage = s
+	var err error
+	if s.Cond, err = both.combineConditions(on); err != nil {
+		return nil, err
+	}
+	for _, k := range keys {
+		lx, err := left.toPositions(k.left)
+		if err != nil {
+			return nil, err
+		}
+		rx, err := right.toPositions(k.right)
+		if err != nil {
+			return nil, err
+		}
+		s.LeftKeys, s.RightKeys = append(s.LeftKeys, lx), append(s.RightKeys, rx)
+	}
+	if s.Fallback, err = j.fullScanFallback(l, t); err != nil {
+		return nil, err
+	}
+	j.planner.lookUps = append(j.planner.lookUps, lookUpJoinParams{stage: s, arrays: arrays})
+	if kind.LeftOnly() {
+		both.columns, both.positions = left.columns, nil
+	}
+	return both, nil
+}
+
+// fullScanFallback returns the plan that a lookup join switches to if the left side has far more rows than
+// estimated. It returns nil if the join must not switch.
+func (j *joinPlanner) fullScanFallback(l *relationLeaf, t *logical.Table) (*plan.FullScanFallback, error) {
+	if t.Lock != nil || j.planner.Disabled.HashJoin {
+		return nil, nil
+	}
+	all := *l
+	all.topN = nil // a looked-up row may lie beyond the top N
+	whole, err := j.planLeaf(&all, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &plan.FullScanFallback{Stage: whole.stage, Table: t.Table, KeyCost: lookUpCost}, nil
+}
+
+// indexJoin is lookUpJoin through an index. It fetches the rows whose indexed column equals one of a batch of left
+// values.
+func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
+	t, ok := l.rel.(*logical.Table)
+	if !ok || len(l.lateralParams) > 0 || len(t.Table.Indexes) == 0 || !j.planner.preferLookUps(left.rows*indexLookUpCost, j.planner.fullScanCost(t)) {
+		return nil, nil
+	}
+	for i, c := range on {
+		lx, rx := j.equalSides(c, left.relations, l.self)
+		if rx == nil {
+			continue
+		}
+		list, ok := rx.Type().Array()
+		if !ok {
+			continue
+		}
+		array := j.planner.NewOuterParam(list)
+		among, err := expr.NewAnyAll(rx, "=", array, false)
+		if err != nil {
+			continue
+		}
+		conds := []condition{{Expr: among}}
+		for _, c := range l.conds {
+			if CanPushDown(c.Expr) {
+				conds = append(conds, c)
+			}
+		}
+		where, err := j.planner.allOf(conds)
+		if err != nil {
+			return nil, err
+		}
+		scan, err := j.scanOf(t, where)
+		if err != nil {
+			return nil, err
+		}
+		if !looksUpByArray(scan.Access, array) { // the keys are few, so prefer their index to that of other conditions
+			among, err := expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, among, func(id logical.ColumnID) int { return id - t.Base })
+			if err != nil {
+				return nil, err
+			}
+			scan.Access.Lookup = j.planner.findLookup(scan.Access, []expr.Expr{among})
+		}
+		if looksUpByArray(scan.Access, array) {
+			rest := append(on[:i:i], on[i+1:]...)
+			return j.joinWithArrayScan(kind, left, l, []lookUpKey{{cond: c, left: lx, right: rx}}, []*expr.Param{array}, rest, scan)
+		}
+	}
+	return nil, nil
+}
+
+// looksUpByArray reports whether a looks up rows in a local or global index by the elements of array.
+func looksUpByArray(a *plan.Access, array *expr.Param) bool {
+	keys := a.Entries
+	if a.Lookup != nil {
+		keys = a.Lookup.Keys
+	}
+	return keys != nil && slices.ContainsFunc(keys.Alternatives, func(a plan.KeyCondition) bool {
+		return slices.ContainsFunc(a.Prefix, func(v plan.KeyValues) bool { return v.Array == expr.Expr(array) })
+	})
+}

@@ -1,0 +1,340 @@
+package optimize
+
+import (
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// pushDown moves the conditions of a join tree as far down as possible, so that they discard rows early.
+func (j *joinPlanner) pushDown(n joinNode) (joinNode, error) {
+	if err := j.planner.countStep(); err != nil {
+		return nil, err
+	}
+	switch n := n.(type) {
+	case *innerJoin:
+		return j.pushDownInner(n)
+	case *outerJoin:
+		return j.pushDownOuter(n)
+	}
+	return n, nil
+}
+
+func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
+	conds := g.conds
+	g.conds = nil
+	var around []*outerJoin
+	for i := 0; i < len(conds); i++ {
+		c := conds[i]
+		if err := j.planner.checkCancelled(); err != nil {
+			return nil, err
+		}
+		joined, err := j.unnest(g, c)
+		if err != nil {
+			return nil, err
+		}
+		if joined != nil {
+			conds = append(conds[:len(conds):len(conds)], joined...)
+			continue
+		}
+		semi, err := j.semiJoin(c)
+		if err == nil && semi != nil && semi.kind == plan.SemiJoin {
+			conds = append(conds[:len(conds):len(conds)], semi.extractLeftConditions()...)
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case semi == nil:
+			g.push(j, c)
+			more, err := j.deriveOrRestrictions(c)
+			if err != nil {
+				return nil, err
+			}
+			for _, c := range more {
+				g.push(j, c)
+			}
+		case !g.pushJoin(semi):
+			around = append(around, semi)
+		}
+	}
+	pushed := &innerJoin{}
+	pushed.conds = g.conds
+	for _, item := range g.items {
+		item, err := j.pushDown(item)
+		if err != nil {
+			return nil, err
+		}
+		pushed.add(item)
+	}
+	if err := j.propagateEqualities(pushed); err != nil {
+		return nil, err
+	}
+	var out joinNode = pushed
+	if len(pushed.items) == 1 && len(pushed.conds) == 0 { // unwrap the item so that a lookup join can use it
+		out = pushed.items[0]
+	}
+	for _, semi := range around {
+		semi.left = out
+		semi.all.addAll(out.relations())
+		var err error
+		if semi.right, err = j.pushDownRight(semi); err != nil {
+			return nil, err
+		}
+		out = semi
+	}
+	return out, nil
+}
+
+// push adds a condition to the item that has all its columns, or else to the inner join itself.
+func (g *innerJoin) push(j *joinPlanner, c condition) {
+	if expr.VolatilityOf(c.Expr) != expr.Volatile {
+		first := c.relations.first()
+		for i, item := range g.items {
+			if first >= 0 && !item.relations().has(first) { // fast path for joins of thousands of items
+				continue
+			}
+			if c.relations.subsetOf(item.relations()) {
+				if pushed := j.push(item, c); pushed != nil {
+					g.items[i] = pushed
+					return
+				}
+				break
+			}
+		}
+	}
+	g.conds = append(g.conds, c)
+}
+
+// push adds a filter condition to n and returns the resulting node. It returns nil if the condition must be
+// evaluated above n.
+func (j *joinPlanner) push(n joinNode, c condition) joinNode {
+	switch n := n.(type) {
+	case *relationLeaf:
+		n.conds = append(n.conds, c)
+		return n
+	case *innerJoin:
+		n.push(j, c)
+		return n
+	case *outerJoin:
+		if j.simplifyOuterJoin(n, c); n.kind == plan.InnerJoin {
+			g := &innerJoin{conds: n.on}
+			g.add(n.left)
+			g.add(n.right)
+			g.push(j, c)
+			return g
+		}
+		if n.kind != plan.FullJoin && c.relations.subsetOf(n.left.relations()) {
+			n.left = j.withCondition(n.left, c)
+			return n
+		}
+	}
+	return nil
+}
+
+// withCondition returns n filtered by c. The condition is pushed down if possible.
+func (j *joinPlanner) withCondition(n joinNode, c condition) joinNode {
+	if pushed := j.push(n, c); pushed != nil {
+		return pushed
+	}
+	g := &innerJoin{conds: []condition{c}}
+	g.add(n)
+	return g
+}
+
+// simplifyOuterJoin reduces a full join to a left or inner join, or a left join to an inner join, if c rejects the
+// NULL-extended rows.
+func (j *joinPlanner) simplifyOuterJoin(n *outerJoin, c condition) {
+	drops := func(side joinNode) bool {
+		return rejectsNulls(c.Expr, func(column int) bool {
+			l := j.leafOf(column)
+			return l != nil && side.relations().has(l.number)
+		})
+	}
+	switch n.kind {
+	case plan.LeftJoin:
+		if drops(n.right) {
+			n.kind = plan.InnerJoin
+		}
+	case plan.FullJoin:
+		left, right := drops(n.left), drops(n.right)
+		switch {
+		case left && right:
+			n.kind = plan.InnerJoin
+		case left: // rows with a NULL left side are rejected
+			n.kind = plan.LeftJoin
+		case right:
+			n.kind, n.left, n.right = plan.LeftJoin, n.right, n.left
+		}
+	}
+}
+
+func (j *joinPlanner) pushDownOuter(n *outerJoin) (joinNode, error) {
+	left, err := j.pushDown(n.left)
+	if err != nil {
+		return nil, err
+	}
+	n.left = left
+	n.right, err = j.pushDownRight(n)
+	return n, err
+}
+
+// pushDownRight pushes the join conditions that concern only the right side into that side, and returns the new
+// right side.
+func (j *joinPlanner) pushDownRight(n *outerJoin) (joinNode, error) {
+	if g, ok := n.right.(*innerJoin); ok { // a LATERAL subquery may have conditions on the left side
+		kept := g.conds[:0:0]
+		for _, c := range g.conds {
+			if c.relations.subsetOf(g.all) {
+				kept = append(kept, c)
+			} else {
+				n.on = append(n.on, c)
+			}
+		}
+		g.conds = kept
+	}
+	if n.kind == plan.FullJoin {
+		return j.pushDown(n.right)
+	}
+	for _, c := range j.impliedConditions(n.on) {
+		if c.relations.subsetOf(n.right.relations()) {
+			n.right = j.withCondition(n.right, c)
+		}
+	}
+	on := n.on[:0:0]
+	for _, c := range n.on {
+		if !c.relations.empty() && c.relations.subsetOf(n.right.relations()) && expr.VolatilityOf(c.Expr) != expr.Volatile {
+			n.right = j.withCondition(n.right, c)
+		} else {
+			on = append(on, c)
+		}
+	}
+	n.on = on
+	return j.pushDown(n.right)
+}
+
+// propagateEqualities copies conditions on a column to the columns that are equal to it.
+func (j *joinPlanner) propagateEqualities(g *innerJoin) error {
+	for range 3 {
+		more := j.impliedConditions(g.conds)
+		if len(more) == 0 {
+			break
+		}
+		for _, c := range more {
+			if err := j.planner.checkCancelled(); err != nil {
+				return err
+			}
+			g.push(j, c)
+		}
+	}
+	return nil
+}
+
+// maxImpliedConditions is the maximum number of conditions that a relation may have for further conditions to be
+// derived.
+const maxImpliedConditions = 64
+
+// impliedConditions derives conditions from column equalities and the conditions on one of the columns. For
+// example, a.x = b.x and a.x = 5 imply b.x = 5.
+func (j *joinPlanner) impliedConditions(equalities []condition) []condition {
+	var out []condition
+	seen := map[[2]int]bool{}
+	for _, c := range equalities {
+		l, r := equalColumns(c.Expr)
+		if l == nil || seen[[2]int{l.Index, r.Index}] || len(seen) > 16*maxImpliedConditions {
+			continue
+		}
+		seen[[2]int{l.Index, r.Index}] = true
+		out = append(out, j.transferComparisons(l, r)...)
+		out = append(out, j.transferComparisons(r, l)...)
+	}
+	return out
+}
+
+// equalColumns returns the operands of x if x is an equality between two columns of the same type.
+func equalColumns(x expr.Expr) (l, r *expr.Column) {
+	c, ok := x.(*expr.Call)
+	if !ok || c.Op != "=" || len(c.Args) != 2 {
+		return nil, nil
+	}
+	l, lok := c.Args[0].(*expr.Column)
+	r, rok := c.Args[1].(*expr.Column)
+	if !lok || !rok || l.Typ.OID != r.Typ.OID {
+		return nil, nil
+	}
+	return l, r
+}
+
+// transferComparisons rewrites the comparisons between from and constants for the equal column to. It omits those
+// that to already has.
+func (j *joinPlanner) transferComparisons(from, to *expr.Column) []condition {
+	known, other := j.leafOf(from.Index), j.leafOf(to.Index)
+	if known == nil || other == nil || known == other || max(len(known.conds), len(other.conds)) > maxImpliedConditions {
+		return nil
+	}
+	var out []condition
+	for _, c := range known.conds {
+		if !comparesWithConstants(c.Expr, from.Index) {
+			continue
+		}
+		x, err := substituteColumn(c.Expr, to)
+		if err != nil || containsCondition(other.conds, x) {
+			continue
+		}
+		out = append(out, j.condition(x))
+	}
+	return out
+}
+
+// substituteColumn replaces the only column in x with column.
+func substituteColumn(x expr.Expr, column *expr.Column) (expr.Expr, error) {
+	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if _, ok := e.(*expr.Column); ok {
+			return column, nil
+		}
+		return e, nil
+	})
+}
+
+func containsCondition(conds []condition, x expr.Expr) bool {
+	for _, c := range conds {
+		if expr.Same(c.Expr, x) {
+			return true
+		}
+	}
+	return false
+}
+
+// comparesWithConstants reports whether x compares the column with values that are the same for all rows.
+func comparesWithConstants(x expr.Expr, column int) bool {
+	var left expr.Expr
+	var values []expr.Expr
+	switch x := x.(type) {
+	case *expr.Call:
+		switch x.Op {
+		case "=", "<", "<=", ">", ">=":
+		default:
+			return false
+		}
+		left, values = x.Args[0], x.Args[1:]
+		if !expr.HasColumns(left) {
+			left, values = x.Args[1], x.Args[:1]
+		}
+	case *expr.In:
+		left, values = x.Left, x.List
+	case *expr.AnyAll:
+		if x.All || x.Op != "=" {
+			return false
+		}
+		left, values = x.Left, []expr.Expr{x.Array}
+	default:
+		return false
+	}
+	if c, ok := left.(*expr.Column); !ok || c.Index != column {
+		return false
+	}
+	for _, v := range values {
+		if !isRuntimeConstant(v) || expr.HasSubquery(v) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,98 @@
+package optimize
+
+import (
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// subplan is a part of a query whose stages have been built.
+type subplan struct {
+	planner   *Planner
+	stage     plan.Stage
+	columns   []*expr.Column // output columns by position; Index holds the column id
+	positions map[logical.ColumnID]int
+	relations relationSet
+	rows      float64 // estimated row count
+	// filterable lists the scans whose columns reach the output unchanged or as NULLs. A later join may filter
+	// their rows.
+	filterable []filterableScan
+	// lateralParams are the still unbound parameters through which the stages refer to rows of other subplans.
+	lateralParams []lateralParam
+}
+
+// lateralParam is a parameter and the expression over other relations that supplies its value.
+type lateralParam struct {
+	param *expr.Param
+	value condition
+}
+
+func (p *subplan) position(c logical.ColumnID) int {
+	if p.positions == nil {
+		p.positions = make(map[logical.ColumnID]int, len(p.columns))
+		for i, c := range p.columns {
+			p.positions[c.Index] = i
+		}
+	}
+	return p.positions[c]
+}
+
+// toPositions replaces the column ids in x with positions in the subplan's rows.
+func (p *subplan) toPositions(x expr.Expr) (expr.Expr, error) {
+	if err := p.planner.checkCancelled(); err != nil {
+		return nil, err
+	}
+	return expr.MapColumnsInterruptible(p.planner.Folder.Interrupt, x, p.position)
+}
+
+// filter adds a stage that discards the rows that do not satisfy conds.
+func (p *subplan) filter(conds []condition) error {
+	cond, err := p.planner.allOf(conds)
+	if err != nil || cond == nil {
+		return err
+	}
+	if cond, err = p.toPositions(cond); err != nil {
+		return err
+	}
+	p.stage = &plan.Filter{Input: p.stage, Cond: cond}
+	return nil
+}
+
+// bindLateralParams removes the lateral parameters of right that p can supply, and returns them with their
+// bindings.
+func (p *subplan) bindLateralParams(right *subplan) ([]*expr.Param, []plan.ParamBinding, error) {
+	var params []*expr.Param
+	var bind []plan.ParamBinding
+	var rest []lateralParam
+	for _, w := range right.lateralParams {
+		if !w.value.relations.subsetOf(p.relations) {
+			rest = append(rest, w)
+			continue
+		}
+		value, err := p.toPositions(w.value.Expr)
+		if err != nil {
+			return nil, nil, err
+		}
+		params, bind = append(params, w.param), append(bind, plan.ParamBinding{Value: value})
+	}
+	right.lateralParams = rest
+	return params, bind, nil
+}
+
+// bindConstants binds the lateral parameters whose values use no column of another relation.
+func (p *subplan) bindConstants() {
+	var params []*expr.Param
+	var bind []plan.ParamBinding
+	var rest []lateralParam
+	for _, w := range p.lateralParams {
+		if w.value.relations.empty() {
+			params, bind = append(params, w.param), append(bind, plan.ParamBinding{Value: w.value.Expr})
+		} else {
+			rest = append(rest, w)
+		}
+	}
+	if p.lateralParams = rest; len(bind) > 0 {
+		one := &plan.Values{Rows: [][]expr.Expr{nil}}
+		p.stage = p.planner.registerApply(&plan.Apply{Kind: plan.InnerJoin, Left: one, Right: p.stage, Bind: bind}, params)
+	}
+}

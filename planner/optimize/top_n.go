@@ -1,0 +1,350 @@
+package optimize
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/statistics"
+)
+
+// This file optimizes queries with a LIMIT. Per-row subqueries in the select list are evaluated only for the rows
+// that pass the limit. If a query is ordered by the columns of one table and the joins preserve that table's rows,
+// only the first rows of the table are read.
+
+// postponeProjections moves the output columns that cannot be pushed down, such as correlated subqueries, above the
+// LIMIT of q. It returns q without those columns, and all original output expressions rewritten over the new
+// query's rows. It returns nil if there is nothing to postpone.
+func postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
+	if q.Limit == nil || q.Limit.Count == nil || q.Grouped || q.Distinct || len(q.On) > 0 {
+		return nil, nil, nil
+	}
+	late := make([]bool, len(q.Output))
+	for i, c := range q.Output {
+		late[i] = !CanPushDown(c.Expr) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
+	}
+	if !slices.Contains(late, true) {
+		return nil, nil, nil
+	}
+	early := *q
+	early.Output = nil
+	var output expr.IndexedList
+	place := func(c logical.Column) int {
+		at := output.FindOrAppend(c.Expr)
+		if at == len(early.Output) {
+			early.Output = append(early.Output, c)
+		}
+		return at
+	}
+	places := make([]int, len(q.Output))
+	for i, c := range q.Output {
+		if !late[i] {
+			places[i] = len(early.Output)
+			early.Output, output.Exprs = append(early.Output, c), append(output.Exprs, c.Expr)
+		}
+	}
+	early.Order = slices.Clone(q.Order)
+	for i, k := range early.Order {
+		if k.Column >= 0 {
+			early.Order[i].Column = places[k.Column]
+		}
+	}
+	all := make([]expr.Expr, len(q.Output))
+	for i, c := range q.Output {
+		if !late[i] {
+			all[i] = expr.NewColumn(places[i], c.Expr.Type(), c.Name)
+			continue
+		}
+		var err error
+		all[i], err = expr.Rewrite(c.Expr, func(e expr.Expr) (expr.Expr, error) {
+			if column, ok := e.(*expr.Column); ok {
+				return column.At(place(logical.Column{Expr: column, Name: column.Name})), nil
+			}
+			return e, nil
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	return &early, all, nil
+}
+
+// topNLimit restricts a table to its first rows in a given order.
+type topNLimit struct {
+	order []logical.SortKey // plain columns of the table
+	limit *plan.Limit
+	rows  float64 // estimated number of rows
+}
+
+// planTopNJoin is planJoinQuery with an optimization for ORDER BY ... LIMIT. If the join preserves every row of the
+// ordering table, only that table's first rows are read. If the join may discard some, the plan first tries a
+// slightly larger number of rows and falls back to reading all of them.
+func (j *joinPlanner) planTopNJoin(tree joinNode, q *logical.Select) (plan.Stage, error) {
+	of, order := j.orderingTable(q)
+	if of == nil {
+		return j.planJoinQuery(tree, q)
+	}
+	if j.preservesRows(tree, of) && !slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return l.lockOf() != nil }) {
+		of.setTopN(&topNLimit{order, q.Limit, j.planner.limitRows(q.Limit)})
+		return j.planJoinQuery(tree, q)
+	}
+	rows := j.speculativeRowCount(tree, of, q)
+	if rows == 0 {
+		return j.planJoinQuery(tree, q)
+	}
+	j.planner.speculating = true
+	defer func() { j.planner.speculating = false }()
+	of.setTopN(&topNLimit{order, &plan.Limit{Count: expr.NewConst(datum.NewInt(int64(rows)), datum.Int8)}, rows})
+	own, limit := *q, *q.Limit
+	own.Limit = &limit
+	few, err := j.planJoinQuery(tree, &own)
+	if err != nil {
+		return nil, err
+	}
+	of.setTopN(nil)
+	all, err := j.planJoinQuery(tree, q)
+	return &plan.SpeculativeLimit{Fast: few, Fallback: all, Limit: &limit}, err
+}
+
+// setTopN restricts a relation to its first rows. nil removes the restriction.
+func (l *relationLeaf) setTopN(first *topNLimit) { l.topN, l.rowsStamp = first, 0 }
+
+// orderingTable returns the table whose columns order a query with LIMIT, and the sort keys. It returns nil if
+// there is no single such table.
+func (j *joinPlanner) orderingTable(q *logical.Select) (*relationLeaf, []logical.SortKey) {
+	if q.Limit == nil || q.Limit.Count == nil || q.Limit.WithTies || q.Grouped || q.Distinct || len(q.On) > 0 || len(q.Order) == 0 {
+		return nil, nil
+	}
+	var of *relationLeaf
+	order := slices.Clone(q.Order)
+	for i, k := range order {
+		if k.Column >= 0 {
+			order[i].Expr = q.Output[k.Column].Expr
+		}
+		column, plain := order[i].Expr.(*expr.Column)
+		if !plain {
+			return nil, nil
+		}
+		l := j.leafOf(column.Index)
+		if l == nil || of != nil && l != of {
+			return nil, nil
+		}
+		of = l
+	}
+	_, table := of.rel.(*logical.Table)
+	if !table || len(of.lateralParams) > 0 || slices.ContainsFunc(of.conds, func(c condition) bool { return !CanPushDown(c.Expr) }) {
+		return nil, nil
+	}
+	return of, order
+}
+
+// speculativeRowCount returns how many of a table's first rows are likely to produce enough joined rows for the
+// LIMIT. It returns 0 if that is unknown or if reading all rows is cheaper.
+func (j *joinPlanner) speculativeRowCount(tree joinNode, of *relationLeaf, q *logical.Select) float64 {
+	const sure, few = 4, 32
+	p := j.planner
+	if p.speculating || !inEveryRow(tree, of) || isVolatileQuery(q) {
+		return 0
+	}
+	all := j.estimateRows(of)
+	perJoined := max(all/j.estimateRows(tree), 1)
+	rows := math.Ceil(sure*p.limitRows(q.Limit)*perJoined) + few
+	pays := rows*lookUpCost <= all
+	if p.statistics(of.rel.(*logical.Table).Table) == nil { // without statistics, try only if the join seems to preserve the rows
+		pays = perJoined < 2 && rows < all
+	}
+	if !pays {
+		return 0
+	}
+	return rows
+}
+
+// inEveryRow reports whether every row of the join tree n includes a row of the relation of.
+func inEveryRow(n joinNode, of *relationLeaf) bool {
+	switch n := n.(type) {
+	case *relationLeaf:
+		return n == of
+	case *outerJoin:
+		return n.kind != plan.FullJoin && inEveryRow(n.left, of)
+	case *innerJoin:
+		return slices.ContainsFunc(n.items, func(item joinNode) bool { return inEveryRow(item, of) })
+	}
+	return false
+}
+
+// defaultLimitRows is the assumed row count of a LIMIT whose value is unknown at planning time.
+const defaultLimitRows = 100
+
+// limitRows estimates the number of rows that a limit consumes, including its offset.
+func (p *Planner) limitRows(l *plan.Limit) float64 {
+	rows := 0.0
+	for _, x := range []expr.Expr{l.Count, l.Offset} {
+		if x == nil {
+			continue
+		}
+		x, known, err := p.bindToSample(&statistics.Table{}, 0, x)
+		if err != nil || !known {
+			return defaultLimitRows
+		}
+		env := &expr.Env{Interrupt: p.Folder.Interrupt}
+		env.LimitWork(maxSampleWork)
+		v, err := x.Eval(env)
+		if err != nil || v.IsNull() {
+			return defaultLimitRows
+		}
+		rows += float64(v.Int())
+	}
+	return max(rows, 1)
+}
+
+// preservesRows reports whether every row of the relation of appears at least once in the result of the join tree
+// n.
+func (j *joinPlanner) preservesRows(n joinNode, of *relationLeaf) bool {
+	switch n := n.(type) {
+	case *relationLeaf:
+		return n == of
+	case *outerJoin:
+		return n.kind == plan.LeftJoin && j.preservesRows(n.left, of)
+	case *innerJoin:
+		return j.innerJoinPreservesRows(n, of)
+	}
+	return false
+}
+
+// innerJoinPreservesRows is preservesRows for an inner join. Every other item must be a foreign key parent of a
+// relation that is already known to be preserved.
+func (j *joinPlanner) innerJoinPreservesRows(g *innerJoin, of *relationLeaf) bool {
+	conds := slices.Clone(g.conds)
+	var kept relationSet
+	var left []joinNode
+	for _, item := range g.items {
+		if item.relations().has(of.number) {
+			if !j.preservesRows(item, of) {
+				return false
+			}
+			kept.addAll(nonNullableRelations(item))
+		} else {
+			left = append(left, item)
+		}
+	}
+	for len(left) > 0 {
+		at := slices.IndexFunc(left, func(n joinNode) bool {
+			l, ok := n.(*relationLeaf)
+			return ok && j.isForeignKeyParent(l, kept, &conds)
+		})
+		if at < 0 {
+			return false
+		}
+		kept.addAll(left[at].relations())
+		left = slices.Delete(left, at, at+1)
+	}
+	return len(conds) == 0
+}
+
+// nonNullableRelations returns the relations of a join tree that contribute to every row, because no outer join
+// replaces them with NULLs.
+func nonNullableRelations(n joinNode) (all relationSet) {
+	switch n := n.(type) {
+	case *relationLeaf:
+		return n.self
+	case *outerJoin:
+		if n.kind != plan.FullJoin {
+			return nonNullableRelations(n.left)
+		}
+	case *innerJoin:
+		for _, item := range n.items {
+			all.addAll(nonNullableRelations(item))
+		}
+	}
+	return all
+}
+
+// isForeignKeyParent reports whether a foreign key guarantees that every row of the kept relations has a matching
+// row in l. If so, it removes the corresponding join conditions from conds.
+func (j *joinPlanner) isForeignKeyParent(l *relationLeaf, kept relationSet, conds *[]condition) bool {
+	t, ok := l.rel.(*logical.Table)
+	if !ok || t.Lock != nil || t.RowSecurityFilter != nil || len(l.lateralParams) > 0 {
+		return false
+	}
+	var child *logical.Table
+	var from, to []int
+	var rest []condition
+	same := map[int]*expr.Column{} // maps a column of l to the child column that it equals
+	for _, c := range *conds {
+		with := slices.Clone(kept)
+		with.addAll(l.self)
+		if !c.relations.has(l.number) || !c.relations.subsetOf(with) {
+			rest = append(rest, c)
+			continue
+		}
+		a, b := equalColumns(c.Expr)
+		if a == nil {
+			return false
+		}
+		if j.leafOf(a.Index) != l {
+			a, b = b, a
+		}
+		other := j.leafOf(b.Index)
+		if other == nil || other == l {
+			return false
+		}
+		of, ok := other.rel.(*logical.Table)
+		if !ok || child != nil && child != of {
+			return false
+		}
+		child, same[a.Index] = of, b
+		from, to = append(from, b.Index-of.Base), append(to, a.Index-t.Base)
+	}
+	if child == nil || !slices.ContainsFunc(child.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return guaranteesParent(child.Table, &k, t.Table, from, to) }) {
+		return false
+	}
+	for _, c := range l.conds { // each must also be a condition on the child
+		implied := false
+		for own, b := range same {
+			if known := j.leafOf(b.Index); comparesWithConstants(c.Expr, own) && known != nil {
+				x, err := substituteColumn(c.Expr, b)
+				implied = implied || err == nil && containsCondition(known.conds, x)
+			}
+		}
+		if !implied {
+			return false
+		}
+	}
+	*conds = rest
+	return true
+}
+
+// guaranteesParent reports whether k is a foreign key on exactly the given columns that guarantees a parent row for
+// every row of t.
+func guaranteesParent(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table, from, to []int) bool {
+	if !k.Valid() || k.Deferrable || k.Parent != parent.OID || len(k.Columns) != len(from) {
+		return false
+	}
+	for i, c := range k.Columns {
+		at := slices.Index(from, c)
+		if at < 0 || to[at] != k.ParentColumns[i] || !t.Columns[c].NotNull || !plan.Comparable(parent.Columns[k.ParentColumns[i]].Type, t.Columns[c].Type) {
+			return false
+		}
+	}
+	return true
+}
+
+// applyTopN makes a subplan that scans a table return only its first rows.
+func (p *subplan) applyTopN(first *topNLimit) {
+	scan, ok := p.stage.(*plan.Scan)
+	if !ok {
+		return
+	}
+	order := make([]command.SortKey, len(first.order))
+	for i, k := range first.order {
+		order[i] = command.SortKey{Column: p.position(k.Expr.(*expr.Column).Index), Descending: k.Descending, NullsFirst: k.NullsFirst}
+	}
+	line := &pipelineBuilder{planner: p.planner, q: &logical.Select{Limit: first.limit}, scan: scan, stage: scan}
+	line.sort(order)
+	p.stage = line.stage
+}

@@ -1,0 +1,134 @@
+package planner
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// txnParticipation describes how a statement relates to the session's transaction.
+type txnParticipation uint8
+
+const (
+	// joinsTransaction means that the statement reads and writes as part of the transaction.
+	joinsTransaction txnParticipation = iota
+	// needsNoTransaction means that the statement reads no objects from partitions.
+	needsNoTransaction
+	// standaloneTransaction means that the statement always runs as its own transaction.
+	standaloneTransaction
+)
+
+func participationOf(p *plan.Plan) txnParticipation {
+	switch root := p.Root.(type) {
+	case *plan.Move, *plan.ChangePlacementPolicy, *plan.ChangePartition:
+		return standaloneTransaction
+	case *plan.Explain:
+		if !root.Analyze {
+			return needsNoTransaction
+		}
+		return participationOf(root.Plan)
+	case *plan.Query:
+		if root.IsPlacementHistory() || len(p.Tables) == 0 {
+			return needsNoTransaction
+		}
+	}
+	return joinsTransaction
+}
+
+// execute starts a plan. joined reports whether the plan runs as part of the session's transaction. A statement
+// that is alone in its implicit transaction runs as a single command that is retried after conflicts, so it needs
+// none of the state of a multi-statement transaction.
+func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (e *execute.Execution, joined bool, err error) {
+	x, lock := s.backend.deps.Executor, lockOf(p)
+	if s.tx.readOnly && (!p.ReadOnly || lock != nil) && !s.writesOnlyTempTables(p) {
+		return nil, false, errReadOnly(p, lock)
+	}
+	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
+	// so its own waits must be identifiable by a transaction ID.
+	alone := s.singleStatement && s.tx.txn == nil && s.tx.block != explicitBlock && !s.advisory.holdsAny()
+	s.tx.inStep = false
+	switch part := participationOf(p); {
+	case part == standaloneTransaction:
+		e, err = s.executeStandalone(ctx, p, params, settings)
+		return e, false, err
+	case alone:
+		e, err = x.Start(ctx, p, params, settings, nil)
+		return e, false, err
+	case part == needsNoTransaction && s.tx.txn != nil && s.tx.txn.ChangesSchema(): // it may read uncommitted catalog changes
+		e, err = x.Start(ctx, p, params, settings, s.tx.txn)
+		return e, false, err
+	case part == needsNoTransaction:
+		e, err = x.Start(ctx, p, params, settings, nil)
+		return e, false, err
+	}
+	if execute.ChangesSchema(p.Root) {
+		s.disableReplay() // the objects that it claims stay locked until the transaction ends
+	}
+	s.tx.inStep = true
+	e, err = x.Start(ctx, p, params, settings, s.ensureTxn())
+	return e, true, err
+}
+
+// executeStandalone starts a plan that always runs as its own transaction. It fails in an explicit transaction. In
+// an implicit transaction, it first commits the preceding statements.
+func (s *Session) executeStandalone(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (*execute.Execution, error) {
+	if s.tx.block == explicitBlock {
+		return nil, errNotInTransaction(p.Tag).WithHint("It is always a transaction of its own.")
+	}
+	if err := s.commitEarly(ctx); err != nil {
+		return nil, err
+	}
+	e, err := s.backend.deps.Executor.Start(ctx, p, params, settings, nil)
+	if err == nil {
+		s.committed = s.executed + 1
+	}
+	return e, err
+}
+
+// lockOf returns the row lock that a query takes on the rows it reads, or nil if it takes none.
+func lockOf(p *plan.Plan) *plan.Lock {
+	q, ok := p.Root.(*plan.Query)
+	if !ok {
+		return nil
+	}
+	return p.LockOf(q.Stage)
+}
+
+// hasOrderedOutput reports whether a plan returns its rows in an order that the query requested.
+func hasOrderedOutput(p *plan.Plan) bool {
+	q, ok := p.Root.(*plan.Query)
+	if !ok {
+		return false
+	}
+	stage := q.Stage
+	for {
+		switch s := stage.(type) {
+		case *plan.Sort:
+			return true
+		case *plan.Scan:
+			return s.Order != nil
+		case *plan.SharedScan:
+			stage = p.Shared[s.Number]
+			continue
+		}
+		inputs := plan.Inputs(stage)
+		if len(inputs) != 1 {
+			return false
+		}
+		stage = inputs[0]
+	}
+}
+
+func errReadOnly(p *plan.Plan, lock *plan.Lock) error {
+	what := p.Tag
+	switch {
+	case p.Copy != nil && p.Copy.From:
+		what += " FROM"
+	case lock != nil && p.Columns != nil:
+		what += " " + lock.Mode.String()
+	}
+	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
+}

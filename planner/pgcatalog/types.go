@@ -1,0 +1,238 @@
+package pgcatalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// types returns the user-defined types, in OID order.
+func (s *Source) types() (list []*catalog.Definition) {
+	for d := range maps.Values(s.Definitions) {
+		if d.Class == catalog.TypeClass && s.SchemaByID(d.Schema) != nil {
+			list = append(list, d)
+		}
+	}
+	if d := s.Type(datum.CIText); d != nil {
+		list = append(list, d)
+	}
+	slices.SortFunc(list, func(a, b *catalog.Definition) int { return cmp.Compare(a.OID, b.OID) })
+	return list
+}
+
+// typeName returns the SQL name of a type, or "" if it does not exist.
+func (s *Source) typeName(oid uint32) string {
+	t := datum.Type{OID: oid, Mod: -1}
+	if !t.IsUserDefined() {
+		return typeName(oid)
+	}
+	d := s.Type(t)
+	if d == nil {
+		return ""
+	}
+	name := s.TypeName(d)
+	if t.IsArray() {
+		name += "[]"
+	}
+	return name
+}
+
+// typeVisible reports whether the search path finds a user-defined type by its unqualified name.
+func (s *Source) typeVisible(d *catalog.Definition) bool {
+	for _, schema := range s.Path {
+		if found := s.Definition(catalog.QualifiedName{Schema: schema, Name: d.Name, Space: catalog.TypeNames}); found != nil {
+			return found.OID == d.OID
+		}
+	}
+	return false
+}
+
+// typeNamed resolves a type name, such as 'timestamp with time zone', 'int4[]' or 'a.mood', to an OID.
+func (s *Source) typeNamed(name string) (uint32, error) {
+	oid, err := typeNamed(name)
+	if err == nil {
+		return oid, nil
+	}
+	bare, array := name, false
+	if n := len(name) - 2; n > 0 && name[n:] == "[]" {
+		bare, array = name[:n], true
+	}
+	parts, malformed := SplitName(bare)
+	if malformed != nil || len(parts) > 2 {
+		return 0, err
+	}
+	path := s.Path
+	if len(parts) == 2 {
+		schema := s.Schema(parts[0])
+		if schema == nil {
+			return 0, err
+		}
+		path = []object.OID{schema.ID}
+	}
+	for _, schema := range path {
+		d := s.Definition(catalog.QualifiedName{Schema: schema, Name: parts[len(parts)-1], Space: catalog.TypeNames})
+		if d != nil && array {
+			t, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
+			return t.OID, nil
+		}
+		if d != nil {
+			return uint32(d.OID), nil
+		}
+	}
+	return 0, err
+}
+
+// typeRow returns the pg_type row of a built-in or user-defined type, or nil if it does not exist.
+func (s *Source) typeRow(oid uint32) typeRow {
+	t := datum.Type{OID: oid, Mod: -1}
+	if !t.IsUserDefined() {
+		return builtinTypeRow(oid)
+	}
+	d := s.Type(t)
+	if d == nil {
+		return nil
+	}
+	r := relations().byName["pg_catalog.pg_type"]
+	row := slices.Clone(r.defaultRow)
+	set := func(values map[string]datum.Datum) {
+		for name, v := range values {
+			row[r.index[name]] = v
+		}
+	}
+	array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
+	set(map[string]datum.Datum{
+		"oid": integer(oid), "typnamespace": integer(d.Schema), "typowner": integer(s.Entry(d.OID, d.Class).Owner),
+		"typisdefined": yes, "typdelim": text(","), "typalign": text("i"), "typtypmod": integer(-1),
+	})
+	if t.IsArray() {
+		set(map[string]datum.Datum{
+			"typname": text("_" + d.Name), "typlen": integer(-1), "typtype": text("b"), "typcategory": text("A"),
+			"typsubscript": integer(6179), "typelem": integer(d.OID), "typinput": integer(750), "typoutput": integer(751),
+			"typreceive": integer(2400), "typsend": integer(2401), "typanalyze": integer(3816), "typstorage": text("x"),
+		})
+		return row
+	}
+	if d.Domain != nil {
+		s.domainRow(d, set)
+		return row
+	}
+	if t.Is(datum.CIText) {
+		set(map[string]datum.Datum{
+			"typname": text(d.Name), "typlen": integer(-1), "typtype": text("b"), "typcategory": text("S"),
+			"typarray": integer(array.OID), "typinput": integer(46), "typoutput": integer(47),
+			"typreceive": integer(2414), "typsend": integer(2415), "typstorage": text("x"), "typcollation": integer(100),
+		})
+		return row
+	}
+	set(map[string]datum.Datum{
+		"typname": text(d.Name), "typlen": integer(4), "typbyval": yes, "typtype": text("e"), "typcategory": text("E"),
+		"typarray": integer(array.OID), "typinput": integer(3506), "typoutput": integer(3507),
+		"typreceive": integer(3532), "typsend": integer(3533), "typstorage": text("p"),
+	})
+	return row
+}
+
+// pgType computes pg_type.
+func pgType(r *rowEmitter) {
+	if !r.emitBuiltin() {
+		return
+	}
+	for _, d := range r.types() {
+		array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
+		if !r.emitRow(r.typeRow(array.OID)) || !r.emitRow(r.typeRow(uint32(d.OID))) {
+			return
+		}
+	}
+	r.rowTypes()
+}
+
+// rowType returns the OID of the relation's row type, or 0 if it has none.
+func (c *classRow) rowType() uint32 {
+	if c.kind == indexKind || c.kind == sequenceKind {
+		return 0
+	}
+	return rowType.of(c.oid)
+}
+
+// rowTypes emits the pg_type rows for the row types of tables and views. A column cannot have a row type, but
+// clients use these types to find the columns of a table.
+func (r *rowEmitter) rowTypes() {
+	classes := r.classesOf("typrelid")
+	if oid, ok := r.filterValue("oid"); ok {
+		number := oid & (1<<30 - 1) >> partBits
+		if t := r.byPart[oid&^(1<<partBits-1)]; t != nil {
+			number = uint32(t.OID)
+		}
+		c := r.class(number)
+		if c == nil || c.rowType() != oid {
+			return
+		}
+		classes = []*classRow{c}
+	}
+	for _, c := range classes {
+		if c.rowType() == 0 {
+			continue
+		}
+		r.set("oid", integer(c.rowType()))
+		r.set("typname", text(c.name))
+		r.set("typnamespace", integer(c.schema))
+		r.set("typowner", integer(r.ownerOf(c)))
+		r.set("typlen", integer(-1))
+		r.set("typtype", text("c"))
+		r.set("typcategory", text("C"))
+		r.set("typisdefined", yes)
+		r.set("typdelim", text(","))
+		r.set("typrelid", integer(c.oid))
+		r.set("typinput", integer(2290))
+		r.set("typoutput", integer(2291))
+		r.set("typreceive", integer(2402))
+		r.set("typsend", integer(2403))
+		r.set("typalign", text("d"))
+		r.set("typstorage", text("x"))
+		r.set("typtypmod", integer(-1))
+		if !r.emit() {
+			return
+		}
+	}
+}
+
+// pgEnum computes pg_enum.
+func pgEnum(r *rowEmitter) {
+	for _, d := range r.types() {
+		if d.Enum == nil {
+			continue
+		}
+		for i, v := range d.Enum.Values {
+			r.set("oid", integer(enumValueOID(d, i)))
+			r.set("enumtypid", integer(d.OID))
+			r.set("enumsortorder", datum.NewFloat(float64(i+1)))
+			r.set("enumlabel", text(v.Label))
+			if !r.emit() {
+				return
+			}
+		}
+	}
+}
+
+// enumValueOID returns the OID of value i of an enum, or of constraint i of a domain. These OIDs are above 2^31, a
+// range that no other object uses.
+func enumValueOID(d *catalog.Definition, i int) uint32 {
+	return 1<<31 | (uint32(d.OID)<<partBits|uint32(i))&(1<<31-1)
+}
+
+// typeIsVisible implements pg_type_is_visible.
+func typeIsVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
+	t := datum.Type{OID: oidOf(a[0]), Mod: -1}
+	if !t.IsUserDefined() {
+		return yesOrNull(builtinTypeRow(t.OID) != nil), nil
+	}
+	d := s.Type(t)
+	if d == nil {
+		return datum.Null, nil
+	}
+	return datum.NewBool(s.typeVisible(d)), nil
+}

@@ -1,0 +1,149 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// Insert creates objects. The coordinator computes and checks the rows (see Build), because each row's key
+// determines its partition.
+type Insert struct {
+	Table *catalog.Table
+	// Rows is the VALUES list. Each row has one expression over parameters for each column of the table. A nil
+	// expression means the next sequence value for a serial column and NULL for any other column.
+	Rows [][]expr.Expr
+	// Source produces the rows of INSERT ... SELECT. Rows then has one element, whose expressions refer to the
+	// source row.
+	Source Stage
+	// Security holds the row security checks for new rows. Without ON CONFLICT, it also holds the check options of
+	// views.
+	Security []command.RowCheck
+	// Conflict is the action for a row whose key already exists.
+	Conflict command.OnConflict
+	// Arbiters are the unique indexes that Conflict applies to instead of the primary key. With DO NOTHING and
+	// AnyKey, Conflict applies to the primary key and all unique indexes.
+	Arbiters []*catalog.Index
+	AnyKey   bool
+	// Program holds Set and ConflictFilter of DO UPDATE, and Project of RETURNING.
+	Program PushdownExpr
+	// Updates is set if DO UPDATE may change an object's key or if partitions cannot compute its assignments.
+	// Program then has no Set.
+	Updates *Upsert
+	// Returning means that PushdownExpr.Project produces the result rows.
+	Returning bool
+
+	rules   rowRules
+	newKeys bool
+}
+
+// IsArbiter reports whether the ON CONFLICT clause applies to index x.
+func (n *Insert) IsArbiter(x *catalog.Index) bool {
+	return x.Unique && (n.AnyKey || slices.ContainsFunc(n.Arbiters, func(a *catalog.Index) bool { return a.OID == x.OID }))
+}
+
+// InsertedRow is a row that Insert.Build has computed.
+type InsertedRow struct {
+	ID     object.ID
+	Row    []byte        // encoded by datum.AppendRow, for command.Target
+	Values []datum.Datum // one for each column of the table, for placement policies
+	Serial bool          // the key contains a sequence value, so it is usually new
+}
+
+// Modify is an UPDATE or DELETE that is pushed down to the partitions that hold the objects.
+type Modify struct {
+	Kind      command.WriteKind // command.Update or command.Delete
+	Table     *catalog.Table
+	Access    *Access
+	Program   PushdownExpr // Filter, Set, and Project of RETURNING
+	Returning bool
+}
+
+// Move moves objects to another partition.
+type Move struct {
+	Table  *catalog.Table
+	Access *Access
+	// Program holds the filter. It projects the primary key columns in key order (see KeyOf). If Partition is nil,
+	// it projects all of Table.Columns for the placement policy instead.
+	Program PushdownExpr
+	// Partition is the destination, as an integer expression over parameters. If it is nil, the table's placement
+	// policy chooses a destination for each object.
+	Partition expr.Expr
+	// Pin is Pin or Unpin if Partition is set, and KeepPins or Unpin otherwise.
+	Pin catalog.PinMode
+	// Groups means that the placement groups of the matching rows are moved. If Partition is set, Program then
+	// projects the group's columns. Others search the other tables that share the placement groups.
+	Groups bool
+	Others []*Move
+}
+
+// PlacementGroupID returns the id of the placement group with the given column values, which are in key order.
+func PlacementGroupID(t *catalog.Table, values []datum.Datum) (object.ID, error) {
+	var key []byte
+	for i := range t.Placement.Group.Columns {
+		var err error
+		if key, err = datum.AppendKey(key, values[i], t.Columns[t.PrimaryKey[i]].Type); err != nil {
+			return "", err
+		}
+	}
+	return object.NewID(t.Placement.Group.ID, key), nil
+}
+
+// NextSerialFunc returns the next sequence value for a serial column of the table.
+type NextSerialFunc func(column int) (int64, error)
+
+// KeyOf returns the id of the object with the given primary key values, which are in key order.
+func KeyOf(t *catalog.Table, key []datum.Datum) (object.ID, error) {
+	var room [64]byte
+	b := appendTable(room[:0], t.ID)
+	for i, c := range t.PrimaryKey {
+		var err error
+		if b, err = datum.AppendKey(b, key[i], t.Columns[c].Type); err != nil {
+			return "", err
+		}
+	}
+	return object.ID(b), nil
+}
+
+// KeyText formats an object's primary key for display. It returns "" if id does not contain a complete key.
+func KeyText(t *catalog.Table, id object.ID) string {
+	types := t.KeyTypes()
+	key, err := datum.DecodeKey([]byte(id.Key()), types)
+	if err != nil {
+		return ""
+	}
+	texts := make([]string, len(key))
+	for i, v := range key {
+		texts[i] = expr.Format(expr.NewConst(v, types[i]))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// KeyOrHex is like KeyText, but formats an incomplete key in hexadecimal.
+func KeyOrHex(t *catalog.Table, id object.ID) string {
+	if key := KeyText(t, id); key != "" {
+		return key
+	}
+	return fmt.Sprintf("%x", id.Key())
+}
+
+// maxKeyBytes limits the size of a primary key or global index key. Stores, the directory, lock tables and caches
+// all keep copies of keys in memory.
+const maxKeyBytes = 16 << 10
+
+// CheckKeyLength fails if the key of a new row or index entry is too long. of names the table or index in the
+// error.
+func CheckKeyLength(id object.ID, of string) error {
+	if size := len(id.Key()); size > maxKeyBytes {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "index row size %d exceeds maximum %d for \"%s\"", size, maxKeyBytes, of).
+			WithHint("Consider an index of a hash of the value, such as md5().")
+	}
+	return nil
+}

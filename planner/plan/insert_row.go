@@ -1,0 +1,107 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// rowRules holds a table's generated columns and row constraints, decoded once for each plan.
+type rowRules struct {
+	generated   []command.Assignment
+	constraints command.RowConstraints
+}
+
+func rowRulesOf(t *catalog.Table) (r rowRules, err error) {
+	if r.constraints, err = command.NewRowConstraints(t); err == nil {
+		r.generated, err = generatedOf(t)
+	}
+	return r, err
+}
+
+// DecodeRules decodes the table's generated columns and row constraints for Build. Call it once for each plan.
+func (n *Insert) DecodeRules() (err error) {
+	n.newKeys = !slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool {
+		return !slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool { return expr.GeneratesUniqueValue(row[c]) })
+	})
+	n.rules, err = rowRulesOf(n.Table)
+	return err
+}
+
+// NewKeys reports whether all rows get freshly generated keys that no existing object can have.
+func (n *Insert) NewKeys() bool { return n.newKeys }
+
+// Build computes row i, fills in its serial values, and checks its NOT NULL and CHECK constraints.
+//
+// For INSERT ... SELECT, input is the source row and i is 0. Otherwise input is nil. values is nil or the Values of
+// an earlier row, which are overwritten. serial may be nil if the table has no serial columns. Build uses env.Row
+// and restores it.
+//
+// Defaults and serial values are evaluated separately for each row, so volatile defaults differ between rows.
+func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial NextSerialFunc) (InsertedRow, error) {
+	outer := env.Row
+	defer func() { env.Row = outer }()
+	env.Row = input
+	if clear(values); values == nil {
+		values = make([]datum.Datum, len(n.Table.Columns))
+	}
+	for c, x := range n.Rows[i] {
+		var err error
+		if x != nil {
+			err = expr.EvalTo(&values[c], x, env)
+		} else {
+			values[c], err = n.serialValue(c, serial)
+		}
+		if err != nil {
+			return InsertedRow{}, err
+		}
+	}
+	if err := generate(n.rules.generated, env, values); err != nil {
+		return InsertedRow{}, err
+	}
+	if err := command.CheckRowSecurity(n.Security, false, env, n.Table.Name); err != nil {
+		return InsertedRow{}, err
+	}
+	if err := n.rules.constraints.Test(env); err != nil {
+		return InsertedRow{}, err
+	}
+	if err := command.CheckViewOptions(n.Security, env, n.Table); err != nil {
+		return InsertedRow{}, err
+	}
+	var room [8]datum.Datum
+	key, drawn := room[:0], false
+	for _, c := range n.Table.PrimaryKey {
+		key = append(key, values[c])
+		drawn = drawn || n.Table.Columns[c].Serial && n.Rows[i][c] == nil
+	}
+	id, err := KeyOf(n.Table, key)
+	if err == nil {
+		err = CheckKeyLength(id, n.Table.Name)
+	}
+	if err != nil {
+		return InsertedRow{}, err
+	}
+	row, err := command.AppendRow(env.Interrupt, nil, values)
+	return InsertedRow{ID: id, Row: row, Values: values, Serial: drawn}, err
+}
+
+// serialValue returns the value of column c if the statement has no expression for it: the next sequence value for
+// a serial column, and otherwise NULL.
+func (n *Insert) serialValue(c int, serial NextSerialFunc) (datum.Datum, error) {
+	col := &n.Table.Columns[c]
+	if !col.Serial || col.Dropped || serial == nil {
+		return datum.Null, nil
+	}
+	v, err := serial(c)
+	if err != nil {
+		return datum.Null, err
+	}
+	if lo, hi := intRange(col.Type); v < lo || v > hi {
+		return datum.Null, pgerror.New(pgerror.NumericValueOutOfRange, "%s out of range", col.Type)
+	}
+	return datum.NewInt(v), nil
+}

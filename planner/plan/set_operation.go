@@ -1,0 +1,74 @@
+package plan
+
+// SetOperator is UNION, INTERSECT or EXCEPT.
+type SetOperator uint8
+
+// The set operators.
+const (
+	Union SetOperator = iota + 1
+	Intersect
+	Except
+)
+
+// String returns the keyword.
+func (o SetOperator) String() string {
+	return [...]string{"", "Union", "Intersect", "Except"}[o%4]
+}
+
+// SetOperation combines the rows of two inputs with the same column types. Unless All is set, it removes
+// duplicates, treating NULLs as equal.
+type SetOperation struct {
+	Op          SetOperator
+	All         bool
+	Left, Right Stage
+}
+
+// SharedScan reads the rows of Plan.Shared[Number]. That query runs once, only as far as it is read, and its rows
+// are stored for all readers.
+type SharedScan struct {
+	Number  int
+	Columns int
+}
+
+// ModifyingCTE is an INSERT, UPDATE or DELETE in a WITH clause. It produces the RETURNING rows and is always an
+// element of Plan.Shared.
+type ModifyingCTE struct {
+	Root    Root // *Insert or *ModifyRows
+	Columns int
+}
+
+// Recursive implements WITH RECURSIVE. It returns the rows of Base and then repeatedly runs Step over the previous
+// iteration's rows until an iteration returns none. Unless All is set, it drops rows that it has already returned.
+type Recursive struct {
+	// Number identifies this query's WorkingTable stages in Step.
+	Number     int
+	Base, Step Stage
+	All        bool
+}
+
+// WorkingTable reads the previous iteration's rows within the Step of a Recursive stage.
+type WorkingTable struct {
+	Number  int
+	Columns int
+}
+
+// Width implements Stage.
+func (s *SetOperation) Width() int { return s.Left.Width() }
+
+// Width implements Stage.
+func (s *SharedScan) Width() int { return s.Columns }
+
+// Width implements Stage.
+func (s *ModifyingCTE) Width() int { return s.Columns }
+
+// Width implements Stage.
+func (s *Recursive) Width() int { return s.Base.Width() }
+
+// Width implements Stage.
+func (s *WorkingTable) Width() int { return s.Columns }
+
+func (*SetOperation) stage() {}
+func (*SharedScan) stage()   {}
+func (*ModifyingCTE) stage() {}
+func (*Recursive) stage()    {}
+func (*WorkingTable) stage() {}

@@ -1,0 +1,98 @@
+package planner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// setConstraints executes SET CONSTRAINTS.
+func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
+	alone := s.tx.block != explicitBlock && s.tx.block != multiStatementBlock
+	if alone {
+		s.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
+	}
+	var keys []object.OID
+	for _, n := range st.Names {
+		found, err := s.constraintsNamed(n)
+		if err != nil {
+			return err
+		}
+		for _, k := range found {
+			if !k.deferrable && st.Deferred {
+				return pgerror.New(pgerror.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
+			}
+			keys = append(keys, k.oid)
+		}
+	}
+	if alone {
+		return nil
+	}
+	return s.ensureTxn().SetConstraints(ctx, keys, st.Deferred)
+}
+
+// namedConstraint is a constraint that matches a name in SET CONSTRAINTS.
+type namedConstraint struct {
+	oid        object.OID
+	deferrable bool
+}
+
+// constraintsNamed returns the constraints with the given name from the first schema in the search path that has
+// any.
+func (s *Session) constraintsNamed(n ast.TableName) (list []namedConstraint, err error) {
+	snap := s.catalog()
+	schemas := s.derived.path.schemas
+	if n.Schema != "" {
+		schema := snap.Schema(n.Schema)
+		if schema == nil {
+			return nil, pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", n.Schema)
+		}
+		if err := s.catalogSource().CheckUsage(expr.QuoteIdent(n.Schema) + "." + expr.QuoteIdent(n.Name)); err != nil {
+			return nil, err
+		}
+		schemas = []object.OID{schema.ID}
+	}
+	for _, schema := range schemas {
+		for _, t := range snap.Tables {
+			if t.Schema == schema {
+				list = append(list, constraintsOf(t, n.Name)...)
+			}
+		}
+		for _, d := range snap.Definitions {
+			if d.Domain != nil && d.Schema == schema && slices.ContainsFunc(d.Domain.Checks, func(c catalog.CheckConstraint) bool { return c.Name == n.Name }) {
+				list = append(list, namedConstraint{})
+			}
+		}
+		if len(list) > 0 {
+			return list, nil
+		}
+	}
+	return nil, pgerror.New(pgerror.UndefinedObject, "constraint \"%s\" does not exist", n.Name)
+}
+
+func constraintsOf(t *catalog.Table, name string) (list []namedConstraint) {
+	if t.KeyName == name && !t.HiddenKey() {
+		list = append(list, namedConstraint{})
+	}
+	for i := range t.Checks {
+		if t.Checks[i].Name == name {
+			list = append(list, namedConstraint{})
+		}
+	}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Constraint && x.Name == name {
+			list = append(list, namedConstraint{x.OID, x.Deferrable})
+		}
+	}
+	for i := range t.ForeignKeys {
+		if k := &t.ForeignKeys[i]; k.Name == name {
+			list = append(list, namedConstraint{k.OID, k.Deferrable})
+		}
+	}
+	return list
+}

@@ -1,0 +1,187 @@
+package planner
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/define"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax
+// error in any statement prevents all of them from running.
+func (s *Session) Split(ctx context.Context, query string) ([]session.StatementText, error) {
+	s.dropStatement("")
+	s.ClosePortal("")
+	s.preparsed = s.preparsed[:0]
+	ctx, cancel := s.withStatementTimeout(ctx)
+	defer cancel()
+	if err := s.planningMemory.Set(ctx, dialect.EstimateMemory(ctx, query)); err != nil {
+		return nil, s.clientError(ctx, err)
+	}
+	texts, err := dialect.Split(ctx, query)
+	if err != nil {
+		return nil, s.clientError(ctx, err)
+	}
+	if len(texts) < 2 {
+		return texts, nil
+	}
+	for _, t := range texts {
+		if ctx.Err() != nil {
+			return nil, s.clientError(ctx, ctx.Err())
+		}
+		st := &statement{text: t.SQL, offset: t.Offset}
+		if err := s.preparse(ctx, st); err != nil {
+			return nil, s.clientError(ctx, shiftErrorPosition(err, t.Offset))
+		}
+		if len(texts) <= maxPreparsedStatements {
+			s.preparsed = append(s.preparsed, st)
+		}
+	}
+	return texts, nil
+}
+
+// maxPreparsedStatements is the maximum number of statements in a simple query for which Split retains the syntax
+// trees. The statements of a longer query are parsed twice.
+const maxPreparsedStatements = 64
+
+// preparse parses a statement unless a plan for it is cached. It does not plan the statement, because the preceding
+// statements may affect the plan.
+func (s *Session) preparse(ctx context.Context, st *statement) (err error) {
+	snap := s.catalog()
+	st.settings = s.derived.plan
+	if s.cachedPlan(st, snap) == nil && s.sharedPlan(st, snap) == nil {
+		st.tree, err = dialect.Parse(ctx, st.text)
+	}
+	return err
+}
+
+// Query executes one statement of a simple query.
+func (s *Session) Query(ctx context.Context, text session.StatementText, index, count int, sink session.RowSink) (session.Completion, error) {
+	ctx, end := s.beginCall(ctx)
+	defer end()
+	s.reportActive(text.SQL)
+	if count > 1 && s.tx.block == implicitBlock {
+		s.tx.block = multiStatementBlock
+	}
+	s.singleStatement = count == 1
+	var st *statement
+	if index < len(s.preparsed) {
+		st, s.preparsed[index] = s.preparsed[index], nil
+	}
+	if st == nil {
+		st = &statement{text: text.SQL, offset: text.Offset}
+	}
+	var done session.Completion
+	var err error
+	if index > 0 { // utility statements do not check for cancellation themselves
+		err = ctx.Err()
+	}
+	if err == nil {
+		done, err = s.query(ctx, st, sink)
+	}
+	if err == nil && index == count-1 && s.tx.block != explicitBlock {
+		err = s.commit(ctx)
+	}
+	if err == nil {
+		s.executed++
+		return done, nil
+	}
+	err = s.clientError(ctx, err)
+	s.abortOnError()
+	return session.Completion{}, err
+}
+
+func (s *Session) query(ctx context.Context, st *statement, sink session.RowSink) (session.Completion, error) {
+	if err := s.rejectIfAborted(ctx, st); err != nil {
+		return session.Completion{}, shiftErrorPosition(err, st.offset)
+	}
+	if err := s.analyze(ctx, st); err != nil {
+		return session.Completion{}, shiftErrorPosition(err, st.offset)
+	}
+	if st.tree == nil && st.plan == nil {
+		return session.Completion{}, nil
+	}
+	if len(st.description.Params) > 0 {
+		return session.Completion{}, shiftErrorPosition(s.rejectParams(ctx, st), st.offset)
+	}
+	st.simple = true
+	r := &statementRun{s: s, st: st}
+	defer r.close()
+	done, err := s.executeAndSend(ctx, r, sink)
+	s.recordStatement(r, done.Tag, err)
+	if err == nil {
+		s.recordUsage(ctx, r, done.Tag, s.backend.deps.Clock.Now().Sub(r.startedAt))
+	}
+	return done, err
+}
+
+// executeAndSend executes a statement of a simple query and sends its rows to sink.
+func (s *Session) executeAndSend(ctx context.Context, r *statementRun, sink session.RowSink) (session.Completion, error) {
+	if err := r.start(ctx); err != nil {
+		return session.Completion{}, err
+	}
+	if r.columns != nil {
+		var failed error
+		if r.plan != nil && (len(r.plan.Tables) > 0 || isConstantQuery(r.plan)) { // until the first row, replanning may change the columns
+			if failed = r.peek(ctx); failed != nil && isConstantQuery(r.plan) {
+				return session.Completion{}, failed
+			}
+		}
+		if err := cmp.Or(sink.Columns(r.columns), failed); err != nil {
+			return session.Completion{}, err
+		}
+	}
+	return r.drain(ctx, 0, sink)
+}
+
+// rejectParams returns the error for a parameter in a simple query, which cannot supply parameter values.
+func (s *Session) rejectParams(ctx context.Context, st *statement) error {
+	tree, err := dialect.Parse(ctx, st.text)
+	if err != nil {
+		return err
+	}
+	_, err = define.Statement(ctx, tree, bind.Config{
+		Catalog: s.catalog(), SearchPath: s.derived.path.schemas, PlacementPolicies: s.backend.deps.Policies,
+		NoParams: true, Format: s.derived.format, Database: s.startup.Database, Parse: dialect.Parse,
+	})
+	if err != nil {
+		return err
+	}
+	return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))
+}
+
+// isConstantQuery reports whether a query returns only constants. PostgreSQL evaluates those during planning, so it
+// reports an error in them before it sends the row description.
+func isConstantQuery(p *plan.Plan) bool {
+	q, ok := p.Root.(*plan.Query)
+	return ok && len(p.Tables) == 0 && constantStage(q.Stage)
+}
+
+func constantStage(s plan.Stage) bool {
+	var exprs []expr.Expr
+	switch s := s.(type) {
+	case *plan.Values:
+		for _, row := range s.Rows {
+			exprs = append(exprs, row...)
+		}
+	case *plan.Project:
+		if !constantStage(s.Input) {
+			return false
+		}
+		exprs = s.Exprs
+	default:
+		return false
+	}
+	for _, e := range exprs {
+		if expr.VolatilityOf(e) != expr.Immutable {
+			return false
+		}
+	}
+	return true
+}

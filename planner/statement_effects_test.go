@@ -1,0 +1,243 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/notify"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// loopback is the transport of a node without others, which calls itself.
+type loopback map[uint16]func(context.Context, object.NodeID, []byte) ([]byte, error)
+
+func (loopback) Node() object.NodeID { return "one" }
+
+func (l loopback) Handle(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
+	l[method] = h
+}
+
+func (l loopback) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+	return l[method](ctx, to, req)
+}
+
+// withAdvisoryLocks makes a backend with advisory locks, and a table.
+func withAdvisoryLocks(t *testing.T, w *memory.FakeCluster) (main, other *client) {
+	node := loopback{}
+	locks, err := advisory.New(advisory.Config{
+		Transport: node, Incarnation: 1, Lease: time.Hour, Nodes: func() []object.NodeID { return []object.NodeID{"one"} },
+		Leads: func() (uint64, bool) { return 1, true }, Confirm: func(context.Context) error { return nil },
+		AskLeader: func(ctx context.Context, method uint16, req []byte) ([]byte, error) {
+			return node.Call(ctx, "one", method, req)
+		},
+		Deadlock:  func(context.Context, object.TransactionID, []advisory.Wait) error { return nil },
+		Terminate: func(uint32, *pgerror.Error) {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(locks.Close)
+	b := newBackend(t, w, serializable)
+	b.deps.Locks = locks
+	main, other = connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 0), (3, 0)")
+	return main, other
+}
+
+// advisoryHeld lists the keys of a session's advisory locks, each as often as it has to be given up.
+func advisoryHeld(c *client) string {
+	l := &c.s.(*Session).advisory
+	var keys []uint32
+	for lock, n := range l.session {
+		keys = append(keys, slices.Repeat([]uint32{lock.Key.Object}, n)...)
+	}
+	for lock := range l.transaction {
+		keys = append(keys, lock.Key.Object)
+	}
+	slices.Sort(keys)
+	return fmt.Sprint(keys)
+}
+
+// TestReplayAdvisoryLocks holds that a transaction which is executed again has the advisory locks that its statements say.
+func TestReplayAdvisoryLocks(t *testing.T) {
+	const lock = "SELECT pg_advisory_xact_lock(n) FROM t WHERE id = 1 AND _revision > 0"
+	for _, c := range []struct {
+		name, before, other, after string
+		fails                      bool
+		held                       string
+	}{
+		{"the same lock", lock, "UPDATE t SET n = n", "", false, "[1]"},
+		{"the same lock behind a savepoint", "SAVEPOINT a; " + lock, "UPDATE t SET n = n", "ROLLBACK TO a", false, "[]"},
+		{"a lock that was given up", "SAVEPOINT a; " + lock + "; ROLLBACK TO a; RELEASE a", "UPDATE t SET n = n", "", true, "[]"},
+		{"another lock before a savepoint", lock + "; SAVEPOINT a", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
+		{"a lock that was taken later", lock + "; SAVEPOINT a; SELECT pg_advisory_xact_lock(7)", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
+		{"another answer", "SELECT pg_try_advisory_xact_lock(n) FROM t WHERE id = 1", "SELECT pg_advisory_lock(7); UPDATE t SET n = 7", "", true, "[]"},
+		{"a lock of the session", "SELECT pg_advisory_lock(n) FROM t WHERE id = 1 AND _revision > 0", "UPDATE t SET n = n", "", true, "[1]"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			main, other := withAdvisoryLocks(t, memory.New(1))
+			main.do(t, "BEGIN; "+c.before)
+			other.do(t, c.other)
+			err := main.query(t.Context(), "SELECT n FROM t WHERE id = 2; "+c.after)
+			if held := advisoryHeld(main); (err != nil) != c.fails || err != nil && !isConflict(err) || held != c.held {
+				t.Errorf("it has %s: %v", held, err)
+			}
+		})
+	}
+}
+
+// changeOnce has another session change something before the first commit.
+func changeOnce(t *testing.T, w *memory.FakeCluster, other *client, sql string) {
+	var done atomic.Bool
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "transact" && !done.Swap(true) {
+			other.do(t, sql)
+		}
+		return nil
+	})
+}
+
+// TestRestartAdvisoryLocks holds that a statement which is started over takes, and gives up, a lock of the session once.
+func TestRestartAdvisoryLocks(t *testing.T) {
+	for _, c := range []struct{ call, held string }{
+		{"pg_try_advisory_lock(5)", "[5]"},
+		{"pg_try_advisory_lock(n)", "[7]"},
+		{"CASE WHEN pg_try_advisory_lock(5) THEN pg_advisory_unlock(5) END", "[]"},
+	} {
+		w := memory.New(1)
+		main, other := withAdvisoryLocks(t, w)
+		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
+		err := main.query(t.Context(), "INSERT INTO t SELECT 4, n FROM t WHERE id = 1 AND "+c.call)
+		if held := advisoryHeld(main); err != nil || held != c.held {
+			t.Errorf("%s: it has %s: %v", c.call, held, err)
+		}
+	}
+}
+
+// TestRestartUnlocksOnce holds that a statement is not started over which has given up a lock: others may have had it since.
+func TestRestartUnlocksOnce(t *testing.T) {
+	w := memory.New(1)
+	main, _ := withAdvisoryLocks(t, w)
+	other := connect(t, newBackend(t, w, serializable), nil) // of another node, which does not wait for the statement
+	main.do(t, "SELECT pg_advisory_lock(5), pg_advisory_lock(5)")
+	var reads atomic.Int32
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "read" && reads.Add(1) == 1 {
+			other.do(t, "ALTER TABLE t ADD COLUMN x int")
+		}
+		return nil
+	})
+	err := main.query(t.Context(), "SELECT n FROM t WHERE id = (SELECT pg_advisory_unlock(5)::int)")
+	if held := advisoryHeld(main); sqlState(err) != pgerror.SerializationFailure || held != "[5]" {
+		t.Errorf("it has %s: %v", held, err)
+	}
+}
+
+// TestRestartNotifies holds that a statement which is started over says only what its last start has said.
+func TestRestartNotifies(t *testing.T) {
+	channels, err := notify.New(notify.Config{Transport: oneNode{}, Terminate: func(uint32, *pgerror.Error) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer channels.Close()
+	for _, changes := range []int{1, 2} { // the second one has the transaction executed again
+		w := memory.New(1)
+		b := newBackend(t, w, serializable)
+		b.deps.Channels = channels
+		main, other := connect(t, b, nil), connect(t, b, nil)
+		listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
+		listener.Listen("c")
+		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+		left, busy := changes, false
+		w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "transact" && left > 0 && !busy {
+				left, busy = left-1, true
+				other.do(t, "UPDATE t SET n = n + 1 WHERE id = 1")
+				busy = false
+			}
+			return nil
+		})
+		main.do(t, "WITH made AS (INSERT INTO t SELECT 2, n FROM t WHERE id = 1 RETURNING n) SELECT pg_notify('c', n::text) FROM made")
+		var heard []string
+		listener.Take(func(n notify.Notification) { heard = append(heard, n.Payload) })
+		listener.Close()
+		if got := strings.Join(heard, " "); got != fmt.Sprint(changes) {
+			t.Errorf("after %d changes: heard %q", changes, got)
+		}
+	}
+}
+
+// signalCount are peers that count signals.
+type signalCount int
+
+func (*signalCount) Activity(context.Context) ([]pgcatalog.Activity, error) {
+	return []pgcatalog.Activity{{PID: 9}}, nil
+}
+
+func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
+	*n++
+	return true, nil
+}
+
+// TestReplayRepeatsNoEffect holds that a transaction is not executed again where that would repeat an effect outside of it, or
+// have it for the first time.
+func TestReplayRepeatsNoEffect(t *testing.T) {
+	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
+		for _, when := range []string{"n >= 0", "n > 0"} {
+			b, signals := newBackend(t, memory.New(1), serializable), new(signalCount)
+			b.deps.Peers = signals
+			main, other := connect(t, b, nil), connect(t, b, nil)
+			other.do(t, "CREATE EXTENSION pg_stat_statements; CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+			main.do(t, "BEGIN; SELECT FROM t WHERE id = 1 AND CASE WHEN "+when+" THEN "+call+" IS NULL ELSE false END; UPDATE t SET n = 1 WHERE id = 2")
+			other.do(t, "UPDATE t SET n = 7 WHERE id = 1")
+			*signals = 0
+			if err := main.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure || *signals > 0 {
+				t.Errorf("%s where %s: %d signals by COMMIT: %v", call, when, *signals, err)
+			}
+		}
+	}
+}
+
+// TestRestartSeesSessionAsItWas holds that a statement which is started over does not see what its first start has set, or drawn.
+func TestRestartSeesSessionAsItWas(t *testing.T) {
+	for _, value := range []string{
+		"set_config('my.n', current_setting('my.n') || '1', false)::int",
+		"set_config('my.n', current_setting('my.n') || '1', true)::int",
+		"currval('s') + 0 * nextval('s')",
+		"lastval() + 0 * nextval('another')",
+	} {
+		w := memory.New(1)
+		b := newBackend(t, w, serializable)
+		main, other := connect(t, b, nil), connect(t, b, nil)
+		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE SEQUENCE s; CREATE SEQUENCE another START 5")
+		main.do(t, "SET my.n = 0; SELECT nextval('s')")
+		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
+		main.do(t, "INSERT INTO t SELECT n + 1, "+value+" FROM t WHERE id = 1")
+		if got, want := main.do(t, "SELECT n FROM t WHERE id = 8"), main.do(t, "SELECT 1 AS n"); got != want {
+			t.Errorf("%s: %s", value, got)
+		}
+	}
+}
+
+// TestRestartSignalsOnce holds that a statement which is started over does not repeat a signal: it would hit the next statement.
+func TestRestartSignalsOnce(t *testing.T) {
+	w := memory.New(1)
+	b, signals := newBackend(t, w, serializable), new(signalCount)
+	b.deps.Peers = signals
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)")
+	changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
+	got := main.do(t, "INSERT INTO t SELECT 2, n FROM t WHERE id = 1 AND pg_cancel_backend(9)")
+	if *signals != 1 || !strings.Contains(got, "INSERT 0 1") {
+		t.Errorf("%d signals: %s", *signals, got)
+	}
+}

@@ -1,0 +1,397 @@
+package planner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// statementResult is the row stream of an executing statement.
+type statementResult interface {
+	Next(ctx context.Context) (row []datum.Datum, ok bool, err error)
+	// Tag returns the command tag and is called after the last row. rows is the number of rows returned since the
+	// client last requested rows.
+	Tag(rows int64) string
+	Close()
+}
+
+// staticResult is a result that is held entirely in memory. It is used for statements that the session executes
+// itself.
+type staticResult struct {
+	tag  string
+	rows [][]datum.Datum
+	// width is the number of leading columns to return. Zero means all columns.
+	width int
+}
+
+// Next returns the next row.
+func (k *staticResult) Next(context.Context) ([]datum.Datum, bool, error) {
+	if len(k.rows) == 0 {
+		return nil, false, nil
+	}
+	row := k.rows[0]
+	k.rows = k.rows[1:]
+	if k.width > 0 {
+		row = row[:k.width]
+	}
+	return row, true, nil
+}
+
+// Tag returns the command tag.
+func (k *staticResult) Tag(int64) string { return k.tag }
+
+// Close discards the rows.
+func (k *staticResult) Close() { k.rows = nil }
+
+// statementRun is one execution of a statement. It replans and restarts the statement if necessary, as long as no
+// row has been returned.
+type statementRun struct {
+	s       *Session
+	st      *statement
+	params  []datum.Datum
+	columns []session.Column
+	result  statementResult
+	plan    *plan.Plan // nil for a statement that the session executes itself
+	// execution is the most recent execution of a plan. It supplies the partition and round counts for statement
+	// statistics.
+	execution   *execute.Execution
+	restarts    int
+	startedAt   time.Time        // start time of the first attempt
+	effects     statementEffects // side effects of the current attempt
+	returnedRow bool             // true once a row has been returned
+	rowCount    int64            // number of rows that next has returned
+	currentRow  []datum.Datum    // the row that next returned last; nil if not positioned on a row
+	// joined is true if the statement is part of a multi-statement transaction. In that case rowChecksum covers the
+	// returned rows, including their order if sorted is true. replayed is true if this run is part of a transaction
+	// replay.
+	joined, sorted, replayed bool
+	rowChecksum              uint64
+	encoded                  []byte
+
+	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
+	peekedRow []datum.Datum
+	peekedOK  bool
+
+	input *copyInput // input of COPY FROM; nil for other statements
+	// isSubstatement is true if the statement is part of a compound statement (see runCompound). types holds the
+	// types of params for substatements.
+	isSubstatement bool
+	types          []datum.Type
+}
+
+// A statement is restarted as often as necessary until restartTime has passed. Schema changes can restart it at
+// least maxRestarts times, regardless of the elapsed time. A deadlock is reported to the client after
+// maxDeadlockRestarts restarts, because other sessions may be waiting for something that a restart does not
+// release, such as an advisory lock.
+const (
+	maxRestarts         = 16
+	maxDeadlockRestarts = 8
+	restartTime         = time.Minute
+)
+
+// start starts executing the statement, restarting it if necessary. All of the statement's writes have been made
+// when start returns.
+func (r *statementRun) start(ctx context.Context) error {
+	if r.startedAt.IsZero() {
+		r.startedAt = r.s.backend.deps.Clock.Now()
+	}
+	for {
+		err := r.startOnce(ctx)
+		if err == nil {
+			return nil
+		}
+		if err = r.prepareRestart(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *statementRun) startOnce(ctx context.Context) error {
+	s := r.s
+	if u, ok := r.st.tree.(*ast.Unsupported); ok { // PREPARE TRANSACTION, which ends a failed transaction
+		return r.utility(ctx, &plan.Utility{Statement: u})
+	}
+	if x := explainedExecute(r.st.tree); x != nil {
+		return r.explainPrepared(ctx, x)
+	}
+	if isCompound(r.st.tree) && !r.isSubstatement {
+		return r.runCompound(ctx)
+	}
+	_, explains := r.st.tree.(*ast.Explain)
+	var began time.Time
+	if explains {
+		began = s.backend.deps.Clock.Now()
+	}
+	p, err := s.planFor(ctx, r.st)
+	if err != nil {
+		s.audit(r.st, nil, err)
+		return err
+	}
+	if u, ok := p.Root.(*plan.Utility); ok {
+		return r.utility(ctx, u)
+	}
+	s.tx.queried = true
+	params := r.params
+	if r.st.literals != nil {
+		params = r.st.literals
+	}
+	params = s.refreshEnumLabels(params, p.Params)
+	settings := s.derived.settings
+	if explains {
+		copied := *settings
+		copied.Planning = r.st.planningTime + s.backend.deps.Clock.Now().Sub(began)
+		settings = &copied
+	}
+	if p.LocksRows {
+		copied := *settings
+		copied.Restarts = r.restarts + s.tx.replays
+		settings = &copied
+	}
+	if p.Copy != nil && p.Copy.From {
+		if settings, err = r.attachCopyInput(p.Copy, settings); err != nil {
+			return err
+		}
+	}
+	if !p.ReadOnly {
+		if err := s.checkDatabaseUnused(p, r.st.tree); err != nil {
+			return err
+		}
+		if err := s.checkNoCursor(p, r.st.tree); err != nil {
+			return err
+		}
+		if err := s.bufferPortalsBeforeWrite(ctx, p); err != nil {
+			return err
+		}
+	}
+	if readsCommitted(s.tx.isolation) && p.ReadsAndWrites() {
+		copied := *settings
+		copied.ReadCommitted = true
+		settings = &copied
+	}
+	if r.st.cursor && len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil {
+		copied := *settings
+		copied.SnapshotAtStart = true
+		settings = &copied
+	}
+	s.effects = &r.effects
+	x, joined, err := s.execute(ctx, p, params, settings)
+	s.effects = nil
+	s.audit(r.st, p, err)
+	if r.joined = joined; r.joined {
+		r.sorted = hasOrderedOutput(p)
+	}
+	if err == nil {
+		s.noteTemporary(p, r.st.tree)
+	}
+	if err != nil {
+		env := &expr.Env{Format: s.derived.format, Interrupt: ctx, Reserve: s.reserve, TimeSlices: s.backend.cfg.Turns}
+		return r.input.addErrorContext(env, shiftErrorPosition(err, r.st.offset))
+	}
+	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
+	if joined && projectsAfterLimit(p) {
+		r.result = &prefetchResult{statementResult: x}
+	}
+	return nil
+}
+
+// refreshEnumLabels updates enum parameters to their current labels. A label may have been renamed since the
+// parameters were parsed.
+func (s *Session) refreshEnumLabels(params []datum.Datum, types []datum.Type) []datum.Datum {
+	for i, t := range types[:min(len(types), len(params))] {
+		if !t.IsUserDefined() {
+			continue
+		}
+		if d := s.currentCatalog().Type(t); d != nil && d.Enum != nil {
+			if v, other := d.Enum.Relabel(params[i]); other {
+				params = slices.Clone(params)
+				params[i] = v
+			}
+		}
+	}
+	return params
+}
+
+// prepareRestart prepares another attempt and returns nil if err calls for a restart. Otherwise it returns the
+// error to report to the client.
+func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
+	if r.input != nil && r.restarts == 0 {
+		r.startedAt = r.s.backend.deps.Clock.Now() // do not count the time that the client took to send rows
+	}
+	replan := errors.Is(err, execute.ErrReplan)
+	if !replan && !errors.Is(err, execute.ErrRestart) {
+		return r.replayAfterConflict(ctx, err)
+	}
+	old := r.s.backend.deps.Clock.Now().Sub(r.startedAt) > restartTime
+	if !replan && (old || r.restarts >= maxDeadlockRestarts && deadlocked(err)) {
+		return err
+	}
+	if r.result != nil {
+		r.result.Close()
+		r.result = nil
+	}
+	if r.restarts++; r.restarts > maxRestarts && old {
+		return pgerror.New(pgerror.SerializationFailure, "could not complete the statement due to repeated concurrent schema changes").
+			WithDetail("The statement did not take effect.").WithHint("Try again.")
+	}
+	if err := r.undoEffects(); err != nil {
+		return err
+	}
+	if r.restarts > 1 {
+		select {
+		case <-time.After(min(time.Duration(r.restarts)*time.Millisecond, 100*time.Millisecond)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	if replan {
+		return r.s.refreshCatalog(ctx)
+	}
+	return nil
+}
+
+func deadlocked(err error) bool {
+	e := pgerror.As(err)
+	return e != nil && e.Code == pgerror.DeadlockDetected
+}
+
+// replayAfterConflict replays the transaction's earlier statements if this statement failed with a conflict. If it
+// returns nil, the statement can be restarted.
+func (r *statementRun) replayAfterConflict(ctx context.Context, err error) error {
+	if r.replayed || !r.s.replayable(err) {
+		return err
+	}
+	r.stop()
+	if err := r.undoEffects(); err != nil {
+		return err
+	}
+	return r.s.replay(ctx, err)
+}
+
+// peek computes the first row and saves it for next.
+func (r *statementRun) peek(ctx context.Context) (err error) {
+	r.peekedRow, r.peekedOK, err = r.pull(ctx)
+	r.peeked = err == nil
+	return err
+}
+
+// next returns the next row. ok is false after the last row.
+func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, err error) {
+	if r.peeked {
+		r.peeked = false
+		row, ok = r.peekedRow, r.peekedOK
+	} else {
+		row, ok, err = r.pull(ctx)
+	}
+	if r.currentRow = nil; ok {
+		if r.joined && !r.s.tx.replayDisabled {
+			if err := r.addToChecksum(ctx, row); err != nil {
+				return nil, false, err
+			}
+		}
+		r.currentRow = row
+		r.rowCount++
+	}
+	return row, ok, err
+}
+
+// pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
+func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
+	for {
+		r.s.effects = &r.effects
+		row, ok, err := r.result.Next(ctx)
+		r.s.effects = nil
+		if err == nil {
+			r.returnedRow = r.returnedRow || ok
+			return row, ok, nil
+		}
+		if r.returnedRow {
+			return nil, false, shiftErrorPosition(err, r.st.offset)
+		}
+		if err = r.prepareRestart(ctx, shiftErrorPosition(err, r.st.offset)); err != nil {
+			return nil, false, err
+		}
+		columns := r.columns
+		if err := r.start(ctx); err != nil {
+			return nil, false, err
+		}
+		if !r.st.simple && !sameResult(columns, r.columns) {
+			return nil, false, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being read").
+				WithDetail("The statement changed nothing.").WithHint("Try again.")
+		}
+	}
+}
+
+func (r *statementRun) close() {
+	if x, direct := r.result.(*execute.Execution); direct {
+		r.result, r.execution = nil, nil
+		x.Free()
+	}
+	r.stop()
+	r.input.release()
+	r.input = nil
+}
+
+// stop ends the current attempt. Unlike close, it allows the statement to be restarted.
+func (r *statementRun) stop() {
+	if r.result != nil {
+		r.result.Close()
+		r.result = nil
+	}
+}
+
+// drain sends rows to sink until the result ends or, if limit is positive, until it has sent limit rows.
+func (r *statementRun) drain(ctx context.Context, limit int64, sink session.RowSink) (session.Completion, error) {
+	done, err := r.sendRows(ctx, limit, sink)
+	if e := pgerror.As(err); e != nil && r.execution != nil && r.execution.TookEffect() {
+		err = pgerror.New(pgerror.StatementCompletionUnknown, "could not return the rows of the statement: %s", e.Message).
+			WithDetail("The statement's writes have taken effect.")
+	}
+	return done, err
+}
+
+func (r *statementRun) sendRows(ctx context.Context, limit int64, sink session.RowSink) (session.Completion, error) {
+	if r.plan != nil && r.plan.Copy != nil && !r.plan.Copy.From {
+		return r.copyOut(ctx)
+	}
+	r.s.meter.ctx = r.outputContext(ctx)
+	for n := int64(0); ; n++ {
+		if limit > 0 && n == limit && r.columns != nil {
+			return session.Completion{Suspended: true}, nil
+		}
+		row, ok, err := r.next(ctx)
+		if err != nil {
+			return session.Completion{}, err
+		}
+		if !ok {
+			return session.Completion{Tag: r.result.Tag(n)}, nil
+		}
+		if r.columns == nil { // MERGE produces rows only to count them
+			continue
+		}
+		if err := sink.Row(row[:len(r.columns)]); err != nil { // a cursor's rows have extra key columns at the end
+			return session.Completion{}, err
+		}
+	}
+}
+
+// outputContext returns the context that can cancel the output of the statement's rows. If the statement may
+// already have committed, the output cannot be canceled, because the client would wrongly conclude that the
+// statement had no effect.
+func (r *statementRun) outputContext(ctx context.Context) context.Context {
+	if inner, ok := r.result.(*nestedResult); ok {
+		r = &inner.statementRun
+	}
+	if r.s.tx.block == explicitBlock || r.plan == nil || r.plan.ReadOnly {
+		return ctx
+	}
+	return context.Background()
+}

@@ -1,0 +1,88 @@
+package planner
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+const (
+	// maxSizeAge is the maximum age of the cached table sizes that are used to plan joins.
+	maxSizeAge = 30 * time.Second
+	// maxEmptySizeAge replaces maxSizeAge for a table that was empty or did not exist when the sizes were fetched.
+	maxEmptySizeAge = time.Second
+	// sizeFetchTimeout limits how long planning waits for table sizes.
+	sizeFetchTimeout = 200 * time.Millisecond
+)
+
+// tableSizeCache holds the table sizes that the partitions last reported.
+type tableSizeCache struct {
+	mu        sync.Mutex // guards the fields below
+	fetchedAt time.Time
+	size      map[object.TableID]status.Size
+}
+
+// statistics returns the node's statistics for a table, or nil if there are none.
+func (b *Backend) statistics(ctx context.Context, t *catalog.Table) *statistics.Table {
+	rows, known := b.tableRows(ctx, t)
+	if !known {
+		return b.deps.Executor.Statistics().Peek(t)
+	}
+	return b.deps.Executor.Statistics().Get(t, float64(rows))
+}
+
+// refreshSizes fetches the sizes of all tables from the partitions immediately.
+func (b *Backend) refreshSizes(ctx context.Context) error {
+	all, err := b.deps.Executor.TableSizes(ctx)
+	if err != nil || all == nil {
+		return err
+	}
+	k := &b.sizes
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.fetchedAt, k.size = b.deps.Clock.Now(), all
+	return nil
+}
+
+// setRowCount updates the cached row count of a table.
+func (k *tableSizeCache) setRowCount(t object.TableID, rows int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if size, known := k.size[t]; known {
+		size.Objects = rows
+		k.size[t] = size
+	}
+}
+
+// tableRows returns the approximate number of rows in a table. It reports false if the number is unknown.
+func (b *Backend) tableRows(ctx context.Context, t *catalog.Table) (int64, bool) {
+	k := &b.sizes
+	now := b.deps.Clock.Now()
+	k.mu.Lock()
+	size, known := k.size[t.ID]
+	age := now.Sub(k.fetchedAt)
+	ask := age > maxSizeAge || size.Objects == 0 && age > maxEmptySizeAge // the table may have been created or filled since
+	if ask {
+		k.fetchedAt = now // concurrent callers keep using the old sizes
+	}
+	k.mu.Unlock()
+	if !ask {
+		return size.Objects, known
+	}
+	ctx, stop := context.WithTimeout(ctx, sizeFetchTimeout)
+	defer stop()
+	all, err := b.deps.Executor.TableSizes(ctx)
+	if err != nil || all == nil {
+		return size.Objects, known
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.size = all
+	size, known = all[t.ID]
+	return size.Objects, known
+}

@@ -1,0 +1,94 @@
+package planner
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// TestTemporaryTablesOfALostNode holds that a session does not find the temporary tables of an earlier one that had
+// its process id, and that they are dropped when the node has started anew.
+func TestTemporaryTablesOfALostNode(t *testing.T) {
+	w, ctx := memory.New(1), context.Background()
+	lost := connect(t, newBackend(t, w, Config{}), nil)
+	if err := lost.query(ctx, "CREATE TEMP TABLE mine AS SELECT 1 AS n; SELECT n FROM mine"); err != nil {
+		t.Fatal(err)
+	}
+	b := newBackend(t, w, Config{})
+	b.started = b.started.Add(time.Second)
+	next := connect(t, b, nil)
+	if err := next.query(ctx, "SELECT n FROM mine"); sqlState(err) != "42P01" {
+		t.Errorf("the table of another session was found: %v", err)
+	}
+	if err := next.query(ctx, "CREATE TEMP TABLE own AS SELECT 2 AS n"); err != nil {
+		t.Fatal(err)
+	}
+	temporary := func() (n int) {
+		for _, s := range w.Catalog().Schemas {
+			if strings.HasPrefix(s.Name, catalog.TemporaryPrefix) {
+				n++
+			}
+		}
+		return n
+	}
+	if n := temporary(); n != 2 {
+		t.Errorf("%d schemas", n)
+	}
+	if err := b.DropTemporary(ctx, func(uint32) bool { return false }); err != nil || temporary() != 2 {
+		t.Errorf("what belongs to another node: %v, %d schemas are left", err, temporary())
+	}
+	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 1 {
+		t.Errorf("%v, %d schemas are left", err, temporary())
+	}
+	if err := next.query(ctx, "SELECT n FROM own"); err != nil {
+		t.Error(err)
+	}
+	b.activities.unregister(next.s.(*Session)) // as if it had ended, and had had no time to drop them
+	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 0 {
+		t.Errorf("of a session that has ended: %v, %d schemas are left", err, temporary())
+	}
+}
+
+// TestReadOnlyWritesTemporaryTables holds that a READ ONLY transaction that writes temporary tables still reads others
+// at one instant, and fails for nobody's writes.
+func TestReadOnlyWritesTemporaryTables(t *testing.T) {
+	w, ctx := memory.New(2), context.Background()
+	b := newBackend(t, w, Config{})
+	reader, writer := connect(t, b, nil), connect(t, b, nil)
+	for _, step := range []struct {
+		by    *client
+		query string
+	}{
+		{reader, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 1)"},
+		{reader, "CREATE TEMP TABLE noted (id int PRIMARY KEY, n int)"},
+		{reader, "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY"},
+		{reader, "INSERT INTO noted SELECT id, n FROM t"},
+		{writer, "UPDATE t SET n = 2"},
+		{reader, "INSERT INTO noted SELECT id + 10, n FROM t"},
+		{reader, "UPDATE noted SET n = noted.n + t.n FROM t WHERE t.id = noted.id"},
+		{reader, "COMMIT"},
+		{reader, "SELECT 1 / (sum(n) = 6 AND count(*) = 4)::int FROM noted"},
+	} {
+		if err := step.by.query(ctx, step.query); err != nil {
+			t.Fatalf("%s: %v", step.query, err)
+		}
+	}
+}
+
+// TestTemporaryTablesGoWithoutALogin holds that the node's own work does not need a bootstrap role that may log in.
+func TestTemporaryTablesGoWithoutALogin(t *testing.T) {
+	w := memory.New(1)
+	b := newBackend(t, w, Config{})
+	lost := connect(t, b, nil)
+	if err := lost.query(t.Context(), "CREATE TEMP TABLE mine (); ALTER ROLE postgres NOLOGIN"); err != nil {
+		t.Fatal(err)
+	}
+	b.activities.unregister(lost.s.(*Session))
+	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || len(w.Catalog().Tables) != 0 {
+		t.Errorf("%v, %d tables are left", err, len(w.Catalog().Tables))
+	}
+}

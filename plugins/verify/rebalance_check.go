@@ -1,0 +1,72 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ssmr/ssmr/plugins/placement"
+)
+
+// maxRebalanceRounds is the number of Rebalance calls within which a policy must stop moving groups. It allows for
+// policies that move one group per call.
+const maxRebalanceRounds = 50
+
+// checkRebalance starts with all placement groups in one partition and applies the policy's moves until it requests
+// no more.
+func (t *verifier) checkRebalance(ctx context.Context) (string, error) {
+	if !t.rebalances {
+		return "not implemented", nil
+	}
+	b := sampleBalance(t.cfg.Table)
+	moved := 0
+	for range maxRebalanceRounds {
+		updatePartitionLoads(b)
+		moves, _, err := t.plugin.Rebalance(ctx, t.cfg.TableOptions, b)
+		if err != nil {
+			return "", err
+		}
+		if len(moves) == 0 {
+			return fmt.Sprintf("converges after %d moves among %d groups", moved, len(b.Groups)), nil
+		}
+		for _, m := range moves {
+			g := &b.Groups[m.Group]
+			switch {
+			case checkPartitionsExist(&placement.Batch{Partitions: b.Partitions}, []placement.Placement{{Partition: m.Partition}}) != nil:
+				return "", fmt.Errorf("moved group %d to partition %d, which does not exist", m.Group, m.Partition)
+			case g.Pinned:
+				return "", fmt.Errorf("moved group %d, which is pinned", m.Group)
+			}
+			g.Partition = m.Partition
+			moved++
+		}
+	}
+	return "", errors.New("never stops moving groups")
+}
+
+// sampleBalance returns placement groups with skewed traffic: a few of them receive most of the commands.
+func sampleBalance(table placement.Table) *placement.Balance {
+	b := &placement.Balance{Table: &table, Partitions: samplePartitions()}
+	values := sampleBatch(table, 20).Objects
+	for i := range values {
+		g := placement.Group{Partition: 1, Objects: 100, Bytes: 10_000, CommandsPerSecond: 1000 / float64(i+1), Pinned: i == 3}
+		for _, name := range table.Group {
+			g.Key = append(g.Key, values[i].Values[table.Column(name)].Text)
+		}
+		b.Groups = append(b.Groups, g)
+	}
+	return b
+}
+
+// updatePartitionLoads sets each partition's size and traffic to the sum over its placement groups.
+func updatePartitionLoads(b *placement.Balance) {
+	for i := range b.Partitions {
+		p := &b.Partitions[i]
+		p.Objects, p.Bytes, p.CommandsPerSecond = 0, 0, 0
+		for _, g := range b.Groups {
+			if g.Partition == p.ID {
+				p.Objects, p.Bytes, p.CommandsPerSecond = p.Objects+g.Objects, p.Bytes+g.Bytes, p.CommandsPerSecond+g.CommandsPerSecond
+			}
+		}
+	}
+}

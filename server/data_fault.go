@@ -1,0 +1,211 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+// A node whose data is damaged or outdated may have forgotten log entries that it acknowledged and votes that it gave, so
+// it must not vote again (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). It records
+// the fault in its identity file and restarts. It then asks the cluster to replace it with an empty member, as an operator
+// would after a lost disk. Its files stay in place until the cluster has agreed, which requires a majority of the other
+// replicas of each Raft group.
+
+// ErrRestart is matched by the error of a node that has found its data damaged or outdated, and that will copy the data from
+// its peers after the process is restarted.
+var ErrRestart = errors.New("the node must restart to repair its data")
+
+// dataFault is the record of why a data directory's stores must not be used.
+type dataFault struct {
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+	// Conflict is true if the stores hold committed writes that the cluster has lost. They are never deleted, and the node
+	// does not rejoin before an operator has set Accepted.
+	Conflict bool `json:"conflict,omitempty"`
+	Accepted bool `json:"accepted,omitempty"`
+	// NextDataDirID is the nodeIdentity.DataDirID under which the node rejoins.
+	NextDataDirID string `json:"next_folder"`
+}
+
+// damageError marks an error which shows that this node's data is damaged or outdated. An error that a state machine
+// returns is not marked, because a bug could cause it on all replicas.
+type damageError struct{ error }
+
+// Unwrap returns the marked error.
+func (e damageError) Unwrap() error { return e.error }
+
+// asDamage marks an error of a store, or of opening a replica's log, if it reports corruption.
+func asDamage(err error) error {
+	if damage := new(storage.DamageError); errors.As(err, &damage) {
+		return damageError{damage}
+	} else if errors.Is(err, storage.ErrCorrupt) {
+		return damageError{err}
+	}
+	return err
+}
+
+// storeFailure returns why a store has failed, or nil if it has not or is not open.
+func storeFailure(s *storage.Store) error {
+	if s == nil {
+		return nil
+	}
+	return asDamage(s.Err())
+}
+
+// replicaFailed fails the node if a replica has stopped because of a conflict. The node continues after other failures of a
+// single replica.
+func (n *Node) replicaFailed(err error) {
+	if errors.As(err, new(*replication.ConflictError)) {
+		go n.fail(err)
+	}
+}
+
+// recordFault durably records a fault if the error is one, and returns the error that the node ends with.
+func (n *Node) recordFault(cause error) error {
+	conflict := errors.As(cause, new(*replication.ConflictError))
+	if !conflict && !errors.As(cause, new(damageError)) {
+		return cause
+	}
+	fault := &dataFault{Reason: cause.Error(), Time: time.Now().UTC().Truncate(time.Second), Conflict: conflict, NextDataDirID: rand.Text()}
+	if len(n.nodes()) == 1 && n.sessions.planner.Load() == nil {
+		// Every start finds this damage again. Without a record, the node starts as soon as the operator has restored the file.
+		return fault.startupError(n.dir.path)
+	}
+	n.formation.mu.Lock()
+	defer n.formation.mu.Unlock()
+	if !n.dir.identity.Formed {
+		return fmt.Errorf("%w\nThe node has not joined a cluster yet. Start it with an empty data directory", cause)
+	}
+	n.dir.identity.Fault = fault
+	if err := n.dir.writeIdentity(); err != nil {
+		return errors.Join(cause, err)
+	}
+	if conflict || len(n.nodes()) == 1 {
+		n.log.Error("this node stops serving its data", "reason", cause)
+		return fault.startupError(n.dir.path)
+	}
+	n.log.Error("this node's data is damaged or outdated; restarting to copy it from the other nodes", "reason", cause)
+	return fmt.Errorf("%w: %w", ErrRestart, cause)
+}
+
+// startupError returns the error that keeps the node from starting until an operator has acted.
+func (f *dataFault) startupError(dir string) error {
+	if f.Conflict {
+		return fmt.Errorf("%s. The other nodes have lost acknowledged writes, probably because one of them was restored from an old copy, "+
+			"and data directory %s may hold the only copy of those writes. It has not been modified. "+
+			"To keep that copy in a subdirectory and rejoin the cluster without those writes, run \"ssmr-server accept-data-loss\" with this node's configuration",
+			f.Reason, dir)
+	}
+	return fmt.Errorf("%s. This node has no peers to copy its data from. Restore data directory %s from a backup, or "+
+		"run \"ssmr-server accept-data-loss\" with this node's configuration to keep the data that can still be read", f.Reason, dir)
+}
+
+const (
+	rejoinInterval    = 500 * time.Millisecond
+	rejoinLogInterval = 10 * time.Second
+)
+
+// rejoinAfterFault does nothing unless a fault is recorded. In that case it waits until the cluster has accepted this node as
+// a new, empty member, and then moves the old stores away.
+func (n *Node) rejoinAfterFault(ctx context.Context) error {
+	f, old := n.formation, n.dir.identity
+	fault := old.Fault
+	if fault == nil {
+		return nil
+	}
+	if len(n.nodes()) == 1 || fault.Conflict && !fault.Accepted {
+		return fault.startupError(n.dir.path)
+	}
+	// The new identity is not written before the cluster has agreed, so that accept-data-loss can still revive the old one.
+	f.mu.Lock()
+	n.dir.identity = nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID}
+	f.rejoining = true
+	f.mu.Unlock()
+	n.sessions.setStartupStatus("waiting to copy its damaged or outdated data from the other nodes")
+	n.log.Warn("this node does not vote; it will rejoin as a new member and copy its data from the other nodes", "reason", fault.Reason)
+	for logged := time.Now(); !f.acceptedByCluster(ctx); {
+		r, err := requestReplace(ctx, n.transport, &n.cfg.Config, n.cfg.Node)
+		if err == nil && r.Rejected != "" {
+			err = errors.New(r.Rejected)
+		}
+		if err != nil && time.Since(logged) > rejoinLogInterval {
+			n.log.Warn("cannot rejoin until a majority of the cluster is running and undamaged; start all undamaged nodes, "+
+				"and if they are too few, stop one damaged node and run \"ssmr-server accept-data-loss\" on it", "last_error", err)
+			logged = time.Now()
+		}
+		select {
+		case <-time.After(rejoinInterval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	kept, err := n.dir.setAside(fault, stateDir, logDir, attemptsFile, statisticsDir)
+	if err != nil {
+		return err
+	}
+	n.log.Info("the cluster has accepted this node as a new member; its old files can be deleted when they are no longer needed", "old_files", kept)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return n.dir.writeIdentity()
+}
+
+// acceptedByCluster reports whether a member of the cluster knows this node by its present identity.
+func (f *clusterFormation) acceptedByCluster(ctx context.Context) bool {
+	for _, peer := range f.cfg.Cluster.Nodes {
+		if peer.Name != f.cfg.Node {
+			if other, err := f.introduceTo(ctx, peer.Name); err == nil && other.Formed {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Prefixes of the subdirectories for files that were set aside. An automatic repair deletes the files of the previous one.
+// Files that an operator has given up are never deleted, because they may be the only copy of some writes.
+const (
+	repairedPrefix = "damaged-"
+	savedPrefix    = "saved-"
+)
+
+// setAside moves files of the data directory into a subdirectory that is named after the fault, and returns its path. It can
+// be repeated after a crash.
+func (d *dataDir) setAside(fault *dataFault, names ...string) (string, error) {
+	prefix := repairedPrefix
+	if fault.Accepted {
+		prefix = savedPrefix
+	}
+	into := filepath.Join(d.path, fmt.Sprintf("%s%s-%.4s", prefix, fault.Time.Format("20060102-150405"), fault.NextDataDirID))
+	earlier, _ := fs.Glob(os.DirFS(d.path), repairedPrefix+"*")
+	for _, name := range earlier {
+		if path := filepath.Join(d.path, name); path != into && !fault.Accepted {
+			if err := os.RemoveAll(path); err != nil {
+				return "", err
+			}
+		}
+	}
+	if err := os.MkdirAll(into, 0o700); err != nil {
+		return "", err
+	}
+	// With its identity, the subdirectory is a complete data directory.
+	text, err := os.ReadFile(filepath.Join(d.path, identityFile))
+	if err == nil {
+		err = writeSynced(filepath.Join(into, identityFile), text)
+	}
+	for _, name := range names {
+		if moveErr := os.Rename(filepath.Join(d.path, name), filepath.Join(into, name)); !errors.Is(moveErr, fs.ErrNotExist) {
+			err = errors.Join(err, moveErr)
+		}
+	}
+	return into, errors.Join(err, syncDir(into), syncDir(d.path))
+}

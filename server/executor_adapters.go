@@ -1,0 +1,86 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle"
+	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// partitionsAdapter adapts partitions.Client to the executor's interface.
+type partitionsAdapter struct{ *partitions.Client }
+
+// atomicCreator assigns locations to new objects and creates the objects in one log entry. It requires the oracle
+// and the partitions to share a Raft group.
+type atomicCreator struct {
+	cache  *oracle.Cache
+	client *partitions.Client
+}
+
+// AssignAndCreate implements execute.AtomicCreator.
+func (f atomicCreator) AssignAndCreate(ctx context.Context, assignments []catalog.LocationAssignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
+	assignments = f.cache.Entries(assignments)
+	version, votes, err := f.client.AssignAndCreate(ctx, t, oracle.SingleEntryAssignment(assignments, time.Now()))
+	if err == partitions.ErrNotSingleEntry {
+		return 0, nil, execute.ErrNoSharedLog
+	}
+	if err == nil && version != 0 {
+		f.cache.Assigned(assignments, version)
+	}
+	return version, votes, err
+}
+
+// Snapshot calls partitions.Client.Snapshot and converts the result to the executor's interface.
+func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+	s, err := c.Client.Snapshot(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// recordSchemaWait records that waiter is waiting for holder, a transaction that changes the schema. It returns a
+// deadlock error if waiter must abort.
+func (n *Node) recordSchemaWait(ctx context.Context, waiter, holder object.TransactionID) error {
+	fences, err := n.cache.ReportFenceWait(ctx, waiter, holder)
+	if err != nil {
+		return err
+	}
+	waits, err := n.locks.Waits(ctx)
+	if err != nil {
+		return err
+	}
+	circle := n.checkDeadlock(ctx, waiter, fences, waits)
+	if circle == nil {
+		return nil
+	}
+	// The victim must remove its wait edge before it aborts, or another transaction in the cycle would abort as
+	// well. If another one has already removed its edge, the second check finds no cycle.
+	if fences, err = n.cache.ReportFenceWait(ctx, waiter, object.TransactionID{}); err != nil {
+		return circle
+	}
+	return n.checkDeadlock(ctx, waiter, append(fences, oracle.FenceWait{Waiter: waiter, Holder: holder}), waits)
+}
+
+// checkDeadlock returns SQLSTATE 40P01 if waiter is in a wait cycle and is chosen as the victim. It combines the
+// wait edges from three sources: the partitions for row locks, the oracle for schema changes, and the advisory lock
+// service.
+func (n *Node) checkDeadlock(ctx context.Context, waiter object.TransactionID, fences []oracle.FenceWait, locks []advisory.Wait) error {
+	waits := make(map[object.TransactionID][]object.TransactionID, len(fences)+len(locks))
+	for _, w := range fences {
+		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
+	}
+	for _, w := range locks {
+		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
+	}
+	if circle := n.client.CheckDeadlockWith(ctx, waiter, waits); circle != nil {
+		return circle
+	}
+	return nil
+}

@@ -1,0 +1,27 @@
+package server
+
+import "syscall"
+
+// maxOpenFiles is an upper bound on the number of file descriptors that the process needs.
+const maxOpenFiles = 1 << 20
+
+// applyFileLimits caps client connections so that the stores always have file descriptors. A store that cannot open
+// a file cannot accept writes.
+func (n *Node) applyFileLimits() {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		limit.Cur = maxOpenFiles
+	}
+	asked := n.cfg.Limits.Connections
+	n.maxStoreFiles, n.cfg.Limits.Connections = splitFileLimit(int(min(uint64(limit.Cur), maxOpenFiles)), asked)
+	if n.cfg.Limits.Connections < asked {
+		n.log.Warn("open file limit (ulimit -n) is too low for limits.connections", "files", limit.Cur, "asked", asked, "connections", n.cfg.Limits.Connections)
+	}
+}
+
+// splitFileLimit divides the file descriptor limit. Each of the two stores gets an eighth. Five eighths go to
+// clients, including unauthenticated connections, of which pgwire allows slightly more than it allows sessions. The
+// rest is for peers, plugins and temporary files.
+func splitFileLimit(limit, asked int) (store, connections int) {
+	return max(50, min(1000, limit/8)), max(1, min(asked, (limit/8*5-100)/2))
+}

@@ -1,0 +1,18 @@
+package server
+
+import "testing"
+
+// TestFilesAreEnough: clients, those who are starting and the stores never want more files than there are.
+func TestFilesAreEnough(t *testing.T) {
+	for _, c := range []struct{ limit, asked, connections int }{
+		{1024, 1000, 270}, {4096, 1000, 1000}, {maxOpenFiles, 100_000, 100_000}, {256, 10, 10},
+	} {
+		store, connections := splitFileLimit(c.limit, c.asked)
+		if connections != c.connections {
+			t.Errorf("%d files: %d connections, want %d", c.limit, connections, c.connections)
+		}
+		if c.limit >= 1024 && 2*store+2*connections+64+reservedConnections >= c.limit {
+			t.Errorf("%d files are not enough for %d connections", c.limit, connections)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+)
+
+// outageLogDelay is how long a Raft group may lack a leader, or a peer may be unresponsive, before a warning is
+// logged. A normal election takes less time.
+const outageLogDelay = 5 * time.Second
+
+// leadershipLogger logs each leader change of the Raft groups on this node. It does not log the intermediate states
+// of an election.
+type leadershipLogger struct {
+	log     *slog.Logger
+	self    object.NodeID
+	stop    context.CancelFunc
+	ctx     context.Context
+	running sync.WaitGroup
+}
+
+func newLeadershipLogger(log *slog.Logger, self object.NodeID) *leadershipLogger {
+	r := &leadershipLogger{log: log, self: self}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	return r
+}
+
+func (r *leadershipLogger) close() error {
+	r.stop()
+	r.running.Wait()
+	return nil
+}
+
+// watch starts logging the leader changes of a Raft group. members lists the partitions in the Raft group.
+func (r *leadershipLogger) watch(g *replication.RaftGroup, members []object.PartitionID) {
+	log, what := r.log, "the oracle"
+	switch {
+	case g.ID() != object.OracleRaftGroup && len(members) == 1:
+		log, what = log.With("partition", members[0]), "the partition"
+	case g.ID() != object.OracleRaftGroup:
+		log, what = log.With("partitions", members), "the Raft group of the partitions"
+	case len(members) > 0:
+		log, what = log.With("partitions", members), "the Raft group of the oracle and the partitions"
+	}
+	changes, stop := g.Roles()
+	r.running.Go(func() {
+		defer stop()
+		role := g.Role()
+		(&raftGroupLeaderLog{log: log, what: what, self: r.self, loggedLeader: role.Leader, term: role.Term}).follow(r.ctx, changes)
+	})
+}
+
+// raftGroupLeaderLog logs the leader changes of one Raft group.
+type raftGroupLeaderLog struct {
+	log          *slog.Logger
+	what         string
+	self         object.NodeID
+	loggedLeader object.NodeID // the last logged leader; empty if there is none
+	term         uint64        // the term of loggedLeader
+}
+
+func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replication.Role) {
+	var patience <-chan time.Time // runs while there is no leader
+	for {
+		select {
+		case role := <-changes:
+			if role.Leader != "" {
+				patience = nil
+				l.logLeader(role)
+			} else if patience == nil {
+				patience = time.After(outageLogDelay)
+			}
+		case <-patience:
+			if l.loggedLeader != "" {
+				l.log.Warn(l.what + " has no leader")
+				l.loggedLeader = ""
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (l *raftGroupLeaderLog) logLeader(role replication.Role) {
+	switch {
+	case role.Leader == l.loggedLeader && (!role.Leading || role.Term == l.term): // re-election is logged, because a new term loses the transactions' locks
+		return
+	case role.Leading:
+		l.log.Info("this node leads "+l.what, "term", role.Term)
+	case role.Leader == l.self:
+		return // elected, but not yet caught up
+	default:
+		l.log.Info(l.what+" has a new leader", "leader", role.Leader, "term", role.Term)
+	}
+	l.loggedLeader, l.term = role.Leader, role.Term
+}

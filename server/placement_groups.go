@@ -1,0 +1,133 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// methodGroupTraffic requests the placement groups that a node's clients use most. Method numbers are part of the
+// wire format, so never change them.
+const methodGroupTraffic uint16 = 0x030b
+
+// maxReportedGroups limits the number of placement groups that ssmr.groups shows.
+const maxReportedGroups = 512
+
+func (n *Node) handleGroupTraffic(context.Context, object.NodeID, []byte) ([]byte, error) {
+	return json.Marshal(n.executor.GroupTraffic())
+}
+
+// Groups returns the placement groups that receive the most commands across all nodes, busiest first.
+func (m *clusterMonitor) Groups(ctx context.Context) ([]status.PlacementGroup, error) {
+	groups, err := m.busiestGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if groups, err = m.fillGroupLocations(ctx, groups); err != nil {
+		return nil, err
+	}
+	m.fillGroupSizes(ctx, groups)
+	return groups, ctx.Err()
+}
+
+func (m *clusterMonitor) busiestGroups(ctx context.Context) ([]status.PlacementGroup, error) {
+	traffic, err := gatherFromNodes(ctx, m, methodGroupTraffic, m.node.executor.GroupTraffic, func(*traffic.Group, object.NodeID) {})
+	if err != nil {
+		return nil, err
+	}
+	sums := make(map[object.ID]float64)
+	for _, t := range traffic {
+		sums[object.ID(t.Group)] += t.CommandsPerSecond
+	}
+	groups := make([]status.PlacementGroup, 0, len(sums))
+	for id, n := range sums {
+		groups = append(groups, status.PlacementGroup{ID: id, CommandsPerSecond: n})
+	}
+	slices.SortFunc(groups, func(a, b status.PlacementGroup) int {
+		return cmp.Or(cmp.Compare(b.CommandsPerSecond, a.CommandsPerSecond), cmp.Compare(a.ID, b.ID))
+	})
+	return groups[:min(len(groups), maxReportedGroups)], nil
+}
+
+// fillGroupLocations sets the location of each placement group. It omits those that clients requested but that do
+// not exist.
+func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error) {
+	ids := make([]object.ID, len(groups))
+	for i := range groups {
+		ids[i] = groups[i].ID
+	}
+	places, err := m.node.cache.Places(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	snap := m.node.cache.Catalog()
+	there := groups[:0]
+	for i, g := range groups {
+		t := snap.Groups[g.ID.Table()]
+		if t == nil {
+			continue
+		}
+		if g.Placed = places[i]; g.Placed.To == 0 && t.Placement.Static {
+			g.Placed = catalog.PlacementEvent{To: snap.Home(t, g.ID).Partition, PlacementOrigin: catalog.PlacementOrigin{Reason: execute.HomeReason}}
+		}
+		if g.Placed.To != 0 {
+			there = append(there, g)
+		}
+	}
+	return there, nil
+}
+
+// fillGroupSizes sets the size of each placement group whose partition responds in time.
+func (m *clusterMonitor) fillGroupSizes(ctx context.Context, groups []status.PlacementGroup) {
+	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+	defer cancel()
+	in := make(map[object.PartitionID][]int)
+	for i := range groups {
+		p := groups[i].Placed.To
+		in[p] = append(in[p], i)
+	}
+	var asking sync.WaitGroup
+	for p, at := range in {
+		asking.Go(func() {
+			ids := make([]object.ID, len(at))
+			for n, i := range at {
+				ids[n] = groups[i].ID
+			}
+			sizes, err := m.node.client.PlacementGroupSizes(ctx, p, ids)
+			if err != nil {
+				return
+			}
+			for n, i := range at {
+				groups[i].Size = (*status.Size)(sizes[n])
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// locatePlacementGroups returns the partition of each placement group, or 0 if the placement group does not exist.
+func (n *Node) locatePlacementGroups(ctx context.Context, groups []object.ID) ([]object.PartitionID, error) {
+	located, err := n.cache.Locate(ctx, groups)
+	if err != nil {
+		return nil, err
+	}
+	snap := n.cache.Catalog()
+	parts := make([]object.PartitionID, len(groups))
+	for i, l := range located {
+		if parts[i] = l.Partition; l.Partition != 0 {
+			continue
+		}
+		if t := snap.Groups[groups[i].Table()]; t != nil && t.Placement.Static {
+			parts[i] = snap.Home(t, groups[i]).Partition
+		}
+	}
+	return parts, nil
+}

@@ -1,0 +1,114 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/certs"
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+const (
+	replacePollInterval   = time.Second      // how often Replace polls for progress
+	replaceRequestTimeout = 15 * time.Second // timeout of one poll
+	// replaceRetryTimeout is how long Replace retries while the nodes are unreachable or have no leader.
+	replaceRetryTimeout = 15 * time.Second
+)
+
+// Replace asks the cluster to replace a node that has lost its data directory with an empty node, and prints the
+// progress until the replacement is complete. cfg may be the configuration of any node, and Replace connects to the
+// others under that node's name. If Replace is interrupted, the cluster completes the replacement by itself.
+// Replace may be called again at any time.
+func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out io.Writer) error {
+	if len(cfg.Cluster.Nodes) == 0 {
+		return errors.New("cannot replace a node outside a cluster: the configuration has no cluster.nodes")
+	}
+	var keeper *certs.Reloader
+	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
+		var err error
+		if keeper, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
+			return fmt.Errorf("could not load TLS certificates (keys \"tls\"): %w", err)
+		}
+	}
+	t, err := cluster.Listen(newNullListener(), cluster.Config{
+		Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: nodeAddresses(cfg), Certificates: keeper,
+	})
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	heard, said := time.Now(), ""
+	say := func(text string) {
+		if text != said {
+			fmt.Fprintln(out, text)
+			said = text
+		}
+	}
+	for {
+		r, err := requestReplace(ctx, t, cfg, node)
+		switch {
+		case err != nil && time.Since(heard) > replaceRetryTimeout:
+			return err
+		case err != nil:
+			say(fmt.Sprintf("waiting: %v", err))
+		case r.Rejected != "":
+			return errors.New(r.Rejected)
+		default:
+			heard = time.Now()
+			if say(r.String()); r.Done() {
+				return nil
+			}
+		}
+		select {
+		case <-time.After(replacePollInterval):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// String describes the progress of the replacement.
+func (r *ReplacementStatus) String() string {
+	node := r.Member.Node()
+	switch all := len(r.Voting) + len(r.Copying) + len(r.Leaderless); {
+	case r.Done():
+		return fmt.Sprintf("node %s has replaced the lost node and has all of its data", node)
+	case len(r.Leaderless) > 0:
+		return fmt.Sprintf("node %s has caught up in %d of %d Raft groups; Raft groups %v currently have no leader", node, len(r.Voting), all, r.Leaderless)
+	default:
+		return fmt.Sprintf("node %s has caught up in %d of %d Raft groups and is still copying data", node, len(r.Voting), all)
+	}
+}
+
+// requestReplace sends methodReplace to each other node in turn until one responds.
+func requestReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Config, node object.NodeID) (r *ReplacementStatus, err error) {
+	ctx, cancel := context.WithTimeout(ctx, replaceRequestTimeout)
+	defer cancel()
+	req, err := json.Marshal(replaceRequest{Node: node})
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range cfg.Cluster.Nodes {
+		if n.Name == cfg.Node || n.Name == node {
+			continue
+		}
+		var answer []byte
+		if answer, err = t.Call(ctx, n.Name, methodReplace, req); err == nil {
+			r = new(ReplacementStatus)
+			return r, format.Unmarshal(answer, r)
+		}
+		if errors.As(err, new(*cluster.NotLeader)) {
+			err = errors.New("the oracle has no leader; replacing a node requires a majority of the nodes")
+		}
+	}
+	return nil, cmp.Or(err, errors.New("there is no other node to ask"))
+}

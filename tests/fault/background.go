@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// backgroundTask is a stream of moves or DDL statements that runs concurrently with the workloads.
+type backgroundTask struct {
+	name string
+	help string
+	// statement returns the next statement.
+	statement func(*backgroundState) string
+	// minPause and maxPause bound the random pause between two statements.
+	minPause, maxPause time.Duration
+	// If maxCancelDelay is not 0, the client cancels some statements after a random time of up to maxCancelDelay.
+	maxCancelDelay time.Duration
+}
+
+// backgroundTasks lists all available background tasks.
+var backgroundTasks = []backgroundTask{
+	{"moves", "MOVE of random rows to random partitions", moveSome, time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond},
+	{"policies", "ALTER TABLE ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
+	{"indexes", "CREATE INDEX, CREATE UNIQUE INDEX, DROP INDEX", changeIndexes, 300 * time.Millisecond, 2 * time.Second, 0},
+	{"schema", "ALTER TABLE ... ADD COLUMN, DROP COLUMN", changeSchema, 300 * time.Millisecond, 2 * time.Second, 0},
+}
+
+// backgroundState holds the state from which a background task generates its statements.
+type backgroundState struct {
+	rnd    *rand.Rand
+	tables []table
+	number int
+	// columns lists, for each table, the columns that may have been added.
+	columns     map[string][]string
+	lastAltered string   // the table whose placement policy was changed last
+	indexes     []string // indexes that may have been created
+}
+
+func moveSome(s *backgroundState) string {
+	t := s.tables[s.rnd.IntN(len(s.tables))]
+	return t.move(s.rnd)
+}
+
+func changePolicy(s *backgroundState) string {
+	if s.lastAltered != "" && s.rnd.IntN(2) == 0 {
+		name := s.lastAltered
+		s.lastAltered = ""
+		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", name)
+	}
+	t := s.tables[s.rnd.IntN(len(s.tables))]
+	if t.grouped { // tables with placement groups keep their policy
+		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.moveTarget())
+	}
+	s.lastAltered = t.name
+	policies := []string{"'hash'", "'least_loaded'", "'range', 'range.column' = 'id', 'range.bounds' = '5, 10, 20'"}
+	return fmt.Sprintf("ALTER TABLE %s SET (placement = %s)", s.lastAltered, policies[s.rnd.IntN(len(policies))])
+}
+
+// changeIndexes returns a statement that creates an index on a random table or drops an index. A unique index is
+// either on values that are already unique or is rejected.
+func changeIndexes(s *backgroundState) string {
+	if len(s.indexes) > 3 || len(s.indexes) > 0 && s.rnd.IntN(3) == 0 {
+		name := s.indexes[0]
+		s.indexes = s.indexes[1:]
+		return "DROP INDEX IF EXISTS " + name
+	}
+	t := s.tables[s.rnd.IntN(len(s.tables))]
+	s.number++
+	name := fmt.Sprintf("made%d", s.number)
+	s.indexes = append(s.indexes, name)
+	column := t.indexed
+	if column == "" {
+		column = "id"
+	}
+	if s.rnd.IntN(3) == 0 && !t.compositeKey {
+		return fmt.Sprintf("CREATE UNIQUE INDEX %s ON %s (id, (id + 1))", name, t.name)
+	}
+	if s.rnd.IntN(3) == 0 {
+		return fmt.Sprintf("CREATE INDEX %s ON %s (%s) WITH (scope = 'global')", name, t.name, column)
+	}
+	return fmt.Sprintf("CREATE INDEX %s ON %s (%s, id)", name, t.name, column)
+}
+
+func changeSchema(s *backgroundState) string {
+	name := s.tables[s.rnd.IntN(len(s.tables))].name
+	if added := s.columns[name]; len(added) > 2 || len(added) > 0 && s.rnd.IntN(2) == 0 {
+		s.columns[name] = added[1:]
+		return fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", name, added[0])
+	}
+	s.number++
+	column := fmt.Sprintf("extra%d", s.number)
+	s.columns[name] = append(s.columns[name], column)
+	return fmt.Sprintf("ALTER TABLE %s ADD COLUMN %s text DEFAULT 'x%d'", name, column, s.number)
+}
+
+// run executes statements one after another until stop is cancelled.
+func (b backgroundTask) run(stop context.Context, c *client, tables []table) {
+	defer c.close()
+	state := &backgroundState{rnd: c.rnd, tables: tables, columns: make(map[string][]string)}
+	for stop.Err() == nil {
+		if c.ensureConnected(stop) {
+			sql := b.statement(state)
+			c.run(sql, func(ctx context.Context, o *operation) error {
+				if b.maxCancelDelay > 0 && c.rnd.IntN(4) == 0 {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, time.Duration(c.rnd.Int64N(int64(b.maxCancelDelay))))
+					defer cancel()
+				}
+				tag, err := o.conn.Exec(ctx, sql)
+				o.note("%s", tag)
+				return tolerateDDLError(err)
+			})
+		}
+		select {
+		case <-time.After(b.minPause + time.Duration(c.rnd.Int64N(int64(b.maxPause-b.minPause)))):
+		case <-stop.Done():
+		}
+	}
+}
+
+// tolerateDDLError converts errors that a schema change can legitimately hit into ordinary rejections. They occur
+// if an earlier change with an unknown outcome has taken effect or is still in progress.
+func tolerateDDLError(err error) error {
+	pg, ok := err.(*pgconn.PgError)
+	if !ok {
+		return err
+	}
+	switch pg.Code {
+	case "42701", "42703", "42P07", "0A000":
+		return abandonedError(pg.Code)
+	}
+	return err
+}

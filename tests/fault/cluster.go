@@ -1,0 +1,283 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+const (
+	readyLimit = 90 * time.Second
+	// exitTimeout bounds the wait for a process that should exit by itself.
+	exitTimeout = 20 * time.Second
+)
+
+// testCluster is the cluster under test, with the controls for injecting failures.
+type testCluster struct {
+	nodes   []*node
+	network *network
+	log     *history
+	verdict *verdict
+	losses  lockLossChecker
+	logf    func(format string, args ...any)
+	// hooks is true if the binary has fault injection hooks. clocks is true if the nodes' clocks are patched so
+	// that they can jump.
+	hooks, clocks bool
+	lastLockDump  atomic.Int64 // time of the last call to dumpLocks that took effect
+}
+
+// node is one server with its fault injection controls.
+type node struct {
+	*harness.Node
+	cluster *testCluster
+	disk    string // path of the file that sets the disk's failure mode
+	step    string // path of the file that sets the crash point
+
+	mu    sync.Mutex // guards the fields below
+	clock *clock
+	// mayExit is true if an exit of the process is not a violation, because it was killed or its disk is failing.
+	mayExit bool
+	ended   chan struct{} // closed after the exit of the process has been handled
+}
+
+// clusterConfig configures a testCluster.
+type clusterConfig struct {
+	nodes   int
+	groups  int
+	program string   // path of the ssmr-server binary
+	env     []string // extra environment for all nodes
+	hooks   bool     // program was built with the tag fault
+	clocks  bool
+}
+
+// newTestCluster starts a cluster and waits until it is ready.
+func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, say func(string, ...any)) (*testCluster, error) {
+	s := &testCluster{log: log, verdict: v, logf: say, hooks: cfg.hooks, clocks: cfg.clocks}
+	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
+	var names, addresses []string
+	if cfg.nodes > 1 {
+		for part := range strings.SplitSeq(cluster.Nodes[0].Argument("--cluster-nodes"), ",") {
+			name, address, _ := strings.Cut(part, "=")
+			names, addresses = append(names, name), append(addresses, address)
+		}
+		s.network = newNetwork(names)
+		r.Cleanup(s.network.close)
+		proxied, err := s.network.startProxies(names, addresses)
+		if err != nil {
+			return nil, err
+		}
+		for i, n := range cluster.Nodes {
+			n.Configure("--cluster-nodes", strings.Join(proxied, ","), "--cluster-listen", addresses[i])
+		}
+	}
+	for _, n := range cluster.Nodes {
+		member := &node{Node: n, cluster: s, disk: n.Dir + ".disk", step: n.Dir + ".step"}
+		n.UseBinary(cfg.program)
+		n.Setenv(cfg.env...)
+		if cfg.hooks {
+			n.Setenv("FAULT_DISK="+member.disk, "FAULT_STEP="+member.step)
+		}
+		s.nodes = append(s.nodes, member)
+	}
+	r.Cleanup(func() { // runs before the harness kills the processes
+		for _, n := range s.nodes {
+			n.allowExit(true)
+		}
+	})
+	for _, n := range s.nodes {
+		n.start()
+	}
+	for _, n := range s.nodes {
+		n.WaitReady(readyLimit)
+	}
+	return s, nil
+}
+
+// start starts the process and watches it. An unexpected exit is a violation.
+func (n *node) start() {
+	n.Start()
+	ended := make(chan struct{})
+	n.mu.Lock()
+	n.mayExit, n.ended = false, ended
+	n.mu.Unlock()
+	exited := n.Exited()
+	go func() {
+		defer close(ended)
+		<-exited
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if !n.mayExit {
+			n.cluster.verdict.add(violation{where: n.Name, what: "the process exited unexpectedly", text: n.Log(15)})
+		}
+	}()
+	if n.cluster.clocks {
+		n.patchClock()
+	}
+}
+
+// allowExit sets whether the process may exit without causing a violation.
+func (n *node) allowExit(may bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mayExit = may
+}
+
+// alive reports whether the process is running.
+func (n *node) alive() bool {
+	select {
+	case <-n.Exited():
+		return false
+	default:
+		return true
+	}
+}
+
+// kill kills the process with SIGKILL.
+func (n *node) kill() {
+	n.allowExit(true)
+	n.Kill()
+}
+
+// terminate sends SIGTERM and checks that the process exits in time with code 0.
+func (n *node) terminate() {
+	n.allowExit(true)
+	n.Signal(syscall.SIGTERM)
+	select {
+	case <-n.Exited():
+		if code := n.Terminate(); code != 0 {
+			n.cluster.verdict.add(violation{where: n.Name, what: fmt.Sprintf("exit code %d after SIGTERM", code), text: n.Log(15)})
+		}
+	case <-time.After(exitTimeout + 10*time.Second):
+		n.cluster.verdict.add(violation{where: n.Name, what: "the process did not exit after SIGTERM", text: n.Log(15)})
+		n.Kill()
+	}
+}
+
+// setDisk sets the failure mode of the node's disk. An empty mode makes the disk healthy.
+func (n *node) setDisk(mode string) {
+	next := n.disk + ".new"
+	err := os.WriteFile(next, []byte(mode), 0o600)
+	if err == nil {
+		err = os.Rename(next, n.disk)
+	}
+	if err != nil {
+		n.cluster.verdict.markInconclusive("could not set the disk mode of %s: %v", n.Name, err)
+	}
+}
+
+// ensureServing waits until the node serves queries. It restarts the process if it has exited or exits during the
+// wait. It also resumes all nodes, because they may have suspended themselves at a crash point.
+func (n *node) ensureServing() {
+	for deadline := time.Now().Add(readyLimit); ; {
+		if !n.alive() {
+			n.start()
+		}
+		n.allowExit(true)
+		for _, other := range n.cluster.nodes {
+			other.Continue()
+		}
+		if n.serves() {
+			break
+		}
+		if time.Now().After(deadline) {
+			n.cluster.verdict.add(violation{where: n.Name, what: fmt.Sprintf("the node did not serve queries again within %s", readyLimit), text: n.Log(25)})
+			break
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	n.allowExit(false)
+}
+
+// serves reports whether the node can execute a query that needs the other nodes.
+func (n *node) serves() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	conn, err := n.Connect(ctx)
+	if err != nil {
+		return false
+	}
+	defer conn.Close(ctx)
+	var count int
+	err = conn.QueryRow(ctx, "SELECT count(*) FROM ssmr.partitions WHERE leader IS NOT NULL").Scan(&count)
+	return err == nil && count > 0
+}
+
+// heal undoes all failures and waits until all nodes serve.
+func (s *testCluster) heal() {
+	if s.network != nil {
+		s.network.heal(false)
+	}
+	for _, n := range s.nodes {
+		n.setDisk("")
+		n.Continue()
+		n.setClockOffset(0)
+	}
+	for _, n := range s.nodes {
+		n.ensureServing()
+	}
+}
+
+// oracleLeader returns the node that leads the oracle, according to the first node that knows. It returns otherwise
+// if no node knows.
+func (s *testCluster) oracleLeader(otherwise *node) *node {
+	for _, n := range s.nodes {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		conn, err := n.Connect(ctx)
+		if err == nil {
+			var name string
+			err = conn.QueryRow(ctx, "SELECT node FROM ssmr.nodes WHERE leads_oracle").Scan(&name)
+			_ = conn.Close(ctx)
+			if i := slices.IndexFunc(s.nodes, func(n *node) bool { return n.Name == name }); err == nil && i >= 0 {
+				cancel()
+				return s.nodes[i]
+			}
+		}
+		cancel()
+	}
+	return otherwise
+}
+
+// newestLog returns the newest file of the write-ahead log of one of a node's stores.
+func (n *node) newestLog(store string) (string, error) {
+	names, err := filepath.Glob(filepath.Join(n.Dir, store, "*.log"))
+	if err != nil || len(names) == 0 {
+		return "", fmt.Errorf("no log in %s: %v", filepath.Join(n.Dir, store), err)
+	}
+	slices.Sort(names) // Pebble pads the file numbers with leading zeros
+	return names[len(names)-1], nil
+}
+
+// dumpLocks writes the unfinished transactions and locks to the history, at most once every two seconds.
+func (s *testCluster) dumpLocks(why string) {
+	now, last := s.log.now(), s.lastLockDump.Load()
+	if now-last < int64(2*time.Second) || !s.lastLockDump.CompareAndSwap(last, now) {
+		return
+	}
+	for _, n := range s.nodes {
+		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+		found, err := listTransactionsAndLocks(ctx, n)
+		cancel()
+		if err == nil {
+			s.log.write(historyEntry{Who: "locks", Node: n.Name, From: now, To: s.log.now(), Do: why, Steps: found})
+			return
+		}
+	}
+}
+
+// announce prints a failure that is being injected and writes it to the history.
+func (s *testCluster) announce(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	s.logf("%7s  %s", time.Duration(s.log.now()).Round(10*time.Millisecond), text)
+	now := s.log.now()
+	s.log.write(historyEntry{Who: "failure", From: now, To: now, Do: text})
+}
