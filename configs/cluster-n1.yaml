@@ -13,7 +13,7 @@ partitions: 4
 cluster:
   name: demo
   # This list must be the same on all nodes. The addresses are for traffic between nodes.
-  # Nodes on different machines also need certificates; see docs/security.md.
+  # Nodes on different machines also need certificates; see docs/guides/security.md.
   nodes:
     - name: n1
       address: 127.0.0.1:5441

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/partitions/attempt"
+	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
 // errNotStaged means that a participant did not accept a command of a bulk load. The reason is in its
@@ -28,7 +28,7 @@ func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) (
 	for i := range x.states {
 		x.states[i].chunks = []prepareChunk{{}}
 	}
-	x.begin(attempt.New(x.participants, false))
+	x.begin(twophase.New(x.participants, false))
 	votes, failure := x.await(ctx)
 	if err != nil && !errors.Is(err, errNotStaged) {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/planted"
-	"github.com/ssmr/ssmr/partitions/attempt"
+	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
 // resolveTimeout is how long the coordinator keeps asking participants about an undecided attempt, even after the
@@ -25,7 +25,7 @@ const lockHolderTimeout = time.Second
 // errOutcomeExpired means that a partition no longer remembers the outcome of a command.
 var errOutcomeExpired = errors.New("partition no longer has the outcome of the command")
 
-// txnCoordinator coordinates one commit attempt. It performs the I/O for the steps that an attempt.Attempt returns.
+// txnCoordinator coordinates one commit attempt. It performs the I/O for the steps that an twophase.Attempt returns.
 type txnCoordinator struct {
 	c            *Client
 	id           object.TransactionID
@@ -43,11 +43,11 @@ type txnCoordinator struct {
 	bulkLoadSpans []command.Span
 	abandoned     bool
 
-	mu           sync.Mutex       // guards the fields below, and vote and err in states
-	attempt      *attempt.Attempt // nil until begin is called
-	decided      chan struct{}    // closed once the transaction has committed, or has aborted and released its locks
-	stuck        chan struct{}    // closed if a participant's state stays unknown for too long
-	releaseTimer *time.Timer      // limits the wait for an abort to release its locks; nil until needed
+	mu           sync.Mutex        // guards the fields below, and vote and err in states
+	attempt      *twophase.Attempt // nil until begin is called
+	decided      chan struct{}     // closed once the transaction has committed, or has aborted and released its locks
+	stuck        chan struct{}     // closed if a participant's state stays unknown for too long
+	releaseTimer *time.Timer       // limits the wait for an abort to release its locks; nil until needed
 	isDecided    bool
 	isStuck      bool
 	registered   bool
@@ -82,25 +82,25 @@ func (x *txnCoordinator) unregister() {
 }
 
 // begin starts performing the steps of a.
-func (x *txnCoordinator) begin(a *attempt.Attempt) {
+func (x *txnCoordinator) begin(a *twophase.Attempt) {
 	x.decided, x.stuck = make(chan struct{}), make(chan struct{})
 	x.mu.Lock()
 	x.attempt = a
 	x.mu.Unlock()
-	x.report(func(*attempt.Attempt) {})
+	x.report(func(*twophase.Attempt) {})
 }
 
 // report calls f under the lock to pass an event to the attempt, and then starts the resulting steps.
-func (x *txnCoordinator) report(f func(*attempt.Attempt)) {
-	var room [8]attempt.Step
+func (x *txnCoordinator) report(f func(*twophase.Attempt)) {
+	var room [8]twophase.Step
 	x.mu.Lock()
 	f(x.attempt)
 	steps := x.attempt.AppendSteps(room[:0])
-	if d := x.attempt.Decision(); d != attempt.Undecided {
+	if d := x.attempt.Decision(); d != twophase.Undecided {
 		x.unregister()
 		switch {
 		case x.isDecided:
-		case d == attempt.Committed || x.attempt.Released() || x.ctx != nil && x.ctx.Err() != nil:
+		case d == twophase.Committed || x.attempt.Released() || x.ctx != nil && x.ctx.Err() != nil:
 			x.isDecided = true
 			close(x.decided)
 		case x.releaseTimer == nil:
@@ -117,32 +117,32 @@ func (x *txnCoordinator) report(f func(*attempt.Attempt)) {
 }
 
 // perform starts a step without blocking.
-func (x *txnCoordinator) perform(s attempt.Step) {
+func (x *txnCoordinator) perform(s twophase.Step) {
 	p := s.Partition
 	switch s.Kind {
-	case attempt.Prepare:
+	case twophase.Prepare:
 		if !x.c.startBackground(func() { x.prepare(p, s.Wait) }) {
-			x.voted(p, attempt.No, nil, &NoResponseError{Partition: p, Cause: cluster.ErrClosed})
+			x.voted(p, twophase.No, nil, &NoResponseError{Partition: p, Cause: cluster.ErrClosed})
 		}
-	case attempt.Resolve:
+	case twophase.Resolve:
 		if !x.c.startBackground(func() { x.resolve(p) }) {
 			x.giveUp()
 		}
-	case attempt.Commit:
+	case twophase.Commit:
 		x.c.finalizer(p).add(finalizeRequest{id: x.id, commit: true, coordinator: x})
-	case attempt.Abort:
+	case twophase.Abort:
 		x.c.finalizer(p).add(finalizeRequest{id: x.id, coordinator: x})
-	case attempt.Forget:
+	case twophase.Forget:
 		if x.forget == nil || x.forget() {
 			x.c.finalizer(p).forget(x.id)
 		}
-		x.report(func(a *attempt.Attempt) { a.Forgotten(p) })
+		x.report(func(a *twophase.Attempt) { a.Forgotten(p) })
 	}
 }
 
 // finalized is called by a txnFinalizer after partition p has executed the commit or abort.
 func (x *txnCoordinator) finalized(p object.PartitionID) {
-	x.report(func(a *attempt.Attempt) { a.Finalized(p) })
+	x.report(func(a *twophase.Attempt) { a.Finalized(p) })
 }
 
 func (x *txnCoordinator) stateOf(p object.PartitionID) *participantState {
@@ -158,16 +158,16 @@ func (x *txnCoordinator) stateOf(p object.PartitionID) *participantState {
 func (x *txnCoordinator) prepare(p object.PartitionID, wait bool) {
 	s := x.stateOf(p)
 	if x.abandoned {
-		x.voted(p, attempt.NoWithLocks, s.vote, s.err)
+		x.voted(p, twophase.NoWithLocks, s.vote, s.err)
 		return
 	}
 	if s.chunks == nil && s.sent == 0 {
 		s.chunks = splitIntoChunks(s.part)
 	}
 	for {
-		no := attempt.No
+		no := twophase.No
 		if s.sent > 0 {
-			no = attempt.NoWithLocks
+			no = twophase.NoWithLocks
 		}
 		if x.ctx.Err() != nil {
 			x.voted(p, no, nil, x.c.notExecuted(x.ctx, p))
@@ -196,19 +196,19 @@ func (x *txnCoordinator) prepare(p object.PartitionID, wait bool) {
 			x.lost(p, &NoResponseError{Partition: p, Unknown: true, Cause: errOutcomeExpired})
 			return
 		case !vote.Yes() && planted.Is(planted.MissingPrepare) && p != x.participants[0]:
-			x.voted(p, attempt.Yes, &command.Vote{Results: fakeResults(s.part)}, nil)
+			x.voted(p, twophase.Yes, &command.Vote{Results: fakeResults(s.part)}, nil)
 			return
 		case !vote.Yes():
 			if vote.Rejection != nil && vote.Rejection.Reason == command.EvaluationStale {
-				no = attempt.NoWithLocks // the leader may have staged part of it
+				no = twophase.NoWithLocks // the leader may have staged part of it
 			}
 			x.voted(p, no, vote, nil)
 			return
 		case !s.recordYes(vote):
-			x.voted(p, attempt.Yes, s.mergedVote, nil)
+			x.voted(p, twophase.Yes, s.mergedVote, nil)
 			return
 		case s.returningBytes > maxReturningBytes:
-			x.voted(p, attempt.NoWithLocks, returningTooLargeVote(), nil)
+			x.voted(p, twophase.NoWithLocks, returningTooLargeVote(), nil)
 			return
 		}
 	}
@@ -233,8 +233,8 @@ func knownNotExecuted(err error) bool {
 	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.LockNotAvailable)
 }
 
-func (x *txnCoordinator) voted(p object.PartitionID, v attempt.Vote, vote *command.Vote, err error) {
-	x.report(func(a *attempt.Attempt) {
+func (x *txnCoordinator) voted(p object.PartitionID, v twophase.Vote, vote *command.Vote, err error) {
+	x.report(func(a *twophase.Attempt) {
 		s := x.stateOf(p)
 		s.vote, s.err = vote, err
 		a.Voted(p, v)
@@ -242,7 +242,7 @@ func (x *txnCoordinator) voted(p object.PartitionID, v attempt.Vote, vote *comma
 }
 
 func (x *txnCoordinator) lost(p object.PartitionID, err error) {
-	x.report(func(a *attempt.Attempt) {
+	x.report(func(a *twophase.Attempt) {
 		x.stateOf(p).err = err
 		a.Lost(p)
 	})
@@ -260,7 +260,7 @@ func (x *txnCoordinator) resolve(p object.PartitionID) {
 			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
 				x.c.finalizer(p).add(finalizeRequest{id: x.id})
 			}
-			x.report(func(a *attempt.Attempt) { a.Resolved(p, resolution.State) })
+			x.report(func(a *twophase.Attempt) { a.Resolved(p, resolution.State) })
 			return
 		}
 		if ctx.Err() != nil {
@@ -298,13 +298,13 @@ func (x *txnCoordinator) await(ctx context.Context) ([]*command.Vote, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch x.attempt.Decision() {
-	case attempt.Committed:
+	case twophase.Committed:
 		votes, failure := x.votes(func(s *participantState) error { return errResultLost(s.partition, s.err) })
 		if failure != nil {
 			return nil, failure
 		}
 		return votes, nil
-	case attempt.NotCommitted:
+	case twophase.NotCommitted:
 		votes, failure := x.votes(func(s *participantState) error {
 			if s.err == nil {
 				return nil

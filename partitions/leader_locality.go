@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
 // Leadership follows the traffic. If a Raft group's clients are on another node than its leader, every command
@@ -97,7 +97,7 @@ func newLeaderBalancer(self object.NodeID, log *slog.Logger) *leaderBalancer {
 
 // add registers a Raft group and returns the counters in which the caller must record its commands. Adding the same
 // Raft group again returns the same counters.
-func (l *leaderBalancer) add(id object.RaftGroupID, g leadershipControl, t *locks.Table) *originCounters {
+func (l *leaderBalancer) add(id object.RaftGroupID, g leadershipControl, t *rowlocks.Table) *originCounters {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.raftGroups[id]
@@ -171,7 +171,7 @@ func (l *leaderBalancer) close() {
 type leadershipTracker struct {
 	id           object.RaftGroupID
 	group        leadershipControl
-	locks        *locks.Table
+	locks        *rowlocks.Table
 	origins      originCounters
 	transferring atomic.Bool // true while a leadership transfer is running
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
 // even is a window of seconds in which all was alike: commands of a, b and c in each.
@@ -209,13 +209,13 @@ type bench struct {
 	*leaderBalancer
 	g    *fakeGroup
 	o    *originCounters
-	t    *locks.Table
+	t    *rowlocks.Table
 	time time.Time
 	out  bytes.Buffer
 }
 
 func newBench(hand func(context.Context, object.NodeID) error) *bench {
-	b := &bench{time: time.Unix(1000, 0), t: new(locks.Table)}
+	b := &bench{time: time.Unix(1000, 0), t: new(rowlocks.Table)}
 	b.g = &fakeGroup{self: "a", others: []object.NodeID{"b", "c"}, now: func() time.Time { return b.time }, hand: hand}
 	b.g.term.Store(1)
 	b.leaderBalancer = newLeaderBalancer("a", slog.New(slog.NewTextHandler(&b.out, nil)))
@@ -280,7 +280,7 @@ func TestLocalityWaitsForLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(func(context.Context, object.NodeID) error { return nil })
 		defer b.close()
-		long := &locks.Request{Owner: object.TransactionID{Node: "b", Sequence: 1}, Mode: command.ForUpdate, IDs: []object.ID{"x"}}
+		long := &rowlocks.Request{Owner: object.TransactionID{Node: "b", Sequence: 1}, Mode: command.ForUpdate, IDs: []object.ID{"x"}}
 		b.t.Acquire(long)
 		b.pass(6, 0, 100)
 		time.Sleep(lockDrainTimeout)

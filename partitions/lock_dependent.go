@@ -5,15 +5,15 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
 // raftGroupLocks is the row lock table of a Raft group. It ensures that the locks which a prepared transaction
 // depends on stay held until the transaction is decided. A transaction that got one of them earlier might not yet
 // see the prepared transaction's writes in other partitions.
 type raftGroupLocks struct {
-	locks.Table
+	rowlocks.Table
 
 	mu       sync.Mutex
 	replicas []*replica // the Raft group's replicas on this node; guarded by mu
@@ -30,7 +30,7 @@ func (g *raftGroupLocks) add(r *replica) {
 }
 
 // preparedLocks returns requests for all locks that the Raft group's prepared transactions depend on.
-func (g *raftGroupLocks) preparedLocks() (requests []*locks.Request) {
+func (g *raftGroupLocks) preparedLocks() (requests []*rowlocks.Request) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, r := range g.replicas {
@@ -39,10 +39,10 @@ func (g *raftGroupLocks) preparedLocks() (requests []*locks.Request) {
 	return requests
 }
 
-func (r *replica) preparedLocks() (requests []*locks.Request) {
+func (r *replica) preparedLocks() (requests []*rowlocks.Request) {
 	for owner, list := range r.machine.LockDependencies() {
 		for _, l := range list {
-			requests = append(requests, &locks.Request{Owner: owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id})
+			requests = append(requests, &rowlocks.Request{Owner: owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id})
 		}
 	}
 	return requests
@@ -64,6 +64,6 @@ func (r *replica) withDependentLocks(body command.Body) command.Body {
 // returns false if the transaction may still commit.
 func (r *replica) releaseOrphanedLocks(owner object.TransactionID) bool {
 	return r.locks.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
-		return r.admission.hasLockDependent(owner) || slices.ContainsFunc(r.locks.preparedLocks(), func(q *locks.Request) bool { return q.Owner == owner })
+		return r.admission.hasLockDependent(owner) || slices.ContainsFunc(r.locks.preparedLocks(), func(q *rowlocks.Request) bool { return q.Owner == owner })
 	})
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/partitions/attempt"
 	"github.com/ssmr/ssmr/partitions/state"
+	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
 const (
@@ -220,17 +220,17 @@ func (c *Client) handleOverdue(t *overdueTxn, asked time.Time, knows byte, silen
 			c.cfg.Logger.Info("released locks of an orphaned session", "partition", t.r.id, "transaction", t.info.ID)
 		}
 	case command.TransactionPreparing, command.TransactionPrepared:
-		c.recover(t, attempt.Recover(t.info.Participants), !silent, slots)
+		c.recover(t, twophase.Recover(t.info.Participants), !silent, slots)
 	case command.TransactionAborted: // it still holds some locks
 		c.finalizer(t.r.id).add(finalizeRequest{id: t.info.ID})
 	case command.TransactionCommitted:
-		c.recover(t, attempt.Finish(t.info.Participants), !silent || now.Sub(since) > forgetCommittedAfter, slots)
+		c.recover(t, twophase.Finish(t.info.Participants), !silent || now.Sub(since) > forgetCommittedAfter, slots)
 	}
 }
 
 // recover decides a transaction in place of its coordinator. forget means that the coordinator will not ask about
 // the transaction again, so the participants may forget it.
-func (c *Client) recover(t *overdueTxn, a *attempt.Attempt, forget bool, slots chan struct{}) {
+func (c *Client) recover(t *overdueTxn, a *twophase.Attempt, forget bool, slots chan struct{}) {
 	if len(t.info.Participants) == 0 {
 		return
 	}
@@ -255,7 +255,7 @@ func (c *Client) recover(t *overdueTxn, a *attempt.Attempt, forget bool, slots c
 		x.mu.Lock()
 		decision := x.attempt.Decision()
 		x.mu.Unlock()
-		if decision == attempt.Undecided || finishing {
+		if decision == twophase.Undecided || finishing {
 			return
 		}
 		c.counters.recovered.Add(1)

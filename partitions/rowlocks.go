@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -24,7 +24,7 @@ const (
 
 // rowLocks returns the lock table of the partition's Raft group, or an error if this node is not the leader. The
 // partitions of a Raft group share one table, so that a request that spans them can wait for all its locks at once.
-func (r *replica) rowLocks() (*locks.Table, error) {
+func (r *replica) rowLocks() (*rowlocks.Table, error) {
 	role := r.group.Role()
 	if !role.Leading {
 		return nil, r.notLeader()
@@ -35,7 +35,7 @@ func (r *replica) rowLocks() (*locks.Table, error) {
 
 // awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), or if this node loses
 // leadership. After an error, q holds no locks.
-func (r *replica) awaitLock(ctx context.Context, table *locks.Table, q *locks.Request) error {
+func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request) error {
 	if table.Acquire(q) {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (r *replica) awaitLock(ctx context.Context, table *locks.Table, q *locks.Re
 	pause := deadlockCheckDelay
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
-	var turn locks.YieldSchedule
+	var turn rowlocks.YieldSchedule
 	aside := turn.ShouldYield()
 	for {
 		select {
@@ -80,7 +80,7 @@ func (r *replica) awaitLock(ctx context.Context, table *locks.Table, q *locks.Re
 	}
 }
 
-func errDeadlock(circle []locks.Wait) *pgerror.Error {
+func errDeadlock(circle []rowlocks.Wait) *pgerror.Error {
 	lines := make([]string, len(circle))
 	for i, w := range circle {
 		lines[i] = fmt.Sprintf("Transaction %s waits for a row lock; blocked by transaction %s.", w.Waiter, w.Holder)
@@ -94,7 +94,7 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 	if err != nil {
 		return nil, err
 	}
-	q := &locks.Request{Owner: l.Owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id}
+	q := &rowlocks.Request{Owner: l.Owner, Mode: l.Mode, IDs: l.IDs, Spans: l.Spans, Partition: r.id}
 	answer := new(command.LockResponse)
 	if l.Wait == command.LockWaits {
 		err = r.awaitLock(ctx, table, q)
@@ -104,7 +104,7 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 		if err != nil {
 			return nil, err
 		}
-	} else if err = r.awaitLock(ctx, table, &locks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
+	} else if err = r.awaitLock(ctx, table, &rowlocks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
 		return nil, err // the empty request only waits out a leadership transfer, which would lose the lock
 	} else if answer.Skipped = table.Try(q, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
@@ -144,7 +144,7 @@ func (r *replica) currentGrant(owner object.TransactionID, granted command.LockG
 }
 
 // lockRequestPool recycles the lock requests of commands.
-var lockRequestPool = sync.Pool{New: func() any { return new(locks.Request) }}
+var lockRequestPool = sync.Pool{New: func() any { return new(rowlocks.Request) }}
 
 // rejectionError is an error that carries the reason why commands must not be proposed.
 type rejectionError command.RejectionReason
@@ -164,13 +164,13 @@ func (b rejectionError) Error() string {
 // A command does not wait if an earlier attempt may be in the log (conclusive). A schema change does not wait
 // either, because it already waited for its table lock. If that lock was lost, the schema change revokes the row
 // locks on the table, because they no longer protect the rows that their holders read.
-func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, commands ...command.Body) (*locks.Request, error) {
+func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, commands ...command.Body) (*rowlocks.Request, error) {
 	table, err := r.rowLocks()
 	if err != nil {
 		return nil, err
 	}
-	q := lockRequestPool.Get().(*locks.Request)
-	*q = locks.Request{IDs: q.IDs[:0], Spans: q.Spans[:0], Partition: r.id, Mode: command.ForNoKeyUpdate}
+	q := lockRequestPool.Get().(*rowlocks.Request)
+	*q = rowlocks.Request{IDs: q.IDs[:0], Spans: q.Spans[:0], Partition: r.id, Mode: command.ForNoKeyUpdate}
 	apart, stands := false, true
 	for _, body := range commands {
 		switch b := body.(type) {
@@ -230,7 +230,7 @@ func (r *replica) leavesRaftGroup(b *command.Depart) bool {
 
 // acquireMoveLocks waits up to moveLockTimeout for the locks of a move to another Raft group. Objects that are
 // still locked after that are removed from q.
-func (r *replica) acquireMoveLocks(ctx context.Context, table *locks.Table, q *locks.Request, conclusive bool) error {
+func (r *replica) acquireMoveLocks(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request, conclusive bool) error {
 	if !conclusive {
 		table.SkipSlow(q)
 		waiting, cancel := context.WithTimeout(ctx, moveLockTimeout)
@@ -246,7 +246,7 @@ func (r *replica) acquireMoveLocks(ctx context.Context, table *locks.Table, q *l
 // excludeLockedObjects returns a copy of b that leaves behind the objects whose locks were not granted. A placement
 // group moves only if all its spans were granted. The command must still go through the log, because an earlier
 // attempt may already have moved those objects.
-func excludeLockedObjects(b command.Depart, granted *locks.Request) *command.Depart {
+func excludeLockedObjects(b command.Depart, granted *rowlocks.Request) *command.Depart {
 	free := make(map[object.ID]bool)
 	for _, id := range granted.IDs {
 		free[id] = true
@@ -264,7 +264,7 @@ func excludeLockedObjects(b command.Depart, granted *locks.Request) *command.Dep
 	return &b
 }
 
-func addWriteLocks(q *locks.Request, w *command.Write) {
+func addWriteLocks(q *rowlocks.Request, w *command.Write) {
 	for i := range w.Targets {
 		q.IDs = append(q.IDs, w.Targets[i].ID)
 	}
@@ -272,7 +272,7 @@ func addWriteLocks(q *locks.Request, w *command.Write) {
 	q.Mode = q.Mode.Stronger(w.Kind.WriteLock())
 }
 
-func addPrepareLocks(q *locks.Request, b *command.Prepare) {
+func addPrepareLocks(q *rowlocks.Request, b *command.Prepare) {
 	q.Owner = b.Owner
 	if len(b.BulkLoadSpans) > 0 {
 		if len(b.Part.Effects) == 0 { // only the first and last command; the state machine's locks cover the rest
@@ -292,7 +292,7 @@ func addPrepareLocks(q *locks.Request, b *command.Prepare) {
 
 // releaseCommandLocks is called once the commands have been applied or never will be. If committed is true, it also
 // releases all row locks of their transaction.
-func (r *replica) releaseCommandLocks(q *locks.Request, committed bool) {
+func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool) {
 	if !q.Owner.IsZero() {
 		switch {
 		case committed:

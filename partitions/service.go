@@ -13,9 +13,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
@@ -141,7 +141,7 @@ func (s *Service) locksOf(g object.RaftGroupID) *raftGroupLocks {
 	defer s.mu.Unlock()
 	t := s.rowLocks[g]
 	if t == nil {
-		t = &raftGroupLocks{Table: locks.Table{Base: uint64(g) << 40}}
+		t = &raftGroupLocks{Table: rowlocks.Table{Base: uint64(g) << 40}}
 		s.rowLocks[g] = t
 	}
 	return t
@@ -235,7 +235,7 @@ func (s *Service) DrainLocks(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockDrainTimeout)
 	defer cancel()
 	s.mu.RLock()
-	led := make(map[*locks.Table]bool)
+	led := make(map[*rowlocks.Table]bool)
 	for _, r := range s.replicas {
 		if t, err := r.rowLocks(); err == nil {
 			led[t] = true

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
 // distributedDeadlockDelay is how long a lock request waits before its node checks for a deadlock across Raft
@@ -221,7 +221,7 @@ func (c *Client) multipleRaftGroups() bool {
 // transaction in the cycle. If yields is set, owner is always the victim.
 func (c *Client) checkDeadlock(ctx context.Context, owner object.TransactionID, yields bool) *pgerror.Error {
 	way := findWaitCycle(c.waitsForGraph(ctx), owner)
-	if len(way) == 0 || !yields && slices.ContainsFunc(way, func(w locks.Wait) bool { return isYounger(w.Waiter, owner) }) {
+	if len(way) == 0 || !yields && slices.ContainsFunc(way, func(w rowlocks.Wait) bool { return isYounger(w.Waiter, owner) }) {
 		return nil // no deadlock, or another transaction is the victim
 	}
 	return errDeadlock(way)
@@ -236,7 +236,7 @@ func (c *Client) CheckDeadlockWith(ctx context.Context, owner object.Transaction
 		waits[waiter] = append(waits[waiter], holders...)
 	}
 	way := findWaitCycle(waits, owner)
-	if len(way) == 0 || slices.ContainsFunc(way, func(w locks.Wait) bool {
+	if len(way) == 0 || slices.ContainsFunc(way, func(w rowlocks.Wait) bool {
 		return slices.Contains(others[w.Waiter], w.Holder) && isYounger(w.Waiter, owner)
 	}) {
 		return nil
@@ -263,21 +263,21 @@ func (c *Client) waitsForGraph(ctx context.Context) map[object.TransactionID][]o
 }
 
 // findWaitCycle returns a path in the waits-for graph from owner back to itself, or nil if there is none.
-func findWaitCycle(waits map[object.TransactionID][]object.TransactionID, owner object.TransactionID) []locks.Wait {
+func findWaitCycle(waits map[object.TransactionID][]object.TransactionID, owner object.TransactionID) []rowlocks.Wait {
 	seen := make(map[object.TransactionID]bool)
-	var search func(at object.TransactionID) []locks.Wait
-	search = func(at object.TransactionID) []locks.Wait {
+	var search func(at object.TransactionID) []rowlocks.Wait
+	search = func(at object.TransactionID) []rowlocks.Wait {
 		for _, next := range waits[at] {
-			step := locks.Wait{Waiter: at, Holder: next}
+			step := rowlocks.Wait{Waiter: at, Holder: next}
 			if next == owner {
-				return []locks.Wait{step}
+				return []rowlocks.Wait{step}
 			}
 			if seen[next] {
 				continue
 			}
 			seen[next] = true
 			if way := search(next); way != nil {
-				return append([]locks.Wait{step}, way...)
+				return append([]rowlocks.Wait{step}, way...)
 			}
 		}
 		return nil

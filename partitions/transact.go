@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/partitions/attempt"
+	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
 const (
@@ -167,7 +167,7 @@ func (h *commitLocks) acquireAll(ctx context.Context, t *command.Transaction, yi
 	order := slices.Clone(t.Parts)
 	slices.SortFunc(order, func(a, b command.ParticipantPart) int { return int(a.Partition) - int(b.Partition) })
 	for i := range order {
-		var needed locks.Request
+		var needed rowlocks.Request
 		addPrepareLocks(&needed, &command.Prepare{Part: order[i].Part})
 		if t.BulkLoad != nil {
 			needed.Spans = append(needed.Spans, t.BulkLoad.Spans...)
@@ -310,7 +310,7 @@ func (x *txnCoordinator) run(ctx context.Context, wait bool) ([]*command.Vote, e
 		}
 	}
 	x.register()
-	x.begin(attempt.New(x.participants, wait))
+	x.begin(twophase.New(x.participants, wait))
 	if wait {
 		x.c.counters.ordered.Add(1)
 	}

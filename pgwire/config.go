@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 const (
@@ -39,7 +39,7 @@ type Config struct {
 	Memory *memory.Budget
 	// TimeSlices schedules clients that pipeline many messages without waiting for responses. nil disables this
 	// scheduling.
-	TimeSlices *turns.Scheduler
+	TimeSlices *timeslice.Scheduler
 	// Access supplies the authentication rules and password secrets. If it is nil, every client is admitted without
 	// authentication.
 	Access AccessControl

@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/socket"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // conn is a client connection. One goroutine serves it. Other goroutines may call only cancelRunning,
@@ -81,7 +81,7 @@ func (f flushingReader) Read(p []byte) (int, error) {
 	n, err := f.c.net.Read(p)
 	waited := socket.WaitedForInput(f.c.socket)
 	if waited {
-		f.c.r.slice = turns.TimeSlice{}
+		f.c.r.slice = timeslice.TimeSlice{}
 	} else {
 		f.c.r.checkTimeSlice()
 	}
@@ -211,7 +211,7 @@ func (c *conn) setReadTimeout(limit time.Duration) {
 // rather than the whole process.
 func (c *conn) recoverPanic() {
 	if p := recover(); p != nil {
-		c.log.Error("panic while serving client", "panic", p, "stack", string(debug.Stack()))
+		c.log.Error("client connection handler panicked", "panic", p, "stack", string(debug.Stack()))
 		c.fatal(pgerror.OpaqueInternal())
 	}
 }

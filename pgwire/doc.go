@@ -27,5 +27,5 @@
 // that waits for a response therefore always gets it, and a pipelining client is served with few writes.
 //
 // A write blocks while the client is not reading, which stalls only that client's statement. A client that sends so
-// fast that the server never waits for it shares the CPU with similar clients in time slices (see internal/turns).
+// fast that the server never waits for it shares the CPU with similar clients in time slices (see internal/timeslice).
 package pgwire

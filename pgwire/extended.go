@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
@@ -189,10 +189,10 @@ func (c *conn) sync(ctx context.Context, failed bool) {
 // parseText parses a parameter in text format. A large value is copied on a separate goroutine, so that the
 // statement stays cancellable during the copy. That is safe because the buffer of a large message is never reused.
 func parseText(ctx context.Context, b []byte, t datum.Type, f *datum.Format) (datum.Datum, error) {
-	if len(b) < turns.LargeBytes {
+	if len(b) < timeslice.LargeBytes {
 		return datum.ParseText(string(b), t, f)
 	}
-	s, err := turns.RunDetached(ctx, func() (string, error) { return string(b), nil })
+	s, err := timeslice.RunDetached(ctx, func() (string, error) { return string(b), nil })
 	if err != nil {
 		return datum.Null, context.Cause(ctx)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 const (
@@ -41,10 +41,10 @@ type messageReader struct {
 	body []byte
 	decodedMessages
 	memory        memory.Reservation // reserved for a message larger than maxRetainedBodyBytes
-	timeSlices    *turns.Scheduler
-	slice         turns.TimeSlice // time slice for messages that are processed back to back
-	lastServed    time.Time       // when checkTimeSlice last returned
-	uncheckedLeft int             // messages left to read before the next checkTimeSlice
+	timeSlices    *timeslice.Scheduler
+	slice         timeslice.TimeSlice // time slice for messages that are processed back to back
+	lastServed    time.Time           // when checkTimeSlice last returned
+	uncheckedLeft int                 // messages left to read before the next checkTimeSlice
 }
 
 // decodedMessages holds one reusable struct for each message type.
@@ -85,8 +85,8 @@ const uncheckedMessages = 5
 // slice is used up. If the previous message took longer than a slice, it must have waited for I/O or yielded by
 // itself, so a new slice starts.
 func (r *messageReader) checkTimeSlice() {
-	if time.Since(r.lastServed) >= turns.SliceDuration {
-		r.slice = turns.TimeSlice{}
+	if time.Since(r.lastServed) >= timeslice.SliceDuration {
+		r.slice = timeslice.TimeSlice{}
 	}
 	_ = r.timeSlices.Next(&r.slice) // ignore memory errors: each message is checked against the budget
 	r.lastServed = time.Now()

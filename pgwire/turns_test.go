@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/socket"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // TestTurns: who waits for answers never waits for a turn. What a client sends so fast that there is always more to
 // read is one computation, which takes turns.
 func TestTurns(t *testing.T) {
-	s, err := New(Config{TimeSlices: turns.New(func() error { return nil })}, nil)
+	s, err := New(Config{TimeSlices: timeslice.New(func() error { return nil })}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestTurns(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return c.r.slice != turns.TimeSlice{}
+		return c.r.slice != timeslice.TimeSlice{}
 	}
 	send := func(messages int) {
 		if _, err := client.Write(bytes.Repeat(flush, messages)); err != nil {
@@ -76,7 +76,7 @@ func TestTurns(t *testing.T) {
 // no turn.
 func TestTurnsOfStatements(t *testing.T) {
 	r := newMessageReader(bytes.NewReader(bytes.Repeat([]byte{'H', 0, 0, 0, 4}, 3)), 1<<10, nil)
-	r.timeSlices = new(turns.Scheduler) // nobody ever gets a second one
+	r.timeSlices = new(timeslice.Scheduler) // nobody ever gets a second one
 	done := make(chan error)
 	go func() {
 		for range 3 {
@@ -84,7 +84,7 @@ func TestTurnsOfStatements(t *testing.T) {
 				done <- err
 				return
 			}
-			time.Sleep(2 * turns.SliceDuration)
+			time.Sleep(2 * timeslice.SliceDuration)
 		}
 		done <- nil
 	}()

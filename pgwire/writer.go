@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 const (
@@ -162,7 +162,7 @@ func (w *messageWriter) reserveRow(ctx context.Context, values []datum.Datum, me
 		return err
 	}
 	var err error
-	if w.buf, err = turns.Grow(ctx, w.buf, int(size)); err != nil {
+	if w.buf, err = timeslice.Grow(ctx, w.buf, int(size)); err != nil {
 		return context.Cause(ctx)
 	}
 	return nil

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestAuditNotesWhatWasRefused: by whichever part of the planner, and whatever was written around it.
 func TestAuditNotesWhatWasRefused(t *testing.T) {
 	var log strings.Builder
-	b := newBackend(t, memory.New(1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
+	b := newBackend(t, executetest.New(1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
 	connect(t, b, nil).do(t, "CREATE USER eve; CREATE TABLE t (a int PRIMARY KEY)")
 	eve := connectAs(t, b, "eve", nil)
 	for _, c := range []struct{ sql, want string }{

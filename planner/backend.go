@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -53,7 +53,7 @@ type Config struct {
 	Audit *slog.Logger
 	// Turns schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
 	// slice.
-	Turns *turns.Scheduler
+	Turns *timeslice.Scheduler
 }
 
 func (c Config) withDefaults() (Config, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // canned answers every read and write with the same answer, so that what is
@@ -35,7 +35,7 @@ func (discard) Row([]datum.Datum) error        { return nil }
 
 // prepared opens a session with a prepared statement over canned partitions.
 func prepared(b testing.TB, sql string) (session.Session, []datum.Datum) {
-	w := memory.New(4)
+	w := executetest.New(4)
 	c := connect(b, newBackend(b, w, Config{}), nil)
 	if err := c.query(context.Background(), "CREATE TABLE t (id int PRIMARY KEY, n int)"); err != nil {
 		b.Fatal(err)

@@ -8,13 +8,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestUnfinishedBuildsGoOn holds that a unique index and a foreign key whose session has ended with its node are
 // built by another, or are gone where the rows do not allow them.
 func TestUnfinishedBuildsGoOn(t *testing.T) {
-	w, ctx := memory.New(2), context.Background()
+	w, ctx := executetest.New(2), context.Background()
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	exec := func(sql string) {
@@ -103,7 +103,7 @@ func TestPanicOfResumedBuild(t *testing.T) {
 // TestAddedKeyLeavesNothingToResume holds that nobody sees the NOT NULL of a new primary key before that is built: who resumes a build
 // could not take it back, and another session could rely on it.
 func TestAddedKeyLeavesNothingToResume(t *testing.T) {
-	w, ctx := memory.New(2), context.Background()
+	w, ctx := executetest.New(2), context.Background()
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	if err := c.query(ctx, "CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)"); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestReadCommittedWritesByOneState has another transaction commit before each step of a statement of READ
@@ -55,7 +55,7 @@ func TestReadCommittedWritesByOneState(t *testing.T) {
 // meet executes a statement in READ COMMITTED, and another transaction before one of its steps. It returns the rows of
 // parent; met is false where there is no such step, or the other would have to wait.
 func meet(t *testing.T, statement, other string, before int64) (rows string, met bool) {
-	w := memory.New(1)
+	w := executetest.New(1)
 	b := newBackend(t, w, Config{})
 	x, y := connect(t, b, nil), connect(t, b, nil)
 	x.do(t, `CREATE TABLE parent (id int PRIMARY KEY, n int); CREATE TABLE child (id int PRIMARY KEY, parent int);
@@ -80,7 +80,7 @@ func meet(t *testing.T, statement, other string, before int64) (rows string, met
 // TestLockedRowsAreDrawnOnce holds that a condition with random() is asked once of a row, though the row is
 // read before it is locked, and again under its lock.
 func TestLockedRowsAreDrawnOnce(t *testing.T) {
-	x := connect(t, newBackend(t, memory.New(3), Config{}), nil)
+	x := connect(t, newBackend(t, executetest.New(3), Config{}), nil)
 	x.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 2000)")
 	rows := x.do(t, "SELECT 'drawn' FROM t WHERE random() < 0.5 FOR UPDATE SKIP LOCKED")
 	if got := strings.Count(rows, "drawn"); got < 800 || got > 1200 {

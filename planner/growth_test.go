@@ -11,7 +11,7 @@ import (
 	budget "github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // smallSession opens a session that can have some 8 MiB. run executes a query up to its Sync.
@@ -19,7 +19,7 @@ func smallSession(t *testing.T) (run func(sql string) error, account *budget.Acc
 	t.Helper()
 	ctx, r := context.Background(), &recorder{}
 	account = budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
-	s, err := newBackend(t, memory.New(1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, executetest.New(1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // watched is a context that notes the most work between two looks at it. Objects that are allocated stand for the work.
@@ -36,7 +36,7 @@ func (c *watched) Err() error {
 
 func sessionWithTable(t *testing.T) *client {
 	t.Helper()
-	c := connect(t, newBackend(t, memory.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 	t.Cleanup(c.s.Close)
 	if err := c.query(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb)"); err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestCancelAtEachLook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := connect(t, newBackend(t, memory.New(1), Config{Disk: disk}), nil)
+	c := connect(t, newBackend(t, executetest.New(1), Config{Disk: disk}), nil)
 	defer c.s.Close()
 	c.do(t, "CREATE TABLE w (id int PRIMARY KEY, a int[]); SET work_mem = 64")
 	for _, sql := range []string{

@@ -9,7 +9,7 @@ import (
 
 	budget "github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 func liveBytes() int64 {
@@ -72,7 +72,7 @@ func TestWhatIsKeptIsCounted(t *testing.T) {
 	}
 	for name, step := range cases {
 		account, r := budget.New(budget.Config{Bytes: 1 << 30}).Open(), &recorder{}
-		s, err := newBackend(t, memory.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+		s, err := newBackend(t, executetest.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,7 +97,7 @@ func TestWhatIsKeptIsCounted(t *testing.T) {
 
 // A cursor does not depend on the context of the statement that has declared it.
 func TestCursorOutlivesItsContext(t *testing.T) {
-	c := connect(t, newBackend(t, memory.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 	defer c.s.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := c.query(ctx, "BEGIN; DECLARE c CURSOR FOR SELECT generate_series('2000-01-01'::timestamp, '2030-01-01', '1 day')"); err != nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // leaderless are partitions that have lost their majority: a call for locks fails when it has waited for a leader.
-type leaderless struct{ *memory.FakeCluster }
+type leaderless struct{ *executetest.FakeCluster }
 
 func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.LockRequest) (*command.LockResponse, error) {
 	select {
@@ -30,7 +30,7 @@ func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.Loc
 func TestSchemaChangeWithoutMajority(t *testing.T) {
 	for _, sql := range []string{"ALTER TABLE t ADD n int", "BEGIN; TRUNCATE t"} {
 		synctest.Test(t, func(t *testing.T) {
-			w := memory.New(2)
+			w := executetest.New(2)
 			deps := w.Dependencies()
 			deps.Partitions = leaderless{w}
 			x, err := execute.New(execute.Config{}, deps)

@@ -11,16 +11,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // jobs is a database with six jobs, of which the even ones are in the queue that is open.
 type jobs struct {
 	*testing.T
-	world   *memory.FakeCluster
+	world   *executetest.FakeCluster
 	backend *Backend
 	begin   string
 }
@@ -33,7 +33,7 @@ func withJobs(t *testing.T, test func(j *jobs)) {
 }
 
 func newJobs(t *testing.T, level string) *jobs {
-	j := &jobs{T: t, world: memory.New(3), begin: "BEGIN ISOLATION LEVEL " + level}
+	j := &jobs{T: t, world: executetest.New(3), begin: "BEGIN ISOLATION LEVEL " + level}
 	j.backend = newBackend(t, j.world, atLevel(level))
 	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
 		CREATE TABLE job (id int PRIMARY KEY, queue int, n int); INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(1, 6) g`)
@@ -351,7 +351,7 @@ func TestJoinIsStartedOverInOrder(t *testing.T) {
 			j.want(x, strings.Replace(openJobs, "j.id", "j.id + n", 1)+"ORDER BY j.id FOR UPDATE OF j", "<2><3><4><6>")
 		})
 		<-met
-		for !slices.ContainsFunc(j.world.Held(), func(h locks.LockInfo) bool { return h.Waiting }) && !j.Failed() {
+		for !slices.ContainsFunc(j.world.Held(), func(h rowlocks.LockInfo) bool { return h.Waiting }) && !j.Failed() {
 			time.Sleep(time.Millisecond)
 		}
 		if got := j.locked("job"); got != "<1>" {

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestLongKeys: no way of writing makes a key of more than 16 kB. Asking for one is no error.
@@ -80,7 +80,7 @@ func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e 
 // What a transaction has read is compared once by a statement that asks a partition in many pieces.
 func TestManyKeysAreComparedOnce(t *testing.T) {
 	const rows = 5000
-	w, compared := memory.New(1), new(atomic.Int64)
+	w, compared := executetest.New(1), new(atomic.Int64)
 	deps := w.Dependencies()
 	deps.Partitions = checking{w, compared}
 	x, err := execute.New(execute.Config{}, deps)

@@ -12,12 +12,12 @@ import (
 	budget "github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestParametersTakeMemory sets parameters until there is no memory for more.
 func TestParametersTakeMemory(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, executetest.New(1), Config{})
 	account := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
 	s, err := b.Open(context.Background(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
@@ -55,7 +55,7 @@ func TestParametersTakeMemory(t *testing.T) {
 // TestMemoryIsGivenBack: whatever a session does, and however that ends, it holds nothing
 // when nothing is open any more.
 func TestMemoryIsGivenBack(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
 	all := budget.New(budget.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	account := all.Open()
@@ -218,7 +218,7 @@ func (l leaving) Row([]datum.Datum) error        { return l.err }
 // TestValuesThatWait: small values count while they wait for others, and only so long.
 func TestValuesThatWait(t *testing.T) {
 	account, r := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
-	s, err := newBackend(t, memory.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, executetest.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

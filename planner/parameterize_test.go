@@ -9,7 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestSharedPlansMeanTheSame runs random statements, right and wrong ones, in simple queries
@@ -18,7 +18,7 @@ import (
 func TestSharedPlansMeanTheSame(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			worlds := []*memory.FakeCluster{memory.New(4), memory.New(4)}
+			worlds := []*executetest.FakeCluster{executetest.New(4), executetest.New(4)}
 			shared := newBackend(t, worlds[0], Config{})
 			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // no text is that short
 			one, other := connect(t, shared, nil), connect(t, alone, nil)
@@ -249,7 +249,7 @@ func (g *queries) next() string {
 // when it is executed, is executed with a plan of its own: there its literals are no
 // parameters, and now() is the first.
 func TestSharedPlanThatIsOld(t *testing.T) {
-	w := memory.New(4)
+	w := executetest.New(4)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	run := func(text string) string {
@@ -276,7 +276,7 @@ func TestSharedPlanThatIsOld(t *testing.T) {
 // TestLargeScansHaveTheirOwnPlans holds that statements which judge all rows of a large table are planned with their literals, and
 // that those which find a few rows of it share a plan.
 func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
-	b := newBackend(t, memory.New(4), Config{})
+	b := newBackend(t, executetest.New(4), Config{})
 	c := connect(t, b, nil)
 	run := func(format string) {
 		t.Helper()

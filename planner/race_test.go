@@ -13,13 +13,13 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // race is one statement about one object, with something that happens between
 // two of its steps.
 type race struct {
-	w         *memory.FakeCluster
+	w         *executetest.FakeCluster
 	b         *Backend
 	placement string
 	id        object.ID
@@ -29,7 +29,7 @@ type race struct {
 
 // newRace makes a table with the object (1, 0) in it, and a cache that knows it.
 func newRace(t *testing.T, placement string, exists bool) *race {
-	w := memory.New(3)
+	w := executetest.New(3)
 	r := &race{w: w, b: newBackend(t, w, Config{}), placement: placement}
 	r.other, r.main = connect(t, r.b, nil), connect(t, r.b, nil)
 	r.must(t, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = '"+placement+"')")

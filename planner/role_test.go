@@ -7,13 +7,13 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // What is said of a role goes before what is said of its database, and what the client asks for
 // before both.
 func TestSessionsBeginWithSettings(t *testing.T) {
-	b := newBackend(t, memory.New(2), Config{})
+	b := newBackend(t, executetest.New(2), Config{})
 	admin, err := b.Open(t.Context(), session.Startup{User: "me", Database: "app"})
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 
 // The database has a name where the configuration gives it one.
 func TestDatabaseByItsName(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{Database: "app"})
+	b := newBackend(t, executetest.New(1), Config{Database: "app"})
 	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "template0": pgerror.ObjectNotInPrerequisiteState} {
 		s, err := b.Open(t.Context(), session.Startup{User: "me", Database: database})
 		if err == nil {
@@ -95,7 +95,7 @@ func TestDatabaseByItsName(t *testing.T) {
 
 // A conflict names a key only to those who may read all keys.
 func TestConflictsNameNoKeysToStrangers(t *testing.T) {
-	b := newBackend(t, memory.New(1), serializable)
+	b := newBackend(t, executetest.New(1), serializable)
 	owner := connect(t, b, nil)
 	owner.do(t, "CREATE USER eve; CREATE USER ada BYPASSRLS; CREATE TABLE t (a int PRIMARY KEY, n int); GRANT ALL ON t TO eve, ada")
 	owner.do(t, "INSERT INTO t VALUES (1, 0), (4711, 0); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)")

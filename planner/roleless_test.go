@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestClientWithoutRole holds that a client which had to prove nothing, and has no role of its name, can name itself wherever the role
 // that it acts as is meant. Installers do.
 func TestClientWithoutRole(t *testing.T) {
-	c := connectAs(t, newBackend(t, memory.New(2), Config{}), "me", nil)
+	c := connectAs(t, newBackend(t, executetest.New(2), Config{}), "me", nil)
 	for _, step := range []struct{ sql, want string }{
 		{"CREATE ROLE reader", "CREATE ROLE"},
 		{"SET ROLE me", "SET"},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // runAsSession is a superuser's session in a transaction block, in a database with the roles ada and bob.
@@ -16,7 +16,7 @@ type runAsSession struct {
 }
 
 func newRunAsSession(t *testing.T) runAsSession {
-	opened, err := newBackend(t, memory.New(2), Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "app"})
+	opened, err := newBackend(t, executetest.New(2), Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "app"})
 	if err != nil {
 		t.Fatal(err)
 	}

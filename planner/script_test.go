@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -28,7 +28,7 @@ func (fixedClock) Now() time.Time { return time.Date(2026, 11, 24, 12, 0, 0, 0, 
 
 // newBackend makes a backend over a world in memory, with a fixed clock and
 // reproducible random values.
-func newBackend(t testing.TB, w *memory.FakeCluster, cfg Config) *Backend {
+func newBackend(t testing.TB, w *executetest.FakeCluster, cfg Config) *Backend {
 	t.Helper()
 	deps := w.Dependencies()
 	deps.Clock = fixedClock{}
@@ -343,7 +343,7 @@ func plansOfShapes(c *planCache) (n int) {
 }
 
 func runScript(t *testing.T, path string, plans *planCache) {
-	w := memory.New(4)
+	w := executetest.New(4)
 	w.ChunkRows = 3
 	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
@@ -394,7 +394,7 @@ func runScript(t *testing.T, path string, plans *planCache) {
 // world changes or shows the world behind the sessions: "where table key", "move
 // table key to", "depart table key to", "arrive table key", "stale table key
 // partition version", "forget partition table", "lag on|off", "sweep".
-func world(t *testing.T, w *memory.FakeCluster, script string) string {
+func world(t *testing.T, w *executetest.FakeCluster, script string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(script, "\n") {
 		f := strings.Fields(line)

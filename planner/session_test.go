@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
 )
@@ -27,7 +27,7 @@ func sqlState(err error) string {
 }
 
 func TestBounds(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{Statements: 3, Portals: 2})
+	b := newBackend(t, executetest.New(1), Config{Statements: 3, Portals: 2})
 	c := connect(t, b, nil)
 	ctx := context.Background()
 	for i := range 3 {
@@ -56,7 +56,7 @@ func TestBounds(t *testing.T) {
 
 // TestStartOptions opens sessions with parameters: RESET goes back to them.
 func TestStartOptions(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{Settings: map[string]string{"work_mem": "1MB"}})
+	b := newBackend(t, executetest.New(1), Config{Settings: map[string]string{"work_mem": "1MB"}})
 	c := connect(t, b, map[string]string{"timezone": "Europe/Berlin", "my.own": "x", "datestyle": "ISO, DMY", "application_name": "a"})
 	if got := c.s.Parameters(); got["TimeZone"] != "Europe/Berlin" || got["DateStyle"] != "ISO, DMY" || got["session_authorization"] != "tester" ||
 		got["server_version"] != settings.ServerVersion || got["standard_conforming_strings"] != "on" {
@@ -111,7 +111,7 @@ func TestPlanCache(t *testing.T) {
 // TestSharedPlans sees to it that sessions share plans, but not over settings
 // that literals are read with.
 func TestSharedPlans(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, executetest.New(1), Config{})
 	one, two := connect(t, b, nil), connect(t, b, map[string]string{"timezone": "Asia/Tokyo"})
 	for _, c := range []*client{one, two, one, two} {
 		if err := c.query(context.Background(), "SELECT '2026-01-01 00:00:00'::timestamptz = '2026-01-01 00:00:00+00'"); err != nil {
@@ -135,7 +135,7 @@ func TestSharedPlans(t *testing.T) {
 // TestFenced lets statements meet a table that is being changed: they wait for
 // the public descriptor.
 func TestFenced(t *testing.T) {
-	w := memory.New(2)
+	w := executetest.New(2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx := context.Background()
@@ -170,7 +170,7 @@ func TestFenced(t *testing.T) {
 // TestTraffic updates a few objects from several sessions while they are moved,
 // and the table is changed: every acknowledged update is there, once.
 func TestTraffic(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -224,7 +224,7 @@ func TestTraffic(t *testing.T) {
 // TestWorkMemIsCapped holds that a session cannot take more memory than the node
 // allows, whatever it sets.
 func TestWorkMemIsCapped(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{MaxWorkMem: 1 << 20})
+	b := newBackend(t, executetest.New(1), Config{MaxWorkMem: 1 << 20})
 	c := connect(t, b, nil)
 	ctx := context.Background()
 	err := c.query(ctx, "SET work_mem = '2000GB'; SELECT g FROM generate_series(1, 100000) AS g ORDER BY g DESC")
@@ -239,7 +239,7 @@ func TestWorkMemIsCapped(t *testing.T) {
 // TestConcurrentChanges lets sessions change one table at once: a change that was
 // made from an old descriptor is planned anew, none is lost.
 func TestConcurrentChanges(t *testing.T) {
-	w := memory.New(2)
+	w := executetest.New(2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -266,7 +266,7 @@ func TestConcurrentChanges(t *testing.T) {
 
 // TestLongStatementsHeedTheTimeout: also while they are read, before anything is executed.
 func TestLongStatementsHeedTheTimeout(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, executetest.New(1), Config{})
 	list := "SELECT 1 IN (1" + strings.Repeat(", 1", 400_000) + ")"
 	for _, sql := range []string{list, "SELECT 1; " + list} {
 		c := connect(t, b, map[string]string{"statement_timeout": "1"})

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestExportedSnapshot has a second transaction read what the first one sees, as pg_dump does
 // with several jobs.
 func TestExportedSnapshot(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
 	x, y, other := connect(t, b, nil), connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 1 FROM generate_series(1, 9) AS g")

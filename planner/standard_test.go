@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // featureUses has a use of each feature that information_schema.sql_features lists.
@@ -45,7 +45,7 @@ var featureUses = map[string]string{
 // TestFeaturesAreTrue holds that what sql_features calls supported can be used, and that the others are refused.
 func TestFeaturesAreTrue(t *testing.T) {
 	for id, use := range featureUses {
-		c := connect(t, newBackend(t, memory.New(1), Config{}), nil)
+		c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 		c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")
 		said := c.do(t, fmt.Sprintf("SELECT is_supported, count(*) OVER () = %d FROM information_schema.sql_features ORDER BY feature_id <> '%s' LIMIT 1", len(featureUses), id))
 		want, err := "YES|t", c.query(t.Context(), use)

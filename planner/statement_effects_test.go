@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -31,7 +31,7 @@ func (l loopback) Call(ctx context.Context, to object.NodeID, method uint16, req
 }
 
 // withAdvisoryLocks makes a backend with advisory locks, and a table.
-func withAdvisoryLocks(t *testing.T, w *memory.FakeCluster) (main, other *client) {
+func withAdvisoryLocks(t *testing.T, w *executetest.FakeCluster) (main, other *client) {
 	node := loopback{}
 	locks, err := advisory.New(advisory.Config{
 		Transport: node, Incarnation: 1, Lease: time.Hour, Nodes: func() []object.NodeID { return []object.NodeID{"one"} },
@@ -84,7 +84,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 		{"a lock of the session", "SELECT pg_advisory_lock(n) FROM t WHERE id = 1 AND _revision > 0", "UPDATE t SET n = n", "", true, "[1]"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			main, other := withAdvisoryLocks(t, memory.New(1))
+			main, other := withAdvisoryLocks(t, executetest.New(1))
 			main.do(t, "BEGIN; "+c.before)
 			other.do(t, c.other)
 			err := main.query(t.Context(), "SELECT n FROM t WHERE id = 2; "+c.after)
@@ -96,7 +96,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 }
 
 // changeOnce has another session change something before the first commit.
-func changeOnce(t *testing.T, w *memory.FakeCluster, other *client, sql string) {
+func changeOnce(t *testing.T, w *executetest.FakeCluster, other *client, sql string) {
 	var done atomic.Bool
 	w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "transact" && !done.Swap(true) {
@@ -113,7 +113,7 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 		{"pg_try_advisory_lock(n)", "[7]"},
 		{"CASE WHEN pg_try_advisory_lock(5) THEN pg_advisory_unlock(5) END", "[]"},
 	} {
-		w := memory.New(1)
+		w := executetest.New(1)
 		main, other := withAdvisoryLocks(t, w)
 		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
 		err := main.query(t.Context(), "INSERT INTO t SELECT 4, n FROM t WHERE id = 1 AND "+c.call)
@@ -125,7 +125,7 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 
 // TestRestartUnlocksOnce holds that a statement is not started over which has given up a lock: others may have had it since.
 func TestRestartUnlocksOnce(t *testing.T) {
-	w := memory.New(1)
+	w := executetest.New(1)
 	main, _ := withAdvisoryLocks(t, w)
 	other := connect(t, newBackend(t, w, serializable), nil) // of another node, which does not wait for the statement
 	main.do(t, "SELECT pg_advisory_lock(5), pg_advisory_lock(5)")
@@ -150,7 +150,7 @@ func TestRestartNotifies(t *testing.T) {
 	}
 	defer channels.Close()
 	for _, changes := range []int{1, 2} { // the second one has the transaction executed again
-		w := memory.New(1)
+		w := executetest.New(1)
 		b := newBackend(t, w, serializable)
 		b.deps.Channels = channels
 		main, other := connect(t, b, nil), connect(t, b, nil)
@@ -193,7 +193,7 @@ func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
 func TestReplayRepeatsNoEffect(t *testing.T) {
 	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
 		for _, when := range []string{"n >= 0", "n > 0"} {
-			b, signals := newBackend(t, memory.New(1), serializable), new(signalCount)
+			b, signals := newBackend(t, executetest.New(1), serializable), new(signalCount)
 			b.deps.Peers = signals
 			main, other := connect(t, b, nil), connect(t, b, nil)
 			other.do(t, "CREATE EXTENSION pg_stat_statements; CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
@@ -215,7 +215,7 @@ func TestRestartSeesSessionAsItWas(t *testing.T) {
 		"currval('s') + 0 * nextval('s')",
 		"lastval() + 0 * nextval('another')",
 	} {
-		w := memory.New(1)
+		w := executetest.New(1)
 		b := newBackend(t, w, serializable)
 		main, other := connect(t, b, nil), connect(t, b, nil)
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE SEQUENCE s; CREATE SEQUENCE another START 5")
@@ -230,7 +230,7 @@ func TestRestartSeesSessionAsItWas(t *testing.T) {
 
 // TestRestartSignalsOnce holds that a statement which is started over does not repeat a signal: it would hit the next statement.
 func TestRestartSignalsOnce(t *testing.T) {
-	w := memory.New(1)
+	w := executetest.New(1)
 	b, signals := newBackend(t, w, serializable), new(signalCount)
 	b.deps.Peers = signals
 	main, other := connect(t, b, nil), connect(t, b, nil)

@@ -12,9 +12,9 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/stopwatch"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // untimed are partitions whose time does not count: those in memory heed no context.
@@ -73,14 +73,14 @@ type encoder struct {
 	columns []session.Column
 	format  func() *datum.Format
 	f       *datum.Format
-	stop    turns.Stopper
+	stop    timeslice.Stopper
 }
 
 func (e *encoder) Columns(c []session.Column) error { e.columns, e.f = c, e.format(); return nil }
 
 func (e *encoder) Row(values []datum.Datum) error {
 	for i, v := range values {
-		room, _ := turns.Grow(e.stop, []byte{}, int(v.MinOutputBytes()))
+		room, _ := timeslice.Grow(e.stop, []byte{}, int(v.MinOutputBytes()))
 		text := datum.AppendTextMetered(room, &v, e.columns[i].Type, e.f, e.f.Meter)
 		if err := datum.ChargeBytes(e.f.Meter, len(text)); err != nil {
 			return err
@@ -112,7 +112,7 @@ func expand(text string) string {
 
 // run executes the statement in a new database.
 func (l largeStatement) run(b *testing.B, w *stopwatch.Watch) error {
-	world := memory.New(4)
+	world := executetest.New(4)
 	deps := world.Dependencies()
 	deps.Partitions = untimed{world, w}
 	x, err := execute.New(execute.Config{}, deps)

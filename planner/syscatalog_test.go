@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestCatalogOfOneState holds that all relations of the catalog which a statement reads are of one state.
 func TestCatalogOfOneState(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, executetest.New(1), Config{})
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	main.do(t, `BEGIN; DECLARE c CURSOR FOR
 		SELECT count(*) FROM pg_class WHERE relname = 'u' UNION ALL SELECT count(*) FROM pg_attribute WHERE attname = 'of_u'; FETCH c`)

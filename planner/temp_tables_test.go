@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestTemporaryTablesOfALostNode holds that a session does not find the temporary tables of an earlier one that had
 // its process id, and that they are dropped when the node has started anew.
 func TestTemporaryTablesOfALostNode(t *testing.T) {
-	w, ctx := memory.New(1), context.Background()
+	w, ctx := executetest.New(1), context.Background()
 	lost := connect(t, newBackend(t, w, Config{}), nil)
 	if err := lost.query(ctx, "CREATE TEMP TABLE mine AS SELECT 1 AS n; SELECT n FROM mine"); err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestTemporaryTablesOfALostNode(t *testing.T) {
 // TestReadOnlyWritesTemporaryTables holds that a READ ONLY transaction that writes temporary tables still reads others
 // at one instant, and fails for nobody's writes.
 func TestReadOnlyWritesTemporaryTables(t *testing.T) {
-	w, ctx := memory.New(2), context.Background()
+	w, ctx := executetest.New(2), context.Background()
 	b := newBackend(t, w, Config{})
 	reader, writer := connect(t, b, nil), connect(t, b, nil)
 	for _, step := range []struct {
@@ -81,7 +81,7 @@ func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 
 // TestTemporaryTablesGoWithoutALogin holds that the node's own work does not need a bootstrap role that may log in.
 func TestTemporaryTablesGoWithoutALogin(t *testing.T) {
-	w := memory.New(1)
+	w := executetest.New(1)
 	b := newBackend(t, w, Config{})
 	lost := connect(t, b, nil)
 	if err := lost.query(t.Context(), "CREATE TEMP TABLE mine (); ALTER ROLE postgres NOLOGIN"); err != nil {

@@ -6,14 +6,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestWriteSkewByErrors has two transactions change what the other's error rested on: one
 // of them fails, though savepoints have taken both errors back (invariant 3).
 func TestWriteSkewByErrors(t *testing.T) {
 	for _, told := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
-		b := newBackend(t, memory.New(3), serializable)
+		b := newBackend(t, executetest.New(3), serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int); INSERT INTO op VALUES (1, 0), (2, 0)")
 		on := func(id byte) string {
@@ -44,7 +44,7 @@ func TestWriteSkewByErrors(t *testing.T) {
 // the error of the second is not of a newer state than the rows of the first.
 func TestErrorOfImplicitTransaction(t *testing.T) {
 	for _, begin := range []string{"", "BEGIN; "} {
-		w := memory.New(3)
+		w := executetest.New(3)
 		b := newBackend(t, w, serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int CHECK (v >= 0)); INSERT INTO op VALUES (6, 50), (7, 50)")

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 )
@@ -289,9 +289,9 @@ func (r *statementRun) addToChecksum(ctx context.Context, row []datum.Datum) err
 	return nil
 }
 
-// hashLargeValue hashes a large value. It uses turns.RunDetached so that the caller remains cancelable.
+// hashLargeValue hashes a large value. It uses timeslice.RunDetached so that the caller remains cancelable.
 func hashLargeValue(ctx context.Context, v datum.Datum) (uint64, error) {
-	sum, err := turns.RunDetached(ctx, func() (uint64, error) { return maphash.Bytes(rowSeed, datum.AppendDatum(nil, v)), nil })
+	sum, err := timeslice.RunDetached(ctx, func() (uint64, error) { return maphash.Bytes(rowSeed, datum.AppendDatum(nil, v)), nil })
 	if err != nil {
 		return 0, context.Cause(ctx)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // TestReplay has another session interfere between the statements of a
@@ -58,7 +58,7 @@ func TestReplay(t *testing.T) {
 			"CREATE TABLE\nn:int4\n0\nSELECT 1\nINSERT 0 1\n", "0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := memory.New(3)
+			w := executetest.New(3)
 			// Another node's: it does not hear that the transaction uses a table, and changes the schema.
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -96,7 +96,7 @@ func TestReplay(t *testing.T) {
 // TestReplayPage has rows change while the select list of a page asks for each of its rows: the first ones are not sent
 // before.
 func TestReplayPage(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
@@ -121,7 +121,7 @@ func TestReplayPage(t *testing.T) {
 
 // TestReplayStatement has a statement of an implicit transaction find the conflict.
 func TestReplayStatement(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -143,7 +143,7 @@ func TestReplayCounts(t *testing.T) { atEachLevel(t, testReplayCounts) }
 
 func testReplayCounts(t *testing.T, cfg Config) {
 	const clients, rounds = 4, 50
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, cfg)
 	setup := connect(t, b, nil)
 	setup.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -178,7 +178,7 @@ func testReplayCounts(t *testing.T, cfg Config) {
 
 // TestReplayComparesDetails holds that a transaction does not go on where its error would be about another key than its client was told.
 func TestReplayComparesDetails(t *testing.T) {
-	b := newBackend(t, memory.New(1), serializable)
+	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	_ = main.query(t.Context(), "BEGIN; SAVEPOINT a; INSERT INTO t VALUES (1), (2)")
@@ -203,7 +203,7 @@ func TestReplayNotifies(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer channels.Close()
-	b := newBackend(t, memory.New(3), serializable)
+	b := newBackend(t, executetest.New(3), serializable)
 	b.deps.Channels = channels
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
@@ -225,7 +225,7 @@ func TestReplayNotifies(t *testing.T) {
 func TestReplayCallsNothingThatLasts(t *testing.T) {
 	for _, call := range []string{"setval('s', 50 + n)", "set_config('my.n', n::text, false)", "currval('s')", "pg_advisory_unlock_all()"} {
 		t.Run(call, func(t *testing.T) {
-			b := newBackend(t, memory.New(1), serializable)
+			b := newBackend(t, executetest.New(1), serializable)
 			main, other := connect(t, b, nil), connect(t, b, nil)
 			main.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE SEQUENCE s")
 			main.do(t, "SELECT nextval('s')")
@@ -243,7 +243,7 @@ func TestReplayCallsNothingThatLasts(t *testing.T) {
 
 // TestReplayKeepsLastValue holds that lastval is what the client was told last, though an earlier statement has drawn again.
 func TestReplayKeepsLastValue(t *testing.T) {
-	b := newBackend(t, memory.New(1), serializable)
+	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
 	main.do(t, "BEGIN; SELECT n FROM t WHERE id = 0 AND _revision > 0; INSERT INTO t (n) VALUES (0)")
@@ -257,7 +257,7 @@ func TestReplayKeepsLastValue(t *testing.T) {
 
 // TestReplayComparesSharedOrder holds that the order of rows counts where a query of WITH gives it.
 func TestReplayComparesSharedOrder(t *testing.T) {
-	b := newBackend(t, memory.New(1), serializable)
+	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 0)")
 	main.do(t, "BEGIN; WITH s AS MATERIALIZED (SELECT id FROM t WHERE id < 3 ORDER BY n) SELECT id FROM s; UPDATE t SET n = 1 WHERE id = 3")

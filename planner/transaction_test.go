@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // do runs a query that must succeed and returns what the client was told.
@@ -31,7 +31,7 @@ func (c *client) do(t testing.TB, text string) string {
 
 // TestIdleLimit holds which of the two limits counts when, as in PostgreSQL.
 func TestIdleLimit(t *testing.T) {
-	c := connect(t, newBackend(t, memory.New(1), Config{}), map[string]string{
+	c := connect(t, newBackend(t, executetest.New(1), Config{}), map[string]string{
 		"idle_session_timeout": "7s", "idle_in_transaction_session_timeout": "3s"})
 	limit := func(want time.Duration, code string) {
 		t.Helper()
@@ -59,7 +59,7 @@ func (c tickingClock) Now() time.Time { return time.Unix(c.n.Add(1), 0) }
 // TestTransactionTime holds that now() is the time when the transaction began, of
 // explicit and implicit ones.
 func TestTransactionTime(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, executetest.New(1), Config{})
 	b.deps.Clock = tickingClock{n: new(atomic.Int64)}
 	c := connect(t, b, nil)
 	now := func(query string) (times []string) {
@@ -93,7 +93,7 @@ func TestTransactionTime(t *testing.T) {
 // TestCloseRollsBack holds that a session that ends gives up its locks, and leaves
 // nothing of its transaction.
 func TestCloseRollsBack(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
 	a := connect(t, b, nil)
 	a.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
@@ -127,7 +127,7 @@ func TestCommitFails(t *testing.T) {
 		{"transacted", errors.New("the answer is lost"), "40003"},
 	} {
 		for _, end := range []string{"COMMIT", "COMMIT AND CHAIN", "END"} {
-			w := memory.New(3)
+			w := executetest.New(3)
 			x := connect(t, newBackend(t, w, Config{}), nil)
 			x.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 			x.do(t, "BEGIN; INSERT INTO t SELECT g, 0 FROM generate_series(1, 9) AS g; SET application_name = 'x'")
@@ -153,7 +153,7 @@ func TestCommitFails(t *testing.T) {
 // TestImplicitCommitFails holds that an error of the commit at Sync, or of the last
 // statement of a simple query, is told, and that the statements have left nothing.
 func TestImplicitCommitFails(t *testing.T) {
-	w := memory.New(3)
+	w := executetest.New(3)
 	c := connect(t, newBackend(t, w, Config{}), nil)
 	c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 	fail := func(step string, _ object.PartitionID) error {
@@ -187,7 +187,7 @@ sync`
 // its error does not claim to know the outcome.
 func TestCommitIsTimed(t *testing.T) {
 	for _, end := range []string{"COMMIT", "sync"} {
-		w := memory.New(3)
+		w := executetest.New(3)
 		c := connect(t, newBackend(t, w, Config{}), nil)
 		c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 		c.do(t, "SET statement_timeout = 1000") // which the statements before the end are far from
@@ -215,7 +215,7 @@ func TestCommitIsTimed(t *testing.T) {
 
 // TestManySavepoints holds that they are bounded, and cheap.
 func TestManySavepoints(t *testing.T) {
-	c := connect(t, newBackend(t, memory.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 	c.do(t, "BEGIN")
 	ctx := context.Background()
 	n := 0
@@ -237,7 +237,7 @@ func TestBank(t *testing.T) { atEachLevel(t, testBank) }
 
 func testBank(t *testing.T, cfg Config) {
 	const accounts, clients, rounds = 12, 4, 60
-	w := memory.New(3)
+	w := executetest.New(3)
 	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 		return make([]object.PartitionID, len(r.Rows)), nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // MemoryLimit returns the memory limit of the process (limits.memory) in bytes.
@@ -76,5 +76,5 @@ func (n *Node) initMemoryBudget() {
 		n.log.Warn("caches use most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
 	}
 	n.budget = memory.New(memory.Config{Bytes: bytes, HeapBytes: HeapBytes(&n.cfg.Config) + limit/4})
-	n.timeSlices = turns.New(n.budget.CheckHeap)
+	n.timeSlices = timeslice.New(n.budget.CheckHeap)
 }

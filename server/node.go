@@ -22,7 +22,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/pgwire"
@@ -43,10 +43,10 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	budget        *memory.Budget   // memory for work done on behalf of clients
-	timeSlices    *turns.Scheduler // shares CPU time among long computations
-	certs         *certs.Reloader  // nil if TLS is off
-	audit         *slog.Logger     // nil if the audit log is off
+	budget        *memory.Budget       // memory for work done on behalf of clients
+	timeSlices    *timeslice.Scheduler // shares CPU time among long computations
+	certs         *certs.Reloader      // nil if TLS is off
+	audit         *slog.Logger         // nil if the audit log is off
 	dir           *dataDir
 	ports         listenPorts
 	sql           net.Listener

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // ErrMalformed is wrapped by every decoding error in this package. It means that the input was not written by the
@@ -260,7 +260,7 @@ func (r *reader) spans() []Span {
 }
 
 // appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
-func appendContext(stop turns.Stopper, dst []byte, c *EvalContext) []byte {
+func appendContext(stop timeslice.Stopper, dst []byte, c *EvalContext) []byte {
 	dst, _ = datum.AppendTupleCancelable(stop, dst, c.Params)
 	dst = appendString(dst, c.Format)
 	return appendUint(dst, c.Seed)

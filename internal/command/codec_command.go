@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Type tags of command bodies. They are stored in logs and sent between nodes, so only append new ones.
@@ -310,7 +310,7 @@ func appendArrivalRevisions(dst []byte, objects []ArrivingObject) []byte {
 // writeHome is the bit that encodes Write.Home. It shares a byte with Write.Conflict.
 const writeHome = 0x80
 
-func appendWrite(stop turns.Stopper, dst []byte, w *Write) []byte {
+func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
 	conflict := byte(w.Conflict)
 	if w.Home {
 		conflict |= writeHome

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Flag bits of an encoded Read. Only append new ones.
@@ -16,7 +16,7 @@ const (
 )
 
 // AppendRead encodes a Read. stop may be nil. If stop reports an error, the result is invalid.
-func AppendRead(stop turns.Stopper, dst []byte, q *Read) []byte {
+func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 	dst = appendUint(dst, uint64(q.Table))
 	dst = appendUint(dst, uint64(q.Schema))
 	dst = appendTargets(dst, q.Targets)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 func appendTransaction(dst []byte, t object.TransactionID) []byte {
@@ -158,7 +158,7 @@ func (r *reader) prepare() *Prepare {
 }
 
 // appendPart encodes a TransactionPart with a length prefix.
-func appendPart(stop turns.Stopper, dst []byte, p *TransactionPart) []byte {
+func appendPart(stop timeslice.Stopper, dst []byte, p *TransactionPart) []byte {
 	start := len(dst)
 	dst = appendUint(dst, uint64(len(p.Tables)))
 	for _, t := range p.Tables {

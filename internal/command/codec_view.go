@@ -2,7 +2,7 @@ package command
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Flag bits of an encoded StateView. Only append new ones.
@@ -18,7 +18,7 @@ func (v *StateView) isZero() bool {
 }
 
 // appendView encodes a StateView with a length prefix.
-func appendView(stop turns.Stopper, dst []byte, v *StateView) []byte {
+func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 	start := len(dst)
 	flags := flag(v.Track, viewTracks) | flag(v.Checks != nil, viewChecks) | flag(v.Lock != nil, viewLocks) |
 		flag(v.Since != (ChangeQuery{}), viewSince)
@@ -100,7 +100,7 @@ func (r *reader) changes() ChangeList {
 }
 
 // AppendValidateRequest encodes a ValidateRequest. stop is used as in AppendRead.
-func AppendValidateRequest(stop turns.Stopper, dst []byte, v *ValidateRequest) []byte {
+func AppendValidateRequest(stop timeslice.Stopper, dst []byte, v *ValidateRequest) []byte {
 	return appendPart(stop, appendSince(dst, v.Since), &v.Part)
 }
 
@@ -136,7 +136,7 @@ func DecodeValidateResult(b []byte) (*ValidateResult, error) {
 }
 
 // AppendEvaluateRequest encodes an EvaluateRequest. stop is used as in AppendRead.
-func AppendEvaluateRequest(stop turns.Stopper, dst []byte, e *EvaluateRequest) []byte {
+func AppendEvaluateRequest(stop timeslice.Stopper, dst []byte, e *EvaluateRequest) []byte {
 	start := len(dst)
 	dst = prefixLength(appendWrite(stop, dst, e.Write), start)
 	return appendView(stop, dst, &e.View)

@@ -8,7 +8,7 @@
 //
 // A transaction that spans partitions uses two-phase commit. Prepare carries one TransactionPart to each
 // participant, Finalize commits or aborts the transaction, and Resolve asks a participant for its state. Package
-// partitions/attempt has the coordinator's logic.
+// partitions/twophase has the coordinator's logic.
 //
 // By default a Read or an EvaluateRequest sees the partition's latest state. A StateView can select a pinned
 // snapshot instead, or overlay a transaction's own writes.

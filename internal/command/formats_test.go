@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // openFormats opens a golden file, with short samples for the types that other packages test.
@@ -40,7 +40,7 @@ func answered[T any](g *formattest.File, name string, edits ...func(*T)) {
 	formattest.Binary[any](g, "outcome: "+name, new(formattest.Fill(g, edits...)), formattest.Appender(AppendOutcome), DecodeOutcome)
 }
 
-func uninterrupted[T any](encode func(turns.Stopper, []byte, *T) []byte) func([]byte, *T) []byte {
+func uninterrupted[T any](encode func(timeslice.Stopper, []byte, *T) []byte) func([]byte, *T) []byte {
 	return func(dst []byte, v *T) []byte { return encode(nil, dst, v) }
 }
 

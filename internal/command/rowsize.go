@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // MaxRowBytes is the maximum size of a stored row. Larger rows are rejected with 54000. Changing it would change
@@ -17,7 +17,7 @@ func RowTooBig(bytes int) *pgerror.Error {
 
 // AppendRow encodes a row for storage with datum.AppendRowCancelable. It rejects a row that is far above MaxRowBytes
 // without encoding it.
-func AppendRow(stop turns.Stopper, dst []byte, values []datum.Datum) ([]byte, error) {
+func AppendRow(stop timeslice.Stopper, dst []byte, values []datum.Datum) ([]byte, error) {
 	if bytes := datum.TupleBytes(values); bytes > 2*MaxRowBytes {
 		return nil, RowTooBig(int(bytes))
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Span is the half-open range [Start, End) of object IDs within one table.
@@ -72,11 +72,11 @@ const fewSpans = 1 << 13
 
 // NormalizeSpansLong is like NormalizeSpans, but returns early if stop reports an error. The sort may then continue
 // in the background, so the caller must never modify spans afterwards.
-func NormalizeSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span, error) {
+func NormalizeSpansLong(stop timeslice.Stopper, spans []Span, t object.TableID) ([]Span, error) {
 	if len(spans) <= fewSpans {
 		return NormalizeSpans(spans, t), nil
 	}
-	return turns.RunDetached(stop, func() ([]Span, error) { return NormalizeSpans(spans, t), nil })
+	return timeslice.RunDetached(stop, func() ([]Span, error) { return NormalizeSpans(spans, t), nil })
 }
 
 // SeekWork is the cost of one seek in the store, even if it finds nothing, in the units of expr.Env.Spend.
@@ -127,7 +127,7 @@ func NewSpanSet(spans []Span) SpanSet {
 
 // SpansOf returns the union of the spans of ranges. It returns early if stop reports an error. The work may then
 // continue in the background, so the caller must never modify ranges afterwards.
-func SpansOf(stop turns.Stopper, ranges []ReadRange) (SpanSet, error) {
+func SpansOf(stop timeslice.Stopper, ranges []ReadRange) (SpanSet, error) {
 	count := 0
 	for i := range ranges {
 		count += len(ranges[i].Spans)
@@ -142,7 +142,7 @@ func SpansOf(stop turns.Stopper, ranges []ReadRange) (SpanSet, error) {
 	if count <= fewSpans {
 		return gather()
 	}
-	return turns.RunDetached(stop, gather)
+	return timeslice.RunDetached(stop, gather)
 }
 
 // from returns the spans that end after id.

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // A transaction that spans partitions has one TransactionPart for each and uses two-phase commit. Prepare makes a
@@ -129,7 +129,7 @@ type UsedColumns struct {
 
 // UsedSum computes UsedColumns.Sum for a row whose unused columns are NULL. The outcome of a Prepare depends on it,
 // so it must be the same on every replica and in every version. room is a scratch buffer for the encoded row.
-func UsedSum(stop turns.Stopper, row []datum.Datum, room []byte) (sum uint64, encoded []byte, err error) {
+func UsedSum(stop timeslice.Stopper, row []datum.Datum, room []byte) (sum uint64, encoded []byte, err error) {
 	encoded, err = datum.AppendRowCancelable(stop, room[:0], row)
 	return max(xxhash.Sum64(encoded), 1), encoded, err
 }

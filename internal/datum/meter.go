@@ -8,7 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // WorkMeter limits the work done on long values, and lets it be canceled. Spend is called with the approximate
@@ -36,20 +36,20 @@ func appendLong(dst []byte, s string, m WorkMeter) []byte {
 	return append(dst, s...)
 }
 
-// grow is like turns.Grow, but is canceled through m, which may be nil.
+// grow is like timeslice.Grow, but is canceled through m, which may be nil.
 func grow[T any](m WorkMeter, list []T, n int) ([]T, error) {
 	if len(list)+n < minSummarizedLen {
 		m = nil // avoid allocating a stopper for short slices
 	}
-	return turns.Grow(stopper(m), list, n)
+	return timeslice.Grow(stopper(m), list, n)
 }
 
-// stopper adapts m, which may be nil, to a turns.Stopper.
-func stopper(m WorkMeter) turns.Stopper {
+// stopper adapts m, which may be nil, to a timeslice.Stopper.
+func stopper(m WorkMeter) timeslice.Stopper {
 	switch m := m.(type) {
 	case nil:
 		return nil
-	case interface{ Stopper() turns.Stopper }: // preferred, because Spend(0) may skip the cancellation check
+	case interface{ Stopper() timeslice.Stopper }: // preferred, because Spend(0) may skip the cancellation check
 		return m.Stopper()
 	}
 	return meterStopper{m}
@@ -60,7 +60,7 @@ type meterStopper struct{ WorkMeter }
 func (m meterStopper) Err() error { return m.Spend(0) }
 
 // stopperMeter is a WorkMeter that only checks for cancellation.
-type stopperMeter struct{ turns.Stopper }
+type stopperMeter struct{ timeslice.Stopper }
 
 func (s stopperMeter) Spend(int64) error { return s.Err() }
 
@@ -133,7 +133,7 @@ func (d *Datum) cost() int { return 16 + len(d.s) + int(d.x.bytes()) }
 // nil, and fails if m does.
 func (d Datum) Clone(m WorkMeter) (_ Datum, err error) {
 	if len(d.s) > meterChunkBytes {
-		own, err := turns.Append(stopper(m), nil, bytesOf(d.s))
+		own, err := timeslice.Append(stopper(m), nil, bytesOf(d.s))
 		d.s = inPlace.text(own)
 		return d, err
 	}

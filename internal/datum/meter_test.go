@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // impatient is a meter that refuses when it has been asked so often.
@@ -24,7 +24,7 @@ func (m *impatient) Spend(int64) error {
 }
 
 // Stopper is for who waits: how often that asks depends on the clock, so it is not counted.
-func (m *impatient) Stopper() turns.Stopper { return m }
+func (m *impatient) Stopper() timeslice.Stopper { return m }
 
 func (m *impatient) Err() error {
 	if m.asked > m.patience {

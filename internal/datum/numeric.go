@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Limits of a numeric, the same as in PostgreSQL.
@@ -397,7 +397,7 @@ func setCoeff(c *apd.BigInt, digits string, m WorkMeter) bool {
 // manyDigits is the number of digits that takes about a millisecond to parse or print.
 const manyDigits = 32 << 10
 
-// appendDigits appends the decimal digits of c. It converts a very long number through turns.RunDetached, so that the
+// appendDigits appends the decimal digits of c. It converts a very long number through timeslice.RunDetached, so that the
 // caller can be canceled. If m fails, the output is invalid (see ChargeBytes).
 func appendDigits(dst []byte, c *apd.BigInt, m WorkMeter) []byte {
 	if m == nil || c.BitLen()*3/10 < manyDigits {
@@ -405,7 +405,7 @@ func appendDigits(dst []byte, c *apd.BigInt, m WorkMeter) []byte {
 	}
 	own := c.MathBigInt()
 	_ = m.Spend(meterChunkBytes) // if this fails, the conversion below does not start
-	digits, err := turns.RunDetached(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
+	digits, err := timeslice.RunDetached(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
 	if _ = m.Spend(meterChunkBytes + 1); err != nil {
 		return append(dst, strings.Repeat("9", manyDigits)...) // long enough that ChargeBytes checks the meter
 	}

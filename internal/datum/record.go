@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // RowType holds the field names and types of a row value. It is immutable.
@@ -175,7 +175,7 @@ func decodeRowType(b []byte) (*RowType, []byte, error) {
 	return t, b, nil
 }
 
-func decodeRecord(stop turns.Stopper, b []byte, how decodeFlags) (Datum, error) {
+func decodeRecord(stop timeslice.Stopper, b []byte, how decodeFlags) (Datum, error) {
 	if how/inRecord >= maxRecordDepth {
 		return Datum{}, malformed("rows are nested too deeply")
 	}

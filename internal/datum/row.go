@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/apd/v3"
 
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // ErrMalformed is wrapped by the errors of the decoders for stored values. It means that the bytes were not written
@@ -253,7 +253,7 @@ func (d *Datum) extraEncoded() int64 {
 
 // AppendColumns is like AppendTupleCancelable for the given columns of row. The columns may be undecoded values
 // from DecodeRowForUpdate.
-func AppendColumns(stop turns.Stopper, dst []byte, row []Datum, columns []int) (_ []byte, err error) {
+func AppendColumns(stop timeslice.Stopper, dst []byte, row []Datum, columns []int) (_ []byte, err error) {
 	dst = binary.AppendUvarint(dst, uint64(len(columns)))
 	for _, c := range columns {
 		switch v := &row[c]; {

@@ -5,19 +5,19 @@ import (
 	"encoding/binary"
 	"unsafe"
 
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // The functions in this file encode and decode values that may be long. They check stop, which may be nil, after
 // every meterChunkBytes, and return its error.
 
 // AppendTupleCancelable is like AppendTuple, but can be canceled through stop.
-func AppendTupleCancelable(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
+func AppendTupleCancelable(stop timeslice.Stopper, dst []byte, values []Datum) ([]byte, error) {
 	return AppendValuesCancelable(stop, binary.AppendUvarint(dst, uint64(len(values))), values)
 }
 
 // AppendRowCancelable is like AppendRow, but can be canceled through stop.
-func AppendRowCancelable(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
+func AppendRowCancelable(stop timeslice.Stopper, dst []byte, values []Datum) ([]byte, error) {
 	if stop == nil || TupleBytes(values) < meterChunkBytes {
 		return AppendRow(dst, values), nil
 	}
@@ -25,7 +25,7 @@ func AppendRowCancelable(stop turns.Stopper, dst []byte, values []Datum) ([]byte
 }
 
 // AppendValuesCancelable appends each value as AppendDatum does. It can be canceled through stop.
-func AppendValuesCancelable(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
+func AppendValuesCancelable(stop timeslice.Stopper, dst []byte, values []Datum) ([]byte, error) {
 	end := len(dst) + meterChunkBytes
 	for i := range values {
 		if v := &values[i]; stop != nil && (len(dst)+len(v.s) > end || v.x != nil && v.extraEncoded() > minSummarizedLen) {
@@ -42,7 +42,7 @@ func AppendValuesCancelable(stop turns.Stopper, dst []byte, values []Datum) ([]b
 // cancelableEncoder appends encoded values to b and periodically checks for cancellation. After an error it does
 // nothing.
 type cancelableEncoder struct {
-	stop      turns.Stopper
+	stop      timeslice.Stopper
 	b         []byte
 	checkedAt int // length of b when stop was last checked
 	err       error
@@ -50,7 +50,7 @@ type cancelableEncoder struct {
 
 func (e *cancelableEncoder) grow(n int) {
 	if e.err == nil {
-		e.b, e.err = turns.Grow(e.stop, e.b, n)
+		e.b, e.err = timeslice.Grow(e.stop, e.b, n)
 	}
 }
 
@@ -80,7 +80,7 @@ func (e *cancelableEncoder) values(list []Datum) {
 // long appends a length-prefixed value that may be long.
 func (e *cancelableEncoder) long(v *Datum) {
 	if v.kind == kindEncoded {
-		e.b, e.err = turns.Append(e.stop, e.b, bytesOf(v.s))
+		e.b, e.err = timeslice.Append(e.stop, e.b, bytesOf(v.s))
 		return
 	}
 	e.b = append(e.b, v.sizedTag())
@@ -96,7 +96,7 @@ func (e *cancelableEncoder) long(v *Datum) {
 	if v.x != nil {
 		e.values(v.x.arr.Elems)
 	} else {
-		e.b, e.err = turns.Append(e.stop, e.b, bytesOf(v.s))
+		e.b, e.err = timeslice.Append(e.stop, e.b, bytesOf(v.s))
 	}
 	e.insertLength(start)
 }
@@ -124,14 +124,14 @@ func (e *cancelableEncoder) insertLength(start int) {
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 // DecodeDatumCancelable is like DecodeDatum, but can be canceled through stop.
-func DecodeDatumCancelable(stop turns.Stopper, b []byte) (Datum, []byte, error) {
+func DecodeDatumCancelable(stop timeslice.Stopper, b []byte) (Datum, []byte, error) {
 	var one [1]Datum
 	rest, err := decodeValues(stop, one[:], b, copied)
 	return one[0], rest, err
 }
 
 // decodeValues decodes len(into) values.
-func decodeValues(stop turns.Stopper, into []Datum, b []byte, how decodeFlags) (rest []byte, err error) {
+func decodeValues(stop timeslice.Stopper, into []Datum, b []byte, how decodeFlags) (rest []byte, err error) {
 	if stop == nil || len(b) < smallTupleBytes {
 		for i := range into {
 			if b, err = decodeDatum(&into[i], b, how); err != nil {

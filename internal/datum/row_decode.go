@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 
 	"github.com/ssmr/ssmr/internal/format"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // DecodeDatum is the inverse of AppendDatum. It also returns the remaining bytes. The value does not retain b.
@@ -140,7 +140,7 @@ func decodeInterval(b []byte) (Datum, []byte, error) {
 }
 
 // decodeSized decodes a length-prefixed value.
-func decodeSized(stop turns.Stopper, tag byte, b []byte, how decodeFlags) (Datum, []byte, error) {
+func decodeSized(stop timeslice.Stopper, tag byte, b []byte, how decodeFlags) (Datum, []byte, error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
 		return Datum{}, nil, malformed("too short")
@@ -148,7 +148,7 @@ func decodeSized(stop turns.Stopper, tag byte, b []byte, how decodeFlags) (Datum
 	payload, rest := b[n:n+int(size)], b[n+int(size):]
 	if size > meterChunkBytes && how&inPlace == 0 && tag != tagArray && tag != tagRecord {
 		var err error
-		if payload, err = turns.Append(stop, nil, payload); err != nil {
+		if payload, err = timeslice.Append(stop, nil, payload); err != nil {
 			return Datum{}, nil, err
 		}
 		how |= inPlace
@@ -282,13 +282,13 @@ func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 
 // decodeArray decodes an array's payload. If stop is not nil, it also computes the summary of a long array while
 // that can be canceled.
-func decodeArray(stop turns.Stopper, b []byte, how decodeFlags) (Datum, error) {
+func decodeArray(stop timeslice.Stopper, b []byte, how decodeFlags) (Datum, error) {
 	head, total, b, err := decodeArrayHead(b)
 	if err != nil {
 		return Datum{}, err
 	}
 	x := &outOfLineData{arr: head}
-	if x.arr.Elems, err = turns.Grow(stop, x.arr.Elems, total); err != nil {
+	if x.arr.Elems, err = timeslice.Grow(stop, x.arr.Elems, total); err != nil {
 		return Datum{}, err
 	}
 	x.arr.Elems = x.arr.Elems[:total]
@@ -363,7 +363,7 @@ func skipVarints(b []byte, count int) ([]byte, error) {
 func DecodeTuple(b []byte, into []Datum) ([]Datum, error) { return decodeTuple(nil, b, into, copied) }
 
 // DecodeTupleCancelable is like DecodeTuple, but fails soon after stop reports an error. stop may be nil.
-func DecodeTupleCancelable(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
+func DecodeTupleCancelable(stop timeslice.Stopper, b []byte, into []Datum) ([]Datum, error) {
 	return decodeTuple(stop, b, into, copied)
 }
 
@@ -386,11 +386,11 @@ func (d *Datum) UnmarshalJSON(text []byte) error {
 
 // DecodeTupleInPlace is like DecodeTupleCancelable, but the strings in the result point into b. The caller must not
 // modify b afterwards.
-func DecodeTupleInPlace(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
+func DecodeTupleInPlace(stop timeslice.Stopper, b []byte, into []Datum) ([]Datum, error) {
 	return decodeTuple(stop, b, into, inPlace)
 }
 
-func decodeTuple(stop turns.Stopper, b []byte, into []Datum, how decodeFlags) ([]Datum, error) {
+func decodeTuple(stop timeslice.Stopper, b []byte, into []Datum, how decodeFlags) ([]Datum, error) {
 	count, b, err := decodeCount(b)
 	if err != nil {
 		return into, err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/jsonpath"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // TextOf returns the output of AppendText as a string. It avoids a copy if the stored string is already the output.
@@ -193,7 +193,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	case CIText.OID:
 		return NewCIText(s), CheckTextMetered(s, f.meter())
 	case JSONPath.OID:
-		p, err := turns.Compile(stopper(f.meter()), s, jsonpath.Parse)
+		p, err := timeslice.Compile(stopper(f.meter()), s, jsonpath.Parse)
 		if err != nil {
 			return Datum{}, err
 		}

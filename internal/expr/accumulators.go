@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // reduceAgg is an accumulator whose state is a single value. The first input becomes the state, and step combines
@@ -402,7 +402,7 @@ func (s *arrayAgg) Add(args []datum.Datum) error {
 		if err := s.env.reserve(int64(2*cap(s.list))*datum.SlotBytes + int64(s.size-s.reservedSize)); err != nil {
 			return err
 		}
-		list, err := turns.Grow(s.env.Interrupt, s.list, max(len(s.list), 1))
+		list, err := timeslice.Grow(s.env.Interrupt, s.list, max(len(s.list), 1))
 		if err != nil {
 			return err
 		}

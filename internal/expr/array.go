@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // In is Left [NOT] IN (List). Eq compares Left with each element. All operands already have the types that Eq
@@ -380,7 +380,7 @@ func (e *Env) stackArrays(elem datum.Type, list []datum.Datum) (datum.Datum, err
 		if err != nil {
 			return datum.Datum{}, err
 		}
-		if elems, err = turns.Grow(e.Interrupt, elems, len(a.Elems)); err != nil {
+		if elems, err = timeslice.Grow(e.Interrupt, elems, len(a.Elems)); err != nil {
 			return datum.Datum{}, err
 		}
 		elems = e.appendElements(elems, a.Elems)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // oneDim returns the elements of an array, or nil for NULL. It fails if the array has more than one dimension.
@@ -86,7 +86,7 @@ func (e *Env) allocElements(n int) ([]datum.Datum, error) {
 	if err := e.reserve(int64(n) * datum.SlotBytes); err != nil {
 		return nil, err
 	}
-	list, err := turns.Grow(e.Interrupt, []datum.Datum{}, n)
+	list, err := timeslice.Grow(e.Interrupt, []datum.Datum{}, n)
 	if err != nil {
 		return nil, err
 	}

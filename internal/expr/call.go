@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Volatility classifies when a function's result may change.
@@ -315,13 +315,13 @@ func (e *Env) canRunInBackground(args ...datum.Datum) bool {
 	return e.Interrupt != nil && !e.limited
 }
 
-// runInBackground calls a function of very large numbers through turns.RunDetached, because the arithmetic cannot be
+// runInBackground calls a function of very large numbers through timeslice.RunDetached, because the arithmetic cannot be
 // interrupted.
 func (c *Call) runInBackground(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
 	wanted, drop := context.WithCancel(context.Background())
 	defer drop()
 	args, own := slices.Clone(numbers), &Env{Interrupt: wanted, TimeSlices: env.TimeSlices}
-	return turns.RunDetached(env.Interrupt, func() (datum.Datum, error) {
+	return timeslice.RunDetached(env.Interrupt, func() (datum.Datum, error) {
 		switch c.op {
 		case opFn1:
 			return c.f1(args[0])

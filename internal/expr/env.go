@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Env is the environment in which expressions are evaluated. It is not safe for concurrent use.
@@ -45,18 +45,18 @@ type Env struct {
 	Subquery func(e *Subquery, args []datum.Datum) (datum.Datum, error)
 	// TimeSlices makes a long evaluation run in time slices, so that it shares the processors with others. If it is
 	// nil, evaluation never waits. It is nil when a command is applied.
-	TimeSlices *turns.Scheduler
+	TimeSlices *timeslice.Scheduler
 
 	caseValue        datum.Datum   // operand value of the innermost CASE that has one
 	stack            []datum.Datum // arguments of the calls being evaluated
 	pending          pendingMemory
-	limited          bool            // true if LimitWork is in effect
-	work             int64           // remaining work budget, in addition to workUntilCheck
-	workUntilCheck   int64           // work allowed before the next call of checkLimits
-	checkedOnce      bool            // true if checkLimits has passed since LimitWork
-	timeSlice        turns.TimeSlice // current time slice from TimeSlices
-	sets             []arraySet      // cached sets of arrays; see setOf
-	substringPattern string          // cached LIKE pattern; see isSubstringPattern
+	limited          bool                // true if LimitWork is in effect
+	work             int64               // remaining work budget, in addition to workUntilCheck
+	workUntilCheck   int64               // work allowed before the next call of checkLimits
+	checkedOnce      bool                // true if checkLimits has passed since LimitWork
+	timeSlice        timeslice.TimeSlice // current time slice from TimeSlices
+	sets             []arraySet          // cached sets of arrays; see setOf
+	substringPattern string              // cached LIKE pattern; see isSubstringPattern
 }
 
 // MemoryHold accounts for memory, as a *memory.Reservation does. Add reserves bytes, or releases them if bytes is

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // extensionFunctions returns the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
@@ -213,7 +213,7 @@ func trigrams(env *Env, s string) ([]string, error) {
 		}
 		err := env.Spend(16 * int64(len(piece)))
 		if err == nil {
-			list, err = turns.Grow(env.Interrupt, list, min(len(list), 4096))
+			list, err = timeslice.Grow(env.Interrupt, list, min(len(list), 4096))
 		}
 		if err != nil {
 			return nil, err

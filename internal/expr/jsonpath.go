@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/jsonpath"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/regex"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // compiledPath is a parsed jsonpath together with its compiled regular expressions.
@@ -27,7 +27,7 @@ func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
 	if err := env.Spend(regexCompileWork * int64(len(source))); err != nil {
 		return nil, err
 	}
-	p, err := turns.Compile(env.Interrupt, source, compilePath)
+	p, err := timeslice.Compile(env.Interrupt, source, compilePath)
 	if err != nil {
 		return nil, err
 	}

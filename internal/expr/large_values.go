@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // pieceBytes is the size of the pieces in which large values are read and built, so that evaluation can be
@@ -274,7 +274,7 @@ func (e *Env) interruptedAt(step int) error { return pollInterrupt(e.Interrupt, 
 
 // Interrupter cancels long-running work by returning an error from Err, as a context.Context does. A nil
 // Interrupter never cancels.
-type Interrupter = turns.Stopper
+type Interrupter = timeslice.Stopper
 
 // pollInterrupt returns stop's error at every 256th step of a loop, and nil at the other steps.
 func pollInterrupt(stop Interrupter, step int) error {

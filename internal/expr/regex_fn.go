@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/regex"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // regexCompileWork is the work charged for compiling a regular expression, per byte of source and per instruction.
@@ -27,7 +27,7 @@ func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
 		return p.regex, nil
 	}
 	options := strings.Clone(flags)
-	re, err := turns.Compile(env.Interrupt, source, func(s string) (*regex.Regexp, error) { return regex.Compile(s, options) })
+	re, err := timeslice.Compile(env.Interrupt, source, func(s string) (*regex.Regexp, error) { return regex.Compile(s, options) })
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package expr
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // sortBatchSize is the number of values that are sorted or merged between two polls of Env.Interrupt.
@@ -21,7 +21,7 @@ func Sort[T any](env *Env, list []T, compare func(a, b T) int) ([]T, error) {
 	var merged []T
 	for width := sortBatchSize; width < len(list); width *= 2 {
 		var err error
-		if merged, err = turns.Grow(env.Interrupt, merged[:0], len(list)); err != nil {
+		if merged, err = timeslice.Grow(env.Interrupt, merged[:0], len(list)); err != nil {
 			return nil, err
 		}
 		for from := 0; from < len(list); from += 2 * width {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Subscript is Array[i][j]..., which selects one element.
@@ -234,7 +234,7 @@ func slice(env *Env, a datum.Datum, elem datum.Type, bounds []datum.Datum) (datu
 		dims[i] = datum.Dim{Len: int32(upper - lower + 1), Lower: 1}
 		size *= int(dims[i].Len)
 	}
-	elems, err := turns.Grow(env.Interrupt, []datum.Datum{}, size)
+	elems, err := timeslice.Grow(env.Interrupt, []datum.Datum{}, size)
 	if err != nil {
 		return datum.Datum{}, err
 	}

@@ -8,7 +8,7 @@ import (
 	"weak"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // valueSet is a sorted list of values that supports membership tests by binary search.
@@ -19,7 +19,7 @@ type valueSet struct {
 
 // newValueSet builds a set of the values value(0) to value(n-1).
 func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, error) {
-	values, err := turns.Grow[datum.Datum](env.Interrupt, nil, n)
+	values, err := timeslice.Grow[datum.Datum](env.Interrupt, nil, n)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Work is measured in units of about one byte read, compared or produced. The work that a function charges depends
@@ -28,7 +28,7 @@ func (e *Env) LimitWork(units int64) {
 	for i := range e.sets {
 		e.dropSet(&e.sets[i])
 	}
-	e.limited, e.work, e.workUntilCheck, e.checkedOnce, e.timeSlice, e.sets = units > 0, units, 0, false, turns.TimeSlice{}, nil
+	e.limited, e.work, e.workUntilCheck, e.checkedOnce, e.timeSlice, e.sets = units > 0, units, 0, false, timeslice.TimeSlice{}, nil
 }
 
 // Spend charges work that is about to be done. It fails if the LimitWork budget is exceeded or Interrupt returns an
@@ -89,7 +89,7 @@ func (e *Env) interrupted() error {
 }
 
 // Stopper returns Interrupt. It lets code that has the Env only as a datum.WorkMeter be interrupted while it waits.
-func (e *Env) Stopper() turns.Stopper { return e.Interrupt }
+func (e *Env) Stopper() timeslice.Stopper { return e.Interrupt }
 
 // interruptMeter is a datum.WorkMeter that polls Interrupt but charges no work. It is for work that is done only once
 // per value, by whichever evaluation needs it first.

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // BufferBytes is the size of a block and of an I/O buffer. Each Run has one buffer while it is being written, and
@@ -144,7 +144,7 @@ func (r *Reader) Next() ([]byte, bool, error) {
 	if err != nil || len(part) == int(size) {
 		return part, err == nil, err
 	}
-	if r.record, err = turns.Grow(r.run.space, r.record[:0], int(size)); err != nil {
+	if r.record, err = timeslice.Grow(r.run.space, r.record[:0], int(size)); err != nil {
 		return nil, false, err
 	}
 	r.record = append(r.record, part...)

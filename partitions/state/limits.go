@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 )
 
@@ -27,7 +27,7 @@ type Limits struct {
 	Memory *memory.Budget
 	// TimeSlices schedules long-running reads and evaluations on the leader. If it is nil, they never wait for a
 	// time slice.
-	TimeSlices *turns.Scheduler
+	TimeSlices *timeslice.Scheduler
 	// StagedBytes limits the staged rows that are cached in memory in addition to being stored. A negative value
 	// disables this cache. Default: 16 MiB.
 	StagedBytes int

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
@@ -43,7 +43,7 @@ type Config struct {
 	// there is no limit.
 	ReservePlanMemory func(bytes int64) error
 	// TimeSlices makes long computations share the CPU with other statements. See expr.Env.TimeSlices.
-	TimeSlices *turns.Scheduler
+	TimeSlices *timeslice.Scheduler
 	// Database is the database name that a three-part name must start with. If it is empty, any name is accepted.
 	Database string
 	// InitialDatabase is the name of the database that the cluster started with. Sessions connected to other

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Split divides a query string into statements at the semicolons, and drops empty statements. It only tokenizes the
@@ -129,7 +129,7 @@ func (l *lexer) appendToken(toks []token, t token) []token {
 		return append(toks, t)
 	}
 	all := float64(len(toks)) * float64(len(l.src)) / float64(max(l.pos, 1)) // estimated total number of tokens
-	grown, err := turns.Grow(l.canceler.ctx, toks, max(0, min(int(all*1.05), 4*len(toks))-len(toks))+16)
+	grown, err := timeslice.Grow(l.canceler.ctx, toks, max(0, min(int(all*1.05), 4*len(toks))-len(toks))+16)
 	if err != nil {
 		_ = l.canceler.check()
 		return toks

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
@@ -153,7 +153,7 @@ func (l *bulkLoad) belongsTo(table *catalog.Table) bool {
 func (l *bulkLoadSet) sizeOf(table *catalog.Table) (count int, bytes int64) {
 	for _, one := range l.list {
 		if one.belongsTo(table) {
-			count, bytes = count+1, bytes+one.rows.Size()+one.rows.Count()*footprint.CreatedBytes
+			count, bytes = count+1, bytes+one.rows.Size()+one.rows.Count()*rwset.CreatedBytes
 		}
 	}
 	return count, bytes

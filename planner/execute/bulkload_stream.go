@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
@@ -142,9 +142,9 @@ func (b *bulkLoadBatch) buildDirectParts() {
 
 // route locates rows with a txnRouter and builds their transaction parts.
 func (b *bulkLoadBatch) route(ctx context.Context, rows []spilled.Row) (err error) {
-	room, objects := make([]footprint.TrackedObject, len(rows)), make([]*footprint.TrackedObject, len(rows))
+	room, objects := make([]rwset.TrackedObject, len(rows)), make([]*rwset.TrackedObject, len(rows))
 	for i, r := range rows {
-		room[i] = footprint.TrackedObject{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row}
+		room[i] = rwset.TrackedObject{ID: r.ID, Place: rwset.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row}
 		objects[i] = &room[i]
 	}
 	if b.txnRouter, err = b.t.newRouter(ctx, nil, objects, nil, true); err != nil {

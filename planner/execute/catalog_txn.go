@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -211,7 +211,7 @@ func (t *Transaction) commitSchema(ctx context.Context) error {
 	}
 	id, row := catalog.Decision(decision.ID, true)
 	t.readWriteSet.UseTable(decision)
-	t.readWriteSet.Read(id, footprint.Place{}, 0, command.UsedColumns{})
+	t.readWriteSet.Read(id, rwset.Place{}, 0, command.UsedColumns{})
 	t.readWriteSet.Write(id, command.EffectPut, row)
 	err = t.commit(ctx)
 	var answered *pgerror.Error

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/locks"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
@@ -156,7 +156,7 @@ func TestAnomaliesOfReadCommitted(t *testing.T) {
 						done := make(chan error, 1)
 						waiting[who] = done
 						go func() { _, _, err := b.in(tx, sql); done <- err }()
-						for !slices.ContainsFunc(b.w.Held(), func(h locks.LockInfo) bool { return h.Waiting }) {
+						for !slices.ContainsFunc(b.w.Held(), func(h rowlocks.LockInfo) bool { return h.Waiting }) {
 							time.Sleep(time.Millisecond)
 						}
 					case want != "":

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -195,7 +195,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 		if use.Sum, room, err = command.UsedSum(ctx, r.values, room); err != nil {
 			return false, interrupted(ctx, err)
 		}
-		print.Read(r.id, footprint.Place{Location: r.at}, r.revision, use)
+		print.Read(r.id, rwset.Place{Location: r.at}, r.revision, use)
 	}
 	for _, x := range b.indexes {
 		n, err := newGlobalIndex(b.table, x)
@@ -203,7 +203,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 			return false, err
 		}
 		print.UseTable(n.entryTable)
-		made, places := make(map[object.ID][]datum.Datum, len(rows)), make(map[object.ID]footprint.Place)
+		made, places := make(map[object.ID][]datum.Datum, len(rows)), make(map[object.ID]rwset.Place)
 		for i := range rows {
 			id, values, err := n.chargedEntry(ctx, sub, rows[i].values)
 			if err != nil || made[id] != nil { // the slow path checks whether the problem still exists
@@ -213,7 +213,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 				continue
 			}
 			if made[id] = values; x.InGroup {
-				places[id] = footprint.Place{Location: rows[i].at}
+				places[id] = rwset.Place{Location: rows[i].at}
 			}
 		}
 		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions look up sorted ids faster

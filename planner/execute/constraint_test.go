@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // What is done for each of many rows heeds the end of its statement, also where it waits for nothing.
@@ -39,14 +39,14 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 	cause := errors.New("cancelled")
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
-	objects := make([]*footprint.TrackedObject, 1000)
+	objects := make([]*rwset.TrackedObject, 1000)
 	for i := range objects {
-		objects[i] = &footprint.TrackedObject{ID: object.NewID(1, []byte{byte(i)})}
+		objects[i] = &rwset.TrackedObject{ID: object.NewID(1, []byte{byte(i)})}
 	}
 	if _, err := (&Transaction{x: &Executor{}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
 		t.Errorf("making a proposal: %v", err)
 	}
-	p := &txnRouter{t: &Transaction{readWriteSet: footprint.New(0)}, tables: []*txnTableRouter{{objects: objects}}}
+	p := &txnRouter{t: &Transaction{readWriteSet: rwset.New(0)}, tables: []*txnTableRouter{{objects: objects}}}
 	p.tables[0].items = make([]targetObject, len(objects))
 	if _, err := p.buildParts(ctx); !errors.Is(err, cause) {
 		t.Errorf("making the parts of partitions: %v", err)
@@ -55,11 +55,11 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 		t.Errorf("locking rows: %v", err)
 	}
 	read := pointReadRows{answers: []readResponse{{group: partitionBatch{at: make([]int, len(objects))}, chunk: &command.ReadChunk{Revisions: make([]object.Revision, len(objects))}}}}
-	read.tx, read.items = &Transaction{readWriteSet: footprint.New(0)}, []targetObject{{ownWrite: true}}
+	read.tx, read.items = &Transaction{readWriteSet: rwset.New(0)}, []targetObject{{ownWrite: true}}
 	if err := read.noteReads(ctx); !errors.Is(err, cause) {
 		t.Errorf("noting what was read: %v", err)
 	}
-	if _, err := sorted(ctx, slices.Values(objects), func(a, b *footprint.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
+	if _, err := sorted(ctx, slices.Values(objects), func(a, b *rwset.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
 		t.Errorf("sorting: %v", err)
 	}
 }

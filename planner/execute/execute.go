@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
@@ -168,7 +168,7 @@ type Settings struct {
 	Reserve func(bytes int64) error
 	Values  *memory.Reservation
 	// TimeSlices schedules long-running expression evaluation (expr.Env.TimeSlices).
-	TimeSlices *turns.Scheduler
+	TimeSlices *timeslice.Scheduler
 	// LockTimeout limits how long the statement waits for locks. 0 means no limit.
 	LockTimeout time.Duration
 	// Restarts is the number of times that the statement or its transaction has been restarted.

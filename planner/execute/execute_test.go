@@ -20,19 +20,19 @@ import (
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // fixture is an executor over a world in memory.
 type fixture struct {
 	t *testing.T
-	w *memory.FakeCluster
+	w *executetest.FakeCluster
 	x *execute.Executor
 	s execute.Settings
 }
 
 func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencies)) *fixture {
-	w := memory.New(4)
+	w := executetest.New(4)
 	cfg := execute.Config{RetryBudget: 100 * time.Millisecond, MaxRounds: 5}
 	deps := w.Dependencies()
 	for _, f := range edit {

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -264,7 +264,7 @@ func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which fu
 		for i, id := range ids {
 			row, err := p.n.rowOf(p.values[id])
 			if err == nil {
-				assignments[i], err = reassignment(w.snap, w.table, id, cmp.Or(w.tx.readWriteSet.Object(row), &footprint.TrackedObject{}))
+				assignments[i], err = reassignment(w.snap, w.table, id, cmp.Or(w.tx.readWriteSet.Object(row), &rwset.TrackedObject{}))
 			}
 			if err != nil {
 				return nil, nil, err

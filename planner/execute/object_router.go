@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/turns"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -46,8 +46,8 @@ func (it *targetObject) markNoLocation() {
 }
 
 // place returns the presumed location in the form that the read/write set stores.
-func (it *targetObject) place() footprint.Place {
-	return footprint.Place{Location: object.Location{Partition: it.part, Version: it.Version}, Arriving: it.Arriving}
+func (it *targetObject) place() rwset.Place {
+	return rwset.Place{Location: object.Location{Partition: it.part, Version: it.Version}, Arriving: it.Arriving}
 }
 
 // objectRouter tracks the locations of the objects that a statement addresses in one table, across rounds of
@@ -91,7 +91,7 @@ func (j *objectRouter) begin(stop expr.Interrupter, x *Executor, f *execStats, t
 }
 
 func (j *objectRouter) makeItems(stop expr.Interrupter, n int) error {
-	items, err := turns.Grow(stop, j.one[:0], n)
+	items, err := timeslice.Grow(stop, j.one[:0], n)
 	if err == nil {
 		j.items = items[:n]
 	}

@@ -11,7 +11,7 @@ import (
 // goroutines.
 func (x *Executor) recoverPanic(err *error) {
 	if cause := recover(); cause != nil {
-		x.cfg.Logger.Error("panic while executing a statement", "panic", cause, "stack", string(debug.Stack()))
+		x.cfg.Logger.Error("statement execution panicked", "panic", cause, "stack", string(debug.Stack()))
 		*err = pgerror.OpaqueInternal()
 	}
 }

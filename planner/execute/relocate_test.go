@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // country is a world whose objects live in the partition that their column n says.
@@ -26,8 +26,8 @@ type country struct {
 	asked []int64 // keys that the policy was asked about again
 }
 
-func newCountry(t *testing.T, cfg execute.Config, edit ...func(*memory.FakeCluster, *execute.Dependencies)) *country {
-	w := memory.New(4)
+func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.FakeCluster, *execute.Dependencies)) *country {
+	w := executetest.New(4)
 	deps := w.Dependencies()
 	for _, f := range edit {
 		f(w, &deps)
@@ -239,7 +239,7 @@ func TestReplaceTriesAgain(t *testing.T) {
 
 // slowMover never gets an object to partition 2, and notes where it was to move one last.
 type slowMover struct {
-	*memory.FakeCluster
+	*executetest.FakeCluster
 	last atomic.Uint32
 }
 
@@ -253,7 +253,9 @@ func (m *slowMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.
 // TestReplaceStopsACopy changes a row back while its group is being copied: the oracle has to hear that it stays.
 func TestReplaceStopsACopy(t *testing.T) {
 	var mover slowMover
-	c := newCountry(t, execute.Config{}, func(w *memory.FakeCluster, deps *execute.Dependencies) { mover.FakeCluster, deps.Mover = w, &mover })
+	c := newCountry(t, execute.Config{}, func(w *executetest.FakeCluster, deps *execute.Dependencies) {
+		mover.FakeCluster, deps.Mover = w, &mover
+	})
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
 	until(t, "the policy to be asked again", func() bool { return c.counter("replace_asked") > 1 })
 	c.must(nil, "UPDATE a SET n = 1 WHERE id = 1")
@@ -371,7 +373,7 @@ func (s *traces) texts() (out []string) {
 // TestTrace hears of each command that took effect once.
 func TestTrace(t *testing.T) {
 	s := &traces{}
-	c := newCountry(t, execute.Config{}, func(_ *memory.FakeCluster, d *execute.Dependencies) { d.Trace = s })
+	c := newCountry(t, execute.Config{}, func(_ *executetest.FakeCluster, d *execute.Dependencies) { d.Trace = s })
 	s.told = nil
 	c.w.RelocateOn = nil
 	for _, test := range [][2]string{

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // fetchResult is the result of fetching one chunk of a partitionStream.
@@ -32,10 +32,10 @@ type partitionStream struct {
 	inFlight        bool // a chunk is being fetched or is waiting in arrived
 	chunk           *command.ReadChunk
 	at              int
-	size            int64                   // memory size of chunk
-	large           memory.Reservation      // memory of an oversized prefetched chunk; owned by the fetching goroutine
-	changesReported bool                    // the first chunk's change report was passed to the transaction
-	readRange       *footprint.TrackedRange // the range read so far, for the transaction's read set
+	size            int64               // memory size of chunk
+	large           memory.Reservation  // memory of an oversized prefetched chunk; owned by the fetching goroutine
+	changesReported bool                // the first chunk's change report was passed to the transaction
+	readRange       *rwset.TrackedRange // the range read so far, for the transaction's read set
 }
 
 // scanRows reads key ranges from several partitions in parallel, all from one snapshot. The snapshot is released

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // This file adds the ranges that a scan reads to the transaction's read set, and passes on the partitions' reports
@@ -83,12 +83,12 @@ func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *com
 }
 
 // rangeOf returns the range that a stream has read up to and including chunk.
-func (r *scanRows) rangeOf(s *partitionStream, chunk *command.ReadChunk) *footprint.TrackedRange {
+func (r *scanRows) rangeOf(s *partitionStream, chunk *command.ReadChunk) *rwset.TrackedRange {
 	lookup := s.read.Lookup
 	if len(chunk.ScannedSpans) > 0 {
 		lookup = &command.IndexLookup{Index: lookup.Index, Spans: chunk.ScannedSpans, Exact: true}
 	}
-	return &footprint.TrackedRange{Partition: s.part, ReadRange: command.ReadRange{
+	return &rwset.TrackedRange{Partition: s.part, ReadRange: command.ReadRange{
 		Table: r.table.ID, Spans: readSpans(s.read.Spans, chunk.StoppedAt, s.read.Reverse), PushdownExpr: s.read.PushdownExpr,
 		Context: s.read.Context, Fingerprint: chunk.Fingerprint, Home: s.read.Home, Lookup: lookup,
 	}}

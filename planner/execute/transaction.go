@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -48,7 +48,7 @@ type TransactionOptions struct {
 type Transaction struct {
 	x            *Executor
 	opts         TransactionOptions
-	readWriteSet *footprint.ReadWriteSet
+	readWriteSet *rwset.ReadWriteSet
 	// catalogVersion is the version of the node's catalog when the latest statement began.
 	catalogVersion uint64
 	// failed is the error that prevents the transaction from continuing, or nil. ended is true after commit or
@@ -101,7 +101,7 @@ func (t *Transaction) Events() *notify.EventBuffer { return &t.events }
 // Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	setDefault(&opts.MaxBytes, x.cfg.TransactionBytes)
-	return &Transaction{x: x, opts: opts, readWriteSet: footprint.New(opts.MaxBytes), neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version,
+	return &Transaction{x: x, opts: opts, readWriteSet: rwset.New(opts.MaxBytes), neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version,
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 }
 
@@ -144,7 +144,7 @@ func (t *Transaction) end() {
 		t.x.deps.Directory.Release(t.rekeyedIDs)
 		t.rekeyedIDs, t.rekeyedBytes = nil, 0
 	}
-	t.readWriteSet, t.touches = footprint.New(t.opts.MaxBytes), nil
+	t.readWriteSet, t.touches = rwset.New(t.opts.MaxBytes), nil
 	t.deferred, t.checked, t.deferredBytes = nil, nil, 0
 	t.bulkLoads.close()
 	t.held.Release()
@@ -368,14 +368,14 @@ func (t *Transaction) noteRead(table *catalog.Table, it *targetObject, revision 
 }
 
 // noteRange adds key ranges to the read set. It returns false if they were read before and have changed.
-func (t *Transaction) noteRange(table *catalog.Table, r *footprint.TrackedRange, whole bool) bool {
+func (t *Transaction) noteRange(table *catalog.Table, r *rwset.TrackedRange, whole bool) bool {
 	return t.opts.ReadCommitted || t.readWriteSet.UseTable(table) && t.readWriteSet.AddRange(r, whole)
 }
 
 // learn applies a partition's redirects to the objects in the read/write set.
 func (t *Transaction) learn(redirects []command.Redirect) {
 	for _, r := range redirects {
-		t.readWriteSet.UpdateLocation(r.ID, footprint.Place{Location: r.Location, Arriving: true})
+		t.readWriteSet.UpdateLocation(r.ID, rwset.Place{Location: r.Location, Arriving: true})
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // bank is a world with accounts in several partitions, the sum of which is 100 each.
@@ -26,7 +26,7 @@ const accounts = 6
 // newBank makes accounts. Placement founded is chosen where the oracle and the partitions
 // share a log.
 func newBank(t *testing.T, placement string) *bank {
-	w := memory.New(3)
+	w := executetest.New(3)
 	deps := w.Dependencies()
 	if placement == "founded" {
 		deps.AtomicCreator, placement = w, "chosen"

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -19,7 +19,7 @@ type txnRouter struct {
 	f      *execStats
 	t      *Transaction
 	write  bool
-	ranges []*footprint.TrackedRange
+	ranges []*rwset.TrackedRange
 
 	tables     []*txnTableRouter
 	wait       retryBackoff
@@ -32,11 +32,11 @@ type txnRouter struct {
 // txnTableRouter holds a txnRouter's objects of one table. objects[i] corresponds to items[i].
 type txnTableRouter struct {
 	objectRouter
-	objects []*footprint.TrackedObject
+	objects []*rwset.TrackedObject
 }
 
 // newRouter returns a txnRouter for the given objects and ranges.
-func (t *Transaction) newRouter(ctx context.Context, f *execStats, objects []*footprint.TrackedObject, ranges []*footprint.TrackedRange, write bool) (*txnRouter, error) {
+func (t *Transaction) newRouter(ctx context.Context, f *execStats, objects []*rwset.TrackedObject, ranges []*rwset.TrackedRange, write bool) (*txnRouter, error) {
 	p := &txnRouter{x: t.x, f: f, t: t, write: write, ranges: ranges}
 	p.wait = retryBackoff{budget: t.x.cfg.RetryBudget, rand: t.x.cfg.Rand}
 	byTable := make(map[object.TableID]*txnTableRouter)
@@ -71,7 +71,7 @@ func (t *Transaction) newRouter(ctx context.Context, f *execStats, objects []*fo
 }
 
 // initLocation starts with the location at which the object was read, unless the cache has a newer one.
-func (b *txnTableRouter) initLocation(it *targetObject, o *footprint.TrackedObject) {
+func (b *txnTableRouter) initLocation(it *targetObject, o *rwset.TrackedObject) {
 	switch l, ok := b.x.deps.Directory.Lookup(it.ID); {
 	case ok && l.Partition != 0 && l.Version >= o.Version:
 		it.setLocation(l.Location, plan.FromCache, l.Arriving)
@@ -136,7 +136,7 @@ func (b *txnTableRouter) assignments() (out []catalog.LocationAssignment, at []i
 
 // reassignment assigns id to the partition that was chosen for o, or to a substitute if that partition may no
 // longer receive it.
-func reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *footprint.TrackedObject) (catalog.LocationAssignment, error) {
+func reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *rwset.TrackedObject) (catalog.LocationAssignment, error) {
 	wanted := catalog.LocationAssignment{ID: id, Partition: o.Partition}
 	if o.Origin != nil {
 		wanted.Origin = *o.Origin

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // maxValidations limits the rounds of validation before falling back to a snapshot.
@@ -48,7 +48,7 @@ func (t *Transaction) validate(ctx context.Context, f *execStats, held []object.
 }
 
 // compare asks partitions for their changes, and compares the reads that these may affect.
-func (t *Transaction) compare(ctx context.Context, f *execStats, u *footprint.PendingValidation) error {
+func (t *Transaction) compare(ctx context.Context, f *execStats, u *rwset.PendingValidation) error {
 	p, err := t.newRouter(ctx, f, u.Objects, u.Ranges, false)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // partitionEvaluation is one partition's answer to an Evaluate request: the effects that the write would have
@@ -449,7 +449,7 @@ func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation,
 		}
 		return nil
 	}
-	r := &footprint.TrackedRange{Partition: a.group.part, ReadRange: command.ReadRange{
+	r := &rwset.TrackedRange{Partition: a.group.part, ReadRange: command.ReadRange{
 		Table: w.table.ID, Spans: a.spans, PushdownExpr: w.cmd.PushdownExpr, Context: w.cmd.Context, Fingerprint: a.got.Fingerprint,
 		Home: w.cmd.Home, Lookup: w.cmd.Lookup,
 	}}

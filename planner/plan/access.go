@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Access is a table's access path. It describes which objects a statement may touch, based on its primary key and
@@ -269,7 +269,7 @@ func (r *keyResolver) alternative(a *KeyCondition) error {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "the statement names more than %d keys", MaxObjects)
 	}
 	if len(a.Prefix) == len(r.table.PrimaryKey) {
-		if r.ids, err = turns.Grow(r.env.Interrupt, r.ids, len(prefixes)); err != nil {
+		if r.ids, err = timeslice.Grow(r.env.Interrupt, r.ids, len(prefixes)); err != nil {
 			return err
 		}
 		for _, p := range prefixes {
@@ -355,7 +355,7 @@ const keyWork = 64
 
 // extend returns every combination of a prefix followed by a value.
 func (r *keyResolver) extend(prefixes, values [][]byte) ([][]byte, error) {
-	out, err := turns.Grow[[]byte](r.env.Interrupt, nil, len(prefixes)*len(values))
+	out, err := timeslice.Grow[[]byte](r.env.Interrupt, nil, len(prefixes)*len(values))
 	if err != nil {
 		return nil, err
 	}
@@ -377,7 +377,7 @@ func (r *keyResolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 	var ended error
 	err := r.each(v, t, func(key []byte, ok bool) {
 		if ok && ended == nil {
-			if out, ended = turns.Grow(r.env.Interrupt, out, 1); ended == nil {
+			if out, ended = timeslice.Grow(r.env.Interrupt, out, 1); ended == nil {
 				out = append(out, key)
 			}
 		}

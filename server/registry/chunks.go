@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -97,7 +97,7 @@ func (c *placementRun) encodeObjects(ctx context.Context, columns, at []int) ([]
 		return describeObjects(r, columns, at), nil
 	}
 	own := *r
-	return turns.RunDetached(ctx, func() ([]placement.Object, error) { return describeObjects(&own, columns, at), nil })
+	return timeslice.RunDetached(ctx, func() ([]placement.Object, error) { return describeObjects(&own, columns, at), nil })
 }
 
 // releaseMemory releases the memory that encodeObjects reserved.

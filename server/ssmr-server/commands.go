@@ -128,7 +128,7 @@ Stop the node first, and pass the flags or the --config file that it runs with.
 The command copies the readable data into new stores and prints what is lost. It needs
 free space for that copy. The old files are kept in the subdirectory saved-TIME.
 
-See "A disk is damaged" in docs/operations.md.`,
+See "A disk is damaged" in docs/guides/operations.md.`,
 		Example: "ssmr-server accept-data-loss --config ssmr.yaml",
 		Args:    noArguments,
 	}

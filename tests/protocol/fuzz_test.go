@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
-	database "github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
 // FuzzConnection serves whatever a client sends from its first byte on, by the protocol and the
@@ -100,7 +100,7 @@ func encode(t testing.TB, m pgproto3.FrontendMessage) []byte {
 
 // inMemory is a planner over an empty database, whose statements have 200 ms.
 func inMemory(t *testing.T, log *slog.Logger) *planner.Backend {
-	world := database.New(2)
+	world := executetest.New(2)
 	executor, err := execute.New(execute.Config{RetryBudget: 100 * time.Millisecond}, world.Dependencies())
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@
 // # Real and simulated components
 //
 // The simulation uses the real state machines of the oracle and the partitions (oracle.Machine, state.Machine) on
-// in-memory stores, the real command encodings, and the real core of the coordinator (partitions/attempt).
+// in-memory stores, the real command encodings, and the real core of the coordinator (partitions/twophase).
 //
 // Components that depend on goroutines and clocks are reimplemented on top of the same commands. These are the
 // oracle's move driver, the partition client (sequence numbers, retries, transactions, snapshots), transaction

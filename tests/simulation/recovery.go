@@ -8,8 +8,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/partitions/attempt"
 	"github.com/ssmr/ssmr/partitions/state"
+	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
 // runPartitionMaintenance runs for as long as the replica leads. It recovers transactions that have been prepared
@@ -81,9 +81,9 @@ func recoverOne(t *task, r *replica, info *state.TransactionInfo) {
 		alive, known := n.coordinatorAlive(s, info.ID)
 		return known && !alive
 	}}
-	a := attempt.Recover(info.Participants)
+	a := twophase.Recover(info.Participants)
 	if info.State == command.TransactionCommitted {
-		a = attempt.Finish(info.Participants)
+		a = twophase.Finish(info.Participants)
 	}
 	x.begin(t, a)
 	for !x.a.Finished() {

@@ -85,12 +85,28 @@ func (n *node) send(t *task, p object.PartitionID, body command.Body) (any, erro
 	return n.sendWithin(t, p, body, 0)
 }
 
+// commandLabel names a command in the name of a task. Task names seed the schedule, so a label must not change when its
+// type is renamed: the plans in testdata would no longer reproduce their races.
+func commandLabel(body command.Body) string {
+	switch body.(type) {
+	case *command.CleanUpMove:
+		return "*command.Settle"
+	case *command.RaiseVersionFloor:
+		return "*command.RaiseFloor"
+	case *command.Finalize:
+		return "*command.Conclude"
+	case *command.CancelCommand:
+		return "*command.Withdraw"
+	}
+	return fmt.Sprintf("%T", body)
+}
+
 // sendWithin is like send, but cancels the command if it is still queued after limit. A limit of 0 means no limit.
 func (n *node) sendWithin(t *task, p object.PartitionID, body command.Body, limit micros) (any, error) {
 	encoded, sequence := n.command(p, body)
 	lane := n.sessionFor(p)
 	defer lane.end(sequence)
-	what := fmt.Sprintf("%s/%d/%d %T", n.name, n.incarnation, sequence, body)
+	what := fmt.Sprintf("%s/%d/%d %s", n.name, n.incarnation, sequence, commandLabel(body))
 	if limit > 0 {
 		id := object.CommandID{Node: n.name, Incarnation: n.incarnation, Sequence: sequence}
 		done := false

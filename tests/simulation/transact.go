@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/planted"
-	"github.com/ssmr/ssmr/partitions/attempt"
+	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
 // noWaitAttempts is the number of attempts that prepare all participants concurrently without waiting for locks.
@@ -53,15 +53,15 @@ func shouldRetry(votes []*command.Vote) bool {
 	return again || slices.ContainsFunc(votes, func(v *command.Vote) bool { return !v.Yes() })
 }
 
-// coordinator runs one attempt at two-phase commit by performing the steps of an attempt.Attempt.
+// coordinator runs one attempt at two-phase commit by performing the steps of an twophase.Attempt.
 type coordinator struct {
 	n        *node
 	id       object.TransactionID
 	name     string
 	parts    []command.ParticipantPart // nil when recovering another node's transaction
-	a        *attempt.Attempt
+	a        *twophase.Attempt
 	votes    []*command.Vote
-	decided  *future[attempt.Decision]
+	decided  *future[twophase.Decision]
 	released *future[bool]
 	// forget reports whether a participant may forget the transaction. If it is nil, every participant may.
 	forget func(t *task) bool
@@ -92,19 +92,19 @@ func (n *node) attempt(t *task, parts []command.ParticipantPart, wait bool) ([]*
 		ids = append(ids, parts[i].Partition)
 	}
 	n.undecided[x.id] = true
-	x.begin(t, attempt.New(ids, wait))
+	x.begin(t, twophase.New(ids, wait))
 	if t.rng.IntN(6) == 0 { // statement_timeout
 		give := between(t.rng, 0, []micros{4 * millisecond, 80 * millisecond}[t.rng.IntN(2)])
 		n.spawn(fmt.Sprintf("gives up %s", x.id), func(s *task) {
 			s.sleep(give)
-			x.report(s, func(a *attempt.Attempt) { a.GiveUp() })
+			x.report(s, func(a *twophase.Attempt) { a.GiveUp() })
 		})
 	}
 	decision, err := x.decided.wait(t, 2*commandTimeout)
 	if err != nil {
 		return nil, &noResponseError{unknown: true}
 	}
-	if decision == attempt.NotCommitted {
+	if decision == twophase.NotCommitted {
 		if _, err := x.released.wait(t, 2*commandTimeout); err != nil {
 			return nil, errGivenUp
 		}
@@ -112,7 +112,7 @@ func (n *node) attempt(t *task, parts []command.ParticipantPart, wait bool) ([]*
 	for i, v := range x.votes {
 		switch {
 		case v != nil:
-		case decision == attempt.Committed:
+		case decision == twophase.Committed:
 			return nil, errResultLost
 		default:
 			x.votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
@@ -130,19 +130,19 @@ func (x *coordinator) prepare(i int, wait bool) *command.Prepare {
 	return b
 }
 
-func (x *coordinator) begin(t *task, a *attempt.Attempt) {
+func (x *coordinator) begin(t *task, a *twophase.Attempt) {
 	x.a, x.name = a, fmt.Sprintf("%s of %s", x.id, t.name)
-	x.decided, x.released = newFuture[attempt.Decision](t.w), newFuture[bool](t.w)
-	x.report(t, func(*attempt.Attempt) {})
+	x.decided, x.released = newFuture[twophase.Decision](t.w), newFuture[bool](t.w)
+	x.report(t, func(*twophase.Attempt) {})
 }
 
 // report passes an event to the attempt by calling f, and starts the steps that result.
-func (x *coordinator) report(t *task, f func(*attempt.Attempt)) {
+func (x *coordinator) report(t *task, f func(*twophase.Attempt)) {
 	before := x.a.Decision()
 	f(x.a)
 	steps := x.a.Steps()
-	if d := x.a.Decision(); d != attempt.Undecided {
-		if before == attempt.Undecided {
+	if d := x.a.Decision(); d != twophase.Undecided {
+		if before == twophase.Undecided {
 			t.w.tracef("%s: transaction %s is %s", x.n, x.id, d)
 			t.w.eventCounts["transactions over several partitions "+d.String()]++
 		}
@@ -172,31 +172,31 @@ func (w *world) crashAndRestart(n *node) {
 	})
 }
 
-func (x *coordinator) perform(t *task, s attempt.Step) {
+func (x *coordinator) perform(t *task, s twophase.Step) {
 	p := s.Partition
 	switch s.Kind {
-	case attempt.Prepare:
+	case twophase.Prepare:
 		x.sendPrepare(t, p, s.Wait)
-	case attempt.Resolve:
+	case twophase.Resolve:
 		for {
 			if outcome, err := x.n.send(t, p, &command.Resolve{Transaction: x.id}); err == nil {
 				if r, ok := outcome.(*command.ResolveResult); ok {
-					x.report(t, func(a *attempt.Attempt) { a.Resolved(p, r.State) })
+					x.report(t, func(a *twophase.Attempt) { a.Resolved(p, r.State) })
 					return
 				}
 			}
 			t.sleep(between(t.rng, 500, 5000))
 		}
-	case attempt.Commit, attempt.Abort:
+	case twophase.Commit, twophase.Abort:
 		t.sleep(t.w.plan.delay(t.rng, 0, 1500)) // simulates batching with other transactions
-		x.n.finalize(t, p, x.id, s.Kind == attempt.Commit)
-		x.report(t, func(a *attempt.Attempt) { a.Finalized(p) })
-	case attempt.Forget:
+		x.n.finalize(t, p, x.id, s.Kind == twophase.Commit)
+		x.report(t, func(a *twophase.Attempt) { a.Finalized(p) })
+	case twophase.Forget:
 		if x.forget == nil || x.forget(t) {
 			t.sleep(between(t.rng, 0, 3000))
 			_, _ = x.n.send(t, p, &command.Finalize{Forget: []object.TransactionID{x.id}})
 		}
-		x.report(t, func(a *attempt.Attempt) { a.Forgotten(p) })
+		x.report(t, func(a *twophase.Attempt) { a.Forgotten(p) })
 	}
 }
 
@@ -220,7 +220,7 @@ func (x *coordinator) sendPrepare(t *task, p object.PartitionID, wait bool) {
 	i := slices.IndexFunc(x.parts, func(s command.ParticipantPart) bool { return s.Partition == p })
 	whole := x.prepare(i, wait)
 	list := []*command.Prepare{whole}
-	no := attempt.No
+	no := twophase.No
 	if n := len(whole.Part.Effects); x.split && n > 1 {
 		first, second := *whole, *whole
 		first.More, second.Continues = true, true
@@ -231,32 +231,32 @@ func (x *coordinator) sendPrepare(t *task, p object.PartitionID, wait bool) {
 	for n, b := range list {
 		outcome, err := x.n.send(t, p, b)
 		if u, is := err.(*noResponseError); is && u.unknown {
-			x.report(t, func(a *attempt.Attempt) { a.Lost(p) })
+			x.report(t, func(a *twophase.Attempt) { a.Lost(p) })
 			return
 		}
 		vote, is := outcome.(*command.Vote)
 		switch {
 		case err != nil || !is:
-			x.report(t, func(a *attempt.Attempt) { a.Voted(p, no) })
+			x.report(t, func(a *twophase.Attempt) { a.Voted(p, no) })
 			return
 		case vote.Rejection != nil && vote.Rejection.Reason == command.Expired:
-			x.report(t, func(a *attempt.Attempt) { a.Lost(p) })
+			x.report(t, func(a *twophase.Attempt) { a.Lost(p) })
 			return
 		case !vote.Yes() && planted.Is(planted.MissingPrepare) && i > 0:
 			x.votes[i] = &command.Vote{Results: make([]*command.Result, len(b.Part.Writes))}
 			for j := range x.votes[i].Results {
 				x.votes[i].Results[j] = &command.Result{Affected: 1}
 			}
-			x.report(t, func(a *attempt.Attempt) { a.Voted(p, attempt.Yes) })
+			x.report(t, func(a *twophase.Attempt) { a.Voted(p, twophase.Yes) })
 			return
 		case !vote.Yes():
 			x.votes[i] = vote
-			x.report(t, func(a *attempt.Attempt) { a.Voted(p, no) })
+			x.report(t, func(a *twophase.Attempt) { a.Voted(p, no) })
 			return
 		case n == len(list)-1:
 			x.votes[i] = vote
-			x.report(t, func(a *attempt.Attempt) { a.Voted(p, attempt.Yes) })
+			x.report(t, func(a *twophase.Attempt) { a.Voted(p, twophase.Yes) })
 		}
-		no = attempt.NoWithLocks
+		no = twophase.NoWithLocks
 	}
 }

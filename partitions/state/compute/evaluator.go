@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // MaxCommandWork limits the work that the expressions of one write may do. It corresponds to a few seconds, during
@@ -46,7 +46,7 @@ type Evaluator struct {
 }
 
 // Open makes the evaluator charge its memory to budget and wait for time slices from t. The caller must call Close.
-func (w *Evaluator) Open(budget *memory.Budget, t *turns.Scheduler) {
+func (w *Evaluator) Open(budget *memory.Budget, t *timeslice.Scheduler) {
 	if w.Env.Reserve == nil {
 		w.Env.Reserve, w.Env.Cache = w.reserve, (*evaluatorCacheMemory)(w)
 	}
@@ -202,7 +202,7 @@ func (w *Evaluator) Encode(bytes int64) (_ []byte, err error) {
 	if err = w.Env.ChargeCopies(1, bytes); err != nil {
 		return nil, err
 	}
-	if w.Out, err = turns.Grow(w.Env.Interrupt, w.Out[:0], int(bytes)+8*len(w.Values)); err == nil {
+	if w.Out, err = timeslice.Grow(w.Env.Interrupt, w.Out[:0], int(bytes)+8*len(w.Values)); err == nil {
 		w.Out, err = datum.AppendTupleCancelable(w.Env.Interrupt, w.Out, w.Values)
 	}
 	return w.Out, err

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // topNHeap keeps the first N rows in a sort order. The row that sorts last is on top of the heap.
@@ -130,7 +130,7 @@ func (f *topNHeap) insert(values []datum.Datum, row []byte) (err error) {
 		f.distinct[string(row)] = true
 	}
 	r := sortedRow{keys: make([]datum.Datum, len(f.order))}
-	r.row, err = turns.Append(f.env.Interrupt, nil, row)
+	r.row, err = timeslice.Append(f.env.Interrupt, nil, row)
 	for i := 0; i < len(f.order) && err == nil; i++ {
 		r.keys[i], err = values[f.order[i].Column].Clone(f.env)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/partitions/state/columns"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
@@ -24,7 +24,7 @@ type Config struct {
 	ExprCache                                                    *compute.ExprCache
 
 	Memory     *memory.Budget
-	TimeSlices *turns.Scheduler
+	TimeSlices *timeslice.Scheduler
 	Panicked   func(cause any, stack []byte)
 }
 

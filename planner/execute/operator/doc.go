@@ -8,7 +8,7 @@
 //	row, ok, err := rows.Next(ctx) // valid until the next call
 //
 // Operators are pull-based iterators, so a LIMIT stops all work below it. They pass one row at a time; the calls
-// cost about 1% of a large query's time (docs/performance.md).
+// cost about 1% of a large query's time.
 //
 // All operators of an execution run on one goroutine and share one expr.Env. Each operator sets Env.Row immediately
 // before it evaluates an expression. Loops that may run for a long time without returning a row call Env.Spend,

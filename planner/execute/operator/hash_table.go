@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // hashTable is a hash table of rows, keyed by their leading columns. NULLs compare equal, as they do for DISTINCT.
@@ -120,7 +120,7 @@ func (t *hashTable) addUnspillable(ctx context.Context, hash uint64, row []datum
 func (t *hashTable) insert(hash uint64, encoded []byte) (err error) {
 	e := hashEntry{hash: hash}
 	if size := len(encoded); size > maxBlockSize {
-		if e.row, err = turns.Append(t.run.Env.Interrupt, nil, encoded); err != nil {
+		if e.row, err = timeslice.Append(t.run.Env.Interrupt, nil, encoded); err != nil {
 			return err
 		}
 	} else {

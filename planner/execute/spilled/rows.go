@@ -10,11 +10,11 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
-	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // Row is an object that is to be created.
-type Row = footprint.CreatedObject
+type Row = rwset.CreatedObject
 
 // Rows is a set of rows in temporary files. Like its spill.TempFile, it is not safe for concurrent use.
 type Rows struct {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -187,9 +187,9 @@ var errYield = errors.New("yielding to other transactions")
 // tell must send a claim to all nodes and return the transactions that use its tables. lock must return the
 // context's cause if its context is done.
 func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
-	claim, patience := Claim{By: by, Tables: tables}, locks.InitialYieldPeriod
+	claim, patience := Claim{By: by, Tables: tables}, rowlocks.InitialYieldPeriod
 	over := func() { tell(context.WithoutCancel(ctx), Claim{By: by}) }
-	var turn locks.YieldSchedule
+	var turn rowlocks.YieldSchedule
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, maxRetryPause) {
 		claim.Shuts = !turn.ShouldYield()
 		users := tell(ctx, claim)
@@ -208,7 +208,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 			}
 			if errors.Is(err, errYield) {
 				over()
-				err, patience, pause = nil, min(2*patience, locks.MaxYieldPeriod), maxRetryPause
+				err, patience, pause = nil, min(2*patience, rowlocks.MaxYieldPeriod), maxRetryPause
 			}
 		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, then about once a second
 			err = await(ctx, users[n/8%len(users)])

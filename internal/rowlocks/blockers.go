@@ -1,0 +1,169 @@
+package rowlocks
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// blocker is a lock holder or an earlier waiter that prevents a request from being granted.
+type blocker struct {
+	by      *lockOwner // the holding transaction; nil for a command in flight or a waiter
+	waiting *Request   // the earlier waiter; nil for a holder
+}
+
+// conflict reports whether a's request in mode am conflicts with b's lock in mode bm. An owner does not conflict
+// with itself or with an owner that has been released.
+func conflict(a *lockOwner, am command.RowLockMode, b *lockOwner, bm command.RowLockMode) bool {
+	return a != b && am.Conflicts(bm) && (b == nil || !b.released) // all commands have the same nil owner
+}
+
+func (t *Table) blocked(r *Request) (blocked bool) {
+	if r.by == nil && len(t.owners) == 0 {
+		return false
+	}
+	t.blockers(r, func(blocker) bool {
+		blocked = true
+		return false
+	})
+	return blocked
+}
+
+// blockers calls each for every blocker of r, until each returns false.
+func (t *Table) blockers(r *Request, each func(blocker) bool) {
+	if t.holders(r, each) && !r.skipsQueue {
+		t.earlierWaiters(r, each)
+	}
+}
+
+// holders calls each for every held lock that conflicts with r. If each returns false, holders stops and returns
+// false.
+func (t *Table) holders(r *Request, each func(blocker) bool) bool {
+	for _, id := range r.IDs {
+		table := t.tables[id.Table()]
+		if table == nil {
+			continue
+		}
+		if l := table.objects[id]; l != nil && !l.holders(r, each) {
+			return false
+		}
+		for _, s := range table.ranges {
+			if conflict(r.by, r.Mode, s.by, s.Mode) && s.covers(id) && !each(blocker{by: s.by}) {
+				return false
+			}
+		}
+	}
+	for _, id := range r.tables() {
+		if table := t.tables[id]; table != nil && !table.holders(r, each) {
+			return false
+		}
+	}
+	return true
+}
+
+// holders calls each for every conflicting lock on this table within r's key ranges.
+func (l *tableLocks) holders(r *Request, each func(blocker) bool) bool {
+	for id, o := range l.objects {
+		if r.covers(id) && !o.holders(r, each) {
+			return false
+		}
+	}
+	for _, s := range l.ranges {
+		if conflict(r.by, r.Mode, s.by, s.Mode) && r.rangesOverlap(s) && !each(blocker{by: s.by}) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *objectLock) holders(r *Request, each func(blocker) bool) bool {
+	for _, h := range l.holds {
+		if conflict(r.by, r.Mode, h.by, h.mode) && !each(blocker{by: h.by}) {
+			return false
+		}
+	}
+	if r.by == nil {
+		return true
+	}
+	for mode, n := range l.commands {
+		if n > 0 && r.Mode.Conflicts(command.RowLockMode(mode)) && !each(blocker{}) {
+			return false
+		}
+	}
+	return true
+}
+
+// earlierWaiters calls each for the conflicting requests that were queued before r. It skips those that are
+// yielding, that wait for r's own transaction, or that wait for a Drain to end.
+func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
+	ask := func(w *Request) (going bool) {
+		return w.yielding || !conflict(r.by, r.Mode, w.by, w.Mode) || t.blockedByDrain(w) || t.waitsFor(w, r.by) || each(blocker{waiting: w})
+	}
+	if len(r.Spans) > 0 {
+		for _, w := range t.waiting {
+			if w.ticket >= r.ticket || w.overlapsByRange(r) && !ask(w) {
+				return
+			}
+		}
+		return
+	}
+	for _, id := range r.IDs {
+		if l := t.object(id); l != nil {
+			for _, w := range l.waiting {
+				if w.ticket >= r.ticket {
+					break
+				}
+				if !ask(w) {
+					return
+				}
+			}
+		}
+		for _, w := range t.rangeWaiters {
+			if w.ticket >= r.ticket {
+				break
+			}
+			if w.covers(id) && !ask(w) {
+				return
+			}
+		}
+	}
+}
+
+// waitsFor reports whether the request w conflicts with a lock that o holds.
+func (t *Table) waitsFor(w *Request, o *lockOwner) (waits bool) {
+	if o == nil || !o.holds() {
+		return false
+	}
+	t.holders(w, func(b blocker) bool {
+		waits = b.by == o
+		return !waits
+	})
+	return waits
+}
+
+// covers reports whether id lies in one of the request's key ranges.
+func (r *Request) covers(id object.ID) bool { return r.ranges.Has(id) }
+
+// rangesOverlap reports whether any key ranges of the two requests overlap.
+func (r *Request) rangesOverlap(o *Request) bool {
+	if len(r.ranges) > len(o.ranges) {
+		r, o = o, r
+	}
+	return slices.ContainsFunc(r.ranges, o.ranges.Overlaps)
+}
+
+// overlapsByRange reports whether an object or key range of either request overlaps a key range of the other.
+func (r *Request) overlapsByRange(o *Request) bool {
+	for _, id := range r.IDs {
+		if o.covers(id) {
+			return true
+		}
+	}
+	for _, id := range o.IDs {
+		if r.covers(id) {
+			return true
+		}
+	}
+	return r.rangesOverlap(o)
+}

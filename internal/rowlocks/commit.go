@@ -1,0 +1,139 @@
+package rowlocks
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// BeginCommit reports whether r.Owner still holds the locks that r.Grant identifies. If it does, Abandon will not
+// release them before EndCommit, and Seize will never remove them.
+func (t *Table) BeginCommit(r *Request) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[r.Owner]
+	if t.grantOf(o) != r.Grant {
+		return false
+	}
+	o.commits++
+	o.lockDependent, r.commitOf = true, o
+	return true
+}
+
+// EndCommit must be called after each BeginCommit that returned true.
+func (t *Table) EndCommit(r *Request) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.commitOf.commits--
+}
+
+// Abandon releases the locks of a transaction whose session appears to be gone. If the transaction may still
+// commit, Abandon keeps them and returns false. To find that out for a transaction that has called BeginCommit or
+// was inherited, it calls undecided, which must not use the table.
+func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[id]
+	if o != nil && (o.commits > 0 || o.lockDependent && undecided()) {
+		return false
+	}
+	t.release(o)
+	return true
+}
+
+// Inherit restores the locks that committing transactions held under an earlier leader. It grants the requests even
+// if they conflict with existing locks.
+func (t *Table) Inherit(requests []*Request) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.inherit(requests)
+}
+
+func (t *Table) inherit(requests []*Request) {
+	for _, r := range requests {
+		t.enter(r)
+		t.grant(r)
+		r.by.lockDependent = true
+		t.forget(r.by)
+	}
+}
+
+// Limits on the locks that HeldBy lists individually: the number of objects and ranges, and the total size of their
+// IDs.
+const (
+	maxListed      = 1 << 10
+	maxListedBytes = 32 << 10
+)
+
+// HeldBy returns the locks that a transaction holds. If there are too many to list, it returns locks on the whole
+// affected tables in the strongest mode.
+func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[id]
+	if o == nil {
+		return nil
+	}
+	if !o.hasFewLocks() {
+		return []command.RowLocks{{Mode: command.ForUpdate, Spans: o.tableSpans()}}
+	}
+	var list []command.RowLocks
+	of := func(mode command.RowLockMode) *command.RowLocks {
+		i := slices.IndexFunc(list, func(l command.RowLocks) bool { return l.Mode == mode })
+		if i < 0 {
+			i, list = len(list), append(list, command.RowLocks{Mode: mode})
+		}
+		return &list[i]
+	}
+	for _, id := range o.objects {
+		holds := t.object(id).holds
+		l := of(holds[slices.IndexFunc(holds, func(h lockHolder) bool { return h.by == o })].mode)
+		l.IDs = append(l.IDs, id)
+	}
+	for _, r := range o.ranges {
+		l := of(r.Mode)
+		l.Spans = append(l.Spans, r.Spans...)
+	}
+	return list
+}
+
+func (o *lockOwner) hasFewLocks() bool {
+	count, bytes := len(o.objects), 0
+	for _, r := range o.ranges {
+		count += len(r.Spans)
+	}
+	if count > maxListed {
+		return false
+	}
+	for _, id := range o.objects {
+		bytes += len(id)
+	}
+	for _, r := range o.ranges {
+		for _, s := range r.Spans {
+			bytes += len(s.Start) + len(s.End)
+		}
+	}
+	return bytes <= maxListedBytes
+}
+
+// tableSpans returns the whole key range of each table in which o holds a lock.
+func (o *lockOwner) tableSpans() (spans []command.Span) {
+	seen := make(map[object.TableID]bool)
+	add := func(table object.TableID) {
+		if !seen[table] {
+			seen[table], spans = true, append(spans, command.TableSpan(table))
+		}
+	}
+	for i, id := range o.objects {
+		if i == 0 || id.Table() != o.objects[i-1].Table() {
+			add(id.Table())
+		}
+	}
+	for _, r := range o.ranges {
+		for _, table := range r.tables() {
+			add(table)
+		}
+	}
+	return spans
+}

@@ -1,0 +1,101 @@
+package rowlocks
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// Drain makes transactions that hold no lock yet wait until Resume, so that eventually no transaction holds any.
+// The returned channel is closed at that point. Try ignores a drain, so its callers first Acquire an empty request,
+// which is granted when the drain ends.
+func (t *Table) Drain() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	drained := make(chan struct{})
+	t.draining, t.drained = true, drained
+	t.noteDrained()
+	return drained
+}
+
+// Resume ends a Drain.
+func (t *Table) Resume() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.draining, t.drained = false, nil
+	t.wake(nil, true)
+}
+
+// noteDrained closes the channel of Drain if no transaction holds a lock. It is called whenever a transaction
+// releases locks.
+func (t *Table) noteDrained() {
+	if t.drained == nil {
+		return
+	}
+	for _, o := range t.owners {
+		if o.holds() {
+			return
+		}
+	}
+	close(t.drained)
+	t.drained = nil
+}
+
+// blockedByDrain reports whether r must wait until the current Drain ends.
+func (t *Table) blockedByDrain(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
+
+// Seize grants a command's request immediately, whether it is new or already waiting. Transactions lose their
+// conflicting locks on the objects, and their lock grants become invalid. A committing transaction keeps the locks
+// themselves, because its commit may already depend on them.
+func (t *Table) Seize(r *Request) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch r.state {
+	case isWaiting:
+		t.dequeue(r)
+		defer close(r.ready)
+	case isGranted:
+		return
+	default:
+		t.enter(r)
+	}
+	lost := make(map[*lockOwner][]object.ID)
+	for _, id := range slices.Concat(r.IDs, t.lockedIn(r.Spans)) {
+		l := t.object(id)
+		if l == nil {
+			continue
+		}
+		l.holds = slices.DeleteFunc(l.holds, func(h lockHolder) bool {
+			if !h.mode.Conflicts(r.Mode) || h.by.id == r.Exempt {
+				return false
+			}
+			lost[h.by] = append(lost[h.by], id)
+			return !h.by.lockDependent
+		})
+	}
+	for o, ids := range lost {
+		t.tickets++
+		o.number = t.tickets
+		if !o.lockDependent {
+			o.removeObjects(ids, len(o.objects))
+		}
+	}
+	t.noteDrained()
+	t.grant(r)
+}
+
+// lockedIn returns the objects within spans that have an entry in the lock table.
+func (t *Table) lockedIn(spans []command.Span) (ids []object.ID) {
+	r := &Request{Spans: spans, ranges: command.NewSpanSet(spans)}
+	for _, id := range r.tables() {
+		if table := t.tables[id]; table != nil {
+			for id := range table.objects {
+				if r.covers(id) {
+					ids = append(ids, id)
+				}
+			}
+		}
+	}
+	return ids
+}

@@ -1,0 +1,117 @@
+package rowlocks
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+)
+
+// Before a hand-over of leadership who has locks goes on, past those who have none yet.
+func TestDrain(t *testing.T) {
+	var table Table
+	isDrained := func(c <-chan struct{}) bool {
+		select {
+		case <-c:
+			return true
+		default:
+			return false
+		}
+	}
+	held := ask(&table, want(1, command.ForUpdate, 1))
+	drained := table.Drain()
+	nothing := ask(&table, want(3, command.ForUpdate)) // before it tries to lock without waiting
+	others := ask(&table, want(2, command.ForUpdate, 2), want(0, command.ForUpdate, 3), want(1, command.ForUpdate, 2))
+	expect(t, &table, "1011", append(held, others...)...)
+	if isDrained(drained) {
+		t.Error("drained while somebody has locks")
+	}
+	table.Release(tx(1))
+	if !isDrained(drained) {
+		t.Error("not drained")
+	}
+	expect(t, &table, "00", others[0], nothing[0])
+	table.Resume()
+	expect(t, &table, "11", others[0], nothing[0])
+	table.Release(tx(2))
+	if !isDrained(table.Drain()) {
+		t.Error("not drained without locks")
+	}
+}
+
+// A command that has waited in vain goes on without what is locked, and the next one does not wait for the same transactions.
+func TestSkip(t *testing.T) {
+	var table Table
+	around := func(n int) command.Span {
+		id := want(0, 0, n).IDs[0]
+		return command.Span{Start: id, End: id + "\xff"}
+	}
+	move := func() *Request {
+		r := want(0, command.ForUpdate, 1, 2, 3)
+		r.Spans = []command.Span{around(4), around(5), around(6)}
+		return r
+	}
+	has := func(r *Request, ids []int, spans ...command.Span) {
+		t.Helper()
+		if !slices.Equal(r.IDs, want(0, 0, ids...).IDs) || !slices.Equal(r.Spans, spans) {
+			t.Errorf("left are %q and %q, want %v and %q", r.IDs, r.Spans, ids, spans)
+		}
+	}
+	ranged := want(2, command.ForShare)
+	ranged.Spans = []command.Span{around(5)}
+	ask(&table, want(1, command.ForKeyShare, 1, 4), ranged)
+	grant := table.GrantOf(tx(1))
+
+	first := move()
+	table.SkipSlow(first)
+	has(first, []int{1, 2, 3}, around(4), around(5), around(6))
+	table.SkipHeld(first)
+	has(first, []int{2, 3}, around(6))
+	behind := ask(&table, want(3, command.ForUpdate, 2))
+	expect(t, &table, "10", first, behind[0])
+	table.Done(first)
+
+	second := move()
+	table.SkipSlow(second)
+	has(second, []int{2, 3}, around(6)) // it waits for the new holder
+	if table.GrantOf(tx(1)) != grant {
+		t.Error("a grant stands no more")
+	}
+	for n := range 3 {
+		table.Release(tx(1 + n))
+	}
+	last := move()
+	table.SkipSlow(last)
+	has(last, []int{1, 2, 3}, around(4), around(5), around(6))
+	if len(table.tables)+len(table.owners)+len(table.waiting) > 0 {
+		t.Errorf("left: %+v", &table)
+	}
+}
+
+// Who seizes an object takes it from those who have locked it, and their grant stands no more.
+func TestSeize(t *testing.T) {
+	var table Table
+	ask(&table, want(1, command.ForUpdate, 1, 2), want(2, command.ForUpdate, 3))
+	one, two := table.GrantOf(tx(1)), table.GrantOf(tx(2))
+	move, next := want(0, command.ForUpdate, 1), want(3, command.ForUpdate, 1)
+	ask(&table, move, next)
+	expect(t, &table, "00", move, next)
+	table.Seize(move)
+	expect(t, &table, "10", move, next)
+	if table.GrantOf(tx(1)) == one || table.GrantOf(tx(2)) != two {
+		t.Error("the wrong grant stands")
+	}
+	table.Done(move)
+	expect(t, &table, "1", next)
+	table.Release(tx(1))
+	table.Release(tx(2))
+	table.Release(tx(3))
+	unasked := want(0, command.ForUpdate, 1)
+	ask(&table, want(4, command.ForUpdate, 1))
+	table.Seize(unasked)
+	table.Done(unasked)
+	table.Release(tx(4))
+	if len(table.tables)+len(table.owners)+len(table.waiting) > 0 {
+		t.Errorf("left: %+v", &table)
+	}
+}

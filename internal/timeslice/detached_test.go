@@ -1,0 +1,52 @@
+package timeslice
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+)
+
+// TestAsideIsLeftBehind: the caller goes on when it is stopped, and no more steps run than there are processors.
+func TestAsideIsLeftBehind(t *testing.T) {
+	hold := make(chan struct{})
+	for range processors {
+		ctx, cancel := context.WithCancel(t.Context())
+		if _, err := RunDetached(ctx, func() (int, error) { cancel(); <-hold; return 1, nil }); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*SliceDuration)
+	defer cancel()
+	if _, err := RunDetached(ctx, func() (int, error) { return 1, nil }); err == nil {
+		t.Error("one more step has run")
+	}
+	close(hold)
+	if n, err := RunDetached(t.Context(), func() (int, error) { return 1, nil }); n != 1 || err != nil {
+		t.Error(n, err)
+	}
+}
+
+func TestAsidePassesPanicsOn(t *testing.T) {
+	defer func() {
+		if p := recover(); p != "bug" {
+			t.Error(p)
+		}
+	}()
+	_, _ = RunDetached(t.Context(), func() (int, error) { panic("bug") })
+}
+
+func TestGrow(t *testing.T) {
+	list := make([]int, LargeBytes/8)
+	for i := range list {
+		list[i] = i
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	if grown, err := Grow(ctx, list, 7); err != nil || !slices.Equal(grown, list) || cap(grown) < len(list)+7 {
+		t.Errorf("%d of %d, %v", len(grown), cap(grown), err)
+	}
+	cancel()
+	if kept, err := Grow(ctx, list, 7); err == nil || len(kept) != len(list) {
+		t.Errorf("%d, %v", len(kept), err)
+	}
+}

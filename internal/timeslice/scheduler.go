@@ -1,0 +1,78 @@
+// Package timeslice runs long computations in time slices, so that one processor stays free for short statements. It
+// also has helpers that make uninterruptible steps cancellable (RunDetached).
+//
+// Go's scheduler has no priorities. If every processor is busy with a long computation, a goroutine that becomes
+// runnable waits for several milliseconds, and network input is noticed equally late. A statement passes through
+// several goroutines, so these delays add up.
+//
+// Work that does not use time slices is left to the operating system's scheduler. See shareProcessors in
+// server/ssmr-server.
+package timeslice
+
+import (
+	"runtime"
+	"time"
+)
+
+// SliceDuration is the length of a time slice. A computation gets its first slice without waiting.
+const SliceDuration = time.Millisecond
+
+// Scheduler assigns time slices to the long computations of a process. Create one with New. A nil Scheduler never
+// makes a computation wait.
+type Scheduler struct {
+	slots chan struct{}
+	check func() error
+}
+
+// processors is GOMAXPROCS at process start. The process may raise GOMAXPROCS later.
+var processors = runtime.GOMAXPROCS(0)
+
+// New returns a Scheduler that uses all processors but one, and at least one. check is called before each time
+// slice except a computation's first. If it returns an error, the computation is aborted.
+func New(check func() error) *Scheduler {
+	return &Scheduler{make(chan struct{}, max(1, processors-1)), check}
+}
+
+// TimeSlice is the current time slice of one computation. A computation starts with the zero value.
+type TimeSlice struct {
+	ends  time.Time
+	timer *time.Timer // releases the slot when the slice ends; nil if no slot is held
+	err   error       // the error that aborted the computation
+}
+
+// Next must be called by a computation several times per time slice. If the slice has ended, Next waits for another
+// one, in first-come, first-served order.
+//
+// Next returns the error of the check function that was passed to New. The error is sticky, because a caller that
+// could not propagate it immediately has continued with an invalid result.
+func (t *Scheduler) Next(turn *TimeSlice) error {
+	if t == nil || turn.err != nil {
+		return turn.err
+	}
+	now := time.Now()
+	switch {
+	case turn.ends.IsZero():
+	case now.Before(turn.ends):
+		return nil
+	default:
+		if turn.err = t.check(); turn.err != nil {
+			return turn.err
+		}
+		t.slots <- struct{}{}
+		// A timer releases the slot, because the computation may finish or block without calling Next again.
+		turn.timer = time.AfterFunc(SliceDuration, func() { <-t.slots })
+		now = time.Now()
+	}
+	turn.ends = now.Add(SliceDuration)
+	return nil
+}
+
+// Yield releases the rest of the current time slice to other computations, unless it is the first slice. The
+// following call of Next waits for a new slice.
+func (t *Scheduler) Yield(turn *TimeSlice) {
+	if turn.timer != nil && turn.timer.Stop() {
+		turn.ends = turn.ends.Add(-SliceDuration)
+		<-t.slots
+	}
+	turn.timer = nil
+}

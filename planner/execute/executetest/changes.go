@@ -1,0 +1,64 @@
+package executetest
+
+import (
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// maxPastStates limits the past states that a partition remembers in order to report changes.
+const maxPastStates = 256
+
+// changes returns the changes in a partition for a reader of base, which is either the live state or a snapshot.
+func (w *FakeCluster) changes(base *partition, since command.ChangeQuery) command.ChangeList {
+	live := w.partition(base.id)
+	told := command.ChangeList{Index: base.applied}
+	if base.outgoing {
+		told.Index = 0
+	}
+	if live.pastStates[base.applied] == nil {
+		if live.pastStates == nil || len(live.pastStates) > maxPastStates {
+			live.pastStates = make(map[uint64]*partition)
+		}
+		live.pastStates[base.applied] = base.clone()
+	}
+	if since.Index == 0 {
+		return told
+	}
+	was := live.pastStates[since.Index]
+	if told.All = was == nil; !told.All {
+		told.Objects = live.changedSince(was)
+	}
+	if told.All = told.All || len(told.Objects) > since.MaxObjects; told.All {
+		told.Objects = nil
+	}
+	return told
+}
+
+// changedSince returns the ids that differ between p and its earlier state was.
+func (p *partition) changedSince(was *partition) []object.ID {
+	changed := make(map[object.ID]bool)
+	for id, o := range p.objects {
+		changed[id] = o.revision != was.objects[id].revision
+	}
+	for id := range was.objects {
+		if _, there := p.objects[id]; !there {
+			changed[id] = true
+		}
+	}
+	for id, to := range p.departed {
+		changed[id] = changed[id] || to != was.departed[id]
+	}
+	for id, t := range p.tables {
+		changed[object.NewID(id, nil)] = t != was.tables[id]
+	}
+	for id := range p.dropped {
+		changed[object.NewID(id, nil)] = !was.dropped[id]
+	}
+	var ids []object.ID
+	for id, yes := range changed {
+		if yes {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,24 @@
+// Package rwset tracks a transaction's read/write set on the node that runs its session. It only does
+// bookkeeping and sends no requests.
+//
+//	f := rwset.New(64 << 20)
+//	ok := f.UseTable(table) // false if the table's descriptor has changed
+//	checks, since, err := f.ChecksForObjects(ctx, partition, targets) // send these with the read
+//	overlay, err := f.Overlay(ctx, table.ID, spans, partition) // the transaction's own writes
+//	f.RecordChanges(partition, &response.Changes)
+//	ok = f.Read(id, location, revision, used) // false on a conflict
+//	ok = f.IsConsistent(catalogVersion) // if false, validate in the other partitions
+//	f.Write(id, command.EffectPut, row) // the object must have been read
+//
+// All reads of a transaction must belong to one read view: a point in time at which every one of them was current.
+// If IsConsistent returns false, the caller finds a later read view with AdvanceReadView, PendingValidation and
+// MarkConsistent.
+//
+// An object has one entry, however often it is read and written. The entry holds the revision that was read and the
+// transaction's final effect on the object. A delete followed by a create of the same id is therefore an update,
+// and a create followed by a delete is only a check that the object does not exist. Key ranges that were read are
+// stored with the fingerprint that their partition returned.
+//
+// Rolling back to a savepoint undoes writes only. Reads stay in the read set, because the client has seen their
+// results.
+package rwset

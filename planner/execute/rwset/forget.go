@@ -1,0 +1,50 @@
+package rwset
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// ReadMark is a position in the sequence of a transaction's reads.
+type ReadMark struct{ objects, ranges int }
+
+// Mark returns the current position, for use with Forget and ForgetObjects.
+func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{len(f.order), len(f.ranges)} }
+
+// Forget removes the objects and ranges that were first read after a mark. The client must not have seen any result
+// of those reads, and no scan may extend the removed ranges. All remaining reads are validated again, because a
+// validation request for them may have gone unanswered.
+func (f *ReadWriteSet) Forget(since ReadMark) {
+	f.ForgetObjects(since, func(object.ID) bool { return false })
+	gone := make(map[*TrackedRange]bool)
+	for _, r := range f.ranges[since.ranges:] {
+		f.countParams(r.Context.Params, -1)
+		gone[r] = true
+		f.bytes -= r.size
+	}
+	f.ranges = slices.Delete(f.ranges, since.ranges, len(f.ranges))
+	isGone := func(r *TrackedRange) bool { return gone[r] }
+	for _, in := range f.byPartition {
+		in.ranges, in.pendingRanges = slices.DeleteFunc(in.ranges, isGone), slices.DeleteFunc(in.pendingRanges, isGone)
+		for question, list := range in.rangesByQuery {
+			in.rangesByQuery[question] = slices.DeleteFunc(list, isGone)
+		}
+		in.changesUnknown = true
+	}
+}
+
+// ForgetObjects removes the objects that were first read after a mark, unless keep returns true for them or they
+// were ever written.
+func (f *ReadWriteSet) ForgetObjects(since ReadMark, keep func(object.ID) bool) {
+	kept := slices.DeleteFunc(f.order[since.objects:], func(o *TrackedObject) bool {
+		if o.listed || keep(o.ID) {
+			return false
+		}
+		o.removeFromPartition()
+		delete(f.objects, o.ID)
+		f.bytes -= objectBytes + int64(len(o.ID))
+		return true
+	})
+	f.order = f.order[:since.objects+len(kept)]
+}

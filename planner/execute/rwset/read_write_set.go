@@ -1,0 +1,445 @@
+package rwset
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/timeslice"
+)
+
+// TrackedObject records the transaction's read of one object and its buffered write, if any.
+type TrackedObject struct {
+	ID object.ID
+	Place
+	// Revision is the revision that the last read saw, or 0 if the object did not exist. Used identifies the
+	// columns that the transaction has used. Earlier reads may have seen another revision with the same values in
+	// those columns.
+	Revision object.Revision
+	Used     command.UsedColumns
+	Kind     command.EffectKind
+	Row      []byte // for EffectPut
+	// Origin records which policy or user chose the location of an object that the transaction creates. It is nil
+	// if no choice was made.
+	Origin *catalog.PlacementOrigin
+	// relocate is set if the transaction updated a column that the table's placement policy depends on.
+	relocate bool
+
+	partitionSet *partitionReads
+	objectIndex  int             // index in partitionSet.objects
+	pending      bool            // is in partitionSet.pending
+	pendingIndex int             // index in partitionSet.pending
+	requestedBy  *partitionReads // set whose in-flight request validates this object
+
+	listed   bool   // is in writtenTable.list
+	writeSeq uint64 // ReadWriteSet.writeSeq at its last write
+}
+
+// Place is the location at which the transaction believes an object to live.
+type Place struct {
+	object.Location // zero if the directory had no entry
+	Arriving        bool
+	// InDoubt is set if the partition does not know the object, so the oracle must be asked for its location.
+	InDoubt bool
+}
+
+// TrackedRange is a set of key ranges that the transaction has read in one partition. The scan may extend it as it
+// advances.
+type TrackedRange struct {
+	Partition object.PartitionID
+	command.ReadRange
+	size    int64
+	pending bool // is in partitionReads.pendingRanges
+}
+
+// ReadWriteSet holds a transaction's reads and buffered writes. It is not safe for concurrent use.
+type ReadWriteSet struct {
+	max         int64
+	bytes       int64
+	tables      map[object.TableID]*catalog.Table
+	objects     map[object.ID]*TrackedObject
+	order       []*TrackedObject // in the order of their first read
+	byPartition map[object.PartitionID]*partitionReads
+	parts       []object.PartitionID             // the keys of byPartition
+	written     map[object.TableID]*writtenTable // includes writes that were rolled back
+	ranges      []*TrackedRange
+	params      map[datum.MemoryID]int // number of ranges that reference each long parameter
+	writes      int                    // number of objects with a buffered write
+	writeSeq    uint64
+	// anyRelocate is set if TrackedObject.relocate is set for any object.
+	anyRelocate bool
+	// reads counts the reads that added new information to the read set.
+	reads        uint64
+	journal      []undoRecord
+	savepoints   []savepoint
+	stmtSnapshot statementSnapshot
+
+	consistent      bool            // all reads are known to belong to the read view
+	catalog         uint64          // a catalog version that is not later than the read view
+	responder       *partitionReads // partition whose response is being recorded
+	responseObjects int             // objects recorded from that response so far
+}
+
+// writtenTable lists the written objects of one table. list[:sorted] is ordered by id.
+type writtenTable struct {
+	list   []*TrackedObject
+	sorted int
+}
+
+// New returns an empty read/write set with a memory limit of max bytes.
+func New(max int64) *ReadWriteSet { return &ReadWriteSet{max: max} }
+
+// set assigns m[k] = v and allocates the map on first use. Many transactions need only a few of the maps.
+func set[K comparable, V any](m *map[K]V, k K, v V) {
+	if *m == nil {
+		*m = make(map[K]V)
+	}
+	(*m)[k] = v
+}
+
+// UseTable records that the transaction reads or writes a table. It returns false if the transaction has already
+// used another version of the descriptor.
+func (f *ReadWriteSet) UseTable(t *catalog.Table) bool {
+	old := f.tables[t.ID]
+	if old == nil {
+		set(&f.tables, t.ID, t)
+		return true
+	}
+	return old.Version == t.Version
+}
+
+// Table returns the descriptor that the transaction has used, or nil if it has not used the table.
+func (f *ReadWriteSet) Table(id object.TableID) *catalog.Table { return f.tables[id] }
+
+// Tables returns the descriptors that the transaction has used, in no particular order.
+func (f *ReadWriteSet) Tables() iter.Seq[*catalog.Table] { return maps.Values(f.tables) }
+
+// CanUseTable reports whether t is consistent with the descriptor version that the transaction has used so far, if
+// any.
+func (f *ReadWriteSet) CanUseTable(t *catalog.Table) bool {
+	old := f.tables[t.ID]
+	return old == nil || old.Version == t.Version
+}
+
+// AdoptDescriptors switches to newer descriptors for the tables that the transaction itself has altered. newest
+// must return nil for all other tables.
+func (f *ReadWriteSet) AdoptDescriptors(newest func(object.TableID) *catalog.Table) {
+	for id := range f.tables {
+		if t := newest(id); t != nil {
+			f.tables[id] = t
+		}
+	}
+}
+
+// Empty reports whether nothing was read or written.
+func (f *ReadWriteSet) Empty() bool { return len(f.objects) == 0 && len(f.ranges) == 0 }
+
+// Writes returns the number of objects that currently have a buffered write.
+func (f *ReadWriteSet) Writes() int { return f.writes }
+
+// Reads returns the number of reads that added new information to the read set. It never decreases.
+func (f *ReadWriteSet) Reads() uint64 { return f.reads }
+
+// Bytes returns the approximate memory that the set uses.
+func (f *ReadWriteSet) Bytes() int64 { return f.bytes }
+
+// Max returns the memory limit in bytes.
+func (f *ReadWriteSet) Max() int64 { return f.max }
+
+// objectBytes is the approximate size of an entry, excluding its id and row.
+const objectBytes = 200
+
+// Read records that an object was read at the given location and revision, and which columns were used. It returns
+// false if this conflicts with an earlier read of the object. The caller must first pass the response to
+// RecordChanges. If the transaction has written the object, only the location is updated.
+func (f *ReadWriteSet) Read(id object.ID, at Place, revision object.Revision, used command.UsedColumns) bool {
+	f.checkAgainstReadView(id, at, revision)
+	if o := f.objects[id]; o != nil {
+		checked := o.Partition == at.Partition && !o.InDoubt && !o.pending
+		if at.Version >= o.Version {
+			f.locate(o, at, false)
+		}
+		if o.Revision != revision { // its other columns may be read from now on
+			f.reads++
+		}
+		return o.Kind != command.EffectNone || o.reread(revision, used, checked)
+	}
+	o := &TrackedObject{ID: id, Revision: revision, Used: used}
+	f.locate(o, at, false)
+	set(&f.objects, id, o)
+	f.order = append(f.order, o)
+	f.bytes += objectBytes + int64(len(id))
+	f.reads++
+	return true
+}
+
+// reread records a repeated read and returns false on a conflict. checked means that the previously used columns
+// were validated against the same state that this read saw.
+func (o *TrackedObject) reread(revision object.Revision, used command.UsedColumns, checked bool) bool {
+	changed := slices.Equal(o.Used.Columns, used.Columns) && o.Used.Sum != used.Sum
+	if o.Revision != revision && (o.Used.Sum == 0 || revision == 0 || !checked || changed && used.Sum != 0) {
+		return false
+	}
+	o.Revision = revision
+	if !o.Used.Equal(used) {
+		o.Used = command.UsedColumns{} // from now on, validate the whole row
+	}
+	return true
+}
+
+// Reread is like Read, but accepts that the object has changed since the last read. If the transaction has written
+// the object, the entry keeps the revision that the write was computed from.
+func (f *ReadWriteSet) Reread(id object.ID, at Place, revision object.Revision) {
+	f.Read(id, at, revision, command.UsedColumns{})
+	if o := f.objects[id]; o.Kind == command.EffectNone {
+		o.Revision = revision
+	}
+}
+
+// Written returns the objects that currently have a buffered write.
+func (f *ReadWriteSet) Written() []*TrackedObject {
+	written := make([]*TrackedObject, 0, f.writes)
+	for _, o := range f.order {
+		if o.Kind != command.EffectNone {
+			written = append(written, o)
+		}
+	}
+	return written
+}
+
+// Object returns the entry for id, or nil if the object has not been read.
+func (f *ReadWriteSet) Object(id object.ID) *TrackedObject { return f.objects[id] }
+
+// Objects returns all entries in the order of their first read.
+func (f *ReadWriteSet) Objects() []*TrackedObject { return f.order }
+
+// OwnWrite returns the entry for id if the transaction has a buffered write for it.
+func (f *ReadWriteSet) OwnWrite(id object.ID) (*TrackedObject, bool) {
+	o := f.objects[id]
+	if o == nil || o.Kind == command.EffectNone {
+		return nil, false
+	}
+	return o, true
+}
+
+// Create records the creation of an object whose id no other transaction can know. The object is not read first, so
+// only COMMIT checks that it does not exist.
+func (f *ReadWriteSet) Create(id object.ID, at Place, row []byte) {
+	f.add(id, at)
+	f.Write(id, command.EffectPut, row)
+}
+
+// add creates an entry for an object that has not been read.
+func (f *ReadWriteSet) add(id object.ID, at Place) *TrackedObject {
+	o := &TrackedObject{ID: id, Place: at}
+	set(&f.objects, id, o)
+	f.order = append(f.order, o)
+	f.bytes += objectBytes + int64(len(id))
+	return o
+}
+
+// Write buffers a write to an object that the transaction has read. If an object is created and then deleted,
+// COMMIT only checks that it does not exist.
+func (f *ReadWriteSet) Write(id object.ID, kind command.EffectKind, row []byte) {
+	o := f.objects[id]
+	if o == nil {
+		return
+	}
+	f.saveToSnapshot(o)
+	if len(f.savepoints) > 0 {
+		f.journal = append(f.journal, undoRecord{o, o.Kind, o.Row, o.writeSeq})
+		f.bytes += undoBytes + int64(len(o.Row))
+	}
+	f.addToWritten(o)
+	f.set(o, kind, row)
+	f.writeSeq++
+	o.writeSeq = f.writeSeq
+}
+
+// addToWritten adds o to its table's list of written objects.
+func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
+	if o.listed {
+		return
+	}
+	w := f.written[o.ID.Table()]
+	if w == nil {
+		w = &writtenTable{}
+		set(&f.written, o.ID.Table(), w)
+	}
+	o.listed, w.list = true, append(w.list, o)
+}
+
+// WriteSeq returns a counter that each Write increments, for use with WrittenSince.
+func (f *ReadWriteSet) WriteSeq() uint64 { return f.writeSeq }
+
+// WrittenSince reports whether the object has a buffered write that was made after WriteSeq returned turn.
+func (f *ReadWriteSet) WrittenSince(turn uint64, id object.ID) bool {
+	if f.writeSeq == turn {
+		return false
+	}
+	o, own := f.OwnWrite(id)
+	return own && o.writeSeq > turn
+}
+
+func (f *ReadWriteSet) set(o *TrackedObject, kind command.EffectKind, row []byte) {
+	f.writes += count(kind) - count(o.Kind)
+	f.bytes += int64(len(row)) - int64(len(o.Row))
+	o.Kind, o.Row = kind, row
+}
+
+func count(k command.EffectKind) int {
+	if k == command.EffectNone {
+		return 0
+	}
+	return 1
+}
+
+// SetOrigin records which policy or user chose the location of an object that the transaction creates.
+func (f *ReadWriteSet) SetOrigin(id object.ID, by *catalog.PlacementOrigin) {
+	if o := f.objects[id]; o != nil {
+		o.Origin = by
+		f.bytes += int64(len(by.Reason))
+	}
+}
+
+// MarkForRelocation records that the transaction updated a column that the table's placement policy depends on, so
+// the policy must be asked again about the object.
+func (f *ReadWriteSet) MarkForRelocation(id object.ID) {
+	if o := f.objects[id]; o != nil {
+		o.relocate, f.anyRelocate = true, true
+	}
+}
+
+// RelocationCandidates returns the objects marked by MarkForRelocation that still have a buffered put.
+func (f *ReadWriteSet) RelocationCandidates() (ids []object.ID) {
+	if !f.anyRelocate {
+		return nil
+	}
+	for _, o := range f.order {
+		if o.relocate && o.Kind == command.EffectPut {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids
+}
+
+// UpdateLocation records an object's location if it is newer than the known one. If at has no partition, the object
+// is marked as in doubt.
+func (f *ReadWriteSet) UpdateLocation(id object.ID, at Place) {
+	o := f.objects[id]
+	switch {
+	case o == nil:
+	case at.Partition == 0:
+		f.MarkInDoubt(o)
+	case at.Version > o.Version || o.InDoubt:
+		f.locate(o, at, true)
+	}
+}
+
+// MarkInDoubt records that an object has left its known location or has no location.
+func (f *ReadWriteSet) MarkInDoubt(o *TrackedObject) {
+	at := o.Place
+	at.InDoubt = true
+	f.locate(o, at, false)
+}
+
+// ConfirmLocation records the location at which an object was validated. If the object was expected elsewhere and
+// may have changed and changed back, it is validated once more: its state at the time when the other partitions
+// were asked is unknown.
+func (f *ReadWriteSet) ConfirmLocation(o *TrackedObject, at Place) {
+	f.locate(o, at, o.mayHaveReverted() && (o.InDoubt || o.Partition != at.Partition))
+}
+
+// maxInsertionSort is the largest number of unsorted objects that sort inserts one by one.
+const maxInsertionSort = 16
+
+// sort orders the list by id. Each statement appends some unsorted objects to the sorted prefix.
+func (w *writtenTable) sort(ctx context.Context) error {
+	if len(w.list)-w.sorted > maxInsertionSort {
+		list, err := expr.Sort(&expr.Env{Interrupt: ctx}, slices.Clone(w.list), func(a, b *TrackedObject) int { return cmp.Compare(a.ID, b.ID) })
+		if err != nil {
+			return context.Cause(ctx)
+		}
+		w.list, w.sorted = list, len(list)
+	}
+	for ; w.sorted < len(w.list); w.sorted++ {
+		o := w.list[w.sorted]
+		at, _ := searchByID(w.list[:w.sorted], o.ID)
+		copy(w.list[at+1:], w.list[at:w.sorted])
+		w.list[at] = o
+	}
+	return nil
+}
+
+// pollCancel reports whether ctx is done. It checks only at every 256th step of a loop.
+func pollCancel(ctx context.Context, step int) bool { return step%256 == 255 && ctx.Err() != nil }
+
+// searchByID returns the index of the first object whose id is at least id.
+func searchByID(list []*TrackedObject, id object.ID) (at int, found bool) {
+	return slices.BinarySearchFunc(list, id, func(o *TrackedObject, id object.ID) int { return cmp.Compare(o.ID, id) })
+}
+
+// Wrote reports whether the transaction may have written objects of a table.
+func (f *ReadWriteSet) Wrote(t object.TableID) bool { return f.written[t] != nil }
+
+// Overlay returns the buffered writes that a range read in partition p must see instead of the stored state. An
+// object's row is included only if the object is believed to live in p. For other objects, the overlay entry hides
+// the stored object. Pass 0 for p if all objects live in the partition being read.
+func (f *ReadWriteSet) Overlay(ctx context.Context, t object.TableID, spans []command.Span, p object.PartitionID) (out []command.OverlayObject, err error) {
+	w := f.written[t]
+	if w == nil {
+		return nil, nil
+	}
+	if err := w.sort(ctx); err != nil {
+		return nil, err
+	}
+	for n, s := range spans {
+		first, _ := searchByID(w.list, s.Start)
+		end, _ := searchByID(w.list, s.End)
+		if out, err = timeslice.Grow(ctx, out, end-first); err != nil || pollCancel(ctx, n) {
+			return nil, context.Cause(ctx)
+		}
+		for i := first; i < end; i++ {
+			if pollCancel(ctx, i) {
+				return nil, context.Cause(ctx)
+			}
+			o := w.list[i]
+			if kind, row := f.visibleWrite(o); kind != command.EffectNone {
+				out = append(out, o.overlaid(kind, row, p == 0 || o.Partition == p))
+			}
+		}
+	}
+	return out, nil
+}
+
+// OverlayOf returns the buffered writes that a point read of targets must see instead of the stored state. The
+// partition that receives the overlay treats the objects as its own.
+func (f *ReadWriteSet) OverlayOf(targets []command.Target) []command.OverlayObject {
+	var out []command.OverlayObject
+	for i := range targets {
+		o := f.objects[targets[i].ID]
+		if o == nil {
+			continue
+		}
+		if kind, row := f.visibleWrite(o); kind != command.EffectNone {
+			out = append(out, o.overlaid(kind, row, true))
+		}
+	}
+	slices.SortFunc(out, func(a, b command.OverlayObject) int { return cmp.Compare(a.ID, b.ID) })
+	return out
+}
+
+func (o *TrackedObject) overlaid(kind command.EffectKind, row []byte, here bool) command.OverlayObject {
+	v := command.OverlayObject{ID: o.ID, Version: o.Version}
+	if here && kind == command.EffectPut {
+		v.Row = row
+	}
+	return v
+}
