@@ -93,6 +93,9 @@ func readDate(c *Call, s, template string) (*dateReader, error) {
 			n := len(r.s)
 			r.s = strings.TrimLeft(r.s, " \t\n\v\f\r")
 			extra += n - len(r.s)
+			if r.s == "" && i > 0 && r.items[i-1].field != "" {
+				break // blanks after a field do not begin the next one
+			}
 		}
 		if it.field == "" {
 			extra = r.literal(it, extra)
