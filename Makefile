@@ -2,7 +2,12 @@
 GO ?= go
 STATICCHECK ?= $(GO) tool staticcheck
 
-.PHONY: check format vet staticcheck imports formats formats-fixture test race cluster queries planted fuzz build
+# The build tags of tests that "go test ./..." leaves out. See CONTRIBUTING.md.
+TEST_TAGS = integration,long,cluster
+TAGGED = GO='$(GO)' tests/run-tagged
+
+.PHONY: check format vet staticcheck imports formats formats-fixture test race fuzz build
+.PHONY: integration postgres drivers applications long cluster queries planted nightly
 
 check: format vet staticcheck test race
 
@@ -14,12 +19,11 @@ format:
 
 vet:
 	$(GO) vet ./...
-	$(GO) vet -tags cluster ./tests/...
+	$(GO) vet -tags $(TEST_TAGS) ./...
 	$(GO) vet -tags fault,planted ./internal/storage ./internal/planted ./internal/crashpoint ./oracle ./tests/simulation ./server/...
 
 staticcheck:
-	$(STATICCHECK) ./...
-	$(STATICCHECK) -tags cluster ./tests/...
+	$(STATICCHECK) -tags $(TEST_TAGS) ./...
 
 imports:
 	$(GO) test -count=1 ./tests/imports
@@ -33,32 +37,54 @@ formats:
 formats-fixture:
 	$(GO) test ./tests/datadir -regenerate
 
-# The README's test command.
+# The README's test command. It needs only Go.
 test:
 	$(GO) test ./...
 
 # The race detector over what has goroutines. Of the functions of SQL each is tried alone, which takes minutes with it.
 race:
-	$(GO) test -race -short -skip '^(TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic)$$' ./internal/... ./pgwire/... ./planner/... ./oracle/... ./partitions/... ./plugins/... ./server/...
+	$(GO) test -race -tags $(TEST_TAGS) -short -skip '^(TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic)$$' ./internal/... ./pgwire/... ./planner/... ./oracle/... ./partitions/... ./plugins/... ./server/...
 
-# Whole clusters as child processes, under load, with failures; two folders of tests/ at a time.
+# Tests that need other programs or the network. The next three targets run parts of them.
+integration:
+	@$(TAGGED) integration
+
+postgres:
+	@$(TAGGED) integration ./tests/beside ./tests/protocol ./tests/tour ./tests/tpch
+
+drivers applications:
+	@$(TAGGED) integration ./tests/$@
+
+# Slow tests that start no server process.
+long:
+	@$(TAGGED) long
+
+# Server processes under load and failures.
 cluster:
-	@$(MAKE) --no-print-directory -k -j2 $(addprefix cluster-,fault cluster operator tour policies large)
+	@$(TAGGED) cluster
 
-# What only the tag brings, as the rest of the folder is tested already.
 cluster-%:
-	$(GO) test -count=1 -timeout 15m -tags cluster -skip "^($$($(GO) test -list . ./tests/$* | grep ^Test | paste -sd'|' -))$$" ./tests/$*
+	@$(TAGGED) cluster ./tests/$*
 
-# Random queries beside PostgreSQL, and in all ways against ssmr itself: many more than "test" sends. SEED=0 takes a new seed.
+# Random queries beside PostgreSQL, and in all ways against ssmr itself: many more than "postgres" sends. SEED=0 takes a new seed.
 SEED ?= 2
 queries:
-	$(GO) test -count=1 -timeout 15m ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
+	$(GO) test -count=1 -timeout 15m -tags integration ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).
 planted:
 	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup; do \
 		FAULT_PLANT=$$bug $(GO) test -count=1 -tags planted -run Planted ./tests/simulation || exit 1; done
+
+# Not part of CI. Longer runs of the randomized tests, mostly with new seeds.
+nightly:
+	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^TestFailures$$' -duration 10m
+	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/operator -run '^TestRandomStatements$$' -seed 0 -duration 10m
+	$(GO) test -count=1 -timeout 90m -tags integration ./tests/beside -run '^TestRandom|^TestGenerated' -v \
+		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000
+	$(GO) test -count=1 -timeout 30m -tags integration ./tests/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
+	$(GO) run ./tests/simulation -seed $$(date +%s) -schedules 0 -duration 10m
 
 # Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
@@ -71,6 +97,6 @@ fuzz:
 	@for package in $(FUZZPACKAGES); do \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9]*' $$package/*_test.go | cut -c6- | grep -E '$(FUZZ)'); do \
 			echo "$$package $$target"; \
-			$(GO) test -exec 'prlimit --data=$(FUZZMEMORY)' -run '^$$' -fuzz "^$$target\$$" \
+			$(GO) test -tags integration -exec 'prlimit --data=$(FUZZMEMORY)' -run '^$$' -fuzz "^$$target\$$" \
 				-fuzztime $(FUZZTIME) -fuzzminimizetime 100x -parallel $(FUZZWORKERS) $$package || exit 1; \
 		done; done

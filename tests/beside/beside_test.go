@@ -1,5 +1,5 @@
-// Package beside runs the same statements against ssmr and a real PostgreSQL and
-// compares what a client sees.
+//go:build integration
+
 package beside
 
 import (
@@ -141,9 +141,6 @@ func TestSerializableAsPostgres(t *testing.T) {
 
 // compareFiles executes files on both systems. parameters is appended to both connection strings.
 func compareFiles(t *testing.T, files []string, parameters string) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	cluster := harness.Start(t, 1)
 	pg := harness.StartPostgres(t, 1)
 	total := 0
@@ -209,9 +206,6 @@ func dial(t *testing.T, dsn string) *pgconn.PgConn {
 
 // TestPsqlPrintsTheSame runs the files through psql against both.
 func TestPsqlPrintsTheSame(t *testing.T) {
-	if _, err := exec.LookPath("psql"); err != nil || !harness.HavePostgres() {
-		t.Skip("psql or a PostgreSQL server is not installed (Debian: postgresql)")
-	}
 	psqlPrintsTheSame(t, "testdata/*.sql", psqlCommands)
 }
 
@@ -220,8 +214,8 @@ const psqlCommands = "testdata/psql/*.sql"
 
 // TestOtherVersionsOfPsql holds the same of psql's commands in other versions, which ask the catalog other things.
 func TestOtherVersionsOfPsql(t *testing.T) {
-	if len(harness.PostgresClientDirs()) == 0 || !harness.HavePostgres() {
-		t.Skip("POSTGRES_CLIENTS names no folders with other versions of psql, or no PostgreSQL server is installed")
+	if len(harness.PostgresClientDirs()) == 0 {
+		t.Skip("POSTGRES_CLIENTS names no folders with other versions of psql")
 	}
 	for _, dir := range harness.PostgresClientDirs() {
 		t.Run(dir, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -16,9 +18,6 @@ import (
 
 // TestCopyErrors compares where errors of COPY FROM say that the data is wrong.
 func TestCopyErrors(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	conns := []*pgconn.PgConn{
 		dial(t, harness.Start(t, 1).Nodes[0].DSN()),
 		dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1))),

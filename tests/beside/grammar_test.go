@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -54,9 +56,6 @@ var placeholder = regexp.MustCompile(`<[a-z0-9_]+>`)
 // settings, functions and odd values in combinations that nobody has thought of. They are the
 // same in every run, so that one fails by what was changed alone; -seed=0 looks for new ones.
 func TestGeneratedExpressions(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	seed := *seed
 	if seed == 0 {
 		seed = rand.Uint64()

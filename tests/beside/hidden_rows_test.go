@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -129,9 +131,6 @@ var probes = []string{
 // withHiddenRows calls test for each way of hiding rows, with and without placement groups, in which partitions join.
 // other is a second session of ssmr.
 func withHiddenRows(t *testing.T, test func(t *testing.T, p *pair, other *pgconn.PgConn)) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	cluster := harness.Start(t, 1)
 	ours, other := dial(t, cluster.Nodes[0].DSN()), dial(t, cluster.Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -155,9 +157,6 @@ func (s sessions) cursor(query string) string {
 // PostgreSQL: a statement waits for a changed row and checks it again, constraints see the other transaction's commit, and a
 // cursor shows the state at its declaration.
 func TestReadCommittedAsPostgres(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	ours := newSessions(t, harness.Start(t, 1).Nodes[0].DSN(), "ssmr.locks")
 	theirs := newSessions(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)), "pg_locks")
 	compare := func(c overlapping) {

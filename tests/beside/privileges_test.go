@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -89,9 +91,6 @@ func (p *pair) compare(what string, do func(*pgconn.PgConn) (outcome, error)) {
 // outside of transactions, by plans that others have made, and prepared before what it needs was
 // revoked and granted.
 func TestPrivileges(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	cluster := harness.Start(t, 1)
 	p := &pair{t: t, ours: dial(t, cluster.Nodes[0].DSN()),
 		theirs: dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -20,9 +22,6 @@ var queries = flag.Int("queries", 200, "the number of random queries over many t
 // aggregates, windows, set operations and WITH, with NULLs everywhere. Rows are compared as multisets. A
 // difference is made smaller before it is printed, with the tables that it is about.
 func TestRandomQueries(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	cluster := harness.Start(t, 1)
 	ours := dial(t, cluster.Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -85,9 +87,6 @@ var uses = []string{
 // TestRowSecurity is the table of what policies let whom do: each statement under each set of
 // policies by each role, most within a transaction and some alone.
 func TestRowSecurity(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	cluster := harness.Start(t, 1)
 	p := &pair{t: t, ours: dial(t, cluster.Nodes[0].DSN()),
 		theirs: dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))}

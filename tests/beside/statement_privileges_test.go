@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -22,9 +24,6 @@ var limitedRoles = []string{"stranger", "visitor", "clerk", "editor", "landlord"
 // may show a stored value that PostgreSQL's does not. If both fail, the SQLSTATEs may differ: the two systems order their
 // checks differently. ssmr may also deny a statement that is marked as stricter.
 func TestPrivilegesOfStatementsAndFunctions(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	ours := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.Start(t, 1).Nodes[0].SQL))
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
 	must := func(conn *pgconn.PgConn, sql string) {

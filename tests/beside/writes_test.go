@@ -1,3 +1,5 @@
+//go:build integration
+
 package beside
 
 import (
@@ -17,9 +19,6 @@ var writes = flag.Int("writes", 1000, "the number of random writes of tables wit
 // same statements are refused, and the same rows survive. Which constraint is named of several that a statement breaks is
 // open.
 func TestRandomWrites(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
 	from := *seed

@@ -1,3 +1,5 @@
+//go:build integration
+
 package drivers
 
 import (
@@ -25,9 +27,6 @@ func sorted(text string) string {
 // there it comes back, with its database.
 func TestDump(t *testing.T) {
 	run, archive := runner(t), dumpAndRestore(t)
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to restore into (Debian: postgresql)")
-	}
 	theirs := "postgres://postgres@" + harness.StartPostgres(t, 1)
 	run("pg_restore", "--exit-on-error", "--create", "-d", theirs+"/postgres", archive)
 	run("pg_dump", "-Fc", "-f", archive, theirs+"/dumped")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package drivers
 
 import (
@@ -10,12 +12,12 @@ import (
 )
 
 // program runs a program that is a client of the server and returns what it
-// prints. Without the program the test is skipped.
+// prints.
 func program(t *testing.T, input, name string, args ...string) (string, error) {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
-		t.Skipf("%s is not installed", name)
+		t.Fatalf("%s is not installed", name)
 	}
 	env := environment(t) // the server may have to start first
 	cmd := exec.CommandContext(limited(t), path, args...)

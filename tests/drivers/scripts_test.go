@@ -1,3 +1,5 @@
+//go:build integration
+
 package drivers
 
 import (
@@ -168,7 +170,7 @@ func pythonWith(t *testing.T, modules, packages string) string {
 			return path
 		}
 	}
-	t.Skipf("%s: not installed (Debian: %s)", modules, packages)
+	t.Fatalf("%s: not installed (Debian: %s)", modules, packages)
 	return ""
 }
 

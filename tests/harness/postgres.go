@@ -14,9 +14,6 @@ import (
 	"time"
 )
 
-// HavePostgres reports whether a PostgreSQL server is installed for tests to compare with.
-func HavePostgres() bool { return postgresBin() != "" }
-
 // PostgresClientDirs returns the directories that hold other versions of psql, pg_dump and related tools. They come
 // from the environment variable POSTGRES_CLIENTS, which has the same format as PATH.
 func PostgresClientDirs() []string { return filepath.SplitList(os.Getenv("POSTGRES_CLIENTS")) }

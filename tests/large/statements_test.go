@@ -1,4 +1,5 @@
-// Package large has statements over much data, and loads more than the server may hold in memory.
+//go:build cluster
+
 package large
 
 import (

@@ -1,7 +1,5 @@
-// Package protocol holds, message for message, what a client of the PostgreSQL
-// protocol gets. The cases were taken from PostgreSQL 15; with -postgres the same
-// scripts run against a real one, which must agree where the script does not say
-// "ssmr only".
+//go:build integration
+
 package protocol
 
 import (
@@ -91,9 +89,6 @@ func rest(p *pgproto3.Frontend) string {
 func target(t *testing.T) (address, user, database string) {
 	if !*postgres {
 		return harness.Start(t, 1).Nodes[0].SQL, "test", "test"
-	}
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed (Debian: postgresql)")
 	}
 	return harness.StartPostgres(t, 1), "postgres", "postgres"
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package protocol
 
 import (
@@ -22,9 +24,6 @@ var (
 func TestRandomMessages(t *testing.T) {
 	if *postgres {
 		t.Skip("compares with PostgreSQL anyway")
-	}
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
 	}
 	ours, theirs := harness.Start(t, 1).Nodes[0].SQL, harness.StartPostgres(t, 1)
 	from := *seed

@@ -10,28 +10,6 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// schedules is what a test run looks at; go run looks at more.
-func schedules() int {
-	if testing.Short() {
-		return 60
-	}
-	return 300
-}
-
-// Invariants 1, 3, 4, 5 and 7 of the design.
-func TestSchedules(t *testing.T) {
-	s := &seedSearch{first: 1, count: schedules(), maxFailures: 1, report: func(p *plan, err error) {
-		t.Errorf("seed %d: %v\ngo run ./tests/simulation -seed %d -schedules 1", p.Seed, err, p.Seed)
-	}}
-	s.run(2)
-	for _, k := range []string{"crashes", "elections", "moves", "locked moves", "recoveries", "snapshots", "unknown", "pauses", "reads of followers"} {
-		if s.failed == 0 && s.counts[k] == 0 {
-			t.Errorf("there were no %s in %d runs", k, s.done)
-		}
-	}
-	t.Log(s.counts)
-}
-
 // What was found before is not found again.
 func TestRegressions(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.json")

@@ -1,4 +1,4 @@
-//go:build cluster
+//go:build integration
 
 package tour
 
@@ -19,9 +19,6 @@ import (
 // TestThreeNodes pastes the README's shell lines: a cluster of three, one lost; and once more with
 // certificates.
 func TestThreeNodes(t *testing.T) {
-	if _, err := exec.LookPath("psql"); err != nil {
-		t.Skip("psql is not installed (Debian: postgresql-client)")
-	}
 	lines := blocks(t, "sh")
 	if len(lines) != 2 {
 		t.Fatalf("the README has %d blocks of shell lines", len(lines))

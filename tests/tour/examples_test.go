@@ -1,3 +1,5 @@
+//go:build integration
+
 package tour
 
 import (
@@ -14,9 +16,6 @@ import (
 // example's README.
 func example(t *testing.T, name string) *harness.Cluster {
 	t.Helper()
-	if _, err := exec.LookPath("psql"); err != nil {
-		t.Skip("psql is not installed (Debian: postgresql-client)")
-	}
 	dir := t.TempDir()
 	out, err := exec.Command("go", "build", "-o", filepath.Join(dir, name+"-policy"), "github.com/ssmr/ssmr/plugins/examples/"+name).CombinedOutput()
 	if err != nil {

@@ -1,4 +1,4 @@
-//go:build cluster
+//go:build integration
 
 package tour
 
@@ -24,9 +24,6 @@ var block = regexp.MustCompile("(?ms)^```([a-z ]+)\n(.*?)^```$")
 // TestPolicies follows docs/guides/writing-a-plugin.md. It pastes the shell blocks into one
 // shell and the SQL blocks into psql.
 func TestPolicies(t *testing.T) {
-	if _, err := exec.LookPath("psql"); err != nil {
-		t.Skip("psql is not installed (Debian: postgresql-client)")
-	}
 	text, err := os.ReadFile(filepath.Join(root, "docs/guides/writing-a-plugin.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,5 @@
-// Package tour runs the examples of the README and the documentation as printed.
+//go:build integration
+
 package tour
 
 import (
@@ -47,9 +48,6 @@ func blocksOf(t *testing.T, file, language string) []string {
 
 // TestSQL builds the README's plugin and pastes the README's SQL into psql.
 func TestSQL(t *testing.T) {
-	if _, err := exec.LookPath("psql"); err != nil {
-		t.Skip("psql is not installed (Debian: postgresql-client)")
-	}
 	source, plugins := filepath.Join(t.TempDir(), "main.go"), t.TempDir()
 	if err := os.WriteFile(source, []byte(blocks(t, "go")[0]), 0o600); err != nil {
 		t.Fatal(err)
@@ -65,9 +63,6 @@ func TestSQL(t *testing.T) {
 
 // TestDocuments pastes the SQL of each page into psql, on a new server.
 func TestDocuments(t *testing.T) {
-	if _, err := exec.LookPath("psql"); err != nil {
-		t.Skip("psql is not installed (Debian: postgresql-client)")
-	}
 	for _, page := range []string{
 		"getting-started.md",
 		"concepts/transactions.md",

@@ -1,3 +1,5 @@
+//go:build integration
+
 package tpch
 
 import (
@@ -24,9 +26,6 @@ var less = strings.NewReplacer("p_size = 15", "p_size > 15", "> 300)", "> 250)",
 
 // TestAnswers holds that all queries have the answers that PostgreSQL gives.
 func TestAnswers(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	data := Data{Scale: 0.002, Seed: 47} // there are suppliers in all nations that are asked for
 	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN(), data)
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)), data)

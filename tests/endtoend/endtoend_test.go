@@ -1,0 +1,79 @@
+// Package endtoend tests three server processes with a placement plugin. It needs only Go.
+package endtoend
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	harness.Cleanup()
+	os.Exit(code)
+}
+
+// TestThreeNodesWithPlugin checks that a plugin places and relocates rows, that a transaction spans partitions, and
+// that the rows survive the loss of the node that wrote them.
+func TestThreeNodesWithPlugin(t *testing.T) {
+	plugins := t.TempDir()
+	build := exec.Command("go", "build", "-o", filepath.Join(plugins, "geo-policy"), "github.com/ssmr/ssmr/plugins/examples/geo")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// The long timeout keeps a slow machine from triggering the fallback policy.
+	cluster := harness.Start(t, 3, "--plugins-dir", plugins, "--plugins-call-timeout", "10s")
+	first, second, third := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
+
+	for _, sql := range []string{
+		"CREATE PLACEMENT POLICY geo FROM 'geo-policy'",
+		"ALTER PARTITION 1 SET (labels = 'region=eu')",
+		"ALTER PARTITION 2 SET (labels = 'region=na')",
+		"CREATE TABLE account (id bigint PRIMARY KEY, country text, balance bigint) WITH (placement = 'geo', geo.map = 'de=eu, us=na')",
+		"INSERT INTO account VALUES (1, 'de', 100), (2, 'us', 100), (3, 'de', 100)",
+		"BEGIN",
+		"UPDATE account SET balance = balance - 20 WHERE id = 1",
+		"UPDATE account SET balance = balance + 20 WHERE id = 2",
+		"COMMIT",
+	} {
+		harness.MustExec(t, first, sql)
+	}
+	expectAccounts(t, second, "80 in 1, 120 in 2, 100 in 1")
+
+	// The row is relocated in the background. This needs a node on which the plugin is known to have started.
+	harness.MustExec(t, first, "UPDATE account SET country = 'us' WHERE id = 1")
+	const relocated = "80 in 2, 120 in 2, 100 in 1"
+	for deadline := time.Now().Add(time.Minute); accounts(t, second) != relocated && time.Now().Before(deadline); {
+		time.Sleep(20 * time.Millisecond)
+	}
+	expectAccounts(t, third, relocated)
+
+	cluster.Nodes[0].Kill()
+	expectAccounts(t, third, relocated)
+	harness.MustExec(t, second, "UPDATE account SET balance = balance + 1")
+	expectAccounts(t, third, "81 in 2, 121 in 2, 101 in 1")
+}
+
+// accounts returns the balance and the partition of each account.
+func accounts(t *testing.T, conn *pgx.Conn) string {
+	t.Helper()
+	const query = "SELECT string_agg(balance || ' in ' || _partition, ', ' ORDER BY id) FROM account"
+	var got string
+	if err := conn.QueryRow(harness.StepContext(t), query).Scan(&got); err != nil {
+		t.Fatal(err)
+	}
+	return got
+}
+
+func expectAccounts(t *testing.T, conn *pgx.Conn, want string) {
+	t.Helper()
+	if got := accounts(t, conn); got != want {
+		t.Fatalf("accounts are %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,2 @@
+// Package large has statements over much data, and loads more than the server may hold in memory.
+package large

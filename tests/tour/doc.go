@@ -1,0 +1,2 @@
+// Package tour runs the examples of the README and the documentation as printed.
+package tour
