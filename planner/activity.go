@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -82,7 +82,7 @@ func (b *Backend) Activity() []pgcatalog.Activity {
 		about := a.info
 		a.mu.Unlock()
 		if about.Query = strings.ToValidUTF8(about.Query, ""); strings.Contains(strings.ToLower(about.Query), "password") {
-			about.Query = dialect.Redact(about.Query, "password")
+			about.Query = lexer.Redact(about.Query, "password")
 		}
 		list = append(list, about)
 	}

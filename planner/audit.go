@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -44,7 +44,7 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 			return
 		}
 	}
-	text := dialect.Redact(st.text, secret)
+	text := lexer.Redact(st.text, secret)
 	about := []any{"user", s.startup.User, "role", s.derived.acting.name, "database", s.startup.Database, "client", s.startup.Remote}
 	if p != nil {
 		about = append(about, "command", p.Tag)

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -29,7 +30,7 @@ import (
 
 // fingerprintedStatement is a statement split into its fingerprint and its literals.
 type fingerprintedStatement struct {
-	fingerprint dialect.Fingerprint
+	fingerprint lexer.Fingerprint
 	parameters  []literalParam // nil until the fingerprint has been analyzed
 }
 
@@ -175,7 +176,7 @@ func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 		return nil
 	}
 	if st.fingerprinted == nil {
-		shape, ok := dialect.TakeFingerprint(st.text, plans.maxText/paramSize)
+		shape, ok := lexer.TakeFingerprint(st.text, plans.maxText/paramSize)
 		if !ok {
 			return nil
 		}

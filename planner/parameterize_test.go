@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
@@ -104,7 +104,7 @@ func (g *queries) one(of ...string) string { return of[g.rand.IntN(len(of))] }
 
 // another is a query of the same shape with other literals.
 func (g *queries) another(text string) string {
-	shape, ok := dialect.TakeFingerprint(text, 100)
+	shape, ok := lexer.TakeFingerprint(text, 100)
 	if !ok {
 		return text
 	}

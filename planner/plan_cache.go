@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -86,7 +86,7 @@ func (c *planCache) put(key planKey, p *plan.Plan) bool {
 		return false
 	}
 	// Estimate the size of the plan as a fraction of the memory that planning needs.
-	size := int(dialect.EstimateMemory(context.Background(), key.text)/4+planMemory(p)) + len(p.Params)*paramSize
+	size := int(lexer.EstimateMemory(context.Background(), key.text)/4+planMemory(p)) + len(p.Params)*paramSize
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans.put(key, p, size)

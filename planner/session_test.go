@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -103,7 +103,7 @@ func TestPlanCache(t *testing.T) {
 	c.put(key(strings.Repeat("x", 101)), p) // a 1024th of the whole is the most
 	c.put(key("now"), &plan.Plan{})
 	c.put(key("repeat"), &plan.Plan{Cacheable: true, ConstantBytes: 10 << 10})
-	if kept := c.plans; len(kept.byKey) != 2 || kept.order.Len() != 2 || kept.size != 2*int(dialect.EstimateMemory(t.Context(), "a")/4) {
+	if kept := c.plans; len(kept.byKey) != 2 || kept.order.Len() != 2 || kept.size != 2*int(lexer.EstimateMemory(t.Context(), "a")/4) {
 		t.Errorf("%d plans, %d in order, %d bytes", len(kept.byKey), kept.order.Len(), kept.size)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -21,10 +22,10 @@ func (s *Session) Split(ctx context.Context, query string) ([]session.StatementT
 	s.preparsed = s.preparsed[:0]
 	ctx, cancel := s.withStatementTimeout(ctx)
 	defer cancel()
-	if err := s.planningMemory.Set(ctx, dialect.EstimateMemory(ctx, query)); err != nil {
+	if err := s.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
 		return nil, s.clientError(ctx, err)
 	}
-	texts, err := dialect.Split(ctx, query)
+	texts, err := lexer.Split(ctx, query)
 	if err != nil {
 		return nil, s.clientError(ctx, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -81,10 +82,10 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 		}
 		types[i] = t
 	}
-	if err := s.planningMemory.Set(ctx, dialect.EstimateMemory(ctx, query)); err != nil {
+	if err := s.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
 		return err
 	}
-	texts, err := dialect.Split(ctx, query)
+	texts, err := lexer.Split(ctx, query)
 	if err != nil {
 		return err
 	}
@@ -244,7 +245,7 @@ func (st *statement) source() string {
 // retainStatement reserves memory for a statement that was parsed from source, and adds the first reference to it.
 func (s *Session) retainStatement(ctx context.Context, st *statement, source string) error {
 	st.preparedAt = s.functions.StatementTime
-	if st.memoryBytes = dialect.EstimateMemory(ctx, source); ctx.Err() != nil { // cancellation may have left the estimate incomplete
+	if st.memoryBytes = lexer.EstimateMemory(ctx, source); ctx.Err() != nil { // cancellation may have left the estimate incomplete
 		return context.Cause(ctx)
 	}
 	if st.fromSQL {

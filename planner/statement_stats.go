@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/usage"
 )
@@ -24,7 +24,7 @@ func (st *statement) normalized(ctx context.Context) plan.NormalizedStatement {
 		st.normal = st.plan.Normalized
 	}
 	if st.normal.ID == 0 {
-		st.normal.Text, st.normal.ID = dialect.Normalize(ctx, st.text, usage.MaxText)
+		st.normal.Text, st.normal.ID = lexer.Normalize(ctx, st.text, usage.MaxText)
 	}
 	return st.normal
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
@@ -64,7 +64,7 @@ func (s *Session) recordStatement(r *statementRun, tag string, err error) {
 		size += int(32 + r.params[i].MinOutputBytes())
 	}
 	if size <= maxStepBytes && !s.tx.sharesPlanWithRecentStep(r.st) {
-		weight += dialect.EstimateMemory(context.Background(), r.st.text) + planMemory(r.st.plan)
+		weight += lexer.EstimateMemory(context.Background(), r.st.text) + planMemory(r.st.plan)
 	}
 	s.addStep(&replayStep{st: *r.st, params: r.params, rowChecksum: r.rowChecksum, tag: tag, errorText: clientErrorText(err), inSavepoint: len(s.tx.savepoints) > 0}, size, weight)
 }

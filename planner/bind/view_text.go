@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // splitText splits the text of a view or a policy at the names that it uses, and expands its stars. The text begins offset
@@ -16,7 +16,7 @@ import (
 // pg_dump copies the result into a script that a superuser runs, so no part of a comment or a literal may become SQL.
 // Therefore only whole tokens are replaced, and a replacement never touches a neighbouring word or literal.
 func (n *storedNames) splitText(ctx context.Context, text string, offset int) (parts []string, uses []catalog.NameReference, err error) {
-	tokens, err := dialect.Tokens(ctx, text)
+	tokens, err := lexer.Tokens(ctx, text)
 	if err != nil {
 		return nil, nil, WithoutPosition(err)
 	}
@@ -28,12 +28,12 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 	for i := 0; i < len(tokens); i++ {
 		first := tokens[i]
 		part.WriteString(text[done:first.Start])
-		at := offset + int(first.Char) + 1
+		at := offset + int(first.Char)
 		for len(edits) > 0 && edits[0].at < at { // an expression can be bound twice
 			edits = edits[1:]
 		}
 		edited := len(edits) > 0 && edits[0].at == at
-		if i > 0 && first.Start == done && (separate && !first.Punctuation || edited && !tokens[i-1].Punctuation) {
+		if i > 0 && first.Start == done && (separate && !first.IsPunctuation() || edited && !tokens[i-1].IsPunctuation()) {
 			part.WriteByte(' ')
 		}
 		switch {
@@ -41,7 +41,7 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 			part.WriteString(source.at(i))
 		case edits[0].star == nil:
 			use := edits[0].use
-			for !first.String && source.at(i+1) == "." && i+2 < len(tokens) {
+			for first.Kind != lexer.KindString && source.at(i+1) == "." && i+2 < len(tokens) {
 				i += 2
 			}
 			use.Text = text[first.Start:tokens[i].End]
@@ -78,7 +78,7 @@ func errStar() error {
 // tokenized is a text with its tokens.
 type tokenized struct {
 	text   string
-	tokens []dialect.Token
+	tokens []lexer.Token
 }
 
 // at returns token i as it was written, or "" if there is none.

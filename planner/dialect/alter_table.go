@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 func upper(s string) string { return strings.ToUpper(s) }
@@ -15,19 +16,19 @@ func (p *parser) drop() (ast.Statement, error) {
 		return p.dropPolicy()
 	case p.atRole():
 		return p.dropRole()
-	case next.isWord("schema"):
+	case next.IsWord("schema"):
 		return p.dropSchema()
-	case next.isWord("database"):
+	case next.IsWord("database"):
 		return p.dropDatabase()
-	case next.isWord("owned"):
+	case next.IsWord("owned"):
 		return p.dropOwned()
-	case next.isWord("index"):
+	case next.IsWord("index"):
 		return p.dropIndex()
-	case next.isWord("sequence"):
+	case next.IsWord("sequence"):
 		return p.dropSequence()
-	case next.isWord("type"), next.isWord("domain"):
+	case next.IsWord("type"), next.IsWord("domain"):
 		return p.dropType()
-	case next.isWord("extension"):
+	case next.IsWord("extension"):
 		return p.dropExtension()
 	}
 	d := &ast.DropTable{Pos: p.pos()}
@@ -68,23 +69,23 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterPolicy()
 	case p.atRole():
 		return p.alterRole()
-	case next.isWord("default") && p.peek(2).isWord("privileges"):
+	case next.IsWord("default") && p.peek(2).IsWord("privileges"):
 		return p.alterDefaults()
-	case next.isWord("database"):
+	case next.IsWord("database"):
 		return p.alterDatabase()
-	case next.isWord("schema"):
+	case next.IsWord("schema"):
 		return p.alterSchema()
-	case next.isWord("extension"):
+	case next.IsWord("extension"):
 		return p.alterExtension()
-	case next.isWord("partition"):
+	case next.IsWord("partition"):
 		return p.alterPartition()
-	case next.isWord("sequence"):
+	case next.IsWord("sequence"):
 		return p.alterSequence()
-	case next.isWord("type"):
+	case next.IsWord("type"):
 		return p.alterType()
-	case next.isWord("domain"):
+	case next.IsWord("domain"):
 		return p.alterDomain()
-	case next.isWord("index"):
+	case next.IsWord("index"):
 		return p.alterIndex()
 	}
 	a := &ast.AlterTable{Pos: p.pos()}
@@ -161,9 +162,9 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	t := p.tok()
 	next := p.peek(1)
 	switch {
-	case t.isWord("add"):
+	case t.IsWord("add"):
 		return p.alterAdd()
-	case t.isWord("drop") && !next.isWord("expression"):
+	case t.IsWord("drop") && !next.IsWord("expression"):
 		return p.alterDrop()
 	case p.acceptWords("alter", "constraint"):
 		name, err := p.colID()
@@ -171,9 +172,9 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 		for p.deferrable(&c) {
 		}
 		return &ast.AlterConstraint{Pos: at(t), Name: name, Deferrable: c.Deferrable, Deferred: c.Deferred}, err
-	case t.isWord("alter"):
+	case t.IsWord("alter"):
 		return p.alterColumn()
-	case (t.isWord("set") || t.isWord("reset")) && next.isSymbol("("):
+	case (t.IsWord("set") || t.IsWord("reset")) && next.IsSymbol("("):
 		reset, options, err := p.setOrReset()
 		return &ast.SetOptions{Pos: at(t), Reset: reset, Options: options}, err
 	case p.acceptWords("set", "schema"):
@@ -186,11 +187,11 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 		p.acceptWords("set", "without", "oids"), p.acceptWords("enable", "trigger", "user"), p.acceptWords("disable", "trigger", "user"),
 		p.acceptWords("replica", "identity", "default"), p.acceptWords("replica", "identity", "full"), p.acceptWords("replica", "identity", "nothing"):
 		return &ast.SetStorage{Pos: at(t)}, nil
-	case t.isWord("set") && next.isWord("tablespace") && p.peek(2).text == defaultTablespace:
+	case t.IsWord("set") && next.IsWord("tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3
 		return &ast.SetStorage{Pos: at(t)}, nil
 	case p.acceptWords("enable", "trigger", "all"), p.acceptWords("disable", "trigger", "all"):
-		return &ast.SetTriggers{Pos: at(t), Disable: t.isWord("disable")}, nil
+		return &ast.SetTriggers{Pos: at(t), Disable: t.IsWord("disable")}, nil
 	case p.acceptWords("owner", "to"):
 		name, err := p.roleName()
 		return &ast.SetOwner{Pos: at(t), Owner: name}, err
@@ -208,12 +209,12 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 // keywords, of which it uses at most words.
 func (p *parser) unsupportedAction(words int) (ast.AlterAction, error) {
 	a := &ast.UnsupportedAction{Pos: p.pos(), What: "ALTER TABLE ..."}
-	for n := 0; n < words && p.tok().kind == kindKeyword; n++ {
-		a.What += " " + upper(p.advance().text)
+	for n := 0; n < words && p.tok().Kind == lexer.KindKeyword; n++ {
+		a.What += " " + upper(p.advance().Text)
 	}
-	for p.tok().kind != kindEnd && !p.atSymbol(",") {
-		if t := p.tok(); t.isSymbol("(") && t.match > 0 {
-			p.i = int(t.match)
+	for p.tok().Kind != lexer.KindEnd && !p.atSymbol(",") {
+		if t := p.tok(); t.IsSymbol("(") && t.Match > 0 {
+			p.i = int(t.Match)
 		}
 		p.i++
 	}
@@ -261,7 +262,7 @@ func (p *parser) alterColumn() (ast.AlterAction, error) {
 	a := &ast.AlterColumn{Pos: at(p.advance())}
 	p.acceptWord("column")
 	var err error
-	if p.tok().kind == kindInteger { // an index column, referenced by number
+	if p.tok().Kind == lexer.KindInteger { // an index column, referenced by number
 		p.i = start
 		return p.unsupportedAction(1)
 	}
@@ -275,14 +276,14 @@ func (p *parser) alterColumn() (ast.AlterAction, error) {
 	case p.acceptWords("set", "statistics"):
 		a.Change = ast.SetColumnStorage
 		p.acceptSymbol("-")
-		if p.tok().kind != kindInteger {
+		if p.tok().Kind != lexer.KindInteger {
 			return nil, p.syntaxError()
 		}
 		p.i++
 	case p.acceptWords("set", "storage"), p.acceptWords("set", "compression"):
 		a.Change = ast.SetColumnStorage
 		_, err = p.label()
-	case p.atAnyWord("set", "reset") && p.peek(1).isSymbol("("): // column options, such as n_distinct
+	case p.atAnyWord("set", "reset") && p.peek(1).IsSymbol("("): // column options, such as n_distinct
 		a.Change = ast.SetColumnStorage
 		_, _, err = p.setOrReset()
 	case p.acceptWord("type"), p.acceptWords("set", "data", "type"):

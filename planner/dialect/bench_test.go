@@ -1,7 +1,11 @@
 package dialect
 
-import "context"
-import "testing"
+import (
+	"context"
+	"testing"
+
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+)
 
 // BenchmarkParse measures the whole way of a statement to its tree.
 func BenchmarkParse(b *testing.B) {
@@ -26,7 +30,7 @@ func BenchmarkParse(b *testing.B) {
 func BenchmarkLexer(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := scanAll(context.Background(), "SELECT c FROM t WHERE id = $1"); err != nil {
+		if _, err := lexer.ScanStatement(context.Background(), "SELECT c FROM t WHERE id = $1"); err != nil {
 			b.Fatal(err)
 		}
 	}

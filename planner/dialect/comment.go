@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // commentObjectKinds lists the kinds of objects that COMMENT ON identifies by a single, possibly qualified, name.
@@ -24,11 +25,11 @@ func (p *parser) comment() (ast.Statement, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !known && what.kind != kindKeyword:
+	case !known && what.Kind != lexer.KindKeyword:
 		return nil, p.syntaxErrorAt(what)
 	case !known:
 		p.i = len(p.toks) - 1
-		return &ast.Unsupported{Pos: c.Pos, What: "COMMENT ON " + upper(what.text)}, nil
+		return &ast.Unsupported{Pos: c.Pos, What: "COMMENT ON " + upper(what.Text)}, nil
 	}
 	if err := p.expectWord("is"); err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func (p *parser) commentTarget(c *ast.Comment) (known bool, err error) {
 		}
 		return true, nil
 	case p.atAnyWord("constraint", "policy", "trigger"):
-		c.On = p.advance().text
+		c.On = p.advance().Text
 		if c.Part, err = p.colID(); err != nil {
 			return false, err
 		}

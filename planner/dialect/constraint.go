@@ -135,7 +135,7 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 			return err
 		}
 	}
-	if p.atWord("with") && p.peek(1).isSymbol("(") {
+	if p.atWord("with") && p.peek(1).IsSymbol("(") {
 		p.i++
 		if _, err := p.options(); err != nil { // index storage parameters, which ssmr ignores
 			return err
@@ -227,7 +227,7 @@ func (p *parser) referentialAction() (action string, sets []ast.Ident, err error
 // atTableConstraint reports whether a constraint of a table comes next.
 func (p *parser) atTableConstraint() bool {
 	return p.atAnyWord("constraint", "check", "unique", "primary", "foreign") ||
-		p.atWord("exclude") && (p.peek(1).isWord("using") || p.peek(1).isSymbol("("))
+		p.atWord("exclude") && (p.peek(1).IsWord("using") || p.peek(1).IsSymbol("("))
 }
 
 // tableConstraint parses a constraint of a table.

@@ -3,14 +3,15 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // copy parses COPY.
 func (p *parser) copy() (ast.Statement, error) {
 	c := &ast.Copy{Pos: at(p.advance())}
 	for i := range p.toks {
-		if t := &p.toks[i]; t.kind == kindParam {
-			return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%s", t.text).At(int(t.char))
+		if t := &p.toks[i]; t.Kind == lexer.KindParam {
+			return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%s", t.Text).At(int(t.Char))
 		}
 	}
 	if p.atWord("binary") {
@@ -34,7 +35,7 @@ func (p *parser) copy() (ast.Statement, error) {
 	if err := p.copyOptions(c); err != nil {
 		return nil, err
 	}
-	if with && len(c.Options) == 0 && p.tok().kind != kindEnd {
+	if with && len(c.Options) == 0 && p.tok().Kind != lexer.KindEnd {
 		return nil, p.syntaxError()
 	}
 	if t := p.tok(); p.acceptWord("where") {
@@ -90,20 +91,20 @@ func (p *parser) copyEndpoint(c *ast.Copy) error {
 		return nil
 	case p.acceptWord("program"):
 		what = "COPY with a program"
-		if p.tok().kind != kindString {
+		if p.tok().Kind != lexer.KindString {
 			return p.syntaxError()
 		}
-	case t.kind != kindString:
+	case t.Kind != lexer.KindString:
 		return p.syntaxError()
 	}
-	return pgerror.NotSupported("%s", what).At(int(t.char)).
+	return pgerror.NotSupported("%s", what).At(int(t.Char)).
 		WithHint("Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone.")
 }
 
 // copyOptions parses the options of COPY, in either the parenthesized or the old syntax.
 func (p *parser) copyOptions(c *ast.Copy) error {
 	if !p.acceptSymbol("(") {
-		for p.tok().kind != kindEnd && !p.atWord("where") {
+		for p.tok().Kind != lexer.KindEnd && !p.atWord("where") {
 			if err := p.oldCopyOption(c); err != nil {
 				return err
 			}
@@ -135,10 +136,10 @@ func (p *parser) copyValue(o *ast.CopyOption) (err error) {
 	switch {
 	case p.acceptSymbol("*"):
 		o.All = true
-	case t.isSymbol("("):
+	case t.IsSymbol("("):
 		o.Columns, err = p.colIDs()
-	case t.isLabel(), t.kind == kindString, t.kind == kindInteger, t.kind == kindNumeric:
-		o.Text = t.text
+	case t.IsLabel(), t.Kind == lexer.KindString, t.Kind == lexer.KindInteger, t.Kind == lexer.KindNumeric:
+		o.Text = t.Text
 		p.i++
 	default:
 		return p.syntaxError()
@@ -149,13 +150,13 @@ func (p *parser) copyValue(o *ast.CopyOption) (err error) {
 // oldCopyOption parses an option in the syntax used before PostgreSQL 9.0.
 func (p *parser) oldCopyOption(c *ast.Copy) (err error) {
 	t := p.tok()
-	o := ast.CopyOption{Pos: at(t), Name: t.text}
+	o := ast.CopyOption{Pos: at(t), Name: t.Text}
 	switch {
 	case p.acceptWord("binary"), p.acceptWord("csv"):
-		o.Name, o.Given, o.Text = "format", true, t.text
+		o.Name, o.Given, o.Text = "format", true, t.Text
 	case p.acceptWord("header"), p.acceptWord("freeze"):
 	case p.atAnyWord("delimiter", "null", "quote", "escape", "encoding"):
-		return p.copyString(c, t.text)
+		return p.copyString(c, t.Text)
 	case p.acceptWord("force"):
 		switch {
 		case p.acceptWord("quote"):

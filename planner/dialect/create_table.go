@@ -3,6 +3,7 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // create parses CREATE.
@@ -13,28 +14,28 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.atRole() {
 		return p.createRole()
 	}
-	if p.peek(1).isWord("schema") {
+	if p.peek(1).IsWord("schema") {
 		return p.createSchema()
 	}
-	if p.peek(1).isWord("database") {
+	if p.peek(1).IsWord("database") {
 		return p.createDatabase()
 	}
-	if p.peek(1).isWord("extension") {
+	if p.peek(1).IsWord("extension") {
 		return p.createExtension()
 	}
-	if p.peek(1).isWord("type") {
+	if p.peek(1).IsWord("type") {
 		return p.createType()
 	}
-	if p.peek(1).isWord("domain") {
+	if p.peek(1).IsWord("domain") {
 		return p.createDomain()
 	}
-	if p.peek(1).isWord("index") || p.peek(1).isWord("unique") && p.peek(2).isWord("index") {
+	if p.peek(1).IsWord("index") || p.peek(1).IsWord("unique") && p.peek(2).IsWord("index") {
 		return p.createIndex()
 	}
 	if p.atCreateView() {
 		return p.createView()
 	}
-	if p.peek(1).isWord("materialized") && p.peek(2).isWord("view") {
+	if p.peek(1).IsWord("materialized") && p.peek(2).IsWord("view") {
 		return p.createMaterializedView()
 	}
 	c := &ast.CreateTable{Pos: p.pos()}
@@ -84,20 +85,20 @@ func (p *parser) create() (ast.Statement, error) {
 func (p *parser) atCreateTableAs() bool {
 	n := 0
 	if p.atSymbol("(") {
-		if t := p.peek(2); !t.isSymbol(",") && !t.isSymbol(")") || p.tok().match < 0 {
+		if t := p.peek(2); !t.IsSymbol(",") && !t.IsSymbol(")") || p.tok().Match < 0 {
 			return false
 		}
-		n = int(p.tok().match) - p.i + 1
+		n = int(p.tok().Match) - p.i + 1
 	}
-	for ; p.peek(n).kind != kindEnd; n++ {
-		if p.peek(n).isWord("as") {
+	for ; p.peek(n).Kind != lexer.KindEnd; n++ {
+		if p.peek(n).IsWord("as") {
 			return true
 		}
-		if p.peek(n).isSymbol("(") && p.peek(n).match > 0 {
+		if p.peek(n).IsSymbol("(") && p.peek(n).Match > 0 {
 			if n == 0 {
 				return false
 			}
-			n = int(p.peek(n).match) - p.i
+			n = int(p.peek(n).Match) - p.i
 		}
 	}
 	return false
@@ -146,8 +147,8 @@ func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 		return l, err
 	}
 	for p.atAnyWord("including", "excluding") {
-		on := p.advance().isWord("including")
-		switch option := p.advance(); option.text {
+		on := p.advance().IsWord("including")
+		switch option := p.advance(); option.Text {
 		case "defaults":
 			l.Defaults = on
 		case "identity":
@@ -176,7 +177,7 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 	for {
 		position := p.pos()
 		switch {
-		case p.atWords("with", "("), p.atWord("with") && p.peek(1).isSymbol("("):
+		case p.atWords("with", "("), p.atWord("with") && p.peek(1).IsSymbol("("):
 			p.i++
 			options, err := p.options()
 			if err != nil {
@@ -216,7 +217,7 @@ const defaultTablespace = "pg_default"
 
 // acceptWordAndName consumes the given keyword and name if both come next, and reports whether they did.
 func (p *parser) acceptWordAndName(word, name string) bool {
-	if next := p.peek(1); !p.atWord(word) || !next.isLabel() || next.text != name {
+	if next := p.peek(1); !p.atWord(word) || !next.IsLabel() || next.Text != name {
 		return false
 	}
 	p.i += 2
@@ -248,7 +249,7 @@ func (p *parser) columnDef() (ast.ColumnDef, error) {
 		case p.acceptWordAndName("compression", "pglz"), p.acceptWordAndName("compression", "lz4"), p.acceptWords("compression", "default"):
 			continue
 		case p.atAnyWord("compression", "storage", "options"):
-			return def, p.unsupported(p.pos(), "%s of a column", upper(p.tok().text))
+			return def, p.unsupported(p.pos(), "%s of a column", upper(p.tok().Text))
 		}
 		if p.constraintAttributes(def.Constraints) {
 			continue
@@ -289,9 +290,9 @@ func (p *parser) options() ([]ast.Option, error) {
 }
 
 func (p *parser) optionName() (ast.Option, error) {
-	if t := p.tok(); t.kind == kindString && t.text != "" {
+	if t := p.tok(); t.Kind == lexer.KindString && t.Text != "" {
 		p.i++
-		return ast.Option{Pos: at(t), Name: t.text}, nil
+		return ast.Option{Pos: at(t), Name: t.Text}, nil
 	}
 	name, err := p.label()
 	if err != nil {
@@ -312,11 +313,11 @@ func (p *parser) optionName() (ast.Option, error) {
 func (p *parser) optionValue() (ast.Expr, error) {
 	t := p.tok()
 	switch {
-	case t.isSymbol("+"), t.isSymbol("-"), t.kind == kindInteger, t.kind == kindNumeric:
+	case t.IsSymbol("+"), t.IsSymbol("-"), t.Kind == lexer.KindInteger, t.Kind == lexer.KindNumeric:
 		return p.signedNumber()
-	case t.kind == kindString, t.isLabel():
+	case t.Kind == lexer.KindString, t.IsLabel():
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.String, Text: t.text}, nil
+		return &ast.Literal{Pos: at(t), Kind: ast.String, Text: t.Text}, nil
 	}
 	return nil, p.syntaxError()
 }
@@ -330,15 +331,15 @@ func (p *parser) signedNumber() (ast.Expr, error) {
 	}
 	t := p.tok()
 	kind := ast.Integer
-	switch t.kind {
-	case kindInteger:
-	case kindNumeric:
+	switch t.Kind {
+	case lexer.KindInteger:
+	case lexer.KindNumeric:
 		kind = ast.Numeric
 	default:
 		return nil, p.syntaxError()
 	}
 	p.i++
-	text := t.text
+	text := t.Text
 	if negative {
 		text = "-" + text
 	}

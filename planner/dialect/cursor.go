@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // cursor parses DECLARE, FETCH and CLOSE.
@@ -63,7 +64,7 @@ func (p *parser) declare() (ast.Statement, error) {
 	if d.Query, err = p.selectStatement(); err != nil {
 		return nil, err
 	}
-	d.Text, d.Offset = p.textSince(start), int(p.toks[start].char)-1
+	d.Text, d.Offset = p.textSince(start), int(p.toks[start].Char)-1
 	return d, nil
 }
 
@@ -85,7 +86,7 @@ func (p *parser) fetch() (ast.Statement, error) {
 // fetchDirection parses an optional direction and count.
 func (p *parser) fetchDirection(f *ast.Fetch) error {
 	// The last word of the statement is the cursor name, even if it is a keyword.
-	if p.peek(1).kind == kindEnd {
+	if p.peek(1).Kind == lexer.KindEnd {
 		return nil
 	}
 	switch {
@@ -110,7 +111,7 @@ func (p *parser) fetchDirection(f *ast.Fetch) error {
 		f.Direction = ast.Backward
 		return p.fetchForward(f)
 	default:
-		if t := p.tok(); t.kind == kindInteger || t.isSymbol("-") || t.isSymbol("+") {
+		if t := p.tok(); t.Kind == lexer.KindInteger || t.IsSymbol("-") || t.IsSymbol("+") {
 			return p.fetchNumber(f)
 		}
 	}
@@ -123,7 +124,7 @@ func (p *parser) fetchForward(f *ast.Fetch) error {
 		f.All = true
 		return nil
 	}
-	if t := p.tok(); t.kind == kindInteger || t.isSymbol("-") || t.isSymbol("+") {
+	if t := p.tok(); t.Kind == lexer.KindInteger || t.IsSymbol("-") || t.IsSymbol("+") {
 		return p.fetchNumber(f)
 	}
 	return nil

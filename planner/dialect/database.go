@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // createDatabase parses CREATE DATABASE.
@@ -15,7 +16,7 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 		return nil, err
 	}
 	p.acceptWord("with")
-	for p.tok().kind != kindEnd {
+	for p.tok().Kind != lexer.KindEnd {
 		if p.acceptWord("owner") {
 			p.acceptSymbol("=")
 			owner, err := p.roleName()
@@ -30,7 +31,7 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 			return nil, err
 		}
 		if last := p.toks[p.i-1]; template {
-			c.Empty = strings.EqualFold(strings.Trim(p.src[last.start:last.end], `'"`), "template0")
+			c.Empty = strings.EqualFold(strings.Trim(p.src[last.Start:last.End], `'"`), "template0")
 		}
 	}
 	return c, nil
@@ -47,14 +48,14 @@ var databaseOptions = map[string][]string{
 // atAlterableOption reports whether the next token starts a database option that is also valid in ALTER DATABASE.
 func (p *parser) atAlterableOption() bool {
 	t := p.tok()
-	name := strings.ToLower(p.src[t.start:t.end])
+	name := strings.ToLower(p.src[t.Start:t.End])
 	return name == "connection" || name == "allow_connections" || name == "is_template"
 }
 
 // databaseOption parses one database option. It accepts values that have no effect and rejects all others.
 func (p *parser) databaseOption(verb string) error {
 	t := p.advance()
-	name := strings.ToLower(p.src[t.start:t.end])
+	name := strings.ToLower(p.src[t.Start:t.End])
 	if name == "connection" && p.acceptWord("limit") {
 		name += " limit"
 	}
@@ -66,10 +67,10 @@ func (p *parser) databaseOption(verb string) error {
 	start := p.tok()
 	p.acceptSymbol("-")
 	end := p.advance()
-	if end.kind == kindEnd {
+	if end.Kind == lexer.KindEnd {
 		return p.syntaxErrorAt(end)
 	}
-	value := strings.ToLower(strings.Trim(p.src[start.start:end.end], `'"`))
+	value := strings.ToLower(strings.Trim(p.src[start.Start:end.End], `'"`))
 	for _, v := range values {
 		if v == value {
 			return nil

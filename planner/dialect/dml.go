@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // insertStatement parses INSERT.
@@ -117,8 +118,8 @@ func (p *parser) targetPart() (name ast.Ident, part []ast.Index, err error) {
 	}
 	for err == nil && p.acceptSymbol("[") {
 		var i ast.Index
-		if i, err = p.index(); len(part) == MaxDepth {
-			err = errTooDeep(int(p.pos()))
+		if i, err = p.index(); len(part) == lexer.MaxDepth {
+			err = lexer.TooDeepError(int(p.pos()))
 		}
 		part = append(part, i)
 	}
@@ -288,7 +289,7 @@ func (p *parser) multiValue() (ast.Expr, error) {
 	return r, nil
 }
 
-func (p *parser) multiValueError(t *token) error {
+func (p *parser) multiValueError(t *lexer.Token) error {
 	return p.unsupported(at(t), "a multiple-column UPDATE item whose source is neither a sub-SELECT nor a ROW() expression")
 }
 
@@ -349,7 +350,7 @@ func (p *parser) modifiedTable() (*ast.Table, error) {
 		return nil, err
 	}
 	as := p.acceptWord("as")
-	if as || p.tok().isColID() && !p.atWord("set") {
+	if as || p.tok().IsColID() && !p.atWord("set") {
 		alias, err := p.colID()
 		if err != nil {
 			return nil, err

@@ -6,25 +6,26 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // do parses DO [LANGUAGE plpgsql] 'block'.
 func (p *parser) do() (ast.Statement, error) {
 	d := &ast.Do{Pos: at(p.advance())}
-	var body *token
-	for p.tok().kind != kindEnd {
+	var body *lexer.Token
+	for p.tok().Kind != lexer.KindEnd {
 		switch t := p.tok(); {
 		case p.acceptWord("language"):
 			name := p.tok()
-			if _, err := p.colID(); err != nil && name.kind != kindString {
+			if _, err := p.colID(); err != nil && name.Kind != lexer.KindString {
 				return nil, err
 			} else if err != nil {
 				p.i++
 			}
-			if strings.ToLower(name.text) != "plpgsql" {
-				return nil, p.unsupported(at(name), "DO in language %s", name.text)
+			if strings.ToLower(name.Text) != "plpgsql" {
+				return nil, p.unsupported(at(name), "DO in language %s", name.Text)
 			}
-		case t.kind == kindString && body == nil:
+		case t.Kind == lexer.KindString && body == nil:
 			body = t
 			p.i++
 		default:
@@ -34,7 +35,7 @@ func (p *parser) do() (ast.Statement, error) {
 	if body == nil {
 		return nil, p.syntaxError()
 	}
-	block, err := parsePLpgSQL(p.canceler.ctx, body.text)
+	block, err := parsePLpgSQL(p.canceler.ctx, body.Text)
 	if err != nil {
 		if e := pgerror.As(err); e != nil {
 			e.Position = 0 // it is relative to the block, not the statement
@@ -49,29 +50,17 @@ func (p *parser) do() (ast.Statement, error) {
 // almost the same.
 type plpgsqlParser struct {
 	src   string
-	toks  []token
+	toks  []lexer.Token
 	i     int
 	depth int
 }
 
 func parsePLpgSQL(ctx context.Context, text string) (*ast.Block, error) {
-	r := &plpgsqlParser{src: text}
-	l := newLexer(ctx, text)
-	for {
-		t, err := l.next()
-		if err == nil && len(r.toks) >= MaxTokens {
-			err = errTooLong("words", MaxTokens)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if r.toks = l.appendToken(r.toks, t); t.kind == kindEnd {
-			break
-		}
+	toks, err := lexer.ScanBlock(ctx, text)
+	if err != nil {
+		return nil, err
 	}
-	if l.canceler.err != nil {
-		return nil, l.canceler.err
-	}
+	r := &plpgsqlParser{src: text, toks: toks}
 	if err := r.rejectUnsupported("declare"); err != nil {
 		return nil, err
 	}
@@ -79,20 +68,20 @@ func parsePLpgSQL(ctx context.Context, text string) (*ast.Block, error) {
 		return nil, r.syntaxError()
 	}
 	b, err := r.block()
-	if err == nil && r.tok().kind != kindEnd {
+	if err == nil && r.tok().Kind != lexer.KindEnd {
 		err = r.syntaxError()
 	}
 	return b, err
 }
 
-func (r *plpgsqlParser) tok() *token { return &r.toks[r.i] }
+func (r *plpgsqlParser) tok() *lexer.Token { return &r.toks[r.i] }
 
-func (r *plpgsqlParser) text(t *token) string { return r.src[t.start:t.end] }
+func (r *plpgsqlParser) text(t *lexer.Token) string { return r.src[t.Start:t.End] }
 
 // at reports whether the next token is the given word, ignoring case.
 func (r *plpgsqlParser) at(word string) bool {
 	t := r.tok()
-	return (t.kind == kindIdent || t.kind == kindKeyword) && strings.EqualFold(r.text(t), word)
+	return (t.Kind == lexer.KindIdent || t.Kind == lexer.KindKeyword) && strings.EqualFold(r.text(t), word)
 }
 
 func (r *plpgsqlParser) accept(word string) bool {
@@ -105,7 +94,7 @@ func (r *plpgsqlParser) accept(word string) bool {
 
 func (r *plpgsqlParser) syntaxError() error {
 	t := r.tok()
-	if t.kind == kindEnd {
+	if t.Kind == lexer.KindEnd {
 		return pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
 	}
 	return pgerror.New(pgerror.SyntaxError, "syntax error at or near \"%s\"", r.text(t))
@@ -122,7 +111,7 @@ func (r *plpgsqlParser) rejectUnsupported(words ...string) error {
 }
 
 func (r *plpgsqlParser) semicolon() error {
-	if !r.tok().isSymbol(";") {
+	if !r.tok().IsSymbol(";") {
 		return r.syntaxError()
 	}
 	r.i++
@@ -131,8 +120,8 @@ func (r *plpgsqlParser) semicolon() error {
 
 // block parses a block from after its BEGIN through its END.
 func (r *plpgsqlParser) block() (*ast.Block, error) {
-	if r.depth++; r.depth > MaxDepth {
-		return nil, errTooDeep(int(r.tok().char))
+	if r.depth++; r.depth > lexer.MaxDepth {
+		return nil, lexer.TooDeepError(int(r.tok().Char))
 	}
 	defer func() { r.depth-- }()
 	b := &ast.Block{}
@@ -152,7 +141,7 @@ func (r *plpgsqlParser) block() (*ast.Block, error) {
 	if !r.accept("end") {
 		return nil, r.syntaxError()
 	}
-	if r.tok().kind != kindEnd {
+	if r.tok().Kind != lexer.KindEnd {
 		err = r.semicolon()
 	}
 	return b, err
@@ -196,12 +185,12 @@ func (r *plpgsqlParser) step() (s ast.BlockStep, err error) {
 		s.SQL, err = r.textUntil(";")
 		s.SQL = "SELECT " + s.SQL
 	case r.accept("execute"):
-		if r.tok().kind != kindString || !r.toks[r.i+1].isSymbol(";") {
+		if r.tok().Kind != lexer.KindString || !r.toks[r.i+1].IsSymbol(";") {
 			return s, pgerror.NotSupported("EXECUTE of a non-constant string in DO")
 		}
-		s.SQL = r.tok().text
+		s.SQL = r.tok().Text
 		r.i += 2
-	case next.isSymbol(":=") || next.isSymbol("=") || next.isSymbol("."):
+	case next.IsSymbol(":=") || next.IsSymbol("=") || next.IsSymbol("."):
 		return s, pgerror.NotSupported("an assignment in DO")
 	case r.at("select"), r.at("values"), r.at("table"):
 		return s, pgerror.New(pgerror.SyntaxError, "query has no destination for result data").
@@ -218,19 +207,19 @@ func (r *plpgsqlParser) textUntil(end string) (string, error) {
 	first, depth := r.i, 0
 	for ; ; r.i++ {
 		switch t := r.tok(); {
-		case t.kind == kindEnd:
+		case t.Kind == lexer.KindEnd:
 			return "", r.syntaxError()
-		case t.isSymbol("("):
+		case t.IsSymbol("("):
 			depth++
-		case t.isSymbol(")"):
+		case t.IsSymbol(")"):
 			depth--
-		case depth <= 0 && (t.isSymbol(end) || end != ";" && r.at(end)):
+		case depth <= 0 && (t.IsSymbol(end) || end != ";" && r.at(end)):
 			if r.i == first {
 				return "", r.syntaxError()
 			}
 			r.i++
-			return r.src[r.toks[first].start:r.toks[r.i-2].end], nil
-		case t.isSymbol(";"):
+			return r.src[r.toks[first].Start:r.toks[r.i-2].End], nil
+		case t.IsSymbol(";"):
 			return "", r.syntaxError()
 		}
 	}
@@ -238,8 +227,8 @@ func (r *plpgsqlParser) textUntil(end string) (string, error) {
 
 // branches parses an IF statement from after the IF through its END IF.
 func (r *plpgsqlParser) branches() (list []ast.Branch, err error) {
-	if r.depth++; r.depth > MaxDepth {
-		return nil, errTooDeep(int(r.tok().char))
+	if r.depth++; r.depth > lexer.MaxDepth {
+		return nil, lexer.TooDeepError(int(r.tok().Char))
 	}
 	defer func() { r.depth-- }()
 	for more := true; more; more = r.accept("elsif") || r.accept("elseif") {
@@ -284,8 +273,8 @@ func (r *plpgsqlParser) handler() (h ast.Handler, err error) {
 	for more := true; more; more = r.accept("or") {
 		t := r.tok()
 		r.i = min(r.i+1, len(r.toks)-1)
-		if strings.EqualFold(r.text(t), "sqlstate") && r.tok().kind == kindString {
-			h.Codes = append(h.Codes, r.tok().text)
+		if strings.EqualFold(r.text(t), "sqlstate") && r.tok().Kind == lexer.KindString {
+			h.Codes = append(h.Codes, r.tok().Text)
 			r.i++
 			continue
 		}

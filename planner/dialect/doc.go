@@ -1,7 +1,7 @@
-// Package dialect parses PostgreSQL's SQL dialect. Split divides a query string into statements, and Parse turns
-// one statement into a syntax tree of package ast.
+// Package dialect parses PostgreSQL's SQL dialect. lexer.Split divides a query string into statements, and Parse
+// turns one statement into a syntax tree of package ast.
 //
-//	texts, err := dialect.Split(ctx, query)       // "select 1; select 2" yields two
+//	texts, err := lexer.Split(ctx, query)         // "select 1; select 2" yields two
 //	stmt, err := dialect.Parse(ctx, texts[0].SQL) // *ast.Select
 //
 // A statement either means the same as in PostgreSQL 15 or is rejected. If PostgreSQL's grammar rejects it, the
@@ -10,20 +10,16 @@
 // ordinary syntax error. If a whole statement type is unsupported, Parse returns an *ast.Unsupported instead of an
 // error, so that the caller can reject it at the point where it also checks the transaction state.
 //
-// Split and Parse are pure and safe for concurrent use. Errors in the text are of type *pgerror.Error. Their
+// Parse is pure and safe for concurrent use. Errors in the text are of type *pgerror.Error. Their
 // positions are 1-based character positions in the text that was passed in, so the caller must add the Offset that
 // Split returned. Parse checks only one statement. PostgreSQL rejects a whole query string if any statement in it
 // has a syntax error; to do the same, a caller must parse all the statements before it executes the first.
 //
-// Normalize, Redact, TakeFingerprint, Tokens and EstimateMemory only tokenize a statement and do not parse it.
-//
 // # Parser structure
 //
-// The lexer and nearly all of the parser are written by hand. The lexer (lexer.go) follows PostgreSQL's scan.l for
-// nested comments, string syntaxes, case folding of identifiers and operator boundaries. It also decodes literals.
-// A recursive-descent parser handles all expressions, type names, DDL and utility statements, with one file for
-// each family of statements. Expressions are parsed by precedence climbing, with the precedences of PostgreSQL's
-// gram.y.
+// The lexer (package lexer) and nearly all of the parser are written by hand. A recursive-descent parser handles all
+// expressions, type names, DDL and utility statements, with one file for each family of statements. Expressions are
+// parsed by precedence climbing, with the precedences of PostgreSQL's gram.y.
 //
 // This package is the only importer of the Vitess parser, whose role is small. Vitess never sees the client's text.
 // It only assembles the clause tree of SELECT, VALUES, INSERT, UPDATE and DELETE (and the source of MERGE), from an
@@ -60,9 +56,9 @@
 //
 // # Limits
 //
-// MaxText, MaxTokens, MaxDepth and MaxParams limit a statement; their documentation lists the errors. Parsing time
-// is linear in the length of the text, except that each parenthesis may cost up to MaxDepth steps. Split and Parse
-// return soon after their context is canceled. The Vitess parser cannot be interrupted, so the size of its input is
+// MaxParams and the lexer's MaxText, MaxTokens and MaxDepth limit a statement; their documentation lists the errors.
+// Parsing time is linear in the length of the text, except that each parenthesis may cost up to MaxDepth steps. Parse
+// returns soon after its context is canceled. The Vitess parser cannot be interrupted, so the size of its input is
 // limited (maxSkeleton).
 //
 // # A warning

@@ -56,7 +56,7 @@ func (p *parser) domainAction() (ast.AlterAction, error) {
 	case p.acceptWord("add"):
 		c, err := p.tableConstraint()
 		return &ast.AddConstraint{Pos: at(t), Constraint: c}, err
-	case t.isWord("drop") && next.isWord("constraint"):
+	case t.IsWord("drop") && next.IsWord("constraint"):
 		return p.alterDrop()
 	case p.acceptWords("validate", "constraint"):
 		name, err := p.colID()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // TestDrivers: everything that drivers and tools are known to send is read, or
@@ -18,7 +19,7 @@ func TestDrivers(t *testing.T) {
 	}
 	parsed, refused := 0, map[string]int{}
 	for _, query := range strings.Split(string(file), "\n----\n")[1:] {
-		texts, err := Split(context.Background(), query)
+		texts, err := lexer.Split(context.Background(), query)
 		if err != nil {
 			t.Errorf("%s\n%v", query, err)
 			continue

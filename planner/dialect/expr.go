@@ -3,6 +3,7 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // Operator precedence levels, from PostgreSQL's gram.y. A higher level binds more tightly.
@@ -47,7 +48,7 @@ func (p *parser) exprList() ([]ast.Expr, error) {
 
 // exprOrDefault parses a value in INSERT or UPDATE, which is an expression or DEFAULT.
 func (p *parser) exprOrDefault() (ast.Expr, error) {
-	if t := p.tok(); t.isWord("default") {
+	if t := p.tok(); t.IsWord("default") {
 		p.i++
 		return &ast.Default{Pos: at(t)}, nil
 	}
@@ -84,50 +85,50 @@ func (p *parser) binary(least int, basic bool) (ast.Expr, error) {
 func (p *parser) prefix(basic bool) (ast.Expr, error) {
 	t := p.tok()
 	switch {
-	case t.kind == kindSymbol && (t.text == "+" || t.text == "-"):
+	case t.Kind == lexer.KindSymbol && (t.Text == "+" || t.Text == "-"):
 		p.i++
 		x, err := p.binary(levelSign, basic)
 		if err != nil {
 			return nil, err
 		}
 		return applySign(t, x), nil
-	case t.kind == kindOp, t.isWord("operator") && p.peek(1).isSymbol("("):
+	case t.Kind == lexer.KindOp, t.IsWord("operator") && p.peek(1).IsSymbol("("):
 		op, err := p.operatorName()
 		if err != nil {
 			return nil, err
 		}
 		x, err := p.binary(levelAdd, basic)
 		return &ast.Unary{Pos: at(t), Op: op, X: x}, err
-	case t.isWord("not") && !basic:
+	case t.IsWord("not") && !basic:
 		p.i++
 		x, err := p.binary(levelNot, false)
 		return &ast.Not{Pos: at(t), X: x}, err
-	case t.isWord("default"):
+	case t.IsWord("default"):
 		return nil, p.errorf(at(t), "DEFAULT is not allowed in this context")
 	}
 	return p.primary()
 }
 
 // applySign applies a unary + or - to x. A minus sign is folded into a numeric literal, as in gram.y's doNegate.
-func applySign(t *token, x ast.Expr) ast.Expr {
-	if l, ok := x.(*ast.Literal); ok && t.text == "-" && (l.Kind == ast.Integer || l.Kind == ast.Numeric) {
+func applySign(t *lexer.Token, x ast.Expr) ast.Expr {
+	if l, ok := x.(*ast.Literal); ok && t.Text == "-" && (l.Kind == ast.Integer || l.Kind == ast.Numeric) {
 		text := "-" + l.Text
 		if l.Text[0] == '-' {
 			text = l.Text[1:]
 		}
 		return &ast.Literal{Pos: at(t), Kind: l.Kind, Text: text}
 	}
-	return &ast.Unary{Pos: at(t), Op: ast.Operator{Pos: at(t), Name: t.text}, X: x}
+	return &ast.Unary{Pos: at(t), Op: ast.Operator{Pos: at(t), Name: t.Text}, X: x}
 }
 
 // infixLevel returns the precedence level of the next token, or 0 if the token is not an infix or postfix operator.
 func (p *parser) infixLevel(basic bool) int {
 	t := p.tok()
-	switch t.kind {
-	case kindOp:
+	switch t.Kind {
+	case lexer.KindOp:
 		return levelOp
-	case kindSymbol:
-		switch t.text {
+	case lexer.KindSymbol:
+		switch t.Text {
 		case "+", "-":
 			return levelAdd
 		case "*", "/", "%":
@@ -139,16 +140,16 @@ func (p *parser) infixLevel(basic bool) int {
 		case "::":
 			return levelCast
 		}
-	case kindKeyword:
+	case lexer.KindKeyword:
 		return p.infixWordLevel(t, basic)
 	}
 	return 0
 }
 
-func (p *parser) infixWordLevel(t *token, basic bool) int {
-	switch t.text {
+func (p *parser) infixWordLevel(t *lexer.Token, basic bool) int {
+	switch t.Text {
 	case "operator":
-		if p.peek(1).isSymbol("(") {
+		if p.peek(1).IsSymbol("(") {
 			return levelOp
 		}
 		return 0
@@ -158,7 +159,7 @@ func (p *parser) infixWordLevel(t *token, basic bool) int {
 	if basic {
 		return 0
 	}
-	switch t.text {
+	switch t.Text {
 	case "or":
 		return levelOr
 	case "and":
@@ -168,16 +169,16 @@ func (p *parser) infixWordLevel(t *token, basic bool) int {
 	case "between", "in", "like", "ilike", "overlaps":
 		return levelRange
 	case "similar":
-		if p.peek(1).isWord("to") {
+		if p.peek(1).IsWord("to") {
 			return levelRange
 		}
 	case "not":
 		switch next := p.peek(1); {
-		case next.isWord("between"), next.isWord("in"), next.isWord("like"), next.isWord("ilike"), next.isWord("similar"):
+		case next.IsWord("between"), next.IsWord("in"), next.IsWord("like"), next.IsWord("ilike"), next.IsWord("similar"):
 			return levelRange
 		}
 	case "at":
-		if p.peek(1).isWord("time") {
+		if p.peek(1).IsWord("time") {
 			return levelAt
 		}
 	case "collate":
@@ -225,9 +226,9 @@ func (p *parser) infix(left ast.Expr, level int, basic bool) (ast.Expr, error) {
 }
 
 // logical parses a chain of ANDs or of ORs into a single node.
-func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
+func (p *parser) logical(left ast.Expr, t *lexer.Token, level int) (ast.Expr, error) {
 	args := []ast.Expr{left}
-	for p.acceptWord(t.text) {
+	for p.acceptWord(t.Text) {
 		right, err := p.binary(level+1, false)
 		if err != nil {
 			return nil, err
@@ -250,33 +251,33 @@ func (p *parser) logical(left ast.Expr, t *token, level int) (ast.Expr, error) {
 // operatorName parses an operator, either bare or as OPERATOR(schema.op).
 func (p *parser) operatorName() (ast.Operator, error) {
 	t := p.advance()
-	op := ast.Operator{Pos: at(t), Name: t.text}
-	if !t.isWord("operator") {
+	op := ast.Operator{Pos: at(t), Name: t.Text}
+	if !t.IsWord("operator") {
 		return op, nil
 	}
 	if err := p.expectSymbol("("); err != nil {
 		return op, err
 	}
-	for p.tok().isColID() {
+	for p.tok().IsColID() {
 		if op.Schema != "" {
 			return op, p.unsupported(op.Pos, "a three-part operator name")
 		}
-		op.Schema = p.advance().text
+		op.Schema = p.advance().Text
 		if err := p.expectSymbol("."); err != nil {
 			return op, err
 		}
 	}
 	name := p.tok()
-	if name.kind != kindOp && !(name.kind == kindSymbol && isOp(name.text[0]) && name.text != "=>") {
+	if name.Kind != lexer.KindOp && !(name.Kind == lexer.KindSymbol && lexer.IsOperatorChar(name.Text[0]) && name.Text != "=>") {
 		return op, p.syntaxError()
 	}
 	p.i++
-	op.Name = name.text
+	op.Name = name.Text
 	return op, p.expectSymbol(")")
 }
 
 // atTimeZone parses AT TIME ZONE.
-func (p *parser) atTimeZone(left ast.Expr, t *token) (ast.Expr, error) {
+func (p *parser) atTimeZone(left ast.Expr, t *lexer.Token) (ast.Expr, error) {
 	p.i++
 	if err := p.expectWord("time", "zone"); err != nil {
 		return nil, err
@@ -286,9 +287,9 @@ func (p *parser) atTimeZone(left ast.Expr, t *token) (ast.Expr, error) {
 }
 
 // isTest parses a test that starts with IS, ISNULL or NOTNULL.
-func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
+func (p *parser) isTest(left ast.Expr, t *lexer.Token, basic bool) (ast.Expr, error) {
 	p.i++
-	switch t.text {
+	switch t.Text {
 	case "isnull":
 		return &ast.IsNull{Pos: at(t), X: left}, nil
 	case "notnull":
@@ -307,7 +308,7 @@ func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
 		return &ast.IsDistinct{Pos: at(t), L: left, R: right, Not: not}, nil
 	}
 	if p.atAnyWord("document", "normalized", "nfc", "nfd", "nfkc", "nfkd") {
-		return nil, p.unsupported(at(t), "IS %s", map[bool]string{true: "DOCUMENT", false: "NORMALIZED"}[what.text == "document"])
+		return nil, p.unsupported(at(t), "IS %s", map[bool]string{true: "DOCUMENT", false: "NORMALIZED"}[what.Text == "document"])
 	}
 	if basic {
 		return nil, p.syntaxError()
@@ -329,7 +330,7 @@ func (p *parser) isTest(left ast.Expr, t *token, basic bool) (ast.Expr, error) {
 }
 
 // overlaps parses the second period of (start, end) OVERLAPS (start, end).
-func (p *parser) overlaps(left ast.Expr, t *token) (ast.Expr, error) {
+func (p *parser) overlaps(left ast.Expr, t *lexer.Token) (ast.Expr, error) {
 	right, err := p.binary(levelRange+1, false)
 	if err != nil {
 		return nil, err
@@ -349,15 +350,15 @@ func (p *parser) overlaps(left ast.Expr, t *token) (ast.Expr, error) {
 }
 
 // rangeTest parses [NOT] BETWEEN, IN, LIKE, ILIKE or SIMILAR TO.
-func (p *parser) rangeTest(left ast.Expr, t *token) (ast.Expr, error) {
+func (p *parser) rangeTest(left ast.Expr, t *lexer.Token) (ast.Expr, error) {
 	p.i++
 	not := false
 	what := t
-	if t.isWord("not") {
+	if t.IsWord("not") {
 		not = true
 		what = p.advance()
 	}
-	switch what.text {
+	switch what.Text {
 	case "overlaps":
 		if not {
 			return nil, p.syntaxError()
@@ -379,7 +380,7 @@ func (p *parser) rangeTest(left ast.Expr, t *token) (ast.Expr, error) {
 }
 
 // likeOrAny parses the right side of LIKE and ILIKE, which may be ANY (...).
-func (p *parser) likeOrAny(left ast.Expr, t *token, not bool, kind ast.LikeKind) (ast.Expr, error) {
+func (p *parser) likeOrAny(left ast.Expr, t *lexer.Token, not bool, kind ast.LikeKind) (ast.Expr, error) {
 	if !p.atAnyAll() {
 		return p.like(left, t, not, kind)
 	}
@@ -394,7 +395,7 @@ func (p *parser) likeOrAny(left ast.Expr, t *token, not bool, kind ast.LikeKind)
 }
 
 // like parses a pattern and its ESCAPE.
-func (p *parser) like(left ast.Expr, t *token, not bool, kind ast.LikeKind) (ast.Expr, error) {
+func (p *parser) like(left ast.Expr, t *lexer.Token, not bool, kind ast.LikeKind) (ast.Expr, error) {
 	pattern, err := p.binary(levelRange+1, false)
 	if err != nil {
 		return nil, err
@@ -418,7 +419,7 @@ func (p *parser) rejectChain(level int) error {
 }
 
 // betweenTest parses the bounds of BETWEEN.
-func (p *parser) betweenTest(left ast.Expr, t *token, not bool) (ast.Expr, error) {
+func (p *parser) betweenTest(left ast.Expr, t *lexer.Token, not bool) (ast.Expr, error) {
 	e := &ast.Between{Pos: at(t), X: left, Not: not}
 	if p.acceptWord("symmetric") {
 		e.Symmetric = true
@@ -439,7 +440,7 @@ func (p *parser) betweenTest(left ast.Expr, t *token, not bool) (ast.Expr, error
 }
 
 // in parses the list or the query of IN.
-func (p *parser) in(left ast.Expr, t *token, not bool) (ast.Expr, error) {
+func (p *parser) in(left ast.Expr, t *lexer.Token, not bool) (ast.Expr, error) {
 	e := &ast.In{Pos: at(t), X: left, Not: not}
 	if !p.atSymbol("(") {
 		return nil, p.syntaxError()
@@ -458,12 +459,12 @@ func (p *parser) in(left ast.Expr, t *token, not bool) (ast.Expr, error) {
 
 // atAnyAll reports whether ANY, SOME or ALL comes next, followed by an opening parenthesis.
 func (p *parser) atAnyAll() bool {
-	return p.atAnyWord("any", "some", "all") && p.peek(1).isSymbol("(")
+	return p.atAnyWord("any", "some", "all") && p.peek(1).IsSymbol("(")
 }
 
 // anyAll parses ANY (...), SOME (...) or ALL (...) after an operator.
 func (p *parser) anyAll(left ast.Expr, op ast.Operator) (ast.Expr, error) {
-	e := &ast.AnyAll{Pos: op.Pos, X: left, Op: op, All: p.advance().text == "all"}
+	e := &ast.AnyAll{Pos: op.Pos, X: left, Op: op, All: p.advance().Text == "all"}
 	var err error
 	if p.atQuery(p.i) {
 		e.Query, err = p.subquery()

@@ -2,10 +2,11 @@ package dialect
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // call parses a function call, starting at its opening parenthesis.
-func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
+func (p *parser) call(first *lexer.Token, parts []string) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(first), Name: parts[len(parts)-1]}
 	switch len(parts) {
 	case 1:
@@ -18,7 +19,7 @@ func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
 	if err := p.arguments(c); err != nil {
 		return nil, err
 	}
-	if t := p.tok(); t.kind == kindString && t.start > 0 {
+	if t := p.tok(); t.Kind == lexer.KindString && t.Start > 0 {
 		return p.typedLiteralWithModifiers(c, t)
 	}
 	return c, p.callClauses(c)
@@ -26,7 +27,7 @@ func (p *parser) call(first *token, parts []string) (ast.Expr, error) {
 
 // typedLiteralWithModifiers handles type(n) 'string' for a type whose name is not a keyword. The type(n) part has
 // already been parsed as the call c.
-func (p *parser) typedLiteralWithModifiers(c *ast.Call, text *token) (ast.Expr, error) {
+func (p *parser) typedLiteralWithModifiers(c *ast.Call, text *lexer.Token) (ast.Expr, error) {
 	typ := ast.TypeName{Pos: c.Pos, Schema: c.Schema, Name: c.Name}
 	for _, arg := range c.Args {
 		l, ok := arg.(*ast.Literal)
@@ -51,7 +52,7 @@ func (p *parser) arguments(c *ast.Call) error {
 	switch {
 	case p.acceptSymbol(")"):
 		return nil
-	case p.atSymbol("*") && p.peek(1).isSymbol(")"):
+	case p.atSymbol("*") && p.peek(1).IsSymbol(")"):
 		p.i += 2
 		c.Star = true
 		return nil
@@ -84,8 +85,8 @@ func (p *parser) arguments(c *ast.Call) error {
 // argument parses one argument, which may have a name.
 func (p *parser) argument(c *ast.Call) error {
 	name := ""
-	if next := p.peek(1); p.tok().isFunctionName() && (next.isSymbol("=>") || next.isSymbol(":=")) {
-		name = p.tok().text
+	if next := p.peek(1); p.tok().IsFunctionName() && (next.IsSymbol("=>") || next.IsSymbol(":=")) {
+		name = p.tok().Text
 		p.i += 2
 	}
 	e, err := p.expr()
@@ -130,7 +131,7 @@ func (p *parser) callClauses(c *ast.Call) error {
 			return err
 		}
 	}
-	if p.atWord("filter") && p.peek(1).isSymbol("(") {
+	if p.atWord("filter") && p.peek(1).IsSymbol("(") {
 		p.i += 2
 		if err := p.expectWord("where"); err != nil {
 			return err
@@ -162,8 +163,8 @@ func (p *parser) window() (ast.Window, error) {
 	if err := p.expectSymbol("("); err != nil {
 		return w, err
 	}
-	if t := p.tok(); t.isColID() && !p.atAnyWord("partition", "range", "rows", "groups") {
-		w.Base = t.text
+	if t := p.tok(); t.IsColID() && !p.atAnyWord("partition", "range", "rows", "groups") {
+		w.Base = t.Text
 		p.i++
 	}
 	var err error
@@ -288,8 +289,8 @@ func (p *parser) orderBy() ([]ast.SortItem, error) {
 		case p.acceptWord("desc"):
 			item.Desc = true
 		case p.acceptWord("using"):
-			if t := p.tok(); t.kind != kindOp && t.kind != kindSymbol && !t.isWord("operator") ||
-				t.kind == kindSymbol && !isOp(t.text[0]) {
+			if t := p.tok(); t.Kind != lexer.KindOp && t.Kind != lexer.KindSymbol && !t.IsWord("operator") ||
+				t.Kind == lexer.KindSymbol && !lexer.IsOperatorChar(t.Text[0]) {
 				return nil, p.syntaxError()
 			}
 			if item.Using, err = p.operatorName(); err != nil {

@@ -5,35 +5,36 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // primary parses an operand without operators (gram.y: c_expr).
 func (p *parser) primary() (ast.Expr, error) {
 	t := p.tok()
-	switch t.kind {
-	case kindInteger:
+	switch t.Kind {
+	case lexer.KindInteger:
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.Integer, Text: t.text}, nil
-	case kindNumeric:
+		return &ast.Literal{Pos: at(t), Kind: ast.Integer, Text: t.Text}, nil
+	case lexer.KindNumeric:
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.Numeric, Text: t.text}, nil
-	case kindString:
+		return &ast.Literal{Pos: at(t), Kind: ast.Numeric, Text: t.Text}, nil
+	case lexer.KindString:
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.String, Text: t.text}, nil
-	case kindBits:
+		return &ast.Literal{Pos: at(t), Kind: ast.String, Text: t.Text}, nil
+	case lexer.KindBits:
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.Bits, Text: t.text}, nil
-	case kindHex:
+		return &ast.Literal{Pos: at(t), Kind: ast.Bits, Text: t.Text}, nil
+	case lexer.KindHex:
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.HexBits, Text: t.text}, nil
-	case kindParam:
+		return &ast.Literal{Pos: at(t), Kind: ast.HexBits, Text: t.Text}, nil
+	case lexer.KindParam:
 		return p.param()
-	case kindIdent:
+	case lexer.KindIdent:
 		return p.name()
-	case kindKeyword:
+	case lexer.KindKeyword:
 		return p.keywordPrimary(t)
-	case kindSymbol:
-		if t.text == "(" {
+	case lexer.KindSymbol:
+		if t.Text == "(" {
 			return p.parenthesis()
 		}
 	}
@@ -43,9 +44,9 @@ func (p *parser) primary() (ast.Expr, error) {
 // param parses $n.
 func (p *parser) param() (ast.Expr, error) {
 	t := p.advance()
-	n, err := strconv.Atoi(t.text)
+	n, err := strconv.Atoi(t.Text)
 	if err != nil || n < 1 || n > MaxParams {
-		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%s", t.text).At(int(t.char))
+		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%s", t.Text).At(int(t.Char))
 	}
 	return p.indirection(&ast.Param{Pos: at(t), Number: n})
 }
@@ -85,8 +86,8 @@ func (p *parser) parenthesis() (ast.Expr, error) {
 func (p *parser) indirection(x ast.Expr) (ast.Expr, error) {
 	for n := 0; ; n++ {
 		t := p.tok()
-		if n > MaxDepth {
-			return nil, errTooDeep(int(t.char))
+		if n > lexer.MaxDepth {
+			return nil, lexer.TooDeepError(int(t.Char))
 		}
 		switch {
 		case p.acceptSymbol("."):
@@ -106,8 +107,8 @@ func (p *parser) indirection(x ast.Expr) (ast.Expr, error) {
 				if err != nil {
 					return nil, err
 				}
-				if s.Indexes = append(s.Indexes, i); len(s.Indexes) > MaxDepth {
-					return nil, errTooDeep(int(t.char))
+				if s.Indexes = append(s.Indexes, i); len(s.Indexes) > lexer.MaxDepth {
+					return nil, lexer.TooDeepError(int(t.Char))
 				}
 			}
 			x = s
@@ -142,18 +143,18 @@ func (p *parser) name() (ast.Expr, error) {
 	first := p.tok()
 	p.i++
 	var buf [4]string
-	parts := append(buf[:0], first.text)
-	for p.atSymbol(".") && p.peek(1).isLabel() && len(parts) < 4 {
-		parts = append(parts, p.peek(1).text)
+	parts := append(buf[:0], first.Text)
+	for p.atSymbol(".") && p.peek(1).IsLabel() && len(parts) < 4 {
+		parts = append(parts, p.peek(1).Text)
 		p.i += 2
 	}
 	switch next := p.tok(); {
-	case next.isSymbol("("):
-		if len(parts) == 1 && !first.isFunctionName() || len(parts) > 1 && !first.isColID() {
+	case next.IsSymbol("("):
+		if len(parts) == 1 && !first.IsFunctionName() || len(parts) > 1 && !first.IsColID() {
 			return nil, p.syntaxErrorAt(next)
 		}
 		return p.call(first, parts)
-	case next.kind == kindString && len(parts) <= 2 && (len(parts) == 2 && first.isColID() || len(parts) == 1 && first.isFunctionName()):
+	case next.Kind == lexer.KindString && len(parts) <= 2 && (len(parts) == 2 && first.IsColID() || len(parts) == 1 && first.IsFunctionName()):
 		p.i++
 		typ := ast.TypeName{Pos: at(first), Name: parts[len(parts)-1]}
 		if len(parts) == 2 {
@@ -161,11 +162,11 @@ func (p *parser) name() (ast.Expr, error) {
 		}
 		return typedLiteral(typ, next), nil
 	}
-	if !first.isColID() {
+	if !first.IsColID() {
 		return nil, p.syntaxError()
 	}
 	ref := &ast.ColumnRef{Pos: at(first), Parts: append([]string(nil), parts...)}
-	if p.atSymbol(".") && p.peek(1).isSymbol("*") {
+	if p.atSymbol(".") && p.peek(1).IsSymbol("*") {
 		p.i += 2
 		ref.Star = true
 		if p.atSymbol(".") || p.atSymbol("[") {
@@ -177,8 +178,8 @@ func (p *parser) name() (ast.Expr, error) {
 }
 
 // typedLiteral returns the cast that type 'text' stands for.
-func typedLiteral(typ ast.TypeName, text *token) ast.Expr {
-	return &ast.Cast{Pos: typ.Pos, X: &ast.Literal{Pos: at(text), Kind: ast.String, Text: text.text}, Type: typ}
+func typedLiteral(typ ast.TypeName, text *lexer.Token) ast.Expr {
+	return &ast.Cast{Pos: typ.Pos, X: &ast.Literal{Pos: at(text), Kind: ast.String, Text: text.Text}, Type: typ}
 }
 
 // typeConstant tries to parse type 'string' if the type name is a keyword. It returns false, and consumes nothing,
@@ -189,7 +190,7 @@ func (p *parser) typeConstant() (ast.Expr, bool, error) {
 	if e := pgerror.As(err); e != nil && e.Code != pgerror.SyntaxError {
 		return nil, true, err
 	}
-	if err != nil || p.tok().kind != kindString {
+	if err != nil || p.tok().Kind != lexer.KindString {
 		p.i = start
 		return nil, false, nil
 	}
@@ -203,20 +204,20 @@ func (p *parser) typeConstant() (ast.Expr, bool, error) {
 }
 
 // keywordPrimary parses an operand that starts with a keyword.
-func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
-	if isTypeWord(t.text) {
+func (p *parser) keywordPrimary(t *lexer.Token) (ast.Expr, error) {
+	if isTypeWord(t.Text) {
 		if e, ok, err := p.typeConstant(); ok {
 			return e, err
 		}
 	}
-	paren := p.peek(1).isSymbol("(")
-	switch t.text {
+	paren := p.peek(1).IsSymbol("(")
+	switch t.Text {
 	case "null":
 		p.i++
 		return &ast.Literal{Pos: at(t), Kind: ast.Null}, nil
 	case "true", "false":
 		p.i++
-		return &ast.Literal{Pos: at(t), Kind: ast.Bool, Text: t.text}, nil
+		return &ast.Literal{Pos: at(t), Kind: ast.Bool, Text: t.Text}, nil
 	case "case":
 		return p.caseExpr()
 	case "array":
@@ -232,18 +233,18 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 			return &ast.Exists{Pos: at(t), Query: query}, err
 		}
 	case "collation":
-		if p.peek(1).isWord("for") {
+		if p.peek(1).IsWord("for") {
 			return nil, p.unsupported(at(t), "COLLATION FOR")
 		}
 	case "unique":
 		return nil, p.unsupported(at(t), "UNIQUE (query)")
 	case "current_date", "current_role", "current_user", "session_user", "user", "current_catalog":
 		p.i++
-		return &ast.Value{Pos: at(t), Name: t.text, Precision: -1}, nil
+		return &ast.Value{Pos: at(t), Name: t.Text, Precision: -1}, nil
 	case "current_schema":
 		if !paren {
 			p.i++
-			return &ast.Value{Pos: at(t), Name: t.text, Precision: -1}, nil
+			return &ast.Value{Pos: at(t), Name: t.Text, Precision: -1}, nil
 		}
 	case "current_time", "current_timestamp", "localtime", "localtimestamp":
 		return p.timeValue()
@@ -253,7 +254,7 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 			return e, err
 		}
 	}
-	if t.class&classMask == reserved {
+	if t.IsReserved() {
 		return nil, p.syntaxError()
 	}
 	return p.name()
@@ -262,7 +263,7 @@ func (p *parser) keywordPrimary(t *token) (ast.Expr, error) {
 // timeValue parses current_time, current_timestamp, localtime or localtimestamp, with an optional precision.
 func (p *parser) timeValue() (ast.Expr, error) {
 	t := p.advance()
-	v := &ast.Value{Pos: at(t), Name: t.text, Precision: -1}
+	v := &ast.Value{Pos: at(t), Name: t.Text, Precision: -1}
 	if !p.acceptSymbol("(") {
 		return v, nil
 	}
@@ -322,7 +323,7 @@ func (p *parser) arrayExpr() (ast.Expr, error) {
 
 // arrayElements parses the [...] of an ARRAY constructor. If the first element is in brackets, every element must
 // be a bracketed subarray.
-func (p *parser) arrayElements(t *token) (ast.Expr, error) {
+func (p *parser) arrayElements(t *lexer.Token) (ast.Expr, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
 	}

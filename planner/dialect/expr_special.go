@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 func parseInt32(s string) (int32, error) {
@@ -18,10 +19,10 @@ func windowingError(position ast.Pos, message string) error {
 
 // specialCall parses a function call that has special syntax, such as EXTRACT(field FROM x). t is the current
 // token, a keyword followed by a parenthesis. ok is false if the keyword has no special syntax.
-func (p *parser) specialCall(t *token) (e ast.Expr, ok bool, err error) {
-	read := p.specialSyntax(t.text)
+func (p *parser) specialCall(t *lexer.Token) (e ast.Expr, ok bool, err error) {
+	read := p.specialSyntax(t.Text)
 	if read == nil {
-		switch t.text {
+		switch t.Text {
 		case "xmlconcat", "xmlelement", "xmlexists", "xmlforest", "xmlparse", "xmlpi", "xmlroot", "xmlserialize":
 			return nil, true, p.unsupported(at(t), "XML")
 		case "treat":
@@ -46,7 +47,7 @@ func (p *parser) specialCall(t *token) (e ast.Expr, ok bool, err error) {
 
 // specialSyntax returns the method that parses the arguments of the named function, or nil if the function has no
 // special syntax.
-func (p *parser) specialSyntax(name string) func(*token) (ast.Expr, error) {
+func (p *parser) specialSyntax(name string) func(*lexer.Token) (ast.Expr, error) {
 	switch name {
 	case "cast":
 		return p.castCall
@@ -69,7 +70,7 @@ func (p *parser) specialSyntax(name string) func(*token) (ast.Expr, error) {
 }
 
 // castCall parses CAST(x AS type).
-func (p *parser) castCall(t *token) (ast.Expr, error) {
+func (p *parser) castCall(t *lexer.Token) (ast.Expr, error) {
 	x, err := p.expr()
 	if err != nil {
 		return nil, err
@@ -82,19 +83,19 @@ func (p *parser) castCall(t *token) (ast.Expr, error) {
 }
 
 // listCall parses COALESCE, GREATEST, LEAST and GROUPING.
-func (p *parser) listCall(t *token) (ast.Expr, error) {
+func (p *parser) listCall(t *lexer.Token) (ast.Expr, error) {
 	args, err := p.exprList()
-	switch t.text {
+	switch t.Text {
 	case "coalesce":
 		return &ast.Coalesce{Pos: at(t), Args: args}, err
 	case "grouping":
 		return &ast.Grouping{Pos: at(t), Args: args}, err
 	}
-	return &ast.MinMax{Pos: at(t), Least: t.text == "least", Args: args}, err
+	return &ast.MinMax{Pos: at(t), Least: t.Text == "least", Args: args}, err
 }
 
 // nullIf parses NULLIF(l, r).
-func (p *parser) nullIf(t *token) (ast.Expr, error) {
+func (p *parser) nullIf(t *lexer.Token) (ast.Expr, error) {
 	l, err := p.expr()
 	if err != nil {
 		return nil, err
@@ -107,10 +108,10 @@ func (p *parser) nullIf(t *token) (ast.Expr, error) {
 }
 
 // extract parses EXTRACT(field FROM x).
-func (p *parser) extract(t *token) (ast.Expr, error) {
+func (p *parser) extract(t *lexer.Token) (ast.Expr, error) {
 	field := p.tok()
 	switch {
-	case field.kind == kindIdent, field.kind == kindString,
+	case field.Kind == lexer.KindIdent, field.Kind == lexer.KindString,
 		p.atAnyWord("year", "month", "day", "hour", "minute", "second"):
 		p.i++
 	default:
@@ -120,12 +121,12 @@ func (p *parser) extract(t *token) (ast.Expr, error) {
 		return nil, err
 	}
 	x, err := p.expr()
-	name := &ast.Literal{Pos: at(field), Kind: ast.String, Text: field.text}
+	name := &ast.Literal{Pos: at(field), Kind: ast.String, Text: field.Text}
 	return &ast.Call{Pos: at(t), Name: "extract", Args: []ast.Expr{name, x}}, err
 }
 
 // position parses POSITION(a IN b), which is position(b, a).
-func (p *parser) position(t *token) (ast.Expr, error) {
+func (p *parser) position(t *lexer.Token) (ast.Expr, error) {
 	a, err := p.basicExpr()
 	if err != nil {
 		return nil, err
@@ -138,7 +139,7 @@ func (p *parser) position(t *token) (ast.Expr, error) {
 }
 
 // substring parses SUBSTRING(x FROM a FOR b), its variants, and substring(x, a, b).
-func (p *parser) substring(t *token) (ast.Expr, error) {
+func (p *parser) substring(t *lexer.Token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "substring"}
 	x, err := p.firstArgOrPlainCall(c)
 	if err != nil || x == nil {
@@ -160,7 +161,7 @@ func (p *parser) substring(t *token) (ast.Expr, error) {
 		for p.atAnyWord("from", "for") {
 			word := p.tok()
 			target := &from
-			if p.advance().text == "for" {
+			if p.advance().Text == "for" {
 				target = &length
 			}
 			if *target != nil {
@@ -194,7 +195,7 @@ func (p *parser) firstArgOrPlainCall(c *ast.Call) (ast.Expr, error) {
 	}
 	// Do not backtrack after parsing an argument: the work would double with each nesting level.
 	next := p.peek(1)
-	if !p.tok().isFunctionName() || !next.isSymbol("=>") && !next.isSymbol(":=") {
+	if !p.tok().IsFunctionName() || !next.IsSymbol("=>") && !next.IsSymbol(":=") {
 		x, err := p.expr()
 		if err != nil {
 			return nil, err
@@ -218,7 +219,7 @@ func (p *parser) firstArgOrPlainCall(c *ast.Call) (ast.Expr, error) {
 }
 
 // overlay parses OVERLAY(x PLACING y FROM a FOR b).
-func (p *parser) overlay(t *token) (ast.Expr, error) {
+func (p *parser) overlay(t *lexer.Token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "overlay"}
 	x, err := p.firstArgOrPlainCall(c)
 	if err != nil || x == nil {
@@ -242,7 +243,7 @@ func (p *parser) overlay(t *token) (ast.Expr, error) {
 }
 
 // trim parses TRIM([BOTH|LEADING|TRAILING] [chars] FROM x) and its variants.
-func (p *parser) trim(t *token) (ast.Expr, error) {
+func (p *parser) trim(t *lexer.Token) (ast.Expr, error) {
 	c := &ast.Call{Pos: at(t), Name: "btrim"}
 	switch {
 	case p.acceptWord("both"):

@@ -1,6 +1,9 @@
 package dialect
 
-import "github.com/ssmr/ssmr/planner/ast"
+import (
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+)
 
 // createExtension parses CREATE EXTENSION. It ignores the requested version, because each extension has only one.
 func (p *parser) createExtension() (ast.Statement, error) {
@@ -57,7 +60,7 @@ func (p *parser) alterExtension() (ast.Statement, error) {
 
 // extensionVersion parses a version, written as a string or an identifier.
 func (p *parser) extensionVersion() (string, error) {
-	if p.tok().kind == kindString {
+	if p.tok().Kind == lexer.KindString {
 		return p.stringLiteral()
 	}
 	name, err := p.colID()

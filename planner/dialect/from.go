@@ -138,7 +138,7 @@ func (s *skeleton) tableFactor() (joined bool, err error) {
 	case s.atSymbol("(") && !lateral:
 		named, err := s.joinInParentheses()
 		return !named, err
-	case s.atWord("rows") && s.peek(1).isWord("from") && s.peek(2).isSymbol("("):
+	case s.atWord("rows") && s.peek(1).IsWord("from") && s.peek(2).IsSymbol("("):
 		return false, s.rowsFrom(position, lateral)
 	case s.atWord("xmltable"):
 		return false, s.unsupported(position, "XMLTABLE")
@@ -184,13 +184,13 @@ func (p *parser) relation() (*ast.Table, error) {
 // alias parses an optional [AS] name [(columns)].
 func (p *parser) alias() (string, []ast.Ident, error) {
 	as := p.acceptWord("as")
-	if t := p.tok(); !t.isColID() {
+	if t := p.tok(); !t.IsColID() {
 		if as {
 			return "", nil, p.syntaxError()
 		}
 		return "", nil, nil
 	}
-	name := p.advance().text
+	name := p.advance().Text
 	if !p.atSymbol("(") {
 		return name, nil, nil
 	}
@@ -251,14 +251,14 @@ func (s *skeleton) joinInParentheses() (named bool, err error) {
 
 // atFunction reports whether a function call comes next.
 func (p *parser) atFunction() bool {
-	if !p.tok().isFunctionName() && !p.tok().isColID() {
+	if !p.tok().IsFunctionName() && !p.tok().IsColID() {
 		return false
 	}
 	n := 1
-	for p.peek(n).isSymbol(".") && p.peek(n+1).isLabel() {
+	for p.peek(n).IsSymbol(".") && p.peek(n+1).IsLabel() {
 		n += 2
 	}
-	return p.peek(n).isSymbol("(")
+	return p.peek(n).IsSymbol("(")
 }
 
 // atValueFunction reports whether the next token is a function that is written without parentheses, such as
@@ -321,7 +321,7 @@ func (s *skeleton) rowsFrom(position ast.Pos, lateral bool) error {
 // functionAlias parses the optional WITH ORDINALITY and alias after a function in FROM, and adds the function to
 // the skeleton.
 func (s *skeleton) functionAlias(f *ast.TableFunc) (err error) {
-	if s.atWord("with") && s.peek(1).isWord("ordinality") {
+	if s.atWord("with") && s.peek(1).IsWord("ordinality") {
 		s.i += 2
 		f.Ordinality = true
 	}
@@ -334,12 +334,12 @@ func (s *skeleton) functionAlias(f *ast.TableFunc) (err error) {
 		s.table(f)
 		return nil
 	}
-	if t := s.tok(); t.isColID() {
-		f.Alias = t.text
+	if t := s.tok(); t.IsColID() {
+		f.Alias = t.Text
 		s.i++
 		switch {
 		case !s.atSymbol("("):
-		case s.peek(2).isSymbol(",") || s.peek(2).isSymbol(")"):
+		case s.peek(2).IsSymbol(",") || s.peek(2).IsSymbol(")"):
 			f.Columns, err = s.colIDs()
 		default:
 			f.ColumnDefs, err = s.columnDefList()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // FuzzParse: any text gives a tree or an error for clients, with positions
@@ -45,7 +46,7 @@ func FuzzSplit(f *testing.F) {
 		f.Add(sql + "; " + sql)
 	}
 	f.Fuzz(func(t *testing.T, query string) {
-		texts, err := Split(context.Background(), query)
+		texts, err := lexer.Split(context.Background(), query)
 		if err != nil {
 			checkError(t, query, err)
 			return
@@ -60,7 +61,7 @@ func FuzzSplit(f *testing.F) {
 				t.Fatalf("%q: %q is not at %d", query, text.SQL, text.Offset)
 			}
 			end = text.Offset + len([]rune(text.SQL))
-			if again, err := Split(context.Background(), text.SQL); err != nil || len(again) != 1 {
+			if again, err := lexer.Split(context.Background(), text.SQL); err != nil || len(again) != 1 {
 				t.Fatalf("%q: %q is %d statements, %v", query, text.SQL, len(again), err)
 			}
 		}

@@ -4,11 +4,12 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // grant parses GRANT and REVOKE. A statement that contains ON grants privileges; any other grants role membership.
 func (p *parser) grant() (ast.Statement, error) {
-	if slices.ContainsFunc(p.toks[p.i:], func(t token) bool { return t.isWord("on") }) {
+	if slices.ContainsFunc(p.toks[p.i:], func(t lexer.Token) bool { return t.IsWord("on") }) {
 		return p.grantPrivileges()
 	}
 	return p.grantRole()
@@ -21,7 +22,7 @@ func (p *parser) grantRole() (ast.Statement, error) {
 	toward := "to"
 	if g.Revoke {
 		toward = "from"
-		g.Admin = p.atWord("admin") && p.peek(1).isWord("option")
+		g.Admin = p.atWord("admin") && p.peek(1).IsWord("option")
 		if g.Admin {
 			p.i += 2
 			if err := p.expectWord("for"); err != nil {
@@ -109,15 +110,15 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 		return nil, err
 	}
 	switch t := p.advance(); {
-	case t.isWord("tables"):
-	case t.isWord("schemas"):
+	case t.IsWord("tables"):
+	case t.IsWord("schemas"):
 		g.On = ast.OnSchema
-	case t.isWord("sequences"):
+	case t.IsWord("sequences"):
 		g.On = ast.OnSequence
-	case t.isWord("functions"), t.isWord("routines"):
+	case t.IsWord("functions"), t.IsWord("routines"):
 		g.On = ast.OnRoutinesOfSchema
-	case t.isWord("types"):
-		return nil, p.unsupported(a.Pos, "ALTER DEFAULT PRIVILEGES ON %s", upper(t.text))
+	case t.IsWord("types"):
+		return nil, p.unsupported(a.Pos, "ALTER DEFAULT PRIVILEGES ON %s", upper(t.Text))
 	default:
 		return nil, p.syntaxErrorAt(t)
 	}
@@ -167,11 +168,11 @@ func (p *parser) privileges() (list []ast.Privilege, err error) {
 	}
 	for {
 		t := p.tok()
-		if !t.isColID() && !p.atAnyWord("select", "references", "create") {
+		if !t.IsColID() && !p.atAnyWord("select", "references", "create") {
 			return nil, p.syntaxError()
 		}
 		p.i++
-		one := ast.Privilege{Pos: at(t), Name: t.text}
+		one := ast.Privilege{Pos: at(t), Name: t.Text}
 		if p.atSymbol("(") {
 			if one.Columns, err = p.colIDs(); err != nil {
 				return nil, err
@@ -209,12 +210,12 @@ func (p *parser) grantTarget(g *ast.Grant) (what string, err error) {
 		}
 	}
 	switch {
-	case p.atWord("sequence") && !p.peek(1).isWord("to") && !p.peek(1).isWord("from") && !p.peek(1).isSymbol(",") && !p.peek(1).isSymbol("."):
+	case p.atWord("sequence") && !p.peek(1).IsWord("to") && !p.peek(1).IsWord("from") && !p.peek(1).IsSymbol(",") && !p.peek(1).IsSymbol("."):
 		p.i++
 		g.On = ast.OnSequence
 		g.Tables, err = p.qualifiedNames()
 		return "", err
-	case p.atWord("schema") && !p.peek(1).isSymbol(","):
+	case p.atWord("schema") && !p.peek(1).IsSymbol(","):
 		p.i++
 		g.On = ast.OnSchema
 		return "", names()
@@ -224,7 +225,7 @@ func (p *parser) grantTarget(g *ast.Grant) (what string, err error) {
 		return "", names()
 	}
 	for _, words := range unsupportedGrantTargets {
-		if next := p.peek(len(words)); p.atWords(words...) && !next.isWord("to") && !next.isWord("from") && !next.isSymbol(",") && !next.isSymbol(".") {
+		if next := p.peek(len(words)); p.atWords(words...) && !next.IsWord("to") && !next.IsWord("from") && !next.IsSymbol(",") && !next.IsSymbol(".") {
 			for _, w := range words {
 				what += " " + upper(w)
 			}

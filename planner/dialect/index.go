@@ -3,6 +3,7 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // createIndex parses CREATE [UNIQUE] INDEX.
@@ -60,7 +61,7 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 			k.Text = p.textSince(start + 1)
 			err = p.expectSymbol(")")
 		}
-	case p.peek(1).isSymbol("("), p.peek(1).isSymbol("."):
+	case p.peek(1).IsSymbol("("), p.peek(1).IsSymbol("."):
 		k.Expr, err = p.basicExpr()
 		k.Text = p.textSince(start)
 	default:
@@ -175,7 +176,7 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 	case p.acceptWords("rename", "to"):
 		r.To, err = p.colID()
 		return r, err
-	case p.atAnyWord("set", "reset") && p.peek(1).isSymbol("("):
+	case p.atAnyWord("set", "reset") && p.peek(1).IsSymbol("("):
 		_, options, err := p.setOrReset()
 		for _, o := range options {
 			if o.Name == "scope" {
@@ -183,11 +184,11 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 			}
 		}
 		return r, err
-	case p.atWords("set", "tablespace") && p.peek(2).text == defaultTablespace:
+	case p.atWords("set", "tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3
 		return r, nil
 	case p.acceptWord("alter"): // the statistics target of an expression column
-		if p.acceptWord("column"); p.tok().kind != kindInteger {
+		if p.acceptWord("column"); p.tok().Kind != lexer.KindInteger {
 			return nil, p.syntaxError()
 		}
 		if p.i++; !p.acceptWords("set", "statistics") {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // TestDepth: whatever nests is bounded; what is only long is not.
@@ -90,23 +91,13 @@ func TestTooLong(t *testing.T) {
 		t.Skip("takes memory")
 	}
 	for name, sql := range map[string]string{
-		"bytes": "select '" + strings.Repeat("a", MaxText) + "'",
-		"words": "select 1" + strings.Repeat(",1", MaxTokens/2),
+		"bytes": "select '" + strings.Repeat("a", lexer.MaxText) + "'",
+		"words": "select 1" + strings.Repeat(",1", lexer.MaxTokens/2),
 	} {
 		_, err := Parse(context.Background(), sql)
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded {
 			t.Errorf("%s: %v", name, err)
 		}
-	}
-}
-
-// A text is not weighed to its end where nobody will read it.
-func TestWeighingEnds(t *testing.T) {
-	ended, end := context.WithCancel(t.Context())
-	end()
-	text := "SELECT 1" + strings.Repeat(", 1", 100_000)
-	if part, whole := EstimateMemory(ended, text), EstimateMemory(t.Context(), text); part > whole/10 {
-		t.Errorf("%d of %d bytes were weighed", part, whole)
 	}
 }
 

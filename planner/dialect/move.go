@@ -62,11 +62,11 @@ func (p *parser) move() (ast.Statement, error) {
 func (p *parser) movesObjects() bool {
 	for i := p.i; i < len(p.toks); i++ {
 		t := &p.toks[i]
-		if t.isWord("where") || t.isWord("to") {
+		if t.IsWord("where") || t.IsWord("to") {
 			return true
 		}
-		if t.isSymbol("(") && t.match > 0 {
-			i = int(t.match)
+		if t.IsSymbol("(") && t.Match > 0 {
+			i = int(t.Match)
 		}
 	}
 	return false

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // Parse parses one statement. It returns nil and no error if the text contains only white space, comments and
@@ -47,10 +48,10 @@ func (p *parser) statement() (ast.Statement, error) {
 		return stmt, err
 	}
 	t := p.tok()
-	if t.kind != kindKeyword {
+	if t.Kind != lexer.KindKeyword {
 		return nil, p.syntaxError()
 	}
-	switch t.text {
+	switch t.Text {
 	case "create":
 		return p.create()
 	case "drop":

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // TestMeaning reads statements and compares their trees with those on file. The
@@ -66,18 +67,18 @@ func TestSpacing(t *testing.T) {
 		if err != nil || stmt == nil {
 			continue
 		}
-		toks, err := scanAll(context.Background(), sql)
+		toks, err := lexer.ScanStatement(context.Background(), sql)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var b strings.Builder
 		for i, tok := range toks {
 			b.WriteString(spacing)
-			if i > 0 && tok.kind == kindString && toks[i-1].isWord("nchar") {
+			if i > 0 && tok.Kind == lexer.KindString && toks[i-1].IsWord("nchar") {
 				b.Reset() // N'..' is one word for a reader, two for the lexer
-				b.WriteString(sql[:tok.start])
+				b.WriteString(sql[:tok.Start])
 			}
-			b.WriteString(sql[tok.start:tok.end])
+			b.WriteString(sql[tok.Start:tok.End])
 		}
 		spaced, err := Parse(context.Background(), b.String())
 		if err != nil {

@@ -3,16 +3,18 @@ package dialect
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // parser is a recursive-descent parser over the tokens of one statement.
 type parser struct {
 	src  string
-	toks []token // the last token has kind kindEnd
+	toks []lexer.Token // the last token has kind lexer.KindEnd
 	i    int
 	// depth is the depth in the syntax tree of the node being parsed.
 	depth     int
@@ -22,7 +24,7 @@ type parser struct {
 
 // newParser tokenizes text and returns a parser positioned at the first token.
 func newParser(ctx context.Context, text string) (*parser, error) {
-	toks, err := scanAll(ctx, text)
+	toks, err := lexer.ScanStatement(ctx, text)
 	if err != nil {
 		return nil, err
 	}
@@ -50,10 +52,10 @@ func (p *cancelChecker) step() error {
 	return nil
 }
 
-func (p *parser) tok() *token { return &p.toks[p.i] }
+func (p *parser) tok() *lexer.Token { return &p.toks[p.i] }
 
 // peek returns the token n positions after the current one, or the end token if fewer remain.
-func (p *parser) peek(n int) *token {
+func (p *parser) peek(n int) *lexer.Token {
 	if p.i+n < len(p.toks) {
 		return &p.toks[p.i+n]
 	}
@@ -61,23 +63,23 @@ func (p *parser) peek(n int) *token {
 }
 
 // advance consumes the current token and returns it. It never moves past the end token.
-func (p *parser) advance() *token {
+func (p *parser) advance() *lexer.Token {
 	t := &p.toks[p.i]
-	if t.kind != kindEnd {
+	if t.Kind != lexer.KindEnd {
 		p.i++
 	}
 	return t
 }
 
-func (p *parser) pos() ast.Pos { return ast.Pos(p.toks[p.i].char) }
+func (p *parser) pos() ast.Pos { return ast.Pos(p.toks[p.i].Char) }
 
-func at(t *token) ast.Pos { return ast.Pos(t.char) }
+func at(t *lexer.Token) ast.Pos { return ast.Pos(t.Char) }
 
 // atWord and atSymbol report whether the given keyword or symbol comes next. acceptWord and acceptSymbol also
 // consume it.
 
-func (p *parser) atWord(w string) bool   { return p.tok().isWord(w) }
-func (p *parser) atSymbol(s string) bool { return p.tok().isSymbol(s) }
+func (p *parser) atWord(w string) bool   { return p.tok().IsWord(w) }
+func (p *parser) atSymbol(s string) bool { return p.tok().IsSymbol(s) }
 
 func (p *parser) acceptWord(w string) bool {
 	if p.atWord(w) {
@@ -98,7 +100,7 @@ func (p *parser) acceptSymbol(s string) bool {
 // atWords reports whether the given keywords come next, in this order.
 func (p *parser) atWords(words ...string) bool {
 	for n, w := range words {
-		if !p.peek(n).isWord(w) {
+		if !p.peek(n).IsWord(w) {
 			return false
 		}
 	}
@@ -117,11 +119,11 @@ func (p *parser) acceptWords(words ...string) bool {
 // atAnyWord reports whether one of the given keywords comes next.
 func (p *parser) atAnyWord(words ...string) bool {
 	t := p.tok()
-	if t.kind != kindKeyword {
+	if t.Kind != lexer.KindKeyword {
 		return false
 	}
 	for _, w := range words {
-		if t.text == w {
+		if t.Text == w {
 			return true
 		}
 	}
@@ -146,7 +148,7 @@ func (p *parser) expectSymbol(s string) error {
 
 // expectEnd returns a syntax error if any tokens remain.
 func (p *parser) expectEnd() error {
-	if p.tok().kind != kindEnd {
+	if p.tok().Kind != lexer.KindEnd {
 		return p.syntaxError()
 	}
 	return nil
@@ -155,11 +157,11 @@ func (p *parser) expectEnd() error {
 // syntaxError returns a syntax error at the current token.
 func (p *parser) syntaxError() error { return p.syntaxErrorAt(p.tok()) }
 
-func (p *parser) syntaxErrorAt(t *token) error {
-	if t.kind == kindEnd && t.start == t.end {
-		return pgerror.New(pgerror.SyntaxError, "syntax error at end of input").At(int(t.char))
+func (p *parser) syntaxErrorAt(t *lexer.Token) error {
+	if t.Kind == lexer.KindEnd && t.Start == t.End {
+		return pgerror.New(pgerror.SyntaxError, "syntax error at end of input").At(int(t.Char))
 	}
-	return pgerror.New(pgerror.SyntaxError, "syntax error at or near \"%s\"", p.src[t.start:t.end]).At(int(t.char))
+	return pgerror.New(pgerror.SyntaxError, "syntax error at or near \"%s\"", p.src[t.Start:t.End]).At(int(t.Char))
 }
 
 // errorf returns a syntax error (42601) with a specific message.
@@ -178,8 +180,8 @@ func (p *parser) enter(n int) error {
 	if err := p.canceler.step(); err != nil {
 		return err
 	}
-	if p.depth += n; p.depth > MaxDepth {
-		return errTooDeep(int(p.tok().char))
+	if p.depth += n; p.depth > lexer.MaxDepth {
+		return lexer.TooDeepError(int(p.tok().Char))
 	}
 	return nil
 }
@@ -187,21 +189,21 @@ func (p *parser) enter(n int) error {
 // colID parses the name of a column, table, cursor or similar object (gram.y: ColId).
 func (p *parser) colID() (ast.Ident, error) {
 	t := p.tok()
-	if !t.isColID() {
+	if !t.IsColID() {
 		return ast.Ident{}, p.syntaxError()
 	}
 	p.i++
-	return ast.Ident{Pos: at(t), Name: t.text}, nil
+	return ast.Ident{Pos: at(t), Name: t.Text}, nil
 }
 
 // label parses a name in a position that allows any keyword (gram.y: ColLabel).
 func (p *parser) label() (ast.Ident, error) {
 	t := p.tok()
-	if !t.isLabel() {
+	if !t.IsLabel() {
 		return ast.Ident{}, p.syntaxError()
 	}
 	p.i++
-	return ast.Ident{Pos: at(t), Name: t.text}, nil
+	return ast.Ident{Pos: at(t), Name: t.Text}, nil
 }
 
 // colIDs parses a parenthesized, comma-separated list of names.
@@ -256,10 +258,10 @@ func (p *parser) qualifiedNames() ([]ast.TableName, error) { return listOf(p, p.
 // integer parses an integer that fits in 32 bits and is not negative.
 func (p *parser) integer() (int32, error) {
 	t := p.tok()
-	if t.kind != kindInteger {
+	if t.Kind != lexer.KindInteger {
 		return 0, p.syntaxError()
 	}
-	n, err := strconv.ParseInt(t.text, 10, 32)
+	n, err := strconv.ParseInt(t.Text, 10, 32)
 	if err != nil {
 		return 0, p.syntaxError()
 	}
@@ -270,11 +272,11 @@ func (p *parser) integer() (int32, error) {
 // stringLiteral parses a plain string.
 func (p *parser) stringLiteral() (string, error) {
 	t := p.tok()
-	if t.kind != kindString {
+	if t.Kind != lexer.KindString {
 		return "", p.syntaxError()
 	}
 	p.i++
-	return t.text, nil
+	return t.Text, nil
 }
 
 // dropBehavior parses an optional CASCADE or RESTRICT and reports whether it was CASCADE.
@@ -316,5 +318,14 @@ func (p *parser) textSince(from int) string {
 	if from >= p.i {
 		return ""
 	}
-	return detachedSubstring(p.src, int(p.toks[from].start), int(p.toks[p.i-1].end))
+	return lexer.DetachedSubstring(p.src, int(p.toks[from].Start), int(p.toks[p.i-1].End))
+}
+
+// appendDoubling appends to a list that may get long. It doubles the capacity, whereas append grows a large slice
+// by only a quarter.
+func appendDoubling[T any](list []T, x T) []T {
+	if len(list) == cap(list) {
+		list = slices.Grow(list, max(len(list), 1))
+	}
+	return append(list, x)
 }

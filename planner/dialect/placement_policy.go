@@ -4,12 +4,13 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // isSoftKeyword reports whether t is the soft keyword w. A soft keyword is an ssmr-specific word that the lexer
 // treats as an identifier, so it remains usable as a name everywhere else.
-func (p *parser) isSoftKeyword(t *token, w string) bool {
-	return t.kind == kindIdent && strings.EqualFold(p.src[t.start:t.end], w)
+func (p *parser) isSoftKeyword(t *lexer.Token, w string) bool {
+	return t.Kind == lexer.KindIdent && strings.EqualFold(p.src[t.Start:t.End], w)
 }
 
 // acceptSoftKeyword consumes the soft keyword w if it comes next, and reports whether it did.
@@ -23,7 +24,7 @@ func (p *parser) acceptSoftKeyword(w string) bool {
 
 // atPolicy reports whether the current word (CREATE, ALTER or DROP) is followed by [PLACEMENT] POLICY.
 func (p *parser) atPolicy() bool {
-	return p.peek(1).isWord("policy") || p.isSoftKeyword(p.peek(1), "placement") && p.peek(2).isWord("policy")
+	return p.peek(1).IsWord("policy") || p.isSoftKeyword(p.peek(1), "placement") && p.peek(2).IsWord("policy")
 }
 
 // policyKeywords consumes {CREATE | ALTER | DROP} [PLACEMENT] POLICY and reports whether PLACEMENT
@@ -144,18 +145,18 @@ func (p *parser) alterPartition() (ast.Statement, error) {
 	a := &ast.AlterPartition{Pos: p.pos()}
 	p.i += 2
 	t := p.tok()
-	if t.kind != kindInteger {
+	if t.Kind != lexer.KindInteger {
 		return nil, p.syntaxError()
 	}
 	p.i++
-	a.Partition = ast.Literal{Pos: at(t), Kind: ast.Integer, Text: t.text}
+	a.Partition = ast.Literal{Pos: at(t), Kind: ast.Integer, Text: t.Text}
 	var err error
 	a.Reset, a.Options, err = p.setOrReset()
 	return a, err
 }
 
 // placementHistory parses the rest of SHOW PLACEMENT HISTORY.
-func (p *parser) placementHistory(t *token) (ast.Statement, error) {
+func (p *parser) placementHistory(t *lexer.Token) (ast.Statement, error) {
 	if err := p.expectWord("for"); err != nil {
 		return nil, err
 	}

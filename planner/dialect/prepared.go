@@ -2,12 +2,13 @@ package dialect
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // prepared parses PREPARE, EXECUTE and DEALLOCATE.
 func (p *parser) prepared() (ast.Statement, error) {
 	t := p.advance()
-	switch t.text {
+	switch t.Text {
 	case "prepare":
 		return p.prepare(t)
 	case "execute":
@@ -24,7 +25,7 @@ func (p *parser) prepared() (ast.Statement, error) {
 		}
 		return e, err
 	}
-	if p.atWord("prepare") && p.peek(1).kind != kindEnd {
+	if p.atWord("prepare") && p.peek(1).Kind != lexer.KindEnd {
 		p.i++
 	}
 	if p.acceptWord("all") {
@@ -35,8 +36,8 @@ func (p *parser) prepared() (ast.Statement, error) {
 }
 
 // prepare parses the rest of PREPARE.
-func (p *parser) prepare(t *token) (ast.Statement, error) {
-	if p.atWord("transaction") && p.peek(1).kind == kindString {
+func (p *parser) prepare(t *lexer.Token) (ast.Statement, error) {
+	if p.atWord("transaction") && p.peek(1).Kind == lexer.KindString {
 		p.i = len(p.toks) - 1
 		return &ast.Unsupported{Pos: at(t), What: "PREPARE TRANSACTION"}, nil
 	}
@@ -65,6 +66,6 @@ func (p *parser) prepare(t *token) (ast.Statement, error) {
 	default:
 		return nil, p.syntaxError()
 	}
-	s.Text, s.Offset = p.textSince(start), int(p.toks[start].char)-1
+	s.Text, s.Offset = p.textSince(start), int(p.toks[start].Char)-1
 	return s, err
 }

@@ -2,32 +2,33 @@ package dialect
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // atQuery reports whether token i is a parenthesis that encloses a query, rather than an expression or a join.
 func (p *parser) atQuery(i int) bool {
-	if i+1 >= len(p.toks) || !p.toks[i].isSymbol("(") {
+	if i+1 >= len(p.toks) || !p.toks[i].IsSymbol("(") {
 		return false
 	}
 	next := &p.toks[i+1]
 	switch {
-	case next.isWord("select"), next.isWord("with"), next.isWord("table"):
+	case next.IsWord("select"), next.IsWord("with"), next.IsWord("table"):
 		return true
-	case next.isWord("values"):
-		return i+2 < len(p.toks) && p.toks[i+2].isSymbol("(")
-	case !next.isSymbol("("):
+	case next.IsWord("values"):
+		return i+2 < len(p.toks) && p.toks[i+2].IsSymbol("(")
+	case !next.IsSymbol("("):
 		return false
 	}
-	end := int(next.match)
+	end := int(next.Match)
 	if end < 0 || end+1 >= len(p.toks) || !p.atQuery(i+1) {
 		return false
 	}
 	after := &p.toks[end+1]
-	return after.isSymbol(")") || isSetOp(after) || after.kind == kindKeyword && startsTrailingClause(after.text)
+	return after.IsSymbol(")") || isSetOp(after) || after.Kind == lexer.KindKeyword && startsTrailingClause(after.Text)
 }
 
-func isSetOp(t *token) bool {
-	return t.isWord("union") || t.isWord("intersect") || t.isWord("except")
+func isSetOp(t *lexer.Token) bool {
+	return t.IsWord("union") || t.IsWord("intersect") || t.IsWord("except")
 }
 
 // startsTrailingClause reports whether the keyword w starts a clause that can follow the body of a query.
@@ -133,17 +134,17 @@ func (s *skeleton) setOpAhead() string {
 	for i := s.i; i < len(s.toks) && s.canceler.step() == nil; i++ { // after a cancellation, Parse returns the error
 		t := &s.toks[i]
 		switch {
-		case t.isSymbol("(") || t.isSymbol("["):
-			if t.match < 0 {
+		case t.IsSymbol("(") || t.IsSymbol("["):
+			if t.Match < 0 {
 				return ""
 			}
-			i = int(t.match)
-		case t.isSymbol(")"), t.isWord("returning"):
+			i = int(t.Match)
+		case t.IsSymbol(")"), t.IsWord("returning"):
 			return ""
-		case t.isWord("on") && i+1 < len(s.toks) && s.toks[i+1].isWord("conflict"):
+		case t.IsWord("on") && i+1 < len(s.toks) && s.toks[i+1].IsWord("conflict"):
 			return ""
 		case isSetOp(t):
-			return t.text
+			return t.Text
 		}
 	}
 	return ""
@@ -368,8 +369,8 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 
 // selectList parses a select list, which may be empty, and adds it to the skeleton.
 func (s *skeleton) selectList(q *queryParts) error {
-	if t := s.tok(); t.kind == kindEnd || t.isSymbol(")") || isSetOp(t) || t.kind == kindKeyword &&
-		(startsTrailingClause(t.text) || s.atAnyWord("from", "where", "group", "having", "window", "into")) {
+	if t := s.tok(); t.Kind == lexer.KindEnd || t.IsSymbol(")") || isSetOp(t) || t.Kind == lexer.KindKeyword &&
+		(startsTrailingClause(t.Text) || s.atAnyWord("from", "where", "group", "having", "window", "into")) {
 		if q.distinct {
 			return s.syntaxError()
 		}
@@ -409,8 +410,8 @@ func (p *parser) selectItems() ([]ast.SelectItem, error) {
 					return nil, err
 				}
 				item.Alias = label.Name
-			} else if t := p.tok(); t.isBareLabel() {
-				item.Alias = t.text
+			} else if t := p.tok(); t.IsBareLabel() {
+				item.Alias = t.Text
 				p.i++
 			}
 		}
@@ -452,12 +453,12 @@ func (p *parser) groupingElement() (ast.Expr, error) {
 	g := &ast.GroupingSet{Pos: p.pos()}
 	var err error
 	switch {
-	case p.atSymbol("(") && p.peek(1).isSymbol(")"):
+	case p.atSymbol("(") && p.peek(1).IsSymbol(")"):
 		p.i += 2
 		return g, nil
-	case p.atAnyWord("rollup", "cube") && p.peek(1).isSymbol("("):
+	case p.atAnyWord("rollup", "cube") && p.peek(1).IsSymbol("("):
 		g.Kind = ast.Cube
-		if p.advance().text == "rollup" {
+		if p.advance().Text == "rollup" {
 			g.Kind = ast.Rollup
 		}
 		p.i++

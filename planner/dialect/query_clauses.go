@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // trailingClauses parses the clauses after the body of a query: first ORDER BY, and then LIMIT, OFFSET, FETCH and
@@ -92,9 +93,9 @@ func (s *skeleton) limit(q *queryParts) (err error) {
 
 // fetchCount parses the count of FETCH FIRST, which is a signed number or a primary expression.
 func (s *skeleton) fetchCount() (ast.Expr, error) {
-	if t := s.tok(); t.isSymbol("+") || t.isSymbol("-") {
+	if t := s.tok(); t.IsSymbol("+") || t.IsSymbol("-") {
 		s.i++
-		if k := s.tok().kind; k != kindInteger && k != kindNumeric {
+		if k := s.tok().Kind; k != lexer.KindInteger && k != lexer.KindNumeric {
 			return nil, s.syntaxError()
 		}
 		x, err := s.primary()
@@ -302,20 +303,20 @@ func (p *parser) queryStatement() (ast.Statement, error) {
 		p.intoTable.allowed = false
 	}
 	switch t := p.tok(); {
-	case t.isWord("insert"):
+	case t.IsWord("insert"):
 		return p.insertStatement(with)
-	case t.isWord("update"):
+	case t.IsWord("update"):
 		return p.updateStatement(with)
-	case t.isWord("delete"):
+	case t.IsWord("delete"):
 		return p.deleteStatement(with)
-	case t.isWord("merge"):
+	case t.IsWord("merge"):
 		return p.mergeStatement(with)
 	}
 	if with == nil {
 		p.i = start
 	}
 	s := newSkeleton(p)
-	if _, err := s.query(queryParts{with: with, position: ast.Pos(p.toks[start].char)}, false); err != nil {
+	if _, err := s.query(queryParts{with: with, position: ast.Pos(p.toks[start].Char)}, false); err != nil {
 		return nil, err
 	}
 	return s.buildSelect()

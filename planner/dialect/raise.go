@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // raise parses the rest of a RAISE statement: [level] ['text'] [USING option = 'text', ...].
@@ -17,8 +18,8 @@ func (r *plpgsqlParser) raise() (*ast.Raise, error) {
 		}
 	}
 	given := map[string]string{}
-	if t := r.tok(); t.kind == kindString && !strings.Contains(strings.ReplaceAll(t.text, "%%", ""), "%") {
-		given["message"] = strings.ReplaceAll(t.text, "%%", "%")
+	if t := r.tok(); t.Kind == lexer.KindString && !strings.Contains(strings.ReplaceAll(t.Text, "%%", ""), "%") {
+		given["message"] = strings.ReplaceAll(t.Text, "%%", "%")
 		r.i++
 	}
 	if r.accept("using") {
@@ -26,7 +27,7 @@ func (r *plpgsqlParser) raise() (*ast.Raise, error) {
 			return nil, err
 		}
 	}
-	if len(given) == 0 || !r.tok().isSymbol(";") {
+	if len(given) == 0 || !r.tok().IsSymbol(";") {
 		return nil, errComputedRaise()
 	}
 	condition, named := given["errcode"]
@@ -57,17 +58,17 @@ func (r *plpgsqlParser) raiseOptions(given map[string]string) error {
 			}
 			return r.syntaxError()
 		}
-		if !r.tok().isSymbol("=") && !r.tok().isSymbol(":=") {
+		if !r.tok().IsSymbol("=") && !r.tok().IsSymbol(":=") {
 			return r.syntaxError()
 		}
-		if r.i++; r.tok().kind != kindString {
+		if r.i++; r.tok().Kind != lexer.KindString {
 			return errComputedRaise()
 		}
 		if _, twice := given[name]; twice {
 			return pgerror.New(pgerror.SyntaxError, "RAISE option already specified: %s", strings.ToUpper(name))
 		}
-		given[name] = r.tok().text
-		if r.i++; !r.tok().isSymbol(",") {
+		given[name] = r.tok().Text
+		if r.i++; !r.tok().IsSymbol(",") {
 			return nil
 		}
 		r.i++

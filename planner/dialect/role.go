@@ -4,17 +4,18 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // atRole reports whether the current CREATE, ALTER or DROP applies to a role.
 func (p *parser) atRole() bool {
 	next := p.peek(1)
-	return next.isWord("role") || next.isWord("group") || next.isWord("user") && !p.peek(2).isWord("mapping")
+	return next.IsWord("role") || next.IsWord("group") || next.IsWord("user") && !p.peek(2).IsWord("mapping")
 }
 
 // createRole parses CREATE ROLE, USER or GROUP.
 func (p *parser) createRole() (ast.Statement, error) {
-	c := &ast.CreateRole{Pos: p.pos(), Login: p.peek(1).isWord("user")}
+	c := &ast.CreateRole{Pos: p.pos(), Login: p.peek(1).IsWord("user")}
 	p.i += 2
 	var err error
 	if c.Name, err = p.colID(); err != nil {
@@ -27,7 +28,7 @@ func (p *parser) createRole() (ast.Statement, error) {
 // alterRole parses ALTER ROLE or USER.
 func (p *parser) alterRole() (ast.Statement, error) {
 	a := &ast.AlterRole{Pos: p.pos()}
-	group := p.peek(1).isWord("group")
+	group := p.peek(1).IsWord("group")
 	p.i += 2
 	if p.acceptWord("all") {
 		return p.alterSettings(&ast.AlterSettings{Pos: a.Pos})
@@ -63,7 +64,7 @@ func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 	if !p.atWord("set") && !p.atWord("reset") {
 		return nil, p.syntaxError()
 	}
-	if p.peek(1).isWord("local") {
+	if p.peek(1).IsWord("local") {
 		return nil, p.syntaxErrorAt(p.peek(2))
 	}
 	setting, err := p.setting()
@@ -90,7 +91,7 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.Database = name.Name; p.atWord("reset") || p.atWord("set") && !p.peek(1).isWord("tablespace") {
+	if a.Database = name.Name; p.atWord("reset") || p.atWord("set") && !p.peek(1).IsWord("tablespace") {
 		return p.alterSettings(a)
 	}
 	if p.acceptWords("owner", "to") {
@@ -126,9 +127,9 @@ func (p *parser) dropRole() (ast.Statement, error) {
 // roleName parses a reference to an existing role. CURRENT_USER, CURRENT_ROLE and SESSION_USER yield an empty name,
 // which is unambiguous because a quoted identifier cannot be empty.
 func (p *parser) roleName() (ast.RoleName, error) {
-	if t := p.tok(); t.isWord("current_user") || t.isWord("current_role") || t.isWord("session_user") {
+	if t := p.tok(); t.IsWord("current_user") || t.IsWord("current_role") || t.IsWord("session_user") {
 		p.i++
-		return ast.RoleName{Ident: ast.Ident{Pos: at(t)}, Session: t.isWord("session_user")}, nil
+		return ast.RoleName{Ident: ast.Ident{Pos: at(t)}, Session: t.IsWord("session_user")}, nil
 	}
 	name, err := p.colID()
 	return ast.RoleName{Ident: name}, err
@@ -145,7 +146,7 @@ var booleanRoleOptions = map[string]ast.RoleOptionKind{
 func (p *parser) roleOptions() (list []ast.RoleOption, err error) {
 	p.acceptWord("with")
 	seen := make(map[ast.RoleOptionKind]bool)
-	for p.tok().kind != kindEnd {
+	for p.tok().Kind != lexer.KindEnd {
 		o, err := p.roleOption()
 		if err != nil {
 			return nil, err
@@ -162,7 +163,7 @@ func (p *parser) roleOptions() (list []ast.RoleOption, err error) {
 func (p *parser) roleOption() (o ast.RoleOption, err error) {
 	t := p.tok()
 	o.Pos = at(t)
-	word := strings.ToLower(p.src[t.start:t.end])
+	word := strings.ToLower(p.src[t.Start:t.End])
 	off, no := strings.CutPrefix(word, "no")
 	if kind, known := booleanRoleOptions[off]; known {
 		p.i++
@@ -207,10 +208,10 @@ func (p *parser) roleOption() (o ast.RoleOption, err error) {
 		o.Kind = ast.RoleAdmins
 		o.Roles, err = p.roleNames()
 	default:
-		if p.i--; t.kind != kindIdent {
+		if p.i--; t.Kind != lexer.KindIdent {
 			return o, p.syntaxError()
 		}
-		return o, p.errorf(o.Pos, "unrecognized role option \"%s\"", t.text)
+		return o, p.errorf(o.Pos, "unrecognized role option \"%s\"", t.Text)
 	}
 	return o, err
 }

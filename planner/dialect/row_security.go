@@ -26,7 +26,7 @@ func (p *parser) createRowPolicy(pos ast.Pos, name ast.Ident) (ast.Statement, er
 		if !p.atAnyWord("all", "select", "insert", "update", "delete") {
 			return nil, p.syntaxError()
 		}
-		c.Command = p.advance().text
+		c.Command = p.advance().Text
 	}
 	c.Roles, c.Using, c.Check, err = p.policyRules()
 	return c, err
@@ -69,7 +69,7 @@ func (p *parser) condition() (*ast.Condition, error) {
 		return nil, err
 	}
 	end := p.i
-	for p.toks[start].isSymbol("(") && int(p.toks[start].match) == p.i-1 { // strip outer parentheses, or each dump would add a pair
+	for p.toks[start].IsSymbol("(") && int(p.toks[start].Match) == p.i-1 { // strip outer parentheses, or each dump would add a pair
 		start, p.i = start+1, p.i-1
 	}
 	c.Pos, c.Text, p.i = at(&p.toks[start]), p.textSince(start), end

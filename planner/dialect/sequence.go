@@ -1,6 +1,9 @@
 package dialect
 
-import "github.com/ssmr/ssmr/planner/ast"
+import (
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+)
 
 // createSequence parses the rest of CREATE SEQUENCE. The caller has consumed both keywords and any TEMPORARY or
 // UNLOGGED between them.
@@ -10,7 +13,7 @@ func (p *parser) createSequence(pos ast.Pos, persistence ast.Persistence) (ast.S
 	if c.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err
 	}
-	if c.Name, err = p.qualifiedName(); err != nil || p.tok().kind == kindEnd {
+	if c.Name, err = p.qualifiedName(); err != nil || p.tok().Kind == lexer.KindEnd {
 		return c, err
 	}
 	return c, p.sequenceOptions(&c.Options)
@@ -65,7 +68,7 @@ func (p *parser) sequenceOptions(into *ast.SequenceOptions) error {
 // sequenceOption parses one sequence option, if one comes next.
 func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) {
 	t := p.tok()
-	o := ast.Option{Pos: at(t), Name: t.text}
+	o := ast.Option{Pos: at(t), Name: t.Text}
 	number := true
 	switch {
 	case p.acceptWord("start"):
@@ -73,7 +76,7 @@ func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) 
 	case p.acceptWord("increment"):
 		p.acceptWord("by")
 	case p.acceptWord("restart"):
-		number = p.acceptWord("with") || p.tok().kind == kindInteger || p.atSymbol("-") || p.atSymbol("+")
+		number = p.acceptWord("with") || p.tok().Kind == lexer.KindInteger || p.atSymbol("-") || p.atSymbol("+")
 	case p.acceptWord("maxvalue"), p.acceptWord("minvalue"), p.acceptWord("cache"):
 	case p.acceptWord("cycle"):
 		number = false
@@ -81,7 +84,7 @@ func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) 
 		if !p.atAnyWord("maxvalue", "minvalue", "cycle") {
 			return false, p.syntaxError()
 		}
-		o.Name = "no " + p.advance().text
+		o.Name = "no " + p.advance().Text
 		number = false
 	case p.acceptWord("as"):
 		typ, err := p.typeName()
@@ -150,7 +153,7 @@ func (p *parser) alterIdentity(a *ast.AlterColumn) (ok bool, err error) {
 			}
 			a.Identity.Kind, ok = ast.IdentityConstraint, true
 			continue
-		case p.atWord("set") && p.peek(1).isWord("default"), p.atWord("set") && p.peek(1).isWord("data"), p.atWord("set") && p.peek(1).isWord("not"):
+		case p.atWord("set") && p.peek(1).IsWord("default"), p.atWord("set") && p.peek(1).IsWord("data"), p.atWord("set") && p.peek(1).IsWord("not"):
 			return ok, nil
 		case p.atWord("set"):
 			p.i++

@@ -3,15 +3,16 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // setting parses SET, SHOW and RESET.
 func (p *parser) setting() (ast.Statement, error) {
 	t := p.advance()
-	if t.text == "set" {
+	if t.Text == "set" {
 		return p.set(t)
 	}
-	if t.text == "show" && p.isSoftKeyword(p.tok(), "placement") && p.isSoftKeyword(p.peek(1), "history") {
+	if t.Text == "show" && p.isSoftKeyword(p.tok(), "placement") && p.isSoftKeyword(p.peek(1), "history") {
 		p.i += 2
 		return p.placementHistory(t)
 	}
@@ -26,7 +27,7 @@ func (p *parser) setting() (ast.Statement, error) {
 			}
 		}
 	}
-	if t.text == "show" {
+	if t.Text == "show" {
 		return &ast.Show{Pos: at(t), Name: name}, nil
 	}
 	return &ast.Reset{Pos: at(t), Name: name}, nil
@@ -51,13 +52,13 @@ func (p *parser) settingName() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	s := foldASCII(name.Name)
+	s := lexer.FoldASCII(name.Name)
 	for p.acceptSymbol(".") {
 		next, err := p.colID()
 		if err != nil {
 			return "", err
 		}
-		s += "." + foldASCII(next.Name)
+		s += "." + lexer.FoldASCII(next.Name)
 	}
 	return s, nil
 }
@@ -79,7 +80,7 @@ func (p *parser) setConstraints(pos ast.Pos) (ast.Statement, error) {
 }
 
 // set parses a SET statement, starting after the keyword SET.
-func (p *parser) set(t *token) (ast.Statement, error) {
+func (p *parser) set(t *lexer.Token) (ast.Statement, error) {
 	s := &ast.Set{Pos: at(t)}
 	switch {
 	case p.atWord("local") && !p.atSettingName():
@@ -131,16 +132,16 @@ func (p *parser) set(t *token) (ast.Statement, error) {
 // follows it.
 func (p *parser) atSettingName() bool {
 	next := p.peek(1)
-	return next.isWord("to") || next.isSymbol("=") || next.isSymbol(".")
+	return next.IsWord("to") || next.IsSymbol("=") || next.IsSymbol(".")
 }
 
 // settingValue parses a number, a string or a word.
 func (p *parser) settingValue() (ast.Expr, error) {
 	t := p.tok()
 	switch {
-	case t.kind == kindKeyword && t.class&classMask == reserved && !p.atAnyWord("true", "false", "on"):
+	case t.Kind == lexer.KindKeyword && t.IsReserved() && !p.atAnyWord("true", "false", "on"):
 		return nil, p.syntaxError()
-	case t.kind == kindParam:
+	case t.Kind == lexer.KindParam:
 		return nil, p.syntaxError()
 	}
 	return p.optionValue()
@@ -157,7 +158,7 @@ func (p *parser) setSpecial(s *ast.Set) (bool, error) {
 		return true, p.timeZoneValue(s)
 	case p.acceptWord("names"):
 		s.Name = "client_encoding"
-		if p.acceptWord("default") || p.tok().kind == kindEnd {
+		if p.acceptWord("default") || p.tok().Kind == lexer.KindEnd {
 			return true, nil
 		}
 		return true, p.setString(s, false)
@@ -175,7 +176,7 @@ func (p *parser) setSpecial(s *ast.Set) (bool, error) {
 		return true, p.setString(s, true)
 	case p.atWord("catalog"):
 		return true, pgerror.New(pgerror.FeatureNotSupported, "current database cannot be changed").
-			At(int(p.peek(1).char))
+			At(int(p.peek(1).Char))
 	case p.atWords("xml"):
 		return true, p.unsupported(p.pos(), "SET XML OPTION")
 	}
@@ -185,11 +186,11 @@ func (p *parser) setSpecial(s *ast.Set) (bool, error) {
 // setString parses a string as the value of s. If word is true, it also accepts a non-reserved word.
 func (p *parser) setString(s *ast.Set, word bool) error {
 	t := p.tok()
-	if t.kind != kindString && !(word && t.isLabel() && t.class&classMask != reserved) {
+	if t.Kind != lexer.KindString && !(word && t.IsLabel() && !t.IsReserved()) {
 		return p.syntaxError()
 	}
 	p.i++
-	s.Values = []ast.Expr{&ast.Literal{Pos: at(t), Kind: ast.String, Text: t.text}}
+	s.Values = []ast.Expr{&ast.Literal{Pos: at(t), Kind: ast.String, Text: t.Text}}
 	return nil
 }
 
@@ -212,7 +213,7 @@ func (p *parser) timeZoneValue(s *ast.Set) error {
 		s.Values = []ast.Expr{e}
 		return nil
 	}
-	if p.tok().kind == kindKeyword {
+	if p.tok().Kind == lexer.KindKeyword {
 		return p.syntaxError()
 	}
 	v, err := p.optionValue()
@@ -221,7 +222,7 @@ func (p *parser) timeZoneValue(s *ast.Set) error {
 }
 
 // setTransaction parses SET TRANSACTION.
-func (p *parser) setTransaction(t *token) (ast.Statement, error) {
+func (p *parser) setTransaction(t *lexer.Token) (ast.Statement, error) {
 	p.i++
 	s := &ast.SetTransaction{Pos: at(t)}
 	var err error

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // skeleton is the outline of a SELECT, VALUES, INSERT, UPDATE or DELETE that is passed to the Vitess parser. Its
@@ -90,7 +91,7 @@ func (s *skeleton) namePlaceholder(kind byte, n int) {
 }
 
 // tokenAt returns the source token for a byte offset in the skeleton text.
-func (s *skeleton) tokenAt(offset int) *token {
+func (s *skeleton) tokenAt(offset int) *lexer.Token {
 	n := sort.Search(len(s.mappings), func(i int) bool { return s.mappings[i].offset >= offset })
 	if n == 0 {
 		return &s.toks[0]

@@ -7,7 +7,7 @@ import (
 // transaction parses a transaction control statement, such as BEGIN, COMMIT or SAVEPOINT.
 func (p *parser) transaction() (ast.Statement, error) {
 	t := p.advance()
-	switch t.text {
+	switch t.Text {
 	case "start":
 		if err := p.expectWord("transaction"); err != nil {
 			return nil, err
@@ -26,12 +26,12 @@ func (p *parser) transaction() (ast.Statement, error) {
 		name, err := p.colID()
 		return &ast.Release{Pos: at(t), Name: name}, err
 	}
-	if p.atWord("prepared") && (t.text == "commit" || t.text == "rollback") {
+	if p.atWord("prepared") && (t.Text == "commit" || t.Text == "rollback") {
 		p.i = len(p.toks) - 1
-		return &ast.Unsupported{Pos: at(t), What: upper(t.text) + " PREPARED"}, nil
+		return &ast.Unsupported{Pos: at(t), What: upper(t.Text) + " PREPARED"}, nil
 	}
 	p.workOrTransaction()
-	if t.text == "rollback" && p.acceptWord("to") {
+	if t.Text == "rollback" && p.acceptWord("to") {
 		p.optionalSavepoint()
 		name, err := p.colID()
 		return &ast.RollbackTo{Pos: at(t), Name: name}, err
@@ -43,7 +43,7 @@ func (p *parser) transaction() (ast.Statement, error) {
 			return nil, err
 		}
 	}
-	if t.text == "commit" || t.text == "end" {
+	if t.Text == "commit" || t.Text == "end" {
 		return &ast.Commit{Pos: at(t), Chain: chain}, nil
 	}
 	return &ast.Rollback{Pos: at(t), Chain: chain}, nil
@@ -57,7 +57,7 @@ func (p *parser) workOrTransaction() {
 
 // optionalSavepoint skips the keyword SAVEPOINT, unless it is the savepoint's name.
 func (p *parser) optionalSavepoint() {
-	if p.atWord("savepoint") && p.peek(1).isColID() {
+	if p.atWord("savepoint") && p.peek(1).IsColID() {
 		p.i++
 	}
 }

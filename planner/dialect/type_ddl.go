@@ -83,7 +83,7 @@ func (p *parser) alterType() (ast.Statement, error) {
 
 // dropType parses DROP TYPE and DROP DOMAIN.
 func (p *parser) dropType() (ast.Statement, error) {
-	d := &ast.DropType{Pos: p.pos(), Domain: p.peek(1).isWord("domain")}
+	d := &ast.DropType{Pos: p.pos(), Domain: p.peek(1).IsWord("domain")}
 	p.i += 2
 	var err error
 	d.IfExists, d.Names, d.Cascade, err = parseDropList(p, p.qualifiedName)

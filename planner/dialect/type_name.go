@@ -1,6 +1,9 @@
 package dialect
 
-import "github.com/ssmr/ssmr/planner/ast"
+import (
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+)
 
 // typeName parses the name of a type with modifiers and array bounds.
 func (p *parser) typeName() (ast.TypeName, error) {
@@ -59,16 +62,16 @@ func isTypeWord(w string) bool {
 // 'string'); bit and char then have no default length.
 func (p *parser) simpleType(constant bool) (ast.TypeName, error) {
 	t := p.tok()
-	if t.kind != kindKeyword || !isTypeWord(t.text) || t.text == "double" && !p.peek(1).isWord("precision") {
+	if t.Kind != lexer.KindKeyword || !isTypeWord(t.Text) || t.Text == "double" && !p.peek(1).IsWord("precision") {
 		return p.genericType()
 	}
-	out := ast.TypeName{Pos: at(t), Name: plainTypes[t.text]}
+	out := ast.TypeName{Pos: at(t), Name: plainTypes[t.Text]}
 	p.i++
 	if out.Name != "" {
 		return out, nil
 	}
 	var err error
-	switch t.text {
+	switch t.Text {
 	case "float":
 		err = p.floatType(&out)
 	case "double":
@@ -93,7 +96,7 @@ func (p *parser) simpleType(constant bool) (ast.TypeName, error) {
 		out.Name = "bpchar"
 		err = p.lengthType(&out, "varchar", constant)
 	case "timestamp", "time":
-		err = p.timeType(&out, t.text)
+		err = p.timeType(&out, t.Text)
 	case "interval":
 		out.Name = "interval"
 		if p.atSymbol("(") {
@@ -108,11 +111,11 @@ func (p *parser) simpleType(constant bool) (ast.TypeName, error) {
 // genericType parses a type name that has no special syntax.
 func (p *parser) genericType() (ast.TypeName, error) {
 	t := p.tok()
-	if !t.isFunctionName() {
+	if !t.IsFunctionName() {
 		return ast.TypeName{}, p.syntaxError()
 	}
 	p.i++
-	out := ast.TypeName{Pos: at(t), Name: t.text}
+	out := ast.TypeName{Pos: at(t), Name: t.Text}
 	for n := 1; p.atSymbol("."); n++ {
 		p.i++
 		part, err := p.label()
@@ -124,7 +127,7 @@ func (p *parser) genericType() (ast.TypeName, error) {
 		}
 		out.Schema, out.Name = out.Name, part.Name
 	}
-	if p.atSymbol("%") && p.peek(1).isWord("type") {
+	if p.atSymbol("%") && p.peek(1).IsWord("type") {
 		return out, p.unsupported(out.Pos, "%%TYPE")
 	}
 	var err error
@@ -221,7 +224,7 @@ func (p *parser) intervalFields(out *ast.TypeName) error {
 	if !p.atAnyWord("year", "month", "day", "hour", "minute", "second") {
 		return nil
 	}
-	first := p.advance().text
+	first := p.advance().Text
 	out.Fields = first
 	last := first
 	if p.atWord("to") {
@@ -233,7 +236,7 @@ func (p *parser) intervalFields(out *ast.TypeName) error {
 		if !p.atAnyWord(ends...) {
 			return p.syntaxError()
 		}
-		last = p.advance().text
+		last = p.advance().Text
 		out.Fields += " to " + last
 	}
 	if last == "second" {

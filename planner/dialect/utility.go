@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // discard parses DISCARD.
@@ -25,7 +26,7 @@ func (p *parser) discard() (ast.Statement, error) {
 // does not have.
 func (p *parser) vacuum() (ast.Statement, error) {
 	t := p.advance()
-	v := &ast.Vacuum{Pos: at(t), Analyze: t.text != "vacuum", Sample: t.text != "vacuum"}
+	v := &ast.Vacuum{Pos: at(t), Analyze: t.Text != "vacuum", Sample: t.Text != "vacuum"}
 	if p.atSymbol("(") {
 		var ignored ast.Explain
 		if err := p.explainOptions(&ignored); err != nil {
@@ -40,7 +41,7 @@ func (p *parser) vacuum() (ast.Statement, error) {
 		p.acceptWord("verbose")
 		v.Sample = p.acceptWord("analyze") || p.acceptWord("analyse")
 	}
-	if p.tok().kind == kindEnd {
+	if p.tok().Kind == lexer.KindEnd {
 		return v, nil
 	}
 	for {
@@ -77,7 +78,7 @@ func (p *parser) reindex() (ast.Statement, error) {
 	if !p.atAnyWord("index", "table", "schema", "database", "system") {
 		return nil, p.syntaxError()
 	}
-	r.Kind = upper(p.advance().text)
+	r.Kind = upper(p.advance().Text)
 	r.Concurrently = p.acceptWord("concurrently") || r.Concurrently
 	var err error
 	if r.Kind == "INDEX" || r.Kind == "TABLE" {
@@ -99,7 +100,7 @@ func (p *parser) cluster() (ast.Statement, error) {
 	} else {
 		p.acceptWord("verbose")
 	}
-	if p.tok().kind == kindEnd {
+	if p.tok().Kind == lexer.KindEnd {
 		return c, nil
 	}
 	name, err := p.qualifiedName()
@@ -111,7 +112,7 @@ func (p *parser) cluster() (ast.Statement, error) {
 
 // listenOrNotify parses LISTEN, UNLISTEN and NOTIFY.
 func (p *parser) listenOrNotify() (ast.Statement, error) {
-	c := &ast.Channel{Pos: p.pos(), Verb: upper(p.tok().text)}
+	c := &ast.Channel{Pos: p.pos(), Verb: upper(p.tok().Text)}
 	p.i++
 	if c.Verb == "UNLISTEN" && p.acceptSymbol("*") {
 		return c, nil
@@ -135,7 +136,7 @@ var unsupportedStatements = map[string]string{
 // error.
 func (p *parser) unsupportedStatement() (ast.Statement, error) {
 	t := p.tok()
-	what, ok := unsupportedStatements[t.text]
+	what, ok := unsupportedStatements[t.Text]
 	if !ok {
 		return nil, p.syntaxError()
 	}
@@ -170,7 +171,7 @@ func (p *parser) unsupportedObject(verb string) (ast.Statement, error) {
 				u.What += " " + upper(w)
 			}
 			p.i += len(words)
-			absent := verb == "DROP" && words[0] != "partition" && p.ifExists() && p.tok().kind != kindEnd
+			absent := verb == "DROP" && words[0] != "partition" && p.ifExists() && p.tok().Kind != lexer.KindEnd
 			p.i = len(p.toks) - 1
 			if absent {
 				return &ast.DropAbsent{Pos: u.Pos, Kind: u.What[len("DROP "):]}, nil
@@ -184,12 +185,12 @@ func (p *parser) unsupportedObject(verb string) (ast.Statement, error) {
 // unsupportedAlter skips an unsupported ALTER action on a supported kind of object. It names the action after its
 // first words.
 func (p *parser) unsupportedAlter(start ast.Pos, kind string) (ast.Statement, error) {
-	if p.tok().kind == kindEnd {
+	if p.tok().Kind == lexer.KindEnd {
 		return nil, p.syntaxError()
 	}
-	u := &ast.Unsupported{Pos: start, What: "ALTER " + kind + " ... " + upper(p.advance().text)}
-	if p.tok().kind == kindKeyword {
-		u.What += " " + upper(p.tok().text)
+	u := &ast.Unsupported{Pos: start, What: "ALTER " + kind + " ... " + upper(p.advance().Text)}
+	if p.tok().Kind == lexer.KindKeyword {
+		u.What += " " + upper(p.tok().Text)
 	}
 	p.i = len(p.toks) - 1
 	return u, nil

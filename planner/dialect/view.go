@@ -10,15 +10,15 @@ import (
 // atCreateView reports whether the statement creates a non-materialized view.
 func (p *parser) atCreateView() bool {
 	n := 1
-	if p.peek(n).isWord("or") && p.peek(n+1).isWord("replace") {
+	if p.peek(n).IsWord("or") && p.peek(n+1).IsWord("replace") {
 		n += 2
 	}
 	for _, w := range [...]string{"global", "local", "temp", "temporary", "recursive"} {
-		if p.peek(n).isWord(w) {
+		if p.peek(n).IsWord(w) {
 			n++
 		}
 	}
-	return p.peek(n).isWord("view")
+	return p.peek(n).IsWord("view")
 }
 
 // createView parses CREATE VIEW.
@@ -100,7 +100,7 @@ func (p *parser) definingQuery() (q *ast.Select, text string, offset int, err er
 	if q, err = p.selectStatement(); err != nil {
 		return nil, "", 0, err
 	}
-	return q, p.textSince(start), int(p.toks[start].char) - 1, nil
+	return q, p.textSince(start), int(p.toks[start].Char) - 1, nil
 }
 
 // createTableAs parses the rest of CREATE TABLE ... AS, starting at the optional column list.
@@ -213,10 +213,10 @@ func (p *parser) refreshView() (ast.Statement, error) {
 // and consumes nothing, if none of them follows.
 func (p *parser) relationKind() (kind ast.RelationKind, ok bool) {
 	switch next := p.peek(1); {
-	case next.isWord("table"):
-	case next.isWord("view"):
+	case next.IsWord("table"):
+	case next.IsWord("view"):
 		kind = ast.PlainView
-	case next.isWord("materialized") && p.peek(2).isWord("view"):
+	case next.IsWord("materialized") && p.peek(2).IsWord("view"):
 		kind = ast.MaterializedView
 		p.i++
 	default:

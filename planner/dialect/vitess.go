@@ -16,7 +16,7 @@ var vitessParser = sync.OnceValues(func() (*sqlparser.Parser, error) {
 // parse parses the skeleton text with Vitess.
 func (s *skeleton) parse() (stmt sqlparser.Statement, err error) {
 	if len(s.text) > maxSkeleton {
-		return nil, errTooComplex(int(s.toks[0].char))
+		return nil, errTooComplex(int(s.toks[0].Char))
 	}
 	g, err := vitessParser()
 	if err != nil {

@@ -79,7 +79,7 @@ type Plan struct {
 	Root       Root
 }
 
-// NormalizedStatement is a statement with its constants removed (see dialect.Normalize).
+// NormalizedStatement is a statement with its constants removed (see lexer.Normalize).
 type NormalizedStatement struct {
 	Text string
 	ID   int64

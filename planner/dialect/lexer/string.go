@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 import (
 	"bytes"
@@ -84,14 +84,14 @@ func (l *lexer) continuedString(start int, unterminated string) (string, error) 
 }
 
 // plainString reads '...', in which a backslash is an ordinary character.
-func (l *lexer) plainString(t *token) (err error) {
-	t.kind = kindString
-	t.text, err = l.continuedString(l.pos, unterminatedString)
+func (l *lexer) plainString(t *Token) (err error) {
+	t.Kind = KindString
+	t.Text, err = l.continuedString(l.pos, unterminatedString)
 	return err
 }
 
 // quotedIdent reads "...".
-func (l *lexer) quotedIdent(t *token) error {
+func (l *lexer) quotedIdent(t *Token) error {
 	start := l.pos
 	raw, err := l.quoted('"', start, "unterminated quoted identifier")
 	if err != nil {
@@ -100,18 +100,18 @@ func (l *lexer) quotedIdent(t *token) error {
 	if raw == "" {
 		return l.errorAt("zero-length delimited identifier", start, l.pos)
 	}
-	t.kind, t.text = kindIdent, truncateIdent(raw)
+	t.Kind, t.Text = KindIdent, truncateIdent(raw)
 	return nil
 }
 
 // bitString reads B'...' and X'...'.
-func (l *lexer) bitString(t *token) error {
+func (l *lexer) bitString(t *Token) error {
 	start := l.pos
-	t.kind = kindHex
+	t.Kind = KindHex
 	what, name := "unterminated hexadecimal string literal", "hexadecimal"
 	digits := "0123456789abcdefABCDEF"
 	if c := l.src[start]; c == 'b' || c == 'B' {
-		t.kind = kindBits
+		t.Kind = KindBits
 		what, name = "unterminated bit string literal", "binary"
 		digits = "01"
 	}
@@ -121,7 +121,7 @@ func (l *lexer) bitString(t *token) error {
 		return err
 	}
 	for i := range len(text) {
-		if err := l.canceler.step(); err != nil {
+		if err := l.step(); err != nil {
 			return err
 		}
 		if strings.IndexByte(digits, text[i]) < 0 {
@@ -130,12 +130,12 @@ func (l *lexer) bitString(t *token) error {
 				At(charPosition(l.src, start))
 		}
 	}
-	t.text = text
+	t.Text = text
 	return nil
 }
 
 // escapeString reads E'...'.
-func (l *lexer) escapeString(t *token) error {
+func (l *lexer) escapeString(t *Token) error {
 	start := l.pos
 	l.pos++
 	var b []byte
@@ -152,7 +152,7 @@ func (l *lexer) escapeString(t *token) error {
 	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
 		return invalidBytes(b).At(charPosition(l.src, start))
 	}
-	t.kind, t.text = kindString, string(b)
+	t.Kind, t.Text = KindString, string(b)
 	return nil
 }
 
@@ -290,57 +290,57 @@ func (l *lexer) appendUnicode(b []byte, r rune, at int) ([]byte, error) {
 }
 
 // unicodeString reads U&'...' [UESCAPE 'c'].
-func (l *lexer) unicodeString(t *token) error {
+func (l *lexer) unicodeString(t *Token) error {
 	start := l.pos
 	l.pos += 2
 	raw, err := l.continuedString(start, unterminatedString)
 	if err != nil {
 		return err
 	}
-	t.kind = kindString
-	t.text, err = l.decodeUnicode(raw, start)
+	t.Kind = KindString
+	t.Text, err = l.decodeUnicode(raw, start)
 	return err
 }
 
 // unicodeIdent reads U&"..." [UESCAPE 'c'].
-func (l *lexer) unicodeIdent(t *token) error {
+func (l *lexer) unicodeIdent(t *Token) error {
 	start := l.pos
 	l.pos += 2
 	if err := l.quotedIdent(t); err != nil {
 		return err
 	}
-	text, err := l.decodeUnicode(t.text, start)
-	t.text = truncateIdent(text)
+	text, err := l.decodeUnicode(t.Text, start)
+	t.Text = truncateIdent(text)
 	return err
 }
 
 // uescape reads an optional UESCAPE clause and returns the escape character, which defaults to a backslash. It
 // never scans another U& literal, because that would look ahead recursively.
 func (l *lexer) uescape() (byte, error) {
-	rest, word := *l, token{}
-	defer func() { l.canceler = rest.canceler }()
+	rest, word := *l, Token{}
+	defer func() { l.steps, l.canceled = rest.steps, rest.canceled }()
 	if rest.skipSpace() == nil {
 		rest.ident(&word)
 	}
-	if !word.isWord("uescape") {
+	if !word.IsWord("uescape") {
 		return '\\', nil
 	}
 	err := rest.skipSpace()
-	value := token{char: int32(rest.charAt(rest.pos))}
+	value := Token{Char: int32(rest.charAt(rest.pos))}
 	if err == nil && lowerByte(rest.at(rest.pos)) != 'u' {
 		value, err = rest.next()
 	}
 	if err != nil {
 		return 0, err
 	}
-	if value.kind != kindString {
-		return 0, pgerror.New(pgerror.SyntaxError, "UESCAPE must be followed by a simple string literal").At(int(value.char))
+	if value.Kind != KindString {
+		return 0, pgerror.New(pgerror.SyntaxError, "UESCAPE must be followed by a simple string literal").At(int(value.Char))
 	}
-	if len(value.text) != 1 || strings.IndexByte("0123456789abcdefABCDEF+'\" \t\n\r\f", value.text[0]) >= 0 {
-		return 0, pgerror.New(pgerror.SyntaxError, "invalid Unicode escape character").At(int(value.char))
+	if len(value.Text) != 1 || strings.IndexByte("0123456789abcdefABCDEF+'\" \t\n\r\f", value.Text[0]) >= 0 {
+		return 0, pgerror.New(pgerror.SyntaxError, "invalid Unicode escape character").At(int(value.Char))
 	}
 	l.pos = rest.pos
-	return value.text[0], nil
+	return value.Text[0], nil
 }
 
 // decodeUnicode decodes the escapes in a U& string or identifier.
@@ -352,10 +352,10 @@ func (l *lexer) decodeUnicode(raw string, start int) (string, error) {
 	if strings.IndexByte(raw, esc) < 0 {
 		return raw, nil
 	}
-	inner := newLexer(l.canceler.ctx, raw)
+	inner := newLexer(l.ctx, raw)
 	var b []byte
 	var high rune
-	defer func() { l.canceler.err = cmp.Or(l.canceler.err, inner.canceler.err) }()
+	defer func() { l.canceled = cmp.Or(l.canceled, inner.canceled) }()
 	for inner.has(inner.pos) {
 		c := raw[inner.pos]
 		var r rune

@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 import (
 	"context"
@@ -17,22 +17,22 @@ func Normalize(ctx context.Context, text string, most int) (normal string, id in
 	n := normalizer{lexer: newLexer(ctx, text), next: lastParam(ctx, text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
 	for range maxNormalizeTokens {
 		t := n.read()
-		if t.kind == kindEnd {
+		if t.Kind == KindEnd {
 			break
 		}
 		if len(n.out) > 0 && len(n.out) < most {
-			n.space(text[n.last.end:t.start])
+			n.space(text[n.last.End:t.Start])
 		}
-		if t.isSymbol("-") && n.operandFollows() && isNumber(n.peek()) {
+		if t.IsSymbol("-") && n.operandFollows() && isNumber(n.peek()) {
 			t = n.read()
 		}
-		written, meant := text[t.start:t.end], t.text
+		written, meant := text[t.Start:t.End], t.Text
 		switch {
 		case n.constant(&t):
 			written = "$" + strconv.Itoa(n.next)
 			meant = written
 			n.next++
-		case t.kind == kindParam:
+		case t.Kind == KindParam:
 			meant = written
 		}
 		n.out = append(n.out, written[:min(len(written), max(0, most-len(n.out)))]...)
@@ -55,7 +55,7 @@ type normalizer struct {
 	hash  uint64
 	next  int // the n of the $n that replaces the next constant
 
-	first, last token
+	first, last Token
 	depth       int // nesting depth of parentheses and brackets
 	// keyListDepth is 1 plus the nesting depth of the current ORDER BY or GROUP BY list, or 0 outside such a list.
 	keyListDepth int
@@ -66,15 +66,15 @@ type normalizer struct {
 }
 
 // read returns the next token. It treats a semicolon or a lexer error as the end of the text.
-func (n *normalizer) read() token {
+func (n *normalizer) read() Token {
 	t, err := n.lexer.next()
-	if err != nil || t.isSymbol(";") {
-		return token{}
+	if err != nil || t.IsSymbol(";") {
+		return Token{}
 	}
 	return t
 }
 
-func (n *normalizer) peek() token {
+func (n *normalizer) peek() Token {
 	copied := *n
 	return copied.read()
 }
@@ -100,21 +100,21 @@ func (n *normalizer) hashWord(word string) {
 // operandFollows reports whether an expression can start after the last token.
 func (n *normalizer) operandFollows() bool {
 	t := &n.last
-	return t.kind == kindOp || t.kind == kindSymbol && t.text != ")" && t.text != "]" ||
+	return t.Kind == KindOp || t.Kind == KindSymbol && t.Text != ")" && t.Text != "]" ||
 		isAnyKeyword(t, "select", "and", "or", "between", "when", "then", "else")
 }
 
-func (n *normalizer) constant(t *token) bool {
-	switch t.kind {
-	case kindString, kindNumeric, kindBits, kindHex:
+func (n *normalizer) constant(t *Token) bool {
+	switch t.Kind {
+	case KindString, KindNumeric, KindBits, KindHex:
 		return true
-	case kindInteger:
+	case KindInteger:
 		return !n.inTypeModifiers && !n.isColumnPosition()
-	case kindIdent, kindKeyword:
-		if n.setsOptions && (n.last.isSymbol("=") || n.last.isWord("to") || n.last.isSymbol(",") && n.depth == 0) {
+	case KindIdent, KindKeyword:
+		if n.setsOptions && (n.last.IsSymbol("=") || n.last.IsWord("to") || n.last.IsSymbol(",") && n.depth == 0) {
 			return true
 		}
-		return isAnyKeyword(t, "true", "false", "null") && n.operandFollows() && !n.first.isWord("copy")
+		return isAnyKeyword(t, "true", "false", "null") && n.operandFollows() && !n.first.IsWord("copy")
 	}
 	return false
 }
@@ -122,46 +122,46 @@ func (n *normalizer) constant(t *token) bool {
 // isColumnPosition reports whether the integer that was just read is a complete ORDER BY or GROUP BY key, as in
 // ORDER BY 1.
 func (n *normalizer) isColumnPosition() bool {
-	if n.keyListDepth != n.depth+1 || !n.last.isWord("by") && !n.last.isSymbol(",") {
+	if n.keyListDepth != n.depth+1 || !n.last.IsWord("by") && !n.last.IsSymbol(",") {
 		return false
 	}
 	t := n.peek()
-	return t.kind == kindEnd || t.isSymbol(",") || t.isSymbol(")") ||
+	return t.Kind == KindEnd || t.IsSymbol(",") || t.IsSymbol(")") ||
 		isAnyKeyword(&t, "asc", "desc", "nulls", "having", "order", "limit", "offset", "fetch", "for", "union", "intersect", "except")
 }
 
 // updateState records how t affects the interpretation of the tokens that follow it.
-func (n *normalizer) updateState(t token) {
+func (n *normalizer) updateState(t Token) {
 	switch {
-	case t.isSymbol("("), t.isSymbol("["):
+	case t.IsSymbol("("), t.IsSymbol("["):
 		n.depth++
 		n.inTypeModifiers = isAnyKeyword(&n.last, "numeric", "decimal", "varchar", "char", "character", "varying", "bit", "time", "timestamp")
-	case t.isSymbol(")"), t.isSymbol("]"):
+	case t.IsSymbol(")"), t.IsSymbol("]"):
 		if n.depth--; n.keyListDepth > n.depth+1 {
 			n.keyListDepth = 0
 		}
 		n.inTypeModifiers = false
-	case t.isWord("by") && isAnyKeyword(&n.last, "order", "group"):
+	case t.IsWord("by") && isAnyKeyword(&n.last, "order", "group"):
 		n.keyListDepth = n.depth + 1
 	case n.keyListDepth == n.depth+1 && isAnyKeyword(&t, "select", "values", "returning"):
 		n.keyListDepth = 0
-	case t.isWord("set") && (n.first.kind == kindEnd || n.first.isWord("alter")),
-		t.isWord("policy") && (isAnyKeyword(&n.last, "create", "alter") || isAnyKeyword(&n.first, "create", "alter") && n.last.text == "placement"):
+	case t.IsWord("set") && (n.first.Kind == KindEnd || n.first.IsWord("alter")),
+		t.IsWord("policy") && (isAnyKeyword(&n.last, "create", "alter") || isAnyKeyword(&n.first, "create", "alter") && n.last.Text == "placement"):
 		n.setsOptions = true
-	case t.isWord("on"): // a row security policy has conditions, not options
-		n.setsOptions = n.setsOptions && n.last.isSymbol("=")
+	case t.IsWord("on"): // a row security policy has conditions, not options
+		n.setsOptions = n.setsOptions && n.last.IsSymbol("=")
 	}
-	if n.last = t; n.first.kind == kindEnd {
+	if n.last = t; n.first.Kind == KindEnd {
 		n.first = t
 	}
 }
 
 // isAnyKeyword reports whether t is one of the given keywords.
-func isAnyKeyword(t *token, words ...string) bool {
-	return t.kind == kindKeyword && slices.Contains(words, t.text)
+func isAnyKeyword(t *Token, words ...string) bool {
+	return t.Kind == KindKeyword && slices.Contains(words, t.Text)
 }
 
-func isNumber(t token) bool { return t.kind == kindInteger || t.kind == kindNumeric }
+func isNumber(t Token) bool { return t.Kind == KindInteger || t.Kind == KindNumeric }
 
 // lastParam returns the highest parameter number among the first maxNormalizeTokens tokens of text, or 0 if there
 // is no parameter.
@@ -172,11 +172,11 @@ func lastParam(ctx context.Context, text string) (last int) {
 	l := newLexer(ctx, text)
 	for range maxNormalizeTokens {
 		t, err := l.next()
-		if err != nil || t.kind == kindEnd {
+		if err != nil || t.Kind == KindEnd {
 			break
 		}
-		if t.kind == kindParam {
-			number, _ := strconv.Atoi(t.text)
+		if t.Kind == KindParam {
+			number, _ := strconv.Atoi(t.Text)
 			last = max(last, number)
 		}
 	}

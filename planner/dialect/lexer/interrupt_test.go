@@ -1,4 +1,4 @@
-package dialect
+package lexer_test
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // impatient is a context that ends when it has been asked so often.
@@ -25,7 +27,7 @@ func (c *impatient) Err() error {
 // TestLongTokensCanBeEnded: the lexer looks at its context within a token, and wherever that ends, nothing is made of
 // the part that was read.
 func TestLongTokensCanBeEnded(t *testing.T) {
-	const long = 32 * cancelCheckBytes
+	const long = 32 * lexer.CancelCheckBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
 	for name, rest := range map[string]string{
 		"text": "'" + many("ä") + "'", "quotes": "'" + many("''") + "'", "escapes": "E'" + many(`\n`) + "'",
@@ -37,17 +39,17 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 	} {
 		sql := "SELECT " + rest
 		for how, read := range map[string]func(context.Context) error{
-			"Parse": func(ctx context.Context) error { _, err := Parse(ctx, sql); return err },
-			"Split": func(ctx context.Context) error { _, err := Split(ctx, sql+";"); return err },
+			"Parse": func(ctx context.Context) error { _, err := dialect.Parse(ctx, sql); return err },
+			"Split": func(ctx context.Context) error { _, err := lexer.Split(ctx, sql+";"); return err },
 			"Normalize": func(ctx context.Context) error {
-				if _, id := Normalize(ctx, sql, 100); id == 0 {
+				if _, id := lexer.Normalize(ctx, sql, 100); id == 0 {
 					return context.Canceled
 				}
 				return nil
 			},
 		} {
 			all := &impatient{Context: t.Context(), patience: 1 << 30}
-			if err := read(all); err != nil || all.asked < 4 || all.asked < long/cancelCheckBytes-1 && name != "tokens" {
+			if err := read(all); err != nil || all.asked < 4 || all.asked < long/lexer.CancelCheckBytes-1 && name != "tokens" {
 				t.Errorf("%s of %s: %d looks; error: %v", how, name, all.asked, err)
 			}
 			for patience := all.asked - 1; patience >= 0; patience -= 1 + all.asked/8 {
@@ -62,11 +64,11 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 
 // TestTokensAcrossLooks: what lies where the lexer looks at its context is read as it is elsewhere.
 func TestTokensAcrossLooks(t *testing.T) {
-	for _, border := range []int{cancelCheckBytes, 16 * cancelCheckBytes} {
+	for _, border := range []int{lexer.CancelCheckBytes, 16 * lexer.CancelCheckBytes} {
 		for n := border - 24; n < border+24; n++ {
 			text := strings.Repeat("x", n) + "𝄞'"
 			for _, literal := range []string{"$tag$" + text + "$tag$", "'" + text + "''", "E'" + text + "''"} {
-				stmt, err := Parse(t.Context(), "SELECT "+literal+", 1")
+				stmt, err := dialect.Parse(t.Context(), "SELECT "+literal+", 1")
 				if err != nil {
 					t.Fatalf("%.5s of %d bytes: %.80v", literal, n, err)
 				}

@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 import (
 	"context"
@@ -44,23 +44,23 @@ func TakeFingerprint(text string, most int) (Fingerprint, bool) {
 	kept, minus := 0, 0
 	for {
 		t, err := l.next()
-		if err != nil || t.kind == kindParam {
+		if err != nil || t.Kind == KindParam {
 			return Fingerprint{}, false
 		}
-		if t.kind == kindEnd {
+		if t.Kind == KindEnd {
 			break
 		}
 		if kind, mark := literalOf(&t); mark != 0 {
 			if len(s.Literals) >= most {
 				return Fingerprint{}, false
 			}
-			s.Literals = append(s.Literals, Literal{Kind: kind, Text: t.text, Int8: mark == 'b', Position: int(t.char), Minus: minus, start: t.start, end: t.end})
-			out = append(append(out, text[kept:t.start]...), 0, mark)
-			kept = int(t.end)
+			s.Literals = append(s.Literals, Literal{Kind: kind, Text: t.Text, Int8: mark == 'b', Position: int(t.Char), Minus: minus, start: t.Start, end: t.End})
+			out = append(append(out, text[kept:t.Start]...), 0, mark)
+			kept = int(t.End)
 		}
 		minus = 0
-		if t.isSymbol("-") {
-			minus = int(t.char)
+		if t.IsSymbol("-") {
+			minus = int(t.Char)
 		}
 	}
 	if len(s.Literals) == 0 {
@@ -72,17 +72,17 @@ func TakeFingerprint(text string, most int) (Fingerprint, bool) {
 
 // literalOf returns the literal kind of t and its marker letter. The marker is 0 if t stays in the text. int4 and
 // int8 values have different markers.
-func literalOf(t *token) (ast.LiteralKind, byte) {
-	switch t.kind {
-	case kindString:
+func literalOf(t *Token) (ast.LiteralKind, byte) {
+	switch t.Kind {
+	case KindString:
 		return ast.String, 's'
-	case kindNumeric:
+	case KindNumeric:
 		return ast.Numeric, 'n'
-	case kindInteger:
-		if _, err := strconv.ParseInt(t.text, 10, 32); err == nil {
+	case KindInteger:
+		if _, err := strconv.ParseInt(t.Text, 10, 32); err == nil {
 			return ast.Integer, 'i'
 		}
-		if _, err := strconv.ParseInt(t.text, 10, 64); err == nil {
+		if _, err := strconv.ParseInt(t.Text, 10, 64); err == nil {
 			return ast.Integer, 'b'
 		}
 	}

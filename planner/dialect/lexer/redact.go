@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 import (
 	"context"
@@ -13,17 +13,17 @@ func Redact(text, after string) string {
 	end, follows := int32(0), false
 	for {
 		t, err := l.next()
-		if err != nil || t.kind == kindEnd {
+		if err != nil || t.Kind == KindEnd {
 			return b.String()
 		}
-		if t.start > end && end > 0 {
+		if t.Start > end && end > 0 {
 			b.WriteByte(' ')
 		}
-		if end = t.end; t.kind == kindString && (after == "" || follows) {
+		if end = t.End; t.Kind == KindString && (after == "" || follows) {
 			b.WriteString("'...'")
 		} else {
-			b.WriteString(text[t.start:t.end])
+			b.WriteString(text[t.Start:t.End])
 		}
-		follows = t.isWord(after)
+		follows = t.IsWord(after)
 	}
 }

@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 import (
 	"context"
@@ -20,14 +20,32 @@ type lexer struct {
 	// limit is the offset in src at which the lexer next checks for cancellation. The check is based on bytes
 	// because a single token can be megabytes long.
 	limit    int
-	canceler cancelChecker
+	ctx      context.Context
+	steps    int   // number of calls of step
+	canceled error // the cause of the cancellation, once it was detected
 }
 
 // cancelCheckBytes is the number of bytes that the lexer reads between two checks for cancellation.
 const cancelCheckBytes = 4 << 10
 
 func newLexer(ctx context.Context, src string) lexer {
-	return lexer{src: src, limit: min(len(src), cancelCheckBytes), canceler: cancelChecker{ctx: ctx}}
+	return lexer{src: src, limit: min(len(src), cancelCheckBytes), ctx: ctx}
+}
+
+// checkCanceled returns the cause of the cancellation if the context was canceled, and records it in l.canceled.
+func (l *lexer) checkCanceled() error {
+	if l.canceled == nil && l.ctx.Err() != nil {
+		l.canceled = context.Cause(l.ctx)
+	}
+	return l.canceled
+}
+
+// step calls checkCanceled once in 1024 calls.
+func (l *lexer) step() error {
+	if l.steps++; l.steps&1023 == 0 {
+		return l.checkCanceled()
+	}
+	return nil
 }
 
 // has reports whether the text has a byte at offset. Once cancellation has been detected, the text appears to end,
@@ -35,7 +53,7 @@ func newLexer(ctx context.Context, src string) lexer {
 func (l *lexer) has(offset int) bool { return offset < l.limit || l.extendLimit(offset) }
 
 func (l *lexer) extendLimit(offset int) bool {
-	if offset >= len(l.src) || l.canceler.check() != nil {
+	if offset >= len(l.src) || l.checkCanceled() != nil {
 		return false
 	}
 	l.limit = min(len(l.src), offset+cancelCheckBytes)
@@ -70,7 +88,7 @@ func (l *lexer) charAt(offset int) int {
 				l.continuationBytes++
 			}
 		}
-		if l.countedBytes = end; end < offset && l.canceler.check() != nil {
+		if l.countedBytes = end; end < offset && l.checkCanceled() != nil {
 			break
 		}
 	}
@@ -89,8 +107,8 @@ func charPosition(src string, offset int) int {
 // errorAt returns a syntax error at byte offset start that quotes src[start:end]. If the lexer was canceled, it
 // returns the cancellation error instead.
 func (l *lexer) errorAt(message string, start, end int) error {
-	if l.canceler.err != nil {
-		return l.canceler.err
+	if l.canceled != nil {
+		return l.canceled
 	}
 	return pgerror.New(pgerror.SyntaxError, "%s at or near \"%s\"", message, l.src[start:end]).
 		At(charPosition(l.src, start))
@@ -145,7 +163,8 @@ func isIdentStart(c byte) bool {
 
 func isIdent(c byte) bool { return isIdentStart(c) || isDigit(c) || c == '$' }
 
-func isOp(c byte) bool { return strings.IndexByte("~!@#^&|`?+-*/%<>=", c) >= 0 }
+// IsOperatorChar reports whether c can be part of an operator.
+func IsOperatorChar(c byte) bool { return strings.IndexByte("~!@#^&|`?+-*/%<>=", c) >= 0 }
 
 // skipSpace skips white space and comments.
 func (l *lexer) skipSpace() error {
@@ -189,20 +208,20 @@ func (l *lexer) skipComment() error {
 	return l.errorAt("unterminated /* comment", start, len(l.src))
 }
 
-// next returns the next token. At the end of the text, it returns a token of kind kindEnd.
-func (l *lexer) next() (token, error) {
+// next returns the next token. At the end of the text, it returns a token of kind KindEnd.
+func (l *lexer) next() (Token, error) {
 	err := l.skipSpace()
-	t := token{start: int32(l.pos), char: int32(l.charAt(l.pos)), match: -1}
+	t := Token{Start: int32(l.pos), Char: int32(l.charAt(l.pos)), Match: -1}
 	if err == nil && l.has(l.pos) {
 		err = l.scan(&t)
 	}
-	if t.end = int32(l.pos); l.canceler.err != nil {
-		return token{}, l.canceler.err
+	if t.End = int32(l.pos); l.canceled != nil {
+		return Token{}, l.canceled
 	}
 	return t, err
 }
 
-func (l *lexer) scan(t *token) error {
+func (l *lexer) scan(t *Token) error {
 	c := l.src[l.pos]
 	next := l.at(l.pos + 1)
 	switch {
@@ -216,7 +235,7 @@ func (l *lexer) scan(t *token) error {
 		return l.bitString(t)
 	case (c == 'n' || c == 'N') && next == '\'':
 		l.pos++
-		t.kind, t.text, t.class = kindKeyword, "nchar", keywords["nchar"].class
+		t.Kind, t.Text, t.class = KindKeyword, "nchar", keywords["nchar"].class
 		return nil
 	case (c == 'u' || c == 'U') && next == '&' && l.at(l.pos+2) == '\'':
 		return l.unicodeString(t)
@@ -229,7 +248,7 @@ func (l *lexer) scan(t *token) error {
 		return l.number(t)
 	case c == '$':
 		return l.dollar(t)
-	case isOp(c):
+	case IsOperatorChar(c):
 		l.operator(t)
 		return nil
 	}
@@ -237,7 +256,7 @@ func (l *lexer) scan(t *token) error {
 }
 
 // ident reads a name or a keyword.
-func (l *lexer) ident(t *token) {
+func (l *lexer) ident(t *Token) {
 	start := l.pos
 	lower := true
 	for l.has(l.pos) && isIdent(l.src[l.pos]) {
@@ -253,12 +272,12 @@ func (l *lexer) ident(t *token) {
 			buf[i] = lowerByte(raw[i])
 		}
 		if k, ok := keywords[string(buf[:len(raw)])]; ok {
-			t.kind, t.text, t.class = kindKeyword, k.word, k.class
+			t.Kind, t.Text, t.class = KindKeyword, k.word, k.class
 			return
 		}
 	}
-	if t.kind, t.text = kindIdent, truncateIdent(raw); !lower {
-		t.text = foldASCII(t.text)
+	if t.Kind, t.Text = KindIdent, truncateIdent(raw); !lower {
+		t.Text = FoldASCII(t.Text)
 	}
 }
 
@@ -269,9 +288,9 @@ func lowerByte(c byte) byte {
 	return c
 }
 
-// foldASCII converts ASCII letters to lower case and leaves other letters unchanged, as PostgreSQL does for
+// FoldASCII converts ASCII letters to lower case and leaves other letters unchanged, as PostgreSQL does for
 // identifiers in UTF-8.
-func foldASCII(s string) string {
+func FoldASCII(s string) string {
 	b := []byte(s)
 	for i, c := range b {
 		b[i] = lowerByte(c)
@@ -292,14 +311,14 @@ func truncateIdent(s string) string {
 }
 
 // number reads an integer or a decimal number.
-func (l *lexer) number(t *token) error {
+func (l *lexer) number(t *Token) error {
 	start := l.pos
-	t.kind = kindInteger
+	t.Kind = KindInteger
 	for isDigit(l.at(l.pos)) {
 		l.pos++
 	}
 	if l.at(l.pos) == '.' && l.at(l.pos+1) != '.' {
-		t.kind = kindNumeric
+		t.Kind = KindNumeric
 		l.pos++
 		for isDigit(l.at(l.pos)) {
 			l.pos++
@@ -311,7 +330,7 @@ func (l *lexer) number(t *token) error {
 			digits++
 		}
 		if isDigit(l.at(digits)) {
-			t.kind = kindNumeric
+			t.Kind = KindNumeric
 			for l.pos = digits; isDigit(l.at(l.pos)); {
 				l.pos++
 			}
@@ -324,12 +343,12 @@ func (l *lexer) number(t *token) error {
 		}
 		return l.errorAt("trailing junk after numeric literal", start, end)
 	}
-	t.text = l.src[start:l.pos]
+	t.Text = l.src[start:l.pos]
 	return nil
 }
 
 // dollar reads $n or $tag$...$tag$.
-func (l *lexer) dollar(t *token) error {
+func (l *lexer) dollar(t *Token) error {
 	start := l.pos
 	end := start + 1
 	if isDigit(l.at(end)) {
@@ -343,7 +362,7 @@ func (l *lexer) dollar(t *token) error {
 			return l.errorAt("trailing junk after parameter", start, end)
 		}
 		l.pos = end
-		t.kind, t.text = kindParam, l.src[start+1:end]
+		t.Kind, t.Text = KindParam, l.src[start+1:end]
 		return nil
 	}
 	if isIdentStart(l.at(end)) {
@@ -357,7 +376,7 @@ func (l *lexer) dollar(t *token) error {
 	tag := l.src[start : end+1]
 	for i := end + 1; l.has(i); i += cancelCheckBytes + len(tag) {
 		if n := strings.Index(l.src[i:min(len(l.src), i+cancelCheckBytes+2*len(tag))], tag); n >= 0 {
-			t.kind, t.text = kindString, l.src[end+1:i+n]
+			t.Kind, t.Text = KindString, l.src[end+1:i+n]
 			l.pos = i + n + len(tag)
 			return nil
 		}
@@ -367,16 +386,16 @@ func (l *lexer) dollar(t *token) error {
 
 // operator reads the longest possible operator, by PostgreSQL's rules. The start of a comment ends the operator. A
 // multi-character operator can end in + or - only if it contains a character that no standard SQL operator uses.
-func (l *lexer) operator(t *token) {
+func (l *lexer) operator(t *Token) {
 	start := l.pos
 	if start < l.signsEnd {
 		l.pos++
-		t.kind, t.text = kindSymbol, l.src[start:l.pos]
+		t.Kind, t.Text = KindSymbol, l.src[start:l.pos]
 		return
 	}
 	end := start
 	special := false
-	for l.has(end) && isOp(l.src[end]) {
+	for l.has(end) && IsOperatorChar(l.src[end]) {
 		c := l.src[end]
 		if end > start && (c == '-' && l.at(end+1) == '-' || c == '/' && l.at(end+1) == '*') {
 			break
@@ -391,18 +410,18 @@ func (l *lexer) operator(t *token) {
 		end--
 	}
 	l.pos = end
-	t.text = l.src[start:end]
-	t.kind = kindOp
-	switch t.text {
+	t.Text = l.src[start:end]
+	t.Kind = KindOp
+	switch t.Text {
 	case "+", "-", "*", "/", "%", "^", "<", ">", "=", "<=", ">=", "<>", "=>":
-		t.kind = kindSymbol
+		t.Kind = KindSymbol
 	case "!=":
-		t.kind, t.text = kindSymbol, "<>"
+		t.Kind, t.Text = KindSymbol, "<>"
 	}
 }
 
 // punctuation reads a punctuation token. Any other character is a syntax error.
-func (l *lexer) punctuation(t *token) error {
+func (l *lexer) punctuation(t *Token) error {
 	n := 1
 	switch c, next := l.src[l.pos], l.at(l.pos+1); {
 	case c == ':' && (next == ':' || next == '='), c == '.' && next == '.':
@@ -412,7 +431,7 @@ func (l *lexer) punctuation(t *token) error {
 		_, size := utf8.DecodeRuneInString(l.src[l.pos:])
 		return l.errorAt("syntax error", l.pos, l.pos+size)
 	}
-	t.kind, t.text = kindSymbol, l.src[l.pos:l.pos+n]
+	t.Kind, t.Text = KindSymbol, l.src[l.pos:l.pos+n]
 	l.pos += n
 	return nil
 }

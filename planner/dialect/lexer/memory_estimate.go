@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 import "context"
 
@@ -20,7 +20,7 @@ func EstimateMemory(ctx context.Context, query string) int64 {
 	l := newLexer(ctx, query)
 	for range MaxTokens {
 		t, err := l.next()
-		if err != nil || t.kind == kindEnd {
+		if err != nil || t.Kind == KindEnd {
 			break
 		}
 		weight += memoryPerToken

@@ -1,4 +1,4 @@
-package dialect
+package lexer
 
 // keywordClass determines which kinds of names a keyword can serve as. The classes are those of PostgreSQL 15's
 // kwlist.h.
@@ -21,7 +21,7 @@ type keyword struct {
 }
 
 // keywords lists the keywords of PostgreSQL 15. The words that ssmr adds (such as PIN and PLACEMENT) are not
-// listed; acceptSoftKeyword recognizes them.
+// listed; the parser recognizes them among the identifiers.
 var keywords = map[string]keyword{
 	"abort":             {"abort", unreserved},
 	"absolute":          {"absolute", unreserved},

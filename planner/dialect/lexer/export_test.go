@@ -1,0 +1,3 @@
+package lexer
+
+const CancelCheckBytes = cancelCheckBytes
