@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/planner/usage"
 )
@@ -105,7 +106,7 @@ type Dependencies struct {
 type Backend struct {
 	cfg    Config
 	deps   Dependencies
-	plans  *planCache
+	plans  *plancache.Cache
 	logins loginCounts
 
 	activities activityRegistry
@@ -134,7 +135,7 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 	if deps.Clock == nil {
 		deps.Clock = systemClock{}
 	}
-	b := &Backend{cfg: cfg, deps: deps, plans: newPlanCache(cfg.Plans, cfg.PlanBytes), started: deps.Clock.Now()}
+	b := &Backend{cfg: cfg, deps: deps, plans: plancache.New(cfg.Plans, cfg.PlanBytes), started: deps.Clock.Now()}
 	b.usage.Reset(usage.Key{}, b.started)
 	for name, value := range cfg.Settings {
 		s, _ := settings.Find(name)

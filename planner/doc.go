@@ -10,7 +10,7 @@
 // A statement passes through the packages dialect (text to syntax tree), bind (syntax tree to plan) and execute
 // (plan to rows).
 //
-// All sessions of a node share a cache of plans for SELECT, INSERT, UPDATE, DELETE and MOVE. The cache key is the
+// All sessions of a node share a plancache.Cache for SELECT, INSERT, UPDATE, DELETE and MOVE. The cache key is the
 // statement text, the parameter types and the settings that affect how literals are parsed. Statements that have no
 // parameters and differ only in their literals share one plan, in which parameters replace the literals (see
 // parameterize.go).

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
 )
 
 // Statements without parameters have their values inline, so each has a different text, and parsing and binding
@@ -31,32 +32,22 @@ import (
 // fingerprintedStatement is a statement split into its fingerprint and its literals.
 type fingerprintedStatement struct {
 	fingerprint lexer.Fingerprint
-	parameters  []literalParam // nil until the fingerprint has been analyzed
+	parameters  []plancache.LiteralParam // nil until the fingerprint has been analyzed
 }
-
-// literalParam identifies a literal that becomes a parameter in the shared plan of a fingerprint. The parameters of
-// a fingerprint are in text order.
-type literalParam struct {
-	literal  int  // index into the fingerprint's literals
-	negative bool // the preceding minus sign is part of the literal
-}
-
-// paramSize is the number of bytes that a parameter counts toward the plan cache's limits.
-const paramSize = 128
 
 // position returns the position of the parameter's literal in the statement, including its sign.
-func (f *fingerprintedStatement) position(p literalParam) int {
-	l := &f.fingerprint.Literals[p.literal]
-	if p.negative {
+func (f *fingerprintedStatement) position(p plancache.LiteralParam) int {
+	l := &f.fingerprint.Literals[p.Literal]
+	if p.Negative {
 		return l.Minus
 	}
 	return l.Position
 }
 
 // text returns the text of the parameter's literal, in the same form as ast.Literal.
-func (f *fingerprintedStatement) text(p literalParam) string {
-	text := f.fingerprint.Literals[p.literal].Text
-	if p.negative {
+func (f *fingerprintedStatement) text(p plancache.LiteralParam) string {
+	text := f.fingerprint.Literals[p.Literal].Text
+	if p.Negative {
 		return "-" + text
 	}
 	return text
@@ -64,8 +55,8 @@ func (f *fingerprintedStatement) text(p literalParam) string {
 
 // declaredType returns the type of the parameter. It returns datum.Unknown for a string, whose type is inferred
 // from context.
-func (f *fingerprintedStatement) declaredType(p literalParam) datum.Type {
-	switch l := &f.fingerprint.Literals[p.literal]; l.Kind {
+func (f *fingerprintedStatement) declaredType(p plancache.LiteralParam) datum.Type {
+	switch l := &f.fingerprint.Literals[p.Literal]; l.Kind {
 	case ast.Integer:
 		if l.Int8 {
 			return datum.Int8
@@ -80,22 +71,22 @@ func (f *fingerprintedStatement) declaredType(p literalParam) datum.Type {
 // findParameters uses the statement's syntax tree to determine which literals can become parameters.
 func (f *fingerprintedStatement) findParameters(tree ast.Statement) {
 	literals := f.fingerprint.Literals
-	at := make(map[int]literalParam, len(literals)) // keyed by position in the text
+	at := make(map[int]plancache.LiteralParam, len(literals)) // keyed by position in the text
 	for i := range literals {
 		l := &literals[i]
-		at[l.Position] = literalParam{literal: i}
+		at[l.Position] = plancache.LiteralParam{Literal: i}
 		// 2147483648 is an int8, but -2147483648 is an int4.
 		if l.Minus > 0 && l.Kind != ast.String && !l.Int8 {
-			at[l.Minus] = literalParam{literal: i, negative: true}
+			at[l.Minus] = plancache.LiteralParam{Literal: i, Negative: true}
 		}
 	}
-	found := make([]*literalParam, len(literals))
+	found := make([]*plancache.LiteralParam, len(literals))
 	bind.VisitParameterizableLiterals(tree, func(_ *ast.Expr, l *ast.Literal) {
 		if p, ok := at[l.Position()]; ok && f.text(p) == l.Text {
-			found[p.literal] = &p
+			found[p.Literal] = &p
 		}
 	})
-	f.parameters = []literalParam{}
+	f.parameters = []plancache.LiteralParam{}
 	for _, p := range found {
 		if p != nil {
 			f.parameters = append(f.parameters, *p)
@@ -105,19 +96,19 @@ func (f *fingerprintedStatement) findParameters(tree ast.Statement) {
 
 // key returns the cache key of the shared plan. Its text is the fingerprint, with the literals that are not
 // parameters filled back in.
-func (f *fingerprintedStatement) key(settings planSettings) planKey {
+func (f *fingerprintedStatement) key(settings plancache.Settings) plancache.Key {
 	if len(f.parameters) == len(f.fingerprint.Literals) {
-		return planKey{text: f.fingerprint.Text, settings: settings}
+		return plancache.Key{Text: f.fingerprint.Text, Settings: settings}
 	}
 	next := 0
 	text := f.fingerprint.WithLiterals(func(literal int) bool {
-		if next < len(f.parameters) && f.parameters[next].literal == literal {
+		if next < len(f.parameters) && f.parameters[next].Literal == literal {
 			next++
 			return false
 		}
 		return true
 	})
-	return planKey{text: text, settings: settings}
+	return plancache.Key{Text: text, Settings: settings}
 }
 
 // values parses the literals as the types that the shared plan expects. It reports false if a literal is not valid
@@ -126,7 +117,7 @@ func (f *fingerprintedStatement) values(places []datum.Type, format *datum.Forma
 	out := make([]datum.Datum, len(f.parameters))
 	for i, p := range f.parameters {
 		var err error
-		if f.fingerprint.Literals[p.literal].Kind == ast.Integer {
+		if f.fingerprint.Literals[p.Literal].Kind == ast.Integer {
 			var n int64
 			n, err = strconv.ParseInt(f.text(p), 10, 64)
 			out[i] = datum.NewInt(n)
@@ -172,18 +163,18 @@ func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 		return nil
 	}
 	plans := s.backend.plans
-	if len(st.text) > plans.maxText {
+	if len(st.text) > plans.MaxText() {
 		return nil
 	}
 	if st.fingerprinted == nil {
-		shape, ok := lexer.TakeFingerprint(st.text, plans.maxText/paramSize)
+		shape, ok := lexer.TakeFingerprint(st.text, plans.MaxLiterals())
 		if !ok {
 			return nil
 		}
 		st.fingerprinted = &fingerprintedStatement{fingerprint: shape}
 	}
 	f := st.fingerprinted
-	if f.parameters = plans.parameters(f.fingerprint.Text); len(f.parameters) == 0 {
+	if f.parameters = plans.Parameters(f.fingerprint.Text); len(f.parameters) == 0 {
 		return nil
 	}
 	return s.lookUpPlan(f.key(st.settings), snap)
@@ -209,7 +200,7 @@ func (s *Session) useSharedPlan(st *statement, snap *catalog.Snapshot) bool {
 func (s *Session) learnFingerprint(st *statement, tree ast.Statement) {
 	if f := st.fingerprinted; f != nil && f.parameters == nil {
 		f.findParameters(tree)
-		s.backend.plans.putParameters(f)
+		s.backend.plans.PutParameters(f.fingerprint.Text, f.parameters)
 	}
 }
 
@@ -224,11 +215,11 @@ func (s *Session) cacheSharedPlan(ctx context.Context, st *statement) {
 		return
 	}
 	plans, key := s.backend.plans, f.key(st.settings)
-	if plans.markFirstSeen(key) {
+	if plans.MarkFirstSeen(key) {
 		return
 	}
-	if p := s.planTemplate(ctx, st); p == nil || !plans.put(key, p) {
-		plans.putParameters(&fingerprintedStatement{fingerprint: f.fingerprint, parameters: []literalParam{}})
+	if p := s.planTemplate(ctx, st); p == nil || !plans.Put(key, p) {
+		plans.PutParameters(f.fingerprint.Text, []plancache.LiteralParam{})
 	}
 }
 

@@ -14,11 +14,12 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-func (s *Session) planKeyOf(st *statement) planKey {
-	return planKey{text: st.text, params: paramsKey(st.declared), settings: st.settings, cursor: st.cursor}
+func (s *Session) planKeyOf(st *statement) plancache.Key {
+	return plancache.Key{Text: st.text, Params: plancache.ParamsKey(st.declared), Settings: st.settings, Cursor: st.cursor}
 }
 
 // cachedPlan returns the node's cached plan for a statement, or nil if there is none that is valid for the catalog
@@ -29,13 +30,13 @@ func (s *Session) cachedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 
 // lookUpPlan looks up a plan in the cache. If the plan's tables use row-level security, the plan must have been
 // built for a role with the same row security policies as the current role.
-func (s *Session) lookUpPlan(key planKey, snap *catalog.Snapshot) *plan.Plan {
-	p := s.backend.plans.get(key, snap)
+func (s *Session) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.Plan {
+	p := s.backend.plans.Get(key, snap)
 	if p == nil || s.canReusePlan(p) {
 		return p
 	}
-	key.security = s.actor().SecurityKey(p.RowSecurityTables)
-	if p = s.backend.plans.get(key, snap); p == nil || !s.canReusePlan(p) {
+	key.Security = s.actor().SecurityKey(p.RowSecurityTables)
+	if p = s.backend.plans.Get(key, snap); p == nil || !s.canReusePlan(p) {
 		return nil
 	}
 	return p
@@ -85,7 +86,7 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 			}
 			if st.text != "" && !st.deferred && !st.sharesPlan() {
 				p.Normalized = st.normalized(ctx)
-				s.backend.plans.put(s.planKeyOf(st), p)
+				s.backend.plans.Put(s.planKeyOf(st), p)
 			}
 			st.snap = snap
 			return p, nil
@@ -127,7 +128,7 @@ func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snaps
 		Parse: dialect.Parse, Session: &s.functions, InitialDatabase: s.backend.firstDatabase(),
 		Rows:              func(t *catalog.Table) (int64, bool) { return s.backend.tableRows(ctx, t) },
 		Statistics:        func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
-		StatisticsVersion: s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.derived.plan.disabled,
+		StatisticsVersion: s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.derived.plan.Disabled,
 		NoRowSecurity: s.derived.noRowSecurity, ParseSetting: s.parseStoredSetting, Reserve: s.reserve, TimeSlices: s.backend.cfg.Turns, SearchPath: s.derived.path.schemas, CreationSchema: s.derived.path.target,
 		ReservePlanMemory: func(bytes int64) error { return s.planGrowthMemory.Add(ctx, bytes) },
 		Cursor:            st.cursor, TempSchema: s.temporary.schema, Notice: s.derived.settings.Notice,
@@ -189,7 +190,7 @@ func (s *Session) waitForSchemaChange(ctx context.Context, p *plan.Plan, snap *c
 				return err
 			}
 		}
-		if now := s.currentCatalog(); now != snap && !planIsValid(p, now) {
+		if now := s.currentCatalog(); now != snap && !plancache.IsValid(p, now) {
 			return nil
 		}
 		select {
@@ -223,7 +224,7 @@ func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error
 		if st.snap == snap {
 			return st.plan, nil
 		}
-		if planIsValid(st.plan, snap) {
+		if plancache.IsValid(st.plan, snap) {
 			st.snap = snap
 			return st.plan, nil
 		}

@@ -11,14 +11,13 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
-
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
 )
 
 // fixedClock makes times reproducible.
@@ -321,7 +320,7 @@ func (c *client) described(cols []session.Column) error {
 func TestScripts(t *testing.T) {
 	shared := 0
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		plans := newPlanCache(4096, 16<<20)
+		plans := plancache.New(4096, 16<<20)
 		for range 3 {
 			runScript(t, path, plans)
 		}
@@ -333,16 +332,16 @@ func TestScripts(t *testing.T) {
 }
 
 // plansOfShapes counts the plans that are kept by shapes.
-func plansOfShapes(c *planCache) (n int) {
-	for key, e := range c.plans.byKey {
-		if strings.IndexByte(key.text, 0) >= 0 && e.Value.(*lruEntry[planKey, *plan.Plan]).value != nil {
+func plansOfShapes(c *plancache.Cache) (n int) {
+	for key, p := range c.Entries() {
+		if strings.IndexByte(key.Text, 0) >= 0 && p != nil {
 			n++
 		}
 	}
 	return n
 }
 
-func runScript(t *testing.T, path string, plans *planCache) {
+func runScript(t *testing.T, path string, plans *plancache.Cache) {
 	w := executetest.New(4)
 	w.ChunkRows = 3
 	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {

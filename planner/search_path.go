@@ -22,7 +22,7 @@ type searchPath struct {
 	schemas []object.OID
 	target  object.OID        // schema for new tables; 0 if there is none
 	names   []string          // schema names, without the implicitly added schemas
-	key     string            // schemas encoded for planSettings
+	key     string            // schemas encoded for plancache.Settings
 	source  *pgcatalog.Source // cached by Session.catalogSource; nil until needed
 }
 
@@ -51,7 +51,7 @@ func (s *Session) catalog() *catalog.Snapshot {
 		text, _ := s.settingValue("search_path")
 		names, _ := settings.SplitNames(text)
 		s.derived.path = newSearchPath(snap, actor, names, s.derived.acting.name, s.temporary.schema)
-		s.derived.plan.path = s.derived.path.key
+		s.derived.plan.Path = s.derived.path.key
 		s.functions.Schemas = s.derived.path.names
 	}
 	return snap

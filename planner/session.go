@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plancache"
 )
 
 // Session is one client's SQL session. It implements session.Session and must be used by only one goroutine at a
@@ -89,7 +90,7 @@ type derivedSettings struct {
 	idle              time.Duration // idle_session_timeout
 	idleInTransaction time.Duration // idle_in_transaction_session_timeout
 	minSeverity       int           // client_min_messages, as a value from severities
-	plan              planSettings
+	plan              plancache.Settings
 	// owner is the session user, and acting is the current role.
 	owner, acting roleIdentity
 	path          searchPath // kept up to date by Session.catalog

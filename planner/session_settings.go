@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
@@ -311,9 +312,9 @@ func (s *Session) refreshSettings() {
 		minSeverity:       severities[strings.ToUpper(get("client_min_messages"))],
 
 		noRowSecurity: get("row_security") == "off",
-		plan:          planSettings{format: f.Encode(zone), database: s.startup.Database},
+		plan:          plancache.Settings{Format: f.Encode(zone), Database: s.startup.Database},
 	}
-	n.plan.disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
+	n.plan.Disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
 	n.owner, _ = s.identities()
 	n.acting = s.currentRole()
 	x := &execute.Settings{

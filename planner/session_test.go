@@ -13,9 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
-	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
@@ -80,34 +78,6 @@ func TestStartOptions(t *testing.T) {
 	}
 }
 
-func TestPlanCache(t *testing.T) {
-	c := newPlanCache(3, 100<<10)
-	snap := func(version object.SchemaVersion) *catalog.Snapshot {
-		return &catalog.Snapshot{Tables: map[object.TableID]*catalog.Table{1: {ID: 1, Version: version}}}
-	}
-	p := &plan.Plan{Cacheable: true, Tables: []*catalog.Table{{ID: 1, Version: 5}}}
-	key := func(s string) planKey { return planKey{text: s} }
-	for _, s := range []string{"a", "b", "c"} {
-		c.put(key(s), p)
-	}
-	if c.get(key("a"), snap(5)) == nil {
-		t.Error("a was forgotten")
-	}
-	c.put(key("d"), p)
-	if c.get(key("b"), snap(5)) != nil {
-		t.Error("b, the least recently used, was kept")
-	}
-	if c.get(key("a"), snap(6)) != nil || c.get(key("a"), snap(5)) != nil {
-		t.Error("a plan of an older version was kept")
-	}
-	c.put(key(strings.Repeat("x", 101)), p) // a 1024th of the whole is the most
-	c.put(key("now"), &plan.Plan{})
-	c.put(key("repeat"), &plan.Plan{Cacheable: true, ConstantBytes: 10 << 10})
-	if kept := c.plans; len(kept.byKey) != 2 || kept.order.Len() != 2 || kept.size != 2*int(lexer.EstimateMemory(t.Context(), "a")/4) {
-		t.Errorf("%d plans, %d in order, %d bytes", len(kept.byKey), kept.order.Len(), kept.size)
-	}
-}
-
 // TestSharedPlans sees to it that sessions share plans, but not over settings
 // that literals are read with.
 func TestSharedPlans(t *testing.T) {
@@ -127,7 +97,7 @@ func TestSharedPlans(t *testing.T) {
 	if err := one.query(context.Background(), "SELECT ' today'::timestamptz"); err != nil {
 		t.Fatal(err) // whose value is in its plan
 	}
-	if n := len(b.plans.plans.byKey); n != 2 {
+	if n := len(b.plans.Entries()); n != 2 {
 		t.Errorf("%d plans are kept", n)
 	}
 }

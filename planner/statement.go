@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
 )
 
 // statement is a parsed statement. After it has been prepared, only its plan and its normalized form change.
@@ -26,7 +27,7 @@ type statement struct {
 	// offset is the position of text within the client's query string. It is added to error positions.
 	offset      int
 	declared    []datum.Type // parameter types; replaced by the inferred types after planning
-	settings    planSettings
+	settings    plancache.Settings
 	deferred    bool // the statement is not bound until it is executed
 	simple      bool // from a simple query; the columns are described only once the first row is ready
 	description session.Statement
@@ -251,7 +252,7 @@ func (s *Session) retainStatement(ctx context.Context, st *statement, source str
 	if st.fromSQL {
 		st.fullText = strings.Clone(source)
 	}
-	st.planBytes = planMemory(st.plan)
+	st.planBytes = st.plan.ExtraBytes()
 	st.memoryBytes += st.planBytes + int64(len(st.name)+typeBytes*(len(st.declared)+len(st.description.Params)))
 	for i := range st.literals {
 		st.memoryBytes += st.literals[i].MemoryBytes()
@@ -266,17 +267,10 @@ func (s *Session) retainStatement(ctx context.Context, st *statement, source str
 // typeBytes is the size of a datum.Type.
 const typeBytes = 8
 
-func planMemory(p *plan.Plan) int64 {
-	if p == nil {
-		return 0
-	}
-	return p.ConstantBytes + p.ExpansionBytes
-}
-
 // adjustPlanMemory updates the memory reservation of a prepared statement for a new plan. The plan may be larger,
 // for example if a view has changed.
 func (s *Session) adjustPlanMemory(ctx context.Context, st *statement, p *plan.Plan) error {
-	more := planMemory(p) - st.planBytes
+	more := p.ExtraBytes() - st.planBytes
 	if more == 0 || s.statements[st.name] != st { // st may be a copy, which has no reservation
 		return nil
 	}

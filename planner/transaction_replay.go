@@ -64,7 +64,7 @@ func (s *Session) recordStatement(r *statementRun, tag string, err error) {
 		size += int(32 + r.params[i].MinOutputBytes())
 	}
 	if size <= maxStepBytes && !s.tx.sharesPlanWithRecentStep(r.st) {
-		weight += lexer.EstimateMemory(context.Background(), r.st.text) + planMemory(r.st.plan)
+		weight += lexer.EstimateMemory(context.Background(), r.st.text) + r.st.plan.ExtraBytes()
 	}
 	s.addStep(&replayStep{st: *r.st, params: r.params, rowChecksum: r.rowChecksum, tag: tag, errorText: clientErrorText(err), inSavepoint: len(s.tx.savepoints) > 0}, size, weight)
 }

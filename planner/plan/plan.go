@@ -129,6 +129,15 @@ type Utility struct {
 	Statement ast.Statement
 }
 
+// ExtraBytes returns the approximate memory that the plan uses beyond what the length of its text accounts for. It
+// returns 0 for a nil plan.
+func (p *Plan) ExtraBytes() int64 {
+	if p == nil {
+		return 0
+	}
+	return p.ConstantBytes + p.ExpansionBytes
+}
+
 // CountTag returns the command tag including the row count.
 func (p *Plan) CountTag(rows int64) string {
 	switch {
