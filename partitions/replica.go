@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/partitions/locality"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
@@ -44,7 +45,7 @@ type replica struct {
 	// The fields below refer to the replica's Raft group. They are set once, before the replica serves requests.
 	group           raftGroupHandle
 	admission       *logAdmission
-	origins         *originCounters // counts requests by originating node
+	origins         *locality.Counters // counts requests by originating node
 	locks           *raftGroupLocks
 	inSameRaftGroup func(object.PartitionID) bool // reports whether another partition is in this Raft group
 
@@ -100,7 +101,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if !r.group.IsLeader() {
 		return nil, r.notLeader()
 	}
-	r.origins.record(from)
+	r.origins.Record(from)
 	started := r.cfg.Clock.Now()
 	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {
 		return nil, err

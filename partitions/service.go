@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/partitions/locality"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
@@ -26,7 +27,7 @@ type Service struct {
 	node     object.NodeID
 	cursors  cursorRegistry
 	pins     pinRegistry
-	locality *leaderBalancer
+	balancer *locality.Balancer
 	queued   atomic.Int64 // commands that had to wait for locks
 
 	mu         sync.RWMutex                    // guards the fields below
@@ -54,7 +55,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 		created: make(map[object.PartitionID]*replica), replicas: make(map[object.PartitionID]*replica),
 		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks), stop: make(chan struct{}),
 	}
-	s.locality = newLeaderBalancer(s.node, cfg.Logger)
+	s.balancer = locality.NewBalancer(s.node, cfg.Logger)
 	network.Handle(methodExecute, s.handleExecute)
 	network.Handle(methodSingleEntry, s.handleSingleEntry)
 	network.Handle(methodRead, s.handleRead)
@@ -121,13 +122,13 @@ func (s *Service) Open(p object.PartitionID, g *replication.RaftGroup) error {
 		return fmt.Errorf("partition %d: state machine was not created by this service", p)
 	}
 	r.group, r.admission, r.locks = m, a, s.locksOf(g.ID())
-	r.origins = s.locality.add(g.ID(), g, &r.locks.Table)
+	r.origins = s.balancer.Add(g.ID(), g, &r.locks.Table)
 	r.locks.add(r)
 	r.inSameRaftGroup = func(p object.PartitionID) bool {
 		other, err := s.replica(p)
 		return err == nil && other.group.ID() == r.group.ID()
 	}
-	g.OnReadIndexRequest(r.origins.record)
+	g.OnReadIndexRequest(r.origins.Record)
 	if err := s.serve(r); err != nil {
 		return err
 	}
@@ -226,13 +227,13 @@ func (s *Service) Close() error {
 
 // StopLeaderTransfers permanently stops traffic-based leadership transfers, and waits for a running transfer to
 // end. It is idempotent.
-func (s *Service) StopLeaderTransfers() { s.locality.close() }
+func (s *Service) StopLeaderTransfers() { s.balancer.Close() }
 
 // DrainLocks waits until no transaction holds row locks in the Raft groups that this node leads, for at most
-// lockDrainTimeout. Call it before giving up leadership, which would lose the locks. From this call on,
+// locality.LockDrainTimeout. Call it before giving up leadership, which would lose the locks. From this call on,
 // transactions that hold no locks yet are not granted any.
 func (s *Service) DrainLocks(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lockDrainTimeout)
+	ctx, cancel := context.WithTimeout(ctx, locality.LockDrainTimeout)
 	defer cancel()
 	s.mu.RLock()
 	led := make(map[*rowlocks.Table]bool)
@@ -270,7 +271,7 @@ func (s *Service) maintenanceLoop() {
 		}
 		s.pins.endIdle(now.Add(-s.cfg.PinIdle))
 		if !s.cfg.DisableLeaderLocality {
-			s.locality.tick(now)
+			s.balancer.Tick(now)
 		}
 		s.mu.RLock()
 		for _, r := range s.replicas {
@@ -296,7 +297,7 @@ func (s *Service) read(ctx context.Context, from object.NodeID, p object.Partiti
 		return nil, err
 	}
 	if !following && q.MaxStaleness == 0 {
-		r.origins.record(from)
+		r.origins.Record(from)
 	}
 	read := r.read
 	if q.View.Lock != nil {

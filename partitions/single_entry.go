@@ -316,7 +316,7 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	if !replicas[0].group.IsLeader() {
 		return nil, replicas[0].notLeader()
 	}
-	replicas[0].origins.record(from)
+	replicas[0].origins.Record(from)
 	for i, r := range replicas {
 		if ready, err := r.awaitMovingObjects(ctx, commands[i].body); err != nil {
 			return nil, err

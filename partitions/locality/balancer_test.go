@@ -1,4 +1,4 @@
-package partitions
+package locality
 
 import (
 	"bytes"
@@ -46,23 +46,23 @@ func TestLocalityDecides(t *testing.T) {
 		"from all alike":               {func(o *transferInputs) { o.window = even(3, 100, 100, 100) }, ""},
 		"from here":                    {func(o *transferInputs) { o.window = even(3, 300, 0, 0) }, ""},
 		"from nobody":                  {func(o *transferInputs) { o.window = even(3, 0, 0, 0) }, ""},
-		"just often enough":            {func(o *transferInputs) { o.window = even(3, 0, localityMinRate, 0) }, "b"},
-		"too seldom":                   {func(o *transferInputs) { o.window = even(3, 0, localityMinRate-1, 0) }, ""},
+		"just often enough":            {func(o *transferInputs) { o.window = even(3, 0, minRate, 0) }, "b"},
+		"too seldom":                   {func(o *transferInputs) { o.window = even(3, 0, minRate-1, 0) }, ""},
 		"seen for too short":           {func(o *transferInputs) { o.window = even(2, 0, 300, 0) }, ""},
 		"nothing seen":                 {func(o *transferInputs) { o.window = nil }, ""},
 		"a burst":                      {func(o *transferInputs) { o.window[0], o.window[1] = oneSecond(9, 5, 0), oneSecond(0, 9999, 0) }, ""},
 		"a second without any":         {func(o *transferInputs) { o.window[1] = oneSecond(0, 0, 0) }, "b"},
-		"led long enough":              {func(o *transferInputs) { o.since = now.Add(-localityMinTenure) }, "b"},
-		"led for too short":            {func(o *transferInputs) { o.since = now.Add(1 - localityMinTenure) }, ""},
+		"led long enough":              {func(o *transferInputs) { o.since = now.Add(-minTenure) }, "b"},
+		"led for too short":            {func(o *transferInputs) { o.since = now.Add(1 - minTenure) }, ""},
 		"handed over lately":           {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), 2 * time.Minute} }, ""},
 		"handed over long ago":         {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), time.Minute} }, "b"},
 		"b does not vote":              {func(o *transferInputs) { o.status.Replicas[1].Voter = false }, ""},
 		"b has no replica":             {func(o *transferInputs) { o.status.Replicas[1].Node = "d" }, ""},
 		"b is not known to live":       {func(o *transferInputs) { o.status.Replicas[1].LastContact = time.Time{} }, ""},
-		"b is silent":                  {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(-localityMaxAckAge - 1) }, ""},
+		"b is silent":                  {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(-maxAckAge - 1) }, ""},
 		"b acknowledged after the now": {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(1) }, "b"},
-		"b is a little behind":         {func(o *transferInputs) { o.status.Replicas[1].Match -= localityLagAllowance }, "b"},
-		"b is behind":                  {func(o *transferInputs) { o.status.Replicas[1].Match -= localityLagAllowance + 1 }, ""},
+		"b is a little behind":         {func(o *transferInputs) { o.status.Replicas[1].Match -= lagAllowance }, "b"},
+		"b is behind":                  {func(o *transferInputs) { o.status.Replicas[1].Match -= lagAllowance + 1 }, ""},
 		"b is behind by a moment":      {func(o *transferInputs) { o.newEntries, o.status.Replicas[1].Match = 4000, 600 }, "b"},
 		"b is behind by more":          {func(o *transferInputs) { o.newEntries, o.status.Replicas[1].Match = 4000, 599 }, ""},
 		"too many nodes to tell apart": {func(o *transferInputs) { o.window = trafficWindow{{3 * time.Second, []nodeCount{{"", 900}}}} }, ""},
@@ -92,7 +92,7 @@ func TestLocalityWindowHoldsTheLastSeconds(t *testing.T) {
 	for i := range 10 {
 		w = w.with(trafficSample{took: time.Second, counts: []nodeCount{{"a", uint64(i)}, {"b", 1}}})
 	}
-	if len(w) != 3 || w.took() != localityWindow {
+	if len(w) != 3 || w.took() != windowLength {
 		t.Fatalf("%d seconds, %s", len(w), w.took())
 	}
 	if p := w.busiestNode(); p.node != "a" || p.share != 24.0/27 || p.perSecond != 8 {
@@ -127,13 +127,13 @@ func TestLocalityCooldown(t *testing.T) {
 }
 
 func TestLocalityOrigins(t *testing.T) {
-	var o originCounters
+	var o Counters
 	var all sync.WaitGroup
 	const each = 1000
 	for g := range 4 {
 		all.Go(func() {
 			for i := range each * (maxOrigins + 2) {
-				o.record(object.NodeID(fmt.Sprintf("n%d", (i+g)%(maxOrigins+2))))
+				o.Record(object.NodeID(fmt.Sprintf("n%d", (i+g)%(maxOrigins+2))))
 			}
 		})
 	}
@@ -152,7 +152,7 @@ func TestLocalityOrigins(t *testing.T) {
 			t.Errorf("counted twice: %v", c)
 		}
 	}
-	o.record("n1")
+	o.Record("n1")
 	o.reset()
 	if counts := o.take(); len(counts) != 1 || counts[0].n != 0 {
 		t.Errorf("remembered: %v", counts)
@@ -167,14 +167,14 @@ func BenchmarkLocalityNote(b *testing.B) {
 			n.Add(1)
 		}
 	})
-	var o originCounters
+	var o Counters
 	for _, n := range []object.NodeID{"node-1", "node-2", "node-3"} {
-		o.record(n)
+		o.Record(n)
 	}
 	for _, n := range []object.NodeID{"node-1", "node-3"} {
 		b.Run(string(n), func(b *testing.B) {
 			for b.Loop() {
-				o.record(n)
+				o.Record(n)
 			}
 		})
 	}
@@ -206,9 +206,9 @@ func (g *fakeGroup) TransferLeadership(ctx context.Context, to object.NodeID) er
 
 // bench is a locality with one group that this node, a, leads.
 type bench struct {
-	*leaderBalancer
+	*Balancer
 	g    *fakeGroup
-	o    *originCounters
+	o    *Counters
 	t    *rowlocks.Table
 	time time.Time
 	out  bytes.Buffer
@@ -218,8 +218,8 @@ func newBench(hand func(context.Context, object.NodeID) error) *bench {
 	b := &bench{time: time.Unix(1000, 0), t: new(rowlocks.Table)}
 	b.g = &fakeGroup{self: "a", others: []object.NodeID{"b", "c"}, now: func() time.Time { return b.time }, hand: hand}
 	b.g.term.Store(1)
-	b.leaderBalancer = newLeaderBalancer("a", slog.New(slog.NewTextHandler(&b.out, nil)))
-	b.o = b.add(7, b.g, b.t)
+	b.Balancer = NewBalancer("a", slog.New(slog.NewTextHandler(&b.out, nil)))
+	b.o = b.Add(7, b.g, b.t)
 	return b
 }
 
@@ -227,13 +227,13 @@ func newBench(hand func(context.Context, object.NodeID) error) *bench {
 func (b *bench) pass(seconds, fromA, fromB int) {
 	for range seconds {
 		for range fromA {
-			b.o.record("a")
+			b.o.Record("a")
 		}
 		for range fromB {
-			b.o.record("b")
+			b.o.Record("b")
 		}
 		b.time = b.time.Add(time.Second)
-		b.tick(b.time)
+		b.Tick(b.time)
 		synctest.Wait()
 	}
 }
@@ -255,8 +255,8 @@ func TestLocalityHandsOverOnce(t *testing.T) {
 			b.g.term.Store(0)
 			return nil
 		})
-		defer b.close()
-		if b.add(7, b.g, b.t) != b.o {
+		defer b.Close()
+		if b.Add(7, b.g, b.t) != b.o {
 			t.Error("a group that is added again has other origins")
 		}
 		b.pass(20, 60, 40)
@@ -267,7 +267,7 @@ func TestLocalityHandsOverOnce(t *testing.T) {
 		b.calls(t, 1, "b sends")
 		b.pass(20, 10, 100)
 		b.calls(t, 1, "b leads")
-		b.close()
+		b.Close()
 		out := b.out.String()
 		if strings.Count(out, "\n") != 1 || !strings.Contains(out, "level=INFO") || !strings.Contains(out, "group=7 to=b share=0.") {
 			t.Errorf("logged: %s", out)
@@ -279,14 +279,14 @@ func TestLocalityHandsOverOnce(t *testing.T) {
 func TestLocalityWaitsForLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(func(context.Context, object.NodeID) error { return nil })
-		defer b.close()
+		defer b.Close()
 		long := &rowlocks.Request{Owner: object.TransactionID{Node: "b", Sequence: 1}, Mode: command.ForUpdate, IDs: []object.ID{"x"}}
 		b.t.Acquire(long)
 		b.pass(6, 0, 100)
-		time.Sleep(lockDrainTimeout)
+		time.Sleep(LockDrainTimeout)
 		b.calls(t, 0, "a transaction has locks")
 		b.pass(30, 0, 100)
-		time.Sleep(lockDrainTimeout / 2)
+		time.Sleep(LockDrainTimeout / 2)
 		b.t.Release(long.Owner)
 		synctest.Wait()
 		b.calls(t, 1, "it has ended in time")
@@ -296,7 +296,7 @@ func TestLocalityWaitsForLocks(t *testing.T) {
 func TestLocalityStartsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(func(context.Context, object.NodeID) error { return nil })
-		defer b.close()
+		defer b.Close()
 		b.pass(5, 0, 100)
 		b.calls(t, 0, "the node has just begun to lead")
 		b.g.term.Store(5)
@@ -322,14 +322,14 @@ func TestLocalityFails(t *testing.T) {
 			b.pass(1, 0, 100)
 			b.calls(t, int32(i+2), "after it")
 		}
-		b.close()
+		b.Close()
 		if out := b.out.String(); strings.Count(out, "it does not want to") != 7 {
 			t.Errorf("logged: %s", out)
 		}
 	})
 }
 
-// There is one hand-over of a group at a time; it has a limit, and ends with close,
+// There is one hand-over of a group at a time; it has a limit, and ends with Close,
 // after which there is none.
 func TestLocalityHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -344,8 +344,8 @@ func TestLocalityHangs(t *testing.T) {
 		b.pass(1, 0, 100)
 		b.calls(t, 2, "the limit is over")
 		began := time.Now()
-		b.close()
-		b.close()
+		b.Close()
+		b.Close()
 		if time.Since(began) != 0 {
 			t.Error("close waited for the limit")
 		}

@@ -1,4 +1,4 @@
-package partitions
+package locality
 
 import (
 	"context"
@@ -53,19 +53,19 @@ func (p *play) elect(leader int) {
 func (p *play) pass(loads [3]int) {
 	for from, n := range loads {
 		for range n {
-			p.nodes[p.leader].o.record(object.NodeID(rune('a' + from)))
+			p.nodes[p.leader].o.Record(object.NodeID(rune('a' + from)))
 		}
 	}
 	for _, b := range p.nodes {
 		b.time = b.time.Add(time.Second)
-		b.tick(b.time)
+		b.Tick(b.time)
 		synctest.Wait()
 	}
 }
 
 func (p *play) close() {
 	for _, b := range p.nodes {
-		b.close()
+		b.Close()
 	}
 }
 

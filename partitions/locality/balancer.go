@@ -1,4 +1,4 @@
-package partitions
+package locality
 
 import (
 	"context"
@@ -13,43 +13,37 @@ import (
 	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
-// Leadership follows the traffic. If a Raft group's clients are on another node than its leader, every command
-// needs an extra network hop. Raft groups with different leaders also cannot share messages or disk syncs. A leader
-// that receives most commands from one other node therefore transfers leadership to that node.
-//
-// The leader counts every read on its own node. For follower reads it sees only the followers' batched freshness
-// checks. The counts are therefore biased toward keeping the current leader.
 const (
-	// localityWindow is the period of traffic that a decision is based on. It is longer than a burst, such as one
+	// windowLength is the period of traffic that a decision is based on. It is longer than a burst, such as one
 	// batch or the backlog after a disk stall. It is short enough that clients which have moved do not pay for the
 	// extra hop for long.
-	localityWindow = 3 * time.Second
-	// localityMaxTickGap is the longest acceptable gap between two ticks, which normally come once a second. A
-	// longer gap means that this node stalled, so the counts are unreliable and are discarded.
-	localityMaxTickGap = 2500 * time.Millisecond
-	// localityMinShare is the fraction of all commands that the other node must have sent. With one half,
+	windowLength = 3 * time.Second
+	// maxTickGap is the longest acceptable gap between two ticks, which normally come once a second. A longer gap
+	// means that this node stalled, so the counts are unreliable and are discarded.
+	maxTickGap = 2500 * time.Millisecond
+	// minShare is the fraction of all commands that the other node must have sent. With one half,
 	// leadership would flap between two equally busy nodes. With two thirds, the traffic must really shift.
-	localityMinShare = 2.0 / 3
-	// localityMinRate is how many commands per second the other node must have sent. The extra hop costs a few
+	minShare = 2.0 / 3
+	// minRate is how many commands per second the other node must have sent. The extra hop costs a few
 	// hundred microseconds per command, and a transfer stalls the Raft group for tens of milliseconds. At this
 	// rate, a transfer pays off within seconds.
-	localityMinRate = 20
-	// localityMinTenure is how long this node must have been the leader before it transfers leadership. The first
+	minRate = 20
+	// minTenure is how long this node must have been the leader before it transfers leadership. The first
 	// seconds are not representative: they bring the commands that the leader change delayed, from whichever node
 	// noticed it first.
-	localityMinTenure = 5 * time.Second
-	// localityMaxAckAge is the maximum age of the other node's last Raft acknowledgement. At localityMinRate,
-	// acknowledgements arrive continuously. Even slow heartbeats arrive this often.
-	localityMaxAckAge = 2 * time.Second
-	// localityMaxLagFraction is how far the other node's log may lag, as a fraction of the entries appended in the
-	// last second. A lag of localityLagAllowance entries is always accepted. The node must catch up fully before it
-	// can lead, and no commands are accepted until then.
-	localityMaxLagFraction = 0.1
-	localityLagAllowance   = 16
-	// lockDrainTimeout is how long a leadership transfer waits for transactions to release their row locks, which
+	minTenure = 5 * time.Second
+	// maxAckAge is the maximum age of the other node's last Raft acknowledgement. At minRate, acknowledgements
+	// arrive continuously. Even slow heartbeats arrive this often.
+	maxAckAge = 2 * time.Second
+	// maxLagFraction is how far the other node's log may lag, as a fraction of the entries appended in the last
+	// second. A lag of lagAllowance entries is always accepted. The node must catch up fully before it can lead, and
+	// no commands are accepted until then.
+	maxLagFraction = 0.1
+	lagAllowance   = 16
+	// LockDrainTimeout is how long a leadership transfer waits for transactions to release their row locks, which
 	// the transfer would lose. New transactions wait during that time. After a timeout the transfer is canceled,
 	// because an extra hop is better than lost locks.
-	lockDrainTimeout = 500 * time.Millisecond
+	LockDrainTimeout = 500 * time.Millisecond
 	// leaderTransferTimeout limits one leadership transfer. Raft itself gives up after an election timeout.
 	leaderTransferTimeout = 5 * time.Second
 	// minCooldown is the minimum time between two leadership transfers of one Raft group by this node. The cooldown
@@ -65,39 +59,39 @@ const (
 	maxOrigins = 64
 )
 
-// leadershipControl is the subset of replication.RaftGroup that leaderBalancer uses.
-type leadershipControl interface {
+// RaftGroup is the subset of replication.RaftGroup that Balancer uses.
+type RaftGroup interface {
 	Role() replication.Role
 	Status() replication.Status
 	TransferLeadership(ctx context.Context, to object.NodeID) error
 }
 
-// leaderBalancer tracks which nodes send commands to the Raft groups that this node leads. It transfers the
+// Balancer tracks which nodes send commands to the Raft groups that this node leads. It transfers the
 // leadership of a Raft group to the node that sends the most.
-type leaderBalancer struct {
+type Balancer struct {
 	self object.NodeID
 	log  *slog.Logger
 
-	ctx     context.Context // canceled by close
+	ctx     context.Context // canceled by Close
 	stop    context.CancelFunc
-	running sync.WaitGroup // running transfers; added to only under mu and before close
+	running sync.WaitGroup // running transfers; added to only under mu and before Close
 
 	mu         sync.Mutex // guards the fields below
 	raftGroups map[object.RaftGroupID]*leadershipTracker
 	closed     bool
 }
 
-// newLeaderBalancer returns a balancer without Raft groups. The caller must call tick once a second from a single
-// goroutine, and close when done.
-func newLeaderBalancer(self object.NodeID, log *slog.Logger) *leaderBalancer {
-	l := &leaderBalancer{self: self, log: log, raftGroups: make(map[object.RaftGroupID]*leadershipTracker)}
+// NewBalancer returns a balancer without Raft groups. The caller must call Tick once a second from a single
+// goroutine, and Close when done.
+func NewBalancer(self object.NodeID, log *slog.Logger) *Balancer {
+	l := &Balancer{self: self, log: log, raftGroups: make(map[object.RaftGroupID]*leadershipTracker)}
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }
 
-// add registers a Raft group and returns the counters in which the caller must record its commands. Adding the same
+// Add registers a Raft group and returns the counters in which the caller must record its commands. Adding the same
 // Raft group again returns the same counters.
-func (l *leaderBalancer) add(id object.RaftGroupID, g leadershipControl, t *rowlocks.Table) *originCounters {
+func (l *Balancer) Add(id object.RaftGroupID, g RaftGroup, t *rowlocks.Table) *Counters {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.raftGroups[id]
@@ -108,8 +102,8 @@ func (l *leaderBalancer) add(id object.RaftGroupID, g leadershipControl, t *rowl
 	return &s.origins
 }
 
-// tick decides, for each Raft group that this node leads, whether to transfer leadership.
-func (l *leaderBalancer) tick(now time.Time) {
+// Tick decides, for each Raft group that this node leads, whether to transfer leadership.
+func (l *Balancer) Tick(now time.Time) {
 	l.mu.Lock()
 	seats := make([]*leadershipTracker, 0, len(l.raftGroups))
 	for _, s := range l.raftGroups {
@@ -127,7 +121,7 @@ func (l *leaderBalancer) tick(now time.Time) {
 }
 
 // startTransfer starts a leadership transfer in the background.
-func (l *leaderBalancer) startTransfer(s *leadershipTracker, p transferCandidate, now time.Time) {
+func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -141,7 +135,7 @@ func (l *leaderBalancer) startTransfer(s *leadershipTracker, p transferCandidate
 		defer s.locks.Resume()
 		select {
 		case <-s.locks.Drain():
-		case <-time.After(lockDrainTimeout):
+		case <-time.After(LockDrainTimeout):
 			log.Info("leadership transfer skipped because transactions hold locks")
 			return
 		case <-l.ctx.Done():
@@ -157,9 +151,9 @@ func (l *leaderBalancer) startTransfer(s *leadershipTracker, p transferCandidate
 	})
 }
 
-// close cancels running transfers and prevents new ones. It is idempotent. Call it before the node drains its Raft
+// Close cancels running transfers and prevents new ones. It is idempotent. Call it before the node drains its Raft
 // groups at shutdown.
-func (l *leaderBalancer) close() {
+func (l *Balancer) Close() {
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
@@ -170,12 +164,12 @@ func (l *leaderBalancer) close() {
 // leadershipTracker holds the traffic statistics and transfer state of one Raft group.
 type leadershipTracker struct {
 	id           object.RaftGroupID
-	group        leadershipControl
+	group        RaftGroup
 	locks        *rowlocks.Table
-	origins      originCounters
+	origins      Counters
 	transferring atomic.Bool // true while a leadership transfer is running
 
-	// Only the goroutine that calls tick uses the fields below.
+	// Only the goroutine that calls Tick uses the fields below.
 	term     uint64        // Raft term in which this node leads; 0 if it does not lead
 	since    time.Time     // time of the first tick in this term
 	lastTick time.Time     // time of the latest tick in this term
@@ -195,7 +189,7 @@ func (s *leadershipTracker) observe(now time.Time) bool {
 	case role.Term != s.term:
 		s.term, s.since, s.lastTick, s.window = role.Term, now, now, nil
 		s.origins.reset()
-	case now.Sub(s.lastTick) > localityMaxTickGap:
+	case now.Sub(s.lastTick) > maxTickGap:
 		s.lastTick, s.window = now, nil
 		s.origins.reset()
 	case now.After(s.lastTick):
@@ -231,20 +225,20 @@ type transferCandidate struct {
 
 // chooseTransfer reports whether leadership should be transferred, and to which node.
 func chooseTransfer(o transferInputs) (transferCandidate, bool) {
-	if o.now.Sub(o.since) < localityMinTenure || !o.cooldown.over(o.now) || o.window.took() < localityWindow {
+	if o.now.Sub(o.since) < minTenure || !o.cooldown.over(o.now) || o.window.took() < windowLength {
 		return transferCandidate{}, false
 	}
 	p := o.window.busiestNode()
-	wants := p.node != o.self && p.share >= localityMinShare && p.perSecond >= localityMinRate && o.window.steady(p.node)
+	wants := p.node != o.self && p.share >= minShare && p.perSecond >= minRate && o.window.steady(p.node)
 	return p, wants && o.ready(p.node)
 }
 
 // ready reports whether node is a responsive, up-to-date voter that could take over immediately.
 func (o *transferInputs) ready(node object.NodeID) bool {
-	behind := max(uint64(localityMaxLagFraction*float64(o.newEntries)), localityLagAllowance)
+	behind := max(uint64(maxLagFraction*float64(o.newEntries)), lagAllowance)
 	for _, r := range o.status.Replicas {
 		if r.Node == node {
-			return r.Voter && o.now.Sub(r.LastContact) <= localityMaxAckAge && r.Match+behind >= o.status.LastIndex
+			return r.Voter && o.now.Sub(r.LastContact) <= maxAckAge && r.Match+behind >= o.status.LastIndex
 		}
 	}
 	return false
@@ -280,12 +274,12 @@ type nodeCount struct {
 	n    uint64
 }
 
-// trafficWindow holds the latest samples, oldest first. It keeps just enough to cover localityWindow.
+// trafficWindow holds the latest samples, oldest first. It keeps just enough to cover windowLength.
 type trafficWindow []trafficSample
 
 func (w trafficWindow) with(s trafficSample) trafficWindow {
 	w = append(w, s)
-	for w.took()-w[0].took >= localityWindow {
+	for w.took()-w[0].took >= windowLength {
 		w = w[1:]
 	}
 	return w
@@ -336,9 +330,8 @@ func (w trafficWindow) steady(node object.NodeID) bool {
 	return true
 }
 
-// originCounters counts a Raft group's commands and leader reads by originating node. The zero value is ready to
-// use.
-type originCounters struct {
+// Counters counts a Raft group's commands and leader reads by originating node. The zero value is ready to use.
+type Counters struct {
 	list   atomic.Pointer[[]*originCounter] // at most maxOrigins elements; copied on write under mu
 	others atomic.Uint64                    // total for the nodes that did not fit in list
 	mu     sync.Mutex
@@ -349,9 +342,9 @@ type originCounter struct {
 	count atomic.Uint64
 }
 
-// record counts one request from a node. It runs for every command, so it takes a lock only for a node's first
+// Record counts one request from a node. It runs for every command, so it takes a lock only for a node's first
 // request.
-func (o *originCounters) record(from object.NodeID) {
+func (o *Counters) Record(from object.NodeID) {
 	if list := o.list.Load(); list != nil {
 		for _, n := range *list {
 			if n.node == from {
@@ -368,7 +361,7 @@ func (o *originCounters) record(from object.NodeID) {
 }
 
 // recordSlow counts one request from a node that may not be in the list yet.
-func (o *originCounters) recordSlow(from object.NodeID) {
+func (o *Counters) recordSlow(from object.NodeID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var known []*originCounter
@@ -392,7 +385,7 @@ func (o *originCounters) recordSlow(from object.NodeID) {
 }
 
 // take returns the counts and resets them to zero.
-func (o *originCounters) take() []nodeCount {
+func (o *Counters) take() []nodeCount {
 	counts := []nodeCount{{n: o.others.Swap(0)}}
 	if list := o.list.Load(); list != nil {
 		for _, n := range *list {
@@ -403,7 +396,7 @@ func (o *originCounters) take() []nodeCount {
 }
 
 // reset discards all counts and the list of nodes.
-func (o *originCounters) reset() {
+func (o *Counters) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.list.Store(nil)

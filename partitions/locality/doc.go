@@ -1,0 +1,12 @@
+// Package locality moves the leadership of a Raft group to the node that sends it the most commands.
+//
+// If a Raft group's clients are on another node than its leader, every command needs an extra network hop. Raft
+// groups with different leaders also cannot share messages or disk syncs. A leader that receives most commands from
+// one other node therefore transfers leadership to that node.
+//
+// Each node has one Balancer. The caller registers its Raft groups with Add, records every request in the Counters
+// that Add returns, and calls Tick once a second.
+//
+// The leader counts every read on its own node. For follower reads it sees only the followers' batched freshness
+// checks. The counts are therefore biased toward keeping the current leader.
+package locality
