@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/locationcache"
 )
 
 const (
@@ -63,7 +64,7 @@ type Cache struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	locations      *locationCache
+	locations      *locationcache.Cache
 	snapshot       atomic.Pointer[catalog.Snapshot]
 	snapshotMu     sync.Mutex // held while replacing the catalog snapshot
 	catalogChanged broadcast  // signalled when the catalog snapshot is replaced
@@ -97,7 +98,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	}
 	c := &Cache{cfg: cfg.withDefaults(), client: client}
 	c.ctx, c.stop = context.WithCancel(context.Background())
-	c.locations = newLocations(c.cfg.Bytes)
+	c.locations = locationcache.New(c.cfg.Bytes)
 	c.sequences.holder = newHolderID()
 	st := newState()
 	c.snapshot.Store(st.snapshot())
@@ -142,7 +143,7 @@ func (c *Cache) Close() {
 // means that the object is presumably at its home partition. Lookup neither blocks nor allocates.
 func (c *Cache) Lookup(id object.ID) (catalog.LocationInfo, bool) {
 	id = c.directoryID(id)
-	known, ok := c.locations.lookup(id)
+	known, ok := c.locations.Lookup(id)
 	if !ok {
 		c.countMiss(id)
 	}
@@ -170,7 +171,7 @@ func (c *Cache) locate(ctx context.Context, ids []object.ID) ([]catalog.Location
 	var missing []object.ID
 	var at []int
 	for i, id := range ids {
-		known, ok := c.locations.lookup(id)
+		known, ok := c.locations.Lookup(id)
 		if answers[i] = known; !ok {
 			c.countMiss(id)
 			missing = append(missing, id)
@@ -219,9 +220,9 @@ func (c *Cache) fetchLocations(ctx context.Context, ids []object.ID, confirm boo
 	for i, l := range a.locations {
 		answers[i] = locateResult{location: l, clock: object.LocationVersion(a.clock)}
 		if l.IsZero() {
-			c.locations.forget(ids[i], object.LocationVersion(a.clock))
+			c.locations.Forget(ids[i], object.LocationVersion(a.clock))
 		} else {
-			c.locations.learn(ids[i], l, false, admitAlways)
+			c.locations.Learn(ids[i], l, false, locationcache.AdmitAlways)
 		}
 	}
 	return answers, nil
@@ -258,13 +259,13 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssign
 // Assigned caches the locations of assignments from Cache.Entries that were granted as requested, all with the
 // given version. The assignments of a large statement do not evict other cache entries.
 func (c *Cache) Assigned(assignments []catalog.LocationAssignment, version object.LocationVersion) {
-	who := admitAlways
+	who := locationcache.AdmitAlways
 	if len(assignments) > largeStatement {
-		who = admitWithoutEviction
+		who = locationcache.AdmitWithoutEviction
 	}
 	for i := range assignments {
 		a := &assignments[i]
-		c.locations.learn(a.ID, object.Location{Partition: a.Partition, Version: version}, false, who)
+		c.locations.Learn(a.ID, object.Location{Partition: a.Partition, Version: version}, false, who)
 	}
 }
 
@@ -285,7 +286,7 @@ func (c *Cache) sendAssignments(ctx context.Context, items []catalog.LocationAss
 	}
 	for i, a := range answers {
 		if a.location.Version != 0 {
-			c.locations.learn(items[i].ID, a.location, false, admitAlways)
+			c.locations.Learn(items[i].ID, a.location, false, locationcache.AdmitAlways)
 		}
 	}
 	return answers, nil
@@ -297,7 +298,7 @@ func (c *Cache) Learn(redirects []command.Redirect) {
 	c.redirects.Add(int64(len(redirects)))
 	for _, r := range redirects {
 		if r.Location.Version != 0 {
-			c.locations.learn(c.directoryID(r.ID), r.Location, true, admitAlways)
+			c.locations.Learn(c.directoryID(r.ID), r.Location, true, locationcache.AdmitAlways)
 		}
 	}
 }
@@ -312,20 +313,20 @@ func (c *Cache) applyUpdates(updates []LocationUpdate) {
 		t := snap.PlacementDescriptor(u.ID.Table())
 		switch {
 		case u.Released:
-			c.locations.forget(u.ID, u.Location.Version)
+			c.locations.Forget(u.ID, u.Location.Version)
 		case u.PinnedAtHome:
 			// A node that deletes the object must know that there is a directory entry to release.
-			c.locations.learn(u.ID, u.Location, false, admitAlways)
+			c.locations.Learn(u.ID, u.Location, false, locationcache.AdmitAlways)
 		case t != nil && t.Placement.Static && snap.Home(t, u.ID).Partition == u.Location.Partition:
 			// The object is back at its home. Keeping a versioned location is still correct, and prevents older
 			// redirects from overriding it.
-			c.locations.learn(u.ID, u.Location, false, admitNever)
+			c.locations.Learn(u.ID, u.Location, false, locationcache.AdmitNever)
 		default:
-			who := admitNever
+			who := locationcache.AdmitNever
 			if t != nil && t.Placement.Static {
-				who = admitAlways
+				who = locationcache.AdmitAlways
 			}
-			c.locations.learn(u.ID, u.Location, false, who)
+			c.locations.Learn(u.ID, u.Location, false, who)
 		}
 	}
 }
@@ -333,7 +334,7 @@ func (c *Cache) applyUpdates(updates []LocationUpdate) {
 // CacheStats returns the cache's counters.
 func (c *Cache) CacheStats() catalog.CacheStats {
 	stats := catalog.CacheStats{Misses: c.misses.Load(), Redirects: c.redirects.Load(), Updates: c.updates.Load()}
-	c.locations.stats(&stats)
+	c.locations.AddStats(&stats)
 	stats.Lag = max(0, time.Duration(monotonicNow()-c.lastContact.Load()))
 	return stats
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/locationcache"
 )
 
 // Catalog returns the node's latest catalog snapshot. It never blocks and never returns nil.
@@ -260,11 +261,11 @@ func (c *Cache) learnMoved(ctx context.Context, request *catalog.MoveRequest, re
 			continue
 		}
 		id := request.IDs[i]
-		known, ok := c.locations.lookup(id)
+		known, ok := c.locations.Lookup(id)
 		t := snap.PlacementDescriptor(id.Table())
 		switch {
 		case ok && known.Partition == request.To:
-			c.locations.learn(id, known.Location, false, admitNever)
+			c.locations.Learn(id, known.Location, false, locationcache.AdmitNever)
 		case ok, t != nil && t.Placement.Static:
 			behind = append(behind, id)
 		}

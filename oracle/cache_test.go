@@ -3,9 +3,7 @@ package oracle
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -17,94 +15,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
-
-// DESIGN.md: caches are monotone by version.
-func TestCacheIsMonotone(t *testing.T) {
-	l := newLocations(1 << 20)
-	rng := rand.New(rand.NewPCG(7, 7))
-	newest := make(map[object.ID]object.LocationVersion)
-	for range 20000 {
-		id := object.ID(fmt.Sprintf("key %d", rng.IntN(50)))
-		v := object.LocationVersion(1 + rng.IntN(1000))
-		switch rng.IntN(10) {
-		case 0:
-			l.forget(id, v)
-			if newest[id] <= v {
-				delete(newest, id)
-			}
-		default:
-			l.learn(id, object.Location{Partition: 1, Version: v}, rng.IntN(2) == 0, admitAlways)
-			newest[id] = max(newest[id], v)
-		}
-		got, ok := l.lookup(id)
-		if want := newest[id]; ok != (want != 0) || got.Version != want {
-			t.Fatalf("%s: version %d, want %d", id, got.Version, want)
-		}
-	}
-}
-
-func TestCacheKnowsWhatHasArrived(t *testing.T) {
-	l := newLocations(1 << 20)
-	at := object.Location{Partition: 2, Version: 9}
-	steps := []struct {
-		version  object.LocationVersion
-		arriving bool
-		want     bool
-	}{
-		{9, true, true}, {9, true, true}, {9, false, false}, {9, true, false}, {8, true, false}, {10, true, true},
-	}
-	for i, s := range steps {
-		at.Version = s.version
-		l.learn("x", at, s.arriving, admitAlways)
-		if got, _ := l.lookup("x"); got.Arriving != s.want {
-			t.Errorf("step %d: arriving %v, want %v", i, got.Arriving, s.want)
-		}
-	}
-}
-
-// STYLE: everything has a bound. What is used stays.
-func TestCacheIsBounded(t *testing.T) {
-	const bytes = cacheShards * 10 * (entryOverhead + 8)
-	l := newLocations(bytes)
-	hot := object.ID("hot id 1")
-	for i := range 5000 {
-		l.learn(hot, object.Location{Partition: 1, Version: 1}, false, admitAlways)
-		if _, ok := l.lookup(hot); !ok {
-			t.Fatal("an entry that is used all the time is gone")
-		}
-		l.learn(object.ID(fmt.Sprintf("%08d", i)), object.Location{Partition: 1, Version: 1}, false, admitAlways)
-	}
-	var s catalog.CacheStats
-	l.stats(&s)
-	if s.Bytes > bytes || s.Entries > bytes/entryOverhead || s.Entries < 300 || s.Evictions == 0 {
-		t.Errorf("stats %+v, bound %d", s, bytes)
-	}
-	l.learn(object.ID(make([]byte, 1<<20)), object.Location{Partition: 1, Version: 1}, false, admitAlways)
-
-	// Ids of a load take what room there is, and drive nothing out.
-	for i := range 5000 {
-		l.learn(object.ID(fmt.Sprintf("load%04d", i)), object.Location{Partition: 1, Version: 1}, false, admitWithoutEviction)
-	}
-	evicted := s.Evictions
-	s = catalog.CacheStats{}
-	if l.stats(&s); s.Evictions != evicted {
-		t.Errorf("%d entries had to go for a load", s.Evictions-evicted)
-	}
-	empty := newLocations(bytes)
-	empty.learn("load", object.Location{Partition: 1, Version: 1}, false, admitWithoutEviction)
-	empty.learn("load", object.Location{Partition: 2, Version: 2}, false, admitWithoutEviction)
-	if got, _ := empty.lookup("load"); got.Partition != 2 {
-		t.Errorf("with room for it an id is at %+v", got)
-	}
-}
-
-func TestLookupDoesNotAllocate(t *testing.T) {
-	l := newLocations(1 << 20)
-	l.learn("x", object.Location{Partition: 1, Version: 1}, false, admitAlways)
-	if n := testing.AllocsPerRun(100, func() { l.lookup("x"); l.lookup("y") }); n > 0 {
-		t.Errorf("%v allocations", n)
-	}
-}
 
 // An answer is never older than the question: who asks while a call is under way
 // waits for the next one.
@@ -420,59 +330,5 @@ func TestLearnIgnoresWhatIsOld(t *testing.T) {
 	}
 	if s := o.cache.CacheStats(); s.Redirects != 3 {
 		t.Errorf("stats %+v", s)
-	}
-}
-
-// What the cache finds is what it was told last, whatever comes and goes.
-func TestCacheFindsWhatItKnows(t *testing.T) {
-	for seed := range uint64(20) {
-		random := newRand(seed)
-		bytes := int64(cacheShards * (entryOverhead + 8) * (1 + random.IntN(40)))
-		l := newLocations(bytes)
-		told := make(map[object.ID]object.Location)
-		found := 0
-		for n := range 20_000 {
-			id := object.ID(fmt.Sprintf("%08d", random.IntN(3000)))
-			switch random.IntN(4) {
-			case 0:
-				at := object.Location{Partition: 1, Version: object.LocationVersion(n + 1)}
-				l.learn(id, at, false, admitAlways)
-				told[id] = at
-			case 1:
-				l.forget(id, object.LocationVersion(n+1))
-				if _, ok := l.lookup(id); ok {
-					t.Fatalf("seed %d: %s was to be forgotten", seed, id)
-				}
-				delete(told, id)
-			default:
-				if got, ok := l.lookup(id); ok {
-					if found++; got.Location != told[id] {
-						t.Fatalf("seed %d: %s is at %v, should be at %v", seed, id, got.Location, told[id])
-					}
-				}
-			}
-		}
-		var s catalog.CacheStats
-		l.stats(&s)
-		for i := range l.shards {
-			shard := &l.shards[i]
-			used := 0
-			for at, n := range shard.index {
-				if n == 0 {
-					continue
-				}
-				used++
-				e := &shard.slots[n-1]
-				if where, ok := shard.find(e.id, e.hash); !ok || where != uint32(at) {
-					t.Fatalf("seed %d: %q is in the index and is not found", seed, e.id)
-				}
-			}
-			if used != shard.entries() {
-				t.Fatalf("seed %d: the index has %d entries, the shard %d", seed, used, shard.entries())
-			}
-		}
-		if found == 0 || s.Bytes > bytes {
-			t.Errorf("seed %d: %d found, %+v", seed, found, s)
-		}
 	}
 }

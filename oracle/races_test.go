@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/locationcache"
 )
 
 // newWorld makes a world whose steps the test takes itself; see world.
@@ -100,8 +101,8 @@ func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 				if steps == 4 {
 					w.settle()
 				}
-				for _, n := range []*locationCache{stale, newLocations(1 << 20)} {
-					w.nodes = []*locationCache{n}
+				for _, n := range []*locationcache.Cache{stale, locationcache.New(1 << 20)} {
+					w.nodes = []*locationcache.Cache{n}
 					w.command("read", id)
 					w.command("create", id)
 				}
@@ -236,7 +237,7 @@ func TestFloorAndCreate(t *testing.T) {
 	if ok, _, _ := w.parts.all[2].owns(command.Target{ID: id, Version: at.Version}); ok {
 		t.Fatal("a create from below the floor is not refused")
 	}
-	w.nodes = []*locationCache{n}
+	w.nodes = []*locationcache.Cache{n}
 	w.command("create", id)
 	if w.check(); !w.exists[id] {
 		t.Error("the object could not be created")

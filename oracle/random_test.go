@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/locationcache"
 )
 
 var (
@@ -46,7 +47,7 @@ type world struct {
 	group   *memoryGroup
 	parts   *memoryPartitions
 	driver  *driver
-	nodes   []*locationCache
+	nodes   []*locationcache.Cache
 	ids     []object.ID
 	exists  map[object.ID]bool // what is true
 	tasks   []*task            // of drivers, the present one's and those of before
@@ -126,7 +127,7 @@ func (w *world) prepare() {
 	}
 	w.newDriver()
 	for range 2 {
-		w.nodes = append(w.nodes, newLocations(1<<20))
+		w.nodes = append(w.nodes, locationcache.New(1<<20))
 	}
 }
 
@@ -143,9 +144,9 @@ func (w *world) note(format string, args ...any) {
 	w.history = append(w.history, fmt.Sprintf(format, args...))
 }
 
-func (w *world) id() object.ID        { return w.ids[w.rng.IntN(len(w.ids))] }
-func (w *world) some() []object.ID    { return []object.ID{w.id(), w.id()} }
-func (w *world) node() *locationCache { return w.nodes[w.rng.IntN(len(w.nodes))] }
+func (w *world) id() object.ID              { return w.ids[w.rng.IntN(len(w.ids))] }
+func (w *world) some() []object.ID          { return []object.ID{w.id(), w.id()} }
+func (w *world) node() *locationcache.Cache { return w.nodes[w.rng.IntN(len(w.nodes))] }
 func (w *world) target() object.PartitionID {
 	return object.PartitionID(1 + w.rng.IntN(4))
 }
@@ -174,7 +175,7 @@ func (w *world) step() {
 	case n < 96:
 		w.close()
 	case n < 97:
-		w.nodes[w.rng.IntN(len(w.nodes))] = newLocations(1 << 20)
+		w.nodes[w.rng.IntN(len(w.nodes))] = locationcache.New(1 << 20)
 	default:
 		w.settle()
 	}
@@ -320,8 +321,8 @@ func (w *world) settle() {
 }
 
 // locate finds an object as an executor does, from a node's cache first.
-func (w *world) locate(n *locationCache, id object.ID) catalog.LocationInfo {
-	if known, ok := n.lookup(id); ok {
+func (w *world) locate(n *locationcache.Cache, id object.ID) catalog.LocationInfo {
+	if known, ok := n.Lookup(id); ok {
 		return known
 	}
 	if w.static(id) {
@@ -340,7 +341,7 @@ func (w *world) home(id object.ID) object.Location {
 }
 
 // ask asks the oracle, and the node learns the answer.
-func (w *world) ask(n *locationCache, id object.ID, confirm bool) catalog.LocationInfo {
+func (w *world) ask(n *locationcache.Cache, id object.ID, confirm bool) catalog.LocationInfo {
 	locations, clock, err := w.group.machine.locate([]object.ID{id})
 	if err == nil && confirm {
 		err = w.driver.renewVersions(context.Background(), []object.ID{id}, locations)
@@ -350,10 +351,10 @@ func (w *world) ask(n *locationCache, id object.ID, confirm bool) catalog.Locati
 	}
 	l := locations[0]
 	if !l.IsZero() {
-		n.learn(id, l, false, admitAlways)
+		n.Learn(id, l, false, locationcache.AdmitAlways)
 		return catalog.LocationInfo{Location: l}
 	}
-	n.forget(id, object.LocationVersion(clock))
+	n.Forget(id, object.LocationVersion(clock))
 	if w.static(id) {
 		l = w.home(id)
 	}
@@ -371,7 +372,7 @@ func (w *world) command(kind string, id object.ID) {
 			if answer.disallowed {
 				w.counts["not assigned"]++
 			} else {
-				n.learn(id, answer.location, false, admitAlways)
+				n.Learn(id, answer.location, false, locationcache.AdmitAlways)
 			}
 			at = catalog.LocationInfo{Location: answer.location}
 		}
@@ -391,7 +392,7 @@ func (w *world) command(kind string, id object.ID) {
 			at = w.ask(n, id, true)
 			continue
 		case !ok:
-			n.learn(id, elsewhere, true, admitAlways)
+			n.Learn(id, elsewhere, true, locationcache.AdmitAlways)
 			at = catalog.LocationInfo{Location: elsewhere, Arriving: true}
 			continue
 		}
@@ -487,7 +488,7 @@ func (w *world) drain() {
 	for _, id := range w.ids {
 		w.checkPlaces(id)
 	}
-	w.nodes = append(w.nodes, newLocations(1<<20))
+	w.nodes = append(w.nodes, locationcache.New(1<<20))
 	w.stuck = 0
 	for range 4 {
 		for _, id := range w.ids {

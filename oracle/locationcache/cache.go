@@ -1,4 +1,4 @@
-package oracle
+package locationcache
 
 import (
 	"hash/maphash"
@@ -14,14 +14,14 @@ const (
 	entryOverhead = 112
 )
 
-// locationCache is a bounded map from object id to location. The version of a cached location never decreases.
+// Cache is a bounded map from object id to location. The version of a cached location never decreases.
 // Eviction approximates LRU with the clock algorithm.
-type locationCache struct {
+type Cache struct {
 	seed   maphash.Seed
 	shards [cacheShards]cacheShard
 }
 
-// cacheShard is one shard of a locationCache. mu guards its fields.
+// cacheShard is one shard of a Cache. mu guards its fields.
 type cacheShard struct {
 	mu sync.Mutex
 	// index is an open-addressing hash table of slot numbers plus 1, with 0 for an empty position. It avoids the
@@ -45,8 +45,9 @@ type cachedLocation struct {
 	used     bool
 }
 
-func newLocations(bytes int64) *locationCache {
-	l := &locationCache{seed: maphash.MakeSeed()}
+// New returns an empty cache that uses at most about the given number of bytes.
+func New(bytes int64) *Cache {
+	l := &Cache{seed: maphash.MakeSeed()}
 	for i := range l.shards {
 		l.shards[i].index = make([]uint32, minIndexSize)
 		l.shards[i].maxBytes = max(bytes/cacheShards, 2*entryOverhead)
@@ -58,7 +59,7 @@ func newLocations(bytes int64) *locationCache {
 const minIndexSize = 8
 
 // shard returns the shard for an id and the id's hash within that shard.
-func (l *locationCache) shard(id object.ID) (*cacheShard, uint32) {
+func (l *Cache) shard(id object.ID) (*cacheShard, uint32) {
 	h := maphash.String(l.seed, string(id))
 	return &l.shards[h%cacheShards], uint32(h >> 32)
 }
@@ -81,8 +82,8 @@ func (s *cacheShard) entries() int { return len(s.slots) - len(s.free) }
 
 func costOf(id object.ID) int64 { return int64(len(id)) + entryOverhead }
 
-// lookup returns the cached location of an id. It does not allocate.
-func (l *locationCache) lookup(id object.ID) (catalog.LocationInfo, bool) {
+// Lookup returns the cached location of an id. It does not allocate.
+func (l *Cache) Lookup(id object.ID) (catalog.LocationInfo, bool) {
 	s, hash := l.shard(id)
 	s.mu.Lock()
 	at, ok := s.find(id, hash)
@@ -98,18 +99,19 @@ func (l *locationCache) lookup(id object.ID) (catalog.LocationInfo, bool) {
 	return found, true
 }
 
-// admissionMode controls whether learn inserts an id that is not cached yet.
-type admissionMode uint8
+// AdmissionMode controls whether Learn inserts an id that is not cached yet.
+type AdmissionMode uint8
 
+// The admission modes.
 const (
-	admitAlways          admissionMode = iota
-	admitWithoutEviction               // insert only if no entry has to be evicted
-	admitNever
+	AdmitAlways          AdmissionMode = iota
+	AdmitWithoutEviction               // insert only if no entry has to be evicted
+	AdmitNever
 )
 
-// learn caches a location. It ignores versions older than the cached one. For the same version, a report that the
+// Learn caches a location. It ignores versions older than the cached one. For the same version, a report that the
 // object has arrived overrides one that it is in transit.
-func (l *locationCache) learn(id object.ID, location object.Location, arriving bool, who admissionMode) {
+func (l *Cache) Learn(id object.ID, location object.Location, arriving bool, mode AdmissionMode) {
 	s, hash := l.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +124,7 @@ func (l *locationCache) learn(id object.ID, location object.Location, arriving b
 		}
 		return
 	}
-	if cost := costOf(id); who == admitNever || cost > s.maxBytes || who == admitWithoutEviction && s.bytes+cost > s.maxBytes {
+	if cost := costOf(id); mode == AdmitNever || cost > s.maxBytes || mode == AdmitWithoutEviction && s.bytes+cost > s.maxBytes {
 		return
 	}
 	s.insert(cachedLocation{id: id, hash: hash, location: location, arriving: arriving})
@@ -194,9 +196,9 @@ func (s *cacheShard) remove(at uint32) {
 	s.index[at] = 0
 }
 
-// forget removes the cached location of an id unless its version is newer than clock. clock identifies an oracle
+// Forget removes the cached location of an id unless its version is newer than clock. clock identifies an oracle
 // state in which the id had no directory entry.
-func (l *locationCache) forget(id object.ID, clock object.LocationVersion) {
+func (l *Cache) Forget(id object.ID, clock object.LocationVersion) {
 	s, hash := l.shard(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,7 +207,8 @@ func (l *locationCache) forget(id object.ID, clock object.LocationVersion) {
 	}
 }
 
-func (l *locationCache) stats(into *catalog.CacheStats) {
+// AddStats adds the cache's size and counters to into.
+func (l *Cache) AddStats(into *catalog.CacheStats) {
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
