@@ -36,7 +36,7 @@ func (p *parser) insertStatement(with *ast.With) (ast.Statement, error) {
 	if in.Returning, err = p.returning(); err != nil {
 		return nil, err
 	}
-	return in, s.buildInsert(in)
+	return in, s.clientError(s.BuildInsert(in))
 }
 
 // insertSource parses the column list and the source rows of an INSERT and adds them to the skeleton.
@@ -87,11 +87,11 @@ func (s *skeleton) insertColumns() error {
 		if err != nil {
 			return err
 		}
-		s.namePlaceholder('c', len(s.columns))
-		s.columns = append(s.columns, name)
+		s.namePlaceholder('c', len(s.Columns))
+		s.Columns = append(s.Columns, name)
 		if part != nil {
-			s.columnSubscripts = append(s.columnSubscripts, make([][]ast.Index, len(s.columns)-len(s.columnSubscripts))...)
-			s.columnSubscripts[len(s.columnSubscripts)-1] = part
+			s.ColumnSubscripts = append(s.ColumnSubscripts, make([][]ast.Index, len(s.Columns)-len(s.ColumnSubscripts))...)
+			s.ColumnSubscripts[len(s.ColumnSubscripts)-1] = part
 		}
 		if !s.acceptSymbol(",") {
 			break
@@ -305,7 +305,7 @@ func (p *parser) updateStatement(with *ast.With) (ast.Statement, error) {
 		return nil, err
 	}
 	var err error
-	if s.assignments, err = p.assignments(); err != nil {
+	if s.Assignments, err = p.assignments(); err != nil {
 		return nil, err
 	}
 	if p.acceptWord("from") {
@@ -315,7 +315,7 @@ func (p *parser) updateStatement(with *ast.With) (ast.Statement, error) {
 		}
 	}
 	s.emit(" set ")
-	for n := range s.assignments {
+	for n := range s.Assignments {
 		if n > 0 {
 			s.emit(",")
 		}
@@ -329,7 +329,7 @@ func (p *parser) updateStatement(with *ast.With) (ast.Statement, error) {
 	if up.Returning, err = p.returning(); err != nil {
 		return nil, err
 	}
-	return up, s.buildUpdate(up)
+	return up, s.clientError(s.BuildUpdate(up))
 }
 
 // target parses the target table of an UPDATE, DELETE or MERGE and records it as table 0 of the skeleton.
@@ -339,7 +339,7 @@ func (s *skeleton) target(into *ast.Table) error {
 		return err
 	}
 	*into = *t
-	s.tables = append(s.tables, t)
+	s.Tables = append(s.Tables, t)
 	return nil
 }
 
@@ -398,5 +398,5 @@ func (p *parser) deleteStatement(with *ast.With) (ast.Statement, error) {
 	if del.Returning, err = p.returning(); err != nil {
 		return nil, err
 	}
-	return del, s.buildDelete(del)
+	return del, s.clientError(s.BuildDelete(del))
 }

@@ -10,10 +10,10 @@
 // ordinary syntax error. If a whole statement type is unsupported, Parse returns an *ast.Unsupported instead of an
 // error, so that the caller can reject it at the point where it also checks the transaction state.
 //
-// Parse is pure and safe for concurrent use. Errors in the text are of type *pgerror.Error. Their
-// positions are 1-based character positions in the text that was passed in, so the caller must add the Offset that
-// Split returned. Parse checks only one statement. PostgreSQL rejects a whole query string if any statement in it
-// has a syntax error; to do the same, a caller must parse all the statements before it executes the first.
+// Parse is pure and safe for concurrent use. Errors in the text are of type *pgerror.Error. Their positions are
+// 1-based character positions in the text that was passed in, so the caller must add the Offset that Split returned.
+// Parse checks only one statement. PostgreSQL rejects a whole query string if any statement in it has a syntax
+// error; to do the same, a caller must parse all the statements before it executes the first.
 //
 // # Parser structure
 //
@@ -21,17 +21,16 @@
 // expressions, type names, DDL and utility statements, with one file for each family of statements. Expressions are
 // parsed by precedence climbing, with the precedences of PostgreSQL's gram.y.
 //
-// This package is the only importer of the Vitess parser, whose role is small. Vitess never sees the client's text.
+// Package vitess is the only importer of the Vitess parser, whose role is small. Vitess never sees the client's text.
 // It only assembles the clause tree of SELECT, VALUES, INSERT, UPDATE and DELETE (and the source of MERGE), from an
 // outline that the hand-written code has already parsed. There are three steps:
 //
 //   - The hand-written parser walks the clauses of the statement and writes a skeleton (skeleton.go). The skeleton
 //     is an outline in Vitess's syntax in which every expression, name and table is a numbered placeholder. The
 //     parsed parts are stored in side tables.
-//   - Vitess parses the skeleton (vitess.go). Its tree attaches the clauses to their queries and nests the joins
-//     and set operations.
-//   - The treeConverter (convert.go) turns that tree into an ast tree and replaces each placeholder with its parsed
-//     part.
+//   - Vitess parses the skeleton. Its tree attaches the clauses to their queries and nests the joins and set
+//     operations.
+//   - Package vitess turns that tree into an ast tree and replaces each placeholder with its parsed part.
 //
 // For example, "SELECT c FROM t WHERE id = $1" reaches Vitess as
 //
@@ -59,7 +58,7 @@
 // MaxParams and the lexer's MaxText, MaxTokens and MaxDepth limit a statement; their documentation lists the errors.
 // Parsing time is linear in the length of the text, except that each parenthesis may cost up to MaxDepth steps. Parse
 // returns soon after its context is canceled. The Vitess parser cannot be interrupted, so the size of its input is
-// limited (maxSkeleton).
+// limited.
 //
 // # A warning
 //

@@ -18,8 +18,8 @@ func (s *skeleton) tableList() error {
 }
 
 func (s *skeleton) table(t ast.TableExpr) {
-	s.namePlaceholder('t', len(s.tables))
-	s.tables = append(s.tables, t)
+	s.namePlaceholder('t', len(s.Tables))
+	s.Tables = append(s.Tables, t)
 }
 
 // tableRef parses a table or a chain of joins, adds it to the skeleton, and reports whether it was a join.
@@ -75,8 +75,8 @@ func (s *skeleton) tableRef() (joined bool, err error) {
 
 func (s *skeleton) join(j ast.Join) {
 	s.emit(" on ")
-	s.placeholder('j', len(s.joins))
-	s.joins = append(s.joins, j)
+	s.placeholder('j', len(s.Joins))
+	s.Joins = append(s.Joins, j)
 }
 
 // joinCondition parses ON or USING.
@@ -237,14 +237,14 @@ func (s *skeleton) joinInParentheses() (named bool, err error) {
 	if !joined { // a single table in parentheses is invalid
 		return false, s.syntaxError()
 	}
-	last := len(s.joins) - 1 // the outermost join is added last
+	last := len(s.Joins) - 1 // the outermost join is added last
 	if err := s.expectSymbol(")"); err != nil {
 		return false, err
 	}
 	s.emit(")")
 	alias, columns, err := s.alias()
 	if alias != "" {
-		s.joins[last].Alias, s.joins[last].Columns = alias, columns
+		s.Joins[last].Alias, s.Joins[last].Columns = alias, columns
 	}
 	return alias != "", err
 }

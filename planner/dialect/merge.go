@@ -36,7 +36,7 @@ func (p *parser) mergeStatement(with *ast.With) (ast.Statement, error) {
 		}
 	}
 	var source ast.Delete
-	if err := s.buildDelete(&source); err != nil {
+	if err := s.clientError(s.BuildDelete(&source)); err != nil {
 		return nil, err
 	}
 	m.Source = source.Using[0]

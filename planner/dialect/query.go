@@ -3,6 +3,7 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/dialect/vitess"
 )
 
 // atQuery reports whether token i is a parenthesis that encloses a query, rather than an expression or a join.
@@ -77,12 +78,12 @@ func (s *skeleton) query(q queryParts, defaults bool) (queryParts, error) {
 		return q, err
 	}
 	defer func() { s.depth-- }()
-	if q.position == 0 {
-		q.position = s.pos()
+	if q.Position == 0 {
+		q.Position = s.pos()
 	}
 	if s.atWord("with") {
 		var err error
-		if q.with, err = s.with(); err != nil {
+		if q.With, err = s.with(); err != nil {
 			return q, err
 		}
 	}
@@ -107,7 +108,7 @@ func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 	}
 	s.emit("(")
 	s.i++
-	inner, err := s.query(queryParts{op: q.op, all: q.all}, false)
+	inner, err := s.query(queryParts{QueryParts: vitess.QueryParts{Op: q.Op, All: q.All}}, false)
 	if err != nil {
 		return q, err
 	}
@@ -115,11 +116,11 @@ func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 		return q, err
 	}
 	s.emit(")")
-	if q.with != nil {
-		if inner.with != nil {
-			return q, s.errorf(q.with.Pos, "multiple WITH clauses not allowed")
+	if q.With != nil {
+		if inner.With != nil {
+			return q, s.errorf(q.With.Pos, "multiple WITH clauses not allowed")
 		}
-		inner.with = q.with
+		inner.With = q.With
 	}
 	if err := s.trailingClauses(&inner); err != nil {
 		return q, err
@@ -179,8 +180,8 @@ func (s *skeleton) body(q *queryParts, defaults bool) error {
 // ALL.
 func (s *skeleton) setOp(op ast.SetOp) queryParts {
 	s.i++
-	q := queryParts{op: op, all: s.acceptWord("all")}
-	if !q.all {
+	q := queryParts{QueryParts: vitess.QueryParts{Op: op, All: s.acceptWord("all")}}
+	if !q.All {
 		s.acceptWord("distinct")
 	}
 	s.emit(" union all ")
@@ -194,7 +195,7 @@ func (s *skeleton) term(q queryParts) error {
 		return s.operand(q)
 	}
 	s.emit("(")
-	q.position = s.pos()
+	q.Position = s.pos()
 	if err := s.operand(queryParts{}); err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func (s *skeleton) operand(q queryParts) error {
 			return err
 		}
 	} else {
-		q.position = s.pos()
+		q.Position = s.pos()
 		if err := s.primaryQuery(&q, false); err != nil {
 			return err
 		}
@@ -270,7 +271,7 @@ func (s *skeleton) tableQuery() error {
 // valuesQuery parses VALUES and adds it to the skeleton.
 func (s *skeleton) valuesQuery(defaults bool) error {
 	s.emit("values row(")
-	s.placeholder('v', len(s.values))
+	s.placeholder('v', len(s.Values))
 	s.emit(")")
 	s.i++
 	var rows [][]ast.Expr
@@ -305,7 +306,7 @@ func (s *skeleton) valuesQuery(defaults bool) error {
 			return err
 		}
 		if !s.acceptSymbol(",") {
-			s.values = append(s.values, rows)
+			s.Values = append(s.Values, rows)
 			return nil
 		}
 	}
@@ -325,7 +326,7 @@ func (s *skeleton) selectQuery(q *queryParts) error {
 				return err
 			}
 			var err error
-			if q.distinctOn, err = s.exprList(); err != nil {
+			if q.DistinctOn, err = s.exprList(); err != nil {
 				return err
 			}
 			if err := s.expectSymbol(")"); err != nil {
@@ -374,7 +375,7 @@ func (s *skeleton) selectList(q *queryParts) error {
 		if q.distinct {
 			return s.syntaxError()
 		}
-		q.noItems = true
+		q.NoItems = true
 		s.emit("null")
 		return nil
 	}
@@ -388,8 +389,8 @@ func (s *skeleton) selectList(q *queryParts) error {
 
 // list adds a placeholder for a parsed select list to the skeleton.
 func (s *skeleton) list(items []ast.SelectItem) {
-	s.placeholder('i', len(s.items))
-	s.items = append(s.items, items)
+	s.placeholder('i', len(s.Items))
+	s.Items = append(s.Items, items)
 }
 
 // selectItems parses the output expressions of SELECT or RETURNING, with their aliases.
@@ -427,7 +428,7 @@ func (s *skeleton) groupBy(q *queryParts) error {
 	s.emit(" group by ")
 	s.i += 2
 	if s.acceptWord("distinct") {
-		q.groupDistinct = true
+		q.GroupDistinct = true
 	} else {
 		s.acceptWord("all")
 	}
@@ -504,7 +505,7 @@ func (s *skeleton) windowClause(q *queryParts) error {
 			return err
 		}
 		w.Pos, w.Name = name.Pos, name.Name
-		q.windows = append(q.windows, w)
+		q.Windows = append(q.Windows, w)
 		if !s.acceptSymbol(",") {
 			return nil
 		}

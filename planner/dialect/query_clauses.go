@@ -3,6 +3,7 @@ package dialect
 import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/dialect/vitess"
 )
 
 // trailingClauses parses the clauses after the body of a query: first ORDER BY, and then LIMIT, OFFSET, FETCH and
@@ -18,8 +19,8 @@ func (s *skeleton) trailingClauses(q *queryParts) error {
 		if err != nil {
 			return err
 		}
-		s.placeholder('s', len(s.sorts))
-		s.sorts = append(s.sorts, items)
+		s.placeholder('s', len(s.Sorts))
+		s.Sorts = append(s.Sorts, items)
 	}
 	// LIMIT (or FETCH) and OFFSET may each appear once. Locking clauses may come before or after them.
 	var limit, offset bool
@@ -39,7 +40,7 @@ func (s *skeleton) trailingClauses(q *queryParts) error {
 			if offset {
 				return s.syntaxError()
 			}
-			if q.offset != nil {
+			if q.Offset != nil {
 				return s.errorf(at(s.peek(1)), "multiple OFFSET clauses not allowed")
 			}
 			offset = true
@@ -63,9 +64,9 @@ func (s *skeleton) limit(q *queryParts) (err error) {
 		if s.acceptWord("all") {
 			return nil
 		}
-		q.limit, err = s.expr()
-		if l, ok := q.limit.(*ast.Literal); ok && l.Kind == ast.Null {
-			q.limit = nil // LIMIT NULL is LIMIT ALL
+		q.Limit, err = s.expr()
+		if l, ok := q.Limit.(*ast.Literal); ok && l.Kind == ast.Null {
+			q.Limit = nil // LIMIT NULL is LIMIT ALL
 		}
 		if err == nil && s.atSymbol(",") {
 			return s.errorf(position, "LIMIT #,# syntax is not supported")
@@ -77,15 +78,15 @@ func (s *skeleton) limit(q *queryParts) (err error) {
 		return s.syntaxError()
 	}
 	if s.atAnyWord("row", "rows") {
-		q.limit = &ast.Literal{Pos: at(fetch), Kind: ast.Integer, Text: "1"}
-	} else if q.limit, err = s.fetchCount(); err != nil {
+		q.Limit = &ast.Literal{Pos: at(fetch), Kind: ast.Integer, Text: "1"}
+	} else if q.Limit, err = s.fetchCount(); err != nil {
 		return err
 	}
 	if !s.acceptWord("row") && !s.acceptWord("rows") {
 		return s.syntaxError()
 	}
 	if s.acceptWords("with", "ties") {
-		q.withTies = true
+		q.WithTies = true
 		return nil
 	}
 	return s.expectWord("only")
@@ -110,7 +111,7 @@ func (s *skeleton) fetchCount() (ast.Expr, error) {
 // offset parses OFFSET n [ROW | ROWS].
 func (s *skeleton) offset(q *queryParts) (err error) {
 	s.i++
-	if q.offset, err = s.expr(); err != nil {
+	if q.Offset, err = s.expr(); err != nil {
 		return err
 	}
 	if !s.acceptWord("row") {
@@ -149,19 +150,19 @@ func (s *skeleton) locking(q *queryParts) error {
 	case s.acceptWords("skip", "locked"):
 		l.Wait = ast.LockSkip
 	}
-	q.locking = append(q.locking, l)
+	q.Locking = append(q.Locking, l)
 	return nil
 }
 
 // checkTies enforces PostgreSQL's restrictions on WITH TIES.
 func (s *skeleton) checkTies(q *queryParts) error {
-	if !q.withTies {
+	if !q.WithTies {
 		return nil
 	}
 	if !q.ordered {
 		return s.errorf(0, "WITH TIES cannot be specified without ORDER BY clause")
 	}
-	for _, l := range q.locking {
+	for _, l := range q.Locking {
 		if l.Wait == ast.LockSkip {
 			return s.errorf(l.Pos, "SKIP LOCKED and WITH TIES options cannot be used together")
 		}
@@ -316,7 +317,8 @@ func (p *parser) queryStatement() (ast.Statement, error) {
 		p.i = start
 	}
 	s := newSkeleton(p)
-	if _, err := s.query(queryParts{with: with, position: ast.Pos(p.toks[start].Char)}, false); err != nil {
+	q := queryParts{QueryParts: vitess.QueryParts{With: with, Position: ast.Pos(p.toks[start].Char)}}
+	if _, err := s.query(q, false); err != nil {
 		return nil, err
 	}
 	return s.buildSelect()

@@ -32,7 +32,7 @@ func TestSkeleton(t *testing.T) {
 		if _, err := s.query(queryParts{}, false); err != nil {
 			t.Fatal(err)
 		}
-		if got := string(s.text); got != test.want {
+		if got := string(s.Text); got != test.want {
 			t.Errorf("%s\n got %s\nwant %s", test.sql, got, test.want)
 		}
 	}
@@ -50,12 +50,12 @@ func TestGrammarError(t *testing.T) {
 	s.emit("from from ")
 	p.i = 4
 	s.emit("limit")
-	_, err = s.parse()
+	_, err = s.buildSelect()
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.SyntaxError || e.Position != 10 ||
 		e.Message != `syntax error at or near "from"` {
 		t.Errorf("%v", err)
 	}
-	s.text = []byte("update t set a = 1")
+	s.Text = []byte("update t set a = 1")
 	if _, err := s.buildSelect(); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InternalError {
 		t.Errorf("a tree of another kind: %v", err)
 	}

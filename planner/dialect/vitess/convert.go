@@ -1,4 +1,4 @@
-package dialect
+package vitess
 
 import (
 	"strconv"
@@ -9,15 +9,15 @@ import (
 
 // treeConverter converts the tree that Vitess built from a skeleton into an ast tree. It keeps the structure and
 // replaces each placeholder with its parsed part. It records the first unexpected node in err; such an error
-// indicates a bug in this package.
+// indicates a bug in the parser.
 type treeConverter struct {
-	s   *skeleton
+	s   *Skeleton
 	err error
 }
 
 func (l *treeConverter) fail(format string, args ...any) {
 	if l.err == nil {
-		l.err = l.s.internalError(format, args...)
+		l.err = internalError(format, args...)
 	}
 }
 
@@ -44,8 +44,8 @@ func (l *treeConverter) placeholder(e sqlparser.Expr, kind byte, length int) int
 }
 
 func (l *treeConverter) expr(e sqlparser.Expr) ast.Expr {
-	if n := l.placeholder(e, 'e', len(l.s.exprs)); n >= 0 {
-		return l.s.exprs[n]
+	if n := l.placeholder(e, 'e', len(l.s.Exprs)); n >= 0 {
+		return l.s.Exprs[n]
 	}
 	return nil
 }
@@ -57,8 +57,8 @@ func (l *treeConverter) where(w *sqlparser.Where) ast.Expr {
 	return l.expr(w.Expr)
 }
 
-// buildSelect parses the skeleton with Vitess and converts the result to a query.
-func (s *skeleton) buildSelect() (*ast.Select, error) {
+// BuildSelect parses the skeleton with Vitess and converts the result to a query.
+func (s *Skeleton) BuildSelect() (*ast.Select, error) {
 	stmt, err := s.parse()
 	if err != nil {
 		return nil, err
@@ -66,13 +66,13 @@ func (s *skeleton) buildSelect() (*ast.Select, error) {
 	l := treeConverter{s: s}
 	q, ok := stmt.(sqlparser.TableStatement)
 	if !ok {
-		return nil, s.internalError("%T in place of a query", stmt)
+		return nil, internalError("%T in place of a query", stmt)
 	}
 	out := l.query(q)
 	return out, l.err
 }
 
-// query converts a query, including the queryParts that its LIMIT placeholder refers to.
+// query converts a query, including the QueryParts that its LIMIT placeholder refers to.
 func (l *treeConverter) query(stmt sqlparser.TableStatement) *ast.Select {
 	out := &ast.Select{}
 	var limit *sqlparser.Limit
@@ -85,8 +85,8 @@ func (l *treeConverter) query(stmt sqlparser.TableStatement) *ast.Select {
 		limit, order = stmt.Limit, stmt.Order
 		if len(stmt.Rows) != 1 || len(stmt.Rows[0]) != 1 {
 			l.fail("%d rows in place of a placeholder", len(stmt.Rows))
-		} else if n := l.placeholder(stmt.Rows[0][0], 'v', len(l.s.values)); n >= 0 {
-			out.Values = l.s.values[n]
+		} else if n := l.placeholder(stmt.Rows[0][0], 'v', len(l.s.Values)); n >= 0 {
+			out.Values = l.s.Values[n]
 		}
 	case *sqlparser.Union:
 		limit, order = stmt.Limit, stmt.OrderBy
@@ -95,8 +95,8 @@ func (l *treeConverter) query(stmt sqlparser.TableStatement) *ast.Select {
 		l.fail("%T in place of a query", stmt)
 	}
 	for _, o := range order {
-		if n := l.placeholder(o.Expr, 's', len(l.s.sorts)); n >= 0 {
-			out.OrderBy = append(out.OrderBy, l.s.sorts[n]...)
+		if n := l.placeholder(o.Expr, 's', len(l.s.Sorts)); n >= 0 {
+			out.OrderBy = append(out.OrderBy, l.s.Sorts[n]...)
 		}
 	}
 	if limit != nil {
@@ -107,30 +107,30 @@ func (l *treeConverter) query(stmt sqlparser.TableStatement) *ast.Select {
 	return out
 }
 
-// addQueryParts copies the queryParts that the LIMIT placeholder refers to into out.
+// addQueryParts copies the QueryParts that the LIMIT placeholder refers to into out.
 func (l *treeConverter) addQueryParts(out *ast.Select, limit *sqlparser.Limit) {
-	n := l.placeholder(limit.Rowcount, 'q', len(l.s.queries))
+	n := l.placeholder(limit.Rowcount, 'q', len(l.s.Queries))
 	if n < 0 {
 		return
 	}
-	q := &l.s.queries[n]
-	out.Pos = q.position
-	out.With = q.with
-	out.Limit, out.Offset = q.limit, q.offset
-	out.WithTies = q.withTies
-	out.Locking = q.locking
+	q := &l.s.Queries[n]
+	out.Pos = q.Position
+	out.With = q.With
+	out.Limit, out.Offset = q.Limit, q.Offset
+	out.WithTies = q.WithTies
+	out.Locking = q.Locking
 	if out.Op != ast.NoSetOp {
 		return
 	}
-	out.DistinctOn = q.distinctOn
-	out.GroupDistinct = q.groupDistinct
-	out.Windows = q.windows
-	if q.noItems {
+	out.DistinctOn = q.DistinctOn
+	out.GroupDistinct = q.GroupDistinct
+	out.Windows = q.Windows
+	if q.NoItems {
 		out.Items = nil
 	}
 }
 
-// union converts a set operation. The real operator is stored in the queryParts of the right operand.
+// union converts a set operation. The real operator is stored in the QueryParts of the right operand.
 func (l *treeConverter) union(out *ast.Select, stmt *sqlparser.Union) {
 	out.Left = l.query(stmt.Left)
 	out.Right = l.query(stmt.Right)
@@ -141,12 +141,12 @@ func (l *treeConverter) union(out *ast.Select, stmt *sqlparser.Union) {
 		l.fail("an operand without its parts")
 		return
 	}
-	if n := l.placeholder(limit.Rowcount, 'q', len(l.s.queries)); n >= 0 {
-		q := &l.s.queries[n]
-		if q.op == ast.NoSetOp {
+	if n := l.placeholder(limit.Rowcount, 'q', len(l.s.Queries)); n >= 0 {
+		q := &l.s.Queries[n]
+		if q.Op == ast.NoSetOp {
 			l.fail("an operand without its set operation")
 		}
-		out.Op, out.All = q.op, q.all
+		out.Op, out.All = q.Op, q.All
 	}
 }
 
@@ -165,8 +165,8 @@ func (l *treeConverter) selectBody(out *ast.Select, stmt *sqlparser.Select) {
 		if _, null := item.Expr.(*sqlparser.NullVal); null {
 			continue // NULL stands for an empty select list
 		}
-		if n := l.placeholder(item.Expr, 'i', len(l.s.items)); n >= 0 {
-			out.Items = append(out.Items, l.s.items[n]...)
+		if n := l.placeholder(item.Expr, 'i', len(l.s.Items)); n >= 0 {
+			out.Items = append(out.Items, l.s.Items[n]...)
 		}
 	}
 	out.From = l.tables(stmt.From)
@@ -220,11 +220,11 @@ func (l *treeConverter) join(t *sqlparser.JoinTableExpr) ast.TableExpr {
 		l.fail("a join without its parts")
 		return nil
 	}
-	n := l.placeholder(t.Condition.On, 'j', len(l.s.joins))
+	n := l.placeholder(t.Condition.On, 'j', len(l.s.Joins))
 	if n < 0 {
 		return nil
 	}
-	j := l.s.joins[n]
+	j := l.s.Joins[n]
 	j.Left = l.table(t.LeftExpr)
 	j.Right = l.table(t.RightExpr)
 	return &j
@@ -234,17 +234,17 @@ func (l *treeConverter) join(t *sqlparser.JoinTableExpr) ast.TableExpr {
 func (l *treeConverter) namedTable(t *sqlparser.AliasedTableExpr) ast.TableExpr {
 	switch e := t.Expr.(type) {
 	case sqlparser.TableName:
-		if n := l.placeholderIndex(e.Name.String(), 't', len(l.s.tables)); n >= 0 {
-			return l.s.tables[n]
+		if n := l.placeholderIndex(e.Name.String(), 't', len(l.s.Tables)); n >= 0 {
+			return l.s.Tables[n]
 		}
 	case *sqlparser.DerivedTable:
-		n := l.placeholderIndex(t.As.String(), 't', len(l.s.tables))
+		n := l.placeholderIndex(t.As.String(), 't', len(l.s.Tables))
 		if n < 0 {
 			return nil
 		}
-		d, ok := l.s.tables[n].(*ast.DerivedTable)
+		d, ok := l.s.Tables[n].(*ast.DerivedTable)
 		if !ok {
-			l.fail("%T in place of a derived table", l.s.tables[n])
+			l.fail("%T in place of a derived table", l.s.Tables[n])
 			return nil
 		}
 		d.Query = l.query(e.Select)

@@ -1,12 +1,12 @@
-package dialect
+package vitess
 
 import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"vitess.io/vitess/go/vt/sqlparser"
 )
 
-// buildInsert parses the skeleton of an INSERT with Vitess and fills in the statement's columns and source.
-func (s *skeleton) buildInsert(in *ast.Insert) error {
+// BuildInsert parses the skeleton of an INSERT with Vitess and fills in the statement's columns and source.
+func (s *Skeleton) BuildInsert(in *ast.Insert) error {
 	stmt, err := s.parse()
 	if err != nil {
 		return err
@@ -14,15 +14,15 @@ func (s *skeleton) buildInsert(in *ast.Insert) error {
 	l := treeConverter{s: s}
 	insert, ok := stmt.(*sqlparser.Insert)
 	if !ok {
-		return s.internalError("%T in place of an INSERT", stmt)
+		return internalError("%T in place of an INSERT", stmt)
 	}
 	for _, c := range insert.Columns {
-		if n := l.placeholderIndex(c.String(), 'c', len(s.columns)); n >= 0 {
-			in.Columns = append(in.Columns, s.columns[n])
+		if n := l.placeholderIndex(c.String(), 'c', len(s.Columns)); n >= 0 {
+			in.Columns = append(in.Columns, s.Columns[n])
 		}
 	}
-	if s.columnSubscripts != nil {
-		in.Parts = append(s.columnSubscripts, make([][]ast.Index, len(s.columns)-len(s.columnSubscripts))...)
+	if s.ColumnSubscripts != nil {
+		in.Parts = append(s.ColumnSubscripts, make([][]ast.Index, len(s.Columns)-len(s.ColumnSubscripts))...)
 	}
 	switch rows := insert.Rows.(type) {
 	case sqlparser.Values: // DEFAULT VALUES; any other source is written as a query
@@ -37,8 +37,8 @@ func (s *skeleton) buildInsert(in *ast.Insert) error {
 	return l.err
 }
 
-// buildUpdate parses the skeleton of an UPDATE with Vitess and fills in the statement's FROM, SET and WHERE.
-func (s *skeleton) buildUpdate(up *ast.Update) error {
+// BuildUpdate parses the skeleton of an UPDATE with Vitess and fills in the statement's FROM, SET and WHERE.
+func (s *Skeleton) BuildUpdate(up *ast.Update) error {
 	stmt, err := s.parse()
 	if err != nil {
 		return err
@@ -46,22 +46,22 @@ func (s *skeleton) buildUpdate(up *ast.Update) error {
 	l := treeConverter{s: s}
 	update, ok := stmt.(*sqlparser.Update)
 	if !ok || len(update.TableExprs) == 0 {
-		return s.internalError("%T in place of an UPDATE", stmt)
+		return internalError("%T in place of an UPDATE", stmt)
 	}
 	if len(update.TableExprs) > 1 {
 		up.From = l.tables(update.TableExprs[1:])
 	}
 	for _, e := range update.Exprs {
-		if n := l.placeholder(e.Expr, 'a', len(s.assignments)); n >= 0 {
-			up.Set = append(up.Set, s.assignments[n])
+		if n := l.placeholder(e.Expr, 'a', len(s.Assignments)); n >= 0 {
+			up.Set = append(up.Set, s.Assignments[n])
 		}
 	}
 	up.Where = l.where(update.Where)
 	return l.err
 }
 
-// buildDelete parses the skeleton of a DELETE with Vitess and fills in the statement's USING and WHERE.
-func (s *skeleton) buildDelete(del *ast.Delete) error {
+// BuildDelete parses the skeleton of a DELETE with Vitess and fills in the statement's USING and WHERE.
+func (s *Skeleton) BuildDelete(del *ast.Delete) error {
 	stmt, err := s.parse()
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (s *skeleton) buildDelete(del *ast.Delete) error {
 	l := treeConverter{s: s}
 	d, ok := stmt.(*sqlparser.Delete)
 	if !ok || len(d.TableExprs) == 0 {
-		return s.internalError("%T in place of a DELETE", stmt)
+		return internalError("%T in place of a DELETE", stmt)
 	}
 	if len(d.TableExprs) > 1 {
 		del.Using = l.tables(d.TableExprs[1:])
