@@ -32,7 +32,6 @@ const (
 
 func main() {
 	if len(os.Args) == 1 || strings.HasPrefix(os.Args[1], "-") { // no subcommand, so run a node
-		keepMonitorAwake()
 		go shareProcessors(context.Background())
 	}
 	code := run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr)
@@ -127,10 +126,6 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 // and with Go's default of 100, garbage collection takes a tenth of the time of a transaction.
 const gcPercent = 200
 
-// maxHugePageBytes limits the part of the heap that uses huge pages. That part is also limited to
-// half of the heap limit, because the kernel may refill huge pages that the runtime has released.
-const maxHugePageBytes = 512 << 20
-
 // limitHeap configures the garbage collector to run rarely until the heap approaches
 // limits.memory. GOGC and a lower GOMEMLIMIT in the environment take precedence.
 //
@@ -146,7 +141,6 @@ func limitHeap(cfg *configs.Config) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
-	adviseHugePages(min(debug.SetMemoryLimit(-1)/2, maxHugePageBytes))
 }
 
 func shutdown(node *server.Node, grace time.Duration, log *slog.Logger) {

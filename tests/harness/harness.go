@@ -54,11 +54,9 @@ func Binary(t Reporter) string {
 }
 
 // Environ returns the environment for a server process. It omits the SSMR_ variables, so that only a node's
-// arguments configure it. It also sets the GODEBUG value that the server would otherwise re-execute itself with, so
-// that the process image does not change after the start.
+// arguments configure it.
 func Environ() []string {
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SSMR_") || strings.HasPrefix(v, "GODEBUG=") })
-	return append(env, "GODEBUG=schedtrace=2147483647")
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SSMR_") })
 }
 
 // Cleanup removes the binary that Binary built. Call it from TestMain.
