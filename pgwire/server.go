@@ -32,7 +32,6 @@ type Server struct {
 	cancelBase       context.CancelCauseFunc
 	serving          sync.WaitGroup
 	tlsLimiter       *certs.HandshakeLimiter
-	poller           socket.Poller
 	statementStarted chan struct{} // wakes watchDisconnects when a statement starts
 	// cancelTimeout is how long Shutdown waits for statements to stop after cancelling them.
 	cancelTimeout time.Duration

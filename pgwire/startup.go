@@ -18,6 +18,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/socket"
 )
 
 const (
@@ -39,7 +40,7 @@ var errCloseSilently = errors.New("connection has finished")
 func (s *Server) serve(one *pendingConn) {
 	nc := one.Conn
 	defer nc.Close()
-	c := newConn(s, s.poller.Wrap(nc))
+	c := newConn(s, socket.Wrap(nc))
 	defer c.memory.Close()
 	defer c.recoverPanic()
 	_ = nc.SetDeadline(time.Now().Add(s.cfg.StartupTimeout))

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/socket"
 )
 
 const (
@@ -208,7 +207,7 @@ func (c *callConn) unregister(id uint64) bool {
 }
 
 func (c *callConn) receive(conn net.Conn) {
-	r := bufio.NewReaderSize(socket.Wrap(conn), 64<<10)
+	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		kind, id, body, err := readFrame(r)
 		if err != nil {

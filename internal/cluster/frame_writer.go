@@ -5,8 +5,6 @@ import (
 	"net"
 	"sync"
 	"syscall"
-
-	"github.com/ssmr/ssmr/internal/socket"
 )
 
 const (
@@ -49,7 +47,10 @@ func newFrameWriter(conn net.Conn) *frameWriter {
 	}
 	o.try = func(fd uintptr) bool {
 		for o.n < len(o.tryBuf) {
-			n, err := socket.Write(fd, o.tryBuf[o.n:])
+			n, err := syscall.Write(int(fd), o.tryBuf[o.n:])
+			if err == syscall.EINTR {
+				continue
+			}
 			if err != nil {
 				if err != syscall.EAGAIN {
 					o.err = err

@@ -12,7 +12,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/socket"
 )
 
 // maxConcurrentHandlers limits the running handlers of one connection. At the limit the connection is no longer
@@ -51,7 +50,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 	defer handlers.close()
 	defer stop()
 
-	r := bufio.NewReaderSize(socket.Wrap(conn), 64<<10)
+	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		kind, id, size, err := readFrameHeader(r)
 		if err != nil {

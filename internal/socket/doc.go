@@ -1,12 +1,9 @@
-// Package socket reads and writes TCP connections with less Go scheduler overhead.
+// Package socket reports two facts about a TCP connection that package net does not expose: whether the peer has hung
+// up, and whether a read had to wait for data.
 //
 //	conn = socket.Wrap(conn)
+//	gone := socket.HungUp(conn)
 //
-// The syscall package notifies the scheduler before each system call, in case the call blocks. The first call after
-// an idle period also wakes the runtime's sysmon thread. With a single client this happens on nearly every read and
-// write, and takes a fifth of the CPU time of an otherwise idle node. Go's sockets are non-blocking, so this
-// package uses raw system calls and skips the notification.
-//
-// A Poller adds busy polling, which saves a single client on the same machine the latency of waking the reading
-// thread.
+// The server uses the first to cancel the statement of a client that has disconnected. It uses the second to
+// recognize a client that sends without pause, which must share the CPU like a long statement.
 package socket
