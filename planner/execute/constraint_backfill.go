@@ -79,7 +79,6 @@ func (e *Execution) buildRows(ctx context.Context, c *multiRowConstraints, told 
 	var working sync.WaitGroup
 	for range buildWorkers {
 		working.Go(func() {
-			growStack()
 			settings := *e.settings
 			settings.Memory = settings.Memory.OpenSibling()
 			defer settings.Memory.Close()

@@ -245,7 +245,6 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 		wait.Add(1)
 		go func() {
 			defer func() { <-slots; wait.Done() }()
-			growStack()
 			a := readResponse{group: g}
 			a.chunk, a.err = r.x.read(ctx, from, g.part, r.table, &read, r.f)
 			if a.err == nil {

@@ -232,7 +232,6 @@ func (r *scanRows) fetch(s *partitionStream) {
 	r.inFlight++
 	go func() {
 		defer r.wait.Done()
-		growStack()
 		r.get(r.fetchCtx, s)
 	}()
 }

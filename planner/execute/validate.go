@@ -183,7 +183,6 @@ func (t *Transaction) validateParts(ctx context.Context, shares []command.Partic
 		slots <- struct{}{}
 		wait.Go(func() {
 			defer func() { <-slots }()
-			growStack()
 			one(i)
 		})
 	}
