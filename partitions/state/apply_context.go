@@ -391,8 +391,8 @@ func (x *applyContext) noteChanges() {
 	x.changed = ids
 }
 
-// writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary,
-// the cached tail and the rewritten mark.
+// writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary
+// and the rewritten mark.
 func (x *applyContext) writeObject(c *writes.BufferedObject) {
 	x.key = objects.AppendKey(x.key[:0], c.ID)
 	if c.Present {
@@ -409,11 +409,6 @@ func (x *applyContext) writeObject(c *writes.BufferedObject) {
 		entries = x.writeIndexEntries(c)
 	} else if headed {
 		entries = x.indexEntriesOf(c)
-	}
-	if t != nil {
-		if start := t.TailStart(c.ID); start != "" {
-			x.m.Cache.WriteTail(start, c.ID, c.Record, c.Present)
-		}
 	}
 	if headed {
 		x.writeRowSummary(t, c.ID, c.Record, entries)

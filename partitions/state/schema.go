@@ -33,9 +33,6 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 	x.batch.Set(x.key, x.value)
 	if old := live.Tables[desc.ID]; old != nil {
 		indexes.CarryOver(x.batch, old, t)
-		if p := &old.Desc.Placement; old.Desc.Grouped() && (p.Group != desc.Placement.Group || p.Static != desc.Placement.Static) {
-			x.m.Cache.Pause() // writes would no longer update the table's cached tails
-		}
 	}
 	x.m.mutableSchemaMaps().SetTable(desc.ID, t)
 	x.m.arrivals = true

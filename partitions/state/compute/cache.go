@@ -128,14 +128,6 @@ func (c *ExprCache) find(b []byte) (young, old *DecodedPushdownExpr) {
 	return nil, c.old[string(b)]
 }
 
-// Peek returns a small expression if it is already decoded, and nil otherwise.
-func (c *ExprCache) Peek(b []byte) *DecodedPushdownExpr {
-	if len(b) > MaxBoundedBytes {
-		return nil
-	}
-	return cmp.Or(c.find(b))
-}
-
 // Get returns the decoded form of the encoded expression b. The error is meant for the client.
 func (c *ExprCache) Get(b []byte) (*DecodedPushdownExpr, *pgerror.Error) {
 	return c.get(context.Background(), b)

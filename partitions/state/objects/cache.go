@@ -29,9 +29,6 @@ type Cache struct {
 	written         []object.ID // ids written since the last commit; owned by the apply goroutine
 	paused          bool        // all shards are paused; owned by the apply goroutine
 	untrackedWrites bool        // see NoteUntrackedWrites; owned by the apply goroutine
-
-	tail       SpanTail // scratch buffer for WriteTail
-	tailCopies int      // tails copied by WriteTail since the last commit
 }
 
 type cacheShard struct {
@@ -204,7 +201,7 @@ func (c *Cache) Committed() {
 		s.mu.Unlock()
 		c.written[i] = ""
 	}
-	c.written, c.untrackedWrites, c.tailCopies = c.written[:0], false, 0
+	c.written, c.untrackedWrites = c.written[:0], false
 	if !c.paused {
 		return
 	}

@@ -9,6 +9,5 @@
 //	r, found, err := v.Object(id)
 //	it, err := v.Walk(span, false) // it.Next, it.ID, it.Record, it.Close
 //
-// A Cache holds frequently used objects, and must be notified of every write. It also holds the last rows of
-// placement groups that are read in descending order; see SpanTail.
+// A Cache holds frequently used objects, and must be notified of every write.
 package objects

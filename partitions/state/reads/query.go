@@ -38,7 +38,6 @@ type Query struct {
 	absent        []int              // indexes of missing targets, reported with the first chunk
 	looked        []command.Span     // see ReadChunk.ScannedSpans
 	spans         []command.Span
-	tail          tailRead
 	scanned       int64
 	reader        datum.RowReader // decodes the current object
 	results       compute.ResultBuilder
@@ -118,7 +117,7 @@ func (q *Query) Pin() error {
 
 func (q *Query) pinLatest(points int) error {
 	q.unpin()
-	q.refusal, q.tail = nil, tailRead{}
+	q.refusal = nil
 	space := q.m.ReadSpace.Load()
 	if space == nil {
 		return storage.ErrClosed
@@ -139,15 +138,6 @@ func (q *Query) pinLatest(points int) error {
 		return nil
 	}
 	before := q.placementGroupVersion(space)
-	if before != 0 {
-		q.findTail()
-	}
-	if q.tail.found {
-		if q.home = before == q.placementGroupVersion(space) && q.m.PublishedSchema.Load() == q.schema; q.home {
-			return nil
-		}
-		q.tail = tailRead{}
-	}
 	if err := q.pinState(space, points); err != nil {
 		return err
 	}
@@ -194,7 +184,7 @@ func (q *Query) Close() {
 // MemoryBytes estimates the memory that the query retains until its next chunk: unsent rows, aggregation and sort
 // state, and the request if it came from another node. The scan position takes almost no memory.
 func (q *Query) MemoryBytes() int64 {
-	return q.results.MemoryBytes() + int64(len(q.tail.left)) + q.read.ReceivedBytes
+	return q.results.MemoryBytes() + q.read.ReceivedBytes
 }
 
 // Done reports whether the last chunk has been returned.
@@ -300,14 +290,12 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 		q.evaluator, q.queryScope, q.reader.Arrays = &q.workspace.evaluator, &q.workspace.scope, &q.workspace.evaluator
 	}
 	q.evaluator.Env.Interrupt = ctx
-	if !q.tail.found {
-		var err error
-		if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
-			return err
-		}
-		q.metered = storage.MeteredReader{Reader: q.visibleState.Reader, Meter: &q.evaluator.Env}
-		q.visibleState.Reader = &q.metered
+	var err error
+	if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
+		return err
 	}
+	q.metered = storage.MeteredReader{Reader: q.visibleState.Reader, Meter: &q.evaluator.Env}
+	q.visibleState.Reader = &q.metered
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
 		home, err := q.schema.HoldsAllObjects(&q.evaluator.Env, q.visibleState.Reader, q.t, q.read.Spans)
 		if err != nil || !home {
@@ -343,10 +331,6 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	if len(q.read.Targets) > 0 {
 		return q.resolveTargets()
 	}
-	if err := q.readTail(); err != nil || q.tail.found {
-		return err
-	}
-	var err error
 	if q.spans, err = command.NormalizeSpansLong(ctx, q.read.Spans, q.read.Table); err != nil {
 		return err
 	}

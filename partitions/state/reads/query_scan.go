@@ -125,9 +125,6 @@ func (q *Query) resolveFromOverlay(i int, r objects.Record) bool {
 func (q *Query) visit() error {
 	err := q.visitTargets()
 	if err == nil {
-		err = q.visitTail()
-	}
-	if err == nil {
 		err = q.visitSpans()
 	}
 	if err == compute.ErrStopScan {

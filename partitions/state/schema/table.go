@@ -16,16 +16,6 @@ func (t *Table) MaxIndexKeyBytes(row int) int {
 	return min(t.MaxIndexesPerVarColumn*row, len(t.Indexes)*index.MaxBytes)
 }
 
-// TailStart returns the key at which the rows of id's placement group start in this table. It returns "" if the
-// table cannot have an objects.SpanTail.
-func (t *Table) TailStart(id object.ID) object.ID {
-	d := t.Desc
-	if !d.Grouped() || d.Placement.Static || d.Placement.Group.Columns == len(d.PrimaryKey) {
-		return ""
-	}
-	return d.GroupPrefix(id)
-}
-
 // Table is a table descriptor prepared for execution. It is immutable.
 type Table struct {
 	Desc     *catalog.Table
