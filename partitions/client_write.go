@@ -2,6 +2,7 @@ package partitions
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -51,6 +52,7 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 	}
 	var changed int64
 	c.counters.onePartition.Add(1)
+	stale := retryState{c: c}
 	for {
 		outcome, err := c.send(ctx, p, w)
 		if err != nil {
@@ -61,8 +63,8 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 			return pgerror.New(pgerror.InternalError, "partition %d answered a write with %T", p, outcome)
 		}
 		if result.Rejection != nil && result.Rejection.Reason == command.EvaluationStale {
-			if ctx.Err() != nil {
-				return noResponseAfterPartialWrite(c.notExecuted(ctx, p), changed)
+			if err := stale.beforeReevaluation(ctx, p); err != nil {
+				return noResponseAfterPartialWrite(err, changed)
 			}
 			continue
 		}
@@ -82,8 +84,30 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 		rest := *w
 		rest.Spans = result.Rest
 		rest.Context.Reseed(0)
-		w = &rest
+		w, stale = &rest, retryState{c: c}
 	}
+}
+
+// minReevaluations is how often a batch is sent again even if retryTimeout has passed. A single attempt can take
+// longer than that, because it may wait for locks.
+const minReevaluations = 16
+
+var errEvaluationStale = errors.New("the leader's evaluation of the command was repeatedly stale")
+
+// beforeReevaluation records a rejection with command.EvaluationStale. It returns nil if the batch should be sent
+// again, and backs off first unless this is the first rejection.
+func (r *retryState) beforeReevaluation(ctx context.Context, p object.PartitionID) error {
+	now := r.c.cfg.Clock.Now()
+	if r.n++; r.n == 1 {
+		r.since = now
+	}
+	if r.n > minReevaluations && now.Sub(r.since) > retryTimeout {
+		return &NoResponseError{Partition: p, Cause: errEvaluationStale}
+	}
+	if ctx.Err() != nil || r.n > 1 && !r.pause(ctx) {
+		return r.c.notExecuted(ctx, p)
+	}
+	return nil
 }
 
 // writeLarge uses a transaction to execute a Write of specific objects that does not fit in one log entry.
