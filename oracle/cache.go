@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -372,7 +373,7 @@ func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Plac
 
 // subscribe keeps the update stream open, reconnecting with backoff, until the cache is closed.
 func (c *Cache) subscribe() {
-	delay := subscribeRetry
+	var delay backoff.Exponential
 	for c.ctx.Err() == nil {
 		began := time.Now()
 		dial, cancel := context.WithTimeout(c.ctx, attemptTimeout)
@@ -388,13 +389,12 @@ func (c *Cache) subscribe() {
 			c.cfg.Logger.Debug("lost connection to oracle update stream", "error", err)
 		}
 		if time.Since(began) > maxSubscribeBackoff {
-			delay = subscribeRetry
+			delay.Reset()
 		}
 		select {
-		case <-time.After(delay):
+		case <-time.After(delay.Next(subscribeRetry, maxSubscribeBackoff)):
 		case <-c.ctx.Done():
 			return
 		}
-		delay = min(2*delay, maxSubscribeBackoff)
 	}
 }

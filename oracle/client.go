@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
@@ -105,7 +106,7 @@ func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, e
 // context's error, or 57P03 after LeaderTimeout. The 57P03 error also wraps errAmbiguousResult if an attempt may
 // have taken effect.
 func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
-	delay := initialCallBackoff
+	var delay backoff.Exponential
 	redirected, maybe := false, false
 	for began := time.Now(); ; {
 		node := c.target()
@@ -146,11 +147,10 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 			return nil, unavailable
 		}
 		select {
-		case <-time.After(delay):
+		case <-time.After(delay.Next(initialCallBackoff, maxCallBackoff)):
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the oracle did not answer: %w (last: %w)", ctx.Err(), err)
 		}
-		delay = min(2*delay, maxCallBackoff)
 	}
 }
 

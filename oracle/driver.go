@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/crashpoint"
@@ -206,7 +207,7 @@ func (m *Machine) table(id object.TableID) *catalog.Table {
 // retry calls fn with backoff until it succeeds. It returns false if the driver stops first, or if live reports
 // that the task is no longer needed. live may be nil.
 func (d *driver) retry(what string, live func() bool, fn func() error) bool {
-	delay := initialTaskBackoff
+	var delay backoff.Exponential
 	for n := 1; ; n++ {
 		err := fn()
 		if err == nil {
@@ -219,11 +220,10 @@ func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 			d.logger.Warn("oracle task keeps failing; still retrying", "task", what, "error", err)
 		}
 		select {
-		case <-time.After(delay):
+		case <-time.After(delay.Next(initialTaskBackoff, maxTaskBackoff)):
 		case <-d.ctx.Done():
 			return false
 		}
-		delay = min(2*delay, maxTaskBackoff)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -32,11 +33,12 @@ func (c *Client) resolveAmbiguous(ctx context.Context, r *leaderRouter, k *comma
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.GracePeriod)
 	defer cancel()
 	defer context.AfterFunc(c.closingContext, cancel)()
-	for pause := minCancelInterval; ; pause = min(2*pause, maxCancelInterval) {
+	var interval backoff.Exponential
+	for {
 		if _, err := c.send(grace, k.p, &command.CancelCommand{Command: k.id}); err != nil {
 			return nil, unanswered
 		}
-		asking, stop := context.WithTimeout(grace, pause)
+		asking, stop := context.WithTimeout(grace, interval.Next(minCancelInterval, maxCancelInterval))
 		outcome, err := c.sendToLeader(asking, r, k)
 		late := asking.Err() != nil
 		stop()

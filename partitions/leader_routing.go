@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -31,7 +32,7 @@ type leaderRouter struct {
 	tried            int // failed attempts; selects the next replica in round-robin order
 	redirects        int
 	unexpectedErrors int
-	pause            time.Duration
+	delay            backoff.Exponential
 	since            time.Time // time of the first failure
 	last             time.Time // time of the latest failure
 	// outcomeUnknown means that an earlier attempt may have taken effect.
@@ -142,15 +143,20 @@ func (r *leaderRouter) wait(ctx context.Context) error {
 		return nil
 	}
 	r.redirects = 0
-	r.pause = min(max(2*r.pause, minRouteBackoff), maxRouteBackoff)
-	timer := time.NewTimer(r.pause/2 + r.c.jitter(r.pause/2))
+	return r.c.sleepWithJitter(ctx, r.delay.Next(minRouteBackoff, maxRouteBackoff))
+}
+
+// sleepWithJitter waits for a random time between half of delay and delay. It fails if ctx ends or the client is
+// closed first.
+func (c *Client) sleepWithJitter(ctx context.Context, delay time.Duration) error {
+	timer := time.NewTimer(delay/2 + c.jitter(delay/2))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-r.c.closing:
+	case <-c.closing:
 		return cluster.ErrClosed
 	}
 }

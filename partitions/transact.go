@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -229,7 +230,7 @@ type retryState struct {
 	noWaitLimit int // number of initial attempts that do not wait for locks
 	n           int // number of attempts so far
 	since       time.Time
-	delay       time.Duration
+	delay       backoff.Exponential
 }
 
 // shouldRetry examines the votes of an attempt. again reports whether to retry, and wait whether to back off first.
@@ -279,16 +280,7 @@ func (r *retryState) shouldRetry(votes []*command.Vote) (again, wait bool) {
 
 // pause backs off. It returns false if ctx ends or the client is closed.
 func (r *retryState) pause(ctx context.Context) bool {
-	r.delay = min(max(2*r.delay, minRetryBackoff), maxRetryBackoff)
-	timer := time.NewTimer(r.delay/2 + r.c.jitter(r.delay/2))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-	case <-r.c.closing:
-	}
-	return false
+	return r.c.sleepWithJitter(ctx, r.delay.Next(minRetryBackoff, maxRetryBackoff)) == nil
 }
 
 // rejectingPartition returns the first partition that did not vote yes.

@@ -3,6 +3,8 @@ package execute
 import (
 	"context"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
 )
 
 // retryBackoff implements exponential backoff with jitter. Each pause is limited to about 100 ms (or pauseLimit),
@@ -11,7 +13,7 @@ type retryBackoff struct {
 	budget     time.Duration
 	rand       func() uint64
 	waited     time.Duration
-	last       time.Duration
+	delay      backoff.Exponential
 	pauseLimit time.Duration // limit for one pause; 0 means maxPause
 	// shouldWait is set if the next attempt should be preceded by a pause.
 	shouldWait bool
@@ -34,8 +36,8 @@ func (w *retryBackoff) pause(ctx context.Context, why string) error {
 	w.shouldWait = false
 	most := w.pauseLimit
 	setDefault(&most, maxPause)
-	w.last = min(max(w.last*2, firstPause), most)
-	d := w.last/2 + time.Duration(w.rand()%uint64(w.last))
+	mean := w.delay.Next(firstPause, most)
+	d := mean/2 + time.Duration(w.rand()%uint64(mean))
 	if w.waited += d; w.waited > w.budget {
 		return errRetryBudgetExhausted(why)
 	}

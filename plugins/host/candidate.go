@@ -115,7 +115,7 @@ func (p *Plugin) SwitchTo(c *Candidate) error {
 			go proc.kill()
 			return ErrClosed
 		}
-		p.backoff = 0
+		p.backoff.Reset()
 		if old != nil {
 			p.background.Go(func() { p.retire(old) })
 		}

@@ -73,7 +73,7 @@ func TestBackoffGrows(t *testing.T) {
 	pause := func() time.Duration {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.backoff
+		return p.backoff.Last()
 	}
 	for i := range 6 {
 		until(t, "it is ready", func() bool { return p.Status().State == Ready })

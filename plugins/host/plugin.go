@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -67,10 +68,10 @@ type Plugin struct {
 	mu          sync.Mutex // guards the fields below
 	spec        Spec
 	state       State
-	err         error         // the most recent failure
-	failures    int           // number of consecutive failed calls
-	lastFailure time.Time     // when the last counted failure ended
-	backoff     time.Duration // delay before the most recent restart
+	err         error               // the most recent failure
+	failures    int                 // number of consecutive failed calls
+	lastFailure time.Time           // when the last counted failure ended
+	backoff     backoff.Exponential // delays before restarts
 	restarts    int
 	lastStatus  Status
 

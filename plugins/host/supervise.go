@@ -66,7 +66,7 @@ func (p *Plugin) abandonProcess(proc *pluginProcess, why error) {
 		p.state = Starting
 	}
 	if time.Since(proc.started) >= p.host.cfg.MaxBackoff {
-		p.backoff = 0
+		p.backoff.Reset()
 	}
 	p.mu.Unlock()
 	p.log.Warn("restarting placement policy", "reason", why)
@@ -113,8 +113,7 @@ func (p *Plugin) restart() bool {
 func (p *Plugin) nextBackoff() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.backoff = min(max(2*p.backoff, p.host.cfg.Backoff), p.host.cfg.MaxBackoff)
-	return p.backoff
+	return p.backoff.Next(p.host.cfg.Backoff, p.host.cfg.MaxBackoff)
 }
 
 // start launches a new process. Close interrupts it.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/plugins/host"
 )
@@ -93,16 +94,16 @@ func (p *managedPlugin) reconcileLoop() {
 			return
 		}
 	}
-	for pause := p.r.cfg.Backoff; ; {
+	var delay backoff.Exponential
+	for {
 		var again <-chan time.Time
 		if err := p.reconcile(); err != nil {
-			again = time.After(pause)
+			again = time.After(delay.Next(p.r.cfg.Backoff, maxBackoff))
 		}
 		select {
 		case <-p.wake:
-			pause = p.r.cfg.Backoff
+			delay.Reset()
 		case <-again:
-			pause = min(2*pause, maxBackoff)
 		case <-p.dropped:
 			return
 		case <-p.r.ctx.Done():
