@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// numbered returns the id of a row of the table that has entries, whose key is a number.
+// numbered returns the ID of the row with key n in the table that uses directory entries.
 func (w *world) numbered(n uint64) object.ID {
 	return object.NewID(w.directoryID().Table(), binary.BigEndian.AppendUint64(nil, n))
 }
@@ -22,8 +22,8 @@ func (w *world) assignAll(p object.PartitionID, numbers ...uint64) []assignResul
 	return w.group.apply(c)[0].([]assignResult)
 }
 
-// Many assignments in one command are as good as one after another: what stands stays, and
-// of two for one id the first wins.
+// A command with many assignments has the same effect as executing them one by one. Existing locations are kept,
+// and the first of two assignments for the same ID wins.
 func TestAssignNeighbours(t *testing.T) {
 	w := newWorld(t)
 	stands := make(map[uint64]object.Location)
@@ -32,12 +32,12 @@ func TestAssignNeighbours(t *testing.T) {
 		span := uint64(1 + random.IntN(400))
 		base := uint64(random.IntN(1500))
 		if round%5 == 0 {
-			base = 65_500 // neighbours end within
+			base = 65_500 // the keys cross 65,536, where their common prefix changes
 		}
 		numbers := make([]uint64, 1+random.IntN(60))
 		for i := range numbers {
 			if numbers[i] = base + uint64(random.IntN(int(span))); round%2 == 0 {
-				numbers[i] = base + uint64(i) // as a sequence gives them
+				numbers[i] = base + uint64(i) // consecutive keys, as from a sequence
 			}
 		}
 		p := object.PartitionID(1 + round%4)

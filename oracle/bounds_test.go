@@ -21,7 +21,8 @@ func wantLimit(t *testing.T, what string, err error) {
 	}
 }
 
-// A statement that would store more descriptions than an entry of the log has time for is refused before it.
+// A statement that would store more descriptor data than one log entry can apply in time is rejected before it is
+// proposed.
 func TestLargeChangesAreRefused(t *testing.T) {
 	o := startOracle(t)
 	long := strings.Repeat("x", 200<<10)
@@ -52,7 +53,7 @@ func TestLargeChangesAreRefused(t *testing.T) {
 	}
 }
 
-// A change of many roles copies the list of all once.
+// A change to many roles copies the list of all roles only once.
 func TestManyRolesChangeInLinearWork(t *testing.T) {
 	const n = 2000
 	var change catalog.RoleChange
@@ -74,7 +75,7 @@ func TestManyRolesChangeInLinearWork(t *testing.T) {
 	}
 }
 
-// A node that has the catalog of a moment ago is told what has changed, and not all again.
+// A node with a recent catalog version receives only a delta, not the full catalog.
 func TestRefreshBringsTheDifference(t *testing.T) {
 	o := startOracle(t)
 	o.createTable("old", true)
@@ -89,7 +90,8 @@ func TestRefreshBringsTheDifference(t *testing.T) {
 	}
 }
 
-// Short commands that do much do not share an entry of the log.
+// Commands that are short but expensive to apply get a high cost estimate, so that they are not batched into one
+// log entry.
 func TestShortCommandsAreEstimated(t *testing.T) {
 	m := NewMachine(nil)
 	m.st.jobs[1] = &schemaJob{Table: &catalog.Table{OID: 1}}
@@ -102,7 +104,8 @@ func TestShortCommandsAreEstimated(t *testing.T) {
 	}
 }
 
-// A statement makes, restarts or drops no more sequences with its tables than an entry of the log has time for.
+// A statement is rejected if it would create, restart or drop more of its tables' sequences than one log entry can
+// apply in time.
 func TestManySequencesAreRefused(t *testing.T) {
 	o := startOracle(t)
 	create := func(name string, serials int) (*catalog.Table, error) {

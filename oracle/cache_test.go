@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// An answer is never older than the question: who asks while a call is under way
-// waits for the next one.
+// A response must never be older than its request. A caller that arrives while a call is in flight therefore waits
+// for the next call.
 func TestGatherAsksAgainForWhoCameLater(t *testing.T) {
 	ctx := t.Context()
 	var calls [][]int
@@ -61,7 +61,7 @@ func TestGatherIsBoundedAndLetsGo(t *testing.T) {
 	errs := make(chan error, 3)
 	ask := func() { _, err := g.do(ctx, []int{1}); errs <- err }
 	go ask()
-	<-called // the first is under way alone; what comes now waits
+	<-called // the first call is in flight, so later requests are queued
 	go ask()
 	go ask()
 	eventually(t, "two wait", func() bool { g.mu.Lock(); defer g.mu.Unlock(); return g.items == 2 })
@@ -82,7 +82,7 @@ func TestGatherIsBoundedAndLetsGo(t *testing.T) {
 	g.running.Wait()
 }
 
-// A location of "none" is never cached: the id may be assigned at any moment.
+// The absence of a location is never cached, because the ID may be assigned at any time.
 func TestNoneIsNotCached(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -117,7 +117,7 @@ func sqlState(err error) string {
 	return ""
 }
 
-// What a node knows of an object that moves or goes is pushed to it.
+// The oracle pushes updates to a node's cache when an object moves or is deleted.
 func TestUpdatesReachTheCache(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -169,7 +169,7 @@ func TestUpdatesReachTheCache(t *testing.T) {
 	})
 }
 
-// The stream goes on with the next leader; nothing is wiped.
+// After a leader change, the update stream resumes from the new leader, and the cache keeps its entries.
 func TestCacheFollowsTheNextLeader(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -183,7 +183,7 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 	if _, created, err := o.cache.CreateTable(o.ctx(), spec); err != nil || !created {
 		t.Fatal(err)
 	}
-	for range 2 { // the first may be the last word of the old leader
+	for range 2 { // the first message may still be from the old leader
 		eventually(t, "the stream comes from the next leader", func() bool { return o.cache.lastContact.Load() > changed })
 		changed = o.cache.lastContact.Load()
 	}
@@ -196,8 +196,7 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 	})
 }
 
-// A node that does not ask hears of tables all the same, and descriptors that did
-// not change stay the same in memory.
+// Catalog changes reach a node without a request. Unchanged descriptors keep their pointer identity.
 func TestCatalogIsPushed(t *testing.T) {
 	o := startOracle(t)
 	first := o.createTable("t", true)
@@ -214,8 +213,8 @@ func TestCatalogIsPushed(t *testing.T) {
 	}
 }
 
-// A node that has not heard of the oracle for a while asks before it goes by its catalog, and
-// does not go by it where there is no answer.
+// A node that has not heard from the oracle for a while refreshes its catalog before using it. If the oracle does
+// not respond, the node does not use the catalog.
 func TestCatalogGetsOld(t *testing.T) {
 	o := startOracle(t)
 	if err := o.cache.Refresh(o.ctx()); err != nil {
@@ -225,7 +224,7 @@ func TestCatalogGetsOld(t *testing.T) {
 	if err := o.cache.Current(o.ctx()); err != nil || o.transport.count(methodCatalog) != asked {
 		t.Errorf("the oracle was asked for a catalog that is new, %v", err)
 	}
-	eventually(t, "a question", func() bool { // the stream may be heard of in between
+	eventually(t, "a question", func() bool { // retry, as a stream message may renew lastContact
 		o.cache.lastContact.Store(0)
 		return o.cache.Current(o.ctx()) == nil && o.transport.count(methodCatalog) > asked
 	})
@@ -284,7 +283,7 @@ func TestSequencesGiveEachValueOnce(t *testing.T) {
 	}
 }
 
-// Many statements at once: assignments of one id agree.
+// Concurrent assignments of the same ID all return the same location.
 func TestAssignmentsAgree(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -320,8 +319,8 @@ func TestLearnIgnoresWhatIsOld(t *testing.T) {
 	if got, _ := o.cache.Lookup(id); got.Partition != 2 || !got.Arriving {
 		t.Errorf("%+v", got)
 	}
-	// The oracle knows of no such location: what it says now is newer only if its
-	// clock is.
+	// The oracle does not know this location. Its response may replace the cached location only if the oracle's
+	// clock has passed the cached version.
 	if _, err := o.cache.Confirm(o.ctx(), []object.ID{id}); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// newRole makes a role that has one percent of the catalog's room.
+// newRole creates a role with a quota of one percent of the catalog's capacity.
 func (o *oracleUnderTest) newRole(name string) *catalog.Role {
 	o.t.Helper()
 	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{{Name: name, ConnectionLimit: -1}}}); err != nil {
@@ -23,7 +23,7 @@ func (o *oracleUnderTest) newRole(name string) *catalog.Role {
 	return r
 }
 
-// TestRoleHasAShare has a role take all that it can have of the catalog. Others go on.
+// A role that has exhausted its catalog quota does not prevent other roles from creating objects.
 func TestRoleHasAShare(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -45,7 +45,7 @@ func TestRoleHasAShare(t *testing.T) {
 		take func(role *catalog.Role, i int) error
 		most int
 	}{
-		"tables": {table, maxTables / 100}, "schemas": {schema, maxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the share is one
+		"tables": {table, maxTables / 100}, "schemas": {schema, maxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the quota itself is one setting
 	} {
 		for i := range c.most {
 			if err := c.take(greedy, i); err != nil {
@@ -63,7 +63,7 @@ func TestRoleHasAShare(t *testing.T) {
 		t.Errorf("a setting that it has is changed: %v", err)
 	}
 
-	// Nor can it have more by a transaction, or by what others give it.
+	// The role cannot exceed its quota through a catalog transaction, or by receiving objects from other roles.
 	d := o.cache.BeginCatalogTxn(transaction(1), greedy.ID)
 	t.Cleanup(d.Rollback)
 	spec := tableSpec("t", true)
@@ -81,7 +81,8 @@ func TestRoleHasAShare(t *testing.T) {
 	}
 }
 
-// TestIdleTransactionsLeaveRoom has a role hold as many transactions that change the schema as it can. Others go on.
+// A role that keeps its maximum number of catalog transactions open does not prevent other roles from starting
+// theirs.
 func TestIdleTransactionsLeaveRoom(t *testing.T) {
 	o := startOracle(t)
 	greedy := o.newRole("greedy")
@@ -105,7 +106,7 @@ func TestIdleTransactionsLeaveRoom(t *testing.T) {
 	}
 }
 
-// TestSizesAreThoseStored compares what is known of descriptions with what a restart reads.
+// The descriptor sizes that are tracked in memory match those that a restart reads from storage.
 func TestSizesAreThoseStored(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()

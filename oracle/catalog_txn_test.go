@@ -21,14 +21,14 @@ func transaction(n uint64) object.TransactionID {
 	return object.TransactionID{Node: "a", Incarnation: 1, Sequence: n}
 }
 
-// newDraft begins a transaction's schema changes, which end with the test.
+// newDraft begins a catalog transaction that is rolled back when the test ends.
 func (o *oracleUnderTest) newDraft(n uint64) *CatalogTxn {
 	d := o.cache.BeginCatalogTxn(transaction(n), catalog.BootstrapRole)
 	o.t.Cleanup(d.Rollback)
 	return d
 }
 
-// free waits until nothing is held for a transaction any more.
+// free waits until no catalog transactions or schema jobs remain, and then refreshes the cache.
 func (o *oracleUnderTest) free() {
 	o.t.Helper()
 	eventually(o.t, "no draft is left", func() bool { return len(o.group.machine.catalogTxns()) == 0 })
@@ -38,7 +38,7 @@ func (o *oracleUnderTest) free() {
 	}
 }
 
-// What a transaction makes is its own until it is committed, and public as a whole then.
+// The objects that a catalog transaction creates are private until it commits, and are then published atomically.
 func TestDraftIsPublishedAtOnce(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -74,7 +74,8 @@ func TestDraftIsPublishedAtOnce(t *testing.T) {
 	}
 }
 
-// A table that a transaction changes is fenced for others, and is what it was if that ends.
+// A table that a catalog transaction changes is fenced for other sessions. A rollback restores its previous
+// definition.
 func TestDraftIsRolledBack(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -120,7 +121,8 @@ func TestDraftIsRolledBack(t *testing.T) {
 	}
 }
 
-// What is undone up to a savepoint has a new version, and what was made before it stays.
+// Rolling back to a savepoint gives the restored descriptor a new version, and keeps the changes from before the
+// savepoint.
 func TestDraftIsUndone(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -159,8 +161,7 @@ func TestDraftIsUndone(t *testing.T) {
 	}
 }
 
-// Others change the catalog meanwhile: the draft is made over theirs, or fails where both have
-// changed the same.
+// A catalog transaction is rebased onto concurrent catalog changes. It fails if both have changed the same object.
 func TestDraftFollowsTheCatalog(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -190,7 +191,7 @@ func TestDraftFollowsTheCatalog(t *testing.T) {
 	}
 }
 
-// Who wants a name or a table that a transaction has waits until it ends.
+// A catalog transaction that needs a name or table held by another one waits until that one ends.
 func TestDraftsWaitForEachOther(t *testing.T) {
 	o := startOracle(t)
 	table := o.createTable("t", true)
@@ -229,8 +230,8 @@ func TestDraftsWaitForEachOther(t *testing.T) {
 	}
 }
 
-// A node that is gone leaves nothing: its draft is given up, or published if its transaction was
-// committed. Until that is known nobody gets a catalog that may be old.
+// If a node fails, the oracle publishes its catalog transaction if the transaction committed, and aborts it
+// otherwise. Until the outcome is known, no node gets a catalog that may be stale.
 func TestDraftOfALostNode(t *testing.T) {
 	for name, committed := range map[string]bool{"committed": true, "not committed": false} {
 		t.Run(name, func(t *testing.T) {
@@ -257,7 +258,7 @@ func TestDraftOfALostNode(t *testing.T) {
 				t.Error("the catalog was told while it was in doubt")
 			}
 			d.Abandon()
-			o.changeLeader() // which has heard of nobody
+			o.changeLeader() // the new leader has had no contact with any node
 			o.service.txnLiveness.recordContact(transaction(9))
 			o.free()
 			if now := o.cache.Catalog().Tables[table.ID]; now.Fenced || (len(now.Columns) == 3) != committed {
@@ -273,7 +274,8 @@ func TestDraftOfALostNode(t *testing.T) {
 	}
 }
 
-// What one entry of the log would publish for too long is refused as a whole, and harms nobody.
+// A catalog transaction that is too large to publish in one log entry is rejected as a whole, without affecting
+// other sessions.
 func TestDraftIsBounded(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -306,7 +308,8 @@ func TestDraftIsBounded(t *testing.T) {
 	}
 }
 
-// A step keeps a descriptor, whose columns take more in memory than where they are encoded.
+// Each step of a catalog transaction retains a descriptor. The memory estimate must use the in-memory size of its
+// columns, which exceeds their encoded size.
 func TestDraftCountsColumns(t *testing.T) {
 	o := startOracle(t)
 	d, spec := o.newDraft(1), tableSpec("t", true)
@@ -326,7 +329,8 @@ func groupedSpec(name string) catalog.TableSpec {
 	return spec
 }
 
-// A transaction may make tables with groups, and give the groups their places, before others know of them.
+// A catalog transaction can create tables with placement groups, and assign locations to the placement groups,
+// before the tables are published.
 func TestDraftWithGroups(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -345,7 +349,7 @@ func TestDraftWithGroups(t *testing.T) {
 	if _, err := first.Prepare(ctx, false); err != nil {
 		t.Fatal(err)
 	}
-	ids := make([]object.ID, 3) // of one group, and one of another
+	ids := make([]object.ID, 3) // two rows of one placement group, and one of another
 	for i, of := range []*catalog.Table{room, post, post} {
 		key, _ := datum.AppendKey(nil, datum.NewInt(int64(i/2)), datum.Int8)
 		key, _ = datum.AppendKey(key, datum.NewText("x"), datum.Text)
@@ -373,8 +377,8 @@ func TestDraftWithGroups(t *testing.T) {
 	}
 }
 
-// What a transaction has read of a table that it has altered and dropped is compared by the descriptor that
-// partitions were given last, also when the draft is made over another catalog.
+// If a transaction alters and then drops a table, its reads of the table are validated with the last descriptor
+// that the partitions received. This also holds after the catalog transaction is rebased onto a newer catalog.
 func TestDraftRemembersDroppedTables(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -397,7 +401,7 @@ func TestDraftRemembersDroppedTables(t *testing.T) {
 	}
 }
 
-// What a transaction publishes takes back nothing that others have changed while it was made ready.
+// Publishing a catalog transaction must not undo changes that other sessions made while it was being prepared.
 func TestDraftBesideOtherChanges(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
@@ -411,7 +415,7 @@ func TestDraftBesideOtherChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	change("before")
-	o.cache.catalogTxns.mu.Lock() // the draft needs it when it is made anew over a catalog
+	o.cache.catalogTxns.mu.Lock() // blocks the catalog transaction when it is rebased
 	prepared := make(chan error, 1)
 	go func() {
 		_, err := d.Prepare(ctx, true)
@@ -429,7 +433,8 @@ func TestDraftBesideOtherChanges(t *testing.T) {
 	}
 }
 
-// What a transaction has made is public before partitions have it. A node can wait for them, once for each catalog.
+// A catalog transaction's tables are published before the partitions have installed them. A node can wait for the
+// installation, and does so once per catalog version.
 func TestAwaitInstalled(t *testing.T) {
 	o := startOracle(t)
 	d := o.newDraft(1)

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// someone is an origin with a reason.
+// someone returns a sample PlacementOrigin with the given reason.
 func someone(reason string) catalog.PlacementOrigin {
 	return catalog.PlacementOrigin{User: "ann", Policy: "geo", Version: "1.0", Reason: reason}
 }
@@ -61,7 +61,7 @@ func TestCommandsComeBack(t *testing.T) {
 			}
 		}
 	}
-	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+3 { // and kindPurgeDirectoryRange, kindCancelMoves, kindUnfence
+	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+3 { // plus kindPurgeDirectoryRange, kindCancelMoves and kindUnfence
 		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+3)
 	}
 }
@@ -75,7 +75,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// Fields that are empty may be left out, so it is the encodings that are equal.
+		// Empty fields may be omitted, so compare the encodings instead of the commands.
 		first := c.append(nil)
 		again, err := decodeCommand(first)
 		if err != nil || !bytes.Equal(again.append(nil), first) {
@@ -143,7 +143,7 @@ func FuzzDecodeMessages(f *testing.F) {
 	})
 }
 
-// somePlaced is an event of a history.
+// somePlaced returns a sample placement history event.
 func somePlaced() catalog.PlacementEvent {
 	return catalog.PlacementEvent{At: time.UnixMicro(1 << 50).UTC(), From: 1, To: 2, PlacementOrigin: someone("x"), Pinned: true}
 }

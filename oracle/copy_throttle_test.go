@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// TestPaceGivesWay holds that a pause follows a step as far as processors are busy, and that groups which move side by side share the
-// time that is left for them.
+// The pause after a copy step is proportional to the CPU load. Placement groups that move concurrently share the
+// available time.
 func TestPaceGivesWay(t *testing.T) {
 	busy := 1.0
 	p := copyThrottle{cpuLoad: func() float64 { return busy }}
@@ -31,7 +31,7 @@ func TestPaceGivesWay(t *testing.T) {
 	}
 }
 
-// TestPaceLosesPatience holds that pauses get shorter while a move does not end, and are as ever for the next one.
+// Pauses get shorter the longer a move takes, and return to normal for the next move.
 func TestPaceLosesPatience(t *testing.T) {
 	const step = 10 * time.Millisecond
 	p := copyThrottle{cpuLoad: func() float64 { return 1 }}
@@ -48,7 +48,8 @@ func TestPaceLosesPatience(t *testing.T) {
 	}
 }
 
-// TestPaceCatchesUp holds that pauses stay while a copy gains on its writers, end while it does not, and are as ever after its switch.
+// Pauses continue while a copy is catching up with concurrent writes, and stop while it makes no progress. They
+// return to normal after the switch to the destination.
 func TestPaceCatchesUp(t *testing.T) {
 	const step = 10 * time.Millisecond
 	p := copyThrottle{cpuLoad: func() float64 { return 1 }}
@@ -74,7 +75,7 @@ func TestPaceCatchesUp(t *testing.T) {
 	}
 }
 
-// TestCrowdForgets holds that what counts is how long goroutines have waited lately.
+// The CPU load estimate reflects recent goroutine scheduling latency, and old samples decay.
 func TestCrowdForgets(t *testing.T) {
 	var c cpuLoadMonitor
 	h := &metrics.Float64Histogram{Buckets: []float64{0, lateThreshold, 1}, Counts: make([]uint64, 2)}
@@ -105,7 +106,7 @@ func TestCrowdForgets(t *testing.T) {
 	}
 }
 
-// TestCrowdSeesOtherProcesses holds that processors which have no time left are busy, whoever uses them.
+// CPUs with no idle time count as busy, even if other processes are using them.
 func TestCrowdSeesOtherProcesses(t *testing.T) {
 	var c cpuLoadMonitor
 	user, idle := 1000, 1_000_000

@@ -14,9 +14,9 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// crash makes the oracle's leader fail at its n-th step from now on: a command to
-// a partition, or an entry of its log. The step is taken or not. What is returned
-// is closed when it happens.
+// crash makes the oracle's leader fail at its n-th step from now. A step is a command to a partition or an entry in
+// the oracle's log. If taken is true, the step takes effect before the failure. The returned channel is closed when
+// the failure happens.
 func crash(o *oracleUnderTest, n int, taken bool) <-chan struct{} {
 	happened := make(chan struct{})
 	var left atomic.Int64
@@ -43,8 +43,8 @@ func crash(o *oracleUnderTest, n int, taken bool) <-chan struct{} {
 	return happened
 }
 
-// atEveryStep runs a scenario again and again, and has the leader fail one step
-// later each time, until the scenario ends before that.
+// atEveryStep runs a scenario repeatedly, and makes the leader fail one step later each time, until the scenario
+// finishes without reaching the failure.
 func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *oracleUnderTest) error, check func(o *oracleUnderTest)) {
 	for _, taken := range []bool{false, true} {
 		for n := 1; ; n++ {
@@ -87,7 +87,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 	}
 }
 
-// calm ends the injection of failures.
+// calm turns off fault injection.
 func (o *oracleUnderTest) calm() {
 	o.group.mu.Lock()
 	o.group.before, o.group.after = nil, nil
@@ -106,7 +106,7 @@ func isClosed(ch <-chan struct{}) bool {
 	}
 }
 
-// createTable makes a table through the cache.
+// createTable creates a table through the cache.
 func (o *oracleUnderTest) createTable(name string, static bool) *catalog.Table {
 	o.t.Helper()
 	d, created, err := o.cache.CreateTable(o.ctx(), tableSpec(name, static))
@@ -116,7 +116,7 @@ func (o *oracleUnderTest) createTable(name string, static bool) *catalog.Table {
 	return d
 }
 
-// fill puts three objects of a table where they belong.
+// fill stores three objects of a table in their home partitions, and returns their IDs.
 func (o *oracleUnderTest) fill(d *catalog.Table) []object.ID {
 	o.t.Helper()
 	var ids []object.ID
@@ -181,7 +181,7 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 		eventually(o.t, "moves are settled", func() bool { return len(o.group.machine.work().cleanups) == 0 })
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
-		for _, id := range ids { // deleted
+		for _, id := range ids { // simulate deleting the objects
 			delete(o.partitions.all[3].objects, id)
 		}
 	}, func(o *oracleUnderTest) error {
@@ -208,7 +208,8 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 	})
 }
 
-// alter returns a change of a table that adds a column and verifies another.
+// alter returns a TableChange that renames the table, adds a column and makes another column NOT NULL, which
+// requires validation.
 func alter(d *catalog.Table) catalog.TableChange {
 	next := *d
 	next.Columns = append(slices.Clone(d.Columns), catalog.Column{Name: "w", Type: d.Columns[1].Type})
@@ -238,7 +239,8 @@ func TestLeaderLostAtEveryStepOfAChange(t *testing.T) {
 	})
 }
 
-// everyPartitionHas checks that partitions have a descriptor.
+// everyPartitionHas checks that all partitions have installed this version of the descriptor, and that it is not
+// fenced.
 func (o *oracleUnderTest) everyPartitionHas(d *catalog.Table) {
 	o.t.Helper()
 	o.partitions.mu.Lock()
@@ -255,7 +257,7 @@ func TestLeaderLostAtEveryStepOfAFailingChange(t *testing.T) {
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
 		o.fill(base)
-		o.partitions.put(2, idOf(o.t, base.ID, 99), "", 0) // NULL to the model's filter
+		o.partitions.put(2, idOf(o.t, base.ID, 99), "", 0) // the model treats an empty row as NULL
 	}, func(o *oracleUnderTest) error {
 		_, err := o.cache.AlterTable(o.ctx(), alter(base))
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.NotNullViolation {
@@ -338,7 +340,7 @@ func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
 	})
 }
 
-// A table that is fenced for nobody is used again as soon as there is a leader; others stay fenced.
+// A new leader removes orphaned fences. Tables that a catalog transaction still holds stay fenced.
 func TestLeaderTakesBackFences(t *testing.T) {
 	o := startOracle(t)
 	table, held := o.createTable("t", true), o.createTable("held", true)
@@ -351,7 +353,7 @@ func TestLeaderTakesBackFences(t *testing.T) {
 	b := o.group.space.NewBatch()
 	fence := &applyContext{state: &o.group.machine.st, b: b}
 	fence.fence(table)
-	fence.Catalog = fence.tick() // as at the end of an entry: no two catalogs have the same version
+	fence.Catalog = fence.tick() // as at the end of a log entry, so that catalog versions stay unique
 	b.Set([]byte{keyCounters}, fence.counters.append(nil))
 	err := b.Commit(storage.NoSync)
 	o.group.machine.mu.Unlock()

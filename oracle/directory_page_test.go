@@ -17,7 +17,7 @@ func decodePage(b []byte) (*directoryPage, error) {
 	return p, p.decode(b)
 }
 
-// somePage is a page of entries that have much in common, or little.
+// somePage returns a random directory page whose entries share versions and origins to a varying degree.
 func somePage(random *rand.Rand) *directoryPage {
 	p := new(directoryPage)
 	versions, reasons := 1+random.IntN(4), []string{"", "a", "b", "country is not listed, hash of the key"}
@@ -42,7 +42,7 @@ func somePage(random *rand.Rand) *directoryPage {
 	return p
 }
 
-// checkPlaces compares the two ways to read a location.
+// checkPlaces checks that locationInPage, which reads the encoded page, returns the location of each entry in p.
 func checkPlaces(t *testing.T, p *directoryPage, encoded []byte) {
 	t.Helper()
 	for at := range p.entries {
@@ -69,7 +69,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// What rows of one statement have in common is stored once.
+// A page stores the data that the rows of one statement have in common only once.
 func TestPageOfOneStatement(t *testing.T) {
 	p, now := new(directoryPage), time.Now().Truncate(time.Microsecond).UTC()
 	for at := range p.entries {
@@ -81,7 +81,7 @@ func TestPageOfOneStatement(t *testing.T) {
 	}
 }
 
-// someKey is the key of a row: integers and texts of all lengths.
+// someKey returns a random row key made of integers and strings of varying length.
 func someKey(t *testing.T, random *rand.Rand) []byte {
 	t.Helper()
 	var key []byte
@@ -100,8 +100,8 @@ func someKey(t *testing.T, random *rand.Rand) []byte {
 	return key
 }
 
-// Each id has its own place, and the last entry is that of the greatest id, also where keys
-// differ in length.
+// Each ID has its own slot in a directory page, and the last entry belongs to the greatest ID, even if keys differ
+// in length.
 func TestPagesOfIDs(t *testing.T) {
 	for seed := range uint64(60) {
 		w, random := newWorld(t), newRand(seed)
@@ -111,7 +111,7 @@ func TestPagesOfIDs(t *testing.T) {
 		var greatest object.ID
 		for n := range 1 + random.IntN(200) {
 			key := someKey(t, random)
-			if seed%2 == 0 { // of one shape, as the keys of a table are
+			if seed%2 == 0 { // all keys have the same columns, as in a real table
 				key = nil
 				for range columns {
 					var err error

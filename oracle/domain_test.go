@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Columns have the conditions of their domains. Who makes a table while another session changes the domain, or the other way
-// round, begins anew.
+// Columns carry copies of their domain's constraints. If one session creates a table while another changes the
+// domain, the later one fails with 40001 and must restart.
 func TestDomainAndColumnsAgree(t *testing.T) {
 	o := startOracle(t)
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: catalog.PublicSchema, Name: "d", Domain: &catalog.Domain{Base: datum.Int4}}

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// What is said to be vacant has no entry, however ids come and go.
+// After any sequence of changes, a range that is reported as empty has no directory entries.
 func TestVacancies(t *testing.T) {
 	for seed := range uint64(30) {
 		random := newRand(seed)
@@ -16,7 +16,7 @@ func TestVacancies(t *testing.T) {
 		written := make(map[int64]bool)
 		next, vacant := int64(1), 0
 		for range 3000 {
-			first := next + int64(random.IntN(300)) - 200 // nearly in order
+			first := next + int64(random.IntN(300)) - 200 // almost in ascending order
 			if random.IntN(20) == 0 {
 				first = int64(random.IntN(int(next) + 100))
 			}
@@ -57,8 +57,7 @@ func TestVacancies(t *testing.T) {
 	}
 }
 
-// Blocks of ids that come in nearly the order of their keys are not looked for, also after a
-// restart.
+// Blocks of IDs that arrive almost in key order are known to be empty and need no lookup, even after a restart.
 func TestNewBlocksAreVacant(t *testing.T) {
 	w := newWorld(t)
 	table := w.numbered(0).Table()
@@ -92,7 +91,7 @@ func TestNewBlocksAreVacant(t *testing.T) {
 	}
 }
 
-// Runs are of neighbours in one table, and together they are all items, in order.
+// Each run consists of adjacent keys of one table, and together the runs cover all items in order.
 func TestRuns(t *testing.T) {
 	id := func(table object.TableID, n int64) catalog.LocationAssignment {
 		return catalog.LocationAssignment{ID: idOf(t, table, n)}

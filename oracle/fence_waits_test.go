@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Of two transactions that want what the other one has, one is told.
+// If two catalog transactions wait for each other, one of them gets a deadlock error.
 func TestDraftsInACircle(t *testing.T) {
 	o := startOracle(t)
 	tables := []*catalog.Table{o.createTable("a", true), o.createTable("b", true)}
@@ -37,7 +37,8 @@ func TestDraftsInACircle(t *testing.T) {
 	}
 }
 
-// However often both ends of a circle say that they wait, one of them is told.
+// If both transactions in a deadlock report their waits repeatedly and concurrently, exactly one of them gets the
+// error.
 func TestOneEndOfACircleIsTold(t *testing.T) {
 	for range 2000 {
 		var waits fenceWaitGraph
@@ -59,7 +60,7 @@ func TestOneEndOfACircleIsTold(t *testing.T) {
 	}
 }
 
-// Who has given way is in nobody's way.
+// A transaction that has stopped waiting is no longer part of a wait cycle.
 func TestWhoGivesWayWaitsNoMore(t *testing.T) {
 	var waits fenceWaitGraph
 	waits.report(FenceWait{transaction(1), transaction(2)})

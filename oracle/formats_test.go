@@ -35,7 +35,8 @@ func binaryCommand[T any](g *formattest.File, name string, edits ...func(*T)) {
 	formattest.Binary(g, "oracle command: "+name, any(new(formattest.Fill(g, edits...))).(logCommand), encodeCommand, decodeCommand)
 }
 
-// jsonCommand records the kind and the JSON of a command. A filled command would not pass checkCommand.
+// jsonCommand records the kind byte and the JSON of a command separately, because a command with every field filled
+// in would not pass checkCommand.
 func jsonCommand[T any](g *formattest.File, name string) {
 	g.Bytes("kind of oracle command: "+name, any(new(T)).(logCommand).append(nil)[:1])
 	formattest.JSON[T](g, "oracle command: "+name)
@@ -80,7 +81,7 @@ func TestFormatOfCommands(t *testing.T) {
 	binaryCommand(g, "assign without origins", func(c *assignLocations) {
 		*c = assignLocations{items: []catalog.LocationAssignment{{ID: "id", Partition: 1}}}
 	})
-	binaryCommand(g, "begin moves", func(c *beginMoves) { c.reasons[1] = c.origin.User }) // a repeated text is encoded by number
+	binaryCommand(g, "begin moves", func(c *beginMoves) { c.reasons[1] = c.origin.User }) // a repeated string is encoded as an index
 	binaryCommand(g, "begin moves without an origin", func(c *beginMoves) {
 		*c = beginMoves{to: c.to, ids: c.ids, at: c.at, allOrNothing: true, batchSize: c.batchSize}
 	})
@@ -130,7 +131,7 @@ func TestFormatOfMessages(t *testing.T) {
 	formattest.Binary(g, "placement history", formattest.Fill[[]catalog.PlacementEvent](g), formattest.Appender(appendPlacements), decodePlacements)
 	g.Bytes("catalog reply: ask again", askAgain)
 
-	// These requests have no encoder of their own, so they are taken from a client.
+	// These requests have no separate encoder, so capture the bytes that a client sends.
 	transport := newTransport()
 	record := func(name string, method uint16, reply []byte) {
 		transport.Handle(method, func(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
@@ -231,7 +232,7 @@ func TestFormatOfTheState(t *testing.T) {
 			prefixes[key[0]] = true
 		}
 		before = after
-		group.restart() // decodes what was stored
+		group.restart() // checks that the stored state can be decoded
 		return results[0]
 	}
 	finishJobs := func(name string) {

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// FuzzApply executes whatever can be decoded from the log: no panic, and no replica that stops.
-// The state is that of all inputs before, and can be read again.
+// FuzzApply applies every command that can be decoded. No command may cause a panic or stop the replica. The state
+// accumulates across inputs and must remain loadable.
 func FuzzApply(f *testing.F) {
 	for _, c := range sampleCommands() {
 		f.Add(c.append(nil))
@@ -31,7 +31,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// FuzzCalls answers whatever another node asks of the oracle.
+// FuzzCalls sends arbitrary requests to the oracle's RPC handlers.
 func FuzzCalls(f *testing.F) {
 	o := startOracle(f)
 	for method := range o.transport.handlers {

@@ -16,8 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// memoryGroup is a replication group of one replica, in memory: what is proposed
-// is applied at once.
+// memoryGroup is an in-memory stand-in for a Raft group with one replica. It applies proposals immediately.
 type memoryGroup struct {
 	t       testing.TB
 	space   *storage.Space
@@ -28,12 +27,12 @@ type memoryGroup struct {
 	leading bool
 	watch   []chan replication.Role
 	log     [][][]byte // the commands of each entry
-	// before is called before a command is applied, after when it was; an error is
-	// that of Propose.
+	// before and after are called before and after a command is applied. If one returns an error, Propose returns
+	// that error.
 	before, after func(c logCommand) error
 }
 
-// newGroup opens a machine on a new store in memory.
+// newGroup returns a memoryGroup with a new state machine on an in-memory store.
 func newGroup(t testing.TB) *memoryGroup {
 	t.Helper()
 	store, err := storage.Open("oracle", storage.Options{FS: storage.NewMemFS()})
@@ -50,7 +49,7 @@ func newGroup(t testing.TB) *memoryGroup {
 	return g
 }
 
-// restart makes a new machine of what is stored.
+// restart replaces the state machine with a new one that is loaded from the store.
 func (g *memoryGroup) restart() {
 	g.t.Helper()
 	g.mu.Lock()
@@ -61,7 +60,7 @@ func (g *memoryGroup) restart() {
 	}
 }
 
-// apply executes commands as one entry.
+// apply applies commands as one log entry and returns their results.
 func (g *memoryGroup) apply(commands ...logCommand) []any {
 	g.t.Helper()
 	g.mu.Lock()
@@ -137,7 +136,7 @@ func (g *memoryGroup) Roles() (<-chan replication.Role, func()) {
 	return ch, func() {}
 }
 
-// loseLocked takes the leadership away; the caller holds mu.
+// loseLocked makes the replica lose its leadership. The caller must hold mu.
 func (g *memoryGroup) loseLocked() {
 	g.leading = false
 	for _, ch := range g.watch {
@@ -152,7 +151,7 @@ func (g *memoryGroup) lose() {
 	g.loseLocked()
 }
 
-// win gives the leadership to a new machine, that has read what is stored.
+// win restarts the state machine from the store, makes the replica the leader and removes the hooks.
 func (g *memoryGroup) win() {
 	g.restart()
 	g.mu.Lock()
@@ -161,13 +160,13 @@ func (g *memoryGroup) win() {
 	g.before, g.after = nil, nil
 }
 
-// memoryTransport is the transport of a cluster of one node.
+// memoryTransport is an in-memory transport for a single-node cluster.
 type memoryTransport struct {
 	mu       sync.Mutex
 	handlers map[uint16]func(context.Context, object.NodeID, []byte) ([]byte, error)
 	streams  map[string]func(context.Context, object.NodeID, net.Conn)
 	calls    map[uint16]int
-	hold     chan struct{} // calls wait for it, if it is set
+	hold     chan struct{} // if not nil, calls block on this channel
 }
 
 func newTransport() *memoryTransport {
@@ -228,7 +227,7 @@ func (m *memoryTransport) DialStream(_ context.Context, to object.NodeID, name s
 	return near, nil
 }
 
-// oracleUnderTest is all of an oracle but the network and the partitions.
+// oracleUnderTest is a complete oracle with a simulated network and simulated partitions.
 type oracleUnderTest struct {
 	t          testing.TB
 	group      *memoryGroup
@@ -237,11 +236,11 @@ type oracleUnderTest struct {
 	service    *Service
 	client     *Client
 	cache      *Cache
-	batch      int                      // objects of a batch; 0: the default
-	lost       func(o *oracleUnderTest) // called between two leaders
+	batch      int                      // objects per move batch; 0 means the default
+	lost       func(o *oracleUnderTest) // if not nil, called during each leader change
 }
 
-// startOracle starts an oracle of four partitions that know their slots.
+// startOracle starts an oracle with four partitions that have been given their hash slots.
 func startOracle(t testing.TB) *oracleUnderTest {
 	t.Helper()
 	o := &oracleUnderTest{t: t, group: newGroup(t), partitions: newPartitions(4), transport: newTransport()}
@@ -273,7 +272,7 @@ func (o *oracleUnderTest) startService() {
 	}
 }
 
-// changeLeader stops what leads, and lets another one go on from what is stored.
+// changeLeader stops the current leader and starts a new one from the stored state.
 func (o *oracleUnderTest) changeLeader() {
 	o.group.lose()
 	o.service.Close()
@@ -298,7 +297,8 @@ func fourPartitions() []catalog.Partition {
 	return partitions
 }
 
-// tableSpec describes a table with a bigint key; static or not.
+// tableSpec returns the specification of a table with a bigint key. If static is true, rows are placed by hash.
+// Otherwise they have directory entries.
 func tableSpec(name string, static bool) catalog.TableSpec {
 	policy := "list"
 	if static {
@@ -315,7 +315,7 @@ func tableSpec(name string, static bool) catalog.TableSpec {
 	}}
 }
 
-// idOf is the id of the object of a table with a key.
+// idOf returns the ID of the row with the given key in a table.
 func idOf(t testing.TB, table object.TableID, key int64) object.ID {
 	t.Helper()
 	b, err := datum.AppendKey(nil, datum.NewInt(key), datum.Int8)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestSendersThatAreGone: what is computed for a schema change goes on while its sender asks for
-// the outcome, and ends a while after it has asked last.
+// Work for a schema change continues while the requester keeps polling for the outcome, and is canceled some time
+// after the last poll.
 func TestSendersThatAreGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s livenessTracker[RequestID]

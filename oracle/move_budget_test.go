@@ -37,8 +37,8 @@ func count(results []catalog.MoveResult, r catalog.MoveResult) (n int) {
 	return n
 }
 
-// budgeted makes a table with a budget and objects in partition 1; the leader's clock is the
-// test's.
+// budgeted starts an oracle with a manual clock, and creates a table that has the given move budget and objects in
+// partition 1.
 func budgeted(t *testing.T, b catalog.MoveBudget, objects int) (*oracleUnderTest, *manual, []object.ID) {
 	o := startOracle(t)
 	clock := &manual{at: time.Now()}
@@ -62,7 +62,7 @@ func budgeted(t *testing.T, b catalog.MoveBudget, objects int) (*oracleUnderTest
 	return o, clock, ids
 }
 
-// Policies move so many objects a second; users as many as they want.
+// The move budget limits how many objects a placement policy moves per second. It does not limit users.
 func TestBudgetOfMoves(t *testing.T) {
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Moves: 3}, 10)
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
@@ -73,7 +73,7 @@ func TestBudgetOfMoves(t *testing.T) {
 	if got = o.ask(policy); count(got, catalog.AlreadyThere) != 3 || count(got, catalog.Deferred) != 7 {
 		t.Errorf("again at once: %v", got)
 	}
-	// What does not move costs nothing.
+	// Objects that are already at the destination do not use the budget.
 	clock.advance(time.Second)
 	if got = o.ask(catalog.MoveRequest{To: 2, IDs: ids[:3], Origin: byGeo}); !all(got, catalog.AlreadyThere) {
 		t.Errorf("what is there already: %v", got)
@@ -81,7 +81,7 @@ func TestBudgetOfMoves(t *testing.T) {
 	if got = o.ask(catalog.MoveRequest{To: 2, IDs: ids[3:], Origin: byGeo}); count(got, catalog.Moved) != 3 {
 		t.Errorf("a second later: %v", got)
 	}
-	clock.advance(time.Hour) // saves no more than a second's worth
+	clock.advance(time.Hour) // at most one second's budget accumulates
 	if got = o.ask(catalog.MoveRequest{To: 3, IDs: ids, Origin: byGeo}); count(got, catalog.Moved) != 3 {
 		t.Errorf("an hour later: %v", got)
 	}
@@ -110,7 +110,7 @@ func TestBudgetOfBytes(t *testing.T) {
 	}
 }
 
-// A policy does not move what was moved a short time ago; a user does.
+// A placement policy cannot move an object during the cooldown after its last move, but a user can.
 func TestCooldown(t *testing.T) {
 	w := newWorld(t)
 	spec := tableSpec("c", false)
@@ -159,7 +159,8 @@ func TestCooldown(t *testing.T) {
 	}
 }
 
-// Who asks again for moves that are under way does not pay again, and is not deferred.
+// Repeating a request for moves that are already in flight does not use the budget again, and does not defer those
+// moves.
 func TestBudgetIsPaidOnce(t *testing.T) {
 	o, _, ids := budgeted(t, catalog.MoveBudget{Moves: 2}, 3)
 	request := &catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
@@ -182,7 +183,7 @@ func TestBudgetIsPaidOnce(t *testing.T) {
 	}
 }
 
-// hold lets no command reach a partition.
+// hold makes all commands to partitions fail while on is true.
 func (o *oracleUnderTest) hold(on bool) {
 	o.partitions.mu.Lock()
 	defer o.partitions.mu.Unlock()
@@ -192,7 +193,8 @@ func (o *oracleUnderTest) hold(on bool) {
 	}
 }
 
-// TestBudgetOfGroups holds that a group counts as one move, with the bytes of all of its rows; and that the budget is that of the tables which share the groups.
+// A placement group counts as one move, with the total size of its rows. The budget comes from the tables that
+// share the placement groups.
 func TestBudgetOfGroups(t *testing.T) {
 	o, clock, _ := budgeted(t, catalog.MoveBudget{}, 0)
 	spec := groupedSpec("chat")

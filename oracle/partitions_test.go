@@ -15,16 +15,15 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// memoryPartitions is a model of partitions: it keeps the rules of ownership that
-// DESIGN.md states, and nothing else.
+// memoryPartitions is a model of the partitions. It implements only the ownership rules described in DESIGN.md.
 type memoryPartitions struct {
 	mu  sync.Mutex
 	all map[object.PartitionID]*memoryPartition
-	// before is called before a command is executed, after when it was; an error is
-	// that of Execute.
+	// before and after are called before and after a command is executed. If one returns an error, Execute returns
+	// that error.
 	before, after func(p object.PartitionID, body command.Body) error
-	most          int            // objects that one departure has room for; 0: all
-	decisions     object.TableID // its rows are what they say
+	most          int            // maximum number of objects per departure; 0 means no limit
+	decisions     object.TableID // table of commit decisions, whose rows are really encoded
 }
 
 type memoryObject struct {
@@ -43,12 +42,11 @@ type arrival struct {
 	id   object.ID
 }
 
-// memoryPartition is one partition.
 type memoryPartition struct {
 	id       object.PartitionID
 	objects  map[object.ID]memoryObject
 	markers  map[object.ID]memoryMarker
-	outgoing map[object.LocationVersion]*command.DepartResult // nil: settled
+	outgoing map[object.LocationVersion]*command.DepartResult // the value is nil after the move is cleaned up
 	arrivals map[arrival]bool
 	tables   map[object.TableID]*catalog.Table
 	dropped  map[object.TableID]bool
@@ -126,7 +124,7 @@ func (p *memoryPartition) execute(body command.Body) any {
 		}
 	case *command.RaiseVersionFloor:
 		p.raise(b.Floor)
-	case *command.Write: // of a decision
+	case *command.Write: // only used to record a commit decision
 		return p.create(b)
 	default:
 		panic(fmt.Sprintf("the model does not know %T", body))
@@ -227,8 +225,9 @@ func (p *memoryPartition) arrive(b *command.Arrive) *command.Result {
 	return &command.Result{}
 }
 
-// owns says whether the partition may execute a command on an object; where not,
-// where it sends the sender: awaited, or elsewhere (zero: ask the oracle).
+// owns reports whether the partition may execute a command on an object. If it may not, either awaited is true
+// because the object has yet to arrive, or elsewhere is the location to redirect to. A zero location tells the
+// sender to ask the oracle.
 func (p *memoryPartition) owns(t command.Target) (ok, awaited bool, elsewhere object.Location) {
 	if _, holds := p.objects[t.ID]; holds {
 		return true, false, object.Location{}
@@ -250,21 +249,21 @@ func (p *memoryPartition) owns(t command.Target) (ok, awaited bool, elsewhere ob
 	return true, false, object.Location{}
 }
 
-// install gives all partitions a table, as the oracle does when it makes one.
+// install installs a table on all partitions, as the oracle does when it creates one.
 func (m *memoryPartitions) install(t *catalog.Table) {
 	for _, p := range m.all {
 		p.execute(&command.InstallTable{Table: t})
 	}
 }
 
-// put creates an object where nobody asks for its owner.
+// put stores an object in a partition without checking ownership.
 func (m *memoryPartitions) put(p object.PartitionID, id object.ID, row string, version object.LocationVersion) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.all[p].objects[id] = memoryObject{row: row, version: version}
 }
 
-// owns is memoryPartition.owns while an oracle runs.
+// owns calls memoryPartition.owns under the lock, so it is safe while an oracle is running.
 func (m *memoryPartitions) owns(p object.PartitionID, t command.Target) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -272,7 +271,7 @@ func (m *memoryPartitions) owns(p object.PartitionID, t command.Target) bool {
 	return ok
 }
 
-// dropped reports whether all partitions were told that a table is gone.
+// dropped reports whether all partitions have dropped the table.
 func (m *memoryPartitions) dropped(table object.TableID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -297,7 +296,7 @@ func (m *memoryPartitions) copies(id object.ID) []object.PartitionID {
 	return list
 }
 
-// inTransit reports whether an object's only value is in an outgoing marker.
+// inTransit reports whether the only copy of an object has departed from its source and has not arrived yet.
 func (m *memoryPartitions) inTransit(id object.ID) bool {
 	for _, p := range m.all {
 		if k, marked := p.markers[id]; marked && !k.released {
@@ -309,8 +308,8 @@ func (m *memoryPartitions) inTransit(id object.ID) bool {
 	return false
 }
 
-// Read answers the reads of drivers: by targets without a program, and over whole
-// tables. Rows hold the key and, behind a bar, the text.
+// Read serves the two kinds of read that the oracle's driver makes: point reads without a pushed-down expression,
+// and whole-table scans. Each row has the key and the text, separated by a vertical bar.
 func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -354,7 +353,7 @@ func (m *memoryPartitions) Read(_ context.Context, p object.PartitionID, r *comm
 				return &command.ReadChunk{Err: pgerror.New(pgerror.DivisionByZero, "division by zero")}, nil
 			}
 			if program.Filter != nil && row != "" {
-				continue // the model's filters look for NULL: an empty row
+				continue // in this model, every filter selects NULL, which is an empty row
 			}
 			values, err := datum.DecodeKey([]byte(id.Key()), []datum.Type{datum.Int8})
 			if err != nil {

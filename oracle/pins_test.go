@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// ask has objects moved through the cache.
+// ask sends a move request through the cache and returns the results.
 func (o *oracleUnderTest) ask(request catalog.MoveRequest) []catalog.MoveResult {
 	o.t.Helper()
 	results, err := o.cache.Move(o.ctx(), request)
@@ -52,7 +52,7 @@ var (
 	byGeo = catalog.PlacementOrigin{Policy: "geo", Version: "1.0", Reason: "it is asked again"}
 )
 
-// What a user has moved by hand stays: no policy moves it, until the pin is taken off.
+// A placement policy cannot move an object that a user has pinned until it is unpinned.
 func TestPinnedObjectsStay(t *testing.T) {
 	for _, static := range []bool{true, false} {
 		t.Run(fmt.Sprintf("static %v", static), func(t *testing.T) {
@@ -96,8 +96,8 @@ func (o *oracleUnderTest) home(id object.ID) object.PartitionID {
 	return snap.Home(snap.Tables[id.Table()], id).Partition
 }
 
-// An object of a static table can be pinned at its home: it has an entry then, which every
-// node hears of, so that deleting the object ends the pin.
+// An object of a statically placed table can be pinned in its home partition. It then gets a directory entry that
+// every node learns of, so that deleting the object removes the pin.
 func TestPinAtHome(t *testing.T) {
 	o := startOracle(t)
 	id := o.fill(o.createTable("t", true))[0]
@@ -115,7 +115,8 @@ func TestPinAtHome(t *testing.T) {
 	if got := o.ask(catalog.MoveRequest{To: home%4 + 1, IDs: []object.ID{id}, Origin: byGeo}); !all(got, catalog.Pinned) {
 		t.Errorf("a policy moves it: %v", got)
 	}
-	// Away and home again by hand: it keeps its entry, until it is unpinned there.
+	// If a user moves the object away and back, it keeps its directory entry until it is unpinned in its home
+	// partition.
 	o.ask(catalog.MoveRequest{To: home%4 + 1, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 	o.ask(catalog.MoveRequest{To: home, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 	if got := o.history(id); len(got) != 3 || !got[2].Pinned || got[2].To != home {
@@ -129,7 +130,7 @@ func TestPinAtHome(t *testing.T) {
 	}
 }
 
-// quiet waits until the leader has nothing to do.
+// quiet waits until the leader has no pending batches, cleanups or jobs.
 func (o *oracleUnderTest) quiet() {
 	o.t.Helper()
 	eventually(o.t, "the leader has nothing to do", func() bool {
@@ -138,7 +139,7 @@ func (o *oracleUnderTest) quiet() {
 	})
 }
 
-// noRemains checks that the directory and the histories are empty.
+// noRemains checks that no directory entries or placement histories are stored.
 func (o *oracleUnderTest) noRemains(t *testing.T) {
 	t.Helper()
 	for _, kind := range []byte{keyDirectory, keyPlacementHistory} {
@@ -150,8 +151,8 @@ func (o *oracleUnderTest) noRemains(t *testing.T) {
 	}
 }
 
-// Deleting an object ends its pin, wherever it lives; a pin of what does not exist ends at
-// once.
+// Deleting an object removes its pin, in whichever partition it is. A pin on a nonexistent object is removed
+// immediately.
 func TestPinEndsWithTheObject(t *testing.T) {
 	for _, static := range []bool{true, false} {
 		for _, away := range []bool{true, false} {
@@ -162,7 +163,7 @@ func TestPinEndsWithTheObject(t *testing.T) {
 				if away {
 					to = to%4 + 1
 				}
-				for range 3 { // so that there is a past
+				for range 3 { // build up a placement history
 					o.ask(catalog.MoveRequest{To: to%4 + 1, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 					o.ask(catalog.MoveRequest{To: to, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 				}
@@ -202,7 +203,7 @@ func TestPinOfNothing(t *testing.T) {
 	}
 }
 
-// The sweep takes no entry of a pinned object that lives at its home.
+// The directory sweep keeps the entry of an existing object that is pinned in its home partition.
 func TestSweepKeepsPins(t *testing.T) {
 	w := newWorld(t)
 	lives, not := w.ids[0], w.ids[1]
@@ -235,8 +236,8 @@ func TestSweepKeepsPins(t *testing.T) {
 	w.check()
 }
 
-// A user pins an object while a policy moves it to the same place: it is pinned when it is
-// there. A policy that comes while it is being pinned elsewhere finds it pinned.
+// If a user pins an object in the partition to which a placement policy is moving it, the pin takes effect after it
+// arrives. A policy's request that arrives while the object is being moved and pinned elsewhere finds it pinned.
 func TestRacePinAndMoveOfAPolicy(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
@@ -275,8 +276,8 @@ func TestRacePinAndMoveOfAPolicy(t *testing.T) {
 	w.check()
 }
 
-// Who moves objects, why, and whether they are pinned, travels with the moves; each is
-// noted once, whatever step the leader is lost at.
+// A move carries its requester, reason and pin mode. Each move is recorded in the history exactly once, regardless
+// of the step at which the leader fails.
 func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
 	var ids []object.ID
 	var from []object.PartitionID
@@ -303,7 +304,7 @@ func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
 	})
 }
 
-// What a departure has no room for follows as it was asked for.
+// Objects that do not fit into one departure move in a follow-up batch with the same pin mode, origin and reasons.
 func TestPinsFollow(t *testing.T) {
 	w := newWorld(t)
 	w.parts.most = 1

@@ -14,7 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// The places of an object: who chose each, from its creation on; and they end with it.
+// An object's history records each placement since its creation, and the user or placement policy that chose it.
+// The history is deleted with the object.
 func TestHistory(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -29,7 +30,7 @@ func TestHistory(t *testing.T) {
 	}
 	at := assign(1, created)
 	o.partitions.put(1, id, "x", at.Version)
-	assign(2, byAnn) // has a location
+	assign(2, byAnn) // no effect, as the ID already has a location
 	o.wantHistory(id, catalog.PlacementEvent{To: 1, PlacementOrigin: created})
 	o.ask(catalog.MoveRequest{To: 2, IDs: []object.ID{id}, Origin: byGeo})
 	o.changeLeader()
@@ -43,7 +44,7 @@ func TestHistory(t *testing.T) {
 		{From: 3, To: 3, PlacementOrigin: byAnn},
 	}
 	o.wantHistory(id, want...)
-	// A new version of the same place is none of the events.
+	// Renewing a location's version does not add an event to the history.
 	o.quiet()
 	o.group.apply(&raiseFloor{}, &raiseFloor{})
 	if _, err := o.cache.Confirm(o.ctx(), []object.ID{id}); err != nil {
@@ -70,7 +71,7 @@ func TestHistory(t *testing.T) {
 	o.noRemains(t)
 }
 
-// Assignments of two statements that are sent together keep their origins.
+// Assignments from different statements keep their own origins when they are sent in one batch.
 func TestOriginsOfManyAssignments(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -87,8 +88,8 @@ func TestOriginsOfManyAssignments(t *testing.T) {
 	}
 }
 
-// What an assignment costs: one key for each object, and in the log a few bytes for an
-// origin that others of the entry have too.
+// An assignment stores at most one key per object. An origin that is shared with other assignments in the log entry
+// adds only a few bytes.
 func TestCostOfOrigins(t *testing.T) {
 	w := newWorld(t)
 	table := w.directoryID().Table()
@@ -130,17 +131,17 @@ func TestTextsOfOriginsAreBounded(t *testing.T) {
 	}
 }
 
-// What was stored before there were origins and pins is read as it is.
+// Data that was stored before origins and pins were introduced can still be read.
 func TestEntriesOfBefore(t *testing.T) {
 	w := newWorld(t)
 	id, other := w.directoryID(), w.ids[5]
-	at := w.assign(id, 1) // encoded as it was
+	at := w.assign(id, 1) // without an origin, this uses the old encoding
 	w.put(id, at.location)
 	places, err := w.group.machine.history(id)
 	if err != nil || !slices.Equal(places, []catalog.PlacementEvent{{To: 1}}) {
 		t.Errorf("history %+v, %v", places, err)
 	}
-	// A batch of before.
+	// A move batch in the old encoding.
 	w.put(other, w.assign(other, 1).location)
 	move := w.move(other, 2).move
 	b := w.group.machine.st.batches[move]
@@ -166,8 +167,7 @@ func TestEntriesOfBefore(t *testing.T) {
 	w.check()
 }
 
-// The same log gives the same bytes, also to a replica that was started anew between two
-// entries.
+// Applying the same log produces the same stored bytes, even on a replica that restarts between entries.
 func TestSameLogSameBytes(t *testing.T) {
 	w := newWorld(t)
 	for range 1500 {
@@ -210,7 +210,7 @@ func dump(t *testing.T, g *memoryGroup) (lines []string) {
 	return lines
 }
 
-// A partition that is closed, or lacks what the table requires, gets no new objects.
+// A partition gets no new objects if it is closed or lacks the labels that the table requires.
 func TestBarredPartitions(t *testing.T) {
 	o := startOracle(t)
 	spec := tableSpec("t", false)
@@ -251,7 +251,7 @@ func TestBarredPartitions(t *testing.T) {
 			}
 		}
 	}
-	// What is there may be pinned there, also when it is closed meanwhile.
+	// An object can be pinned in its current partition even after that partition has been closed.
 	limits(1, catalog.PartitionLimits{Labels: eu, Closed: true})
 	if got := o.ask(catalog.MoveRequest{To: 1, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn}); !all(got, catalog.AlreadyThere) {
 		t.Errorf("pinned where it is: %v", got)

@@ -11,7 +11,8 @@ import (
 	"github.com/ssmr/ssmr/oracle/locationcache"
 )
 
-// newWorld makes a world whose steps the test takes itself; see world.
+// newWorld returns a world for a test that chooses each step itself. The history of steps is logged if the test
+// fails.
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, group: newGroup(t), parts: newPartitions(4), exists: make(map[object.ID]bool), counts: make(map[string]int), pinned: make(map[object.ID]bool),
 		placed: make(map[object.ID]catalog.PlacementOrigin), wants: make(map[object.ID]wish)}
@@ -27,7 +28,8 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// directoryID is an object of the table that has entries, staticID of the other.
+// directoryID returns an ID in the table that uses directory entries. staticID returns an ID in the statically
+// placed table.
 func (w *world) directoryID() object.ID { return w.ids[4] }
 func (w *world) staticID() object.ID    { return w.ids[0] }
 
@@ -39,7 +41,7 @@ func (w *world) move(id object.ID, to object.PartitionID) beginMoveResult {
 	return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}})[0].([]beginMoveResult)[0]
 }
 
-// task returns what a driver does for a batch.
+// task returns a new driver task for the batch of the given move.
 func (w *world) task(move object.LocationVersion) *task {
 	for _, b := range w.group.machine.work().batches {
 		if b.move == move {
@@ -50,15 +52,14 @@ func (w *world) task(move object.LocationVersion) *task {
 	return nil
 }
 
-// put creates an object as its owner would.
+// put creates an object in the partition at the given location, and records that it exists.
 func (w *world) put(id object.ID, at object.Location) {
 	w.parts.put(at.Partition, id, "x", at.Version)
 	w.exists[id] = true
 }
 
-// Read and create overlap: before the oracle knows the id a read finds "none";
-// after the assignment and before the create is applied it finds nothing at the
-// partition, and the confirmation says the same location.
+// A read races with a create. Before the ID is assigned, the read finds no location. Between the assignment and the
+// create, it finds no object in the partition, and the oracle confirms the same location.
 func TestRaceReadAndCreate(t *testing.T) {
 	w := newWorld(t)
 	n, id := w.nodes[0], w.directoryID()
@@ -72,14 +73,14 @@ func TestRaceReadAndCreate(t *testing.T) {
 	if at := w.locate(n, id); at.Location != first.location {
 		t.Errorf("after the assignment: %+v", at)
 	}
-	w.command("read", id) // nothing yet: no rows
+	w.command("read", id) // not created yet, so there are no rows
 	w.put(id, first.location)
 	w.command("read", id)
 	w.check()
 }
 
-// A cache is stale at every step of a move: a read finds the object's value or has
-// to wait, and a create says that it exists; never "no rows".
+// With a stale cache, at every step of a move, a read must find the object or wait, and a create must report a
+// duplicate. The object must never appear to be missing.
 func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 	for _, directory := range []bool{true, false} {
 		for steps := range 5 {
@@ -123,7 +124,8 @@ func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 	}
 }
 
-// Two moves of an object: the one to the same partition joins, the other waits.
+// While an object is moving, a second move to the same partition joins the first one, and a move to another
+// partition waits.
 func TestRaceMoveAndMove(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
@@ -147,15 +149,15 @@ func TestRaceMoveAndMove(t *testing.T) {
 	if got := w.parts.copies(id); !slices.Equal(got, []object.PartitionID{3}) {
 		t.Errorf("the object lives in %v", got)
 	}
-	// The first driver comes back late, and does its steps again.
+	// The first driver resumes late and repeats its steps.
 	late := &task{b: k.b}
 	for w.advance(late) {
 	}
 	w.check()
 }
 
-// Delete and create: between the two the id is released, and a create that comes
-// with the old location is sent back to the oracle at every step.
+// An ID is released between a delete and a create. At every step of the release, a create that uses the old
+// location is redirected to the oracle.
 func TestRaceDeleteAndCreate(t *testing.T) {
 	for _, directory := range []bool{true, false} {
 		for steps := range 4 {
@@ -165,7 +167,7 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 				if directory {
 					id = w.directoryID()
 					at = w.assign(id, 1).location
-				} else { // an exception: moved away from its home
+				} else { // move it away from its home, so that it has an entry
 					w.put(id, at)
 					for k := w.task(w.move(id, at.Partition%4+1).move); w.advance(k); {
 					}
@@ -200,7 +202,7 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 	}
 }
 
-// A move of what is not there fails for that object and changes nothing.
+// Moving a nonexistent object fails for that object and changes nothing.
 func TestMoveOfNothing(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
@@ -222,8 +224,8 @@ func TestMoveOfNothing(t *testing.T) {
 	}
 }
 
-// A create that was stamped before the floor was raised is refused; the oracle
-// gives the id a new version at the same partition.
+// A partition rejects a create whose location version is below the version floor. The oracle then gives the ID a
+// new version in the same partition.
 func TestFloorAndCreate(t *testing.T) {
 	w := newWorld(t)
 	n, id := w.nodes[0], w.directoryID()

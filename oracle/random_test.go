@@ -19,11 +19,10 @@ var (
 	randomRuns = flag.Uint64("random.runs", 150, "how many seeds to run")
 )
 
-// TestOneCopyInRandomOrders takes random steps: commands of two nodes with caches
-// that are old, moves, releases, every step of the oracle's drivers (also by
-// drivers that were replaced and do not know it), floors and restarts. It holds
-// invariant 1 after each step (one copy of what exists, none of what does not),
-// and every answer is that of a plain map.
+// TestOneCopyInRandomOrders interleaves random steps: commands from two nodes with stale caches, moves, releases,
+// version floor increases, restarts and individual driver steps, including those of deposed drivers. After each
+// step, it checks that every existing object has exactly one copy and that other IDs have none. Every command's
+// result must match a simple map.
 func TestOneCopyInRandomOrders(t *testing.T) {
 	if *randomSeed != 0 {
 		runWorld(t, *randomSeed, 600, make(map[string]int))
@@ -40,7 +39,7 @@ func TestOneCopyInRandomOrders(t *testing.T) {
 	}
 }
 
-// world is a whole system whose every step is the test's.
+// world simulates a whole cluster in which the test controls every step.
 type world struct {
 	t       *testing.T
 	rng     *rand.Rand
@@ -49,25 +48,25 @@ type world struct {
 	driver  *driver
 	nodes   []*locationcache.Cache
 	ids     []object.ID
-	exists  map[object.ID]bool // what is true
-	tasks   []*task            // of drivers, the present one's and those of before
+	exists  map[object.ID]bool // the model: which objects exist
+	tasks   []*task            // tasks of the current driver and of deposed drivers
 	history []string
-	stuck   int // commands that found no way
+	stuck   int // number of commands that never reached the object's owner
 	counts  map[string]int
-	pinned  map[object.ID]bool                    // what is true
-	placed  map[object.ID]catalog.PlacementOrigin // by whom, last; what is true
-	wants   map[object.ID]wish                    // of moves under way
-	closed  object.PartitionID                    // the partition that is closed; 0: none
-	changes byte                                  // of partitions' limits, for their requests
+	pinned  map[object.ID]bool                    // the model: which objects are pinned
+	placed  map[object.ID]catalog.PlacementOrigin // the model: origin of each object's latest placement
+	wants   map[object.ID]wish                    // requested outcomes of the moves in flight
+	closed  object.PartitionID                    // the closed partition, or 0 if all are open
+	changes byte                                  // number of partition changes, for unique request IDs
 }
 
-// wish is what a request of moves wants of an object.
+// wish is the pin state and origin that an object should have after its move.
 type wish struct {
 	pinned bool
 	origin catalog.PlacementOrigin
 }
 
-// task is a batch as a driver works on it.
+// task is a driver's progress through one move batch.
 type task struct {
 	b        moveBatch
 	stage    int
@@ -131,7 +130,7 @@ func (w *world) prepare() {
 	}
 }
 
-// newDriver makes a driver that does nothing by itself.
+// newDriver replaces the driver with one that acts only when the test calls it.
 func (w *world) newDriver() {
 	s := &Service{
 		cfg: ServiceConfig{MoveBatch: 512, MoveBytes: 1 << 20}, logger: slog.New(slog.DiscardHandler), machine: w.group.machine, group: w.group,
@@ -181,8 +180,8 @@ func (w *world) step() {
 	}
 }
 
-// beginMoves intends to move objects, for a policy or for a user who pins them or does not.
-// The policy moves nothing that is pinned.
+// beginMoves starts moves of random objects, on behalf of either a placement policy or a user who may pin them. The
+// placement policy must not move pinned objects.
 func (w *world) beginMoves() {
 	c := &beginMoves{to: w.target(), ids: w.some(), at: int64(1 + len(w.history))}
 	if c.allOrNothing = w.rng.IntN(3) > 0; c.allOrNothing {
@@ -228,7 +227,7 @@ func (w *world) beginMoves() {
 	}
 }
 
-// close closes a partition, and opens the one that was.
+// close randomly closes or opens the currently closed partition and one random partition.
 func (w *world) close() {
 	for _, p := range []object.PartitionID{w.closed, w.target()} {
 		if p == 0 {
@@ -242,8 +241,7 @@ func (w *world) close() {
 	}
 }
 
-// drive takes one step of a batch, by the present driver or by one that was
-// replaced.
+// drive executes one step of a batch, as either the current driver or a deposed one.
 func (w *world) drive() {
 	for _, b := range w.group.machine.work().batches {
 		if w.rng.IntN(3) == 0 || len(w.tasks) == 0 {
@@ -259,7 +257,7 @@ func (w *world) drive() {
 	}
 }
 
-// advance takes a task's next step; false ends the task.
+// advance executes the task's next step. It returns false when the task is finished.
 func (w *world) advance(k *task) bool {
 	var err error
 	w.note("batch %d (%d -> %d, %x), step %d", k.b.move, k.b.from, k.b.to, k.b.ids, k.stage)
@@ -320,7 +318,7 @@ func (w *world) settle() {
 	}
 }
 
-// locate finds an object as an executor does, from a node's cache first.
+// locate finds an object's location as the executor does, trying the node's cache first.
 func (w *world) locate(n *locationcache.Cache, id object.ID) catalog.LocationInfo {
 	if known, ok := n.Lookup(id); ok {
 		return known
@@ -340,7 +338,7 @@ func (w *world) home(id object.ID) object.Location {
 	return object.Location{Partition: snap.Home(snap.Tables[id.Table()], id).Partition}
 }
 
-// ask asks the oracle, and the node learns the answer.
+// ask gets an object's location from the oracle and stores it in the node's cache.
 func (w *world) ask(n *locationcache.Cache, id object.ID, confirm bool) catalog.LocationInfo {
 	locations, clock, err := w.group.machine.locate([]object.ID{id})
 	if err == nil && confirm {
@@ -361,8 +359,8 @@ func (w *world) ask(n *locationcache.Cache, id object.ID, confirm bool) catalog.
 	return catalog.LocationInfo{Location: l}
 }
 
-// command executes one command of a node, following redirects as an executor does.
-// It compares the answer with what is true.
+// command executes one command on a random node, following redirects as the executor does. It compares the result
+// with the model.
 func (w *world) command(kind string, id object.ID) {
 	n := w.node()
 	at := w.locate(n, id)
@@ -427,7 +425,8 @@ func (w *world) answer(kind string, id object.ID, there bool) {
 	}
 }
 
-// check holds invariant 1, and, of one object at a time, what is known of its places.
+// check verifies that each existing object has exactly one copy and that other IDs have none. It also checks the
+// placement history of one object per call.
 func (w *world) check() {
 	w.checkPlaces(w.ids[len(w.history)%len(w.ids)])
 	for _, id := range w.ids {
@@ -445,8 +444,9 @@ func (w *world) check() {
 	}
 }
 
-// checkPlaces compares an object's history with what is true: its end is where the object
-// lives, each place follows the one before, and it goes with the entry.
+// checkPlaces compares an object's placement history with the model. The history must end at the object's current
+// location, each event must continue from the previous one, and the history must exist only as long as the
+// directory entry does.
 func (w *world) checkPlaces(id object.ID) {
 	places, err := w.group.machine.history(id)
 	at, _, err2 := w.group.machine.locate([]object.ID{id})
@@ -471,8 +471,8 @@ func (w *world) checkPlaces(id object.ID) {
 	}
 }
 
-// drain finishes what is under way; then every object must be found from a cache
-// that is empty, and from those that are old.
+// drain finishes all batches in flight. It then checks that every object can be found, both from an empty cache and
+// from the stale caches.
 func (w *world) drain() {
 	for range 20 {
 		for _, b := range w.group.machine.work().batches {

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestGatherWaitsOnce: who asks while another call finds no leader does not wait for one as long again.
+// If a call fails because there is no leader, requests that were queued during that call fail with it. They do not
+// wait for the whole timeout again.
 func TestGatherWaitsOnce(t *testing.T) {
 	began, end := make(chan struct{}, 2), make(chan struct{})
 	g := &requestBatcher[int, int]{ctx: context.Background(), maxItems: 9, maxQueued: 9, parallel: 1, call: func(context.Context, []int) ([]int, error) {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestCommentsOnRolesAreBounded: every node keeps them in memory.
+// The size of comments on roles is limited because every node keeps them in memory.
 func TestCommentsOnRolesAreBounded(t *testing.T) {
 	role := catalog.Role{Name: "ann", Comment: strings.Repeat("x", maxComments)}
 	if err := checkRoles(&catalog.RoleChange{Set: []catalog.Role{role}}); err != nil {

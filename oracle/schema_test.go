@@ -34,7 +34,7 @@ func TestNamesAreUnique(t *testing.T) {
 	}
 }
 
-// Table ids are never reused, and a change whose base is not current is 40001.
+// A change that is based on an outdated descriptor version fails with 40001. Table IDs are never reused.
 func TestChangesNeedTheCurrentVersion(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
@@ -63,7 +63,7 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 	}
 }
 
-// A request that is sent again, also to another leader, is made once.
+// A request is executed only once, even if it is resent to a new leader.
 func TestRequestsAreMadeOnce(t *testing.T) {
 	g := newGroup(t)
 	g.apply(&initialiseCluster{Partitions: fourPartitions()})
@@ -87,8 +87,7 @@ func TestRequestsAreMadeOnce(t *testing.T) {
 	}
 }
 
-// What is stored is all there is: a machine that reads it is equal to the one that
-// wrote it.
+// All state is persisted. A state machine that is loaded from the store equals the one that wrote it.
 func TestRestartChangesNothing(t *testing.T) {
 	w := newWorld(t)
 	for range 300 {
@@ -112,7 +111,7 @@ func TestRestartChangesNothing(t *testing.T) {
 	}
 }
 
-// While a table is fenced nothing is assigned and nothing begins to move.
+// While a table is fenced, no locations are assigned and no moves start.
 func TestFencedTables(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
@@ -132,7 +131,7 @@ func TestFencedTables(t *testing.T) {
 	if fenced == nil || !fenced.Fenced || len(fenced.Columns) != 3 || fenced.Version <= d.Version {
 		t.Errorf("fenced descriptor %+v", fenced)
 	}
-	// Its names are taken for as long, and whoever wants one has to wait.
+	// The table's old and new names are both reserved during the fence, and requests for either must wait.
 	for _, name := range []string{"t1", "renamed"} {
 		if got := w.group.apply(&createTable{Request: RequestID{7}, Spec: tableSpec(name, true)})[0].(schemaChangeResult); !got.busy {
 			t.Errorf("create table %s: %+v, want busy", name, got)
@@ -140,7 +139,7 @@ func TestFencedTables(t *testing.T) {
 	}
 }
 
-// An error of the expression itself ends the change, and takes it back.
+// An error while evaluating the validation expression aborts the schema change and rolls it back.
 func TestCheckThatCannotBeEvaluated(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
@@ -153,8 +152,8 @@ func TestCheckThatCannotBeEvaluated(t *testing.T) {
 	}
 }
 
-// Ids that were assigned and never created, or whose release was lost, are swept;
-// what holds an object stays.
+// The sweep releases IDs that were assigned but never created, or whose release was lost. It keeps the IDs of
+// existing objects.
 func TestSweep(t *testing.T) {
 	w := newWorld(t)
 	full, empty := w.ids[4], w.ids[5]
@@ -174,7 +173,7 @@ func TestSweep(t *testing.T) {
 	if at := w.ask(w.nodes[0], empty, true); !at.IsZero() {
 		t.Errorf("the directory says %v of a swept id", at.Location)
 	}
-	// Below the floor the partition does not own it any more; it is swept all the same.
+	// The partition no longer owns an ID whose version is below the floor, but the ID must still be swept.
 	w.group.apply(&raiseFloor{})
 	if _, err := w.parts.Execute(t.Context(), 3, &command.RaiseVersionFloor{Floor: w.group.machine.floor()}); err != nil {
 		t.Fatal(err)
@@ -185,7 +184,8 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// The leader raises the floor when much can be forgotten, and tells partitions.
+// The leader raises the version floor when that lets the partitions discard enough markers, and sends the new floor
+// to them.
 func TestFloorIsRaised(t *testing.T) {
 	o := startOracle(t)
 	o.service.Close()
@@ -223,13 +223,12 @@ func TestFloorIsRaised(t *testing.T) {
 	}
 }
 
-// follower is the group of a node that does not lead.
+// follower is a RaftGroup on a node that is not the leader.
 type follower struct{ RaftGroup }
 
-// Read says so.
 func (follower) Read(context.Context, func() error) error { return &cluster.NotLeader{} }
 
-// Beyond the bound of moves under way, further ones wait and are made later.
+// Moves beyond the limit on batches in flight are reported as busy and must wait.
 func TestMovesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	table := w.directoryID().Table()
@@ -252,7 +251,7 @@ func TestMovesAreBounded(t *testing.T) {
 	}
 }
 
-// A table is dropped while a partition has not been told of its creation yet.
+// A table is dropped before one of the partitions has learned of its creation.
 func TestDropOvertakesCreate(t *testing.T) {
 	o := startOracle(t)
 	version := make(chan object.SchemaVersion, 1)
@@ -286,7 +285,7 @@ func TestDropOvertakesCreate(t *testing.T) {
 	eventually(t, "no job is left", func() bool { return len(o.group.machine.work().jobs) == 0 })
 }
 
-// What a departure deferred is moved by the next batch.
+// Objects that a departure deferred are moved by the next batch.
 func TestDeferredObjectsAreMovedLater(t *testing.T) {
 	w := newWorld(t)
 	var ids []object.ID
@@ -312,8 +311,8 @@ func TestDeferredObjectsAreMovedLater(t *testing.T) {
 	}
 }
 
-// Who waits for a move may look at any time, also in the midst of the entry that
-// finishes it: where the move is seen to be finished, its outcome is known.
+// A waiter may inspect a move at any time, even while the log entry that finishes the move is being applied. If the
+// move appears finished, its outcome must be available.
 func TestOutcomeComesWithItsMove(t *testing.T) {
 	w := newWorld(t)
 	id := w.ids[4]
@@ -338,7 +337,7 @@ func TestOutcomeComesWithItsMove(t *testing.T) {
 	}
 }
 
-// No entry of the log looks at all of the tables that were dropped together, and all are cleaned.
+// If many tables are dropped together, their directory entries are all purged, but over several log entries.
 func TestManyTablesAreCleanedInSteps(t *testing.T) {
 	o := startOracle(t)
 	var drop catalog.DropRequest
@@ -368,7 +367,7 @@ func TestManyTablesAreCleanedInSteps(t *testing.T) {
 	}
 }
 
-// advanceAll takes all jobs to their ends, as a driver whose partitions agree does.
+// advanceAll runs all schema jobs to completion, as a driver would if every partition succeeded.
 func (g *memoryGroup) advanceAll() {
 	for len(g.machine.st.jobs) > 0 {
 		for id, j := range g.machine.st.jobs {
@@ -377,7 +376,7 @@ func (g *memoryGroup) advanceAll() {
 	}
 }
 
-// One entry of the log may fence thousands of tables: it does not write their descriptors again.
+// One log entry may fence thousands of tables, so fencing must not rewrite their descriptors.
 func TestFencesAreStoredApart(t *testing.T) {
 	g := newGroup(t)
 	g.apply(&initialiseCluster{Partitions: fourPartitions()})

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// When a sequence has been set, no node gives out a value that it had taken before, and each
-// value is given once.
+// After a sequence has been set, no node returns a value that it had cached earlier, and no value is returned
+// twice.
 func TestRestartedSequence(t *testing.T) {
 	o := startOracle(t)
 	seq := o.createSequence("s")
@@ -43,7 +43,7 @@ func TestRestartedSequence(t *testing.T) {
 						return
 					}
 					if !was {
-						time.Sleep(time.Millisecond) // so that few values are taken meanwhile
+						time.Sleep(time.Millisecond) // so that few values are consumed before the change
 						continue
 					}
 					after++
@@ -69,7 +69,7 @@ func TestRestartedSequence(t *testing.T) {
 	}
 }
 
-// createSequence makes a sequence of all values of bigint.
+// createSequence creates a bigint sequence with the default limits.
 func (o *oracleUnderTest) createSequence(name string) object.OID {
 	o.t.Helper()
 	return o.define(catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: name, Sequence: catalog.NewSequence(datum.Int8)})
@@ -83,8 +83,8 @@ func (o *oracleUnderTest) define(d catalog.Definition) object.OID {
 	return o.cache.Catalog().DefinitionOIDs[d.FullName()]
 }
 
-// A sequence that ends has given each value once, whichever nodes asked; one that cycles begins again. What
-// was given out is known behind another leader.
+// A sequence that reaches its limit has returned each value exactly once across all nodes. A cycling sequence then
+// wraps around. The position survives a leader change.
 func TestSequenceEnds(t *testing.T) {
 	o := startOracle(t)
 	short := catalog.NewSequence(datum.Int4)
@@ -121,7 +121,7 @@ func TestSequenceEnds(t *testing.T) {
 	}
 }
 
-// A node that has not heard of another increment yet gives out no value that the oracle has not reserved.
+// A node that has not yet learned of a changed increment must not return values that the oracle has not reserved.
 func TestSequenceWithOldIncrement(t *testing.T) {
 	o := startOracle(t)
 	wide := catalog.NewSequence(datum.Int8)
@@ -137,7 +137,8 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 	}
 }
 
-// When a change that gives a sequence a new state has returned, a node that has not heard of it gives out no value of the old one.
+// After a change that restarts a sequence has returned, no node returns values from the old sequence state, even if
+// it has not learned of the change.
 func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 	restart := func(o *oracleUnderTest, id object.OID) catalog.DefinitionChange {
 		d := *o.cache.Catalog().Definitions[id]
@@ -210,7 +211,8 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 	}
 }
 
-// When DROP SEQUENCE has returned, a node that has not heard of it gives out none of its values: another sequence may have the name.
+// After DROP SEQUENCE has returned, no node returns the sequence's cached values, even if it has not learned of the
+// drop. Another sequence may have taken the name.
 func TestDroppedSequenceEndsEverywhere(t *testing.T) {
 	o := startOracle(t)
 	id := o.createSequence("s")

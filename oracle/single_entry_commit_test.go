@@ -12,8 +12,9 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// jointly executes an entry whose first command is joint with others, that agree or not.
-// Where it is not carried out the same assignment follows in the entry, if again is set.
+// jointly applies a log entry in which the encoded assignment is part of a single-entry commit. others is the vote
+// of the other participants. If the commit aborts and again is true, the same assignment is then executed as an
+// ordinary command in the same entry.
 func (g *memoryGroup) jointly(encoded []byte, others, again bool) *command.AssignResult {
 	g.t.Helper()
 	g.mu.Lock()
@@ -50,8 +51,8 @@ func (g *memoryGroup) jointly(encoded []byte, others, again bool) *command.Assig
 	return decided
 }
 
-// An assignment that is joint leaves what it leaves alone, where it is carried out, and
-// nothing else where not.
+// An assignment in a single-entry commit leaves the same state as an ordinary assignment if it commits, and changes
+// nothing if it aborts.
 func TestJointAssignmentsAreAssignments(t *testing.T) {
 	ours, theirs := newWorld(t), newWorld(t)
 	random := newRand(5)
@@ -65,14 +66,14 @@ func TestJointAssignmentsAreAssignments(t *testing.T) {
 			})
 		}
 		slices.SortFunc(items, func(a, b catalog.LocationAssignment) int { return slices.Compare([]byte(a.ID), []byte(b.ID)) })
-		if round%3 > 0 { // else an id may come twice
+		if round%3 > 0 { // in the other rounds, an ID may appear twice
 			items = slices.CompactFunc(items, func(a, b catalog.LocationAssignment) bool { return a.ID == b.ID })
 		}
 		encoded := SingleEntryAssignment(items, at)
 		if err := CheckSingleEntryAssignment(encoded); err != nil {
 			t.Fatal(err)
 		}
-		if round%7 == 0 { // the others do not agree
+		if round%7 == 0 { // the other participants vote no
 			before := dump(t, ours.group)
 			if ours.group.jointly(encoded, false, false); !slices.Equal(dump(t, ours.group), before) {
 				t.Fatalf("round %d: what was not carried out has left something", round)
@@ -95,7 +96,7 @@ func TestJointAssignmentsAreAssignments(t *testing.T) {
 	}
 }
 
-// Ids that cannot be given a location now are not.
+// The oracle votes against a single-entry commit if an ID cannot be assigned a location immediately.
 func TestJointAssignmentIsRefused(t *testing.T) {
 	w := newWorld(t)
 	one := func(id object.ID, p object.PartitionID) object.LocationVersion {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestEntriesMoveUntilTheirIndexIsGone holds that a move takes the entries of an index along whose drop can still be taken back.
+// A move includes the entries of an index that is being dropped, as long as the drop can still be rolled back.
 func TestEntriesMoveUntilTheirIndexIsGone(t *testing.T) {
 	index := func(entries object.TableID) catalog.Index {
 		return catalog.Index{Keys: []catalog.IndexKey{{Column: 1}, {Column: 0}}, Unique: true, InGroup: true, Entries: entries}
@@ -31,7 +31,8 @@ func TestEntriesMoveUntilTheirIndexIsGone(t *testing.T) {
 	}
 }
 
-// TestJoiningUncheckedGroups covers a table that was planned before another table took the name of its placement groups.
+// TestJoiningUncheckedGroups covers a race in which a CREATE TABLE is planned before another table takes the name
+// of its placement groups.
 func TestJoiningUncheckedGroups(t *testing.T) {
 	const victim, mallory, group = 100, 101, 10
 	table := func(id, group object.TableID) *catalog.Table {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Calls end where the oracle has no leader, and say what became of them.
+// If the oracle has no leader, calls time out with an error that shows whether they may have taken effect.
 func TestOracleWithoutLeader(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
@@ -20,7 +20,7 @@ func TestOracleWithoutLeader(t *testing.T) {
 		if _, ok := c.(*createTable); !ok {
 			return nil
 		}
-		o.group.loseLocked() // it is the last that is logged, and nobody hears of it
+		o.group.loseLocked() // the command is logged, but its result is never returned
 		return errInjected
 	}
 	o.group.mu.Unlock()
@@ -45,8 +45,8 @@ func TestOracleWithoutLeader(t *testing.T) {
 	}
 }
 
-// What waits for a partition that has no leader goes on when it has one; its client does not
-// wait.
+// Work that needs a leaderless partition resumes when the partition has a leader again. The client gets an error
+// instead of waiting.
 func TestPartitionWithoutLeader(t *testing.T) {
 	o := startOracle(t)
 	away := func(p object.PartitionID, _ command.Body) error {

@@ -9,8 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// The benchmarks compare the ways of a point read and a point update: at the node
-// that leads, and from another one.
+// BenchmarkClient measures point reads and point updates, sent from the leader's node and from another node.
 func BenchmarkClient(b *testing.B) {
 	const objects = 1000
 	nodes := newCluster(b, 3, nil)
@@ -61,8 +60,8 @@ func BenchmarkClient(b *testing.B) {
 	}
 }
 
-// BenchmarkTransact compares writes, and transactions in one partition and over two:
-// spread over many objects, and over few.
+// BenchmarkTransact compares plain writes, single-partition transactions and two-partition transactions, on many
+// objects and on a few contended ones.
 func BenchmarkTransact(b *testing.B) {
 	const objects = 1000
 	nodes := newClusterOf(b, 3, 2, nil)

@@ -22,7 +22,7 @@ const (
 	schemaVersion                    = 1
 )
 
-// node is one node of a cluster in this process, with a replica of one partition.
+// node is one node of an in-process test cluster.
 type node struct {
 	id        object.NodeID
 	transport *cluster.Transport
@@ -32,17 +32,17 @@ type node struct {
 	close     func()
 }
 
-// newCluster starts nodes that know each other by their loopback addresses.
+// newCluster starts n nodes on loopback addresses, each with a replica of one partition.
 func newCluster(t testing.TB, n int, config func(*Config)) []*node {
 	t.Helper()
 	return newClusterOf(t, n, 1, config)
 }
 
-// layout says which group a partition is in.
+// layout maps each partition to its Raft group.
 type layout func(object.PartitionID) object.RaftGroupID
 
-// apart puts each partition into a group of its own, but for 2 and 3, which share one;
-// together puts all into one.
+// apart puts each partition into its own Raft group, except that partitions 2 and 3 share one. The layout together
+// puts all partitions into one Raft group.
 func apart(p object.PartitionID) object.RaftGroupID {
 	if p == 3 {
 		return 2
@@ -52,13 +52,13 @@ func apart(p object.PartitionID) object.RaftGroupID {
 
 func together(object.PartitionID) object.RaftGroupID { return 1 }
 
-// eachLayout runs a test with partitions that are apart, and with such that are together.
+// eachLayout runs a test twice: with the partitions in separate Raft groups, and with all of them in one.
 func eachLayout(t *testing.T, test func(*testing.T, layout)) {
 	t.Run("apart", func(t *testing.T) { test(t, apart) })
 	t.Run("together", func(t *testing.T) { test(t, together) })
 }
 
-// newClusterOf starts nodes that all hold replicas of some partitions, which are apart.
+// newClusterOf starts n nodes that each hold a replica of every partition, using the layout apart.
 func newClusterOf(t testing.TB, n, partitions int, config func(*Config)) []*node {
 	t.Helper()
 	return newClusterIn(t, n, partitions, apart, config)
@@ -110,7 +110,7 @@ func (n *node) open(p object.PartitionID, peers []object.NodeID, groups layout) 
 	return n.service.Open(p, g)
 }
 
-// machine makes the state machines of a group, of which a directory may be one.
+// machine creates a state machine of a Raft group. A fake directory stands in for the oracle.
 func (n *node) machine(id object.StateMachineID) (replication.StateMachine, error) {
 	if id == object.OracleMachine {
 		return new(directory), nil
@@ -232,7 +232,7 @@ func scanRead() *command.Read {
 	}
 }
 
-// number is the only value of the only row.
+// number returns the first value of the only row.
 func number(t testing.TB, rows [][]byte) int64 {
 	t.Helper()
 	if len(rows) != 1 {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// Objects at which locks were met are remembered for a while, and others are not.
+// The contention tracker remembers objects that had lock conflicts for a limited time, and no other objects.
 func TestCrowds(t *testing.T) {
 	c := &contentionTracker{seed: maphash.MakeSeed()}
 	now := time.Unix(1000, 0)

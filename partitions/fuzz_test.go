@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// FuzzCalls answers whatever another node asks of a node's partitions.
+// FuzzCalls sends arbitrary requests to the partition service's RPC handlers.
 func FuzzCalls(f *testing.F) {
 	n := newClusterOf(f, 1, 2, nil)[0]
 	p, tx := partitionRequest(testPartition), object.TransactionID{Node: "a", Incarnation: 1, Sequence: 9}

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestLeaderBuildsIndexes guards that an index is built that nobody waits for.
+// The leader builds an index even if no session waits for it.
 func TestLeaderBuildsIndexes(t *testing.T) {
 	nodes := newClusterOf(t, 1, 1, nil)
 	ctx := testContext(t)

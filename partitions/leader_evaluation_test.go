@@ -18,13 +18,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// slowly is a condition that holds, after a while.
+// slowly returns a condition that is always true but slow to evaluate.
 func slowly() expr.Expr {
 	text := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("a"), datum.Text), expr.NewConst(datum.NewInt(200_000), datum.Int4)))
 	return must(expr.NewOperator("<>", must(expr.NewFunction("md5", text)), expr.NewConst(datum.NewText("x"), datum.Text)))
 }
 
-// paint sets n of all objects of a colour to another one. Two that begin together overlap.
+// paint returns an update that changes column n of all objects from one "colour" to another. It is slow enough that
+// two updates that start together overlap.
 func paint(from, to int) *command.Write {
 	return &command.Write{
 		Kind: command.Update, Table: testTable, Schema: schemaVersion, Spans: scanRead().Spans,
@@ -35,8 +36,9 @@ func paint(from, to int) *command.Write {
 	}
 }
 
-// Of two statements that paint all black objects white, and all white ones black, one comes first: then
-// all objects have one colour. Neither changes what the other one does, so only what they have read tells.
+// One statement paints all black objects white, and a concurrent one paints all white objects black. In either
+// serial order, all objects end up with one colour. The statements write disjoint objects, so only their read sets
+// reveal the conflict.
 func TestStatementsOverRangesAreSerializable(t *testing.T) { eachLayout(t, testBlackAndWhite) }
 
 func testBlackAndWhite(t *testing.T, groups layout) {
@@ -74,7 +76,8 @@ func testBlackAndWhite(t *testing.T, groups layout) {
 	}
 }
 
-// costly adds 1 to an object by an expression that is not evaluated in the log.
+// costly returns an update that adds 1 to an object. Its expression is expensive enough to be evaluated on the
+// leader.
 func costly(id int) *command.Write {
 	text := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("x"), datum.Text), expr.NewConst(datum.NewInt(1), datum.Int4)))
 	w := addTo(id, 0)
@@ -85,8 +88,8 @@ func costly(id int) *command.Write {
 	return w
 }
 
-// Statements that are evaluated beside the log, over ranges and of single objects, beside others in
-// the log, while leaders change: each counts once, or not at all where its error says so.
+// Statements that are evaluated on the leader, over ranges and on single objects, run concurrently with ordinary
+// writes while leaders change. Each takes effect exactly once, unless its error reports that it had no effect.
 func TestEvaluatedStatementsCountOnce(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 4)
@@ -161,12 +164,13 @@ func TestEvaluatedStatementsCountOnce(t *testing.T) {
 	}
 }
 
-// A statement that takes very long ends with its context, says that it had no effect, and holds nobody up.
+// A very slow statement stops when its context is canceled, reports that it had no effect, and does not block other
+// statements.
 func TestCostlyStatementIsCancelled(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1, 2))
 	var hashes []expr.Expr
-	for range 3000 { // each takes some milliseconds
+	for range 3000 { // each takes a few milliseconds
 		text := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("a"), datum.Text), expr.NewConst(datum.NewInt(2_000_000), datum.Int4)))
 		hashes = append(hashes, must(expr.NewOperator("=", must(expr.NewFunction("md5", text)), expr.NewConst(datum.NewText("x"), datum.Text))))
 	}
@@ -190,7 +194,7 @@ func TestCostlyStatementIsCancelled(t *testing.T) {
 	}
 }
 
-// An UPDATE of large rows that it names is carried out in several entries, as a whole.
+// An UPDATE of large rows by key is split over several log entries, but is still atomic.
 func TestLargeRowsAreUpdatedInParts(t *testing.T) {
 	const rows, size = 6, 300_000
 	nodes := newCluster(t, 1, nil)
@@ -232,8 +236,8 @@ func TestLargeRowsAreUpdatedInParts(t *testing.T) {
 	}
 }
 
-// A statement that is staged in several entries ends, and counts once, also where its leader hands over before the last one: sent
-// again as it is, it would wait for what it has staged itself.
+// A statement that is staged in several log entries finishes, and takes effect once, even if leadership is
+// transferred before the last entry. If it were resent unchanged, it would wait for its own staged changes.
 func TestStagedStatementsOutlastHandOvers(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Costly commands wait for those of their table that have no outcome yet, and for no others.
+// An expensive command waits for the in-flight commands on its own table, but not for those on other tables.
 func TestBacklog(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()
@@ -43,7 +43,8 @@ func TestBacklog(t *testing.T) {
 	}
 }
 
-// However many ranges a transaction has read, or a statement writes, the log locks few for each table, which have them all.
+// However many ranges a transaction reads or a statement writes, the logged command locks only a few ranges per
+// table, which cover all of them.
 func TestFewRangesAreLocked(t *testing.T) {
 	var part command.TransactionPart
 	for i := range 10000 {

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// handOver has a partition's leader hand over to another node.
+// handOver transfers the leadership of a partition to another node.
 func handOver(t *testing.T, nodes []*node, p object.PartitionID) {
 	t.Helper()
 	eventually(t, "a hand-over", func() bool {
@@ -27,9 +27,9 @@ func handOver(t *testing.T, nodes []*node, p object.PartitionID) {
 	})
 }
 
-// TestCommitNeedsItsLocks commits transactions whose client relies on a lock: while it stands, and
-// after it was lost, with its leader or because the session seemed to be gone. The lock is in a
-// partition that is written, and in one that is not.
+// TestCommitNeedsItsLocks commits lock-dependent transactions while the lock is held, and after it was lost through
+// a leader change or because the session seemed to have ended. It covers a lock in a partition that the transaction
+// writes, and in one that it does not.
 func TestCommitNeedsItsLocks(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
@@ -77,7 +77,7 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 	})
 }
 
-// isLocked reports whether another transaction than those of a test is refused an object of partition 1.
+// isLocked reports whether a new transaction fails to lock an object of partition 1.
 func isLocked(t *testing.T, c *Client, id int, mode command.RowLockMode) bool {
 	t.Helper()
 	l := lockOf(c.NewTransaction(), id)
@@ -87,14 +87,14 @@ func isLocked(t *testing.T, c *Client, id int, mode command.RowLockMode) bool {
 		t.Fatal(err)
 	}
 	if answer.Err == nil {
-		c.UnlockObjects(1, l.Owner, l.IDs) // Unlock does not wait
+		c.UnlockObjects(1, l.Owner, l.IDs) // unlike Unlock, this is synchronous
 	}
 	c.Unlock(l.Owner)
 	return answer.Err != nil
 }
 
-// halfCommitted has a session lock object 1000 FOR KEY SHARE, and returns the first of the two Prepares of a commit that relies
-// on that. Its coordinator keeps it undecided until it is unregistered.
+// halfCommitted makes a session lock object 1000 FOR KEY SHARE. It returns the first of the two Prepares of a
+// commit that depends on this lock. The coordinator reports the transaction as undecided until it is unregistered.
 func halfCommitted(t *testing.T, c *Client) (*txnCoordinator, *command.Prepare) {
 	t.Helper()
 	l := lockOf(c.NewTransaction(), 1000)
@@ -109,7 +109,7 @@ func halfCommitted(t *testing.T, c *Client) (*txnCoordinator, *command.Prepare) 
 	return x, &command.Prepare{Transaction: x.id, Participants: x.participants, Owner: l.Owner, Grant: locked.Grant}
 }
 
-// forgetSession ends a session without a word to the leaders.
+// forgetSession ends a session without notifying the leaders.
 func forgetSession(c *Client, owner object.TransactionID) {
 	c.lockOwners.take(owner)
 	c.Unlock(owner)
@@ -121,8 +121,9 @@ func abandonEverywhere(nodes []*node, owner object.TransactionID) {
 	}
 }
 
-// TestLocksStandBetweenPrepares loses the lock of a transaction that is prepared in the lock's partition, and not yet in
-// the other one. Whoever got it now would miss what is written there: a new child of the parent that it deletes.
+// TestLocksStandBetweenPrepares tries to make a transaction lose its lock while it is prepared in the lock's
+// partition, but not yet in the other one. A transaction that got the lock now would miss the write in the other
+// partition, such as a new child of the parent row that it deletes.
 func TestLocksStandBetweenPrepares(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
@@ -135,7 +136,7 @@ func TestLocksStandBetweenPrepares(t *testing.T) {
 		{"given up", func(owner object.TransactionID) { abandonEverywhere(nodes, owner) }},
 		{"given up by a new leader", func(owner object.TransactionID) {
 			handOver(t, nodes, 1)
-			isLocked(t, c, 1001, command.ForUpdate) // it has begun its term
+			isLocked(t, c, 1001, command.ForUpdate) // waits for the new leader's term to begin
 			abandonEverywhere(nodes, owner)
 		}},
 		{"schema change", func(object.TransactionID) {
@@ -164,7 +165,8 @@ func TestLocksStandBetweenPrepares(t *testing.T) {
 	}
 }
 
-// TestLocksStandWhileQueued has the first Prepare wait in the partition's queue. Its sender gives up, and its session seems to be gone.
+// The locks of a lock-dependent transaction survive while its first Prepare waits in the lock queue, even if the
+// sender gives up and the session seems to have ended.
 func TestLocksStandWhileQueued(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
@@ -198,7 +200,7 @@ func TestLocksStandWhileQueued(t *testing.T) {
 	nothingLeft(t, nodes, 2)
 }
 
-// silentB is a network in which calls reach node b, and are never answered.
+// silentB is a Network in which node b receives calls but never responds.
 type silentB struct {
 	Network
 	called func()
@@ -213,7 +215,7 @@ func (n silentB) Call(ctx context.Context, to object.NodeID, method uint16, req 
 	return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
 }
 
-// TestLocksOutlastUnknownOutcome ends a session whose commit may still be prepared in a partition that does not answer.
+// A session's locks outlive the session if its commit may still be prepared in a partition that does not respond.
 func TestLocksOutlastUnknownOutcome(t *testing.T) {
 	a := newCluster(t, 1, nil)[0]
 	fill(t, a.client, 1, 1)
@@ -242,7 +244,7 @@ func TestLocksOutlastUnknownOutcome(t *testing.T) {
 	if _, err := c.Transact(ctx, x); !mayStillCommit(err) {
 		t.Fatalf("the outcome is known: %v", err)
 	}
-	for p := range c.lockOwners.take(owner) { // as Unlock does, which does not wait
+	for p := range c.lockOwners.take(owner) { // like Unlock, but synchronous
 		_ = a.service.unlock(p, owner, nil)
 	}
 	if !isLocked(t, a.client, 1000, command.ForUpdate) {
@@ -250,8 +252,9 @@ func TestLocksOutlastUnknownOutcome(t *testing.T) {
 	}
 }
 
-// TestMoveOfWhatIsLocked moves an object that a session has locked, and one that is free: to a partition of the same group,
-// where the lock holds on, and to another one, which waits for a while, and leaves the object behind then.
+// TestMoveOfWhatIsLocked moves one object that a session has locked and one that is unlocked. Within a Raft group,
+// the lock stays valid after the move. A move to another Raft group waits briefly for the lock, and then skips the
+// object.
 func TestMoveOfWhatIsLocked(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
@@ -289,14 +292,14 @@ func TestMoveOfWhatIsLocked(t *testing.T) {
 		if got := depart(100, 1000, 1001); got != want || grant() != before {
 			t.Errorf("the objects are %q, want %q; the lock %+v became %+v", got, want, before, grant())
 		}
-		mustLock(t, c, owner, 1, 1001) // by somebody who does not know that it has left
+		mustLock(t, c, owner, 1, 1001) // by a session that does not know about the move
 		if got := depart(100, 1000, 1001); got != want {
 			t.Errorf("sent again: the objects are %q, want %q", got, want)
 		}
 		mustLock(t, c, owner, 1, 1002)
 		c.Unlock(owner)
 		move := 101
-		for ; depart(move, 1002) != "gone " && move < 1000; move++ { // Unlock does not wait
+		for ; depart(move, 1002) != "gone " && move < 1000; move++ { // Unlock is asynchronous
 			time.Sleep(time.Millisecond)
 		}
 		if move == 1000 {
@@ -305,8 +308,7 @@ func TestMoveOfWhatIsLocked(t *testing.T) {
 	})
 }
 
-// TestLocksInChangedTable changes the schema of a table whose objects are locked: from then on the locks do not stand for
-// what was read, but for those of the transaction that changes it.
+// A schema change revokes the row locks on its table, except for those of the transaction that changes the schema.
 func TestLocksInChangedTable(t *testing.T) {
 	c := newCluster(t, 1, nil)[0].client
 	fill(t, c, 1, 2)
@@ -323,7 +325,7 @@ func TestLocksInChangedTable(t *testing.T) {
 	next := table()
 	next.Version++
 	next.Fenced, next.Holder = true, changing
-	for _, lost := range []bool{true, false} { // it may be told twice
+	for _, lost := range []bool{true, false} { // the descriptor may be installed twice
 		mustLock(t, c, changing, 1, 1000)
 		mustLock(t, c, other, 1, 1001)
 		own, others := grantOf(changing), grantOf(other)

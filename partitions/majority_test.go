@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Without a majority every call ends, and says so: 57P03, or 40003 where the command may be in
-// a log. 40001 would have the client try again for ever.
+// Without a majority, every call fails with 57P03, or with 40003 if the command may be in a log. The code 40001
+// would make the client retry forever.
 func TestMajorityLost(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	left := nodes[0]

@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Steps go at once where nobody else writes, one at a time where somebody has lately, and with pauses where others keep coming.
+// Steps run immediately if no other client writes, one at a time if another client has written recently, and with
+// pauses if other commands keep arriving.
 func TestPace(t *testing.T) {
 	const step = 4 * time.Millisecond
 	p, now := &stepPacer{step: step}, time.Unix(1000, 0)
@@ -36,7 +37,8 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// Only steps of large transactions wait, only behind small commands, and no longer than their statements run.
+// Only the steps of large transactions are paced, and only after small commands. The wait ends when the statement
+// is canceled.
 func TestStepsGiveWay(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Parts of all sizes: the chunks hold everything, in order, within their bounds, and the
-// results of the chunks make those of the part.
+// Transaction parts of random sizes are split into chunks. The chunks must contain everything, in order and within
+// their size limits, and their results must combine into the result of the part.
 func TestPartsAreCutAndPutTogether(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	zeros := make([]byte, 2000)
@@ -97,7 +97,7 @@ func TestPartsAreCutAndPutTogether(t *testing.T) {
 	}
 }
 
-// A few commands that wait for long do not keep the others from being sent.
+// A few slow commands do not keep a client session from sending others.
 func TestLanesLeaveBehind(t *testing.T) {
 	l := newClientSession(16)
 	ctx := context.Background()
@@ -120,7 +120,7 @@ func TestLanesLeaveBehind(t *testing.T) {
 	if _, acknowledged, _ := l.begin(ctx); acknowledged != last+1 {
 		t.Errorf("acknowledged is %d after %d", acknowledged, last)
 	}
-	// Where many are without an answer, they are waited for.
+	// If the session is full of unanswered commands, the next command waits.
 	l = newClientSession(16)
 	for range 16 {
 		if _, _, err := l.begin(ctx); err != nil {
@@ -134,7 +134,7 @@ func TestLanesLeaveBehind(t *testing.T) {
 	}
 }
 
-// What a node has decided it tells before it is gone.
+// A client that is closed first sends its pending commit decisions to the participants.
 func TestLastWords(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 2, 100)

@@ -11,8 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// hanging is a network in which calls to one node get no answer, as if it were
-// stopped.
+// hanging is a Network in which calls to one node get no response, as if its process were suspended.
 type hanging struct {
 	*cluster.Transport
 	to atomic.Pointer[object.NodeID]
@@ -26,7 +25,7 @@ func (h *hanging) Call(ctx context.Context, to object.NodeID, method uint16, req
 	return h.Transport.Call(ctx, to, method, req)
 }
 
-// A statement that hangs at a stopped leader goes on at the next one.
+// A statement that hangs on a suspended leader continues on the next leader.
 func TestStoppedLeader(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	leader := leaderOf(t, nodes)
@@ -71,7 +70,7 @@ func TestStoppedLeader(t *testing.T) {
 	case <-time.After(60 * time.Second):
 		t.Fatal("the statement hangs")
 	}
-	// Now that the node is known not to answer, calls to it fail at once.
+	// The node is now known to be unresponsive, so calls to it fail immediately.
 	if _, err := c.call(testContext(t), leader.id, methodPing, nil); err == nil {
 		t.Error("a stopped node answered")
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// queueGroup notes what is put into its queue.
+// queueGroup is a fake Raft group that records the commands enqueued on it.
 type queueGroup struct {
 	raftGroupHandle
 	queued [][]byte
@@ -40,8 +40,8 @@ func enter(t *testing.T, a *logAdmission, g raftGroupHandle, p object.PartitionI
 	return e
 }
 
-// A read set is told what changes it, of its partition, from the commands on that have no
-// outcome yet when it begins; and waits for these only.
+// A read set is notified of the commands that change its objects in its partition, including those that were in
+// flight when it was created. It waits only for those commands.
 func TestReadSetIsToldWhatChanges(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	span := command.Span{Start: idOf(10), End: idOf(20)}
@@ -87,8 +87,8 @@ func TestReadSetIsToldWhatChanges(t *testing.T) {
 	}
 }
 
-// What would change a latched read set is let in when it is closed, and then at once; a
-// transaction that holds locks is not kept out, and one that may hold some elsewhere not for long.
+// A command that would change a latched read set is admitted as soon as the read set is closed. A transaction that
+// holds locks is not blocked, and one that may hold locks in another partition is blocked only briefly.
 func TestLatch(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	s := a.newReadSet(1, []object.ID{idOf(5)}, nil)
@@ -121,7 +121,8 @@ func TestLatch(t *testing.T) {
 	}
 }
 
-// Writers of a group whose copy lags are let in behind its switch, also those with a latch of their own; steps that only copy change nothing.
+// If the copy of a placement group lags, its writers are admitted only after the switchover, even if they hold a
+// latch themselves. Copy-only steps do not unblock them.
 func TestWritersAreHeldUntilTheSwitch(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	spans := []command.Span{{Start: idOf(10), End: idOf(20)}}
@@ -145,7 +146,7 @@ func TestWritersAreHeldUntilTheSwitch(t *testing.T) {
 	}
 }
 
-// The numbers of commands stay right while the list of those without an outcome is moved.
+// Commands keep their sequence numbers when the list of in-flight commands is compacted.
 func TestAdmissionKeepsOpenCommands(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	slow := enter(t, a, g, 1, updateOf(1))
@@ -161,7 +162,7 @@ func TestAdmissionKeepsOpenCommands(t *testing.T) {
 	}
 	s := a.newReadSet(1, nil, []command.Span{command.TableSpan(testTable)})
 	defer s.close()
-	if len(s.inFlight) != 21 { // the first, and the last 20
+	if len(s.inFlight) != 21 { // the first and the last 20
 		t.Fatalf("%d commands have no outcome", len(s.inFlight))
 	}
 	open[0].finish()

@@ -12,11 +12,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// pausedClock is the time, but for the pauses in which it stands still.
+// pausedClock is a real-time clock that can be paused.
 type pausedClock struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	behind time.Duration
-	pause  time.Time // when it was stopped, as it tells it; zero: it goes
+	pause  time.Time // the time to report while paused; zero while running
 }
 
 func (c *pausedClock) Now() time.Time {
@@ -41,10 +41,10 @@ func (c *pausedClock) goOn() {
 	c.behind, c.pause = time.Since(c.pause), time.Time{}
 }
 
-// A coordinator dies at each step of a transaction over two partitions. Whoever leads
-// the participants finds out what became of it: all or nothing, in both.
+// A coordinator dies at each step of a transaction over two partitions. The participants' leaders recover the
+// transaction, and it either commits in both partitions or in neither.
 func TestRecoveryAtEachStep(t *testing.T) {
-	clock := new(pausedClock) // nothing is recovered before all has been prepared that is to be
+	clock := new(pausedClock) // delays recovery until each case is set up
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter, c.Clock = 200*time.Millisecond, clock })
 	fill(t, nodes[0].client, 2, 1)
 	c := nodes[0].client
@@ -68,8 +68,8 @@ func TestRecoveryAtEachStep(t *testing.T) {
 		{what: "both told, not to forget", prepared: parts, concluded: parts, commits: true},
 	} {
 		for _, gone := range []object.TransactionID{
-			{Node: nodes[1].id, Incarnation: 0}, // an earlier start of a node that is there
-			{Node: nodes[1].id, Incarnation: 1}, // one that has given up
+			{Node: nodes[1].id, Incarnation: 0}, // an earlier incarnation of a live node
+			{Node: nodes[1].id, Incarnation: 1}, // a live coordinator that has given up
 		} {
 			sequence++
 			gone.Sequence = 1_000_000 + sequence
@@ -97,7 +97,7 @@ func TestRecoveryAtEachStep(t *testing.T) {
 			if one.commits {
 				total++
 			}
-			// Reads wait until it is decided.
+			// Reads wait until the transaction is decided.
 			if a, b := valueOf(t, c, 1, 1000), valueOf(t, c, 2, 2000); a != total || b != total {
 				t.Fatalf("%s: %d and %d, want %d", one.what, a, b, total)
 			}
@@ -106,7 +106,7 @@ func TestRecoveryAtEachStep(t *testing.T) {
 	}
 }
 
-// A transaction that its coordinator still has is left to it.
+// Recovery leaves a transaction alone while its coordinator still knows it.
 func TestCoordinatorsAreAsked(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 50 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 1)
@@ -140,7 +140,7 @@ func TestCoordinatorsAreAsked(t *testing.T) {
 	}
 }
 
-// Locks go with their session, and with its node.
+// Row locks are released when their session ends or its node fails.
 func TestLocksEnd(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 1, 3)
@@ -152,7 +152,7 @@ func TestLocksEnd(t *testing.T) {
 		}
 	}
 	c := others[0].client
-	// One whose session is gone without a word.
+	// A session ends without notifying the leader.
 	owner := c.NewTransaction()
 	mustLock(t, c, owner, 1, 1000)
 	c.lockOwners.mu.Lock()
@@ -164,7 +164,7 @@ func TestLocksEnd(t *testing.T) {
 	if _, err := c.Lock(testContext(t), 1, lockOf(owner, 1001)); err == nil {
 		t.Fatal("a session that is over has locked something")
 	}
-	// One that is there keeps its locks.
+	// A live session keeps its locks.
 	kept, other := c.NewTransaction(), others[1].client.NewTransaction()
 	mustLock(t, c, kept, 1, 1001)
 	fails := lockOf(other, 1001)
@@ -184,7 +184,7 @@ func TestLocksEnd(t *testing.T) {
 		t.Fatalf("%v %+v", err, g)
 	}
 	others[1].client.Unlock(other)
-	// Its node is cut off.
+	// The session's node is cut off from the network.
 	others[0].transport.SetFilter(func(object.NodeID) bool { return false })
 	if r, err := leader.client.Write(testContext(t), 1, addTo(1001, 1)); err != nil || r.Affected != 1 {
 		t.Fatalf("%v %+v", err, r)
@@ -193,8 +193,8 @@ func TestLocksEnd(t *testing.T) {
 	nothingLeft(t, []*node{leader}, 1)
 }
 
-// Who waits for no other transaction waits for the end of a planned hand-over all the same: his lock
-// would be lost in it.
+// A NOWAIT or SKIP LOCKED request still waits for a planned leadership transfer to finish, because the transfer
+// would lose its lock.
 func TestNoWaitWaitsForHandOvers(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
@@ -218,8 +218,7 @@ func TestNoWaitWaitsForHandOvers(t *testing.T) {
 	}
 }
 
-// A node that dies with transactions under way leaves nothing behind, and nothing by
-// halves.
+// A node that dies while it coordinates transactions leaves no locks and no partly committed transactions behind.
 func TestNodesDieAsCoordinators(t *testing.T) {
 	nodes := newClusterOf(t, 4, 2, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 8)
@@ -248,7 +247,7 @@ func TestNodesDieAsCoordinators(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		for _, one := range nodes[0].client.Transactions(ctx, []object.PartitionID{1, 2}) {
-			if one.State != command.TransactionCommitted { // these are kept as long as it may ask
+			if one.State != command.TransactionCommitted { // kept while the coordinator may still ask
 				return false
 			}
 		}

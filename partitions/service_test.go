@@ -62,7 +62,7 @@ func TestCursors(t *testing.T) {
 			t.Fatalf("reverse: %d rows, %v", len(ids), ids)
 		}
 	}
-	// A cursor reads the state as it was, also while that changes; closed, it is gone.
+	// A cursor reads the state as of its start, despite concurrent writes. It cannot be used after it is closed.
 	for _, n := range nodes {
 		chunk, err := n.client.Read(testContext(t), testPartition, scanRead())
 		if err != nil {
@@ -114,8 +114,8 @@ func TestCursorsAreBoundedAndExpire(t *testing.T) {
 	eventually(t, "idle cursors to be closed", func() bool { return nodes[0].service.cursors.count() == 0 })
 }
 
-// Commands are retried under one id while leaders come and go: each increment
-// counts once, and what was acknowledged is there.
+// Commands are retried with the same id across leader changes. Each increment takes effect once, and no
+// acknowledged write is lost.
 func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
@@ -141,7 +141,7 @@ func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 				return
 			case <-time.After(100 * time.Millisecond):
 			}
-			_, _ = nodes[0].client.Read(testContext(t), testPartition, pointRead(1)) // each leader comes to answer
+			_, _ = nodes[0].client.Read(testContext(t), testPartition, pointRead(1)) // waits until the new leader serves requests
 			leader := leaderOf(t, nodes)
 			if i%2 == 0 {
 				r, _ := leader.service.replica(testPartition)
@@ -169,8 +169,8 @@ func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 	}
 }
 
-// Without a majority a command that was handed to a leader is of unknown effect,
-// and one that found no leader had none.
+// Without a majority, a command that reached a leader has an unknown outcome. A command that found no leader had no
+// effect.
 func TestErrorsSayWhetherItTookEffect(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
@@ -200,7 +200,8 @@ func TestErrorsSayWhetherItTookEffect(t *testing.T) {
 	mustWrite(t, nodes[0].client, incrementOf(1))
 }
 
-// A command for an object that is on its way waits for it, within bounds.
+// A command on an object that is in transit waits for it to arrive, subject to a timeout and a limit on waiting
+// commands.
 func TestParking(t *testing.T) {
 	nodes := newCluster(t, 1, func(c *Config) { c.ParkedTime = 50 * time.Millisecond })
 	n := nodes[0]
@@ -241,7 +242,7 @@ func TestParking(t *testing.T) {
 		t.Fatalf("arrive: %v %+v", err, outcome)
 	}
 	wg.Wait()
-	// At the bound of the parked there is no waiting.
+	// Once MaxParked is reached, commands are rejected without waiting.
 	n.service.cfg.MaxParked = -1
 	early.Targets[0].ID = idOf(2)
 	r, err = n.client.Write(testContext(t), testPartition, early)
@@ -250,7 +251,7 @@ func TestParking(t *testing.T) {
 	}
 }
 
-// A long statement is carried out in parts; the client sees one result.
+// A large statement is executed in batches, and the client sees one result.
 func TestLongDelete(t *testing.T) {
 	nodes := newCluster(t, 1, nil)
 	c := nodes[0].client
@@ -266,7 +267,7 @@ func TestLongDelete(t *testing.T) {
 	if err != nil || status.Size.Objects != n || !status.Leading || len(status.Replicas) != 1 {
 		t.Fatalf("status: %v %+v", err, status)
 	}
-	// A part that fails tells what those before it did.
+	// If a batch fails, the error reports how many objects the earlier batches changed.
 	failing := incrementOf(1)
 	failing.Targets, failing.Spans = nil, scanRead().Spans
 	distance := must(expr.NewOperator("-", columnID, expr.NewConst(datum.NewInt(n-1), datum.Int4)))

@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// directory stands for the oracle: a command is the numbers of objects (8 bytes each),
-// which it gives locations if none of them has one.
+// directory is a fake oracle. Its command is a list of object numbers, 8 bytes each. It assigns locations to them
+// if none of them has one yet.
 type directory struct {
 	batch   *storage.Batch
 	index   uint64
@@ -57,7 +57,7 @@ func (d *directory) Decide(carryOut bool, _ []any) (any, error) {
 
 func (d *directory) FinishEntry() {}
 
-// withOracle has the partitions in the oracle's group.
+// withOracle is a layout that puts all partitions into the oracle's Raft group.
 func withOracle(object.PartitionID) object.RaftGroupID { return object.OracleRaftGroup }
 
 func assignmentOf(ids ...int) []byte {
@@ -70,8 +70,8 @@ func assignmentOf(ids ...int) []byte {
 
 func acceptAll(c *Config) { c.CheckAssign = func([]byte) error { return nil } }
 
-// All nodes found the same objects, while leaders come and go: of each pair, which are in
-// two partitions, one attempt creates both, and is told so.
+// All nodes try to assign and create the same pairs of objects while leaders change. The two objects of a pair are
+// in different partitions. Exactly one attempt creates both, and it reports success.
 func TestFoundOnce(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	stop := make(chan struct{})
@@ -108,7 +108,7 @@ func TestFoundOnce(t *testing.T) {
 			t.Errorf("pair %d was created %d times", n, got)
 			continue
 		}
-		// A location of the version that was told is right, another is not.
+		// Reads succeed with the location version that was returned, but not with another version.
 		version := object.LocationVersion(versions[n].Load())
 		for _, id := range []int{1000 + n, 2000 + n} {
 			r := pointRead(id)
@@ -122,7 +122,7 @@ func TestFoundOnce(t *testing.T) {
 	nothingLeft(t, nodes, 2)
 }
 
-// What the oracle, or a partition, does not agree to takes no effect anywhere.
+// If the oracle or any partition rejects its part of AssignAndCreate, no part takes effect.
 func TestFoundAllOrNothing(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	found := func(n int, t2 *command.Transaction, assign []byte) (object.LocationVersion, []*command.Vote) {
@@ -136,17 +136,17 @@ func TestFoundAllOrNothing(t *testing.T) {
 	if version, votes := found(0, transactionOf(createOf(0, 1001), createOf(0, 2001)), assignmentOf(1001, 2001)); version == 0 || !votes[0].Yes() || !votes[1].Yes() {
 		t.Fatalf("%d %+v", version, votes)
 	}
-	// One of the ids has a location.
+	// One of the ids already has a location.
 	if version, votes := found(1, transactionOf(createOf(0, 1002), createOf(0, 2001)), assignmentOf(1002, 2001)); version != 0 || votes[0].Yes() || votes[1].Yes() {
 		t.Fatalf("%d %+v", version, votes)
 	}
-	// One of the partitions refuses.
+	// One of the partitions rejects its part.
 	old := createOf(0, 2003)
 	old.Schema--
 	if version, votes := found(2, transactionOf(createOf(0, 1003), old), assignmentOf(1003, 2003)); version != 0 || votes[0].Yes() || votes[1].Yes() {
 		t.Fatalf("%d %+v", version, votes)
 	}
-	// Of neither is anything left: the ids can be founded still.
+	// Neither attempt left anything behind, so the ids can still be created.
 	for i, id := range []int{1002, 1003} {
 		if version, votes := found(i, transactionOf(createOf(0, id)), assignmentOf(id)); version == 0 || !votes[0].Yes() {
 			t.Fatalf("%d: %d %+v", id, version, votes)
@@ -161,7 +161,7 @@ func TestFoundAllOrNothing(t *testing.T) {
 	}
 }
 
-// Partitions that delete rows together do so in one entry of the log only where it has time to read them.
+// A delete in several partitions uses a single-entry commit only if one log entry has time to read all the rows.
 func TestLargeRowsOfSeveralPartitions(t *testing.T) {
 	const rows = 600
 	c := newClusterIn(t, 1, 2, together, nil)[0].client

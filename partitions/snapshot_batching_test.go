@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Snapshots that are shared were begun after each of the calls that they serve, whoever
-// of them gives up; each is taken by one at a time, and let go when the last one closes it.
+// A shared snapshot is started after each of the calls that it serves, even if some callers give up. Only one
+// snapshot is taken at a time, and it is released when its last user closes it.
 func TestRoundsAreShared(t *testing.T) {
 	var (
 		r      snapshotBatcher

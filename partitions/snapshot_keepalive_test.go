@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// A kept snapshot is renewed where its states are, until it is too old or closed.
+// KeepAlive renews a snapshot's pinned states on their nodes until the snapshot is too old or is closed.
 func TestKeptSnapshots(t *testing.T) {
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)

@@ -44,7 +44,7 @@ func valuesIn(t testing.TB, s *Snapshot, p object.PartitionID) map[int64]int64 {
 	return values
 }
 
-// A snapshot has everything that was acknowledged before it, and nothing after.
+// A snapshot contains every write that was acknowledged before it was taken, and no later write.
 func TestSnapshotsAreOfOneInstant(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 3, groups, nil)
@@ -79,8 +79,8 @@ func TestSnapshotsAreOfOneInstant(t *testing.T) {
 	})
 }
 
-// A transaction that is prepared counts if and only if all its participants have it
-// prepared or committed; those that were not asked for are asked.
+// A prepared transaction is visible in a snapshot if and only if all its participants have prepared or committed
+// it. Participants that the caller did not request are consulted too.
 func TestSnapshotsDecidePrepared(t *testing.T) {
 	nodes := newClusterOf(t, 3, 3, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 3, 4)
@@ -141,7 +141,7 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 	}
 }
 
-// An object in transit is in a snapshot once, wherever the move stands.
+// A moving object appears in a snapshot exactly once, at every stage of the move.
 func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)
@@ -193,8 +193,8 @@ func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
 	}
 }
 
-// Writers that run in an order over the partitions: a snapshot that has a later one has
-// all before it. Snapshots are taken all the while, from all nodes.
+// A writer updates the partitions in turn while all nodes take snapshots. A snapshot that contains a write must
+// also contain all earlier writes.
 func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 3, groups, nil)

@@ -17,18 +17,19 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// addTo is an update of one object by an amount, which returns the new value.
+// addTo returns an update that adds amount to one object and returns the new value.
 func addTo(id int, amount int64) *command.Write {
 	w := incrementOf(id)
 	w.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{
 		Set: []command.Assignment{{Column: 1, Value: must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(amount), datum.Int4)))}},
-		// An account is not overdrawn by more than a lot: the test's writes never fail.
+		// Balances may become negative, so the test's writes never fail.
 		Project: []expr.Expr{columnN},
 	})
 	return w
 }
 
-// transactionOf has one Write in each of partitions 1, 2, ...; nil for none.
+// transactionOf returns a transaction with one Write in each of the partitions 1, 2, and so on. A nil Write skips
+// its partition.
 func transactionOf(writes ...*command.Write) *command.Transaction {
 	x := &command.Transaction{}
 	for i, w := range writes {
@@ -67,8 +68,7 @@ func valueOf(t testing.TB, c *Client, p object.PartitionID, id int) int64 {
 	}
 }
 
-// fill creates objects 0 to n-1 of each partition: those of partition p are 1000*p and
-// on.
+// fill creates n objects in each partition. The ids in partition p start at 1000*p.
 func fill(t testing.TB, c *Client, partitions, n int) {
 	t.Helper()
 	for p := 1; p <= partitions; p++ {
@@ -98,7 +98,7 @@ func testTransactAllOrNothing(t *testing.T, groups layout) {
 			}
 		}
 	}
-	// One that fails, and one that is refused, leave nothing anywhere.
+	// A transaction that fails or is rejected leaves nothing behind in any partition.
 	zero := addTo(2000, 1)
 	zero.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 		Value: must(expr.NewOperator("/", columnN, expr.NewConst(datum.NewInt(0), datum.Int4)))}}})
@@ -115,7 +115,7 @@ func testTransactAllOrNothing(t *testing.T, groups layout) {
 	if a, b := valueOf(t, nodes[0].client, 1, 1000), valueOf(t, nodes[0].client, 3, 3000); a != -3 || b != 6 {
 		t.Fatalf("%d and %d are left", a, b)
 	}
-	// What was checked and has changed is a conflict that names the object.
+	// If a validated object has changed, the conflict names that object.
 	x := transactionOf(addTo(1000, 1), nil, addTo(3000, 1))
 	x.Parts[1].Part.Tables = []command.TableVersion{{Table: testTable, Schema: schemaVersion}}
 	x.Parts[1].Part.Effects = []command.Effect{{Target: command.Target{ID: idOf(3001), Version: 10}, Revision: 1}}
@@ -129,7 +129,7 @@ func testTransactAllOrNothing(t *testing.T, groups layout) {
 	nothingLeft(t, nodes, 3)
 }
 
-// nothingLeft waits until no partition knows of a transaction or lock any more.
+// nothingLeft waits until no partition has any transaction record or lock.
 func nothingLeft(t testing.TB, nodes []*node, partitions int) {
 	t.Helper()
 	list := make([]object.PartitionID, partitions)
@@ -148,8 +148,8 @@ func nothingLeft(t testing.TB, nodes []*node, partitions int) {
 	})
 }
 
-// Transfers between few accounts, from all nodes, while leaders come and go: each counts
-// once, in both partitions, and every snapshot sees the same sum.
+// All nodes transfer money between a few accounts while leaders change. Each transfer takes effect once in both
+// partitions, and every snapshot sees the same sum.
 func TestTransfersThroughLeaderChanges(t *testing.T) {
 	eachLayout(t, testTransfersThroughLeaderChanges)
 }
@@ -208,7 +208,8 @@ func testTransfersThroughLeaderChanges(t *testing.T, groups layout) {
 	nothingLeft(t, nodes, 2)
 }
 
-// disturb moves leadership about, and cuts leaders off. Between two of that all partitions answer.
+// disturb alternates between transferring leadership and cutting a node off, until stop is closed. It waits for all
+// partitions to respond before each fault.
 func disturb(t *testing.T, nodes []*node, stop chan struct{}) {
 	for i := 0; ; i++ {
 		select {
@@ -235,8 +236,7 @@ func disturb(t *testing.T, nodes []*node, stop chan struct{}) {
 	}
 }
 
-// sumOf adds all values up in one snapshot, which has to give 0. It reports whether there
-// was one.
+// sumOf checks that all values in one snapshot add up to 0. It returns false if it could not read a snapshot.
 func sumOf(t testing.TB, c *Client, partitions int) bool {
 	list := make([]object.PartitionID, partitions)
 	for i := range list {
@@ -288,7 +288,7 @@ func readSum(ctx context.Context, s *Snapshot, list []object.PartitionID) (sum i
 	return sum, nil
 }
 
-// A Write of more objects than an entry may have is executed as a whole, or not at all.
+// A Write with more targets than fit in one log entry is still atomic.
 func TestLargeWrites(t *testing.T) {
 	nodes := newClusterOf(t, 3, 1, nil)
 	c, n := nodes[1].client, 2*oneEntryTargets
@@ -297,7 +297,7 @@ func TestLargeWrites(t *testing.T) {
 	if err != nil || first.Err != nil || first.Rejection != nil || first.Affected != int64(n) {
 		t.Fatalf("%v %+v", err, first)
 	}
-	second, err := c.Write(testContext(t), 1, createOf(10, ids[:n]...)) // the last one exists
+	second, err := c.Write(testContext(t), 1, createOf(10, ids[:n]...)) // the last object already exists
 	if err != nil || second.Err == nil || second.Err.Code != "23505" {
 		t.Fatalf("%v %+v", err, second)
 	}
@@ -308,8 +308,8 @@ func TestLargeWrites(t *testing.T) {
 	nothingLeft(t, nodes, 1)
 }
 
-// What waits for a lock is withdrawn when its caller does not want it any more, and the
-// error says that it had no effect.
+// A command that waits for a lock is canceled when its caller's context ends, and the error reports that it had no
+// effect.
 func TestWithdrawnWhileWaiting(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 2)
@@ -344,7 +344,7 @@ func TestWithdrawnWhileWaiting(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	// The owner passes its own locks, and gives them up by that.
+	// The owner's commit is not blocked by its own locks, and releases them.
 	x := transactionOf(addTo(1000, 5), addTo(2000, 5))
 	x.Owner = owner
 	var waiting sync.WaitGroup
@@ -375,7 +375,7 @@ func mustLock(t testing.TB, c *Client, owner object.TransactionID, p object.Part
 	}
 }
 
-// Sessions that wait for each other: one of them is told, the other goes on.
+// If two sessions wait for each other, one fails with a deadlock error and the other continues.
 func TestDeadlock(t *testing.T) {
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 1)
@@ -416,8 +416,8 @@ func TestDeadlock(t *testing.T) {
 	nothingLeft(t, nodes, 2)
 }
 
-// A statement that has yielded too often wins a circle over several groups, though it began later.
-// Until then it gives way, also where it is the older one.
+// A statement that has yielded too often wins a deadlock across Raft groups, even if it is the younger one. Until
+// then it yields, even if it is the older one.
 func TestWhoGivesWay(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, nil)
 	c := nodes[0].client
@@ -442,7 +442,7 @@ func TestWhoGivesWay(t *testing.T) {
 	nothingLeft(t, nodes, 2)
 }
 
-// lateAnswers is a network that keeps what it was answered for a while.
+// lateAnswers is a Network that delays every response.
 type lateAnswers struct {
 	Network
 	after time.Duration
@@ -458,8 +458,8 @@ func (n lateAnswers) Call(ctx context.Context, to object.NodeID, method uint16, 
 	}
 }
 
-// What does not wait for a lock is not given up when its time to wait is over: a part
-// may take long, and what it returned would be lost.
+// The lock timeout does not cancel a command that is slow but is not waiting for a lock. A part may take long, and
+// canceling it would lose its result.
 func TestSlowIsNotWaiting(t *testing.T) {
 	nodes := newClusterOf(t, 1, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
@@ -482,7 +482,7 @@ func TestSlowIsNotWaiting(t *testing.T) {
 	}
 }
 
-// Nor is a part that is evaluated beside the log, and staged in several steps.
+// The lock timeout does not cancel a part that the leader evaluates and stages in several steps.
 func TestStagingIsNotWaiting(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
 	mustWrite(t, c, createOf(10, rangeOf(3*maxStagedChanges)...))
@@ -496,13 +496,13 @@ func TestStagingIsNotWaiting(t *testing.T) {
 	}
 }
 
-// Whoever has ended a statement does not wait until all that it had locked is given up.
+// A canceled statement returns immediately, without waiting for its locks to be released.
 func TestEndedStatementsAreAnsweredAtOnce(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	parts := transactionOf(createOf(10, 1), createOf(10, 2)).Parts
-	parts[1].Partition = 99 // nobody gives anything up there
+	parts[1].Partition = 99 // does not exist, so the abort never completes
 	x := c.newCoordinator(ctx, []object.PartitionID{1, 99}, parts)
 	x.states[1].sent = 1
 	if votes, err := x.run(ctx, false); err == nil {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// messages turns fuzz input into frames: legal messages in any order where a byte
-// names one, framed rubbish elsewhere. It returns how many ReadyForQuery must come.
+// messages turns fuzz input into protocol messages. Some input bytes select a valid message, and the others produce
+// a well-framed message with a garbage body. It also returns the number of ReadyForQuery messages to expect.
 func messages(input []byte) (wire []byte, ready int) {
 	frame := func(kind byte, body string) {
 		wire = append(wire, kind)
@@ -34,13 +34,14 @@ func messages(input []byte) (wire []byte, ready int) {
 			frame('P', "\x00"+texts[int(choice/16)%len(texts)]+"\x00\x00\x00")
 			skipping = skipping || texts[int(choice/16)%len(texts)] == "bad"
 		default:
-			// Any type but those that end the connection or are counted above; any body.
+			// Send an arbitrary body with any message type, except those that end the connection or are counted
+			// above.
 			kinds := "BBDECHdcfP"
 			kind := kinds[int(choice/16)%len(kinds)]
 			n := min(len(input), int(choice%7))
 			frame(kind, string(input[:n]))
 			input = input[n:]
-			frame('S', "") // whatever it did, the place is known again
+			frame('S', "") // Sync returns the protocol to a known state
 			ready++
 			skipping = false
 		}
@@ -48,9 +49,8 @@ func messages(input []byte) (wire []byte, ready int) {
 	return wire, ready
 }
 
-// FuzzStateMachine drives the protocol with framed rubbish and with legal messages
-// in illegal order: it never loses its place, so that there is exactly one
-// ReadyForQuery for each message that asks for one.
+// FuzzStateMachine sends well-framed garbage and valid messages in invalid orders. The server must stay
+// synchronized, and send exactly one ReadyForQuery for each message that requires one.
 func FuzzStateMachine(f *testing.F) {
 	f.Add([]byte{0, 1, 2, 3, 0x13, 5, 0, 0x23, 1, 0})
 	f.Add([]byte("any bytes at all"))
@@ -67,7 +67,7 @@ func FuzzStateMachine(f *testing.F) {
 			t.Fatal(err)
 		}
 		srv.serve(srv.admit(conn))
-		got := -1 // the one after start-up
+		got := -1 // does not count the ReadyForQuery after startup
 		for out := conn.Bytes(); len(out) > 0; {
 			if len(out) < 5 {
 				t.Fatalf("%d bytes are left over", len(out))

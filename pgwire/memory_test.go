@@ -11,14 +11,14 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 )
 
-// TestMemoryOfMessagesAndRows: what fits is served and given back as soon as the client
-// idles, what does not costs an error, and the place in the stream is kept.
+// Messages and rows that fit in the memory budget are served, and their memory is released as soon as the client is
+// idle. Those that do not fit cause an error, and the connection stays usable.
 func TestMemoryOfMessagesAndRows(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	_, _, addr := start(t, Config{Memory: budget})
 	p := dial(t, addr)
 	p.login()
-	// What is kept for an idle client is less than two chunks of the budget.
+	// An idle client holds less than two chunks of the budget.
 	idle := func(clients int64) {
 		t.Helper()
 		for until := time.Now().Add(60 * time.Second); budget.Taken() > clients*128<<10; time.Sleep(time.Millisecond) {

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/auth"
 )
 
-// A crowd that says nothing keeps nobody out, and its oldest members go first.
+// A flood of silent connections does not lock out other clients. The oldest silent connections are closed first.
 func TestStrangersKeepNobodyOut(t *testing.T) {
 	srv, _, addr := start(t, Config{MaxConnections: 2})
 	inside := dial(t, addr)
@@ -48,14 +48,14 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 	}
 }
 
-// passwords is Access that wants a password of everybody.
+// passwords is an Access that requires a password from every client.
 type passwords struct{}
 
 func (passwords) Rule(*auth.Client) *auth.Rule                   { return &auth.Rule{Method: auth.Password} }
 func (passwords) Secret(context.Context, string) (string, error) { return "", nil }
 func (passwords) ClusterSecret() []byte                          { return []byte("c") }
 
-// lines are what a log has written.
+// lines is a log writer that sends each line to a channel.
 type lines chan string
 
 func (l lines) Write(b []byte) (int, error) {
@@ -63,7 +63,7 @@ func (l lines) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Who takes too long to prove who he is hears why he is sent away, and the log tells of it.
+// A client that takes too long to authenticate gets a FATAL error, and the timeout is logged.
 func TestSlowLogin(t *testing.T) {
 	logged := make(lines, 10)
 	_, _, addr := start(t, Config{StartupTimeout: 200 * time.Millisecond, Access: passwords{}, Audit: slog.New(slog.NewTextHandler(logged, nil))})

@@ -28,7 +28,7 @@ func exchange(t *testing.T, ready int, msgs ...pgproto3.FrontendMessage) string 
 	return p.until(ready)
 }
 
-// TestMessages holds what PostgreSQL 15 answers to these sequences.
+// TestMessages checks that the responses to these message sequences match those of PostgreSQL 15.
 func TestMessages(t *testing.T) {
 	parse := func(text string) pgproto3.FrontendMessage { return &pgproto3.Parse{Query: text} }
 	bind := &pgproto3.Bind{}
@@ -90,7 +90,7 @@ func TestMalformedFramesKeepThePlace(t *testing.T) {
 	_, _, addr := start(t, Config{})
 	p := dial(t, addr)
 	p.login()
-	// A Bind whose parameter says that it is -2 bytes long, and a Parse without an end.
+	// Send a Bind with a parameter length of -2, and a Parse with an unterminated string.
 	raw := []byte{'B', 0, 0, 0, 16, 0, 0, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xfe, 0, 0, 'P', 0, 0, 0, 5, 'x'}
 	if _, err := p.conn.Write(raw); err != nil {
 		t.Fatal(err)
@@ -131,7 +131,7 @@ func TestStartup(t *testing.T) {
 	cases := []struct {
 		name string
 		send [][]byte
-		want string // prefix of the answer
+		want string // prefix of the response
 	}{
 		{"encryption is declined, then plain", [][]byte{packet(codeTLS, ""), packet(codeGSS, ""), packet(3<<16, me)}, "NNR\x00\x00\x00\x08\x00\x00\x00\x00"},
 		{"newer minor version", [][]byte{packet(3<<16|2, "user\x00me\x00_pq_.x\x001\x00\x00")}, "v\x00\x00\x00\x13\x00\x00\x00\x00\x00\x00\x00\x01_pq_.x\x00R"},
@@ -192,16 +192,16 @@ func TestCancelEndsTheRunningStatementOnly(t *testing.T) {
 	cancel := func(secret uint32) {
 		c := dial(t, addr)
 		c.send(&pgproto3.CancelRequest{ProcessID: key.ProcessID, SecretKey: secret})
-		_, _ = c.conn.Read(make([]byte, 1)) // closed when it has been heard
+		_, _ = c.conn.Read(make([]byte, 1)) // the server closes the connection after processing the request
 	}
-	cancel(key.SecretKey) // nothing runs
+	cancel(key.SecretKey) // no statement is running
 	p.send(&pgproto3.Query{String: "insert"})
 	if got := p.until(1); got != "C(INSERT 0 1) ZI" {
 		t.Errorf("after a cancel of nothing: %s", got)
 	}
 	p.send(&pgproto3.Query{String: "wait"})
 	<-backend.waiting
-	cancel(key.SecretKey + 1) // a stranger
+	cancel(key.SecretKey + 1) // wrong secret key
 	cancel(key.SecretKey)
 	if got, want := p.until(1), `E(ERROR 57014 "canceling statement due to user request") ZI`; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -250,8 +250,7 @@ func TestPanicCostsOneConnection(t *testing.T) {
 	}
 }
 
-// TestSlowReaderHoldsUpItselfOnly holds that results are not gathered for a client
-// that does not read them.
+// The server does not buffer results for a client that does not read them, and other clients are not blocked.
 func TestSlowReaderHoldsUpItselfOnly(t *testing.T) {
 	_, backend, addr := start(t, Config{})
 	slow, other := dial(t, addr), dial(t, addr)
@@ -263,7 +262,7 @@ func TestSlowReaderHoldsUpItselfOnly(t *testing.T) {
 	for deadline := time.Now().Add(60 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		now := backend.sent.Load()
 		if now > 0 && now == last {
-			break // the socket is full and the statement waits
+			break // the socket buffer is full and the statement is blocked
 		}
 		if last = now; time.Now().After(deadline) || now == rows {
 			t.Fatalf("%d rows went to a client that reads none", now)
@@ -275,8 +274,7 @@ func TestSlowReaderHoldsUpItselfOnly(t *testing.T) {
 	}
 }
 
-// TestClientThatLeavesIsNoInternalError holds that a client that goes while rows
-// are written for it leaves no error in the log.
+// A client that disconnects while it is sent rows causes no error in the log.
 func TestClientThatLeavesIsNoInternalError(t *testing.T) {
 	var log lockedBuffer
 	_, backend, addr := start(t, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -299,8 +297,8 @@ func TestClientThatLeavesIsNoInternalError(t *testing.T) {
 	}
 }
 
-// TestClientThatLeavesEndsItsStatements holds that what neither reads nor writes ends as well, and that
-// what was sent behind it is not begun.
+// A disconnect cancels a statement even if it is not using the connection. The statements that were pipelined after
+// it do not start.
 func TestClientThatLeavesEndsItsStatements(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells that a client has left")
@@ -320,7 +318,7 @@ func TestClientThatLeavesEndsItsStatements(t *testing.T) {
 	}
 }
 
-// lockedBuffer is a buffer that several goroutines write to.
+// lockedBuffer is a buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -371,7 +369,7 @@ func TestShutdown(t *testing.T) {
 	stop()
 }
 
-// A client that has just been told that it may begin is idle, and does not hold up the end.
+// A client that has just received its first ReadyForQuery counts as idle, and does not delay shutdown.
 func TestShutdownEndsNewClients(t *testing.T) {
 	for range 100 {
 		srv, _, addr := start(t, Config{})
@@ -403,7 +401,7 @@ func TestShutdownCutsOffAfterGrace(t *testing.T) {
 	}
 }
 
-// A statement that does not heed its end does not hold up that of the server.
+// A statement that ignores cancellation does not block shutdown.
 func TestShutdownWithoutThoseWhoHang(t *testing.T) {
 	srv, backend, addr := start(t, Config{})
 	srv.cancelTimeout = time.Millisecond
@@ -420,14 +418,14 @@ func TestShutdownWithoutThoseWhoHang(t *testing.T) {
 	backend.waiting <- struct{}{}
 }
 
-// packet is a packet of the start-up, which has no type byte.
+// packet builds a startup packet, which has no type byte.
 func packet(code uint32, body string) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(8+len(body)))
 	return append(binary.BigEndian.AppendUint32(b, code), body...)
 }
 
-// Names are as long as SQL makes those of roles: PostgreSQL cuts longer ones, and a character is
-// not cut in two.
+// Names are truncated to the maximum length of a role name, as in PostgreSQL, without splitting a multibyte
+// character.
 func TestLongNamesAreCut(t *testing.T) {
 	x62 := strings.Repeat("x", 62)
 	for name, want := range map[string]string{"": "", "me": "me", x62 + "y": x62 + "y", x62 + "yz": x62 + "y", x62 + "é": x62, x62 + "éz": x62} {

@@ -21,10 +21,11 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// scripted is a backend whose statements are words: "rows N", "insert", "fail",
-// "internal", "wait", "echo" (one integer parameter), "insert bits" (one of type bit varying), "panic", "text N" (ten texts of N bytes).
+// scripted is a fake backend whose statements are keywords: "rows N", "insert", "fail", "internal", "wait", "echo"
+// (one integer parameter), "insert bits" (one bit varying parameter), "panic" and "text N" (ten text values of N
+// bytes).
 type scripted struct {
-	sent    atomic.Int64 // rows that sinks have taken
+	sent    atomic.Int64 // number of rows that sinks have accepted
 	waiting chan struct{}
 	closed  atomic.Int64
 }
@@ -45,7 +46,7 @@ type scriptedSession struct {
 	statements map[string]string
 	portals    map[string]*scriptedPortal
 	syncs      int
-	commit     error // what Sync answers
+	commit     error // the error that Sync returns
 	limit      time.Duration
 	status     session.TransactionStatus
 }
@@ -254,7 +255,7 @@ func dial(t testing.TB, addr string) *peer {
 	return &peer{t: t, conn: conn, in: pgproto3.NewFrontend(pgproto3.NewChunkReader(conn), conn)}
 }
 
-// login starts a session and returns its key.
+// login starts a session and returns its cancellation key.
 func (p *peer) login() pgproto3.BackendKeyData {
 	p.t.Helper()
 	p.send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "me"}})
@@ -294,7 +295,7 @@ func (p *peer) receive() pgproto3.BackendMessage {
 	return m
 }
 
-// until reads messages up to the n-th ReadyForQuery and prints them in short.
+// until reads messages up to the given number of ReadyForQuery messages, and returns them in abbreviated form.
 func (p *peer) until(ready int) string {
 	p.t.Helper()
 	var out []string
@@ -330,7 +331,7 @@ func short(m pgproto3.BackendMessage) string {
 	return strings.TrimPrefix(fmt.Sprintf("%T", m), "*pgproto3.")
 }
 
-// memoryConn is a connection whose input is given beforehand.
+// memoryConn is an in-memory connection with fixed input.
 type memoryConn struct {
 	io.Reader
 	bytes.Buffer

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/certs"
 )
 
-// certified makes the certificate of a server, and the pool that knows its authority.
+// certified returns a server certificate, and a pool that trusts its certificate authority.
 func certified(t *testing.T) (*certs.Reloader, *x509.CertPool) {
 	t.Helper()
 	dir, until := t.TempDir(), time.Now().Add(time.Hour)
@@ -36,7 +36,7 @@ func TestTLS(t *testing.T) {
 	_, _, addr := start(t, Config{TLS: func() *tls.Config { return keeper.ServerConfig(tls.VerifyClientCertIfGiven) }})
 	for _, tt := range []struct {
 		name      string
-		asks      bool // for TLS, before it begins
+		asks      bool // sends an SSLRequest before the TLS handshake
 		protocols []string
 		ok        bool
 	}{

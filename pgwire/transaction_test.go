@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgproto3/v2"
 )
 
-// TestLastExecute holds that the session is told which Execute is the only one up
-// to its Sync as far as is known: it need not open a transaction then.
+// The session is told if an Execute is known to be the last one before Sync, so that it can avoid opening a
+// transaction.
 func TestLastExecute(t *testing.T) {
 	parse := func(text string) pgproto3.FrontendMessage { return &pgproto3.Parse{Query: text} }
 	bind, execute, sync := &pgproto3.Bind{}, &pgproto3.Execute{}, &pgproto3.Sync{}
@@ -50,8 +50,7 @@ func TestLastExecute(t *testing.T) {
 	})
 }
 
-// TestCommitError holds that an error of the commit at Sync comes before
-// ReadyForQuery, which there is one of.
+// If the commit at Sync fails, the error is sent before a single ReadyForQuery.
 func TestCommitError(t *testing.T) {
 	got := exchange(t, 2, &pgproto3.Parse{Query: "conflict"}, &pgproto3.Bind{}, &pgproto3.Execute{}, &pgproto3.Sync{}, &pgproto3.Query{String: "insert"})
 	if want := `ParseComplete BindComplete C(UPDATE 1) E(ERROR 40001 "conflict") ZI C(INSERT 0 1) ZI`; got != want {
@@ -59,8 +58,7 @@ func TestCommitError(t *testing.T) {
 	}
 }
 
-// TestErrorsFailTheTransaction holds that the session hears of errors that the
-// protocol itself finds: a transaction has failed by them, too.
+// Protocol errors are reported to the session, because they abort its transaction too.
 func TestErrorsFailTheTransaction(t *testing.T) {
 	for name, msgs := range map[string][]pgproto3.FrontendMessage{
 		"a message without meaning": {&pgproto3.Describe{ObjectType: 'Q'}, &pgproto3.Sync{}},
@@ -88,8 +86,8 @@ func TestErrorsFailTheTransaction(t *testing.T) {
 	})
 }
 
-// TestIdleLimit holds that a client that is silent for longer than its session
-// allows is told so, and that one within the limit is not.
+// A client that is idle for longer than its session's timeout gets a FATAL error. A client within the timeout does
+// not.
 func TestIdleLimit(t *testing.T) {
 	_, _, addr := start(t, Config{})
 	p := dial(t, addr)

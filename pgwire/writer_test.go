@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// TestEndedRowIsNotSent: a long row whose statement ends while it is written is incomplete, so nothing of it is queued.
+// If a statement is canceled while a long row is encoded, no part of the incomplete row is queued.
 func TestEndedRowIsNotSent(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -32,7 +32,7 @@ type statementMeter struct{ ctx context.Context }
 func (m statementMeter) Spend(int64) error        { return nil }
 func (m statementMeter) Context() context.Context { return m.ctx }
 
-// TestRowWaitsNoLongerThanItsStatement holds where others have the memory that a row needs.
+// A row that waits for memory stops waiting when its statement is canceled.
 func TestRowWaitsNoLongerThanItsStatement(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 16 << 20})
 	other := memory.Reservation{Account: budget.Open()}

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestAuditNotesWhatWasRefused: by whichever part of the planner, and whatever was written around it.
+// The audit log records denied statements, whichever part of the planner denies them and whatever text surrounds
+// them.
 func TestAuditNotesWhatWasRefused(t *testing.T) {
 	var log strings.Builder
 	b := newBackend(t, executetest.New(1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// canned answers every read and write with the same answer, so that what is
-// measured is the session's and the executor's own.
+// canned returns a fixed result for every read and write, so that benchmarks measure only the session and the
+// executor.
 type canned struct {
 	execute.Partitions
 	chunk  command.ReadChunk
@@ -92,7 +92,7 @@ func BenchmarkPointUpdate(b *testing.B) {
 	}
 }
 
-// TestHotPath bounds the allocations of a point read and a point update.
+// TestHotPath limits the number of allocations in a point read and a point update.
 func TestHotPath(t *testing.T) {
 	for sql, most := range map[string]float64{
 		"SELECT n FROM t WHERE id = $1":        12,

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestUnfinishedBuildsGoOn holds that a unique index and a foreign key whose session has ended with its node are
-// built by another, or are gone where the rows do not allow them.
+// If a node fails while it builds a unique index or a foreign key, another node resumes the build. It drops the
+// index or constraint if the rows violate it.
 func TestUnfinishedBuildsGoOn(t *testing.T) {
 	w, ctx := executetest.New(2), context.Background()
 	b := newBackend(t, w, Config{})
@@ -51,7 +51,7 @@ func TestUnfinishedBuildsGoOn(t *testing.T) {
 	}
 }
 
-// TestUnfinishedBuildsOfEmptiedTable holds that builds go on with the table that has taken the place of theirs meanwhile.
+// If a table was replaced by an empty one in the meantime, its builds resume on the replacement.
 func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
 	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
 	c := j.connect()
@@ -81,14 +81,14 @@ func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
 	}
 }
 
-// TestPanicOfResumedBuild holds that a panic ends a build that the node goes on with, and not the node.
+// A panic in a resumed build fails the build, and does not crash the node.
 func TestPanicOfResumedBuild(t *testing.T) {
 	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
 	j.connect().do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID")
 	table := j.world.Catalog().Relation("public", "job")
 	var panicked atomic.Bool
 	j.world.SetHook(func(step string, _ object.PartitionID) error {
-		// The first one ends the build. The second comes while that is taken back, on the goroutine of the caller.
+		// The first panic fails the build. The second occurs during the rollback, on the caller's goroutine.
 		if step == "snapshot" || step == "refresh" && panicked.Load() {
 			panicked.Store(true)
 			panic("a bug")
@@ -100,8 +100,8 @@ func TestPanicOfResumedBuild(t *testing.T) {
 	}
 }
 
-// TestAddedKeyLeavesNothingToResume holds that nobody sees the NOT NULL of a new primary key before that is built: who resumes a build
-// could not take it back, and another session could rely on it.
+// The NOT NULL of a new primary key is not visible until the key is built. A node that resumed the build could not
+// roll it back, and another session could rely on it.
 func TestAddedKeyLeavesNothingToResume(t *testing.T) {
 	w, ctx := executetest.New(2), context.Background()
 	c := connect(t, newBackend(t, w, Config{}), nil)

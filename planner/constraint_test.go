@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestViolationNamesSchema holds that an error about a row names the schema of the table that was written.
+// A constraint violation names the schema of the table that was written.
 func TestViolationNamesSchema(t *testing.T) {
 	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 	c.do(t, `CREATE SCHEMA a; CREATE SCHEMA b;
@@ -29,7 +29,7 @@ func TestViolationNamesSchema(t *testing.T) {
 	}
 }
 
-// TestViolationNamesSchemaOfDomain holds that an error about a value of a domain names the domain's schema.
+// A violation of a domain constraint names the domain's schema.
 func TestViolationNamesSchemaOfDomain(t *testing.T) {
 	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 	c.do(t, "CREATE SCHEMA a; CREATE DOMAIN a.small AS int NOT NULL CHECK (VALUE < 5); CREATE TABLE t (n a.small); INSERT INTO t VALUES (1)")

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// fuzzTexts are what the fuzzed client prepares and queries.
+// fuzzTexts are the SQL texts that the fuzzed client prepares and executes.
 var fuzzTexts = []string{
 	"SELECT id, n FROM t WHERE id = $1", "SELECT id, n FROM t ORDER BY id", "INSERT INTO t VALUES ($1, 1) ON CONFLICT (id) DO UPDATE SET n = t.n + 1 RETURNING n",
 	"UPDATE t SET n = n / $1", "DELETE FROM t WHERE id = $1", "", "SELECT", "SELECT 1; SELECT 2", "SHOW timezone", "SET timezone = 'Asia/Tokyo'",
@@ -28,8 +28,8 @@ var fuzzTexts = []string{
 	"ALTER PARTITION 1 SET (accepting = off, labels = 'a=b')", "ALTER TABLE t SET (move_limit = 5)", "MOVE t WHERE id = 1 TO PARTITION 2 NO PIN",
 }
 
-// FuzzSession calls a session in any order, legal and not: errors have SQLSTATEs,
-// nothing panics, and nothing stays open.
+// FuzzSession calls session methods in arbitrary order, including orders that the protocol forbids. Every error
+// must have a SQLSTATE, nothing may panic, and no resources may leak.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 1, 0, 0, 3, 0, 0, 6, 0, 0})
 	f.Add([]byte{0, 1, 1, 1, 1, 1, 3, 1, 1, 3, 1, 1, 6, 0, 0, 7, 1, 0, 7, 12, 0, 7, 27, 0, 7, 28, 0})
@@ -92,7 +92,7 @@ func fuzzStep(ctx context.Context, t *testing.T, c *client, op byte, x, y int, f
 	}
 }
 
-// quiet drops rows.
+// quiet is a row sink that discards all rows.
 type quiet struct{}
 
 func (quiet) Columns([]session.Column) error { return nil }

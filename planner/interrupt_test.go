@@ -16,7 +16,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// watched is a context that notes the most work between two looks at it. Objects that are allocated stand for the work.
+// watched is a context that records the maximum work done between two calls of Err. Work is measured as the number
+// of heap allocations.
 type watched struct {
 	context.Context
 	sample     [1]metrics.Sample
@@ -44,7 +45,7 @@ func sessionWithTable(t *testing.T) *client {
 	return c
 }
 
-// Planning looks at the context many times within a long list.
+// The planner must check for cancellation many times while it processes a long list.
 func TestLongListsCanBeInterrupted(t *testing.T) {
 	const items = 40_000
 	c := sessionWithTable(t)
@@ -76,7 +77,7 @@ func TestLongListsCanBeInterrupted(t *testing.T) {
 	}
 }
 
-// Not each item of a list is compared with all others, and no literal is read for each.
+// The planner must not compare each list item with every other, or parse the same literal again for each item.
 func TestListsArePlannedInLinearTime(t *testing.T) {
 	c := sessionWithTable(t)
 	for name, statement := range map[string]func(n int) string{
@@ -118,7 +119,8 @@ func TestListsHaveBounds(t *testing.T) {
 	}
 }
 
-// A constant that is compared with each element of a list is sent with each, so that has a bound.
+// A constant that is compared with each element of a list is encoded once per element, so the total size must be
+// limited.
 func TestRepeatedConstantsHaveABound(t *testing.T) {
 	c := sessionWithTable(t)
 	sql := "SELECT '[" + numbered(40_000, "1", ",") + "]' IN ('a'::text, " + numbered(2000, "j", ",") + ") FROM t"
@@ -127,7 +129,7 @@ func TestRepeatedConstantsHaveABound(t *testing.T) {
 	}
 }
 
-// Parameters are read between two calls of the session, and heed its time-out all the same.
+// Parameters are decoded between calls of the session, but decoding must still honor statement_timeout.
 func TestParametersHeedTheTimeout(t *testing.T) {
 	c := sessionWithTable(t)
 	if err := c.query(t.Context(), "SET statement_timeout = 1"); err != nil {
@@ -141,7 +143,7 @@ func TestParametersHeedTheTimeout(t *testing.T) {
 	}
 }
 
-// cancelling is a sink whose client cancels while a long row is written.
+// cancelling is a row sink that cancels the statement while a row is being encoded.
 type cancelling struct {
 	s      session.Session
 	cancel func()
@@ -151,7 +153,7 @@ type cancelling struct {
 func (c *cancelling) Columns([]session.Column) error { c.format = c.s.Format(); return nil }
 func (c *cancelling) Row([]datum.Datum) error        { c.cancel(); return c.format.Meter.Spend(1) }
 
-// A cancel ends the writing of a row, unless the statement has taken effect.
+// A cancellation interrupts the encoding of a row, unless the statement has already taken effect.
 func TestWritingOfRowsCanBeEnded(t *testing.T) {
 	c := sessionWithTable(t)
 	for _, step := range [][2]string{{"INSERT INTO t VALUES (1) RETURNING id", ""}, {"SELECT id FROM t", "57014"}} {
@@ -163,7 +165,7 @@ func TestWritingOfRowsCanBeEnded(t *testing.T) {
 	}
 }
 
-// fused is a context that ends when it has been looked at so often.
+// fused is a context that cancels itself after a given number of calls of Err.
 type fused struct {
 	context.Context
 	cancel context.CancelFunc
@@ -177,7 +179,8 @@ func (c *fused) Err() error {
 	return c.Context.Err()
 }
 
-// Wherever a statement over long values is cancelled, it gives the right answer or has no effect.
+// A statement on large values either returns the correct result or has no effect, whichever cancellation check it
+// is canceled at.
 func TestCancelAtEachLook(t *testing.T) {
 	const (
 		arrays = "(SELECT g, array_fill(7, '{20000}') || g / 2 a FROM generate_series(1, 3) g OFFSET 0) x"
@@ -226,12 +229,13 @@ func TestCancelAtEachLook(t *testing.T) {
 	}
 }
 
-// refusing is a client for whose rows there is no memory.
+// refusing is a row sink that fails every row with an out-of-memory error.
 type refusing struct{ session.RowSink }
 
 func (refusing) Row([]datum.Datum) error { return pgerror.New(pgerror.OutOfMemory, "out of memory") }
 
-// An error behind the effect of a write does not say that there was none.
+// An error that occurs after a write has committed must be reported as 40003, because any other code implies that
+// the write had no effect.
 func TestErrorBehindEffect(t *testing.T) {
 	c := sessionWithTable(t)
 	for i, want := range []string{pgerror.StatementCompletionUnknown, pgerror.OutOfMemory} {

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// leaderless are partitions that have lost their majority: a call for locks fails when it has waited for a leader.
+// leaderless simulates partitions that have lost their quorum. Lock waits for a leader and then fails.
 type leaderless struct{ *executetest.FakeCluster }
 
 func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.LockRequest) (*command.LockResponse, error) {
@@ -25,8 +25,8 @@ func (leaderless) Lock(ctx context.Context, _ object.PartitionID, _ *command.Loc
 	}
 }
 
-// TestSchemaChangeWithoutMajority holds that a schema change fails where no leader answers, although its turns are shorter than
-// the wait for one.
+// TestSchemaChangeWithoutMajority checks that DDL eventually fails if there is no leader, even though each of its
+// lock attempts times out sooner than the wait for a leader does.
 func TestSchemaChangeWithoutMajority(t *testing.T) {
 	for _, sql := range []string{"ALTER TABLE t ADD n int", "BEGIN; TRUNCATE t"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// jobs is a database with six jobs, of which the even ones are in the queue that is open.
+// jobs is a test database with six jobs in two queues. The even-numbered jobs are in the open queue.
 type jobs struct {
 	*testing.T
 	world   *executetest.FakeCluster
@@ -25,7 +25,7 @@ type jobs struct {
 	begin   string
 }
 
-// withJobs runs a test for each level of isolation.
+// withJobs runs a test at SERIALIZABLE and at READ COMMITTED.
 func withJobs(t *testing.T, test func(j *jobs)) {
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
 		t.Run(level, func(t *testing.T) { test(newJobs(t, level)) })
@@ -42,7 +42,7 @@ func newJobs(t *testing.T, level string) *jobs {
 
 func (j *jobs) connect() *client { return connect(j, j.backend, nil) }
 
-// started is a session in a transaction.
+// started returns a new session that has begun a transaction.
 func (j *jobs) started() *client {
 	c := j.connect()
 	c.do(j, j.begin)
@@ -51,7 +51,7 @@ func (j *jobs) started() *client {
 
 var marked = regexp.MustCompile(`<[^>]*>`)
 
-// values are those in <> that a query returns.
+// values runs a query and returns the concatenation of the result values that are enclosed in angle brackets.
 func (j *jobs) values(c *client, query string) string {
 	j.Helper()
 	return strings.Join(marked.FindAllString(c.do(j, query), -1), "")
@@ -64,7 +64,7 @@ func (j *jobs) want(c *client, query, want string) {
 	}
 }
 
-// locked are the rows of a table that somebody has locked.
+// locked returns the ids of the table's rows that are currently locked.
 func (j *jobs) locked(table string) (ids string) {
 	j.Helper()
 	c, all := j.connect(), "SELECT '<' || id || '>' FROM "+table+" ORDER BY id"
@@ -79,7 +79,8 @@ func (j *jobs) locked(table string) (ids string) {
 
 const openJobs = "SELECT '<' || j.id || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open "
 
-// TestJoinLocksWhatItGives holds that rows which a join, a condition or a limit drops are not locked, nor waited for.
+// TestJoinLocksWhatItGives checks that a query neither locks nor waits for rows that a join, filter or LIMIT
+// discards.
 func TestJoinLocksWhatItGives(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		for _, c := range []struct{ statement, jobs, queues string }{
@@ -111,7 +112,7 @@ func TestJoinLocksWhatItGives(t *testing.T) {
 	})
 }
 
-// TestJoinMeetsLocks holds what NOWAIT and SKIP LOCKED make of rows that others have locked.
+// TestJoinMeetsLocks checks how NOWAIT and SKIP LOCKED in a join treat rows that other transactions have locked.
 func TestJoinMeetsLocks(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		x, y, z := j.started(), j.started(), j.started()
@@ -132,8 +133,9 @@ func TestJoinMeetsLocks(t *testing.T) {
 	})
 }
 
-// TestJoinJudgesUnderLocks has another transaction commit before each step of a statement that locks rows of a join: the statement
-// comes before it or behind it, and does not fail, though its transaction cannot be executed again.
+// TestJoinJudgesUnderLocks commits a concurrent write before each step of a statement that locks rows of a join.
+// The statement must be ordered entirely before or after the write. It must not fail, even though its transaction
+// cannot be replayed.
 func TestJoinJudgesUnderLocks(t *testing.T) {
 	const (
 		first = "SELECT '<' || j.id || ':' || n || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open AND n < 9 ORDER BY j.id LIMIT 1 FOR UPDATE OF j"
@@ -175,7 +177,8 @@ func TestJoinJudgesUnderLocks(t *testing.T) {
 	}
 }
 
-// TestLockedJoinIsSerializable holds that what a join that locks has told counts as read, and what was read before it.
+// TestLockedJoinIsSerializable checks that the result of a locking join is part of the read set, and that the
+// transaction's earlier reads are still validated.
 func TestLockedJoinIsSerializable(t *testing.T) {
 	const notes = "SELECT FROM job j JOIN note ON note.job = j.id FOR UPDATE OF j SKIP LOCKED"
 	for _, c := range []struct{ before, other, behind string }{
@@ -200,7 +203,8 @@ func TestLockedJoinIsSerializable(t *testing.T) {
 	}
 }
 
-// TestJoinIsNotStarved changes all rows that are not locked before each step of a statement.
+// TestJoinIsNotStarved checks that a join update completes even if all unlocked rows change before each of its lock
+// requests.
 func TestJoinIsNotStarved(t *testing.T) {
 	j := newJobs(t, "SERIALIZABLE")
 	x, y := j.connect(), j.connect()
@@ -217,7 +221,8 @@ func TestJoinIsNotStarved(t *testing.T) {
 	j.want(x, "SELECT '<' || id || '>' FROM job WHERE n < 0 ORDER BY id", "<2><4><6>")
 }
 
-// TestWritersOfJoinsDoNotFail has transactions change different rows by joins that read all of them.
+// TestWritersOfJoinsDoNotFail checks that concurrent transactions succeed if they update disjoint rows through
+// joins that read all rows.
 func TestWritersOfJoinsDoNotFail(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		var wait sync.WaitGroup
@@ -238,7 +243,8 @@ func TestWritersOfJoinsDoNotFail(t *testing.T) {
 	})
 }
 
-// TestWorkersTakeEachJobOnce has workers empty a queue that is joined with other tables: nobody fails for what the others do.
+// TestWorkersTakeEachJobOnce runs concurrent workers that drain a job queue through a join with other tables. No
+// worker may fail because of the others.
 func TestWorkersTakeEachJobOnce(t *testing.T) {
 	const next = "SELECT j.id FROM job j JOIN queue q ON q.id = j.queue JOIN payload p ON p.job = j.id WHERE q.open AND n = 0 " +
 		"ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED"
@@ -279,7 +285,8 @@ func TestWorkersTakeEachJobOnce(t *testing.T) {
 	})
 }
 
-// TestRowsAreLockedInOrder: who waits for a row holds those before it and none behind, so sessions that agree on an order never deadlock.
+// TestRowsAreLockedInOrder checks that a statement that waits for a row holds locks on the preceding rows in its
+// sort order and on none of the following ones. Sessions that use the same order therefore cannot deadlock.
 func TestRowsAreLockedInOrder(t *testing.T) {
 	const joined = "SELECT FROM job j JOIN queue q ON q.id = j.queue ORDER BY "
 	withJobs(t, func(j *jobs) {
@@ -313,7 +320,8 @@ func TestRowsAreLockedInOrder(t *testing.T) {
 	})
 }
 
-// TestMergeIsExecutedAgain: the locks that MERGE takes by itself do not keep its transaction from being executed again after a conflict.
+// TestMergeIsExecutedAgain checks that the implicit row locks of MERGE do not prevent its transaction from being
+// replayed after a conflict.
 func TestMergeIsExecutedAgain(t *testing.T) {
 	for before, met := int64(1), true; met; before++ {
 		j := newJobs(t, "SERIALIZABLE")
@@ -322,7 +330,7 @@ func TestMergeIsExecutedAgain(t *testing.T) {
 		var steps atomic.Int64
 		j.world.SetHook(func(string, object.PartitionID) error {
 			if steps.Add(1) == before {
-				_ = other.query(context.Background(), "UPDATE job SET n = n + 10 WHERE id = 1") // unless it is locked by now
+				_ = other.query(context.Background(), "UPDATE job SET n = n + 10 WHERE id = 1") // fails if the row is already locked
 			}
 			return nil
 		})
@@ -333,7 +341,8 @@ func TestMergeIsExecutedAgain(t *testing.T) {
 	}
 }
 
-// TestJoinIsStartedOverInOrder: a statement that finds an earlier row when it is started over does not wait for it with the later ones.
+// TestJoinIsStartedOverInOrder checks that a restarted statement that finds a new, earlier row does not hold locks
+// on later rows while it waits for that row.
 func TestJoinIsStartedOverInOrder(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		x, y := j.started(), j.connect()

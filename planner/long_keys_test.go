@@ -12,7 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestLongKeys: no way of writing makes a key of more than 16 kB. Asking for one is no error.
+// TestLongKeys checks that every kind of write rejects keys longer than 16 kB, and that looking up such a key is
+// not an error.
 func TestLongKeys(t *testing.T) {
 	run, _ := smallSession(t)
 	const long = "repeat('x', 17000)"
@@ -36,7 +37,8 @@ func TestLongKeys(t *testing.T) {
 	}
 }
 
-// TestConstraintsTakeMemory: entries that are longer than their rows count, and so do the rows of a wide table that constraints look at.
+// TestConstraintsTakeMemory checks that the memory limit covers index entries that are larger than their rows, and
+// the wide rows that constraint checks read.
 func TestConstraintsTakeMemory(t *testing.T) {
 	run := sessionAfter(t,
 		"CREATE TABLE t (id int PRIMARY KEY)", "CREATE UNIQUE INDEX ON t ((repeat('x', 15000) || id::text))",
@@ -54,7 +56,7 @@ func TestConstraintsTakeMemory(t *testing.T) {
 	}
 }
 
-// checking are partitions that count the objects which evaluations in snapshots have them compare.
+// checking wraps the partitions and counts the objects that Snapshot.Evaluate requests ask them to validate.
 type checking struct {
 	execute.Partitions
 	objects *atomic.Int64
@@ -77,7 +79,7 @@ func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e 
 	return s.Snapshot.Evaluate(ctx, p, e)
 }
 
-// What a transaction has read is compared once by a statement that asks a partition in many pieces.
+// A statement that sends several requests to one partition validates the transaction's read set only once.
 func TestManyKeysAreComparedOnce(t *testing.T) {
 	const rows = 5000
 	w, compared := executetest.New(1), new(atomic.Int64)
@@ -108,7 +110,7 @@ func TestManyKeysAreComparedOnce(t *testing.T) {
 	if run(c, write); compared.Load() < rows || compared.Load() > rows+1 {
 		t.Errorf("%d objects were compared", compared.Load())
 	}
-	for _, changed := range []string{"0", "1"} { // beside the keys, and in their first piece
+	for _, changed := range []string{"0", "1"} { // a row outside the key list, and one in the first request
 		run(c, "ROLLBACK; "+read)
 		run(other, "UPDATE t SET n = n + 7 WHERE id = "+changed)
 		err := c.query(t.Context(), write)

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestParametersTakeMemory sets parameters until there is no memory for more.
+// TestParametersTakeMemory sets configuration parameters until the session's memory limit is reached.
 func TestParametersTakeMemory(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	account := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
@@ -52,8 +52,8 @@ func TestParametersTakeMemory(t *testing.T) {
 	}
 }
 
-// TestMemoryIsGivenBack: whatever a session does, and however that ends, it holds nothing
-// when nothing is open any more.
+// TestMemoryIsGivenBack checks that a session holds no memory once it has nothing open, whether its statements
+// succeeded or failed.
 func TestMemoryIsGivenBack(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
@@ -69,7 +69,7 @@ func TestMemoryIsGivenBack(t *testing.T) {
 	refused := 0
 	for _, step := range []struct {
 		sql  string
-		held bool // something is open behind it
+		held bool // something stays open after the statement
 	}{
 		{"CREATE TABLE t (id int PRIMARY KEY, a text, n int)", false},
 		{"INSERT INTO t SELECT g, repeat('x', 100), g % 7 FROM generate_series(1, 2000) g RETURNING id, a", false},
@@ -88,9 +88,9 @@ func TestMemoryIsGivenBack(t *testing.T) {
 		{"UPDATE t SET a = a || 'z' WHERE n = 3 RETURNING *", false},
 		{"DELETE FROM t WHERE n = 4 RETURNING a", false},
 		{"SELECT '" + strings.Repeat("x", 5<<20) + "'", false},
-		{"SELECT '" + strings.Repeat("x", 20<<20) + "'", false},                                       // it is refused
-		{"INSERT INTO t SELECT g, repeat('x', 1000), g FROM generate_series(10001, 100000) g", false}, // so is this
-		{"SELECT " + strings.TrimSuffix(strings.Repeat("repeat(chr(65), 4000000),", 20), ","), false}, // and this
+		{"SELECT '" + strings.Repeat("x", 20<<20) + "'", false},                                       // rejected as too large
+		{"INSERT INTO t SELECT g, repeat('x', 1000), g FROM generate_series(10001, 100000) g", false}, // rejected as too large
+		{"SELECT " + strings.TrimSuffix(strings.Repeat("repeat(chr(65), 4000000),", 20), ","), false}, // rejected as too large
 		{"BEGIN; SELECT * FROM t; UPDATE t SET n = n + 1", true},
 		{"SAVEPOINT s; DELETE FROM t; ROLLBACK TO s; SELECT count(*) FROM t", true},
 		{"COMMIT", false},
@@ -123,7 +123,7 @@ func TestMemoryIsGivenBack(t *testing.T) {
 	if refused < 3 {
 		t.Errorf("%d statements were refused, want at least the 3 that are too large", refused)
 	}
-	// What is garbage does not count: each row's values are gone when the next one comes.
+	// Garbage is not charged: each row's values are released before the next row is computed.
 	if err := c.query(context.Background(), "SELECT max(length(repeat(g::text, 1000000))) FROM generate_series(1, 200) g"); err != nil {
 		t.Error(err)
 	}
@@ -209,13 +209,14 @@ func TestMemoryIsGivenBack(t *testing.T) {
 	}
 }
 
-// leaving is a client that is gone when the first row comes.
+// leaving is a row sink that simulates a client that disconnects at the first row.
 type leaving struct{ err error }
 
 func (l leaving) Columns([]session.Column) error { return nil }
 func (l leaving) Row([]datum.Datum) error        { return l.err }
 
-// TestValuesThatWait: small values count while they wait for others, and only so long.
+// TestValuesThatWait checks that small intermediate values are charged while the remaining operands are evaluated,
+// and are released afterwards.
 func TestValuesThatWait(t *testing.T) {
 	account, r := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
 	s, err := newBackend(t, executetest.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
@@ -225,7 +226,7 @@ func TestValuesThatWait(t *testing.T) {
 	defer s.Close()
 	r.format = s.Format
 	c := &client{r: r, s: s}
-	// What is computed last fails, unless memory has ended before.
+	// The last operand divides by zero, so the error shows whether memory ran out before it was evaluated.
 	const many, last = 140, "(1 / (g - 1))::text"
 	values := strings.NewReplacer("V ", "repeat(g::text, 60000) ", "V,", "repeat(g::text, 60000),", "V]", "repeat(g::text, 60000)]", "LONG", "repeat(g::text, 100000)", "ROWS", "generate_series(1, 500) g")
 	state := func(sql string) string {

@@ -12,15 +12,15 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestSharedPlansMeanTheSame runs random statements, right and wrong ones, in simple queries
-// and as unnamed prepared statements, where those of a shape share a plan and where each has
-// its own, and compares all that the clients are told.
+// TestSharedPlansMeanTheSame runs random valid and invalid statements, as simple queries and as unnamed prepared
+// statements, on two backends. One shares a plan among statements with the same fingerprint, and the other plans
+// each statement. The clients must see identical output.
 func TestSharedPlansMeanTheSame(t *testing.T) {
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			worlds := []*executetest.FakeCluster{executetest.New(4), executetest.New(4)}
 			shared := newBackend(t, worlds[0], Config{})
-			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // no text is that short
+			alone := newBackend(t, worlds[1], Config{PlanBytes: 64}) // too small to cache any statement
 			one, other := connect(t, shared, nil), connect(t, alone, nil)
 			g := &queries{rand: rand.New(rand.NewPCG(seed, 1))}
 			texts := append(strings.Split(mixedTable, ";"), "SELECT 1")
@@ -30,7 +30,7 @@ func TestSharedPlansMeanTheSame(t *testing.T) {
 				texts = append(texts, text, g.another(text), g.another(text), g.another(text))
 			}
 			for i, text := range texts {
-				if g.rand.IntN(20) == 0 { // a plan may turn out to be old when it is executed
+				if g.rand.IntN(20) == 0 { // with a lagging catalog, plans can be stale at execution
 					lagging = !lagging
 					for _, w := range worlds {
 						w.SetCatalogLag(lagging)
@@ -66,7 +66,7 @@ func TestSharedPlansMeanTheSame(t *testing.T) {
 	}
 }
 
-// unnamed runs a statement as drivers do that prepare each.
+// unnamed runs a statement as an unnamed prepared statement, as many drivers do.
 func (c *client) unnamed(ctx context.Context, text string) error {
 	err := c.s.Parse(ctx, "", text, nil)
 	if err == nil {
@@ -84,7 +84,7 @@ func (c *client) unnamed(ctx context.Context, text string) error {
 	return c.end(ctx, err)
 }
 
-// mixedColumns are of most types that a literal can be read as.
+// mixedColumns are the columns of table m. They cover most types that a literal can be coerced to.
 var mixedColumns = []string{"id", "s", "b", "n", "n2", "f", "x", "v", "c", "l", "d", "ts", "tz", "iv", "j", "by", "u", "a"}
 
 const mixedTable = `CREATE TABLE m (id integer PRIMARY KEY, s smallint, b bigint, n numeric, n2 numeric(6, 2), f double precision,
@@ -94,15 +94,15 @@ const mixedTable = `CREATE TABLE m (id integer PRIMARY KEY, s smallint, b bigint
 	FROM generate_series(1, 20) AS t(g);
 	INSERT INTO k VALUES ('a', '2026-01-01', 1), ('b', '2026-01-02', -1)`
 
-// queries makes random ones.
+// queries generates random SQL statements.
 type queries struct {
 	rand  *rand.Rand
-	added int // columns of m
+	added int // number of columns added to table m
 }
 
 func (g *queries) one(of ...string) string { return of[g.rand.IntN(len(of))] }
 
-// another is a query of the same shape with other literals.
+// another returns a statement with the same fingerprint as text but different literals.
 func (g *queries) another(text string) string {
 	shape, ok := lexer.TakeFingerprint(text, 100)
 	if !ok {
@@ -126,14 +126,14 @@ func (g *queries) another(text string) string {
 	return out
 }
 
-// fitting are literals that columns take.
+// fitting maps column names to literals that are valid for the column's type.
 var fitting = map[string][]string{
 	"x": {"'1'", "'15'", "'x''y'", "'é'"}, "v": {"'v'", "'abc'", "'ab '"}, "c": {"'c'", "'abc'", "'ab '"}, "l": {"'t'", "true", "'no'"},
 	"d": {"'2026-01-01'", "'now'", "'infinity'"}, "ts": {"'2026-01-01'", "'2026-01-01 12:00:00+02'"}, "tz": {"'2026-01-01'", "'now'", "'2026-01-01 12:00:00+02'"},
 	"iv": {"'1 day'", "'3'"}, "j": {"'1'", "'[1]'"}, "by": {"'x'", "'\\x01'"}, "u": {"'12345678-1234-1234-1234-123456789012'"}, "a": {"'{1,2}'", "'{}'"},
 }
 
-// of is a literal, mostly one that the column takes.
+// of returns a random literal, usually one that is valid for the column.
 func (g *queries) of(column string) string {
 	if g.rand.IntN(6) == 0 {
 		return g.literal()
@@ -147,7 +147,7 @@ func (g *queries) of(column string) string {
 	return fmt.Sprint(g.rand.IntN(25))
 }
 
-// literal is one of any kind.
+// literal returns a random literal of any type.
 func (g *queries) literal() string {
 	switch g.rand.IntN(12) {
 	case 0, 1, 2, 3, 4, 5:
@@ -169,7 +169,7 @@ func (g *queries) text() string {
 		"'12345678-1234-1234-1234-123456789012'", "'99999999999'", "'1e5'")
 }
 
-// column is mostly one that numbers can be compared with.
+// column returns a random column name, usually of a numeric column.
 func (g *queries) column() string {
 	if g.rand.IntN(3) > 0 {
 		return g.one("id", "s", "b", "n", "n2", "f")
@@ -245,9 +245,9 @@ func (g *queries) next() string {
 	return fmt.Sprintf("SELECT id, %s, %s FROM m WHERE %s", g.column(), g.one("1", "'a'", "b + 1", "'2026-01-01'::date"), g.condition(0))
 }
 
-// TestSharedPlanThatIsOld sees to it that a statement whose shared plan turns out to be old,
-// when it is executed, is executed with a plan of its own: there its literals are no
-// parameters, and now() is the first.
+// TestSharedPlanThatIsOld checks that a statement falls back to its own plan if its shared plan is found to be
+// stale during execution. The parameter numbering differs: in its own plan the literals are not parameters, so
+// now() is the first parameter.
 func TestSharedPlanThatIsOld(t *testing.T) {
 	w := executetest.New(4)
 	b := newBackend(t, w, Config{})
@@ -273,8 +273,8 @@ func TestSharedPlanThatIsOld(t *testing.T) {
 	}
 }
 
-// TestLargeScansHaveTheirOwnPlans holds that statements which judge all rows of a large table are planned with their literals, and
-// that those which find a few rows of it share a plan.
+// TestLargeScansHaveTheirOwnPlans checks that statements that filter all rows of a large table are planned with
+// their literal values, while statements that look up a few rows share a plan.
 func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
 	b := newBackend(t, executetest.New(4), Config{})
 	c := connect(t, b, nil)

@@ -16,8 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// race is one statement about one object, with something that happens between
-// two of its steps.
+// race is a fixture for running a single-row statement with an event injected between two of its steps.
 type race struct {
 	w         *executetest.FakeCluster
 	b         *Backend
@@ -27,7 +26,8 @@ type race struct {
 	main      *client
 }
 
-// newRace makes a table with the object (1, 0) in it, and a cache that knows it.
+// newRace creates table t. If exists is true, it inserts the row (1, 0), whose location is then in the directory
+// cache.
 func newRace(t *testing.T, placement string, exists bool) *race {
 	w := executetest.New(3)
 	r := &race{w: w, b: newBackend(t, w, Config{}), placement: placement}
@@ -53,7 +53,7 @@ func (r *race) must(t *testing.T, sql string) {
 	r.other.take()
 }
 
-// away is a partition that the object is not in.
+// away returns a partition that does not store the row.
 func (r *race) away() object.PartitionID {
 	at := object.PartitionID(1)
 	if where := r.w.Where(r.id); len(where) > 0 {
@@ -67,10 +67,10 @@ func (r *race) move(to object.PartitionID) {
 	r.w.Arrive(r.id)
 }
 
-// event is what happens between two steps.
+// event is a concurrent action that is injected between two steps of a statement.
 type event struct {
 	name string
-	// act happens before step k of the statement, later before step k+4.
+	// act is called before step k of the statement, and later is called before step k+4.
 	act   func(t *testing.T, r *race)
 	later func(t *testing.T, r *race)
 }
@@ -118,8 +118,7 @@ var events = []event{
 	}, func(_ *testing.T, r *race) { r.w.Sweep() }},
 }
 
-// run executes sql with the event before its step k. It reports whether the
-// statement has a step k.
+// run executes sql and injects e before step k. reached is false if the statement finished before step k.
 func (r *race) run(t *testing.T, sql string, e event, k int) (out string, reached bool, err error) {
 	step, acting := 0, false
 	r.w.SetHook(func(string, object.PartitionID) error {
@@ -150,22 +149,22 @@ func (r *race) run(t *testing.T, sql string, e event, k int) (out string, reache
 	return r.main.take(), reached, err
 }
 
-// TestRaces steps every event through every step of the statements about one
-// object (invariants 1, 4 and 7 of the design).
+// TestRaces injects every event at every step of each single-row statement. The row must never be lost or
+// duplicated, and each write must be applied exactly once.
 func TestRaces(t *testing.T) {
 	statements := []struct {
 		name, sql string
 		check     func(t *testing.T, r *race, e event, out string)
 	}{
 		{"read", "SELECT n FROM t WHERE id = 1", func(t *testing.T, r *race, e event, out string) {
-			// A delete and a create between two looks may show none.
+			// The read may find no row if it runs between the event's DELETE and INSERT.
 			if !strings.Contains(out, "\n0\nSELECT 1") && !(strings.HasPrefix(e.name, "deleted") && strings.Contains(out, "SELECT 0")) {
 				t.Errorf("read: %s", out)
 			}
 		}},
 		{"update", "UPDATE t SET n = n + 1 WHERE id = 1", func(t *testing.T, r *race, e event, out string) {
 			want := "1"
-			if strings.HasPrefix(e.name, "deleted") { // the update may have come before
+			if strings.HasPrefix(e.name, "deleted") { // the update may have run before the DELETE
 				if got := r.value(t); got != "0" && got != "1" {
 					t.Errorf("value is %s", got)
 				}
@@ -197,8 +196,8 @@ func TestRaces(t *testing.T) {
 	for _, placement := range []string{"hash", "chosen"} {
 		for _, st := range statements {
 			for _, e := range events {
-				// An id that a partition remembers nothing of may be created there: no
-				// cache holds a location that never was.
+				// A partition accepts an insert for an id that it has no record of. That is safe, because a real
+				// cache never holds a location that was never assigned.
 				if e.name == "cache invents" && strings.Contains(st.sql, "INSERT") {
 					continue
 				}
@@ -231,7 +230,7 @@ func TestRaces(t *testing.T) {
 	}
 }
 
-// value reads the object past the session under test.
+// value reads the row through a session other than the one under test.
 func (r *race) value(t *testing.T) string {
 	t.Helper()
 	if err := r.other.query(context.Background(), "SELECT n FROM t WHERE id = 1"); err != nil {
@@ -244,8 +243,8 @@ func (r *race) value(t *testing.T) string {
 	return lines[1]
 }
 
-// TestReadAndCreate overlaps a create with a read: before the oracle knows, after
-// the oracle knows and before the partition has the object, and after.
+// TestReadAndCreate reads a row at each step of its INSERT: before the oracle has assigned a location, after that
+// but before the partition stores the row, and after the row is stored.
 func TestReadAndCreate(t *testing.T) {
 	for _, placement := range []string{"hash", "chosen"} {
 		for k := 0; ; k++ {
@@ -276,8 +275,8 @@ func TestReadAndCreate(t *testing.T) {
 	}
 }
 
-// TestLostAnswer loses a write's answer: it is told that its effect is unknown,
-// and it is not sent again.
+// TestLostAnswer drops the response to a write. The client must get SQLSTATE 40003 (outcome unknown), and the write
+// must not be resent.
 func TestLostAnswer(t *testing.T) {
 	r := newRace(t, "hash", true)
 	lost := errors.New("the connection broke")
@@ -297,7 +296,8 @@ func TestLostAnswer(t *testing.T) {
 	}
 }
 
-// TestNotSent fails a write before it was sent: it did not take effect.
+// TestNotSent makes a write fail before it is sent. The client must get SQLSTATE 40001, and the write must have no
+// effect.
 func TestNotSent(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -316,8 +316,8 @@ func TestNotSent(t *testing.T) {
 	}
 }
 
-// TestWhole holds that a statement over several partitions takes effect as a whole or
-// not at all, and that its error says which, or that it is unknown.
+// TestWhole checks that a multi-partition statement is atomic, and that its error distinguishes "no effect" from
+// "outcome unknown".
 func TestWhole(t *testing.T) {
 	for _, c := range []struct{ step, code, changed string }{
 		{"transact", pgerror.SerializationFailure, "0"},
@@ -347,7 +347,7 @@ func TestWhole(t *testing.T) {
 	}
 }
 
-// TestCancel cancels statements: while they wait, and while they sleep.
+// TestCancel cancels statements that are blocked or sleeping.
 func TestCancel(t *testing.T) {
 	r := newRace(t, "hash", true)
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -368,7 +368,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// hangingPolicies are policies that say nothing of a table.
+// hangingPolicies simulates placement policies whose Placement call blocks until it is canceled.
 type hangingPolicies struct{ bind.PlacementPolicies }
 
 func (hangingPolicies) Placement(ctx context.Context, _ *catalog.Table, _ string, _ map[string]string) (catalog.Placement, error) {
@@ -376,8 +376,7 @@ func (hangingPolicies) Placement(ctx context.Context, _ *catalog.Table, _ string
 	return catalog.Placement{}, context.Cause(ctx)
 }
 
-// TestCancelPlacement: a statement that waits for what a policy says of its table can be
-// cancelled as any other.
+// TestCancelPlacement checks that DDL can be canceled while it waits for a placement policy to accept its table.
 func TestCancelPlacement(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.b.deps.Policies = hangingPolicies{r.b.deps.Policies}
@@ -395,7 +394,8 @@ func TestCancelPlacement(t *testing.T) {
 	}
 }
 
-// TestCancelVerification cancels schema changes while they look at the rows: they have no effect, and say so.
+// TestCancelVerification cancels DDL while it validates existing rows. The statement must have no effect and must
+// report the cancellation.
 func TestCancelVerification(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.must(t, "ALTER TABLE t ADD CONSTRAINT old CHECK (n < 9) NOT VALID")

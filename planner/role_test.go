@@ -10,8 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// What is said of a role goes before what is said of its database, and what the client asks for
-// before both.
+// Per-role settings override per-database settings, and the client's startup options override both.
 func TestSessionsBeginWithSettings(t *testing.T) {
 	b := newBackend(t, executetest.New(2), Config{})
 	admin, err := b.Open(t.Context(), session.Startup{User: "me", Database: "app"})
@@ -23,7 +22,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 		"CREATE ROLE ada LOGIN CONNECTION LIMIT 1", "CREATE ROLE eve LOGIN", "CREATE ROLE staff", "GRANT staff TO eve",
 		"ALTER ROLE ALL SET lock_timeout = 1", "ALTER DATABASE app SET lock_timeout = 2", "ALTER ROLE ada SET lock_timeout = 3",
 		"ALTER ROLE ada IN DATABASE other SET lock_timeout = 4", "ALTER ROLE ada SET my.own = 'x'", "ALTER ROLE eve SET role = staff",
-		"ALTER ROLE ada SET role = staff", // she is no member, and is let in all the same
+		"ALTER ROLE ada SET role = staff", // ada is not a member of staff, but can still log in
 	} {
 		if _, err := admin.Query(t.Context(), session.StatementText{SQL: sql}, 0, 1, &recorder{}); err != nil {
 			t.Fatalf("%s: %v", sql, err)
@@ -72,14 +71,14 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 		}
 	}
 	start := session.Startup{User: "ada", Authenticated: true, Options: map[string]string{"lock_timeout": "never"}}
-	for range 2 { // a session that does not begin does not count
+	for range 2 { // failed startups do not count toward the connection limit
 		if _, err := b.Open(t.Context(), start); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InvalidParameterValue {
 			t.Errorf("a wrong option: %v", err)
 		}
 	}
 }
 
-// The database has a name where the configuration gives it one.
+// If Config.Database is set, clients must connect with exactly that database name.
 func TestDatabaseByItsName(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{Database: "app"})
 	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "template0": pgerror.ObjectNotInPrerequisiteState} {
@@ -93,7 +92,7 @@ func TestDatabaseByItsName(t *testing.T) {
 	}
 }
 
-// A conflict names a key only to those who may read all keys.
+// A serialization failure names the conflicting key only if the role is allowed to read all keys of the table.
 func TestConflictsNameNoKeysToStrangers(t *testing.T) {
 	b := newBackend(t, executetest.New(1), serializable)
 	owner := connect(t, b, nil)

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// runAsSession is a superuser's session in a transaction block, in a database with the roles ada and bob.
+// runAsSession is a superuser session inside a transaction block. Its database has the roles ada and bob.
 type runAsSession struct {
 	*Session
 	t *testing.T

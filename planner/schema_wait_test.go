@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestSchemaChangeWaitsForForeignKeys: a transaction that has locked rows of a table by a foreign key goes on with that table while a
-// schema change waits for it.
+// TestSchemaChangeWaitsForForeignKeys checks that a transaction that locked rows of a table through a foreign key
+// can keep using that table while DDL on the table waits for the transaction.
 func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
 	for _, c := range []struct{ statement, table string }{
 		{"INSERT INTO job VALUES (7, 0, 0)", "queue"},
@@ -24,7 +24,7 @@ func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
 		x.do(t, c.statement)
 		var changing sync.WaitGroup
 		changing.Go(func() { changer.do(t, "ALTER TABLE "+c.table+" ADD more int") })
-		for reader.query(context.Background(), "SET lock_timeout = '10ms'; SELECT FROM "+c.table) == nil { // until the table is claimed
+		for reader.query(context.Background(), "SET lock_timeout = '10ms'; SELECT FROM "+c.table) == nil { // until the DDL has claimed the table
 		}
 		if err := x.query(context.Background(), "SET lock_timeout = '5s'; SELECT FROM "+c.table+"; COMMIT"); err != nil {
 			t.Errorf("behind %s: %v", c.statement, err)
@@ -33,10 +33,11 @@ func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
 	}
 }
 
-// TestStatementBehindSchemaChange: what was planned before a schema change, and has waited for that, goes on with the table as it is then.
+// TestStatementBehindSchemaChange checks that a statement that was planned before a schema change, and then waited
+// for it, runs against the changed table.
 func TestStatementBehindSchemaChange(t *testing.T) {
 	for _, c := range []struct{ change, statement, want string }{
-		{"TRUNCATE log", "INSERT INTO log VALUES (1)", "INSERT 0 1"}, // no partition is asked about rows with hidden keys
+		{"TRUNCATE log", "INSERT INTO log VALUES (1)", "INSERT 0 1"}, // inserts with hidden keys contact no partition
 		{"ALTER TABLE log ADD more int", "INSERT INTO log VALUES (1)", "INSERT 0 1"},
 		{"ALTER TABLE queue ADD more int", "SELECT * FROM queue", "more"},
 		{"ALTER TABLE queue ADD more int", "SET CONSTRAINTS ALL IMMEDIATE", "SET CONSTRAINTS"},
@@ -44,7 +45,7 @@ func TestStatementBehindSchemaChange(t *testing.T) {
 		j := newJobs(t, "READ COMMITTED")
 		x, changer := j.started(), j.connect()
 		changer.do(t, "CREATE TABLE log (n int); ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue INITIALLY DEFERRED")
-		x.do(t, "SELECT FROM job FOR UPDATE; INSERT INTO job VALUES (7, 0, 0)") // it cannot be executed again
+		x.do(t, "SELECT FROM job FOR UPDATE; INSERT INTO job VALUES (7, 0, 0)") // FOR UPDATE prevents a replay of the transaction
 		var waiting sync.WaitGroup
 		var once sync.Once
 		j.world.SetHook(func(step string, _ object.PartitionID) error {
@@ -56,7 +57,7 @@ func TestStatementBehindSchemaChange(t *testing.T) {
 							t.Errorf("%s behind %s: %s, %v", c.statement, c.change, got, err)
 						}
 					})
-					time.Sleep(50 * time.Millisecond) // it is planned, and waits
+					time.Sleep(50 * time.Millisecond) // let the statement be planned and start waiting
 				})
 			}
 			return nil
@@ -66,7 +67,8 @@ func TestStatementBehindSchemaChange(t *testing.T) {
 	}
 }
 
-// TestFailedIndexWaitsForTransactions: those that have begun while it was built are committed before it is taken back.
+// TestFailedIndexWaitsForTransactions checks that transactions that began during an index build can commit before
+// the failed build is rolled back.
 func TestFailedIndexWaitsForTransactions(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, changer := j.started(), j.connect()
@@ -76,7 +78,7 @@ func TestFailedIndexWaitsForTransactions(t *testing.T) {
 		if step == "read" && begun.CompareAndSwap(false, true) {
 			x.do(t, "SELECT FROM queue FOR UPDATE; INSERT INTO job VALUES (7, 0, 7)")
 			committing.Go(func() {
-				time.Sleep(100 * time.Millisecond) // the duplicate is found
+				time.Sleep(100 * time.Millisecond) // let the build find the duplicate
 				if err := x.query(context.Background(), "COMMIT"); err != nil {
 					t.Error(err)
 				}

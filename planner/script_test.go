@@ -25,8 +25,7 @@ type fixedClock struct{}
 
 func (fixedClock) Now() time.Time { return time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC) }
 
-// newBackend makes a backend over a world in memory, with a fixed clock and
-// reproducible random values.
+// newBackend returns a backend on an in-memory fake cluster, with a fixed clock and reproducible random values.
 func newBackend(t testing.TB, w *executetest.FakeCluster, cfg Config) *Backend {
 	t.Helper()
 	deps := w.Dependencies()
@@ -61,7 +60,7 @@ func atEachLevel(t *testing.T, test func(*testing.T, Config)) {
 	}
 }
 
-// recorder is a client: it writes down what it is told.
+// recorder is a client that records everything the session sends to it as text.
 type recorder struct {
 	out    strings.Builder
 	format func() *datum.Format
@@ -142,7 +141,7 @@ func (r *recorder) failed(err error) {
 	}
 }
 
-// client is one session of a script.
+// client is a test session together with its recorded output.
 type client struct {
 	r *recorder
 	s session.Session
@@ -164,14 +163,14 @@ func connectAs(t testing.TB, b *Backend, user string, options map[string]string)
 	return &client{r: r, s: s}
 }
 
-// take returns what was written down since the last take.
+// take returns the output recorded since the previous call, and clears it.
 func (c *client) take() string {
 	out := c.r.out.String()
 	c.r.out.Reset()
 	return out
 }
 
-// query runs a simple query as the protocol does.
+// query runs a simple query with the same session calls as the wire protocol layer.
 func (c *client) query(ctx context.Context, text string) error {
 	texts, err := c.s.Split(ctx, text)
 	if err == nil && len(texts) == 0 {
@@ -186,7 +185,7 @@ func (c *client) query(ctx context.Context, text string) error {
 	return c.end(ctx, err)
 }
 
-// end is that of a query: its error, and the Sync behind it.
+// end finishes a query: it records err, if any, and calls Sync.
 func (c *client) end(ctx context.Context, err error) error {
 	if err != nil {
 		c.r.failed(err)
@@ -197,9 +196,9 @@ func (c *client) end(ctx context.Context, err error) error {
 	return err
 }
 
-// extended runs lines of the extended protocol: "parse name types: text",
-// "bind portal name: values", "execute portal [rows]", "describe portal|statement
-// name", "close ...", "sync". As a server does, it skips to sync after an error.
+// extended runs a script of extended protocol messages, one per line: "parse name types: text", "bind portal name:
+// values", "execute portal [rows]", "describe portal|statement name", "close ..." and "sync". Like a server, it
+// skips to the next sync after an error.
 func (c *client) extended(ctx context.Context, script string) {
 	skip := false
 	for _, line := range strings.Split(script, "\n") {
@@ -313,10 +312,9 @@ func (c *client) described(cols []session.Column) error {
 	return c.r.Columns(cols)
 }
 
-// TestScripts runs the scripts in testdata/scripts: SQL through sessions, over an oracle
-// and partitions in memory. Each is run three times, in worlds of their own: what the first
-// two have left of plans is there in the third, where simple queries have those of their
-// shapes and must mean the same.
+// TestScripts runs the SQL scripts in testdata/scripts against an in-memory fake cluster. Each script runs three
+// times, on a fresh cluster but with the same plan cache. By the third run, simple queries use plans shared by
+// statement fingerprint, and must produce the same output.
 func TestScripts(t *testing.T) {
 	shared := 0
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
@@ -331,7 +329,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// plansOfShapes counts the plans that are kept by shapes.
+// plansOfShapes counts the cached plans that are keyed by statement fingerprint.
 func plansOfShapes(c *plancache.Cache) (n int) {
 	for key, p := range c.Entries() {
 		if strings.IndexByte(key.Text, 0) >= 0 && p != nil {
@@ -357,8 +355,8 @@ func runScript(t *testing.T, path string, plans *plancache.Cache) {
 	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 		name, user := "main", "tester"
 		d.MaybeScanArgs(t, "session", &name)
-		d.MaybeScanArgs(t, "user", &user) // of a session that is new
-		if d.Cmd == "refused" {           // at the door
+		d.MaybeScanArgs(t, "user", &user) // only used when the session is opened
+		if d.Cmd == "refused" {           // the connection attempt must be rejected
 			_, err := b.Open(context.Background(), session.Startup{User: user, Database: "test"})
 			return fmt.Sprintln(err)
 		}
@@ -390,9 +388,9 @@ func runScript(t *testing.T, path string, plans *plancache.Cache) {
 	}
 }
 
-// world changes or shows the world behind the sessions: "where table key", "move
-// table key to", "depart table key to", "arrive table key", "stale table key
-// partition version", "forget partition table", "lag on|off", "sweep".
+// world runs commands that inspect or modify the fake cluster: "where table key", "move table key to", "depart
+// table key to", "arrive table key", "stale table key partition version", "forget partition table", "lag on|off"
+// and "sweep".
 func world(t *testing.T, w *executetest.FakeCluster, script string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(script, "\n") {

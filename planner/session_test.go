@@ -52,7 +52,7 @@ func TestBounds(t *testing.T) {
 	c.s.Close()
 }
 
-// TestStartOptions opens sessions with parameters: RESET goes back to them.
+// TestStartOptions checks that startup options set parameters, and that RESET restores their values.
 func TestStartOptions(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{Settings: map[string]string{"work_mem": "1MB"}})
 	c := connect(t, b, map[string]string{"timezone": "Europe/Berlin", "my.own": "x", "datestyle": "ISO, DMY", "application_name": "a"})
@@ -78,8 +78,8 @@ func TestStartOptions(t *testing.T) {
 	}
 }
 
-// TestSharedPlans sees to it that sessions share plans, but not over settings
-// that literals are read with.
+// TestSharedPlans checks that sessions share plans, unless they differ in a setting that affects how literals are
+// parsed.
 func TestSharedPlans(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	one, two := connect(t, b, nil), connect(t, b, map[string]string{"timezone": "Asia/Tokyo"})
@@ -95,15 +95,14 @@ func TestSharedPlans(t *testing.T) {
 		t.Errorf("in Tokyo: %s", got)
 	}
 	if err := one.query(context.Background(), "SELECT ' today'::timestamptz"); err != nil {
-		t.Fatal(err) // whose value is in its plan
+		t.Fatal(err) // not cacheable: the plan contains today's date
 	}
 	if n := len(b.plans.Entries()); n != 2 {
 		t.Errorf("%d plans are kept", n)
 	}
 }
 
-// TestFenced lets statements meet a table that is being changed: they wait for
-// the public descriptor.
+// TestFenced checks that statements on a table that is fenced for DDL wait until the new descriptor is published.
 func TestFenced(t *testing.T) {
 	w := executetest.New(2)
 	b := newBackend(t, w, Config{})
@@ -137,8 +136,8 @@ func TestFenced(t *testing.T) {
 	}
 }
 
-// TestTraffic updates a few objects from several sessions while they are moved,
-// and the table is changed: every acknowledged update is there, once.
+// TestTraffic updates a few rows from several sessions while the rows are moved and the table is altered. Every
+// acknowledged update must be applied exactly once.
 func TestTraffic(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
@@ -148,7 +147,7 @@ func TestTraffic(t *testing.T) {
 	if err := c.query(ctx, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(0, 4) AS g"); err != nil {
 		t.Fatal(err, c.take())
 	}
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that only a code change can make the test fail
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	done := 0
@@ -191,8 +190,7 @@ func TestTraffic(t *testing.T) {
 	}
 }
 
-// TestWorkMemIsCapped holds that a session cannot take more memory than the node
-// allows, whatever it sets.
+// TestWorkMemIsCapped checks that Config.MaxWorkMem overrides a larger work_mem setting.
 func TestWorkMemIsCapped(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{MaxWorkMem: 1 << 20})
 	c := connect(t, b, nil)
@@ -206,8 +204,8 @@ func TestWorkMemIsCapped(t *testing.T) {
 	}
 }
 
-// TestConcurrentChanges lets sessions change one table at once: a change that was
-// made from an old descriptor is planned anew, none is lost.
+// TestConcurrentChanges alters one table from several sessions concurrently. DDL that was planned against an old
+// descriptor must be replanned, and no change may be lost.
 func TestConcurrentChanges(t *testing.T) {
 	w := executetest.New(2)
 	b := newBackend(t, w, Config{})
@@ -234,7 +232,8 @@ func TestConcurrentChanges(t *testing.T) {
 	}
 }
 
-// TestLongStatementsHeedTheTimeout: also while they are read, before anything is executed.
+// TestLongStatementsHeedTheTimeout checks that statement_timeout also applies while a long statement is being
+// parsed.
 func TestLongStatementsHeedTheTimeout(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	list := "SELECT 1 IN (1" + strings.Repeat(", 1", 400_000) + ")"

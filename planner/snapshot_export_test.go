@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestExportedSnapshot has a second transaction read what the first one sees, as pg_dump does
-// with several jobs.
+// TestExportedSnapshot checks that a second transaction can import the snapshot of the first, as parallel pg_dump
+// does.
 func TestExportedSnapshot(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, Config{})

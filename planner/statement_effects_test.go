@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// loopback is the transport of a node without others, which calls itself.
+// loopback is a transport for a single-node cluster. It delivers every call to the local handler.
 type loopback map[uint16]func(context.Context, object.NodeID, []byte) ([]byte, error)
 
 func (loopback) Node() object.NodeID { return "one" }
@@ -30,7 +30,7 @@ func (l loopback) Call(ctx context.Context, to object.NodeID, method uint16, req
 	return l[method](ctx, to, req)
 }
 
-// withAdvisoryLocks makes a backend with advisory locks, and a table.
+// withAdvisoryLocks creates a backend that supports advisory locks, creates table t, and returns two sessions.
 func withAdvisoryLocks(t *testing.T, w *executetest.FakeCluster) (main, other *client) {
 	node := loopback{}
 	locks, err := advisory.New(advisory.Config{
@@ -53,7 +53,7 @@ func withAdvisoryLocks(t *testing.T, w *executetest.FakeCluster) (main, other *c
 	return main, other
 }
 
-// advisoryHeld lists the keys of a session's advisory locks, each as often as it has to be given up.
+// advisoryHeld lists the keys of a session's advisory locks. A session-level lock appears once per acquisition.
 func advisoryHeld(c *client) string {
 	l := &c.s.(*Session).advisory
 	var keys []uint32
@@ -67,7 +67,8 @@ func advisoryHeld(c *client) string {
 	return fmt.Sprint(keys)
 }
 
-// TestReplayAdvisoryLocks holds that a transaction which is executed again has the advisory locks that its statements say.
+// TestReplayAdvisoryLocks checks that a replayed transaction holds the advisory locks that its statements
+// requested.
 func TestReplayAdvisoryLocks(t *testing.T) {
 	const lock = "SELECT pg_advisory_xact_lock(n) FROM t WHERE id = 1 AND _revision > 0"
 	for _, c := range []struct {
@@ -95,7 +96,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 	}
 }
 
-// changeOnce has another session change something before the first commit.
+// changeOnce runs sql in another session just before the next commit.
 func changeOnce(t *testing.T, w *executetest.FakeCluster, other *client, sql string) {
 	var done atomic.Bool
 	w.SetHook(func(step string, _ object.PartitionID) error {
@@ -106,7 +107,8 @@ func changeOnce(t *testing.T, w *executetest.FakeCluster, other *client, sql str
 	})
 }
 
-// TestRestartAdvisoryLocks holds that a statement which is started over takes, and gives up, a lock of the session once.
+// TestRestartAdvisoryLocks checks that a restarted statement acquires or releases a session-level advisory lock
+// only once.
 func TestRestartAdvisoryLocks(t *testing.T) {
 	for _, c := range []struct{ call, held string }{
 		{"pg_try_advisory_lock(5)", "[5]"},
@@ -123,11 +125,12 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 	}
 }
 
-// TestRestartUnlocksOnce holds that a statement is not started over which has given up a lock: others may have had it since.
+// TestRestartUnlocksOnce checks that a statement is not restarted after it has released an advisory lock. Another
+// session may have acquired the lock in the meantime.
 func TestRestartUnlocksOnce(t *testing.T) {
 	w := executetest.New(1)
 	main, _ := withAdvisoryLocks(t, w)
-	other := connect(t, newBackend(t, w, serializable), nil) // of another node, which does not wait for the statement
+	other := connect(t, newBackend(t, w, serializable), nil) // on another node, so its DDL does not wait for the statement
 	main.do(t, "SELECT pg_advisory_lock(5), pg_advisory_lock(5)")
 	var reads atomic.Int32
 	w.SetHook(func(step string, _ object.PartitionID) error {
@@ -142,14 +145,14 @@ func TestRestartUnlocksOnce(t *testing.T) {
 	}
 }
 
-// TestRestartNotifies holds that a statement which is started over says only what its last start has said.
+// TestRestartNotifies checks that a restarted statement sends only the notifications of its last attempt.
 func TestRestartNotifies(t *testing.T) {
 	channels, err := notify.New(notify.Config{Transport: oneNode{}, Terminate: func(uint32, *pgerror.Error) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer channels.Close()
-	for _, changes := range []int{1, 2} { // the second one has the transaction executed again
+	for _, changes := range []int{1, 2} { // the second conflict makes the transaction replay
 		w := executetest.New(1)
 		b := newBackend(t, w, serializable)
 		b.deps.Channels = channels
@@ -176,7 +179,7 @@ func TestRestartNotifies(t *testing.T) {
 	}
 }
 
-// signalCount are peers that count signals.
+// signalCount is a fake set of peers that counts the signals sent to backends.
 type signalCount int
 
 func (*signalCount) Activity(context.Context) ([]pgcatalog.Activity, error) {
@@ -188,8 +191,8 @@ func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
 	return true, nil
 }
 
-// TestReplayRepeatsNoEffect holds that a transaction is not executed again where that would repeat an effect outside of it, or
-// have it for the first time.
+// TestReplayRepeatsNoEffect checks that a transaction is not replayed if the replay would cause a non-transactional
+// side effect, whether again or for the first time.
 func TestReplayRepeatsNoEffect(t *testing.T) {
 	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
 		for _, when := range []string{"n >= 0", "n > 0"} {
@@ -207,7 +210,8 @@ func TestReplayRepeatsNoEffect(t *testing.T) {
 	}
 }
 
-// TestRestartSeesSessionAsItWas holds that a statement which is started over does not see what its first start has set, or drawn.
+// TestRestartSeesSessionAsItWas checks that a restarted statement does not see the settings or sequence values from
+// its first attempt.
 func TestRestartSeesSessionAsItWas(t *testing.T) {
 	for _, value := range []string{
 		"set_config('my.n', current_setting('my.n') || '1', false)::int",
@@ -228,7 +232,8 @@ func TestRestartSeesSessionAsItWas(t *testing.T) {
 	}
 }
 
-// TestRestartSignalsOnce holds that a statement which is started over does not repeat a signal: it would hit the next statement.
+// TestRestartSignalsOnce checks that a restarted statement does not repeat pg_cancel_backend. A second signal would
+// cancel the target's next statement.
 func TestRestartSignalsOnce(t *testing.T) {
 	w := executetest.New(1)
 	b, signals := newBackend(t, w, serializable), new(signalCount)

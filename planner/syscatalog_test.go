@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestCatalogOfOneState holds that all relations of the catalog which a statement reads are of one state.
+// TestCatalogOfOneState checks that a statement reads all system catalog relations from the same catalog version.
 func TestCatalogOfOneState(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	main, other := connect(t, b, nil), connect(t, b, nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestTemporaryTablesOfALostNode holds that a session does not find the temporary tables of an earlier one that had
-// its process id, and that they are dropped when the node has started anew.
+// TestTemporaryTablesOfALostNode checks that a session cannot see the temporary tables of an earlier session with
+// the same process ID, and that those tables are dropped after the node restarts.
 func TestTemporaryTablesOfALostNode(t *testing.T) {
 	w, ctx := executetest.New(1), context.Background()
 	lost := connect(t, newBackend(t, w, Config{}), nil)
@@ -47,14 +47,14 @@ func TestTemporaryTablesOfALostNode(t *testing.T) {
 	if err := next.query(ctx, "SELECT n FROM own"); err != nil {
 		t.Error(err)
 	}
-	b.activities.unregister(next.s.(*Session)) // as if it had ended, and had had no time to drop them
+	b.activities.unregister(next.s.(*Session)) // simulate a session that ended without dropping its tables
 	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 0 {
 		t.Errorf("of a session that has ended: %v, %d schemas are left", err, temporary())
 	}
 }
 
-// TestReadOnlyWritesTemporaryTables holds that a READ ONLY transaction that writes temporary tables still reads others
-// at one instant, and fails for nobody's writes.
+// TestReadOnlyWritesTemporaryTables checks that a READ ONLY transaction that writes temporary tables still reads
+// permanent tables from one snapshot, and does not fail because of concurrent writes.
 func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 	w, ctx := executetest.New(2), context.Background()
 	b := newBackend(t, w, Config{})
@@ -79,7 +79,8 @@ func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 	}
 }
 
-// TestTemporaryTablesGoWithoutALogin holds that the node's own work does not need a bootstrap role that may log in.
+// TestTemporaryTablesGoWithoutALogin checks that the node can drop orphaned temporary tables even if the bootstrap
+// role is NOLOGIN.
 func TestTemporaryTablesGoWithoutALogin(t *testing.T) {
 	w := executetest.New(1)
 	b := newBackend(t, w, Config{})

@@ -27,7 +27,7 @@ func TestIsolationLevels(t *testing.T) {
 			name           string
 			cfg            Config
 			options        map[string]string
-			before, begin  string // before is executed by another session
+			before, begin  string // before runs in another session
 			changesDefault bool
 		}{
 			{name: "BEGIN", begin: "BEGIN ISOLATION LEVEL " + level},
@@ -70,8 +70,8 @@ func TestIsolationLevels(t *testing.T) {
 	}
 }
 
-// TestSingleStatementIsRestarted checks that the client of a statement outside of a transaction sees neither a deadlock nor the
-// loss of locks, at either level, and that the statement takes effect once.
+// TestSingleStatementIsRestarted checks, at both isolation levels, that an autocommit statement is restarted
+// transparently after a deadlock or lost locks, and takes effect once.
 func TestSingleStatementIsRestarted(t *testing.T) {
 	atEachLevel(t, func(t *testing.T, cfg Config) {
 		for _, statement := range []string{

@@ -15,13 +15,13 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestReplay has another session interfere between the statements of a
-// transaction and its commit: it is executed again where it tells its client the same. (Who asks for a
-// row's revision has used it all: an update that sets what is there is a conflict then.)
+// TestReplay makes a conflicting write between a transaction's statements and its commit. The transaction is
+// replayed, and commits if the replay returns the same results to the client. Selecting _revision makes the
+// transaction depend on the whole row, so even an update that changes no value is a conflict.
 func TestReplay(t *testing.T) {
 	for _, c := range []struct {
 		name, query, other string
-		interfere          int // so many times
+		interfere          int // number of times to run the other statement
 		want               string
 		sum                string
 	}{
@@ -59,7 +59,8 @@ func TestReplay(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := executetest.New(3)
-			// Another node's: it does not hear that the transaction uses a table, and changes the schema.
+			// The other session is on a different node. It does not see the transaction's table locks, so its DDL
+			// does not wait.
 			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 			other.do(t, "INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
@@ -93,15 +94,15 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestReplayPage has rows change while the select list of a page asks for each of its rows: the first ones are not sent
-// before.
+// TestReplayPage changes rows while a query with LIMIT evaluates a subquery for each output row. The first rows
+// must not be sent early, so that the statement can still be replayed.
 func TestReplayPage(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
 	for at := int32(1); ; at++ {
-		var reads atomic.Int32 // partitions are asked side by side
+		var reads atomic.Int32 // hooks run concurrently
 		w.SetHook(func(step string, _ object.PartitionID) error {
 			if step == "read" && reads.Add(1) == at {
 				other.do(t, "UPDATE t SET n = n + 1")
@@ -119,7 +120,8 @@ func TestReplayPage(t *testing.T) {
 	}
 }
 
-// TestReplayStatement has a statement of an implicit transaction find the conflict.
+// TestReplayStatement checks the replay of an implicit transaction whose conflict is detected by a statement
+// instead of at commit.
 func TestReplayStatement(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, serializable)
@@ -137,8 +139,8 @@ func TestReplayStatement(t *testing.T) {
 	}
 }
 
-// TestReplayCounts has sessions increment counters, several in a pipeline: what was
-// told to have been done is done, once.
+// TestReplayCounts increments counters from several sessions, with several statements per pipeline. Every
+// acknowledged increment must be applied exactly once.
 func TestReplayCounts(t *testing.T) { atEachLevel(t, testReplayCounts) }
 
 func testReplayCounts(t *testing.T, cfg Config) {
@@ -176,7 +178,8 @@ func testReplayCounts(t *testing.T, cfg Config) {
 	t.Logf("%d of %d", sum, 2*clients*rounds)
 }
 
-// TestReplayComparesDetails holds that a transaction does not go on where its error would be about another key than its client was told.
+// TestReplayComparesDetails checks that a replay fails if a statement's error names a different key than the error
+// that the client received.
 func TestReplayComparesDetails(t *testing.T) {
 	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
@@ -189,14 +192,14 @@ func TestReplayComparesDetails(t *testing.T) {
 	}
 }
 
-// oneNode is the transport of a node without others.
+// oneNode is a stub transport for a single-node cluster.
 type oneNode struct{ notify.Transport }
 
 func (oneNode) Node() object.NodeID { return "one" }
 
 func (oneNode) Handle(uint16, func(context.Context, object.NodeID, []byte) ([]byte, error)) {}
 
-// TestReplayNotifies holds that a transaction which is executed again says on channels what it has said, once.
+// TestReplayNotifies checks that a replayed transaction sends each notification exactly once.
 func TestReplayNotifies(t *testing.T) {
 	channels, err := notify.New(notify.Config{Transport: oneNode{}, Terminate: func(uint32, *pgerror.Error) {}})
 	if err != nil {
@@ -221,7 +224,8 @@ func TestReplayNotifies(t *testing.T) {
 	}
 }
 
-// TestReplayCallsNothingThatLasts has a statement come to a function only when it is executed again.
+// TestReplayCallsNothingThatLasts checks that a replay fails instead of calling a function that depends on or
+// changes non-transactional state. Only the replay reaches the call.
 func TestReplayCallsNothingThatLasts(t *testing.T) {
 	for _, call := range []string{"setval('s', 50 + n)", "set_config('my.n', n::text, false)", "currval('s')", "pg_advisory_unlock_all()"} {
 		t.Run(call, func(t *testing.T) {
@@ -241,7 +245,8 @@ func TestReplayCallsNothingThatLasts(t *testing.T) {
 	}
 }
 
-// TestReplayKeepsLastValue holds that lastval is what the client was told last, though an earlier statement has drawn again.
+// TestReplayKeepsLastValue checks that lastval returns the last value that the client saw, even if a replayed
+// earlier statement drew a new sequence value.
 func TestReplayKeepsLastValue(t *testing.T) {
 	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
@@ -255,7 +260,8 @@ func TestReplayKeepsLastValue(t *testing.T) {
 	}
 }
 
-// TestReplayComparesSharedOrder holds that the order of rows counts where a query of WITH gives it.
+// TestReplayComparesSharedOrder checks that a replay compares the order of result rows if that order comes from
+// ORDER BY in a CTE.
 func TestReplayComparesSharedOrder(t *testing.T) {
 	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)

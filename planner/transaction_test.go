@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// do runs a query that must succeed and returns what the client was told.
+// do runs a query that must succeed and returns its recorded output.
 func (c *client) do(t testing.TB, text string) string {
 	t.Helper()
 	err := c.query(context.Background(), text)
@@ -29,7 +29,8 @@ func (c *client) do(t testing.TB, text string) string {
 	return out
 }
 
-// TestIdleLimit holds which of the two limits counts when, as in PostgreSQL.
+// TestIdleLimit checks that idle_session_timeout and idle_in_transaction_session_timeout apply in the same states
+// as in PostgreSQL.
 func TestIdleLimit(t *testing.T) {
 	c := connect(t, newBackend(t, executetest.New(1), Config{}), map[string]string{
 		"idle_session_timeout": "7s", "idle_in_transaction_session_timeout": "3s"})
@@ -51,13 +52,13 @@ func TestIdleLimit(t *testing.T) {
 	limit(0, "25P03")
 }
 
-// tickingClock is a second later each time that it is asked.
+// tickingClock advances by one second on each call of Now.
 type tickingClock struct{ n *atomic.Int64 }
 
 func (c tickingClock) Now() time.Time { return time.Unix(c.n.Add(1), 0) }
 
-// TestTransactionTime holds that now() is the time when the transaction began, of
-// explicit and implicit ones.
+// TestTransactionTime checks that now() returns the transaction's start time, in explicit and implicit
+// transactions.
 func TestTransactionTime(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	b.deps.Clock = tickingClock{n: new(atomic.Int64)}
@@ -90,8 +91,7 @@ func TestTransactionTime(t *testing.T) {
 	same("split", false, now("SELECT now(); COMMIT; SELECT now()")...)
 }
 
-// TestCloseRollsBack holds that a session that ends gives up its locks, and leaves
-// nothing of its transaction.
+// TestCloseRollsBack checks that closing a session rolls back its transaction and releases its locks.
 func TestCloseRollsBack(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
@@ -115,8 +115,8 @@ func TestCloseRollsBack(t *testing.T) {
 	}
 }
 
-// TestCommitFails holds what a session is like after a COMMIT that failed: in no
-// transaction, with the settings that it had.
+// TestCommitFails checks that after a failed COMMIT the session is outside a transaction and has its earlier
+// settings.
 func TestCommitFails(t *testing.T) {
 	for _, c := range []struct {
 		step string
@@ -150,8 +150,8 @@ func TestCommitFails(t *testing.T) {
 	}
 }
 
-// TestImplicitCommitFails holds that an error of the commit at Sync, or of the last
-// statement of a simple query, is told, and that the statements have left nothing.
+// TestImplicitCommitFails checks that the failure of an implicit commit, at Sync or at the end of a simple query,
+// is reported to the client, and that the statements have no effect.
 func TestImplicitCommitFails(t *testing.T) {
 	w := executetest.New(3)
 	c := connect(t, newBackend(t, w, Config{}), nil)
@@ -183,18 +183,18 @@ sync`
 	}
 }
 
-// TestCommitIsTimed holds that statement_timeout bounds COMMIT, at Sync too, and that
-// its error does not claim to know the outcome.
+// TestCommitIsTimed checks that statement_timeout applies to COMMIT and to the implicit commit at Sync, and that
+// the error reports an unknown outcome.
 func TestCommitIsTimed(t *testing.T) {
 	for _, end := range []string{"COMMIT", "sync"} {
 		w := executetest.New(3)
 		c := connect(t, newBackend(t, w, Config{}), nil)
 		c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
-		c.do(t, "SET statement_timeout = 1000") // which the statements before the end are far from
+		c.do(t, "SET statement_timeout = 1000") // long enough for the statements before the commit
 		ctx, cancel := context.WithCancel(context.Background())
 		w.SetHook(func(step string, _ object.PartitionID) error {
 			if step == "transacted" {
-				time.Sleep(1100 * time.Millisecond) // longer than the statement may take
+				time.Sleep(1100 * time.Millisecond) // longer than statement_timeout
 				return context.DeadlineExceeded
 			}
 			return nil
@@ -213,7 +213,7 @@ func TestCommitIsTimed(t *testing.T) {
 	}
 }
 
-// TestManySavepoints holds that they are bounded, and cheap.
+// TestManySavepoints checks that savepoints are cheap and that their number is limited.
 func TestManySavepoints(t *testing.T) {
 	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 	c.do(t, "BEGIN")
@@ -230,9 +230,8 @@ func TestManySavepoints(t *testing.T) {
 	c.do(t, "ROLLBACK TO a; RELEASE a; SAVEPOINT a; COMMIT")
 }
 
-// TestBank has sessions move money between accounts, in transactions of several
-// statements with errors, savepoints and schema changes between: the sum stays, in
-// every read.
+// TestBank transfers money between accounts from several sessions, in multi-statement transactions mixed with
+// errors, savepoints and DDL. Every read must see the same total.
 func TestBank(t *testing.T) { atEachLevel(t, testBank) }
 
 func testBank(t *testing.T, cfg Config) {
@@ -291,7 +290,7 @@ func testBank(t *testing.T, cfg Config) {
 	}
 }
 
-// transfer is what a client of the bank does: one of several ways to move money.
+// transfer returns SQL that moves money between two random accounts, in one of several transaction styles.
 func transfer(rnd *rand.Rand, accounts int) string {
 	from, to, n := rnd.IntN(accounts)+1, rnd.IntN(accounts)+1, rnd.IntN(30)
 	take := fmt.Sprintf("UPDATE bank SET n = n - %d WHERE id = %d", n, from)

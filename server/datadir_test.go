@@ -96,7 +96,8 @@ func TestCrashDuringTheFirstStart(t *testing.T) {
 	d.close()
 }
 
-// TestIdentityIsRestoredFromItsCopy damages each byte of the identity file in a way that often leaves valid JSON.
+// TestIdentityIsRestoredFromItsCopy corrupts each byte of the identity file in turn, often leaving valid JSON. The
+// identity must be restored from its copy.
 func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
 	d, err := openDataDir(testConfig(t, "--data-dir", t.TempDir()))
 	if err != nil {

@@ -2,7 +2,8 @@ package server
 
 import "testing"
 
-// TestFilesAreEnough: clients, those who are starting and the stores never want more files than there are.
+// TestFilesAreEnough checks that established connections, connections in startup and the stores together stay
+// within the open file limit.
 func TestFilesAreEnough(t *testing.T) {
 	for _, c := range []struct{ limit, asked, connections int }{
 		{1024, 1000, 270}, {4096, 1000, 1000}, {maxOpenFiles, 100_000, 100_000}, {256, 10, 10},

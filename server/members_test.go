@@ -10,8 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// TestSuccessors: who is in the place of another follows from the members of the oracle's group. While the
-// earlier one is still among them, a leader that is lost may take the later one with it.
+// TestSuccessors checks that node replacements are derived from the membership of the oracle's Raft group. A
+// replacement is not final while the old member is still listed, because a leader change could still undo the
+// addition of the new member.
 func TestSuccessors(t *testing.T) {
 	type ids = map[object.NodeID]replication.MemberID
 	for _, c := range []struct {
@@ -37,7 +38,7 @@ func TestSuccessors(t *testing.T) {
 	}
 }
 
-// TestReplacedDataDir: a folder that knows that it was replaced is refused.
+// TestReplacedDataDir checks that a node rejects a data directory that is marked as replaced.
 func TestReplacedDataDir(t *testing.T) {
 	cfg := testConfig(t, "--data-dir", filepath.Join(t.TempDir(), "data"))
 	d, err := openDataDir(cfg)

@@ -6,7 +6,8 @@ import (
 	"github.com/ssmr/ssmr/configs"
 )
 
-// TestHeapAndCachesFitTheLimit: together they leave room for the program, and caches shrink only where they have to.
+// TestHeapAndCachesFitTheLimit checks that the heap and the storage caches leave room for the executable within the
+// memory limit, and that the caches shrink only if necessary.
 func TestHeapAndCachesFitTheLimit(t *testing.T) {
 	usual := configs.Storage{CacheBytes: 128 << 20, MemtableBytes: 32 << 20}
 	for _, limit := range []int64{256 << 20, 512 << 20, 768 << 20, 1 << 30, 16 << 30} {

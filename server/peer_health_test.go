@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A node, or a replica, that is gone is logged once, and once when it is back.
+// An unresponsive node or replica is logged once when it stops responding and once when it recovers.
 func TestPeerLog(t *testing.T) {
 	var out bytes.Buffer
 	now := time.Now()
 	p := &peerHealthLog{log: slog.New(slog.NewTextHandler(&out, nil)), lastResponse: now, leaderSince: make(map[object.RaftGroupID]time.Time)}
 	heard := make(map[object.RaftGroupID]time.Time)
-	// pass lets seconds pass, and returns what was logged.
+	// pass advances the clock by the given number of seconds and returns the log output.
 	pass := func(seconds int, answers bool, silent ...object.RaftGroupID) string {
 		out.Reset()
 		for range seconds {

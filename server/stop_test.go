@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A node whose store has failed stops, though something hangs there.
+// A node whose store has failed must stop even if an operation in that store hangs.
 func TestStopsUnlessHung(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := errors.New("the stop's own")

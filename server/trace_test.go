@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestTracer guards that what the executor tells of a command is what stands in the trace.
+// TestTracer checks that the object accesses reported by the executor are written to the trace file.
 func TestTracer(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.trace")
 	r, err := trace.NewRecorder(trace.Config{File: file, Catalog: func() *catalog.Snapshot { return new(catalog.Snapshot) }})

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// patience is for what has to happen at some time.
+// patience is the timeout for events that must happen eventually.
 const patience = 30 * time.Second
 
 func key(n uint32) Key { return Key{Object: n} }
@@ -29,7 +29,8 @@ func try(t *testing.T, h *Holder, lock Lock) bool {
 	return granted
 }
 
-// TestRoleHasAShare has the sessions of a role take half of all locks. Others get some.
+// TestRoleHasAShare checks that the sessions of one role can hold at most half of all locks, so that other roles
+// can still acquire some.
 func TestRoleHasAShare(t *testing.T) {
 	c := startCluster(t, 0, "n1", "n2")
 	greedy := []*Holder{c.locks["n1"].Open(1, 7), c.locks["n2"].Open(2, 7)}
@@ -51,8 +52,8 @@ func TestRoleHasAShare(t *testing.T) {
 	}
 }
 
-// Who may have a lock beside whom, step by step: a session takes (+) or gives up (-) a lock, shared (s) or
-// exclusive (x); ! says that it does not get it.
+// TestModes checks which lock modes are compatible. In each step, a session acquires (+) or releases (-) a shared
+// (s) or exclusive (x) lock. A trailing ! means that the lock must not be granted.
 func TestModes(t *testing.T) {
 	for _, steps := range []string{
 		"a+x b+x! b+s! a-x b+x a+s!",
@@ -82,7 +83,7 @@ func TestModes(t *testing.T) {
 	}
 }
 
-// Who waits gets the lock in turn, and who waits in a circle is told so.
+// TestWaiting checks that a waiter gets the lock after it is released, and that a deadlock is reported.
 func TestWaiting(t *testing.T) {
 	c := startCluster(t, 0, "n1", "n2")
 	a, b := c.locks["n1"].Open(1, 0), c.locks["n2"].Open(2, 0)
@@ -97,7 +98,7 @@ func TestWaiting(t *testing.T) {
 	if err := b.Lock(ctx, one); err == nil || ctx.Err() == nil {
 		t.Fatalf("waiting ended with %v", err)
 	}
-	// Who is refused gives up what it has, so that the other one goes on.
+	// The deadlock victim releases its lock so that the other session can proceed.
 	wait := func(h *Holder, has, wants Lock) error {
 		err := h.Lock(t.Context(), wants)
 		if err != nil {
@@ -118,7 +119,8 @@ func TestWaiting(t *testing.T) {
 	}
 }
 
-// Where many wait for one lock, each waits for who has it: what they are told is no longer than that.
+// If many sessions wait for one lock, each is reported as waiting only for the holder. This keeps the list of waits
+// linear in the number of waiters.
 func TestManyWait(t *testing.T) {
 	var all lockTable
 	all.clear()
@@ -152,7 +154,8 @@ func TestManyWait(t *testing.T) {
 	}
 }
 
-// Who waits behind somebody that waits for a lock in another mode waits for what that one waits for.
+// A session that is queued behind a waiter for a conflicting mode is reported as waiting for the holder that blocks
+// that waiter.
 func TestWaitsBehindOthers(t *testing.T) {
 	var all lockTable
 	all.clear()
@@ -168,7 +171,7 @@ func TestWaitsBehindOthers(t *testing.T) {
 	}
 }
 
-// Locks outlive the leader, and nobody has one beside another whatever happens to the leader.
+// Locks survive leader changes, and two sessions never hold the same exclusive lock at once.
 func TestLeaderChanges(t *testing.T) {
 	c := startCluster(t, 0, "n1", "n2", "n3")
 	kept := c.locks["n2"].Open(1, 0)
@@ -221,7 +224,8 @@ func TestLeaderChanges(t *testing.T) {
 	}
 }
 
-// The locks of a node that is silent go to others, and its sessions are ended before that.
+// The locks of an unreachable node are granted to other sessions, but only after that node has terminated the
+// sessions that held them.
 func TestLostNode(t *testing.T) {
 	c := startCluster(t, time.Second, "n1", "n2", "n3")
 	lost, other := c.locks["n3"].Open(3, 0), c.locks["n2"].Open(2, 0)
@@ -246,7 +250,7 @@ func TestLostNode(t *testing.T) {
 	c.setDown("n3", false)
 }
 
-// A session that ends gives its locks up, and there is a bound to them.
+// The number of locks is limited, and closing a session releases its locks.
 func TestBounds(t *testing.T) {
 	c := startCluster(t, 0, "n1")
 	h := c.locks["n1"].Open(1, 0)
@@ -268,8 +272,8 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestStoppedNode stops a node's process for longer than the lease. Others have got its session's lock, and
-// given it back, when it goes on.
+// TestStoppedNode simulates a node whose process is suspended for longer than the lease. Another session could have
+// acquired and released the lock meanwhile, so the node must treat the lock as lost and terminate its session.
 func TestStoppedNode(t *testing.T) {
 	for _, first := range []string{"commit", "report", "lock"} {
 		t.Run(first, func(t *testing.T) {

@@ -12,22 +12,22 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// mostLocks is the bound in tests.
+// mostLocks is the maximum number of locks in a test cluster.
 const mostLocks = 100
 
 type handler = func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)
 
-// testCluster is nodes without a network. One of them leads.
+// testCluster is a set of nodes that call each other in memory. One of them is the leader.
 type testCluster struct {
 	nodes []object.NodeID
 	locks map[object.NodeID]*Manager
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	handlers map[object.NodeID]map[uint16]handler
 	leader   object.NodeID
 	term     uint64
 	down     map[object.NodeID]bool
-	ended    map[uint32]bool // sessions
+	ended    map[uint32]bool // sessions that have been terminated
 }
 
 type testTransport struct {
@@ -80,7 +80,7 @@ func (c *testCluster) wasEnded(pid uint32) bool {
 	return c.ended[pid]
 }
 
-// askLeader looks for the leader until ctx ends.
+// askLeader calls the leader, and retries until it reaches one or ctx ends.
 func (t testTransport) askLeader(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	for {
 		t.c.mu.Lock()
@@ -98,7 +98,7 @@ func (t testTransport) askLeader(ctx context.Context, method uint16, req []byte)
 	}
 }
 
-// deadlock looks for circles among those who wait for advisory locks alone.
+// deadlock is a deadlock detector that considers only waits for advisory locks.
 func deadlock(_ context.Context, waiter object.TransactionID, waits []Wait) error {
 	next := make(map[object.TransactionID]object.TransactionID)
 	for _, w := range waits {

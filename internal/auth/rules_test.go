@@ -22,7 +22,7 @@ func TestFirstRuleThatFitsDecides(t *testing.T) {
 	for _, tt := range []struct {
 		address, user, database string
 		encrypted               bool
-		want                    Method // "" for no rule
+		want                    Method // "" if no rule matches
 	}{
 		{"127.0.0.1", "anybody", "app", false, Trust},
 		{"::ffff:127.0.0.1", "anybody", "app", false, Trust},

@@ -45,7 +45,7 @@ func TestExchange(t *testing.T) {
 	own, other := certificate(t), certificate(t)
 	for _, tt := range []struct {
 		name, secret, password string
-		server, client         *x509.Certificate // that the exchange is bound to
+		server, client         *x509.Certificate // each side's certificate for channel binding
 		valid                  bool
 	}{
 		{"right", secret, "pencil", nil, nil, true},
@@ -84,7 +84,8 @@ func TestExchange(t *testing.T) {
 	}
 }
 
-// Who asks with the name of nobody gets the same salt each time, as for a user.
+// An unknown user name gets the same salt on every attempt, as a real user does, so the salt does not reveal
+// whether a user exists.
 func TestNobodyLooksLikeSomebody(t *testing.T) {
 	ask := func(user, cluster string) string {
 		x, err := NewExchange(user, "", []byte(cluster), nil)

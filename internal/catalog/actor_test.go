@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Roles of the tests: ann owns table t, bob is a member of staff, cid too but does not inherit.
+// Roles used in the tests. ann owns table t. bob and cid are members of staff, but cid does not inherit its
+// privileges.
 const (
 	ann object.RoleID = 20000 + iota
 	bob
@@ -41,7 +42,7 @@ func refusal(s *Snapshot, role object.RoleID, n RequiredPrivilege) string {
 	return ""
 }
 
-// TestActorsMayWhatTheyWereGiven: the owner and superusers everything, others what the lists say.
+// The owner and superusers have all privileges. Other roles have only the privileges that the ACLs grant them.
 func TestActorsMayWhatTheyWereGiven(t *testing.T) {
 	s := household()
 	read := RequiredPrivilege{OID: 30000, Class: TableClass, Rights: privilege.Select}
@@ -81,7 +82,7 @@ func TestActorsMayWhatTheyWereGiven(t *testing.T) {
 	check("in pg_catalog", bob, RequiredPrivilege{OID: CatalogSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema pg_catalog (SQLSTATE 42501)")
 }
 
-// TestOldDescriptors: a table that was written before there were schemas is in public.
+// A table descriptor that was stored before schemas were introduced is decoded as belonging to the public schema.
 func TestOldDescriptors(t *testing.T) {
 	var old Table
 	if err := json.Unmarshal([]byte(`{"id":16400,"version":3,"name":"t"}`), &old); err != nil {

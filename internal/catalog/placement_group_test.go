@@ -31,8 +31,8 @@ func idOf(t *testing.T, table *Table, values ...datum.Datum) object.ID {
 	return object.NewID(table.ID, key)
 }
 
-// TestDirectoryID holds that rows of several tables with equal values in the group's columns have one entry, and
-// one slot, and others have others.
+// Rows with equal values in the placement group's columns share one directory entry and one hash slot, even across
+// tables. Rows with other values get a different entry.
 func TestDirectoryID(t *testing.T) {
 	message := groupedTable(3, 9, 1, datum.Text, datum.Int8)
 	member := groupedTable(4, 9, 1, datum.Text)
@@ -74,7 +74,7 @@ func TestDirectoryID(t *testing.T) {
 	}
 }
 
-// TestRulesOfSharedGroups holds that groups get the rules of all their tables, which keep their own.
+// A placement group combines the placement rules of all its tables, without modifying the tables' own rules.
 func TestRulesOfSharedGroups(t *testing.T) {
 	shared := Placement{Group: PlacementGroup{ID: 9}}
 	first := &Table{ID: 1, Placement: shared, Rules: PlacementRules{Require: map[string]string{"disk": "ssd"}, Budget: MoveBudget{Moves: 5, Cooldown: 1}}}

@@ -28,7 +28,7 @@ func keyedTable(id object.TableID, columns ...int) *Table {
 	}
 }
 
-// Slots are part of what is on disk: these values never change.
+// Hash slots are part of the on-disk format, so these values must never change.
 func TestSlotIsFixed(t *testing.T) {
 	for _, c := range []struct {
 		table *Table
@@ -46,8 +46,8 @@ func TestSlotIsFixed(t *testing.T) {
 	}
 }
 
-// Objects with the same value of the placement's columns have one slot, in all
-// tables that are placed by such a column.
+// Objects with equal values in the placement columns have the same hash slot, even if they belong to different
+// tables.
 func TestSlotOfColumns(t *testing.T) {
 	a, b := keyedTable(1, 0), keyedTable(2, 0)
 	slots := make(map[object.HashSlot]bool)

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestTake holds which values a sequence gives, whatever its limits.
+// TestTake checks the values that a sequence returns for various limits and positions.
 func TestTake(t *testing.T) {
 	full := func(change func(*Sequence)) Sequence {
 		s := NewSequence(datum.Int8)

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// authority makes an authority with a node n1, and a client ada.
+// authority creates a certificate authority, issues certificates for node n1 and client ada, and returns their
+// directory.
 func authority(t *testing.T) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "certs")
@@ -43,7 +44,7 @@ func load(t *testing.T, dir, name string) *Reloader {
 	return k
 }
 
-// handshake connects two sides and returns the error of each.
+// handshake performs a TLS handshake and returns the errors of the server and the client.
 func handshake(t *testing.T, called, caller *tls.Config) (calledErr, callerErr error) {
 	t.Helper()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", called)
@@ -56,7 +57,7 @@ func handshake(t *testing.T, called, caller *tls.Config) (calledErr, callerErr e
 		conn, err := l.Accept()
 		if err == nil {
 			defer conn.Close()
-			_, err = conn.Write([]byte("x")) // after the handshake
+			_, err = conn.Write([]byte("x")) // Write completes the handshake first
 		}
 		done <- err
 	}()
@@ -66,7 +67,7 @@ func handshake(t *testing.T, called, caller *tls.Config) (calledErr, callerErr e
 	conn, callerErr := tls.Dial("tcp", l.Addr().String(), caller)
 	if callerErr == nil {
 		defer conn.Close()
-		_, callerErr = conn.Read(make([]byte, 1)) // the side that is called has the last word
+		_, callerErr = conn.Read(make([]byte, 1)) // the server may still reject the client
 	}
 	return <-done, callerErr
 }

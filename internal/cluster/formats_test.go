@@ -29,12 +29,12 @@ func TestFormats(t *testing.T) {
 			t.Errorf("%v decodes to another kind of error: %q", err, again)
 		}
 		if b[0] == wireInterrupted || b[0] == wireNotServed {
-			b = b[:1] // a message for people follows
+			b = b[:1] // the rest is a human-readable message
 		}
 		g.Bytes(fmt.Sprint("error of kind ", b[0]), b)
 	}
 
-	// One call, as the called node sees it.
+	// Record the bytes of one call as the called node receives them.
 	l := listen(t)
 	caller := startAs(t, "a", l.Addr().String(), nil)
 	answered := make(chan string, 1)
@@ -54,7 +54,7 @@ func TestFormats(t *testing.T) {
 	}
 	g.Bytes("handshake, with V for the version", bytes.Replace(seen.Bytes(), []byte{format.Version}, []byte("V"), 1))
 	seen.Reset()
-	_, _ = conn.Write([]byte{0}) // accepted
+	_, _ = conn.Write([]byte{0}) // accept the handshake
 	_, id, _, err := readFrame(in)
 	if err != nil {
 		t.Fatal(err)

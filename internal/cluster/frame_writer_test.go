@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A peer that does not read holds up nobody before the bound, and gets whole frames,
-// each sender's in order, when it reads.
+// A peer that does not read blocks no sender until the buffer limit is reached. When it resumes reading, it
+// receives complete frames, and each sender's frames are in order.
 func TestOutboxOfASlowPeer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,7 +35,7 @@ func TestOutboxOfASlowPeer(t *testing.T) {
 	defer o.close()
 
 	const senders, each = 4, 50
-	body := make([]byte, 50_000) // all together: more than sockets take, less than the bound
+	body := make([]byte, 50_000) // the total exceeds the socket buffers, but not the limit
 	var sending sync.WaitGroup
 	for s := range senders {
 		sending.Go(func() {
@@ -46,9 +46,9 @@ func TestOutboxOfASlowPeer(t *testing.T) {
 			}
 		})
 	}
-	sending.Wait() // nobody has read yet
+	sending.Wait() // the peer has not read anything yet
 
-	// Beyond the bound a sender waits, as long as it likes: this one does not.
+	// Above the limit, a sender blocks until its context ends. This context is already canceled.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	extra := 0
@@ -83,7 +83,7 @@ func TestOutboxOfALostPeer(t *testing.T) {
 	running.Go(o.run)
 	_ = there.Close()
 	for o.send(t.Context(), frameRequest, 1, make([]byte, 1000)) {
-		// until the loss is noticed
+		// Keep sending until the writer notices that the connection is closed.
 	}
 	running.Wait()
 	o.close()

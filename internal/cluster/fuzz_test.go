@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// sent is a connection on which everything has arrived already; answers are dropped.
+// sent is a connection that reads from a fixed input and discards all writes.
 type sent struct {
 	*bytes.Reader
 	net.Conn
@@ -25,7 +25,7 @@ func (sent) SetDeadline(time.Time) error        { return nil }
 func (sent) SetWriteDeadline(t time.Time) error { return nil }
 func (sent) RemoteAddr() net.Addr               { return &net.TCPAddr{} }
 
-// failing fails the test with what is logged as an error.
+// failing is a log writer that fails the test for each line written to it.
 type failing struct{ t *testing.T }
 
 func (f failing) Write(line []byte) (int, error) {
@@ -33,7 +33,7 @@ func (f failing) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// FuzzServe serves whatever comes to the cluster port, from its first byte on.
+// FuzzServe feeds arbitrary bytes to the cluster port, including the handshake.
 func FuzzServe(f *testing.F) {
 	var greeting bytes.Buffer
 	for _, purpose := range []string{purposeCalls, "stream", "nothing"} {
@@ -49,7 +49,7 @@ func FuzzServe(f *testing.F) {
 		greeting.Reset()
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {
-		near, far := net.Pipe() // nobody connects
+		near, far := net.Pipe() // backs a listener that never accepts
 		defer near.Close()
 		a, err := Listen(&quiet{far}, Config{Node: "a", Cluster: "test", Peers: map[object.NodeID]string{"a": "", "b": ""},
 			Logger: slog.New(slog.NewTextHandler(failing{t}, &slog.HandlerOptions{Level: slog.LevelError}))})
@@ -66,7 +66,7 @@ func FuzzServe(f *testing.F) {
 	})
 }
 
-// quiet is a listener to which nobody connects.
+// quiet is a listener whose Accept blocks until it is closed.
 type quiet struct{ conn net.Conn }
 
 func (q *quiet) Accept() (net.Conn, error) {

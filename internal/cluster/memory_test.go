@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestRequestsTakeMemory: a large request is read where there is memory for it, and its answer
-// counts until it is sent. Small ones, and those between replicas, are heard always.
+// A large request is read only if the memory budget allows it, and its response is charged to the budget until it
+// is sent. Small requests and requests between replicas are always served.
 func TestRequestsTakeMemory(t *testing.T) {
 	a, b := pair(t)
 	budget := memory.New(memory.Config{Bytes: 80 << 20, Timeout: time.Hour})

@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// issue makes certificates of nodes a and b, of one that is named by its host alone, and of
-// a user who is called a.
+// issue creates certificates for nodes a and b, for a node that matches only by its host address, and for a user
+// named a.
 func issue(t testing.TB) func(name string) *certs.Reloader {
 	t.Helper()
 	dir := t.TempDir()
@@ -83,7 +83,7 @@ func TestNodesProveWhoTheyAre(t *testing.T) {
 	}
 }
 
-// A crowd that says nothing keeps no node out, and is not told anything.
+// A flood of idle connections does not prevent a node from connecting, and the idle connections receive no data.
 func TestStrangersKeepNobodyOut(t *testing.T) {
 	keeper := issue(t)
 	la, lb := listen(t), listen(t)

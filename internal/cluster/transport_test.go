@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// pair starts transports a and b that know each other.
+// pair starts two transports, a and b, that are each other's peers.
 func pair(t testing.TB) (a, b *Transport) {
 	t.Helper()
 	la, lb := listen(t), listen(t)
@@ -120,7 +120,7 @@ func TestCancelReachesHandler(t *testing.T) {
 	}
 }
 
-// lateContext is one whose end is noticed some time after its deadline, as on a busy machine.
+// lateContext is a context that is canceled some time after its deadline, as happens on a busy machine.
 type lateContext struct {
 	context.Context
 	deadline time.Time
@@ -128,8 +128,8 @@ type lateContext struct {
 
 func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
 
-// Where the peer notices first that the time of a call is over, the caller hears that from its own
-// context, and does not try again.
+// If the peer notices the expired deadline before the caller does, the call still fails with the error of the
+// caller's context and is not retried.
 func TestTimeOfCallIsOver(t *testing.T) {
 	a, b := pair(t)
 	b.Handle(1, func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
@@ -137,7 +137,7 @@ func TestTimeOfCallIsOver(t *testing.T) {
 		return nil, ctx.Err()
 	})
 	b.Handle(2, echo)
-	for range connectionsPerPeer { // so that the call below need not wait for one
+	for range connectionsPerPeer { // open all connections before the timed call
 		if _, err := a.Call(context.Background(), "b", 2, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -278,8 +278,8 @@ func BenchmarkCall(b *testing.B) {
 
 func bufioReader(b []byte) *bufio.Reader { return bufio.NewReader(bytes.NewReader(b)) }
 
-// A peer that accepts and says nothing, as a stopped process does, must not hold
-// up callers beyond their context, nor Close.
+// A peer that accepts connections but never responds, like a suspended process, must not block Close, or block
+// callers after their context ends.
 func TestSilentPeer(t *testing.T) {
 	silent := listen(t)
 	defer silent.Close()
@@ -305,7 +305,7 @@ func TestSilentPeer(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	// And one that connects to us and says nothing.
+	// The same applies to an incoming connection that sends nothing.
 	conn, err := net.Dial("tcp", a.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -321,7 +321,7 @@ func TestSilentPeer(t *testing.T) {
 	}
 }
 
-// A handler that ends its goroutine does not take the connection with it.
+// The connection remains usable after a handler calls runtime.Goexit.
 func TestHandlerThatEndsItsGoroutine(t *testing.T) {
 	a, b := pair(t)
 	b.Handle(1, func(context.Context, object.NodeID, []byte) ([]byte, error) { runtime.Goexit(); return nil, nil })

@@ -90,11 +90,10 @@ func exampleProgram(t testing.TB) *PushdownExpr {
 	}
 }
 
-// equal compares through the encodings of what reflect cannot compare (values).
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
 
 func TestCommandsComeBack(t *testing.T) {
-	var d Decoder // has decoded others
+	var d Decoder // reused, so it has state from earlier commands
 	for _, body := range append(exampleBodies(), exampleBodies()...) {
 		c := &Command{ID: object.CommandID{Node: "n1", Incarnation: 3, Sequence: 1 << 50}, Acknowledged: 17, Body: body}
 		b := AppendCommand([]byte("head"), c)[4:]
@@ -121,7 +120,8 @@ func TestCommandsComeBack(t *testing.T) {
 	}
 }
 
-// withoutRevisions is where an older version would have ended an Arrive.
+// withoutRevisions returns the length of an Arrive in the older encoding, which has no revisions. It returns 0 for
+// other commands.
 func withoutRevisions(c *Command) int {
 	a, ok := c.Body.(*Arrive)
 	if !ok {
@@ -176,7 +176,7 @@ func TestProgramsComeBack(t *testing.T) {
 	}
 }
 
-// What is in logs must be read by later versions: these bytes never change.
+// Later versions must be able to read existing Raft logs, so these encodings must never change.
 func TestEncodingsStay(t *testing.T) {
 	c := &Command{ID: object.CommandID{Node: "n", Incarnation: 2, Sequence: 3}, Acknowledged: 1, Body: &Write{
 		Kind: Update, Table: 1, Schema: 2, Targets: []Target{{ID: "ab", Version: 5}}, PushdownExpr: []byte{7},

@@ -144,8 +144,7 @@ func examplePinned() *PinnedSnapshot {
 	}
 }
 
-// Targets and moves of before there were transactions are read as they were
-// written.
+// Targets and moves that were encoded before transactions were introduced still decode correctly.
 func TestOldEncodingsAreRead(t *testing.T) {
 	old := []byte{1, 'n', 2, 3, 1, 1, 2, 0, 1, 2, 1, 2, 'a', 'b', 5, 1, 0, 0, 1, 7, 0, 0, 0}
 	c, err := DecodeCommand(old)
@@ -164,7 +163,7 @@ func TestOldEncodingsAreRead(t *testing.T) {
 	}
 }
 
-// A prepare that no replica could make sense of is not decoded.
+// The decoder rejects a Prepare that a replica could not apply.
 func TestPreparesAreChecked(t *testing.T) {
 	for _, p := range []*Prepare{
 		{Participants: []object.PartitionID{1}},
@@ -181,7 +180,7 @@ func TestPreparesAreChecked(t *testing.T) {
 	}
 }
 
-// The numbers of what logs and states had once are not given to anything else.
+// The numbers of command and outcome kinds that are no longer used must not be reassigned.
 func TestRetiredKinds(t *testing.T) {
 	const lock, granted, locking = 12, 6, 5
 	if _, err := DecodeBody([]byte{lock}); !errors.Is(err, ErrMalformed) || kindCancelCommand != lock+1 {
@@ -194,8 +193,8 @@ func TestRetiredKinds(t *testing.T) {
 	}
 }
 
-// FuzzDecodeView holds the decoders of what is answered outside the log to their
-// encoders.
+// FuzzDecodeView checks that the requests and responses that bypass the Raft log survive a round trip through their
+// decoders and encoders.
 func FuzzDecodeView(f *testing.F) {
 	v := exampleView()
 	f.Add(AppendEvaluateRequest(nil, nil, &EvaluateRequest{Write: examplePart().Writes[0], View: v}),

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// constrained is a table with constraints whose names are not in the order of their making.
+// constrained returns a table whose check constraints were not created in name order.
 func constrained(t *testing.T) *catalog.Table {
 	t.Helper()
 	d := &catalog.Table{Name: "t", KeyName: "t_pkey", PrimaryKey: []int{0, 1}, Columns: []catalog.Column{
@@ -27,7 +27,8 @@ func constrained(t *testing.T) *catalog.Table {
 	return d
 }
 
-// TestRowConstraints guards what PostgreSQL says of rows that break a constraint, and which it names first.
+// TestRowConstraints checks that constraint violations have PostgreSQL's messages, and that the same constraint is
+// reported first.
 func TestRowConstraints(t *testing.T) {
 	rules, err := command.NewRowConstraints(constrained(t))
 	if err != nil {

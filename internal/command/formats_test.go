@@ -21,7 +21,7 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	formattest.Use(g, func(n int) catalog.Table {
 		return catalog.Table{ID: object.TableID(n), OID: 1, Schema: 2, Columns: []catalog.Column{{Type: datum.Int4}}, PrimaryKey: []int{0}}
 	})
-	// Only an effect that writes nothing names the columns that were used.
+	// Only an effect that writes nothing encodes the columns that were used.
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
 	return g
 }
@@ -136,7 +136,7 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes} })
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
-	// The flags of a view show which of its optional parts follow.
+	// The flags of a StateView show which of its optional parts follow.
 	message(g, "read with checks", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{Checks: &TransactionPart{}}} })
 	message(g, "read with a lock", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{Lock: r.View.Lock}} })
 	message(g, "chunk", AppendChunk, DecodeChunk)
@@ -170,7 +170,7 @@ func TestFormatOfReads(t *testing.T) {
 		return a
 	})
 	program := formattest.Fill(g, func(p *PushdownExpr) {
-		p.Checks[0].View, p.Checks[1].Policy = "", "" // a check is of a policy or of a view
+		p.Checks[0].View, p.Checks[1].Policy = "", "" // a check belongs to a row security policy or a view
 		p.Joins[0].Keys, p.Joins[1].Keys = 1, 2
 	})
 	formattest.Binary(g, "program", &program, EncodePushdownExpr, DecodePushdownExpr)

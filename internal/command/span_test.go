@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A set has what its spans have, and its cover no less.
+// A SpanSet contains exactly the keys of its spans, and the result of Cover contains at least those keys.
 func TestSpanSet(t *testing.T) {
 	const keys = 60
 	id := func(n int) object.ID { return object.NewID(1, []byte{byte(n)}) }

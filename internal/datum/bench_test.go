@@ -2,8 +2,7 @@ package datum
 
 import "testing"
 
-// BenchmarkRow decodes one column and all columns of a row as of a benchmark's
-// table, in one run.
+// BenchmarkRow compares decoding one column with decoding all columns of a row like those of pgbench.
 func BenchmarkRow(b *testing.B) {
 	row := AppendRow(nil, []Datum{NewInt(12345), NewInt(-7), NewInt(100000), NewText("a text of about eighty characters, as pgbench has it in its filler column, more or less")})
 	into := make([]Datum, 4)

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestBinaryErrors: what PostgreSQL 15 answers to binary values that are wrong.
+// TestBinaryErrors checks that malformed binary values fail with the same errors as in PostgreSQL 15.
 func TestBinaryErrors(t *testing.T) {
 	array := func(tail string) string { return "\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x17" + tail }
 	for _, c := range []struct {
@@ -57,7 +57,7 @@ func TestBinaryErrors(t *testing.T) {
 	}
 }
 
-// TestTextErrors: what the golden files cannot hold.
+// TestTextErrors covers the input errors that the golden files cannot represent.
 func TestTextErrors(t *testing.T) {
 	for _, c := range []struct {
 		typ      Type
@@ -92,7 +92,7 @@ func TestTextErrors(t *testing.T) {
 	}
 }
 
-// TestGrowth: a short input cannot take much memory.
+// TestGrowth checks that a short input is rejected if it would expand to a huge value.
 func TestGrowth(t *testing.T) {
 	text := strings.Repeat("1e131071,", 2000) + "1"
 	for _, c := range []struct {

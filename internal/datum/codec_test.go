@@ -18,7 +18,7 @@ func TestSize(t *testing.T) {
 	}
 }
 
-// TestDatumRoundTrip: AppendDatum loses nothing, text and binary formats neither.
+// TestDatumRoundTrip checks that AppendDatum and the text and binary formats are lossless.
 func TestDatumRoundTrip(t *testing.T) {
 	r := newRand(t)
 	for range 20000 {
@@ -48,9 +48,10 @@ func TestDatumRoundTrip(t *testing.T) {
 	}
 }
 
-// normal hides how an array without elements holds nothing.
+// normal converts numerics and arrays to text, so that reflect.DeepEqual ignores differences in representation,
+// such as nil and empty slices.
 func normal(d Datum) Datum {
-	if d.kind == KindNumeric { // big.Int's hidden capacity differs
+	if d.kind == KindNumeric { // equal big.Ints can differ in capacity
 		return NewText(string(AppendText(nil, d, Numeric, nil)))
 	}
 	if d.kind == KindArray {
@@ -87,8 +88,8 @@ func TestTupleRoundTrip(t *testing.T) {
 	}
 }
 
-// TestRow: NULL and absent are different, and columns that are not needed are
-// left alone.
+// TestRow checks that DecodeRow distinguishes a NULL from an absent column, and does not touch columns that were
+// not requested.
 func TestRow(t *testing.T) {
 	row := AppendRow(nil, []Datum{NewInt(1), Null, NewText("two")})
 	if n, _, err := rowCount(row); n != 3 || err != nil {
@@ -153,7 +154,7 @@ func TestRowRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEncodingsStand: bytes that are on disk do not change.
+// These encodings are stored on disk and must never change.
 func TestEncodingsStand(t *testing.T) {
 	for _, c := range []struct {
 		d     Datum
@@ -189,7 +190,7 @@ func TestEncodingsStand(t *testing.T) {
 	}
 }
 
-// TestAllocations: integers, texts and timestamps cost nothing beyond the result.
+// TestAllocations checks that operations on integers, text and timestamps allocate nothing but their result.
 func TestAllocations(t *testing.T) {
 	row := AppendRow(nil, []Datum{NewInt(1 << 40), NewTimestamp(123456789), NewBool(true), NewUUID([16]byte{1}), NewFloat(1.5),
 		NewInterval(IntervalValue{1, 2, 3})})
@@ -224,7 +225,8 @@ func TestAllocations(t *testing.T) {
 }
 
 func TestWrongKind(t *testing.T) {
-	// Accessors and encoders of another kind give something, and do not panic.
+	// Accessors and encoders that are called on a value of the wrong kind return an arbitrary result, but must not
+	// panic.
 	values := []Datum{Null, NewBool(true), NewInt(1), NewFloat(1), NewNumeric(apd.New(1, 0)), NewText("x"), NewBytes(nil), NewUUID([16]byte{}),
 		NewDate(1), NewTime(1), NewTimestamp(1), NewTimestampTZ(1), NewInterval(IntervalValue{}), NewJSON("1"), NewJSONB("1"), NewArray(Text, []Datum{NewInt(1)})}
 	for _, d := range values {
@@ -252,7 +254,7 @@ func TestWrongKind(t *testing.T) {
 	}
 }
 
-// A row that is decoded in part, and written again, is the same but for what was changed.
+// Decoding some columns of a row and encoding the row again preserves all columns that were not modified.
 func TestRowsInPart(t *testing.T) {
 	list := []Datum{NewInt(7), NewText(strings.Repeat("x", 100)), Null, NewFloat(1.5), NewInt(8)}
 	row := AppendRow(nil, list)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestVector: a vector gives back what it has taken, of each kind of values, or takes no more.
+// For each kind of value, a ColumnVector either returns an added value unchanged or declines to add it.
 func TestVector(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	texts := []string{"", "a", "later", "ü"}
@@ -57,7 +57,7 @@ func TestVector(t *testing.T) {
 	}
 }
 
-// checkFilters holds that the filters of a vector leave the rows that a look at each value does.
+// checkFilters checks that the vector's filters select the same rows as testing each value individually.
 func checkFilters(t *testing.T, name string, v *ColumnVector, values []Datum) {
 	where := func(holds func(i int) bool) (rows []uint16) {
 		for i := range values {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestFormatText guards that a partition reads and writes texts as the session does.
+// A Format must survive encoding, so that a partition parses and formats values in the same way as the session.
 func TestFormatText(t *testing.T) {
 	for _, f := range []Format{
 		{DateStyle: DateGerman, DateOrder: YMD, IntervalStyle: IntervalISO8601},

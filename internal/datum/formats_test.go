@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format/formattest"
 )
 
-// formatSamples has values of every type that can be stored, by the name of the type.
+// formatSamples maps the name of every storable type to sample values.
 var formatSamples = map[string][]string{
 	"bool": {"f", "t"}, "bytea": {"", `\x00ff01`}, "name": {"a"}, "char": {"a"}, "oid": {"4294967295"},
 	"int2": {"-32768", "0", "109", "110", "127", "128"}, "int4": {"-1", "70000", "2147483647"},

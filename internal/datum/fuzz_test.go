@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// What a decoder accepts is a value that can be used in any way, and encodes to
-// something that decodes to the same.
+// use applies the common operations to a value. None of them may panic on a value that a decoder has accepted.
 
 func use(d Datum, t Type) {
 	AppendText(nil, d, t, nil)
@@ -134,8 +133,7 @@ func FuzzParseText(f *testing.F) {
 	})
 }
 
-// FuzzJSONView walks through texts that are no JSON: a view ends, and does not
-// panic.
+// FuzzJSONView checks that traversing a view of invalid JSON terminates and does not panic.
 func FuzzJSONView(f *testing.F) {
 	for _, s := range []string{`{"a":[1,"x",{}]}`, `[`, `{"a`, `}]`, `[[[`, `{"a":`, `"\`, ``, `{:,}`} {
 		f.Add(s)

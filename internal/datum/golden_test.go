@@ -15,13 +15,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// rewrite asks a real PostgreSQL 15 (psql, by its environment variables) for the
-// golden files' answers: PGHOST=... go test -run Golden -rewrite
+// rewrite regenerates the golden files from a real PostgreSQL 15 server. It runs psql, which takes the connection
+// settings from the environment:
+//
+//	PGHOST=... go test -run Golden -rewrite
 var rewrite = flag.Bool("rewrite", false, "write golden files anew from a PostgreSQL 15")
 
-// TestGolden compares with what PostgreSQL 15 answered: each line holds a type,
-// an input, and, after tabs, the output in text and in binary, or the error. The
-// file's first line holds settings.
+// TestGolden compares results with those recorded from PostgreSQL 15. The first line of a golden file has settings.
+// Each other line has tab-separated fields: a type, an input, and either the text and binary output or the error.
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/golden/*.txt")
 	if err != nil || len(files) == 0 {
@@ -150,7 +151,7 @@ func checkGolden(t *testing.T, where, line string, f *Format) {
 
 func oneLine(s string) string { return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(s) }
 
-// askPostgres fills in the answers of all lines.
+// askPostgres returns the lines with the expected results filled in by PostgreSQL.
 func askPostgres(t *testing.T, lines []string) []string {
 	var sql strings.Builder
 	sql.WriteString(`create or replace function pg_temp.try(t text, base text, i text) returns text language plpgsql as $f$

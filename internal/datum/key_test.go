@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestKeyOrder: byte order is value order, equal values have equal bytes, no
-// encoding is another's prefix, and decoding gives an equal value.
+// TestKeyOrder checks that encoded keys sort like their values, that equal values have equal encodings, that no
+// encoding is a prefix of another, and that decoding returns an equal value.
 func TestKeyOrder(t *testing.T) {
 	r := newRand(t)
 	for _, typ := range keyTypes {
@@ -52,8 +52,8 @@ func randomKey(r *rand.Rand, types []Type) []Datum {
 	return values
 }
 
-// TestCompositeKeys: keys of several columns order as their tuples do, and the
-// encoding of the first columns bounds all keys that begin with them.
+// TestCompositeKeys checks that multi-column keys sort like their tuples, and that the encoding of the leading
+// columns bounds all keys that start with those values.
 func TestCompositeKeys(t *testing.T) {
 	r := newRand(t)
 	for range 3000 {
@@ -63,7 +63,7 @@ func TestCompositeKeys(t *testing.T) {
 		}
 		a, b := randomKey(r, types), randomKey(r, types)
 		n := r.IntN(len(types) + 1)
-		copy(b[:n], a[:n]) // often the same beginning
+		copy(b[:n], a[:n]) // give the keys a common prefix
 		want := 0
 		for i := 0; i < len(types) && want == 0; i++ {
 			want = Compare(a[i], b[i])
@@ -102,7 +102,7 @@ func encodeKey(t *testing.T, values []Datum, types []Type) []byte {
 	return key
 }
 
-// TestKeyPrefix: LIKE 'abc%' is a range of keys.
+// TestKeyPrefix checks that the strings matching LIKE 'abc%' form a contiguous key range.
 func TestKeyPrefix(t *testing.T) {
 	start := AppendKeyPrefix(nil, NewText("ab"))
 	end := PrefixEnd(start)
@@ -122,7 +122,7 @@ func TestKeyPrefix(t *testing.T) {
 	}
 }
 
-// TestKeyScale: a numeric gets its type's scale back.
+// A numeric that is decoded from a key has the scale of its type.
 func TestKeyScale(t *testing.T) {
 	typ := NumericOf(10, 2)
 	for _, s := range []string{"1.50", "-3.00", "0.00", "12.34", "NaN"} {

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
-// impatient is a meter that refuses when it has been asked so often.
+// impatient is a WorkMeter that fails after patience calls of Spend.
 type impatient struct{ asked, patience int }
 
 func (m *impatient) Spend(int64) error {
@@ -23,7 +23,7 @@ func (m *impatient) Spend(int64) error {
 	return nil
 }
 
-// Stopper is for who waits: how often that asks depends on the clock, so it is not counted.
+// Stopper is polled by code that waits. The number of polls depends on timing, so they are not counted.
 func (m *impatient) Stopper() timeslice.Stopper { return m }
 
 func (m *impatient) Err() error {
@@ -33,7 +33,7 @@ func (m *impatient) Err() error {
 	return nil
 }
 
-// TestLongValuesCanBeEnded: reading and writing tell the meter again and again, and fail soon after it has refused.
+// Parsing and formatting a long value charge the meter repeatedly, and stop soon after the meter fails.
 func TestLongValuesCanBeEnded(t *testing.T) {
 	const long = 12 * meterChunkBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
@@ -92,7 +92,7 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 	}
 }
 
-// Each pass over a long JSON text tells the meter, whatever the text is made of.
+// Each pass over a long JSON text charges the meter, regardless of the text's content.
 func TestPassesOverJSONCanBeEnded(t *testing.T) {
 	const pieces = 12
 	blanks, escapes := strings.Repeat(" ", pieces*meterChunkBytes), strings.Repeat(`\/`, pieces*meterChunkBytes/2)
@@ -116,7 +116,7 @@ func TestEscapesOfJSONBAreNormalized(t *testing.T) {
 	}
 }
 
-// A character may lie across the border of two pieces; what is no character is found there, too.
+// CheckText accepts a multibyte character that spans two chunks, and detects invalid bytes at a chunk boundary.
 func TestTextIsCheckedInPieces(t *testing.T) {
 	for before := meterChunkBytes - 5; before <= meterChunkBytes; before++ {
 		for _, s := range []string{"😀€ä", "😀\x80", "\xf0\x9f\x98a", "\x80\x80\x80\x80\x80", "ä\x00"} {
@@ -151,7 +151,7 @@ func TestShortTypesRefuseLongTexts(t *testing.T) {
 	}
 }
 
-// The longest number is read and written in several steps.
+// Parsing and formatting the longest numeric charge the meter several times, so they can be canceled.
 func TestLongNumbersCanBeEnded(t *testing.T) {
 	text := "-7" + strings.Repeat("0", MaxNumericDigits-1) + "." + strings.Repeat("3", MaxNumericScale)
 	read, written := &impatient{patience: 1 << 30}, &impatient{patience: 1 << 30}
@@ -164,7 +164,7 @@ func TestLongNumbersCanBeEnded(t *testing.T) {
 	}
 }
 
-// The summary of a long array says what a pass over its elements would.
+// The cached summary of a long array agrees with a scan of its elements.
 func TestSummaryOfLongArray(t *testing.T) {
 	for _, elems := range [][]Datum{{NewInt(1), Null}, {NewText("abc"), NewChar("a  ")}, {NewInt(1), NewText("")}} {
 		sizes := func(n int) [3]int64 {

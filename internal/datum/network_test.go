@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Networks are ordered as PostgreSQL orders them, also where their bytes are compared, and are the same
-// behind each codec.
+// Network addresses sort as in PostgreSQL, both as values and as encoded keys, and survive a round trip through
+// each encoding.
 func TestNetworks(t *testing.T) {
 	ordered := []string{
 		"0.0.0.0/0", "9.255.255.255", "10.0.0.0/8", "10.0.0.1/8", "10.0.0.5/8", "10.0.0.0/16", "10.0.0.0", "10.128.0.0/9",
@@ -35,7 +35,7 @@ func TestNetworks(t *testing.T) {
 			t.Errorf("%s is %v, %v in binary", text, read, err)
 		}
 	}
-	// What is no inet is written somehow.
+	// Formatting a malformed inet value must not panic.
 	for _, bytes := range []string{"", "\x04", "\x04\xff\xff\xff\xff\xff", "\x06abc", "\x07\x00"} {
 		_ = TextOf(NewByteString(bytes), Inet, nil)
 		_ = AppendBinary(nil, NewByteString(bytes), CIDR)

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// Numbers around each power of two and of ten are written as apd writes them.
+// Numbers near each power of two and of ten are formatted exactly as apd formats them.
 func TestSmallNumericText(t *testing.T) {
 	edges := append([]int64{math.MinInt64, math.MaxInt64}, powersOfTen[:]...)
 	for i := range 63 {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestOrder: the files of testdata/order hold values in the order in which
-// PostgreSQL 15 sorts them (collation C), with their ranks: equal values share one.
+// TestOrder checks the sort order against PostgreSQL 15 with collation C. The files in testdata/order list values
+// in PostgreSQL's order, with their ranks. Equal values have the same rank.
 func TestOrder(t *testing.T) {
 	files, err := filepath.Glob("testdata/order/*.txt")
 	if err != nil || len(files) == 0 {

@@ -8,21 +8,21 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// newRand is a source whose seed is in the test's log.
+// newRand returns a random number generator and logs its seed.
 func newRand(t testing.TB) *rand.Rand {
 	const seed = 20261124
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// keyTypes are the types that a key may have.
+// keyTypes are the types that can be used in a key.
 var keyTypes = []Type{Bool, Int2, Int4, Int8, OID, Float4, Float8, Numeric, Text, Varchar, Name, Bytea, UUID, Date, Time,
 	Timestamp, TimestampTZ, Interval, Int4Array, TextArray, NumericArray}
 
-// allTypes are the types that a row may have.
+// allTypes are the types that can be stored in a row.
 var allTypes = append([]Type{JSON, JSONB, JSONBArray, BoolArray, IntervalArray, UUIDArray}, keyTypes...)
 
-// randomDatum makes a value of the type, often one at an edge.
+// randomDatum returns a random value of type t, with a bias toward edge cases.
 func randomDatum(r *rand.Rand, t Type) Datum {
 	if elem, ok := t.Elem(); ok {
 		return randomArray(r, elem)
@@ -81,7 +81,7 @@ func randomDatum(r *rand.Rand, t Type) Datum {
 			r.Int64N(endTime - 1), -r.Int64N(-minTime), randomInt(r) % 1e15}[r.IntN(8)]
 		return Datum{kind: t.Kind(), n: n}
 	case KindInterval:
-		// The least number of microseconds has no text that can be read, as in PostgreSQL.
+		// Avoid the minimum number of microseconds. As in PostgreSQL, its text form cannot be parsed.
 		return NewInterval(IntervalValue{int32(randomInt(r)), int32(randomInt(r)), max(randomInt(r), -math.MaxInt64)})
 	case KindJSON:
 		return NewJSON(`{"a": [1, "x"]}`)
@@ -164,7 +164,7 @@ func randomArray(r *rand.Rand, elem Type) Datum {
 	return NewArrayDims(elem, dims, elems)
 }
 
-// randomJSON makes a normalised text.
+// randomJSON returns a random JSON text in normalized form.
 func randomJSON(r *rand.Rand, depth int) string {
 	var build func(depth int) string
 	build = func(depth int) string {
@@ -209,7 +209,7 @@ func randomJSON(r *rand.Rand, depth int) string {
 	return s
 }
 
-// same reports whether two values agree in all that can be seen.
+// same reports whether two values have identical encodings.
 func same(a, b Datum) bool {
 	return string(AppendDatum(nil, a)) == string(AppendDatum(nil, b))
 }

@@ -18,7 +18,7 @@ func row(t testing.TB, types []Type, fields ...Datum) Datum {
 	return d
 }
 
-// TestRecords: rows keep names, types and fields on their way, and look as PostgreSQL writes them.
+// Records keep their field names, types and values through encoding, and are formatted as in PostgreSQL.
 func TestRecords(t *testing.T) {
 	inner := row(t, []Type{Int4, CharOf(3)}, NewInt(1), NewText("a"))
 	d := row(t, []Type{Record, RecordArray, Text, Text, Text, Bool}, inner, NewArray(Record, []Datum{inner, Null}), NewText(`a "b\`), NewText(""), Null, NewBool(true))
@@ -43,7 +43,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-// TestRecordsWithinRecords: a row of rows has a bound, whatever they share, and whoever decodes them.
+// The size and depth of nested records are limited, even if the records share fields or come from the decoder.
 func TestRecordsWithinRecords(t *testing.T) {
 	for _, width := range []int{1, 2, 100} {
 		d := row(t, []Type{Text}, NewText(`"`))
@@ -73,7 +73,7 @@ func TestRecordsWithinRecords(t *testing.T) {
 		}
 	}
 	rubbish := []byte{}
-	for range 100000 { // each a row with a row, whose length nobody has looked at
+	for range 100000 { // deeply nested records with bogus lengths
 		rubbish = append(rubbish, tagRecord, 0xff, 0xff, 0x7f)
 	}
 	if _, _, err := DecodeDatum(rubbish); err == nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// countdown is a Stopper that fails when it has been asked so often.
+// countdown is a Stopper that fails after a given number of calls.
 type countdown struct{ left int }
 
 func (c *countdown) Err() error {
@@ -20,7 +20,8 @@ func (c *countdown) Err() error {
 	return nil
 }
 
-// Long tuples have the same encoding whether that can be stopped or not, and both ways end when they are told to.
+// The cancelable encoder produces the same bytes as the plain one for long tuples. Both encoding and decoding stop
+// when they are canceled.
 func TestLongTuples(t *testing.T) {
 	text := strings.Repeat("0123456789", 300_000)
 	numbers, words := make([]Datum, 80_000), make([]Datum, 80_000)
@@ -61,7 +62,8 @@ func TestLongTuples(t *testing.T) {
 	}
 }
 
-// Hashes, copies and keys of long values are the same with a meter and without, and end when it refuses.
+// Hashing, cloning and key encoding of long values have the same results with and without a meter, and stop when
+// the meter fails.
 func TestWorkOnLongValues(t *testing.T) {
 	text := strings.Repeat("aÄ\x00K€", 100_000)
 	for name, d := range map[string]Datum{
@@ -92,7 +94,7 @@ func TestWorkOnLongValues(t *testing.T) {
 	}
 }
 
-// Long texts are compared in pieces, with the same result.
+// Comparing long strings in chunks has the same result as comparing them in one step.
 func TestCompareLongTexts(t *testing.T) {
 	const piece = 16 * meterChunkBytes
 	x := strings.Repeat("x", 3*piece)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestMemoryIsAskedFor: values that take much more than what they are read from ask for that, and are not made
-// where it is refused.
+// A parser must reserve memory for a value that is much larger than its input, and must not build the value if the
+// reservation fails.
 func TestMemoryIsAskedFor(t *testing.T) {
 	hex := func(digits int) string { return "x" + strings.Repeat("f", digits) }
 	list := func(elem string, n int) string { return "{" + strings.Repeat(elem+",", n-1) + elem + "}" }
@@ -47,7 +47,7 @@ func TestMemoryIsAskedFor(t *testing.T) {
 			}
 		})
 	}
-	// A length that is a lie costs nothing.
+	// A length prefix that exceeds the actual input must not reserve any memory.
 	b := binary.BigEndian.AppendUint32(nil, MaxBits)
 	f := &Format{Reserve: func(bytes int64) error { t.Errorf("%d bytes are asked for", bytes); return nil }}
 	if _, err := ParseBinary(b, Varbit, f); err == nil {

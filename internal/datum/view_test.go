@@ -80,7 +80,7 @@ func TestDeepJSON(t *testing.T) {
 	}
 }
 
-// TestTypes: names and modifiers as format_type and the grammar have them.
+// TestTypes checks type names and modifiers against PostgreSQL's grammar and its format_type function.
 func TestTypes(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -135,7 +135,7 @@ func TestTypes(t *testing.T) {
 	}
 }
 
-// TestModifiers: assignments refuse what casts cut.
+// TestModifiers checks that an assignment rejects a value that an explicit cast would truncate.
 func TestModifiers(t *testing.T) {
 	for _, c := range []struct {
 		typ      Type
@@ -214,7 +214,7 @@ func TestNow(t *testing.T) {
 	}
 }
 
-// TestZones: as SET TIME ZONE and AT TIME ZONE of PostgreSQL 15 take them.
+// TestZones checks that time zones are interpreted as by SET TIME ZONE and AT TIME ZONE in PostgreSQL 15.
 func TestZones(t *testing.T) {
 	utc, _ := MakeTimestamp(2024, 7, 1, 12*microsPerHour)
 	hours := func(loc *time.Location, err error) float64 {
@@ -253,8 +253,8 @@ func TestZones(t *testing.T) {
 	}
 }
 
-// TestZoneAbbreviations: each has an offset at every time, also where its zone has never
-// had a name like it, or ended a leap year by rules.
+// Every time zone abbreviation has a plausible offset in every year. This includes abbreviations that their zone
+// has never used, and the last day of leap years that are governed by recurring rules.
 func TestZoneAbbreviations(t *testing.T) {
 	for i := range zoneAbbreviations {
 		zone := zoneAbbreviations[i].find()
@@ -267,7 +267,8 @@ func TestZoneAbbreviations(t *testing.T) {
 	}
 }
 
-// TestCalendar: every day of eight thousand years, and the ends.
+// TestCalendar checks date conversions for every day from the minimum date to eight thousand years after 2000, and
+// the limits of the valid range.
 func TestCalendar(t *testing.T) {
 	for days := int64(minDate); days < 3000000; days++ {
 		y, m, d := DateOf(days)

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestSpreadOfLongNumbers: squares of long numbers take time and memory, and both are counted.
+// Variance aggregates must account for the time and memory that squaring long numerics takes.
 func TestSpreadOfLongNumbers(t *testing.T) {
 	long, err := datum.ParseText("1e131000", datum.Numeric, nil)
 	if err != nil {

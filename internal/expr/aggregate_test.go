@@ -11,7 +11,7 @@ import (
 	. "github.com/ssmr/ssmr/internal/expr"
 )
 
-// parseAggregate reads name([distinct] args [order by x [desc] [nulls last]]) [filter (where cond)].
+// parseAggregate parses name([distinct] args [order by x [desc] [nulls last]]) [filter (where cond)].
 func parseAggregate(sql string, x Expr) (a *Aggregate, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -107,8 +107,8 @@ func aggregateAll(a *Aggregate, values []datum.Datum) string {
 	return finalText(acc, a.Type())
 }
 
-// TestPartialStatesMerge: rows may be split among partitions in any way, and the
-// states may travel, without a difference.
+// An aggregate's result does not depend on how the rows are split among partitions, or on whether the partial
+// states are encoded and decoded.
 func TestPartialStatesMerge(t *testing.T) {
 	const seed = 7
 	rnd := rand.New(rand.NewPCG(seed, seed))
@@ -149,7 +149,8 @@ func TestPartialStatesMerge(t *testing.T) {
 	})
 }
 
-// TestMomentsInAnyOrder: the last digit, too, is the same wherever the rows are, and whoever answers first.
+// Floating-point averages and variances are identical to the last digit, regardless of how the rows are distributed
+// and in which order the partial states are merged.
 func TestMomentsInAnyOrder(t *testing.T) {
 	const seed = 7
 	rnd := rand.New(rand.NewPCG(seed, seed))
@@ -193,7 +194,8 @@ func checkPartial(t *testing.T, call string, a *Aggregate, state []datum.Datum) 
 	}
 }
 
-// closeTo lets floats differ by the order of their addition.
+// closeTo reports whether two floating-point results are equal within the rounding error that the order of addition
+// can cause.
 func closeTo(got, want string) bool {
 	cut := func(s string) (string, float64, bool) {
 		i := strings.IndexByte(s, '"')

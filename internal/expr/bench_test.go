@@ -7,7 +7,7 @@ import (
 	. "github.com/ssmr/ssmr/internal/expr"
 )
 
-// benchEnv has a row (bigint, integer, text, numeric) and parameters of the same.
+// benchEnv returns an environment with a row (bigint, integer, text, numeric) and parameters of the same values.
 func benchEnv() (*Env, map[string]Expr) {
 	n, _ := datum.ParseText("12.50", datum.Numeric, nil)
 	row := []datum.Datum{datum.NewInt(42), datum.NewInt(7), datum.NewText("hello world"), n}
@@ -35,7 +35,7 @@ var hotExpressions = []struct {
 	{"coalesce", "coalesce(n, 0)", nil, 0},
 }
 
-// TestHotPathsTakeNoMemory guards the expressions of filters and assignments.
+// TestHotPathsTakeNoMemory limits the allocations of expressions that are typical of filters and assignments.
 func TestHotPathsTakeNoMemory(t *testing.T) {
 	env, cols := benchEnv()
 	for _, h := range hotExpressions {

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestParameterTypes: a parameter's type follows from where it stands first.
+// A parameter's type is inferred from its first use.
 func TestParameterTypes(t *testing.T) {
 	cols := map[string]Expr{
 		"id": NewColumn(0, datum.Int8, "id"), "v": NewColumn(1, datum.VarcharOf(10), "v"),
@@ -103,7 +103,7 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// TestDepthIsBounded: nesting ends in 54001, long lists do not.
+// Excessive nesting fails with SQLSTATE 54001, but a long flat list does not.
 func TestDepthIsBounded(t *testing.T) {
 	var e Expr = NewConst(datum.NewInt(1), datum.Int4)
 	var err error
@@ -193,7 +193,7 @@ func TestRewriteAndColumns(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameValues: replicas draw the same numbers.
+// Random functions are determined by the seed, so that all replicas compute the same values.
 func TestSameSeedSameValues(t *testing.T) {
 	e := mustParse(t, "concat(random(), gen_random_uuid())")
 	draw := func(seed uint64) string {
@@ -213,8 +213,8 @@ func TestSameSeedSameValues(t *testing.T) {
 	}
 }
 
-// TestIntegerArithmetic compares with exact arithmetic over random numbers near
-// the limits of the types.
+// TestIntegerArithmetic compares the integer operators with exact arithmetic, using random operands near the limits
+// of each type.
 func TestIntegerArithmetic(t *testing.T) {
 	const seed = 42
 	rnd := rand.New(rand.NewPCG(seed, seed))
@@ -269,7 +269,7 @@ func TestIntegerArithmetic(t *testing.T) {
 	}
 }
 
-// TestThreeValuedLogic goes through all operands of AND, OR and NOT.
+// TestThreeValuedLogic checks the complete truth tables of AND, OR and NOT.
 func TestThreeValuedLogic(t *testing.T) {
 	values := []string{"true", "false", "null::bool"}
 	for _, a := range values {
@@ -288,7 +288,7 @@ func TestThreeValuedLogic(t *testing.T) {
 			for sql, want := range map[string]string{
 				"(" + a + " and " + b + ") is not distinct from " + and + "::bool": `boolean "t"`,
 				"(" + a + " or " + b + ") is not distinct from " + or + "::bool":   `boolean "t"`,
-				// De Morgan
+				// De Morgan's law
 				"not (" + a + " and " + b + ") is not distinct from (not " + a + " or not " + b + ")": `boolean "t"`,
 			} {
 				if strings.HasPrefix(sql, "not") {

@@ -14,7 +14,7 @@ import (
 
 var freeze = flag.Bool("freeze", false, "write testdata/frozen.txt anew: only where something was added to the list")
 
-// frozenValues are what the operators of boundedOperators are tried with.
+// frozenValues lists, by type, the operands with which the operators in boundedOperators are tested.
 var frozenValues = map[string][]string{
 	"int2": {"0", "7", "-3", "32767"}, "int4": {"0", "1", "-3", "2147483647"}, "int8": {"0", "7", "-9223372036854775808"},
 	"float4": {"0", "1.1", "-3e38", "NaN"}, "float8": {"0", "0.1", "-2.5e300", "Infinity"},
@@ -29,7 +29,7 @@ var frozenValues = map[string][]string{
 	"timetz": {"10:00+02", "09:00+01", "23:59:59.5-03:30"}, "bit": {"", "1", "01", "0100000000"}, "varbit": {"", "1", "01", "0100000000"},
 }
 
-// What is evaluated in the log gives for ever what it gave in the first version.
+// Operators that are evaluated when a log entry is applied must return the same results in every version.
 func TestBoundedResultsAreFrozen(t *testing.T) {
 	var lines []string
 	of := func(typ string) datum.Type {
@@ -156,7 +156,7 @@ func TestBounded(t *testing.T) {
 	}
 }
 
-// The operands of a list of rows are not gone through for each comparison.
+// BoundedCost must not traverse the operands of a row-valued IN list again for each comparison.
 func TestBoundedIsLinear(t *testing.T) {
 	n := NewColumn(0, datum.Int4, "n")
 	sum, err := NewOperator("+", n, n)
@@ -172,7 +172,7 @@ func TestBoundedIsLinear(t *testing.T) {
 	}
 }
 
-// What takes long counts as many nodes, and what applications write as few.
+// BoundedCost assigns a high cost to slow expressions and a low cost to those that applications typically use.
 func TestBoundedCounts(t *testing.T) {
 	numeric := func(precision int32) Expr { return NewColumn(0, datum.Numeric.WithMod(precision<<16+4), "n") }
 	chain := func(op string, n int, x Expr) Expr {

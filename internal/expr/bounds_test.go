@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/regex"
 )
 
-// An expression can be part of a command, which every replica executes and nobody
-// can cancel: what one function may cost is bounded.
+// The tests in this file check that the cost of a single function call is limited. An expression can be part of a
+// command, which every replica executes and which cannot be canceled.
 
 func wantState(t *testing.T, what string, err error, state string) {
 	t.Helper()
@@ -91,7 +91,7 @@ func TestContainmentBounds(t *testing.T) {
 	wantState(t, "all with all", err, "54000")
 }
 
-// TestArrayFinder: the sorted list answers as the short one does.
+// The membership test returns the same results for a long list, which it sorts, as for a short one.
 func TestArrayFinder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 200 {

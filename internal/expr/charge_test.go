@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// charge is what it costs to call a function.
+// charge calls a function and returns the units of work that the call was charged.
 func charge(t *testing.T, id uint32, args ...datum.Datum) int64 {
 	t.Helper()
 	fn := builtins().byID[id]
@@ -28,8 +28,7 @@ func charge(t *testing.T, id uint32, args ...datum.Datum) int64 {
 	return limit - env.work - env.workUntilCheck
 }
 
-// TestCostlyFunctionsAreChargedForIt: what takes the square of its arguments' size is
-// charged four times as much for twice the size.
+// A function with quadratic running time is charged four times as much when its arguments double in size.
 func TestCostlyFunctionsAreChargedForIt(t *testing.T) {
 	a := func(n int) string { return strings.Repeat("a", n) }
 	text, json := datum.NewText, datum.NewJSONB
@@ -66,8 +65,8 @@ func TestCostlyFunctionsAreChargedForIt(t *testing.T) {
 	}
 }
 
-// TestLogarithmsCostLittle holds that ln, exp and power of numeric take the precision that their results show, and
-// not more: units are about nanoseconds.
+// The numeric ln, exp and power functions compute only as many digits as their results need. A unit of work is
+// about a nanosecond.
 func TestLogarithmsCostLittle(t *testing.T) {
 	number := func(s string) datum.Datum {
 		v, err := datum.ParseText(s, datum.Numeric, nil)
@@ -84,7 +83,7 @@ func TestLogarithmsCostLittle(t *testing.T) {
 	}{
 		{"ln", 1734, "2.5", 2000},
 		{"exp", 1732, "1.5", 2000},
-		{"exp", 1732, "5000.5", 1_500_000}, // 2,171 digits before the point
+		{"exp", 1732, "5000.5", 1_500_000}, // 2,171 digits before the decimal point
 		{"power", 2169, "2.5 0.5", 4000},
 		{"log", 1736, "2 64.5", 4000},
 		{"power", 2169, "1.0000001 1000000.5", 4000},
@@ -119,7 +118,8 @@ func digits(t *testing.T, n int) datum.Datum {
 	return v
 }
 
-// TestFailuresAreCharged: folding constants tries what fails.
+// A call that fails is still charged for its work. This matters because constant folding evaluates expressions that
+// fail.
 func TestFailuresAreCharged(t *testing.T) {
 	call, err := NewOperator("*", NewParam(0, datum.Numeric), NewParam(1, datum.Numeric))
 	if err != nil {
@@ -135,7 +135,7 @@ func TestFailuresAreCharged(t *testing.T) {
 	t.Errorf("so many times: %v", err)
 }
 
-// TestAttacksCostLittle: what took days is linear now.
+// Adversarial inputs that would take days with a quadratic algorithm are processed in linear time.
 func TestAttacksCostLittle(t *testing.T) {
 	const n = 1 << 20
 	for name, units := range map[string]int64{

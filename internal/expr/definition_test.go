@@ -7,8 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// TestDefinition: conditions are written as PostgreSQL 15's pg_get_expr writes them, and with its argument
-// pretty.
+// Conditions are formatted as by PostgreSQL 15's pg_get_expr, both with and without its pretty argument.
 func TestDefinition(t *testing.T) {
 	columns := map[string]expr.Expr{"n": expr.NewColumn(0, datum.Int4, "n"), "b": expr.NewColumn(1, datum.Numeric, "b"), "t": expr.NewColumn(2, datum.Text, "t")}
 	for _, c := range []struct{ sql, want, pretty string }{

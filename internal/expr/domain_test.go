@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestDomain: a value is tested by all conditions of its domain, also behind the encoding, and NULL breaks
-// none but NOT NULL.
+// A value is checked against all constraints of its domain, also after the expression has been encoded and decoded.
+// NULL violates only NOT NULL.
 func TestDomain(t *testing.T) {
 	cond, err := parse("value > 0", map[string]expr.Expr{"value": expr.NewColumn(0, datum.Int4, expr.DomainValue)}, nil)
 	if err != nil {

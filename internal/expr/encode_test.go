@@ -9,8 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestEncodingRoundTrip holds for every expression of the tables: it comes back
-// equal, and computes the same.
+// Every expression in the golden files decodes to an equal expression that has the same result.
 func TestEncodingRoundTrip(t *testing.T) {
 	golden(t, func(sql, want string) {
 		e, err := parse(sql, nil, NewParamTypes(nil))
@@ -32,7 +31,7 @@ func TestEncodingRoundTrip(t *testing.T) {
 	})
 }
 
-// TestFormatParsesAgain: the text of an expression means the same.
+// Formatting an expression and parsing the text again yields an expression with the same result.
 func TestFormatParsesAgain(t *testing.T) {
 	golden(t, func(sql, want string) {
 		e, err := parse(sql, nil, NewParamTypes(nil))
@@ -51,7 +50,7 @@ func TestFormatParsesAgain(t *testing.T) {
 	})
 }
 
-// TestFold: what is folded computes the same, errors included.
+// Constant folding changes neither the result nor the error of an expression.
 func TestFold(t *testing.T) {
 	golden(t, func(sql, want string) {
 		e, err := parse(sql, nil, NewParamTypes(nil))
@@ -94,8 +93,8 @@ func mustParse(t testing.TB, sql string) Expr {
 	return e
 }
 
-// FuzzDecode: bytes are refused or decoded, and what is decoded can be written,
-// encoded and evaluated without a panic.
+// FuzzDecode checks that any input is either rejected or decodes to an expression that can be formatted, encoded
+// and evaluated without a panic.
 func FuzzDecode(f *testing.F) {
 	for _, sql := range []string{
 		"1+2", "'a'||1", "case 1 when 2 then 'x' end", "1 in (1,2,3,4,5,6,7)", "array[1,2] @> array[1]",

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// A UUID has all the bits that its source gives, but those that tell its version.
+// A random UUID takes all of its bits from the source, except for the version and variant bits.
 func TestRandFrom(t *testing.T) {
 	numbers := []uint64{0x0123456789abcdef, 0xfedcba9876543210, 0}
 	r := expr.RandFrom(func() uint64 {

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// TestOrderedUUID: uuids of version 7 begin with the time, in their order as values.
+// Version 7 UUIDs start with a timestamp, so they sort in the order of their creation.
 func TestOrderedUUID(t *testing.T) {
 	now := int64(0)
 	env := &expr.Env{Session: &expr.Session{Clock: func() int64 { now += 250; return now }}}

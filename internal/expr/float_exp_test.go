@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestFloatsAreRoundedOnce compares the exponential functions with results of 200 bits.
+// TestFloatsAreRoundedOnce compares the exponential functions with results computed at 200 bits of precision.
 func TestFloatsAreRoundedOnce(t *testing.T) {
 	const precision = 200
 	r := rand.New(rand.NewPCG(1, 2))

@@ -49,7 +49,7 @@ func TestFormats(t *testing.T) {
 		"domain":     must(NewDomain(n, 16384, []DomainCheck{{Name: "positive", Cond: positive}})),
 		"row":        row, "field": must(NewField(NewColumn(5, datum.Record, "r"), 1, "y", s.Type())),
 	}
-	tags := map[byte]bool{tagSubquery: true, tagCaseTest: true} // never stored, and only inside CASE
+	tags := map[byte]bool{tagSubquery: true, tagCaseTest: true} // subqueries are never stored; tagCaseTest occurs only inside CASE
 	for _, name := range slices.Sorted(maps.Keys(expressions)) {
 		e := expressions[name]
 		encoded := Append(nil, e)

@@ -13,7 +13,7 @@ import (
 	. "github.com/ssmr/ssmr/internal/expr"
 )
 
-// goldenEnv has the session that the tables were taken in.
+// goldenEnv returns an environment that matches the session in which the golden files were recorded.
 func goldenEnv() *Env {
 	now := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC).UnixMicro() - 946684800*1e6
 	return &Env{
@@ -22,9 +22,9 @@ func goldenEnv() *Env {
 	}
 }
 
-// golden reads testdata/*.golden: an expression, and indented below it the type
-// and value, or the error, that a PostgreSQL 15 with collation C and time zone
-// UTC gave. testdata/take.sh takes them anew.
+// golden calls each for every case in testdata/*.golden. A case is an expression, followed by an indented line with
+// either the type and value or the error. The results come from PostgreSQL 15 with collation C and time zone UTC.
+// testdata/take.sh regenerates them.
 func golden(t *testing.T, each func(sql, want string)) {
 	files, err := filepath.Glob("testdata/*.golden")
 	if err != nil || len(files) == 0 {
@@ -42,7 +42,8 @@ func golden(t *testing.T, each func(sql, want string)) {
 	}
 }
 
-// lastDigit lets floats differ in the last digit: mathematical libraries do.
+// lastDigit reports whether two floating-point results differ at most in the last digit, as the results of
+// different math libraries can.
 func lastDigit(got, want string) bool {
 	const prefix = "double precision \""
 	if !strings.HasPrefix(got, prefix) || !strings.HasPrefix(want, prefix) {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// matchLike is LIKE by its definition: each % is tried with all that it can stand for.
+// matchLike is a naive reference implementation of LIKE. It tries every possible match for each %.
 func matchLike(s, p []rune) (bool, error) {
 	if len(p) == 0 {
 		return len(s) == 0, nil

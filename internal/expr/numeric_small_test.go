@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Numerics that fit into a Datum are computed as integers. At the ends of their range they give what big
-// numbers give.
+// Numerics that fit inline in a Datum use integer arithmetic. Near the limits of that representation, the results
+// must match arbitrary-precision arithmetic.
 func TestSmallNumerics(t *testing.T) {
 	coefs := []int64{0, 1, -1, 7, -10, 1e9, -1e9, 1e18, -1e18, math.MaxInt64, -math.MaxInt64, math.MinInt64, math.MaxInt64 / 10, math.MaxInt64/10 + 1}
 	r := rand.New(rand.NewPCG(1, 2))

@@ -15,7 +15,7 @@ func TestIntSqrt(t *testing.T) {
 		for range 1 + rnd.IntN(400) {
 			c.Lsh(c, 64).Or(c, new(big.Int).SetUint64(rnd.Uint64()))
 		}
-		switch i % 3 { // squares, and what is just below one
+		switch i % 3 { // also test perfect squares and values just below them
 		case 1:
 			c.Mul(c, c)
 		case 2:
@@ -27,7 +27,7 @@ func TestIntSqrt(t *testing.T) {
 	}
 }
 
-// TestFloatToNumeric: a cast keeps 15 digits of a double precision, and 6 of a real.
+// A cast to numeric keeps 15 significant digits of a double precision value, and 6 of a real.
 func TestFloatToNumeric(t *testing.T) {
 	for _, c := range []struct {
 		f      float64

@@ -11,7 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestOrderedSets guards what PostgreSQL 15 answers for the values 1, 3, 3, 10 and NULL.
+// TestOrderedSets checks ordered-set aggregates over the values 1, 3, 3, 10 and NULL against PostgreSQL 15's
+// results.
 func TestOrderedSets(t *testing.T) {
 	column := NewColumn(0, datum.Int4, "c")
 	number := func(v int64) Expr { return NewConst(datum.NewInt(v), datum.Int4) }
@@ -47,7 +48,8 @@ func TestOrderedSets(t *testing.T) {
 	}
 }
 
-// TestPairsOfInfinity guards what PostgreSQL 15 answers, wherever the infinity is, and whether rows are added or merged.
+// Regression aggregates over input that contains infinity return PostgreSQL 15's results. This holds for any
+// position of the infinite value, and whether rows are added directly or merged from partial states.
 func TestPairsOfInfinity(t *testing.T) {
 	args := []Expr{NewColumn(0, datum.Float8, "y"), NewColumn(1, datum.Float8, "x")}
 	for name, want := range map[string]string{"corr": "NaN", "regr_syy": "NaN", "regr_avgy": "Infinity", "regr_sxx": "2"} {
@@ -75,7 +77,7 @@ func TestPairsOfInfinity(t *testing.T) {
 	}
 }
 
-// TestSpreadBeyondNumeric guards that a partial state whose squares are too large to be sent is an error, and not left out.
+// Merging a partial state whose sum of squares overflows numeric must fail. The state must not be silently ignored.
 func TestSpreadBeyondNumeric(t *testing.T) {
 	a, err := NewAggregate("stddev", false, []Expr{NewColumn(0, datum.Numeric, "x")}, nil, false, nil)
 	if err != nil {
@@ -90,7 +92,7 @@ func TestSpreadBeyondNumeric(t *testing.T) {
 	}
 }
 
-// TestPairsMerge guards that correlation and regression do not depend on which partition has which rows.
+// Correlation and regression aggregates do not depend on how the rows are distributed among partitions.
 func TestPairsMerge(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 6))
 	args := []Expr{NewColumn(0, datum.Float8, "y"), NewColumn(1, datum.Float8, "x")}

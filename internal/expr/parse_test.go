@@ -14,8 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// parse reads the expressions that the tables of these tests hold. It is no
-// parser of SQL: just enough to write expressions down.
+// parse parses an expression for a test. It supports only the subset of SQL that the test cases need.
 func parse(sql string, columns map[string]Expr, params *ParamTypes) (e Expr, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -143,7 +142,7 @@ func (p *parser) want(word string) {
 	}
 }
 
-// Precedences, as in PostgreSQL.
+// Operator precedence levels, as in PostgreSQL.
 const (
 	precOr = iota + 1
 	precAnd
@@ -363,7 +362,7 @@ func (p *parser) typ() datum.Type {
 		name += "[]"
 	}
 	if name == "char" {
-		name = "character" // only "char" in quotes is the type of that name
+		name = "character" // only the quoted name "char" means the single-byte type
 	}
 	t, err := datum.ByName(name, mods)
 	if err != nil {
@@ -384,7 +383,7 @@ func (p *parser) list(end string) []Expr {
 	return list
 }
 
-// row is (a, b, ...) until a comparison takes it.
+// row holds a row constructor (a, b, ...) until a comparison consumes it.
 type row struct {
 	Expr
 	list []Expr
@@ -460,7 +459,7 @@ func (p *parser) word(t string) Expr {
 	if c, ok := p.columns[t]; ok {
 		return c
 	}
-	// type 'literal'
+	// A typed literal: type 'literal'.
 	if len(p.toks) > 0 && (p.tok()[0] == '\'' || strings.HasPrefix(p.tok(), "E'")) {
 		lit := p.primary()
 		typ, err := datum.ByName(t, nil)
@@ -511,7 +510,7 @@ func (p *parser) function(name string) Expr {
 	return p.must(NewFunction(name, list...))
 }
 
-// arrayExpr reads what follows ARRAY[; [...] within is an array too.
+// arrayExpr parses the input after "ARRAY[". A nested [...] is a subarray.
 func (p *parser) arrayExpr() (Expr, error) {
 	var list []Expr
 	for !p.is("]") {
@@ -543,11 +542,11 @@ func (p *parser) caseExpr() Expr {
 	return p.must(NewCase(operand, whens, otherwise))
 }
 
-// testEnv is the environment of the tables: UTC.
+// testEnv returns the default environment for tests. Its time zone is UTC.
 func testEnv() *Env { return &Env{Format: &datum.Format{}} }
 
-// run evaluates an expression and writes type and value, or the error's code and
-// text, in the form of the tables.
+// run evaluates an expression and returns either its type and value or the error's code and message, in the format
+// of the golden files.
 func run(sql string) string { return runWith(sql, nil, testEnv()) }
 
 func runWith(sql string, columns map[string]Expr, env *Env) string {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestKeptPatternsAreBounded: however many calls there are, their patterns take maxPatternBytes at most.
+// The cached patterns of all calls together use at most maxPatternBytes.
 func TestKeptPatternsAreBounded(t *testing.T) {
 	source := strings.Repeat("x", maxTemplate)
 	calls := make([]*Call, 100)

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestOpenSlices: what goes through expressions knows that a slice may lack a bound.
+// Code that traverses expressions must handle an array slice with an omitted bound.
 func TestOpenSlices(t *testing.T) {
 	array, err := datum.ParseText("{1,2,3}", datum.Int4Array, nil)
 	if err != nil {

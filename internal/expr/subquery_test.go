@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestSubquery guards that a query within an expression is evaluated by the environment, with
-// its arguments, when it is reached, and that no partition takes one.
+// A subquery is evaluated through the Env with its arguments, and only if evaluation reaches it. An expression with
+// a subquery cannot be pushed down to a partition.
 func TestSubquery(t *testing.T) {
 	column := NewColumn(0, datum.Int4, "a")
 	q, err := NewSubquery(3, datum.Int4, column)

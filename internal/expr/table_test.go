@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// samples are values of each type, the extreme ones among them.
+// samples returns sample values, including extreme ones, by type OID.
 func samples(t *testing.T) map[uint32][]datum.Datum {
 	texts := map[string][]string{
 		"bool": {"t", "f"},
@@ -76,8 +76,8 @@ func samples(t *testing.T) map[uint32][]datum.Datum {
 	return out
 }
 
-// TestFunctionsNeverPanic calls every function with many combinations of values:
-// the result is of the declared type, or an error for the client.
+// TestFunctionsNeverPanic calls every function with many combinations of values. Each call must return a value of
+// the declared type or an SQL error.
 func TestFunctionsNeverPanic(t *testing.T) {
 	const seed = 5
 	pool := samples(t)
@@ -162,8 +162,8 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 	}
 }
 
-// TestSessionsAreAsked: what only a session can answer is hidden from partitions, which immutable
-// functions are not.
+// A function that depends on the session must not be marked immutable, because partitions evaluate immutable
+// functions and have no session.
 func TestSessionsAreAsked(t *testing.T) {
 	for name, overloads := range builtins().byName {
 		for _, fn := range overloads {
@@ -174,8 +174,7 @@ func TestSessionsAreAsked(t *testing.T) {
 	}
 }
 
-// TestTablesAreWhole: every operator and cast of the tables has its function,
-// and nothing is declared twice.
+// Every operator and cast in the built-in tables has an implementing function, and nothing is declared twice.
 func TestTablesAreWhole(t *testing.T) {
 	for line := range strings.Lines(operatorTable) {
 		f := strings.Fields(line)
@@ -217,7 +216,7 @@ func TestTablesAreWhole(t *testing.T) {
 	}
 }
 
-// TestEveryPathwayWorks casts samples among all types.
+// TestEveryPathwayWorks casts the sample values between all pairs of types.
 func TestEveryPathwayWorks(t *testing.T) {
 	pool := samples(t)
 	types := []datum.Type{datum.CharOf(3), datum.VarcharOf(2), datum.NumericOf(5, 2), datum.Timestamp.WithMod(1)}

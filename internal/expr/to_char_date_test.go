@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A template is parsed with no look at the deadline, so its characters are not compared with all fields in all spellings.
+// Parsing a template does not check for cancellation, so it must be fast. It must not compare each character with
+// every spelling of every field.
 func TestLongTemplatesAreCheap(t *testing.T) {
 	template := strings.Repeat("x", maxTemplate)
 	if allocations := testing.AllocsPerRun(1, func() { _, _ = parseDateTemplate(template) }); allocations > maxTemplate/10 {

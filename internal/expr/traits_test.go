@@ -16,7 +16,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// visited is a node that counts how often a walk has gone below it.
+// visited is a node that counts how often a traversal asks for its children.
 type visited struct {
 	Expr
 	walks *int
@@ -24,7 +24,8 @@ type visited struct {
 
 func (v visited) children() []Expr { *v.walks++; return nil }
 
-// TestQuestionsNeedNoWalk: what planning asks of an expression again and again is known at its root.
+// The properties that the planner queries repeatedly are available at the root of an expression, without a
+// traversal.
 func TestQuestionsNeedNoWalk(t *testing.T) {
 	walks := 0
 	leaf := visited{NewColumn(0, datum.Bool, "b"), &walks}
@@ -35,7 +36,7 @@ func TestQuestionsNeedNoWalk(t *testing.T) {
 	}
 }
 
-// TestLongExpressionsCanBeEnded: what is done for each of many arguments ends with its context, or is cut short.
+// Operations on an expression with many arguments fail or stop early when their context is canceled.
 func TestLongExpressionsCanBeEnded(t *testing.T) {
 	const many = 50_000
 	ended, cancel := context.WithCancel(t.Context())
@@ -62,7 +63,7 @@ func TestLongExpressionsCanBeEnded(t *testing.T) {
 	}
 }
 
-// TestQuotedNameIsNotCopiedForEachQuote: that would take hours for one of megabytes.
+// Copying the name for each embedded quote would take hours for a name of several megabytes.
 func TestQuotedNameIsNotCopiedForEachQuote(t *testing.T) {
 	text := `"` + strings.Repeat(`a""`, 1000) + `" .b`
 	allocations := testing.AllocsPerRun(1, func() {

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// What is there must not be refused as absent, and what is unknown stays unknown.
+// Implemented functions and types must not be listed as unsupported. Names that are not on the list are still
+// reported as undefined.
 func TestAbsent(t *testing.T) {
 	types, functions := unsupportedNames()
 	for name := range functions {

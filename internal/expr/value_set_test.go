@@ -10,8 +10,8 @@ import (
 	. "github.com/ssmr/ssmr/internal/expr"
 )
 
-// TestLongList: IN finds what is in a long list, and only that, also after somebody else was
-// interrupted while the list was sorted.
+// IN finds exactly the values in a long list, even if an earlier evaluation was interrupted while it sorted the
+// list.
 func TestLongList(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{6, 4096, 4097, 50_000} {
@@ -38,7 +38,8 @@ func TestLongList(t *testing.T) {
 	}
 }
 
-// TestArrayOfManyRows: many values are compared with one array, as one by one.
+// Comparing many rows with the same array using ANY or ALL has the same results as evaluating each row in a fresh
+// Env.
 func TestArrayOfManyRows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	column, param := NewColumn(0, datum.Int4, "a"), NewColumn(1, datum.Int4Array, "list")
@@ -52,7 +53,7 @@ func TestArrayOfManyRows(t *testing.T) {
 	}
 	for _, null := range []bool{false, true} {
 		var lists []datum.Datum
-		for range 6 { // more than are remembered
+		for range 6 { // more arrays than an Env caches
 			elems := make([]datum.Datum, 1000)
 			for i := range elems {
 				elems[i] = datum.NewInt(rng.Int64N(2000))
@@ -71,7 +72,7 @@ func TestArrayOfManyRows(t *testing.T) {
 			}
 			env.Row = []datum.Datum{v, list}
 			for _, e := range []Expr{some, none} {
-				once := &Env{Row: env.Row} // which looks at each element
+				once := &Env{Row: env.Row} // a fresh Env scans the array linearly
 				want, err := e.Eval(once)
 				got, failure := e.Eval(env)
 				if err != nil || failure != nil || datum.Compare(got, want) != 0 {
@@ -82,8 +83,8 @@ func TestArrayOfManyRows(t *testing.T) {
 	}
 }
 
-// TestSetOfArrayCost: what is sorted is not searched element by element: an array of many elements
-// and as many rows take a moment.
+// TestSetOfArrayCost looks up many values in a large array. It finishes quickly only if the array is sorted once
+// instead of being scanned for each row.
 func TestSetOfArrayCost(t *testing.T) {
 	const n = 1 << 18
 	elems := make([]datum.Datum, n)

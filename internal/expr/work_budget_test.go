@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Interrupt is asked after each workPerCheck of work, however it is divided, and ends all
-// that follows.
+// Spend checks Interrupt after every workPerCheck units, regardless of the size of each charge. After an interrupt,
+// all later calls of Spend fail.
 func TestSpendLooksAtInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	env := &Env{Interrupt: ctx}
@@ -36,8 +36,8 @@ func TestSpendLooksAtInterrupt(t *testing.T) {
 	}
 }
 
-// LimitWork allows exactly so many units, in whatever pieces they are spent: replicas
-// must agree on it.
+// LimitWork allows exactly the given number of units, regardless of the size of each charge, because all replicas
+// must reach the limit at the same point.
 func TestLimitWorkIsExact(t *testing.T) {
 	for _, piece := range []int64{1, 7, workPerCheck - 1, workPerCheck, 3 * workPerCheck} {
 		env := &Env{}
@@ -59,7 +59,7 @@ func TestLimitWorkIsExact(t *testing.T) {
 	}
 }
 
-// TestLongArgumentsAreReadInPieces: these functions look at Interrupt all along, not only before and behind their work.
+// These functions check Interrupt while they process a long argument, not only before and after.
 func TestLongArgumentsAreReadInPieces(t *testing.T) {
 	const n = 64 * pieceBytes
 	text, bits := datum.NewText(strings.Repeat("a", n)), datum.NewByteString(strings.Repeat("1", n))
@@ -89,7 +89,8 @@ func TestLongArgumentsAreReadInPieces(t *testing.T) {
 	}
 }
 
-// TestLongNumbersAreComputedAside: the result is the same, and an end is heeded before it is there.
+// Arithmetic on long numerics runs in a separate goroutine. The result is unchanged, and an interrupt takes effect
+// without waiting for it.
 func TestLongNumbersAreComputedAside(t *testing.T) {
 	square, _ := datum.ParseText("4e60000", datum.Numeric, nil)
 	root, _ := datum.ParseText("2e30000", datum.Numeric, nil)

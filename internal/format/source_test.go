@@ -17,8 +17,8 @@ import (
 
 // The tests in this file read the source, to find formats that bypass the golden files.
 
-// eachFile parses the Go files of the module whose names are accepted, except those below tests.
-// The path that visit gets is relative to the module.
+// eachFile parses each Go file of the module whose name passes accept, except for files under the tests directory.
+// It calls visit with a path relative to the module root.
 func eachFile(t *testing.T, accept func(name string) bool, visit func(path string, file *ast.File)) {
 	t.Helper()
 	root := formattest.Root(t)
@@ -125,7 +125,7 @@ func TestListsOfConstantsAreComplete(t *testing.T) {
 				continue
 			}
 			var names []string
-			counts := false // some constant repeats the expression before it, as those after iota do
+			counts := false // true if a constant repeats the previous expression, as after iota
 			for _, spec := range block.Specs {
 				spec := spec.(*ast.ValueSpec)
 				name := spec.Names[0].Name

@@ -35,7 +35,7 @@ func on(x expr.Expr) *catalog.Index {
 	return d
 }
 
-// TestKept guards which indexes have entries.
+// TestKept checks for which kinds of index a partition maintains entries.
 func TestKept(t *testing.T) {
 	unique, gin := on(column(0)), on(column(0))
 	unique.Unique, gin.Method = true, "gin"
@@ -68,7 +68,8 @@ func TestKept(t *testing.T) {
 	}
 }
 
-// TestKeys guards what is put into entries: letters that versions may differ about, and what costs too much, are Unknown.
+// TestKeys checks the keys of index entries. A key is Unknown if it is too expensive to compute, or if it depends
+// on case mappings that may differ between versions.
 func TestKeys(t *testing.T) {
 	huge, _, err := apd.NewFromString(strings.Repeat("9", 5000))
 	if err != nil {
@@ -116,7 +117,8 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// FuzzRange guards that a range of keys has the entries of all keys in it, also where they are cut.
+// FuzzRange checks that the entry range for a key range includes the entries of all its keys, even if long keys are
+// truncated.
 func FuzzRange(f *testing.F) {
 	f.Add("a", "b", "c", uint16(1020))
 	f.Add("", "a", "", uint16(1024))

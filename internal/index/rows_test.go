@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// TestRowsAreThoseOfObjects guards that a row which is made of an entry has what the object has, and that there is none where
-// the entry says less.
+// A row that is reconstructed from an index entry has the same values as the stored row. No row is reconstructed
+// from an entry whose key is truncated or Unknown.
 func TestRowsAreThoseOfObjects(t *testing.T) {
 	table := &catalog.Table{ID: 1, PrimaryKey: []int{0}, Columns: []catalog.Column{
 		{Name: "id", Type: datum.Int8}, {Name: "a", Type: datum.Text}, {Name: "b", Type: datum.Date}, {Name: "price", Type: datum.Numeric}, {Name: "other", Type: datum.Int4}}}
@@ -65,7 +65,7 @@ func TestRowsAreThoseOfObjects(t *testing.T) {
 	}
 }
 
-// TestRowsHaveIncludedColumns guards that values which an index includes are those of the row, and not what its keys have.
+// INCLUDE columns are decoded with the exact values of the row, not with the normalized values of the index key.
 func TestRowsHaveIncludedColumns(t *testing.T) {
 	table := &catalog.Table{ID: 1, PrimaryKey: []int{0}, Columns: []catalog.Column{
 		{Name: "id", Type: datum.Int8}, {Name: "price", Type: datum.Numeric}, {Name: "note", Type: datum.Text}}}

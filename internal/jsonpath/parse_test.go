@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// FuzzParse: no text ends the process, and what is written is read as the same.
+// FuzzParse checks that no input causes a panic, and that a formatted path parses to the same path.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{`$.a[*] ? (@.b > 1 && !(@.c == "x")).d.size()`, `strict $.**{2 to last}[1, 2 to last - 1]`, `($."a" + 1) * -2.50`,
 		`$ ? (exists (@.x) || (@ < 2) is unknown || @ like_regex "^a" flag "i" || @ starts with $v)`} {
@@ -29,7 +29,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestRegexesAreBounded: a path has as many regular expressions as can be compiled in a moment.
+// The regular expressions in one path are limited in total, so that compiling them is fast.
 func TestRegexesAreBounded(t *testing.T) {
 	const filter = ` ? (@ like_regex "(a{200}){4}")`
 	if _, err := Parse("$" + strings.Repeat(filter, 10)); err != nil {
@@ -40,7 +40,7 @@ func TestRegexesAreBounded(t *testing.T) {
 	}
 }
 
-// TestLargePathsAreRefused holds that what would take long to read, or much memory to write, is not read.
+// Parse rejects a path that would take too long to parse or too much memory to format.
 func TestLargePathsAreRefused(t *testing.T) {
 	for _, text := range []string{
 		"$" + strings.Repeat("+1", maxTokens),

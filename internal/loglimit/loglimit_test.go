@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// output is a buffer that timers write to as well.
+// output is a buffer with a lock, because timer goroutines also write to it.
 type output struct {
 	mu sync.Mutex
 	bytes.Buffer
@@ -23,7 +23,7 @@ func (o *output) Write(b []byte) (int, error) {
 	return o.Buffer.Write(b)
 }
 
-// take returns what was written since the last call.
+// take returns the output since the previous call.
 func (o *output) take() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 
 const mega = 1 << 20
 
-// holding opens an account that holds some bytes.
+// holding opens an account and reserves the given number of bytes in it.
 func holding(t *testing.T, b *Budget, bytes int64) *Reservation {
 	t.Helper()
 	h := &Reservation{Account: b.Open()}
@@ -57,7 +57,7 @@ func TestAccountsGiveBackEverything(t *testing.T) {
 	}
 }
 
-// TestOwnersLeaveRoom has many accounts of one owner take what they can. Others are served.
+// Many accounts of one owner cannot exhaust the budget, so other owners can still reserve memory.
 func TestOwnersLeaveRoom(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
@@ -88,7 +88,7 @@ func TestOwnersLeaveRoom(t *testing.T) {
 func TestSmallAmountsTouchNothingShared(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega})
 	h := holding(t, b, 1)
-	b.mu.Lock() // whoever needs it hangs
+	b.mu.Lock() // any call that needs the lock will hang
 	defer b.mu.Unlock()
 	for range 1000 {
 		if err := h.Add(context.Background(), chunkBytes/2); err != nil {
@@ -108,8 +108,8 @@ func TestNoBudgetIsNoBound(t *testing.T) {
 	}
 }
 
-// TestShares: one account gets half at most, several get less, and small ones are served
-// whatever others hold.
+// One account can reserve at most half of the budget, and further accounts get less. Small reservations succeed
+// regardless of how much other accounts hold.
 func TestShares(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
@@ -170,8 +170,8 @@ func TestWaitingEnds(t *testing.T) {
 	wantOutOfMemory(t, (&Reservation{Account: b.Open()}).Add(context.Background(), 30*mega), "other sessions are using")
 }
 
-// TestNobodyWaitsInACircle: two that hold something and want more than there is cannot both
-// wait. The one that comes second fails, and the first gets what it gives back.
+// If two accounts hold memory and both need more than is free, they must not both wait, because that would
+// deadlock. The second one fails, and the first gets the memory that the second releases.
 func TestNobodyWaitsInACircle(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	var all sync.WaitGroup
@@ -189,7 +189,7 @@ func TestNobodyWaitsInACircle(t *testing.T) {
 	}
 }
 
-// TestHungryAccounts: whatever many accounts do, each ends, and nothing is left.
+// Many accounts compete for memory at random. All of them must finish, and no memory may remain reserved.
 func TestHungryAccounts(t *testing.T) {
 	b := New(Config{Bytes: 40 * mega, Timeout: 50 * time.Millisecond})
 	var all sync.WaitGroup
@@ -218,7 +218,7 @@ func TestHungryAccounts(t *testing.T) {
 	}
 }
 
-// TestOffersLeaveRoom: what could be on disk does not take what has to be in memory.
+// Reservations for spillable data leave some of the account's limit for data that must stay in memory.
 func TestOffersLeaveRoom(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	h := Reservation{Account: b.Open()}

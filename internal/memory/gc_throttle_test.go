@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestLargeTakersWaitForTheCollector holds that who takes much has garbage collected first where the heap has no room for it; and that
-// nobody else does.
+// A large reservation waits for a garbage collection if the heap has no space for it. Other reservations do not
+// force a collection.
 func TestLargeTakersWaitForTheCollector(t *testing.T) {
 	forced := func() uint64 {
 		s := []metrics.Sample{{Name: "/gc/cycles/forced:gc-cycles"}}
@@ -45,7 +45,8 @@ func TestLargeTakersWaitForTheCollector(t *testing.T) {
 	}
 }
 
-// TestCheckHeap: what nobody has counted ends long computations while it is held, and not as garbage.
+// CheckHeap fails while live memory that no account has reserved exceeds the heap limit, but not after that memory
+// has become garbage.
 func TestCheckHeap(t *testing.T) {
 	runtime.GC()
 	_, used := heap()

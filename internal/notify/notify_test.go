@@ -17,9 +17,10 @@ import (
 
 type handler = func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)
 
-// network carries calls between nodes, but for those that are cut off. Every fail-th answer is lost; 0: none.
+// network delivers calls in memory between nodes that are not disconnected. If fail is not 0, every fail-th
+// response is lost.
 type network struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	handlers map[object.NodeID]handler
 	cut      map[object.NodeID]bool
 	fail     int
@@ -70,7 +71,7 @@ func start(t *testing.T, nodes ...object.NodeID) (*network, map[object.NodeID]*B
 	return n, all
 }
 
-// take waits until so many notifications have come.
+// take waits for count notifications and returns their payloads.
 func take(t *testing.T, l *Listener, count int) (list []string) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); len(list) < count; time.Sleep(time.Millisecond) {
@@ -82,8 +83,8 @@ func take(t *testing.T, l *Listener, count int) (list []string) {
 	return list
 }
 
-// TestOrder holds that sessions on all nodes get what is sent once and in its order, also where answers
-// between nodes are lost.
+// Sessions on all nodes receive each notification exactly once and in order, even if responses between nodes are
+// lost.
 func TestOrder(t *testing.T) {
 	n, all := start(t, "n1", "n2", "n3")
 	n.fail = 3
@@ -107,8 +108,8 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestOutOfReach holds that a node which was cut off gets all later, and that its sessions are ended where that
-// was too much.
+// A disconnected node receives the missed notifications after it reconnects. If it has missed too many, its
+// listening sessions are terminated.
 func TestOutOfReach(t *testing.T) {
 	n, all := start(t, "n1", "n2")
 	l := all["n2"].Open(2, 0, nil, func() {})
@@ -147,8 +148,8 @@ func TestOutOfReach(t *testing.T) {
 	}
 }
 
-// TestManySendMuch holds that those who send more than a queue has room for wait for each other: nobody misses
-// anything because of them.
+// Concurrent senders that together exceed the queue limit wait for each other, so that no listener misses a
+// notification.
 func TestManySendMuch(t *testing.T) {
 	n, all := start(t, "n1", "n2")
 	all["n1"].queueLimit = 1 << 20
@@ -175,8 +176,8 @@ func TestManySendMuch(t *testing.T) {
 	}
 }
 
-// TestChannelsTakeMemory holds that a session listens to as many channels as it has memory for, and that others
-// hear what they listen to where there is none.
+// The number of channels that a session can listen on is limited by its memory account. Other sessions still
+// receive their notifications when memory is exhausted.
 func TestChannelsTakeMemory(t *testing.T) {
 	n, all := start(t, "n1")
 	budget := memory.New(memory.Config{Bytes: 2 << 20})
@@ -209,7 +210,8 @@ func TestChannelsTakeMemory(t *testing.T) {
 	}
 }
 
-// TestEvents holds what a transaction says at its end.
+// TestEvents checks which events a transaction delivers at commit, given duplicates, savepoints and the limit on
+// their number.
 func TestEvents(t *testing.T) {
 	var e EventBuffer
 	add := func(payloads ...string) {
@@ -248,8 +250,8 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestTakenNotificationsHoldMemory holds that what a client does not read stays in its account, and that what comes on several
-// channels keeps its order.
+// Notifications that a client has not read remain charged to its memory account. Notifications on different
+// channels keep their order.
 func TestTakenNotificationsHoldMemory(t *testing.T) {
 	_, all := start(t, "n1")
 	budget := memory.New(memory.Config{Bytes: 16 << 20})
@@ -273,7 +275,7 @@ func TestTakenNotificationsHoldMemory(t *testing.T) {
 	}
 }
 
-// TestListenersShareNotifications holds that a delivery costs what is said and who listens, and not their product.
+// The cost of delivery grows with the sum of the numbers of notifications and listeners, not with their product.
 func TestListenersShareNotifications(t *testing.T) {
 	const listeners = 100
 	_, all := start(t, "n1")

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestText holds the form of PostgreSQL's aclitem.
+// TestText checks that an ACLItem is formatted like PostgreSQL's aclitem.
 func TestText(t *testing.T) {
 	names := map[object.RoleID]string{10: "postgres", 20: "ann", 21: `o"brien-x`}
 	name := func(id object.RoleID) string { return names[id] }
@@ -47,7 +47,7 @@ func TestWordsReadBack(t *testing.T) {
 	}
 }
 
-// TestOf: what a role has is what Public and the roles whose privileges it has were given.
+// A role has the privileges that were granted to Public and to the roles whose privileges it inherits.
 func TestOf(t *testing.T) {
 	l := ACL{{Grantee: Public, Grantor: 10, Rights: Select}, {Grantee: 20, Grantor: 10, Rights: Insert}, {Grantee: 21, Grantor: 10, Rights: Delete}}
 	if got := l.PrivilegesOf(func(r object.RoleID) bool { return r == 20 }); got != Select|Insert {

@@ -11,8 +11,8 @@ const owner object.RoleID = 1
 
 func sameRole(role, of object.RoleID) bool { return role == of }
 
-// TestEveryGrantRestsOnAnother: whatever is granted and revoked, whoever has given something could
-// still give it.
+// After any sequence of grants and cascading revokes, every grantor still has the grant option for the privileges
+// that it has granted.
 func TestEveryGrantRestsOnAnother(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	c := ACLEditor{Owner: owner, HasPrivilegesOf: sameRole, Cascade: true}
@@ -58,7 +58,7 @@ func checkOptions(t *testing.T, c *ACLEditor, l ACL) {
 	}
 }
 
-// TestRevokeRestricts: what was given on is not taken by the way.
+// Without CASCADE, revoking a privilege fails if the grantee has granted it to another role.
 func TestRevokeRestricts(t *testing.T) {
 	c := ACLEditor{Owner: owner, HasPrivilegesOf: sameRole}
 	l := ACL{{Grantee: 2, Grantor: owner, Rights: Select, Grantable: Select}, {Grantee: 3, Grantor: 2, Rights: Select}}

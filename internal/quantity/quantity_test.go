@@ -2,8 +2,8 @@ package quantity
 
 import "testing"
 
-// TestParse follows PostgreSQL 15's parse_real and convert_to_base_unit: units are
-// case sensitive, and may stand behind a space.
+// TestParse checks the behavior of PostgreSQL 15's parse_real and convert_to_base_unit. Units are case-sensitive
+// and may be preceded by a space.
 func TestParse(t *testing.T) {
 	for _, c := range []struct {
 		value string

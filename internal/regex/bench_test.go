@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkSearch searches a short text, as a statement does for each row, beside the standard library's engine,
-// which knows no preferences of PostgreSQL's.
+// BenchmarkSearch searches a short string, as a statement does for each row. For comparison it also runs the
+// standard library's engine, which does not implement PostgreSQL's match preference rules.
 func BenchmarkSearch(b *testing.B) {
 	const pattern, text = `(\w+)@(\w+)\.com`, "a message from somebody, perhaps ada@example.com, of 1843"
 	re, err := Compile(pattern, "")

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestPostgres: matches and groups are those that regexp_matches(text, pattern, 'g') of PostgreSQL 15 returns.
-// Each line of the file has a pattern, a text and the answer.
+// TestPostgres compares matches and capture groups with the results of regexp_matches(text, pattern, 'g') in
+// PostgreSQL 15. Each line of the file has a pattern, a text and the expected result.
 func TestPostgres(t *testing.T) {
 	lines, err := os.ReadFile("testdata/postgres.tsv")
 	if err != nil {
@@ -23,7 +23,7 @@ func TestPostgres(t *testing.T) {
 	}
 }
 
-// matches writes all matches as arrays of their groups.
+// matches formats each match as an array of its capture groups.
 func matches(t *testing.T, pattern, text string) string {
 	re, err := Compile(pattern, "")
 	if err != nil {
@@ -54,8 +54,8 @@ func matches(t *testing.T, pattern, text string) string {
 	return strings.Join(out, " ")
 }
 
-// TestLongTexts: whether a text matches takes about the same for large expressions and for small ones, and states
-// that are too many to be kept are made again.
+// Matching a long text costs about the same for large and small patterns. Automaton states that do not fit in the
+// cache are rebuilt.
 func TestLongTexts(t *testing.T) {
 	for _, c := range []struct {
 		pattern, text string
@@ -95,7 +95,7 @@ func TestLongTexts(t *testing.T) {
 	}
 }
 
-// TestEnds: a search that would take for ever ends where it may spend no more.
+// A search with catastrophic backtracking fails when its work budget is exhausted.
 func TestEnds(t *testing.T) {
 	for _, pattern := range []string{`^(a+)(a+)(a+)\1\2\3$`, `^(a|aa)*\1(a*)\2(a*)\3$`} {
 		re, err := Compile(pattern, "")
@@ -108,7 +108,7 @@ func TestEnds(t *testing.T) {
 	}
 }
 
-// TestTooComplex: an expression is refused before it takes much memory.
+// Compile rejects an overly complex pattern before it uses much memory.
 func TestTooComplex(t *testing.T) {
 	for _, pattern := range []string{
 		strings.Repeat("(", 300) + "a" + strings.Repeat(")", 300),
@@ -124,7 +124,7 @@ func TestTooComplex(t *testing.T) {
 	}
 }
 
-// FuzzCompile: no pattern and no text ends the process.
+// FuzzCompile checks that no pattern or text causes a panic.
 func FuzzCompile(f *testing.F) {
 	f.Add(`^(a|b)*?\1(?<=x)[[:alpha:]]{2,3}$`, "abx")
 	f.Fuzz(func(t *testing.T, pattern, text string) {
@@ -134,7 +134,7 @@ func FuzzCompile(f *testing.F) {
 	})
 }
 
-// allowance is Work that may be spent.
+// allowance is a work meter with a fixed budget.
 type allowance struct{ left int64 }
 
 func (a *allowance) Spend(units int64) error {

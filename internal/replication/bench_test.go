@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// sink is a state machine that writes each command as it is.
+// sink is a state machine that stores each command unchanged.
 type sink struct{}
 
 func (sink) Open(*storage.Space) error { return nil }
@@ -27,7 +27,7 @@ func (sink) Apply(e Entry, b *storage.Batch) ([]any, error) {
 	return out, nil
 }
 
-// real starts nodes over TCP on real disks.
+// realNodes starts nodes that use TCP and real disks.
 func realNodes(b *testing.B, nodes, groups int, config func(*Config)) []*Host {
 	peers := make(map[object.NodeID]string)
 	var ids []object.NodeID
@@ -93,7 +93,7 @@ func leaders(b *testing.B, hosts []*Host, groups int) []*Machine {
 	return out
 }
 
-// BenchmarkPropose has 128-byte commands replicated to three nodes in one process.
+// BenchmarkPropose replicates 128-byte commands to three nodes in one process.
 func BenchmarkPropose(b *testing.B) {
 	for _, groups := range []int{1, 4} {
 		hosts := realNodes(b, 3, groups, nil)

@@ -21,13 +21,13 @@ import (
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
-// counters is a state machine of numbers: a command "name n" adds n to a number
-// and gives the sum. Its memory holds the sum of all numbers, derived.
+// counters is a state machine that stores named counters. The command "name n" adds n to a counter and returns the
+// new value. The total of all counters is derived state that is kept only in memory.
 type counters struct {
 	mu     sync.Mutex
 	opened int
 	total  int64
-	shown  int64 // total as of Committed
+	shown  int64 // total at the last call of Committed
 	space  *storage.Space
 }
 
@@ -97,23 +97,23 @@ func (c *counters) read(name string) (int64, error) {
 	return int64(binary.BigEndian.Uint64(value)), nil
 }
 
-// replica is a node with one group.
+// replica is a node that runs one Raft group.
 type replica struct {
 	id      object.NodeID
 	disk    *storagetest.Disk
-	logDisk *storagetest.Disk // nil: the same
-	member  MemberID          // empty: a founder
+	logDisk *storagetest.Disk // nil if the log is also on disk
+	member  MemberID          // empty for a founding member
 	node    *testNode
 	state   *storage.Store
 	log     *storage.Store
 	host    *Host
 	group   *Machine
 	machine *counters
-	others  sync.Map // object.StateMachineID -> *counters; of the same group
+	others  sync.Map // object.StateMachineID -> *counters; the Raft group's other state machines
 }
 
-// start starts a group and opens the machine that has its number. What other machines
-// there are comes from others.
+// start starts a Raft group and opens sm as the state machine whose ID equals the Raft group's ID. Other state
+// machines are created on demand and recorded in others. If others is nil, creating them fails.
 func start(h *Host, cfg RaftGroupConfig, sm StateMachine, others *sync.Map) (*Machine, error) {
 	cfg.Machine = func(id object.StateMachineID) (StateMachine, error) {
 		if id == object.StateMachineID(cfg.ID) {
@@ -133,7 +133,7 @@ func start(h *Host, cfg RaftGroupConfig, sm StateMachine, others *sync.Map) (*Ma
 	return g.Machine(object.StateMachineID(cfg.ID))
 }
 
-// trio is a cluster, of three nodes by default.
+// trio is a test cluster, usually of three nodes.
 type trio struct {
 	t        testing.TB
 	net      *testNetwork
@@ -169,7 +169,8 @@ func newTrio(t testing.TB, nodes int, config func(object.NodeID, *Config)) *trio
 	return c
 }
 
-// newLastingTrio is a trio whose first leader stays, also on a machine that is busy with other things.
+// newLastingTrio returns a cluster with timeouts long enough that its first leader stays in office even on a busy
+// machine.
 func newLastingTrio(t testing.TB, config func(object.NodeID, *Config)) *trio {
 	c := newTrio(t, 3, func(id object.NodeID, cfg *Config) {
 		cfg.Timing.Heartbeat = 5 * testHeartbeat
@@ -181,7 +182,7 @@ func newLastingTrio(t testing.TB, config func(object.NodeID, *Config)) *trio {
 	return c
 }
 
-// elect has a replica stand for election at once.
+// elect makes a replica start an election immediately.
 func elect(t testing.TB, g *RaftGroup) {
 	t.Helper()
 	if _, err := g.transport.handle(t.Context(), &raft.TimeoutNowRequest{RPCHeader: rpcHeader(g.host.member)}, nil); err != nil {
@@ -189,7 +190,7 @@ func elect(t testing.TB, g *RaftGroup) {
 	}
 }
 
-// start starts a node on what its file system holds.
+// start starts a node from the current contents of its disk.
 func (c *trio) start(id object.NodeID) *replica {
 	c.t.Helper()
 	r := c.replicas[id]
@@ -244,7 +245,7 @@ func (c *trio) stop(id object.NodeID) {
 	r.host = nil
 }
 
-// crash stops a node; what it had not synced is lost.
+// crash stops a node and discards its unsynced writes.
 func (c *trio) crash(id object.NodeID) {
 	c.t.Helper()
 	r := c.replicas[id]
@@ -254,7 +255,7 @@ func (c *trio) crash(id object.NodeID) {
 	r.disk = disk
 }
 
-// leader waits until one of the nodes that run leads, other than those given.
+// leader waits until a running node that is not listed in not is the leader, and returns that node.
 func (c *trio) leader(not ...object.NodeID) *replica {
 	c.t.Helper()
 	var found *replica
@@ -284,7 +285,7 @@ func (c *trio) wait(what string, f func() bool) {
 	}
 }
 
-// add proposes on whoever leads until it is done.
+// add proposes a command on the leader, retrying if the leader changes, and returns the result.
 func (c *trio) add(command string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -301,7 +302,7 @@ func (c *trio) add(command string) int64 {
 	}
 }
 
-// get reads on whoever leads until it is done.
+// get reads a counter on the leader, retrying if the leader changes.
 func (c *trio) get(name string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -320,7 +321,7 @@ func (c *trio) get(name string) int64 {
 	}
 }
 
-// equal checks that all replicas hold the same content (invariant 5).
+// equal checks that all replicas have the same state.
 func (c *trio) equal() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -336,7 +337,7 @@ func (c *trio) equal() {
 		for _, id := range c.peers {
 			got, err := leader.group.Checksum(ctx, id, want.Index)
 			switch {
-			case errors.Is(err, ErrNoChecksum) && attempt < 9: // it got the state of a later index
+			case errors.Is(err, ErrNoChecksum) && attempt < 9: // the replica restored a snapshot of a later index
 				again = true
 			case err != nil || got != want:
 				c.t.Errorf("node %s has %+v, %v; leader %s has %+v", id, got, err, leader.id, want)

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
-// loseAcknowledgedWrite has a and b commit "lost 1", and then restarts b from an older copy together with c, which never
-// had the write. Node a is left stopped.
+// loseAcknowledgedWrite commits "lost 1" on nodes a and b. It then restarts b from an older copy of its disk,
+// together with c, which never received the write. Node a is left stopped.
 func loseAcknowledgedWrite(t *testing.T, config func(object.NodeID, *Config), stop func(*trio)) *trio {
 	c := newLastingTrio(t, config)
 	c.add("x 1")
@@ -63,7 +63,7 @@ func TestConflictStopsTheReplicaThatHasTheWrite(t *testing.T) {
 	}
 }
 
-// The leader no longer has the conflicting entries, and would send its state.
+// The leader has truncated the conflicting entries from its log, so it would send a snapshot instead.
 func TestConflictAfterLogTruncation(t *testing.T) {
 	t.Parallel()
 	c := loseAcknowledgedWrite(t, func(_ object.NodeID, cfg *Config) {
@@ -95,8 +95,8 @@ func TestConflictAfterKill(t *testing.T) {
 	wantConflict(t, c)
 }
 
-// A follower that is merely behind must not be mistaken for a conflicting one, whether its newest committed entry is in
-// the leader's log, in the leader's term history, or in a history that the leader has received with a state.
+// A follower that is merely lagging must not be reported as conflicting. Its newest committed entry may be in the
+// leader's log, in the leader's term history, or in a term history that the leader received with a snapshot.
 func TestLaggingReplicaIsNoConflict(t *testing.T) {
 	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
@@ -161,7 +161,7 @@ func TestUnadmittedNodeTakesNoPart(t *testing.T) {
 	}
 }
 
-// The log store is put back from a copy while the state store is current.
+// The log store is restored from an old copy while the state store is current.
 func TestStateAheadOfItsLogIsDamage(t *testing.T) {
 	c := newTrio(t, 1, nil)
 	c.add("x 1")
@@ -199,7 +199,7 @@ func TestDeposedLeaderReportsNoConflict(t *testing.T) {
 	})
 	next := c.leader(old.id)
 	c.add("x 1")
-	if err := old.group.checkHistory(MemberID(next.id), 0xffff); !errors.As(err, new(*ConflictError)) { // a term that has no result yet
+	if err := old.group.checkHistory(MemberID(next.id), 0xffff); !errors.As(err, new(*ConflictError)) { // a term with no cached result
 		t.Fatalf("the check gave %v", err)
 	}
 	for _, member := range old.group.Members() {

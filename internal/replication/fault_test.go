@@ -20,8 +20,8 @@ import (
 
 var errDisk = errors.New("disk is broken")
 
-// Invariant 2: a leader whose log cannot be synced acknowledges nothing, and stops;
-// the others go on with what was acknowledged.
+// A leader that cannot sync its log acknowledges nothing more and stops. The other replicas continue with all
+// acknowledged writes.
 func TestDiskOfLeaderFails(t *testing.T) {
 	for name, op := range map[string]storagetest.Op{"sync": storagetest.Sync, "write": storagetest.Write} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestDiskOfLeaderFails(t *testing.T) {
 			for ctx.Err() == nil && leader.host.Err() == nil {
 				_, err := leader.group.Propose(ctx, []byte("x 1"))
 				if err == nil {
-					want++ // a write to a broken disk may be noticed late, not after the sync
+					want++ // the failure may be noticed late, but no later than the sync
 					continue
 				}
 				failed++
@@ -53,7 +53,7 @@ func TestDiskOfLeaderFails(t *testing.T) {
 			if got < want || got > want+int64(failed) {
 				t.Errorf("x is %d; %d was acknowledged, %d are unknown", got, want, failed)
 			}
-			// The node comes back on a good disk.
+			// Restart the node with a working disk.
 			c.crash(leader.id)
 			c.start(leader.id)
 			c.equal()
@@ -79,7 +79,7 @@ func TestDiskOfFollowerFails(t *testing.T) {
 	c.equal()
 }
 
-// The state store is written without sync: a failing sync shows at a snapshot.
+// Writes to the state store are not synced, so a sync failure only shows when a snapshot is taken.
 func TestDiskOfStateFails(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
@@ -103,7 +103,7 @@ func TestDiskOfStateFails(t *testing.T) {
 	c.equal()
 }
 
-// Parts of a node's disk that do not belong together are refused, not served.
+// A node must fail to start if its log store and state store do not belong together.
 func TestPartsOfDisksDoNotFit(t *testing.T) {
 	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
@@ -127,8 +127,8 @@ func TestPartsOfDisksDoNotFit(t *testing.T) {
 	}
 }
 
-// The stream of the state breaks at any byte: the follower keeps what it has, and
-// gets it at the next attempt.
+// If a snapshot stream breaks at any byte, the follower keeps its old state and receives the snapshot on the next
+// attempt.
 func TestBrokenStream(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
@@ -153,8 +153,8 @@ func TestBrokenStream(t *testing.T) {
 	c.equal()
 }
 
-// Entries for a node that cannot be reached are tried again without raft, whose pauses
-// grow to seconds, as long as this replica leads.
+// The transport itself retries entries for an unreachable follower for as long as this replica is the leader. It
+// does not leave that to the Raft library, whose backoff grows to seconds.
 func TestUnreachableFollowerIsTriedAgain(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
@@ -276,7 +276,8 @@ func TestHostRefusesNonsense(t *testing.T) {
 	}
 }
 
-// Power is lost when the fetched state is in place and the log does not know yet.
+// Power fails after a received snapshot has been installed in the state store, but before the log store has
+// recorded it.
 func TestCrashBetweenStateAndLog(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
@@ -306,8 +307,7 @@ func TestCrashBetweenStateAndLog(t *testing.T) {
 	c.equal()
 }
 
-// A follower that gets the state while the leader goes on, and compacts its log
-// again and again, arrives nevertheless.
+// A follower that needs a snapshot catches up even while the leader keeps writing and repeatedly compacts its log.
 func TestCatchUpUnderLoad(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 50<<10, 10<<10, 20

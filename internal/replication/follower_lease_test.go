@@ -46,7 +46,7 @@ func TestGrants(t *testing.T) {
 	}
 }
 
-// Whoever may lead waits for the grants of the leader before.
+// A new leader waits until any follower leases that the previous leader granted have expired.
 func TestGrantsOfTheLeaderBefore(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
@@ -64,7 +64,7 @@ func TestGrantsOfTheLeaderBefore(t *testing.T) {
 	}
 }
 
-// Reads under a grant need no question, and the write that comes then waits for it.
+// A follower that holds a lease serves reads without asking the leader. A write waits until the lease expires.
 func TestReadFollowingUnderAGrant(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
@@ -77,7 +77,7 @@ func TestReadFollowingUnderAGrant(t *testing.T) {
 		g := f.group.readLease.Load()
 		return g != nil && time.Now().Before(g.until)
 	})
-	// Each write is seen by the reads after it.
+	// Each write must be visible to all later reads.
 	for i := range int64(20) {
 		c.wait("a grant", func() bool {
 			v, err := f.follow(t, "x")

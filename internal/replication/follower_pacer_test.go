@@ -61,7 +61,7 @@ func TestPaceSparesThoseBeyondTheQuorum(t *testing.T) {
 	}
 }
 
-// Each follower has its turn: the groups of a leader spare different ones.
+// Different Raft groups of one leader delay entries for different followers, which spreads the load.
 func TestPaceTurns(t *testing.T) {
 	voters := []MemberID{"a", "b", "c"}
 	spared := make(map[MemberID]int)
@@ -99,7 +99,7 @@ func TestPaceHold(t *testing.T) {
 	}
 }
 
-// What is committed a follower hears with some of the entries that it is sent.
+// Only some of the messages to a follower include the commit index.
 func TestPaceTells(t *testing.T) {
 	clock := newManualClock()
 	p := newFollowerPacer(clock, 0)

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// follower returns a replica that does not lead.
+// follower returns a replica that is not the leader.
 func (c *trio) follower() *replica {
 	c.t.Helper()
 	leader := c.leader()
@@ -24,7 +24,7 @@ func (c *trio) follower() *replica {
 	return nil
 }
 
-// follow reads on a follower.
+// follow reads a counter with ReadOnFollower.
 func (r *replica) follow(t *testing.T, name string) (v int64, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -38,7 +38,7 @@ func index(r *replica) uint64 {
 	return index
 }
 
-// follows waits until a follower serves reads, and checks what it reads.
+// follows waits until a follower serves reads, and checks that counter x has the wanted value.
 func (c *trio) follows(r *replica, want int64) {
 	c.t.Helper()
 	c.wait("a read on the follower", func() bool {
@@ -50,7 +50,7 @@ func (c *trio) follows(r *replica, want int64) {
 	})
 }
 
-// A read on a follower sees every write that was acknowledged before.
+// A follower read sees every write that was acknowledged before the read started.
 func TestReadFollowing(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	for i := range int64(20) {
@@ -68,8 +68,8 @@ func TestReadFollowing(t *testing.T) {
 	}
 }
 
-// What is read must be the state of the index that the leader has told: a write
-// that is applied while it is read may not have been applied by the leader yet.
+// A follower read must see the state at exactly the index that the leader reported. A write that the follower
+// applies during the read may not have been applied by the leader yet.
 func TestReadFollowingIsOfOneIndex(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
@@ -84,8 +84,8 @@ func TestReadFollowingIsOfOneIndex(t *testing.T) {
 	if !errors.Is(err, ErrBehind) {
 		t.Errorf("a read during which the state changed: %v", err)
 	}
-	// The same on the side of the leader: something can be read already, or not yet,
-	// that is not counted as applied.
+	// The leader has the same problem. While it commits a batch, the batch may or may not be readable, although the
+	// applied index does not include it yet.
 	leader := c.leader()
 	if index(leader) == 0 {
 		t.Error("the leader does not tell its index")
@@ -102,8 +102,8 @@ func TestReadFollowingIsOfOneIndex(t *testing.T) {
 	}
 }
 
-// A leader whose lease has run out tells nobody its index, also where it does not
-// know yet that another was elected.
+// A leader whose lease has expired does not report a read index, even if it does not know yet that another leader
+// was elected.
 func TestReadFollowingALeaderWithoutLease(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	old := c.leader()
@@ -129,7 +129,7 @@ func TestReadFollowingALeaderWithoutLease(t *testing.T) {
 	c.net.block(nil)
 }
 
-// A follower that is cut off serves nothing; joined again it serves what is new.
+// A disconnected follower serves no reads. After it reconnects, it serves the current state.
 func TestReadFollowingInANetsplit(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
@@ -146,7 +146,7 @@ func TestReadFollowingInANetsplit(t *testing.T) {
 	c.follows(f, 2)
 }
 
-// A follower that is sent the whole state serves the new content or none.
+// A follower that restores a snapshot either serves the new state or rejects the read.
 func TestReadFollowingThroughRestore(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 100, 10, 1000
@@ -171,7 +171,7 @@ func TestReadFollowingThroughRestore(t *testing.T) {
 	}
 }
 
-// Reads that come while a question is under way share the next one.
+// Reads that arrive while a read index request is in flight share the next request.
 func TestReadFollowingSharesQuestions(t *testing.T) {
 	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = 2 * time.Second })
 	c.add("x 1")
@@ -184,7 +184,7 @@ func TestReadFollowingSharesQuestions(t *testing.T) {
 		}
 		return false
 	})
-	f.group.readLease.Store(nil) // it would answer the first read without a question
+	f.group.readLease.Store(nil) // a lease would serve the first read without a request
 	thaw := c.net.freeze(c.leader().id)
 	var wg sync.WaitGroup
 	read := func() {
@@ -207,7 +207,8 @@ func TestReadFollowingSharesQuestions(t *testing.T) {
 	})
 	thaw()
 	wg.Wait()
-	// Each question is counted twice, with its answer; a straggler may have missed one.
+	// The counter includes both requests and responses. A slow reader may have missed the shared request and sent
+	// its own.
 	if got := questions.Load(); got > 10 {
 		t.Errorf("%d reads took %d questions and answers", n+1, got)
 	}

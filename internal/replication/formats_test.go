@@ -48,12 +48,12 @@ func TestFormatOfTheLog(t *testing.T) {
 	formattest.Binary(g, "commands of a log entry", formattest.Fill[[]AddressedCommand](g), encode, decode)
 	formattest.Binary(g, "checksum entry", object.StateMachineID(300),
 		func(id object.StateMachineID) []byte { return appendChecksumEntry(nil, entryChecksum, id) }, decodeChecksum)
-	// A compressor may choose other bytes for the same input, so only decoding is fixed.
+	// The compressor may produce different bytes for the same input, so only decoding is checked.
 	if got, err := decode([]byte("\x03\x0d\x14\x01\x01\x01\x07\x08a\x0d\x01")); err != nil || len(got) != 1 || string(got[0].Command) != "aaaaaaaa" {
 		t.Errorf("a compressed entry decodes to %v, %v", got, err)
 	}
 
-	formattest.Skip(g, func(m *raft.SnapshotMeta) []any { return []any{&m.Peers} }) // of old versions of raft
+	formattest.Skip(g, func(m *raft.SnapshotMeta) []any { return []any{&m.Peers} }) // used only by old versions of the Raft library
 	formattest.JSON[storedSnapshot](g, "snapshot record")
 	formattest.Binary(g, "snapshot record from raft's types", new(formattest.Fill[snapshotRecord](g)), func(r *snapshotRecord) []byte {
 		b, _ := r.encode()
@@ -66,7 +66,7 @@ func TestFormatOfTheLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, entry := range []uint64{0x0102, 0x0304} { // the first attempt never ends
+	for _, entry := range []uint64{0x0102, 0x0304} { // the first attempt never finishes
 		s, err := attempts.start(7)
 		if err = errors.Join(err, s.begin(entry)); err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestFormatOfRaftMessages(t *testing.T) {
 	formattest.Skip(g, func(r *raft.AppendEntriesRequest) []any { return []any{&r.Leader} })
 	//lint:ignore SA1019 the deprecated field is not sent
 	formattest.Skip(g, func(r *raft.InstallSnapshotRequest) []any { return []any{&r.Leader, &r.Peers} })
-	formattest.Skip(g, func(l *raft.Log) []any { return []any{&l.AppendedAt} }) // see "log entry"
+	formattest.Skip(g, func(l *raft.Log) []any { return []any{&l.AppendedAt} }) // covered by the "log entry" golden entry
 
 	entries := formattest.Fill(g, func(r *raft.AppendEntriesRequest) {
 		for i, l := range r.Entries {

@@ -12,7 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// arrive begins to show something; the channel says when it may be shown.
+// arrive starts to commit a batch in the background. The returned channel is closed when the gate lets the batch
+// become visible.
 func arrive(g *visibilityGate) <-chan struct{} {
 	passed := make(chan struct{})
 	go func() {
@@ -45,7 +46,7 @@ func mustHold(t *testing.T, g *visibilityGate, limit time.Duration) uint64 {
 	return epoch
 }
 
-// What is newer waits for the last of the holds that overlap.
+// A batch waits until the last of several overlapping holds is released.
 func TestGateWaitsForTheLastHold(t *testing.T) {
 	g := &visibilityGate{clock: newManualClock()}
 	first := mustHold(t, g, time.Second)
@@ -61,7 +62,7 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 		}
 	}
 	<-passed
-	// Nothing begins while it is being shown.
+	// No hold can start while a batch is being committed.
 	if _, wait := g.acquireHold(time.Second); wait == nil {
 		t.Error("a hold begins while something is shown")
 	} else {
@@ -73,7 +74,7 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 	}
 }
 
-// A hold is at an end when its time has passed and something was shown.
+// A hold is broken only after its time limit has passed and a batch has become visible.
 func TestGateHoldExpires(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
@@ -82,13 +83,13 @@ func TestGateHoldExpires(t *testing.T) {
 	if kept := mustHold(t, g, 20*time.Millisecond); !g.releaseHold(kept) {
 		t.Error("a hold is broken though nothing was shown")
 	}
-	clock.advance(20 * time.Millisecond) // there may have been as many as have begun
+	clock.advance(20 * time.Millisecond) // expiry is shared, so the second hold extended it
 	<-arrive(g)
 	if g.releaseHold(lost) {
 		t.Error("a hold is said to be in force though something was shown")
 	}
 	g.endCommit()
-	// That it was released late does not count against holds that came after.
+	// Releasing a broken hold late does not affect holds that started after it.
 	kept := mustHold(t, g, 20*time.Millisecond)
 	if g.releaseHold(lost) {
 		t.Error("a hold that was broken comes back")
@@ -104,7 +105,7 @@ func TestGateHoldExpires(t *testing.T) {
 	}
 }
 
-// Holds that come one after the other do not keep a batch waiting for ever.
+// A continuous series of holds does not block a batch forever.
 func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
@@ -132,7 +133,7 @@ func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 	mustHold(t, g, time.Second)
 }
 
-// Something newer waits for grants and for holds, whichever is longer.
+// A batch waits for both follower leases and holds, whichever ends later.
 func TestGateHoldsAndGrants(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
@@ -161,7 +162,7 @@ func TestGateHoldsAndGrants(t *testing.T) {
 	<-passed
 }
 
-// hold holds on the leader and reads x.
+// hold starts a visibility hold on r, which must be the leader, and reads counter x under it.
 func (c *trio) hold(r *replica, limit time.Duration) (h *VisibilityHold, value int64) {
 	c.t.Helper()
 	h, err := r.group.Hold(context.Background(), limit, func() (err error) {
@@ -174,10 +175,10 @@ func (c *trio) hold(r *replica, limit time.Duration) (h *VisibilityHold, value i
 	return h, value
 }
 
-// switchClock is the time, or stands still, or is ahead.
+// switchClock follows real time, but can be stopped or set ahead.
 type switchClock struct {
 	mu    sync.Mutex
-	still time.Time // zero: it goes
+	still time.Time // time at which the clock stopped; zero while it runs
 	ahead time.Duration
 }
 
@@ -203,7 +204,7 @@ func (c *switchClock) start(ahead time.Duration) {
 	c.still, c.ahead = time.Time{}, ahead
 }
 
-// clocks gives each node one.
+// clocks returns a configuration function that gives each node a switchClock, and the map in which it records them.
 func clocks() (of map[object.NodeID]*switchClock, config func(object.NodeID, *Config)) {
 	of = make(map[object.NodeID]*switchClock)
 	return of, func(id object.NodeID, cfg *Config) {
@@ -212,7 +213,8 @@ func clocks() (of map[object.NodeID]*switchClock, config func(object.NodeID, *Co
 	}
 }
 
-// stillClocks is clocks for a test in which the leader's stands still: a hold never ends then, nor may the leader change.
+// stillClocks is like clocks, for tests that stop the leader's clock. Holds never expire in such a test, and a long
+// heartbeat timeout prevents leader changes.
 func stillClocks() (map[object.NodeID]*switchClock, func(object.NodeID, *Config)) {
 	of, config := clocks()
 	return of, func(id object.NodeID, cfg *Config) {
@@ -221,21 +223,21 @@ func stillClocks() (map[object.NodeID]*switchClock, func(object.NodeID, *Config)
 	}
 }
 
-// lastIndex returns the end of a replica's log.
+// lastIndex returns the index of the replica's last log entry.
 func (r *replica) lastIndex() uint64 {
 	_, last, _ := r.group.logs.extent()
 	return last
 }
 
-// While a leader holds, nobody sees a newer write, on the leader or through a
-// follower, and nobody is told of one; the log goes on.
+// During a hold, a newer write is neither acknowledged nor visible on the leader or a follower. Log replication
+// continues.
 func TestHold(t *testing.T) {
 	clock, config := stillClocks()
 	c := newLastingTrio(t, config)
 	leader, f := c.leader(), c.follower()
 	c.add("x 1")
 	before := leader.lastIndex()
-	clock[leader.id].stop() // the machine may be slow, the holds do not expire
+	clock[leader.id].stop() // keep the holds from expiring on a slow machine
 	h, value := c.hold(leader, MaxHoldDuration)
 	other, again := c.hold(leader, MaxHoldDuration)
 	if value != 1 || again != 1 {
@@ -260,11 +262,11 @@ func TestHold(t *testing.T) {
 		if v, err := f.follow(t, "x"); err == nil && v != 1 {
 			t.Errorf("a follower shows %d during a hold", v)
 		}
-		if !other.Release(t.Context()) { // the second time only one is left
+		if !other.Release(t.Context()) { // in the second iteration, only h is still held
 			t.Error("the first hold had a gap")
 		}
 	}
-	for range 2 { // again gives the same answer
+	for range 2 { // Release is idempotent
 		if !h.Release(t.Context()) {
 			t.Error("the hold had a gap")
 		}
@@ -276,7 +278,8 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// A process that stood still has held nothing back: the others may have gone on.
+// The hold of a leader whose process was suspended is not valid, because a new leader may have committed writes
+// meanwhile.
 func TestHoldOfALeaderThatStoodStill(t *testing.T) {
 	clock, config := clocks()
 	c := newTrio(t, 3, config)
@@ -298,7 +301,7 @@ func TestHoldOfALeaderThatStoodStill(t *testing.T) {
 	c.net.block(nil)
 }
 
-// A change of leaders ends a hold, at once.
+// A leader change breaks a hold immediately.
 func TestHoldEndsWithLeadership(t *testing.T) {
 	clock, config := clocks()
 	c := newLastingTrio(t, config)
@@ -321,8 +324,8 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 	}
 }
 
-// Without leases a release asks the others. A leader that they do not answer does
-// not know.
+// If leases are disabled, Release confirms the leadership with the followers. It returns false if they do not
+// respond.
 func TestHoldWithoutLease(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	c.add("x 1")
@@ -341,7 +344,7 @@ func TestHoldWithoutLease(t *testing.T) {
 	c.net.split(leader.id, false)
 }
 
-// What fails to pin holds nothing.
+// If the function passed to Hold fails, no hold remains.
 func TestHoldThatFails(t *testing.T) {
 	c := newTrio(t, 1, nil)
 	c.add("x 1")
@@ -357,8 +360,8 @@ func TestHoldThatFails(t *testing.T) {
 	}
 }
 
-// pair reads x of two groups, whose leaders were held until both were read. It
-// reports false where that is not certain.
+// pair reads counter x from two Raft groups, with holds on both leaders until both reads are done. It returns false
+// if the holds cannot be confirmed.
 func (c *trio) pair(ctx context.Context, groups [2]map[object.NodeID]*replica) (values [2]int64, ok bool) {
 	var holds [2]*VisibilityHold
 	var wg sync.WaitGroup
@@ -384,9 +387,9 @@ func (c *trio) pair(ctx context.Context, groups [2]map[object.NodeID]*replica) (
 	return values, ok
 }
 
-// States of two groups that were pinned under holds are of one moment, whatever
-// happens to the leaders: each write to the second group is made after the one to
-// the first was acknowledged.
+// The states of two Raft groups that are pinned under overlapping holds form a consistent snapshot, even if leaders
+// fail. Each write to the second Raft group starts after the matching write to the first was acknowledged, so the
+// second must never be ahead.
 func TestHoldsOfTwoGroupsAreOfOneMoment(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	groups := [2]map[object.NodeID]*replica{c.replicas, make(map[object.NodeID]*replica)}
@@ -414,7 +417,7 @@ func TestHoldsOfTwoGroupsAreOfOneMoment(t *testing.T) {
 				case err == nil:
 					return
 				case errors.Is(err, cluster.ErrInterrupted) && ctx.Err() == nil && c.get("x") == want:
-					return // what a later leader does not have is lost
+					return // the new leader has the write; otherwise it was lost
 				}
 			}
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// manualClock goes on when it is told to.
+// manualClock is a clock that moves only when the test advances it.
 type manualClock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -44,7 +44,7 @@ func TestLeaseCountsFromSending(t *testing.T) {
 		t.Error("a lease without promises holds")
 	}
 	sent := clock.Now()
-	clock.advance(800 * time.Millisecond) // the answer took long, or the process stood still
+	clock.advance(800 * time.Millisecond) // a slow response, or a suspended process
 	l.recordAck("b", 5, sent, time.Second, 0)
 	if !l.isValid(5) {
 		t.Error("0.8 s after it was sent a promise of 1 s does not hold")
@@ -153,7 +153,7 @@ func TestPromises(t *testing.T) {
 	if !p.beginVote("b", 4, false) {
 		t.Error("a vote is refused when the promise has run out")
 	}
-	// The heartbeat that raft acknowledges while it is about to vote.
+	// Simulate a heartbeat that the Raft library acknowledges just before it grants a vote.
 	if p.acknowledge("a", 3) != 0 {
 		t.Error("a promise is made to a leader while a vote for another is decided")
 	}
@@ -188,8 +188,8 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// What a replica had promised before it was started again is forgotten; so it
-// waits.
+// A restarted replica has forgotten its earlier promises not to vote, so it neither votes nor campaigns until they
+// must have expired.
 func TestNoVoteAfterStart(t *testing.T) {
 	clock := newManualClock()
 	p := newVotePromises(clock, time.Second, false, newLease(clock, "x", false))
@@ -213,12 +213,12 @@ func TestNoVoteAfterStart(t *testing.T) {
 	}
 }
 
-// A leader is stopped until another has acknowledged a write, and goes on: the
-// acknowledgements of its last heartbeats wait in its sockets. It must not take
-// them for a proof that it still leads (DESIGN.md, "Reads").
+// A leader is suspended until a new leader has acknowledged a write, and then resumes. The acknowledgements of its
+// last heartbeats are still in its sockets. It must not take them as proof that it is still the leader (see "Leader
+// reads" in DESIGN.md).
 func TestStoppedLeaderReadsNothingOld(t *testing.T) {
-	// a does not notice how long it has not heard of the others: as a process that
-	// was stopped.
+	// Long timeouts keep node a from noticing that it has lost contact with the others, as if its process had been
+	// suspended.
 	c := newTrio(t, 3, func(id object.NodeID, cfg *Config) {
 		if id == "a" {
 			cfg.Timing.Heartbeat, cfg.Timing.Election = 30*time.Second, 30*time.Second
@@ -233,7 +233,8 @@ func TestStoppedLeaderReadsNothingOld(t *testing.T) {
 		err := a.group.Read(ctx, func() (err error) { v, err = a.machine.read("x"); return err })
 		return v, err
 	}
-	// The others soon elect another one: it asks them as seldom as it expects to hear of them.
+	// Node a's long timeout also makes its heartbeats rare, so the others soon elect a new leader. Retry until a is
+	// the leader and serves a read.
 	c.wait("a to lead", func() bool {
 		if !a.group.IsLeader() {
 			_ = c.leader().group.TransferLeadership(t.Context(), "a")
@@ -270,8 +271,7 @@ func TestStoppedLeaderReadsNothingOld(t *testing.T) {
 	wg.Wait()
 }
 
-// A leader that is cut off reads nothing that is older than what was acknowledged
-// before the read, and stops answering.
+// A leader on the minority side of a network partition never serves a stale read. It stops serving reads instead.
 func TestNetsplitLeader(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	old := c.leader()
@@ -292,7 +292,7 @@ func TestNetsplitLeader(t *testing.T) {
 	c.equal()
 }
 
-// A proposal whose leader is cut off has an unknown outcome, not a wrong one.
+// A proposal on a disconnected leader reports an unknown outcome, never a wrong one.
 func TestNetsplitProposal(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	old := c.leader()
@@ -352,7 +352,8 @@ func TestReadStale(t *testing.T) {
 	c.net.split(follower.id, false)
 }
 
-// A hand-over to a follower that never gets all entries leaves the lease: nobody was told to take over.
+// If a leadership transfer fails because the target never catches up, the leader keeps its lease, because no
+// follower was told to start an election.
 func TestLeaseOutlastsFailedHandOver(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
@@ -367,7 +368,7 @@ func TestLeaseOutlastsFailedHandOver(t *testing.T) {
 	c.wait("the lease", func() bool { return g.lease.isValid(term) })
 }
 
-// A replica is fresh under a new leader, too, before that has been given anything to write.
+// Followers count as up to date under a new leader even before that leader has written any command.
 func TestReadStaleAfterAnElection(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
@@ -375,7 +376,7 @@ func TestReadStaleAfterAnElection(t *testing.T) {
 		_ = c.replicas["a"].group.TransferLeadership(t.Context(), "b")
 		return c.replicas["b"].group.IsLeader()
 	})
-	c.get("x") // the leader's barrier is behind
+	c.get("x") // wait for the new leader's barrier entry
 	for _, id := range []object.NodeID{"a", "c"} {
 		g := c.replicas[id].group.RaftGroup
 		c.wait("its barrier", func() bool { return g.raft.CommitIndex() == c.replicas["b"].group.raft.CommitIndex() })
@@ -384,11 +385,11 @@ func TestReadStaleAfterAnElection(t *testing.T) {
 	}
 }
 
-// A message that does not say what is committed says nothing of how old a replica's state is.
+// A message without a commit index must not make a follower consider its state up to date.
 func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
-	c.get("x") // the leader's barrier is behind
+	c.get("x") // wait for the leader's barrier entry
 	c.add("x 1")
 	leader, follower := c.leader(), c.follower()
 	g := follower.group.RaftGroup
@@ -419,21 +420,20 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 	c.net.split(follower.id, false)
 }
 
-// Invariant 3, for one number: whatever happens to nodes and network, a read that
-// begins after a write was acknowledged, or read, sees it. Reads are of leaders and
-// followers.
+// TestReadsSeeWritesThroughFailures checks linearizability for one counter during node and network failures. A read
+// on a leader or follower must see every write that was acknowledged or read before the read started.
 func TestReadsSeeWritesThroughFailures(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 200, 20, 1000
 	})
 	var acknowledged, attempted, seen, reads, followed, granted atomic.Int64
-	var nodes sync.RWMutex // held for writing while nodes are stopped and started
+	var nodes sync.RWMutex // write-locked while nodes are stopped or started
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	pick := func(n int) *replica { return c.replicas[c.peers[n%len(c.peers)]] }
-	wg.Go(func() { // one writer, so that the number only grows
+	wg.Go(func() { // a single writer, so the counter only increases
 		for n := 0; ctx.Err() == nil; n++ {
 			nodes.RLock()
 			attempted.Add(1)
@@ -446,7 +446,7 @@ func TestReadsSeeWritesThroughFailures(t *testing.T) {
 				n--
 			}
 			if v, ok := v.(int64); ok && v%8 == 0 {
-				time.Sleep(2 * followerLeaseIdleTime) // for followers
+				time.Sleep(2 * followerLeaseIdleTime) // pause so that followers can get leases
 			}
 		}
 	})

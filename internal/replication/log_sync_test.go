@@ -6,8 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
-// Others have stored an entry and its leader has not: raft takes it for committed,
-// but nobody hears of it.
+// The followers have stored an entry, but the leader has not synced it yet. The Raft library considers the entry
+// committed, but it must not be applied, acknowledged or announced to the followers.
 func TestNothingIsSaidBeforeTheLeadersDisk(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
@@ -27,7 +27,8 @@ func TestNothingIsSaidBeforeTheLeadersDisk(t *testing.T) {
 			c.wait("the followers' copies", func() bool { _, have, _ := r.group.logs.extent(); return have == last })
 		}
 	}
-	// What raft sends when nothing comes has told them by then, if it does.
+	// Wait for a heartbeat. By then, the Raft library's idle messages would have leaked the commit index to the
+	// followers.
 	sent := leader.group.lease.state.Load().sent
 	c.wait("a heartbeat", func() bool { return leader.group.lease.state.Load().sent.After(sent) })
 	for _, r := range c.replicas {
@@ -53,7 +54,7 @@ func TestNothingIsSaidBeforeTheLeadersDisk(t *testing.T) {
 	c.equal()
 }
 
-// The books of what is on disk follow the log when its end is cut off meanwhile.
+// The durable index stays correct if the end of the log is truncated while a sync is in flight.
 func TestDurableFollowsTheLog(t *testing.T) {
 	f := newLogFixture(t, Limits{})
 	f.append(1, 3, 10)

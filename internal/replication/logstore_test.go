@@ -61,7 +61,8 @@ func (f *logFixture) append(from, to uint64, size int) {
 	}
 }
 
-// check says which entries are there, by the books and by reading.
+// check verifies that the log has the entries first through last, both by its reported indexes and by reading the
+// entries.
 func (f *logFixture) check(first, last uint64) {
 	f.t.Helper()
 	gotFirst, _ := f.log.FirstIndex()
@@ -101,7 +102,7 @@ func TestLogStore(t *testing.T) {
 	if err := f.log.StoreLogs([]*raft.Log{{Index: 1004}}); err == nil {
 		t.Error("a gap was taken")
 	}
-	// A suffix that conflicts is replaced.
+	// Replace a conflicting suffix.
 	if err := f.log.DeleteRange(900, 1002); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +112,7 @@ func TestLogStore(t *testing.T) {
 	if err := f.log.DeleteRange(100, 200); err == nil {
 		t.Error("a hole was made")
 	}
-	// A prefix, of which some trails.
+	// Delete a prefix. Some trailing entries are retained.
 	if err := f.log.DeleteRange(1, 500); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ func TestLogStore(t *testing.T) {
 	}
 	f.check(948, 950)
 	f.append(951, 960, 10)
-	// Held for a follower.
+	// Entries that are retained for a follower are not deleted.
 	release := f.log.retainFrom(955)
 	if err := f.log.DeleteRange(948, 959); err != nil {
 		t.Fatal(err)
@@ -131,7 +132,7 @@ func TestLogStore(t *testing.T) {
 	f.store.Close()
 	f.open(Limits{TrailingBytes: 1 << 20, TrailingEntries: 3})
 	f.check(955, 960)
-	// All of it.
+	// Delete the whole log.
 	if err := f.log.DeleteRange(955, 960); err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +150,7 @@ func TestLogStore(t *testing.T) {
 
 func TestLogTrailsByBytes(t *testing.T) {
 	f := newLogFixture(t, Limits{TrailingBytes: 1000, SnapshotBytes: 4000})
-	f.append(1, 30, 90) // some 100 bytes each
+	f.append(1, 30, 90) // about 100 bytes each
 	if f.full != 0 {
 		t.Error("it is full already")
 	}
@@ -166,7 +167,7 @@ func TestLogTrailsByBytes(t *testing.T) {
 	}
 }
 
-// A message that was held back has what was appended meanwhile.
+// A delayed AppendEntries request is extended with the entries that were appended during the delay.
 func TestAppendNewer(t *testing.T) {
 	f := newLogFixture(t, Limits{})
 	f.append(1, 6, 10)
@@ -182,10 +183,10 @@ func TestAppendNewer(t *testing.T) {
 	for _, test := range []struct {
 		from, to, term, last uint64
 	}{
-		{from: 2, to: 3, term: 2, last: 6}, // not of the next leader
+		{from: 2, to: 3, term: 2, last: 6}, // entry 7 belongs to a later term
 		{from: 6, to: 6, term: 2, last: 6},
 		{from: 7, to: 7, term: 3, last: 7},
-		{from: 9, to: 9, term: 3, last: 9}, // the log was cut meanwhile
+		{from: 9, to: 9, term: 3, last: 9}, // the log has been truncated since
 	} {
 		entries := f.log.appendNewer(request(test.from, test.to), test.term)
 		for i, l := range entries {
@@ -270,7 +271,7 @@ func TestCommandsCodec(t *testing.T) {
 	}
 }
 
-// TestEntriesAreCompressed holds that large entries are, where that pays, and that none expands beyond the bound.
+// Large entries are compressed if that makes them smaller, and no entry may decompress to more than the size limit.
 func TestEntriesAreCompressed(t *testing.T) {
 	noise := make([]byte, 2*minCompressBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// machineOf returns a node's replica of one of the other machines of the group.
+// machineOf returns the node's replica of an additional state machine in the Raft group.
 func (r *replica) machineOf(t testing.TB, id object.StateMachineID) (*Machine, *counters) {
 	t.Helper()
 	m, err := r.group.Machine(id)
@@ -24,14 +24,14 @@ func (r *replica) machineOf(t testing.TB, id object.StateMachineID) (*Machine, *
 	return m, sm.(*counters)
 }
 
-// totals returns the sum of all numbers, applied and shown.
+// totals returns the sum of all counters as applied, and as of the last call of Committed.
 func (c *counters) totals() (total, shown int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.total, c.shown
 }
 
-// addTo is add for another machine than the first.
+// addTo is like add, but for the state machine with the given ID.
 func (c *trio) addTo(id object.StateMachineID, command string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -49,8 +49,7 @@ func (c *trio) addTo(id object.StateMachineID, command string) int64 {
 	}
 }
 
-// equalMachines checks that all replicas hold the same of some machines, and that this
-// is what was added (invariant 5).
+// equalMachines checks that the given state machines are identical on all replicas and have the expected totals.
 func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -77,8 +76,8 @@ func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
 	}
 }
 
-// Machines share a log, an entry holds commands of several, and each gets its own, and
-// its own results, in order; also those that no node has asked for before.
+// State machines share a log, and one entry can have commands for several of them. Each state machine gets its own
+// commands and returns its own results in order, even on nodes that have not opened it before.
 func TestMachinesShareALog(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	leader := c.leader()
@@ -89,7 +88,7 @@ func TestMachinesShareALog(t *testing.T) {
 		id := object.StateMachineID(100 + i)
 		want[id] = each * int64(i+1)
 		m, _ := leader.machineOf(t, id)
-		for range 4 { // several at once, so that entries are shared
+		for range 4 { // concurrent proposers, so that entries are shared
 			wg.Go(func() {
 				for range each / 4 {
 					result, err := m.Propose(t.Context(), fmt.Appendf(nil, "x %d", i+1))
@@ -111,7 +110,7 @@ func TestMachinesShareALog(t *testing.T) {
 		t.Error("the host does not know which machines there are")
 	}
 
-	for _, id := range c.peers { // what is on disk, and what the log gives once more
+	for _, id := range c.peers { // recover from the state store and by log replay
 		c.crash(id)
 	}
 	for _, id := range c.peers {
@@ -126,8 +125,8 @@ func TestMachinesShareALog(t *testing.T) {
 	c.equal()
 }
 
-// A follower that is too far behind for the log gets the state of all machines at once,
-// those that it has never heard of included.
+// A follower that is too far behind for the log receives all state machines in one snapshot, including those that
+// it has never opened.
 func TestLaggingFollowerGetsAllMachines(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 64<<10, 16<<10, 10
@@ -150,13 +149,13 @@ func TestLaggingFollowerGetsAllMachines(t *testing.T) {
 		t.Fatalf("log still begins at %d", s.FirstIndex)
 	}
 	behind = c.start(behind.id)
-	behind.machineOf(t, 20) // it is open when its content is replaced; 21 is not
+	behind.machineOf(t, 20) // 20 is open when the snapshot is restored, and 21 is not
 	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.equalMachines(map[object.StateMachineID]int64{20: 1 + 150*1000, 21: 150 * 1000})
 }
 
-// Holds of machines that share a log are of one moment: a write to one that was made
-// after one to the other was acknowledged is not seen without it.
+// Holds on state machines that share a log see a consistent snapshot. A write to one is never visible without an
+// earlier acknowledged write to the other.
 func TestHoldsOfMachinesThatShareALog(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	leader := c.leader()
@@ -199,8 +198,7 @@ func TestHoldsOfMachinesThatShareALog(t *testing.T) {
 	}
 }
 
-// A command for a machine that the node cannot make stops the replica rather than being
-// passed over.
+// A command for a state machine that the node cannot create stops the replica. It must not be skipped.
 func TestUnknownMachineStopsTheReplica(t *testing.T) {
 	c := newTrio(t, 1, nil)
 	g := c.leader().group

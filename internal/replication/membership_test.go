@@ -42,7 +42,7 @@ func TestMessagesNameMembers(t *testing.T) {
 		{MemberID("a").Successor("G"), "b", "b", nil},
 		{"a", "b", second, errOtherMember},
 		{"a", second, "b", errOtherMember},
-		{"c", second, second, errMalformedMessage}, // it comes from node a
+		{"c", second, second, errMalformedMessage}, // claims to be from c, but comes from node a
 	} {
 		group, from, rest, err := parseMessageHeader("a", c.self, addMemberIDs(message, c.from, c.to))
 		if !errors.Is(err, c.want) || err == nil && (group != 9 || from != c.from || len(rest) != 8) {
@@ -59,7 +59,7 @@ func TestMessagesNameMembers(t *testing.T) {
 func TestNextChange(t *testing.T) {
 	second := MemberID("c").Successor("F")
 	for _, c := range []struct {
-		members string // +: has a vote
+		members string // a + marks a voter
 		next    MemberID
 		want    membershipStep
 		of      MemberID
@@ -89,7 +89,7 @@ func TestNextChange(t *testing.T) {
 	}
 }
 
-// replace has whoever leads put a member in its place.
+// replace asks the leader to replace a node's current member with next, and retries until that is done.
 func (c *trio) replace(next MemberID) {
 	c.t.Helper()
 	c.wait("member "+string(next), func() bool {
@@ -103,8 +103,8 @@ func (c *trio) replace(next MemberID) {
 	})
 }
 
-// Invariant 2, for one member after the other: each loses its disk, an empty one takes its place, and
-// then another one is lost.
+// Each member in turn loses its disk and is replaced by an empty member, and then another member crashes. No
+// acknowledged write may be lost.
 func TestMembersReplaced(t *testing.T) {
 	for name, trailing := range map[string]uint64{"by the log": 10_000, "by the state": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -137,19 +137,19 @@ func TestMembersReplaced(t *testing.T) {
 				add()
 				another := c.peers[(i+1)%3]
 				if i == 0 {
-					another = c.leader().id // the third one may not have heard of the new one's vote yet
+					another = c.leader().id // the third node may not know yet that the new member is a voter
 				}
 				c.crash(another)
 				add()
 				c.start(another)
 				c.equal()
 
-				// The old disk comes back: nobody listens to it, and it listens to nobody.
+				// Restart the node from its old disk. The other members must ignore it, and it must ignore them.
 				c.crash(id)
 				kept := lost.disk
 				lost.disk, lost.member = old.Crash(), ""
 				c.start(id)
-				time.Sleep(3 * testHeartbeat) // for what was on its way when it was removed
+				time.Sleep(3 * testHeartbeat) // let messages from before its removal drain
 				behind := lost.group.AppliedIndex()
 				add()
 				time.Sleep(testHeartbeat)
@@ -169,7 +169,7 @@ func TestMembersReplaced(t *testing.T) {
 	}
 }
 
-// TestReplaceKeepsAMajority: a member that answers is not removed where the others are too few.
+// A responsive member is not removed if the remaining responsive members would not form a majority.
 func TestReplaceKeepsAMajority(t *testing.T) {
 	c := newLastingTrio(t, nil)
 	leader := c.leader()
@@ -191,7 +191,8 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 	}
 }
 
-// A lease outlasts the members that granted it, so it does not show that the group can still change its members.
+// A lease stays valid after the members that granted it have failed, so it does not prove that the Raft group can
+// still commit a membership change.
 func TestConfirmMajorityIgnoresTheLease(t *testing.T) {
 	t.Parallel()
 	c := newLastingTrio(t, nil)

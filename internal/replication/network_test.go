@@ -11,20 +11,20 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// testNetwork carries calls in memory, and can be cut and frozen.
+// testNetwork delivers calls in memory. It can simulate network partitions and suspended nodes.
 type testNetwork struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	nodes  map[object.NodeID]*testNode
 	cut    map[[2]object.NodeID]bool
-	frozen map[object.NodeID]chan struct{} // closed when answers to the node go on
+	frozen map[object.NodeID]chan struct{} // closed when the node is thawed
 	blocks func(from, to object.NodeID, method uint16) bool
-	breaks []int // the next streams break after so many bytes
+	breaks []int // byte counts after which the next streams break
 }
 
 type testNode struct {
 	net      *testNetwork
 	id       object.NodeID
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	up       bool
 	handlers map[uint16]func(context.Context, object.NodeID, []byte) ([]byte, error)
 	streams  map[string]func(context.Context, object.NodeID, net.Conn)
@@ -37,7 +37,7 @@ func newTestNetwork() *testNetwork {
 	}
 }
 
-// node returns a node's end of the network, empty and up.
+// node creates a node's endpoint, which is up and has no handlers yet.
 func (n *testNetwork) node(id object.NodeID) *testNode {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -49,7 +49,7 @@ func (n *testNetwork) node(id object.NodeID) *testNode {
 	return node
 }
 
-// split cuts a node off from all others, or joins it to them again.
+// split disconnects a node from all others if off is true, and reconnects it otherwise.
 func (n *testNetwork) split(id object.NodeID, off bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -59,8 +59,8 @@ func (n *testNetwork) split(id object.NodeID, off bool) {
 	}
 }
 
-// freeze holds back calls to a node, and the answers to its own, as sockets do while
-// a process is stopped; thaw delivers them.
+// freeze delays calls to a node and the responses to its own calls, as socket buffers do while a process is
+// suspended. Calling thaw delivers them.
 func (n *testNetwork) freeze(id object.NodeID) (thaw func()) {
 	c := make(chan struct{})
 	n.mu.Lock()
@@ -76,7 +76,7 @@ func (n *testNetwork) freeze(id object.NodeID) (thaw func()) {
 	}
 }
 
-// block refuses the calls that f names.
+// block makes the calls for which f returns true fail as unreachable.
 func (n *testNetwork) block(f func(from, to object.NodeID, method uint16) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -93,7 +93,7 @@ func (n *testNetwork) reach(from, to object.NodeID, method uint16) (*testNode, e
 	return node, nil
 }
 
-// thawed waits while a node is frozen.
+// thawed blocks until the node is not frozen.
 func (n *testNetwork) thawed(id object.NodeID) {
 	n.mu.Lock()
 	frozen := n.frozen[id]
@@ -121,7 +121,7 @@ func (n *testNode) HandleStream(name string, h func(context.Context, object.Node
 	n.streams[name] = h
 }
 
-// down makes the node unreachable for good.
+// down makes the node permanently unreachable.
 func (n *testNode) down() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -150,7 +150,7 @@ func (n *testNode) Call(ctx context.Context, to object.NodeID, method uint16, re
 		b, err := h(ctx, n.id, req)
 		n.net.thawed(n.id)
 		if _, cut := n.net.reach(n.id, to, method); cut != nil {
-			return // the answer is lost
+			return // the response is lost
 		}
 		done <- answer{b, err}
 	}()
@@ -184,7 +184,7 @@ func (n *testNode) DialStream(ctx context.Context, to object.NodeID, name string
 	return here, nil
 }
 
-// brokenConn breaks after some bytes were read.
+// brokenConn is a connection that fails after a given number of bytes have been read.
 type brokenConn struct {
 	net.Conn
 	left int
@@ -199,7 +199,7 @@ func (c *brokenConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// breakStreams makes the next streams break after so many bytes.
+// breakStreams makes each of the next streams fail after the given number of bytes.
 func (n *testNetwork) breakStreams(after ...int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/cluster"
 )
 
-// TestOutcomesAreTakenOnce: where a proposal fails while its caller's context ends, only
-// ErrUndecided says that the outcome is still to come. Whoever asked again after another error
-// took the outcome of a later proposal, which had the same place in memory.
+// If a proposal fails just as its caller's context ends, only ErrUndecided may mean that the outcome is still
+// pending. This guards against a bug in which a caller waited again after a different error, and received the
+// outcome of a later proposal that reused the same memory.
 func TestOutcomesAreTakenOnce(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()

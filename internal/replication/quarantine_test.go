@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// An entry that has ended two attempts is not tried a third time, until that is asked for.
+// A log entry that has crashed the replica twice is quarantined. It is not applied again until that is explicitly
+// requested.
 func TestQuarantine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "attempts")
 	open := func() *ApplyAttempts {
@@ -22,7 +23,7 @@ func TestQuarantine(t *testing.T) {
 	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Attempts = open() })
 	c.add("x 1")
 	_, _ = c.leader().group.Propose(t.Context(), []byte("panic boom"))
-	// stopped waits until the replica has, and returns whether the entry was tried.
+	// stopped waits until the replica has stopped, and reports whether it tried to apply the entry.
 	stopped := func() (tried bool) {
 		r := c.replicas["a"]
 		<-r.group.Done()
@@ -52,8 +53,8 @@ func TestQuarantine(t *testing.T) {
 	}
 }
 
-// What was noted outlasts a process that says nothing at its end, and other entries are not to
-// blame.
+// Recorded attempts survive a process that exits without cleanup, and count only against the entry that was being
+// applied.
 func TestAttemptsOutlastTheProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "attempts")
 	for i, step := range []struct {

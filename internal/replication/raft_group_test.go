@@ -49,7 +49,7 @@ func TestFollowersRefuse(t *testing.T) {
 	}
 }
 
-// Invariant 2: what was acknowledged survives the loss of the leader.
+// Acknowledged writes survive the loss of the leader.
 func TestLeaderLost(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	for i := range 3 {
@@ -64,7 +64,7 @@ func TestLeaderLost(t *testing.T) {
 	c.equal()
 }
 
-// Invariant 2: all nodes lose their power at once.
+// Acknowledged writes survive a simultaneous power failure on all nodes.
 func TestAllRestart(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	want := int64(0)
@@ -133,7 +133,7 @@ func TestLogIsCompacted(t *testing.T) {
 	c.equal()
 }
 
-// A snapshot may be of the index of an entry that state machines do not see.
+// A snapshot can be taken at the index of an entry that state machines do not see, such as a barrier.
 func TestSnapshotAtABarrier(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 1, 1
@@ -165,7 +165,7 @@ func TestSnapshotAtABarrier(t *testing.T) {
 	c.equal()
 }
 
-// A follower that is too far behind for the log gets the state over a stream.
+// A follower that is too far behind for the log receives a snapshot over a stream.
 func TestLaggingFollowerCatchesUp(t *testing.T) {
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
@@ -194,7 +194,7 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 	if behind.machine.total != 1+300*1000 {
 		t.Errorf("memory of the state machine says %d", behind.machine.total)
 	}
-	// It is a full member again: it survives a crash and can lead.
+	// The follower is a full member again. It survives a crash and can become the leader.
 	c.add("x 1")
 	c.wait("the write", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
 	c.crash(behind.id)
@@ -260,8 +260,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// The next entry leaves when the one before is committed, though nothing of that can be
-// shown yet; what comes after it gathers.
+// The next entry is proposed as soon as the previous one is committed, even if that one cannot become visible yet.
+// Later commands accumulate in the queue.
 func TestNextEntryLeaves(t *testing.T) {
 	clock, config := stillClocks()
 	c := newLastingTrio(t, config)
@@ -269,7 +269,7 @@ func TestNextEntryLeaves(t *testing.T) {
 	c.add("x 1")
 	before := leader.lastIndex()
 	clock[leader.id].stop()
-	h, _ := c.hold(leader, MaxHoldDuration) // the goroutine that applies waits for it
+	h, _ := c.hold(leader, MaxHoldDuration) // blocks the apply goroutine
 	errs := make(chan error, 4)
 	propose := func() {
 		_, err := leader.group.Propose(context.Background(), []byte("x 1"))
@@ -301,7 +301,7 @@ func TestNextEntryLeaves(t *testing.T) {
 	}
 }
 
-// Commands that take long when they are executed are not put together.
+// Commands that are expensive to apply are not batched into one log entry.
 func TestEntriesAreBoundedByCost(t *testing.T) {
 	q := newProposalQueue(Limits{BatchBytes: 100, BatchCommands: 100, BatchCost: 10, QueueBytes: 100, QueueCommands: 100})
 	q.inFlight = true
@@ -337,7 +337,7 @@ func TestQueue(t *testing.T) {
 		}
 		return p
 	}
-	for range 2 { // nothing is on its way: who brings a command proposes it
+	for range 2 { // with no entry in flight, the caller proposes its own command
 		lone := &proposal{bytes: 3}
 		if next, err := q.add(lone); err != nil || len(next) != 1 || next[0] != lone {
 			t.Fatalf("the first command gave %v, %v", next, err)

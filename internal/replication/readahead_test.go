@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestStartReadsAhead has a replica start: raft asks for all entries of the log, one by one, and the
-// disk is read once for hundreds of them. What replaces the end of the log is read instead of it.
+// At startup, the Raft library requests all log entries one by one. The log store must fetch hundreds of them with
+// each disk read, and must not return stale read-ahead entries after the end of the log is replaced.
 func TestStartReadsAhead(t *testing.T) {
 	const entries = 4 * readAheadEntries
 	f := newLogFixture(t, Limits{})
@@ -44,6 +44,6 @@ func TestStartReadsAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.append(kept+1, entries, 7)
-	f.log.recent = nil // as after many others
+	f.log.recent = nil // as if later entries had evicted them from the cache
 	read(kept+1, entries, 7)
 }

@@ -20,11 +20,11 @@ func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log 
 	return state, log
 }
 
-// TestReconcile combines the stores of a single node from different times.
+// TestReconcile combines copies of a single node's log store and state store that were taken at different times.
 func TestReconcile(t *testing.T) {
 	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 30 })
 	r := c.replicas["a"]
-	disks := map[int]*storagetest.Disk{0: storagetest.NewDisk()} // by the value of x
+	disks := map[int]*storagetest.Disk{0: storagetest.NewDisk()} // keyed by the value of x
 	for x := 1; x <= 100; x++ {
 		c.add("x 1")
 		if x == 10 || x == 20 || x == 90 || x == 100 {
@@ -79,7 +79,8 @@ func TestReconcile(t *testing.T) {
 	}
 }
 
-// Two of three replicas have a damaged state that their truncated logs cannot rebuild. The third one has all data.
+// Two of three replicas have a damaged state store that cannot be rebuilt from their truncated logs. The third
+// replica has all the data.
 func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 1 })

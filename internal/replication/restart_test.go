@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// lengthen appends entries to the log of a node that is stopped.
+// lengthen appends entries to the log of a stopped node.
 func (c *trio) lengthen(id object.NodeID, entries int) {
 	c.t.Helper()
 	store, err := storage.Open("log", storage.Options{FS: c.replicas[id].disk.FS(), ForLog: true, MemTableBytes: 1 << 20})
@@ -44,8 +44,8 @@ func (c *trio) lengthen(id object.NodeID, entries int) {
 	}
 }
 
-// BenchmarkRestart is how long a node takes until it answers, whose log has many entries: those
-// that are applied already, and those that are not.
+// BenchmarkRestart measures how long a node with a long log takes to serve requests after a restart, both if the
+// entries are already applied and if they are not.
 func BenchmarkRestart(b *testing.B) {
 	const entries = 100_000
 	for _, applied := range []bool{true, false} {

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What is logged as slow has taken processor time; to wait for a processor is nobody's fault.
+// An entry is logged as slow only if it used much CPU time. Time spent waiting for a CPU is not the entry's fault.
 func TestSlowEntriesAreLogged(t *testing.T) {
 	spend := func(*raft.Log) ([]any, error) {
 		for before := threadTime(); threadTime() < before+slowCPUTime; {
@@ -20,7 +20,7 @@ func TestSlowEntriesAreLogged(t *testing.T) {
 	for _, c := range []struct {
 		what    string
 		data    int
-		sampled bool // one before was measured a moment ago
+		sampled bool // another entry was measured just before
 		execute func(*raft.Log) ([]any, error)
 		want    string
 	}{

@@ -42,7 +42,7 @@ func TestInheritedLocks(t *testing.T) {
 		return []*Request{want(1, command.ForKeyShare, 1), spans(2, command.ForUpdate, 0, 5)}
 	}
 	table.Begin(2, inherited)
-	table.Begin(1, func() []*Request { return nil }) // of somebody who is late
+	table.Begin(1, func() []*Request { return nil }) // a late call with an old term
 	list := ask(&table, want(3, command.ForUpdate, 1), want(4, command.ForUpdate, 4), want(5, command.ForUpdate, 6))
 	expect(t, &table, "001", list...)
 	if table.Abandon(tx(2), func() bool { return true }) {

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// Before a hand-over of leadership who has locks goes on, past those who have none yet.
+// During the drain before a leadership transfer, transactions that already hold locks can acquire more. They pass
+// the transactions that hold none, which must wait.
 func TestDrain(t *testing.T) {
 	var table Table
 	isDrained := func(c <-chan struct{}) bool {
@@ -20,7 +21,7 @@ func TestDrain(t *testing.T) {
 	}
 	held := ask(&table, want(1, command.ForUpdate, 1))
 	drained := table.Drain()
-	nothing := ask(&table, want(3, command.ForUpdate)) // before it tries to lock without waiting
+	nothing := ask(&table, want(3, command.ForUpdate)) // the empty request that precedes Try
 	others := ask(&table, want(2, command.ForUpdate, 2), want(0, command.ForUpdate, 3), want(1, command.ForUpdate, 2))
 	expect(t, &table, "1011", append(held, others...)...)
 	if isDrained(drained) {
@@ -39,7 +40,8 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// A command that has waited in vain goes on without what is locked, and the next one does not wait for the same transactions.
+// After a command has timed out waiting, it proceeds without the locked objects. The next command does not wait for
+// the same transactions again.
 func TestSkip(t *testing.T) {
 	var table Table
 	around := func(n int) command.Span {
@@ -73,7 +75,7 @@ func TestSkip(t *testing.T) {
 
 	second := move()
 	table.SkipSlow(second)
-	has(second, []int{2, 3}, around(6)) // it waits for the new holder
+	has(second, []int{2, 3}, around(6)) // it still waits for the new holder
 	if table.GrantOf(tx(1)) != grant {
 		t.Error("a grant stands no more")
 	}
@@ -88,7 +90,7 @@ func TestSkip(t *testing.T) {
 	}
 }
 
-// Who seizes an object takes it from those who have locked it, and their grant stands no more.
+// Seize takes an object from the transactions that have locked it, and invalidates their lock grants.
 func TestSeize(t *testing.T) {
 	var table Table
 	ask(&table, want(1, command.ForUpdate, 1, 2), want(2, command.ForUpdate, 3))

@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestManyObjectsAreGivenUp: more than one piece of them, by whoever gives them up or takes them away.
+// TestManyObjectsAreGivenUp releases more locks than fit in one release batch, in each of the ways in which locks
+// can be released or taken away.
 func TestManyObjectsAreGivenUp(t *testing.T) {
 	const n = 3*releaseBatchSize + 7
 	var table Table
@@ -30,7 +31,7 @@ func TestManyObjectsAreGivenUp(t *testing.T) {
 	waits := ask(&table, want(3, command.ForUpdate, 0, n-1), want(4, command.ForUpdate, 1, n-2))
 	table.ReleaseObjects(tx(1), odd)
 	table.Release(tx(2))
-	expect(t, &table, "01", waits...) // the even ones are those of 1 still
+	expect(t, &table, "01", waits...) // transaction 1 still holds the even objects
 	if got := len(table.owners[tx(1)].objects); got != n-len(odd) {
 		t.Errorf("%d objects are held, want %d", got, n-len(odd))
 	}
@@ -48,7 +49,8 @@ func TestManyObjectsAreGivenUp(t *testing.T) {
 	}
 }
 
-// TestManyObjectsAreFreeAtOnce: nobody waits until the locks of a transaction that is gone are taken off its objects.
+// The locks of a finished transaction are available immediately. Waiters do not have to wait until the locks are
+// removed from each object.
 func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 	const n = 3 * releaseBatchSize
 	var table Table
@@ -58,7 +60,7 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 	}
 	expect(t, &table, "1", ask(&table, want(1, command.ForUpdate, all...))...)
 	waits := ask(&table, want(2, command.ForUpdate, 0, n-1))
-	table.bulkMu.Lock() // somebody looks at many objects
+	table.bulkMu.Lock() // simulate a concurrent bulk operation
 	table.Release(tx(1))
 	expect(t, &table, "1", waits...)
 	if taken := table.Try(want(3, command.ForUpdate, 1, n-2), false); len(taken) > 0 {
@@ -75,7 +77,7 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 	}
 }
 
-// Objects are given up in any order, and others may have been locked since.
+// Locks can be released in any order, even if more locks were acquired after them.
 func TestObjectsAreGivenUpInAnyOrder(t *testing.T) {
 	const n = 4 * releaseBatchSize
 	all := make([]int, n)

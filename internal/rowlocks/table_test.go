@@ -26,7 +26,7 @@ func ids(list ...int) (out []object.ID) {
 	return out
 }
 
-// want makes a request of a transaction; owner 0 is a command.
+// want returns a lock request for transaction number owner, or for a command if owner is 0.
 func want(owner int, mode command.RowLockMode, list ...int) *Request {
 	r := &Request{Mode: mode, IDs: ids(list...)}
 	if owner != 0 {
@@ -41,7 +41,7 @@ func spans(owner int, mode command.RowLockMode, from, to int) *Request {
 	return r
 }
 
-// expect compares who of some requests is granted, as "10" for the first of two.
+// expect checks which of the requests are granted. For example, "10" means that only the first of two is granted.
 func expect(t *testing.T, table *Table, want string, list ...*Request) {
 	t.Helper()
 	var got strings.Builder
@@ -57,7 +57,7 @@ func expect(t *testing.T, table *Table, want string, list ...*Request) {
 	}
 }
 
-// ask has requests made one after another.
+// ask calls Acquire for each request in order, and returns the requests.
 func ask(table *Table, list ...*Request) []*Request {
 	for _, r := range list {
 		table.Acquire(r)
@@ -66,7 +66,7 @@ func ask(table *Table, list ...*Request) []*Request {
 }
 
 func TestModesAreThoseOfPostgreSQL(t *testing.T) {
-	conflicts := map[command.RowLockMode]string{ // with FOR KEY SHARE, SHARE, NO KEY UPDATE, UPDATE
+	conflicts := map[command.RowLockMode]string{ // one digit each for FOR KEY SHARE, SHARE, NO KEY UPDATE, UPDATE
 		command.ForKeyShare: "0001", command.ForShare: "0011", command.ForNoKeyUpdate: "0111", command.ForUpdate: "1111",
 	}
 	for held, row := range conflicts {
@@ -148,7 +148,7 @@ func TestDeadlockCostsOne(t *testing.T) {
 
 func TestCircleOfThoseWhoOnlyWaitHarmsNobody(t *testing.T) {
 	var table Table
-	// 3 waits behind a command that waits for 1, which waits for 3.
+	// Transaction 3 is queued behind a command. The command waits for transaction 1, which waits for transaction 3.
 	list := ask(&table, want(1, command.ForUpdate, 1), want(3, command.ForUpdate, 3), want(0, command.ForUpdate, 1, 2),
 		want(3, command.ForUpdate, 2), want(1, command.ForUpdate, 3))
 	expect(t, &table, "11000", list...)
@@ -158,7 +158,7 @@ func TestCircleOfThoseWhoOnlyWaitHarmsNobody(t *testing.T) {
 	expect(t, &table, "11010", list...)
 }
 
-// TestRangesAreNotedOnce: who asks for the same range again and again has it once, and gives it up at once.
+// A range that a transaction locks repeatedly is recorded only once, and one release frees it.
 func TestRangesAreNotedOnce(t *testing.T) {
 	var table Table
 	for range 100 {
@@ -173,7 +173,7 @@ func TestRangesAreNotedOnce(t *testing.T) {
 	expect(t, &table, "1", other)
 }
 
-// TestMayCircle: what may be a deadlock is never taken for none, whoever waits for what.
+// The cheap test mayHaveCycle never misses a real wait cycle.
 func TestMayCircle(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	circles := 0
@@ -209,7 +209,7 @@ func TestMayCircle(t *testing.T) {
 	}
 }
 
-// TestCrowdIsNoCircle: many wait for one object whose holder waits for nobody.
+// A long queue for one object is not a wait cycle if the holder is not waiting.
 func TestCrowdIsNoCircle(t *testing.T) {
 	var table Table
 	ask(&table, want(1, command.ForUpdate, 1))
@@ -239,12 +239,12 @@ func TestAnotherTermLosesAll(t *testing.T) {
 	}
 }
 
-// TestRandomTraffic has transactions and commands lock at random. At any moment no two have
-// what they cannot have at once, and in the end everybody was served.
+// TestRandomTraffic runs transactions and commands that lock objects at random. Conflicting locks must never be
+// held at the same time, and every request must eventually be granted.
 func TestRandomTraffic(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	var table Table
-	var mu sync.Mutex // guards what follows
+	var mu sync.Mutex // guards held
 	held := make(map[object.ID]map[int]command.RowLockMode)
 	note := func(who int, r *Request) {
 		mu.Lock()
@@ -289,7 +289,7 @@ func TestRandomTraffic(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, uint64(worker)))
 			for n := range 300 {
 				who := n*100 + worker
-				if worker%3 == 0 { // a command
+				if worker%3 == 0 { // this worker runs commands, not transactions
 					r := want(0, command.ForNoKeyUpdate+command.RowLockMode(rnd.IntN(2)), rnd.IntN(5), rnd.IntN(5))
 					if rnd.IntN(10) == 0 {
 						r = spans(0, r.Mode, rnd.IntN(3), 3+rnd.IntN(3))
@@ -320,7 +320,8 @@ func TestRandomTraffic(t *testing.T) {
 	}
 }
 
-// Others pass who stands aside, and whoever waits behind it does so at once; it keeps its place.
+// Later requests pass a yielding request, and those already queued behind it are granted immediately. The yielding
+// request keeps its position in the queue.
 func TestStandAside(t *testing.T) {
 	var table Table
 	holder, whole := want(1, command.ForUpdate, 1), spans(2, command.ForUpdate, 0, 9)
@@ -357,7 +358,7 @@ func TestManyLocksHideNobody(t *testing.T) {
 	}
 }
 
-// A range that a transaction holds is skipped, also where none of its objects is locked.
+// SkipHeld skips a range that a transaction has locked, even if no individual object in the range is locked.
 func TestHeldRangesAreSkipped(t *testing.T) {
 	var table Table
 	spans := func(from, to object.TableID) []command.Span {

@@ -30,7 +30,7 @@ func pair(t *testing.T) (wrapped, other net.Conn) {
 	return Wrap(c), other
 }
 
-// More than the sockets hold goes through, in both directions at once.
+// TestQuickConnection sends more data than the socket buffers hold, in both directions at once.
 func TestWrappedConnection(t *testing.T) {
 	wrapped, other := pair(t)
 	if _, same := wrapped.(*net.TCPConn); same {
@@ -94,7 +94,7 @@ func TestHungUp(t *testing.T) {
 	}
 }
 
-// TestWaited: only a connection that had nothing to read has waited.
+// WaitedForInput returns true only after a read has found no data available.
 func TestWaited(t *testing.T) {
 	wrapped, other := pair(t)
 	one := make([]byte, 1)
@@ -109,7 +109,7 @@ func TestWaited(t *testing.T) {
 	if _, err := other.Write([]byte("ab")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := wrapped.Read(one); err != nil { // this may wait
+	if _, err := wrapped.Read(one); err != nil { // this read may have to wait
 		t.Fatal(err)
 	}
 	WaitedForInput(wrapped)

@@ -20,7 +20,8 @@ func open(t *testing.T, bytes int64) *Store {
 	return s
 }
 
-// TestRuns appends to several runs in turn, reads them while they grow, and finds each record again.
+// TestRuns appends to several runs in turn, reads them while they grow, and checks that every record can be read
+// back.
 func TestRuns(t *testing.T) {
 	store := open(t, 1<<30)
 	account := memory.New(memory.Config{Bytes: 1 << 30}).Open()
@@ -30,11 +31,11 @@ func TestRuns(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	type written struct {
 		run     *Run
-		reader  *Reader // follows while the run grows
+		reader  *Reader // reads the run while it grows
 		records [][]byte
 		starts  []int64
 	}
-	for range 2 { // the second time over blocks that are used again
+	for range 2 { // the second iteration reuses freed blocks
 		runs := make([]written, 5)
 		for i := range runs {
 			runs[i].run = space.Run()
@@ -98,7 +99,8 @@ func TestRuns(t *testing.T) {
 	}
 }
 
-// TestBounds: one session has half at most, all together have the whole, and what is closed counts no more.
+// One session can use at most half of the disk space limit, and all sessions together can use all of it. Closing a
+// file releases its space.
 func TestBounds(t *testing.T) {
 	store := open(t, 8*BufferBytes)
 	fill := func(s *TempFile) (blocks int, err error) {
@@ -131,7 +133,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestOpenRemovesWhatIsLeft: a process may have ended between making a file and taking its name away.
+// Open removes leftover files. A process may have crashed between creating a temporary file and unlinking it.
 func TestOpenRemovesWhatIsLeft(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "spill")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -35,8 +35,8 @@ func damageOptions(disk *storagetest.Disk, forLog bool) storage.Options {
 	return storage.Options{FS: disk.FS(), MemTableBytes: 1 << 20, ForLog: forLog, MustExist: true}
 }
 
-// writtenStore syncs writtenKeys keys one by one, of which the first flushedKeys end up in table files. It returns
-// the disk as killing the process leaves it, and as closing the store leaves it.
+// writtenStore writes and syncs writtenKeys keys one by one. The first flushedKeys of them are flushed to table
+// files. It returns the state of the disk after killing the process, and after closing the store cleanly.
 func writtenStore(t *testing.T, forLog bool) (killed, closed *storagetest.Disk) {
 	t.Helper()
 	disk := storagetest.NewDisk()
@@ -126,7 +126,8 @@ func checkSalvage(t *testing.T, what string, opts storage.Options) (numbers []in
 	return numbers
 }
 
-// TestInvalidRecordBeforeValidOnes needs no sync points, which may be outdated after a power failure.
+// An invalid record that is followed by valid ones must be detected without sync points, which may be outdated
+// after a power failure.
 func TestInvalidRecordBeforeValidOnes(t *testing.T) {
 	killed, _ := writtenStore(t, true)
 	for _, i := range []int{flushedKeys + 10, 350, writtenKeys - 2} {

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Files are cut between the tables of a part, between its kinds, and between parts.
+// Table files are split at the boundaries between SQL tables within a part, between kinds of key within a part, and
+// between parts.
 func TestRegions(t *testing.T) {
 	key := func(group uint32, part uint64, user string) []byte {
 		k := makePrefix(7, 1).key(nil, kindUser, binary.AppendUvarint(nil, part), []byte(user))
@@ -20,7 +21,7 @@ func TestRegions(t *testing.T) {
 		{key(7, 3, "o\x00\x00\x00\x05rest"), key(7, 3, "o\x00\x00\x00\x06")},
 		{key(7, 3, "o\x00\x00\x00\xffrest"), key(7, 3, "o\x00\x00\x01")},
 		{key(7, 300, "o\xff\xff\xff\xffrest"), key(7, 300, "p")},
-		{key(7, 3, "s\x00\x00\x00\x05"), key(7, 3, "t")}, // sizes of all tables
+		{key(7, 3, "s\x00\x00\x00\x05"), key(7, 3, "t")}, // the size records of all tables share a region
 		{key(7, 3, "s"), key(7, 3, "t")},
 		{key(7, 3, "\xff"), key(7, 4, "")},
 		{key(7, 3, ""), key(7, 4, "")},
@@ -38,7 +39,7 @@ func TestRegions(t *testing.T) {
 			t.Errorf("%s the region ends at %x, not %x", when, end, want)
 		}
 	}
-	for n := range 20 * r.maxRegions { // one after the other, with others between
+	for n := range 20 * r.maxRegions { // many tables in sequence, but few active at a time
 		r.regionEnd(key(7, 3, fmt.Sprintf("o%04drest", n/r.maxRegions)))
 	}
 	expect("with few in use", fine)
@@ -52,8 +53,7 @@ func TestRegions(t *testing.T) {
 	expect("with few again", fine)
 }
 
-// Whatever the key, its region has an end behind it, and the end does not depend on which
-// key of the region it is.
+// The end of a key's region is always greater than the key, and is the same for all keys in the region.
 func FuzzRegions(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x07\x00\x01\x01\x03o\x00\x00\x00\x05rest"))
 	f.Fuzz(func(t *testing.T, key []byte) {
@@ -71,8 +71,7 @@ func FuzzRegions(f *testing.F) {
 	})
 }
 
-// BenchmarkEnds has objects created at the ends of several tables: it reports the bytes that
-// are written to table files for each byte.
+// BenchmarkEnds appends objects to the ends of several tables and reports the write amplification in table files.
 func BenchmarkEnds(b *testing.B) {
 	s, whole := openSpace(b, b.TempDir(), Options{MemTableBytes: 1 << 20})
 	value := make([]byte, 104)

@@ -27,7 +27,7 @@ func TestNewerFormats(t *testing.T) {
 	if _, err := Open("dir", Options{FS: fs}); !errors.As(err, new(*format.VersionError)) {
 		t.Errorf("a newer layout gave %v, want a VersionError", err)
 	}
-	// It was closed again.
+	// The failed Open must have closed the store, so a second attempt fails in the same way.
 	if _, err := Open("dir", Options{FS: fs}); !errors.As(err, new(*format.VersionError)) {
 		t.Errorf("at the second attempt: %v", err)
 	}
@@ -73,7 +73,7 @@ func testSyncsAreShared(t *testing.T) {
 	done := make(chan error, 11)
 	go func() { done <- q.wait(t.Context()) }()
 	synctest.Wait()
-	for range 10 { // these come while it runs: what they want may not be in it
+	for range 10 { // these arrive during the first sync, which may not cover their writes
 		go func() { done <- q.wait(t.Context()) }()
 	}
 	synctest.Wait()

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestFailuresOfTheDisk holds what the modes of FAULT_DISK do.
+// TestFailuresOfTheDisk checks the effect of each FAULT_DISK mode.
 func TestFailuresOfTheDisk(t *testing.T) {
 	dir := t.TempDir()
 	control := filepath.Join(dir, "control")

@@ -14,7 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
-// filler fills the ranges a, b and c by ingestions, 50 keys of each with a commit. The key "zcommits" counts these.
+// filler fills the key ranges a, b and c through ingestions, adding 50 keys to each range per commit. The key
+// "zcommits" stores the number of commits.
 type filler struct {
 	t       *testing.T
 	sp      *storage.Space
@@ -31,7 +32,7 @@ func newFiller(t *testing.T, s *storage.Store) *filler {
 	return &filler{t: t, sp: space(t, s, 1), model: make(map[string]string)}
 }
 
-// commit makes the next commit, in which more is done behind the keys.
+// commit commits the next batch. If more is not nil, commit calls it after adding the keys.
 func (f *filler) commit(more func(*storage.Batch)) error {
 	b := f.sp.NewBatch()
 	defer b.Close()
@@ -77,13 +78,13 @@ func (f *filler) findsAll(r storage.Reader) {
 	}
 }
 
-// TestIngestionIsNotNoticed holds that ingested keys are read, written again and deleted as others are, in their batch and later.
+// Ingested keys can be read, overwritten and deleted like other keys, both in their own batch and later.
 func TestIngestionIsNotNoticed(t *testing.T) {
 	for seed := range uint64(33) {
 		random, disk := rand.New(rand.NewPCG(seed, 0)), storagetest.NewDisk()
 		s := open(t, disk)
 		f := newFiller(t, s)
-		late := func() (in int, key string) { // of the last commits
+		late := func() (in int, key string) { // returns a key from the latest commits
 			in = random.IntN(len(f.ins))
 			return in, filledKey(in, max(f.commits*keysOfCommit-1-random.IntN(2*keysOfCommit), 0))
 		}
@@ -103,7 +104,7 @@ func TestIngestionIsNotNoticed(t *testing.T) {
 		}
 		for i := range 40 {
 			var more func(*storage.Batch)
-			if i > 10 && i%3 == 0 { // one kind for a seed: most of them have later keys go the usual way
+			if i > 10 && i%3 == 0 { // one kind per seed, as most kinds divert later keys to the normal write path
 				more = steps[seed%11%uint64(len(steps))]
 			}
 			if err := f.commit(more); err != nil {
@@ -123,7 +124,8 @@ func TestIngestionIsNotNoticed(t *testing.T) {
 	}
 }
 
-// TestIngestionAndCrash holds that a crash leaves all keys of the commits that it leaves, and later ones only with the first commit.
+// After a crash, every surviving commit has all of its ingested keys. Ingested keys of later commits may also
+// survive, but only if the first commit does.
 func TestIngestionAndCrash(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := open(t, disk)
@@ -164,7 +166,8 @@ func TestIngestionAndCrash(t *testing.T) {
 	}
 }
 
-// TestIngestionYieldsToReaders holds that no files are made while readers keep coming, and that the store fails where one cannot be made.
+// Ingestion creates no table files while readers keep arriving. Without readers it does, and the store fails if a
+// file cannot be written.
 func TestIngestionYieldsToReaders(t *testing.T) {
 	disk, broken := storagetest.NewDisk(), errors.New("no room")
 	s := open(t, disk)

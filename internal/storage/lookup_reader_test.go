@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestGaps: it says what the reader says, and asks it seldom for keys that come one after another.
+// A lookup reader returns the same results as the underlying reader, and rarely accesses it for consecutive keys.
 func TestGaps(t *testing.T) {
 	_, space := openSpace(t, t.TempDir(), Options{})
 	rnd := rand.New(rand.NewPCG(3, 0))

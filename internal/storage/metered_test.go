@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// allowance is a Meter that agrees so many times.
+// allowance is a meter that fails after a given number of calls.
 type allowance int
 
 var errSpent = errors.New("spent")
@@ -18,7 +18,7 @@ func (a *allowance) Spend(int64) error {
 	return nil
 }
 
-// A move over deleted keys is ended by its meter, and leaves the snapshot fit for the next reader.
+// A meter can interrupt an iterator while it skips tombstones. The snapshot remains usable for the next reader.
 func TestMeteredIterator(t *testing.T) {
 	store, err := Open("state", Options{FS: NewMemFS()})
 	if err != nil {
@@ -39,7 +39,7 @@ func TestMeteredIterator(t *testing.T) {
 	if err := b.Commit(NoSync); err != nil {
 		t.Fatal(err)
 	}
-	snaps, err := Snapshots([]*Space{space, space}) // they share an iterator
+	snaps, err := Snapshots([]*Space{space, space}) // the two snapshots share an iterator
 	if err != nil {
 		t.Fatal(err)
 	}

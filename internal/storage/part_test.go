@@ -23,7 +23,7 @@ func contentOf(t *testing.T, r Reader) []string {
 	return all
 }
 
-// openSpace opens a store with the space of a group in it; both are there as long as the test.
+// openSpace opens a store and the space of one Raft group in it. The store is closed when the test ends.
 func openSpace(t testing.TB, dir string, options Options) (*Store, *Space) {
 	t.Helper()
 	s, err := Open(dir, options)
@@ -45,7 +45,8 @@ func expect(t *testing.T, what string, got []string, want ...string) {
 	}
 }
 
-// Parts of a space are apart, whatever their numbers and keys, and take effect together.
+// The parts of a space are isolated from each other for all part numbers and keys. One batch updates several parts
+// atomically.
 func TestParts(t *testing.T) {
 	s, whole := openSpace(t, "dir", Options{FS: NewMemFS()})
 	numbers := []uint32{0, 1, 2, 127, 128, 129, 255, 256, 1<<14 - 1, 1 << 14, 1<<32 - 1}
@@ -96,7 +97,7 @@ func TestParts(t *testing.T) {
 	}
 	expect(t, "snapshot of a part", contentOf(t, snap), "=empty", "a=127", "\xff\xff=last")
 
-	// The content of the whole, as another replica gets it.
+	// Copy the whole space, as a snapshot transfer to another replica does.
 	other, err := s.Space(8)
 	if err != nil {
 		t.Fatal(err)
@@ -126,7 +127,8 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// Who is late with the changes of a content that was replaced leaves nothing of it behind.
+// Draining the write buffer of replaced content after the replacement must not leave any of the old keys in the
+// store.
 func TestReplacedContentIsDropped(t *testing.T) {
 	s, sp := openSpace(t, "dir", Options{FS: NewMemFS()})
 	old := sp.current.Load()

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Probe says what Get says, whatever was written to the batch, or deleted, meanwhile.
+// Probe returns the same result as Get after any sequence of writes and deletions in the batch.
 func TestProbe(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	s, whole := openSpace(t, "dir", Options{FS: NewMemFS(), MemTableBytes: 1 << 20})
 	spaces := []*Space{whole.Part(1), whole.Part(2)}
@@ -63,8 +63,8 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// BenchmarkLook looks for keys that are there, or are not, among 400,000; as many in one batch
-// as an entry with so many objects does.
+// BenchmarkLook looks up present and absent keys in a store of 400,000 keys. It varies the number of lookups per
+// batch, to model log entries with different numbers of objects.
 func BenchmarkLook(b *testing.B) {
 	s, whole := openSpace(b, b.TempDir(), Options{CacheBytes: 128 << 20, MemTableBytes: 4 << 20})
 	sp := whole.Part(1)

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
-// Snapshots of the parts of a space are of one moment, and who reads one of them after the other sees no keys but its own.
+// Snapshots of several parts are taken at the same instant. Each snapshot shows only the keys of its own part, even
+// if they are read one after another.
 func TestSnapshotsOfParts(t *testing.T) {
 	s := open(t, storagetest.NewDisk())
 	whole := space(t, s, 1)
@@ -30,7 +31,7 @@ func TestSnapshotsOfParts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			second, err := snap.NewIterator(nil, []byte("b")) // while the first one is in use
+			second, err := snap.NewIterator(nil, []byte("b")) // while the first iterator is still open
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,7 +57,7 @@ func TestSnapshotsOfParts(t *testing.T) {
 			want(t, snaps[1], "a=1 b=1")
 		}
 	}
-	if err := s.Close(); err != nil { // nothing is open
+	if err := s.Close(); err != nil { // fails if anything was left open
 		t.Error(err)
 	}
 }

@@ -35,8 +35,7 @@ func spares(t *testing.T, disk *storagetest.Disk) (names []string) {
 	return names
 }
 
-// The files of a log that were zeros before hold what was written, and no more, after
-// a crash at any moment.
+// After a crash at any point, preallocated zero-filled WAL files yield exactly the data that was written to them.
 func TestSpareLogs(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := openLog(t, disk)
@@ -44,7 +43,7 @@ func TestSpareLogs(t *testing.T) {
 	made := 0
 	for round := range uint64(6) {
 		sp := space(t, s, 1)
-		for i := range 700 { // of several log files
+		for i := range 700 { // enough to span several WAL files
 			put(t, sp, storage.Sync, fmt.Sprintf("%d-%03d", round, i), value)
 			if i == 400 {
 				for deadline := time.Now().Add(10 * time.Second); made == 0 && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
@@ -83,8 +82,7 @@ func TestSpareLogs(t *testing.T) {
 	}
 }
 
-// A store that is opened again changes to a log file that was made before, though its memtable has
-// room for much.
+// A reopened store switches to a preallocated WAL file without waiting for its memtable to fill.
 func TestSpareAfterRestart(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := openLog(t, disk)
@@ -121,8 +119,7 @@ func longestLog(t *testing.T, disk *storagetest.Disk) (longest int64) {
 	return longest
 }
 
-// BenchmarkLog writes entries of a log one after the other, each synced, to the disk
-// that holds the folder for temporary files.
+// BenchmarkLog writes and syncs log entries one at a time, on the disk that holds the temporary directory.
 func BenchmarkLog(b *testing.B) {
 	s, err := storage.Open(b.TempDir(), storage.Options{ForLog: true})
 	if err != nil {
@@ -131,7 +128,7 @@ func BenchmarkLog(b *testing.B) {
 	defer s.Close()
 	sp := space(b, s, 1)
 	value := strings.Repeat("v", 600)
-	for i := range 10_000 { // up to the larger files, which take a moment to make
+	for i := range 10_000 { // warm up until the larger WAL files have been preallocated
 		put(b, sp, storage.NoSync, fmt.Sprintf("before%08d", i), value)
 		if i%1000 == 0 {
 			time.Sleep(200 * time.Millisecond)

@@ -127,9 +127,10 @@ func TestMetaIsApart(t *testing.T) {
 	}
 }
 
-// A batch reads as the space will after the commit: compared with a model.
+// TestBatchReadsThrough checks against a model that reads from a batch see the space as it will be after the
+// commit.
 func TestBatchReadsThrough(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := open(t, storagetest.NewDisk())
 	defer s.Close()
@@ -274,7 +275,7 @@ func TestDurability(t *testing.T) {
 	}
 }
 
-// What a power loss leaves is a prefix of what was committed, torn or not.
+// After a power failure, the store has a prefix of the commits, even if writes were torn.
 func TestCrashLeavesAPrefix(t *testing.T) {
 	for seed := range uint64(20) {
 		disk := storagetest.NewDisk()
@@ -352,7 +353,7 @@ func TestReplace(t *testing.T) {
 		if v, _, _ := sp.Meta([]byte("m")); string(v) != fmt.Sprint(round) {
 			t.Errorf("meta is %q", v)
 		}
-		r.Abort() // does nothing
+		r.Abort() // has no effect at this point
 		want(t, sp, fmt.Sprint("b=new c=", round))
 	}
 	want(t, other, "x=other")
@@ -371,7 +372,7 @@ func TestReplaceAborted(t *testing.T) {
 	put(t, sp, storage.Sync, "a", "1")
 	big := strings.Repeat("v", 1<<20)
 	r := replacement(t, sp)
-	for i := range 40 { // more than one table
+	for i := range 40 { // enough for more than one table file
 		if err := r.Add(fmt.Appendf(nil, "k%03d", i), []byte(big)); err != nil {
 			t.Fatal(err)
 		}
@@ -465,8 +466,8 @@ func TestSecondProcess(t *testing.T) {
 	}
 }
 
-// Close does not wait for what hangs in a store that fails while it is closed: a flush
-// whose manifest cannot be synced never ends.
+// Close must return if the store fails while it is closing. A flush that cannot sync the manifest never finishes,
+// so Close cannot wait for it.
 func TestFailsWhileClosed(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s, err := storage.Open("store", storage.Options{FS: disk.FS(), MemTableBytes: 1 << 20})
@@ -476,12 +477,12 @@ func TestFailsWhileClosed(t *testing.T) {
 	sp := space(t, s, 1)
 	resume := disk.StallIn("MANIFEST", storagetest.Sync)
 	defer resume()
-	for i := range 30 { // more than a memtable: it is flushed
+	for i := range 30 { // more than a memtable, to trigger a flush
 		put(t, sp, storage.NoSync, fmt.Sprint(i), strings.Repeat("x", 100<<10))
 	}
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
-	time.Sleep(20 * time.Millisecond) // it waits for the flush, as a rule
+	time.Sleep(20 * time.Millisecond) // usually enough for Close to start waiting for the flush
 	disk.FailIn("MANIFEST", storagetest.Sync, errors.New("disk is broken"))
 	resume()
 	select {
@@ -494,7 +495,7 @@ func TestFailsWhileClosed(t *testing.T) {
 	}
 }
 
-// An fsync that fails is never taken for a success, and nothing works after it.
+// A failed fsync is never reported as a success, and all later operations fail.
 func TestSyncFails(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := open(t, disk)
@@ -546,7 +547,7 @@ func TestClosed(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	for { // Close waits for the iterator, but nothing new begins
+	for { // Close waits for the iterator, but rejects new operations
 		if _, _, err := sp.Get(nil, []byte("a")); errors.Is(err, storage.ErrClosed) {
 			break
 		}
@@ -625,8 +626,8 @@ func BenchmarkBatch(b *testing.B) {
 	})
 }
 
-// A disk that breaks while many commit, and while the log goes from file to file, brings
-// no panic with it: commits fail, or are ended.
+// A disk failure during concurrent commits and WAL rotation must not cause a panic. Each commit either fails or has
+// its goroutine terminated.
 func TestDiskBreaksUnderLoad(t *testing.T) {
 	failed := 0
 	const rounds = 20
@@ -661,10 +662,10 @@ func TestDiskBreaksUnderLoad(t *testing.T) {
 		select {
 		case <-s.Failed():
 			failed++
-			time.Sleep(5 * time.Millisecond) // for what was under way
-		case <-time.After(100 * time.Millisecond): // it waits for room in memory, and could go on
+			time.Sleep(5 * time.Millisecond) // let in-flight commits finish
+		case <-time.After(100 * time.Millisecond): // writes are stalled on memtable space, so the store has not failed
 		}
-		disk.Fail(op, nil) // what is left of a store that has failed tries for ever
+		disk.Fail(op, nil) // otherwise the failed store's background work retries forever
 		if err := s.Close(); (err == nil) != (s.Err() == nil) {
 			t.Errorf("Close says %v of %v", err, s.Err())
 		}
@@ -674,7 +675,7 @@ func TestDiskBreaksUnderLoad(t *testing.T) {
 	}
 }
 
-// TestFailsWhileOpened holds that Open returns where the disk fails while it writes what was in the log.
+// Open must return if the disk fails while it flushes the data recovered from the WAL.
 func TestFailsWhileOpened(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := open(t, disk)

@@ -15,14 +15,14 @@ import (
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
-// history is what a space holds after each commit. The key "n" has the commit's number.
+// history records the expected content of a space after each commit. The key "n" stores the number of the commit.
 type history struct {
 	t  *testing.T
 	sp *storage.Space
 
 	mu     sync.Mutex
 	states []map[string]string // guarded by mu
-	done   atomic.Int64        // commits that have returned
+	done   atomic.Int64        // number of commits that have returned
 }
 
 func (h *history) state(n int) map[string]string {
@@ -31,8 +31,7 @@ func (h *history) state(n int) map[string]string {
 	return h.states[n]
 }
 
-// whole reads everything and checks that it is what one commit has left, and no commit
-// before the given one.
+// whole reads all keys and checks that they match the state after one commit whose number is not below least.
 func (h *history) whole(r storage.Reader, least int64) bool {
 	it, err := r.NewIterator(nil, nil)
 	if err != nil {
@@ -56,8 +55,7 @@ func (h *history) whole(r storage.Reader, least int64) bool {
 	return true
 }
 
-// one reads a key and checks that it is what a commit has left that was the last one
-// meanwhile.
+// one reads a key and checks that its value matches the state after some commit whose number is not below least.
 func (h *history) one(r storage.Reader, key string, least int64) bool {
 	value, found, err := r.Get([]byte("x"), []byte(key))
 	if err != nil {
@@ -75,7 +73,7 @@ func (h *history) one(r storage.Reader, key string, least int64) bool {
 	return false
 }
 
-// commit writes a batch in the way of random, and checks what it reads meanwhile.
+// commit writes a random batch, and checks reads from the batch while building it.
 func (h *history) commit(random *rand.Rand, key func() string) {
 	n := len(h.states)
 	next := maps.Clone(h.states[n-1])
@@ -91,7 +89,7 @@ func (h *history) commit(random *rand.Rand, key func() string) {
 		case 12:
 			head, tail := fmt.Sprint(n), strings.Repeat("-", random.IntN(900))
 			if random.IntN(200) == 0 {
-				tail = strings.Repeat("=", 300<<10) // it is not copied
+				tail = strings.Repeat("=", 300<<10) // large enough that it is not copied
 			}
 			b.SetParts([]byte(k), []byte(head), []byte(tail))
 			next[k] = head + tail
@@ -128,7 +126,7 @@ func (h *history) commit(random *rand.Rand, key func() string) {
 	h.done.Store(int64(n))
 }
 
-// scan checks that NewScan finds what is in a range.
+// scan checks that NewScan returns exactly the expected keys and values in a range.
 func (h *history) scan(b *storage.Batch, from, to string, state map[string]string) {
 	from, to = min(from, to), max(from, to)+"+"
 	got, _ := scanned(h.t, b, from, to)
@@ -139,7 +137,7 @@ func (h *history) scan(b *storage.Batch, from, to string, state map[string]strin
 	}
 }
 
-// scanned is what NewScan finds in a range, and in how many pieces.
+// scanned returns the keys and values in a range, and the number of NewScan calls needed to read them.
 func scanned(t testing.TB, b *storage.Batch, from, to string) (found map[string]string, pieces int) {
 	found = make(map[string]string)
 	for next := []byte(from); next != nil; pieces++ {
@@ -161,7 +159,8 @@ func scanned(t testing.TB, b *storage.Batch, from, to string) (found map[string]
 	return found, pieces
 }
 
-// A scan over many keys that are gathered comes in pieces, and sees the batch over the recent changes, and these over Pebble.
+// A scan over many buffered keys is split into several iterators. The batch takes precedence over the write buffer,
+// which takes precedence over Pebble.
 func TestScanInPieces(t *testing.T) {
 	sp := space(t, open(t, storagetest.NewDisk()), 1).Part(300)
 	random, want := rand.New(rand.NewPCG(1, 2)), make(map[string]string)
@@ -186,10 +185,11 @@ func TestScanInPieces(t *testing.T) {
 	}
 }
 
-// Whoever reads sees what one commit has left, and none before the last one that had
-// returned, wherever the changes are meanwhile. What a crash leaves is the same.
+// A reader always sees the state after exactly one commit, no older than the last commit that had returned. This
+// holds whether the changes are in the write buffer or in Pebble. A crash also leaves the state after exactly one
+// commit.
 func TestContentIsOfOneCommit(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	disk := storagetest.NewDisk()
 	s := open(t, disk)
 	h := &history{t: t, sp: space(t, s, 1), states: []map[string]string{{"n": "0"}}}
@@ -259,7 +259,8 @@ func TestContentIsOfOneCommit(t *testing.T) {
 	}
 }
 
-// Values that grow and shrink, and keys that come again, are found among many.
+// A large batch returns the latest value of each key after the keys were overwritten with longer and shorter
+// values.
 func TestManyKeysInOneBatch(t *testing.T) {
 	s := open(t, storagetest.NewDisk())
 	defer s.Close()

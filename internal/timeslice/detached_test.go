@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestAsideIsLeftBehind: the caller goes on when it is stopped, and no more steps run than there are processors.
+// RunDetached returns as soon as its context is canceled, and leaves the function running. No more such functions
+// run at once than there are processors.
 func TestAsideIsLeftBehind(t *testing.T) {
 	hold := make(chan struct{})
 	for range processors {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestTurns: a long computation waits until another one's turn is over, and all come to theirs.
+// A long computation waits until another one's time slice ends, and every computation eventually gets a slice.
 func TestTurns(t *testing.T) {
 	all := &Scheduler{make(chan struct{}, 1), func() error { return nil }}
 	all.slots <- struct{}{}
@@ -18,20 +18,20 @@ func TestTurns(t *testing.T) {
 	for range 8 {
 		done.Go(func() {
 			for range 5 {
-				_ = all.Next(&TimeSlice{ends: time.Now().Add(-SliceDuration)}) // it has computed for so long
+				_ = all.Next(&TimeSlice{ends: time.Now().Add(-SliceDuration)}) // as if its time slice were used up
 				if !over.Load() {
 					t.Error("somebody has not waited")
 				}
 			}
 		})
 	}
-	time.Sleep(5 * time.Millisecond) // who does not wait fails now
+	time.Sleep(5 * time.Millisecond) // gives a goroutine that does not wait time to fail
 	over.Store(true)
 	<-all.slots
 	done.Wait()
 }
 
-// TestYield: who pauses frees the slot at once, and only once, and takes another turn when it goes on.
+// Yield frees the slot immediately and only once. The computation acquires a new time slice when it resumes.
 func TestYield(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, turn := &Scheduler{make(chan struct{}, 1), func() error { return nil }}, TimeSlice{ends: time.Now().Add(-SliceDuration)}
@@ -44,17 +44,17 @@ func TestYield(t *testing.T) {
 				t.Fatal("the slot is kept")
 			}
 		}
-		all.slots <- struct{}{} // another's
+		all.slots <- struct{}{} // another computation takes the slot
 		if time.Sleep(2 * SliceDuration); len(all.slots) != 1 {
 			t.Error("a slot was given back twice")
 		}
 	})
 }
 
-// TestShort: what is short waits for nobody.
+// A computation that finishes within its first time slice never waits.
 func TestShort(t *testing.T) {
 	all := &Scheduler{make(chan struct{}, 1), func() error { return nil }}
-	all.slots <- struct{}{} // for ever
+	all.slots <- struct{}{} // occupy the only slot permanently
 	for range 100 {
 		var turn TimeSlice
 		_ = all.Next(&turn)
@@ -63,7 +63,7 @@ func TestShort(t *testing.T) {
 	_ = none.Next(&TimeSlice{})
 }
 
-// TestCheck: the check ends what is long, and is not asked for what is short.
+// The scheduler's check function can abort a long computation. It is not called during the first time slice.
 func TestCheck(t *testing.T) {
 	full := errors.New("full")
 	all := New(func() error { return full })
@@ -75,7 +75,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestCheckEndsForGood: a comparison that was ended has no error of its own, so who asks next must hear of it.
+// After the check has failed, Next keeps returning the error. An interrupted comparison cannot return an error
+// itself, so the next caller must see it.
 func TestCheckEndsForGood(t *testing.T) {
 	full := errors.New("full")
 	all, turn := New(func() error { return full }), TimeSlice{ends: time.Now().Add(-SliceDuration)}

@@ -34,7 +34,8 @@ func snapshot() *catalog.Snapshot {
 	}}
 }
 
-// id is the id of an order, or the beginning of those of a tenant.
+// id returns the ID of a row in the orders table. Given only a tenant, it returns the common prefix of that
+// tenant's IDs.
 func id(t *testing.T, parts ...datum.Datum) object.ID {
 	t.Helper()
 	var key []byte
@@ -131,11 +132,10 @@ func TestRecordedIsRead(t *testing.T) {
 	}
 }
 
-// TestRecordDoesNotBlock guards that a slow disk costs commands of the trace, which are
-// counted, and never time of a statement.
+// If the disk is slow, the recorder drops commands and counts them. It never delays a statement.
 func TestRecordDoesNotBlock(t *testing.T) {
 	t.Run("commands", func(t *testing.T) { slowDisk(t, Config{Queue: 4}) })
-	t.Run("bytes", func(t *testing.T) { slowDisk(t, Config{QueueBytes: 400}) }) // a line has about 90
+	t.Run("bytes", func(t *testing.T) { slowDisk(t, Config{QueueBytes: 400}) }) // a line has about 90 bytes
 }
 
 func slowDisk(t *testing.T, cfg Config) {
@@ -209,8 +209,8 @@ func TestLineIsBounded(t *testing.T) {
 	}
 }
 
-// TestTornLine guards that a trace can be read, and gone on with, after a crash; and that
-// any other line that is none is told.
+// A trace whose last line was torn by a crash can still be read and appended to. Any other malformed line is
+// reported as an error.
 func TestTornLine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.trace")
 	record(t, Config{File: file}, []Access{{Table: orders}})
@@ -243,8 +243,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 	}
 }
 
-// TestClosedRecorderIsHarmless guards that Record may be called while and after a node
-// stops.
+// Record may be called during and after the shutdown of a node.
 func TestClosedRecorderIsHarmless(t *testing.T) {
 	r := record(t, Config{File: filepath.Join(t.TempDir(), "a.trace")})
 	r.Record(1, func(int) Access { return Access{Table: orders} })
@@ -253,7 +252,7 @@ func TestClosedRecorderIsHarmless(t *testing.T) {
 	}
 }
 
-// FuzzReader guards that whatever a file holds, reading it ends: with lines, or an error.
+// FuzzReader checks that reading any input terminates, either at its end or with an error.
 func FuzzReader(f *testing.F) {
 	f.Add("{\"trace\":{\"version\":1}}\n{\"touches\":[{\"table\":7,\"kind\":\"create\",\"key\":[\"a\"],\"values\":[null]}]}\n")
 	f.Add("{\"partitions\":[{\"id\":1}]}\n{\"touch")

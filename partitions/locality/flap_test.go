@@ -12,13 +12,13 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// play is three nodes with one group, and who sends how much to its leader.
+// play simulates three nodes with one Raft group, and the traffic that they send to its leader.
 type play struct {
 	nodes  []*bench
 	leader int
 	term   uint64
 	fails  bool
-	moves  [3][]time.Time // attempts of each node
+	moves  [3][]time.Time // times of each node's transfer attempts
 }
 
 func newPlay() *play {
@@ -49,7 +49,7 @@ func (p *play) elect(leader int) {
 	p.nodes[leader].g.term.Store(p.term)
 }
 
-// pass lets a second go by in which the nodes send so much.
+// pass simulates one second in which each node sends the given number of commands.
 func (p *play) pass(loads [3]int) {
 	for from, n := range loads {
 		for range n {
@@ -69,10 +69,10 @@ func (p *play) close() {
 	}
 }
 
-// Whatever clients do, and whoever is elected: a node's hand-overs are so far apart as
-// the cool-down says, and when the load stays, leadership goes there and stays too.
+// Under any traffic and any elections, a node's leadership transfers are at least the cooldown apart. Once the
+// traffic settles on one node, leadership moves there and stays.
 func TestLocalityDoesNotFlap(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures are reproducible
 	for round := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, round))
@@ -114,7 +114,8 @@ func TestLocalityDoesNotFlap(t *testing.T) {
 	}
 }
 
-// checkSpaced checks that the k-th gap in a row has the length of the k-th pause.
+// checkSpaced checks that each gap between two transfer attempts is at least the cooldown, which doubles with each
+// attempt.
 func checkSpaced(t *testing.T, who string, moves []time.Time) {
 	t.Helper()
 	pause := minCooldown
@@ -129,7 +130,7 @@ func checkSpaced(t *testing.T, who string, moves []time.Time) {
 	}
 }
 
-// Two nodes with alternating loads hand it back and forth a few times, then hardly ever.
+// If the traffic alternates between two nodes, leadership moves back and forth a few times and then only rarely.
 func TestLocalityAlternatingLoads(t *testing.T) {
 	for _, period := range []int{5, 10, 30, 60, 200} {
 		synctest.Test(t, func(t *testing.T) {
@@ -149,7 +150,7 @@ func TestLocalityAlternatingLoads(t *testing.T) {
 	}
 }
 
-// Clients that move to another node take the leadership with them, once, soon.
+// When the clients move to another node, leadership follows them promptly, in a single transfer.
 func TestLocalityFollowsClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPlay()

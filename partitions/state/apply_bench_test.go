@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// applyBench applies entries of a few commands each, as a busy cluster has them. The
-// entries are made while the clock stands.
+// applyBench applies log entries of a few commands each, as in a busy cluster. The benchmark timer is stopped while
+// the entries are built.
 type applyBench struct {
 	f      *fixture
 	random *rand.Rand
@@ -26,8 +26,8 @@ type applyBench struct {
 const (
 	benchObjects  = 100000
 	benchPerEntry = 10
-	benchText     = 100      // bytes of a row's text
-	benchRecent   = 64 << 20 // all objects are in memory
+	benchText     = 100      // bytes of text in each row
+	benchRecent   = 64 << 20 // large enough to cache all objects
 )
 
 func newApplyBench(b *testing.B) *applyBench {
@@ -53,10 +53,10 @@ func newApplyBench(b *testing.B) *applyBench {
 	return &applyBench{f: f, random: rand.New(rand.NewPCG(1, 2))}
 }
 
-// spread is the id of one of the objects.
+// spread returns the id of a random object.
 func (a *applyBench) spread() object.ID { return idOf(staticTable, a.random.IntN(benchObjects)) }
 
-// run calls make for the commands of each entry, until it has added benchPerEntry.
+// run applies log entries. It calls make to add the benchPerEntry commands of each entry.
 func (a *applyBench) run(b *testing.B, make func(add func(command.Body))) {
 	f := a.f
 	var entries []replication.Entry
@@ -126,7 +126,7 @@ func checkBenchResult(b *testing.B, r any) {
 	}
 }
 
-// addParam is SET n = (n + $1) % 500, as pgbench's updates are.
+// addParam returns the expression SET n = (n + $1) % 500, which resembles pgbench's updates.
 func addParam() []byte {
 	return command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 		Value: must(expr.NewOperator("%", must(expr.NewOperator("+", columnN, expr.NewParam(0, datum.Int4))),
@@ -139,7 +139,7 @@ func (a *applyBench) update(program []byte) *command.Write {
 		Context: command.EvalContext{Params: []datum.Datum{datum.NewInt(int64(a.random.IntN(100)))}, Format: "UTC", Seed: a.random.Uint64()}}
 }
 
-// transfer is what a transaction does: two updates.
+// transfer returns a transaction part with n updates.
 func (a *applyBench) transfer(program []byte, n int) command.TransactionPart {
 	var part command.TransactionPart
 	for range n {
@@ -148,7 +148,7 @@ func (a *applyBench) transfer(program []byte, n int) command.TransactionPart {
 	return part
 }
 
-// BenchmarkApplyUpdate is an update of one object by its key.
+// BenchmarkApplyUpdate measures an update of one object by key.
 func BenchmarkApplyUpdate(b *testing.B) {
 	a := newApplyBench(b)
 	program := addParam()
@@ -159,7 +159,7 @@ func BenchmarkApplyUpdate(b *testing.B) {
 	})
 }
 
-// BenchmarkApplyInsertOfGroup is an insert of a row into one of many groups.
+// BenchmarkApplyInsertOfGroup measures an insert of one row into one of many placement groups.
 func BenchmarkApplyInsertOfGroup(b *testing.B) {
 	a := newApplyBench(b)
 	a.f.do(&command.InstallTable{Table: groupedTable(b, groupTable, false)})
@@ -178,7 +178,7 @@ func BenchmarkApplyInsertOfGroup(b *testing.B) {
 	})
 }
 
-// BenchmarkApplyInsert is an insert of one object.
+// BenchmarkApplyInsert measures an insert of one object.
 func BenchmarkApplyInsert(b *testing.B) {
 	a := newApplyBench(b)
 	text, next := strings.Repeat("x", benchText), benchObjects
@@ -191,8 +191,8 @@ func BenchmarkApplyInsert(b *testing.B) {
 	})
 }
 
-// BenchmarkApplyTransaction is a transaction of one partition with two updates: with its
-// statements as they are, and with what a BEGIN..COMMIT has read and computed.
+// BenchmarkApplyTransaction measures a single-partition transaction with two updates. The updates are sent either
+// as Writes, or as precomputed effects, as in a BEGIN ... COMMIT block.
 func BenchmarkApplyTransaction(b *testing.B) {
 	for _, effects := range []bool{false, true} {
 		b.Run(fmt.Sprintf("effects=%t", effects), func(b *testing.B) {
@@ -213,8 +213,7 @@ func BenchmarkApplyTransaction(b *testing.B) {
 	}
 }
 
-// effects are two updates as they were computed before; revisions are those that the
-// objects will have.
+// effects returns two updates as precomputed effects. revisions tracks the revisions that the objects will have.
 func (a *applyBench) effects(revisions map[object.ID]object.Revision, text string) command.TransactionPart {
 	part := command.TransactionPart{Tables: []command.TableVersion{{Table: staticTable, Schema: schemaVersion}}}
 	for range 2 {
@@ -239,8 +238,8 @@ func (a *applyBench) effects(revisions map[object.ID]object.Revision, text strin
 	return part
 }
 
-// BenchmarkApplyPart is a transaction of two partitions, each of which updates one object:
-// Prepare, Conclude and Forget, of which an entry has as many as of each other.
+// BenchmarkApplyPart measures one participant of a two-partition transaction that updates one object in each. Each
+// log entry prepares, commits and forgets the same number of transactions.
 func BenchmarkApplyPart(b *testing.B) {
 	a := newApplyBench(b)
 	program := addParam()
@@ -252,7 +251,7 @@ func BenchmarkApplyPart(b *testing.B) {
 		for range benchPerEntry {
 			id := object.TransactionID{Node: "node-1", Incarnation: 1, Sequence: a.f.next}
 			part := a.transfer(program, 1)
-			next++ // not one that is locked
+			next++ // avoids locked objects
 			part.Writes[0].Targets[0].ID = idOf(staticTable, next*7919%benchObjects)
 			add(&command.Prepare{Transaction: id, Participants: []object.PartitionID{1, 2}, Part: part})
 			last = append(last, id)

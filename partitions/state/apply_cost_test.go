@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// TestLogHasNoFilters guards what is evaluated when the log is applied: nothing over key ranges, neither of statements nor of
-// what transactions have read, and no expression whose cost is not known before.
+// TestLogHasNoFilters checks which commands may be evaluated during apply. It excludes key ranges, both in
+// statements and in read sets, and expressions whose cost is not known in advance.
 func TestLogHasNoFilters(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	f.write(create(staticTable, 1, 0, 0))

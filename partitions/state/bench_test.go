@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// BenchmarkApply applies entries of 128 updates SET n = n + 1, of one object and of
-// objects at random; the figure is per update.
+// BenchmarkApply applies log entries of 128 updates SET n = n + 1, on one object and on random objects. It reports
+// the time per update.
 func BenchmarkApply(b *testing.B) {
 	const objects = 10000
 	for _, c := range []struct {
@@ -28,7 +28,7 @@ func BenchmarkApply(b *testing.B) {
 			f := loaded(b, objects)
 			const perEntry = 128
 			acknowledged := uint64(0)
-			// n = (n + 1) % 500, so that the table's check holds.
+			// Use n = (n + 1) % 500 to satisfy the table's check constraint.
 			plus := command.EncodePushdownExpr(&command.PushdownExpr{Set: []command.Assignment{{Column: 1,
 				Value: must(expr.NewOperator("%", must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4))),
 					expr.NewConst(datum.NewInt(500), datum.Int4)))}}})
@@ -66,9 +66,8 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkTransactions applies transfers between two objects: with one participant, and
-// with two, of which this partition is one. The figure is per transfer, with its
-// Conclude and Forget.
+// BenchmarkTransactions applies transfers between two objects, with this partition as the only participant and as
+// one of two. It reports the time per transfer, including the Finalize commands that commit and forget it.
 func BenchmarkTransactions(b *testing.B) {
 	const objects = 10000
 	for _, participants := range [][]object.PartitionID{{1}, {1, 2}} {

@@ -15,7 +15,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// A load holds one lock whatever its size. That keeps writers out from the start, and readers only when it is prepared.
+// A bulk load of any size holds one range lock. The lock blocks writers from the start, but blocks readers only
+// once the bulk load is prepared.
 func TestLoad(t *testing.T) {
 	f := loaded(t, 10)
 	piece := func(n int, more, continues bool, list ...command.Effect) *command.Prepare {
@@ -53,7 +54,8 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// A load into an empty table is written in place. Nobody sees it before its commit but who includes it, and an abort leaves nothing.
+// A bulk load into an empty table writes its rows under their final keys. Until the commit, only readers that
+// include the transaction see them. An abort leaves nothing behind.
 func TestLoadInPlace(t *testing.T) {
 	count := command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", true, nil, nil, false, nil))}})
 	seen := func(f *fixture, include ...object.TransactionID) string {
@@ -130,7 +132,7 @@ func TestLoadInPlace(t *testing.T) {
 	}
 }
 
-// storedOf lists the size of staticTable, and the keys of all objects and heads.
+// storedOf returns the size of staticTable and the keys of all objects and row summaries, as text.
 func storedOf(f *fixture) string {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(content(f.t, f.space))), func(key string) bool {
 		return key[0] != objects.Prefix && key[0] != stored.PrefixRowSummaries

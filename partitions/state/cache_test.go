@@ -11,12 +11,12 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// Readers beside the goroutine that applies never see an object as it was before what was
-// acknowledged, or what any of them has seen before (invariant 3).
+// Readers that run concurrently with the apply goroutine never see a value older than an acknowledged write, or
+// older than one that any reader has already seen.
 func TestCacheIsTheStore(t *testing.T) {
 	const rows, writes, readers = 8, 2400, 4
 	f := loaded(t, rows)
-	f.m.Cache.Reset(100 << 10) // some of them fit
+	f.m.Cache.Reset(100 << 10) // only some of the rows fit
 	var acknowledged, seen [rows]atomic.Uint64
 	var hits atomic.Int64
 	raise := func(v *atomic.Uint64, to uint64) {

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// changesSince tells what a transaction hears that has read at an entry.
+// changesSince returns the changes that are reported to a transaction that read at the given log index.
 func (f *fixture) changesSince(entry uint64, most int) string {
 	f.t.Helper()
 	q := f.m.Validate(&command.ValidateRequest{Since: command.ChangeQuery{Index: entry, MaxObjects: most}})
@@ -44,7 +44,7 @@ func newer(t *catalog.Table) *catalog.Table {
 	return t
 }
 
-// TestChanges holds that whatever makes an object another one, or has it live elsewhere, is told of.
+// The change log reports every command that changes an object or moves it.
 func TestChanges(t *testing.T) {
 	f := newPair(t)
 	f.says("create", create(staticTable, 7, 1, 0), "1")
@@ -82,11 +82,11 @@ func TestChanges(t *testing.T) {
 	f.expect("since before a restart", f.changesSince(at-1, 9), "all")
 }
 
-// TestChangesBesideAMove holds that a read of a snapshot that an object is leaving is told what has changed as any other
-// is. Only the state that it sees is not to be asked about later: the object may be elsewhere then.
+// A read of a pinned state reports changes as usual while an object is moving away. If the read includes the
+// outgoing object, it returns no log index for later change queries, because the object may be elsewhere by then.
 func TestChangesBesideAMove(t *testing.T) {
 	f := newPair(t)
-	since := command.ChangeQuery{Index: f.index, MaxObjects: 9} // a transaction has read everything
+	since := command.ChangeQuery{Index: f.index, MaxObjects: 9} // as if a transaction had read everything
 	f.do(departs(100, 2, idOf(directoryTable, 3)))
 	f.says("a write beside it", increment(directoryTable, 1, 10), "1")
 	pinned := must(f.m.Pin())
@@ -115,7 +115,7 @@ func TestChangesBesideAMove(t *testing.T) {
 	}
 }
 
-// TestManyChanges guards the bounds of what is kept and told.
+// If more objects have changed than the caller's limit, all objects are reported as changed.
 func TestManyChanges(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	from := f.index

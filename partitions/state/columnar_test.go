@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// TestColumnsAreTheTable: what is computed from the columns that are kept of a table is what its objects say, whatever
-// has changed meanwhile, also for who reads an earlier state.
+// A read from the column cache returns the same result as a read of the objects, after any writes and also on an
+// older pinned state.
 func TestColumnsAreTheTable(t *testing.T) {
 	const rows = 5000
 	f := loaded(t, rows)
@@ -41,7 +41,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 			var got [2]string
 			for i := range got {
 				r := &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(&p.PushdownExpr), Limit: p.limit, ChunkBytes: 1000}
-				r.View.Track = i == 0 // has the objects read
+				r.View.Track = i == 0 // tracking bypasses the column cache
 				q := begin(r)
 				defer q.Close()
 				if err := q.Pin(); err != nil {
@@ -113,8 +113,8 @@ func TestColumnsAreTheTable(t *testing.T) {
 	}
 }
 
-// TestColumnsWithinMemory: a read by columns holds no more than one by objects, however large the rows are that it makes of
-// them, and is right where there is no room for the first rows of an order.
+// A columnar read uses no more memory than a read of the objects, however large the values that it computes. It is
+// also correct if its top-N rows do not fit in memory.
 func TestColumnsWithinMemory(t *testing.T) {
 	const rows = 3000
 	f := loaded(t, rows)
@@ -122,7 +122,7 @@ func TestColumnsWithinMemory(t *testing.T) {
 	largest := must(expr.NewAggregate("max", false, []expr.Expr{large}, nil, false, nil))
 	read := func(p *command.PushdownExpr, limit int64, room int) (got [][]datum.Datum) {
 		f.m.Config.WorkMemBytes = room
-		for range 2 { // columns are worth it from the second read on
+		for range 2 { // columns are cached from the second read on
 			got = nil
 			q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(p), Limit: limit, ChunkBytes: 1000})
 			if err := q.Pin(); err != nil {

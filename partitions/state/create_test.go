@@ -8,10 +8,10 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// An object is found whether it was created behind the others or between them, and
-// however long ago.
+// An existing object is found whether its id was the greatest at the time or lay between other ids, and however
+// long ago it was created.
 func TestCreateAnywhere(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures are reproducible
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	f := newFixture(t, 1).allSlots(5)
 	f.keepLog = false

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// What is carried out of a large transaction is the same where it is remembered that it only creates objects, and where a
-// restart has forgotten that.
+// Committing a large transaction stores the same bytes whether the replica remembers that it only creates objects,
+// or has forgotten that in a restart.
 func TestCarriedOutAlike(t *testing.T) {
 	for _, there := range []bool{false, true} {
 		var left [2]map[string]string

@@ -15,9 +15,9 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// The tables of the tests, with indexes that nobody has built yet: both have id integer primary key, n integer not null
-// check (n < 1000), s text. Objects of the directory table live where the oracle
-// says, those of the static table at home.
+// Both test tables have the columns id integer primary key, n integer not null check (n < 1000) and s text, and
+// indexes that are not built yet. The oracle assigns locations in directoryTable, whereas staticTable uses static
+// placement.
 const (
 	directoryTable object.TableID = 1
 	staticTable    object.TableID = 2
@@ -43,19 +43,19 @@ func testTable(t testing.TB, id object.TableID) *catalog.Table {
 	}
 }
 
-// fixture is a partition's state machine on a store in memory.
+// fixture is a partition's state machine on an in-memory store.
 type fixture struct {
 	t       testing.TB
 	store   *storage.Store
 	space   *storage.Space
 	m       *Machine
 	index   uint64
-	next    uint64 // sequence of the next command
+	next    uint64 // sequence number of the next command
 	log     []replication.Entry
-	term    uint64 // of the entries to come
+	term    uint64 // Raft term of the next log entries
 	keepLog bool
-	joint   map[uint64]decisions // of entries of the log
-	// unacknowledged has the sender say nothing of answers that it has had.
+	joint   map[uint64]decisions // single-entry commit decisions, by log index
+	// unacknowledged keeps the sender from acknowledging the outcomes that it has received.
 	unacknowledged bool
 }
 
@@ -89,7 +89,7 @@ func fixtureOf(t testing.TB, p object.PartitionID, tables ...*catalog.Table) *fi
 	return f
 }
 
-// reopen is what a restart does.
+// reopen simulates a restart.
 func (f *fixture) reopen() {
 	if f.m != nil {
 		f.m.Close()
@@ -150,7 +150,7 @@ func (f *fixture) command(body command.Body) *command.Command {
 	return &command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next}, Acknowledged: acknowledged, Body: body}
 }
 
-// do executes one command in an entry of its own.
+// do executes one command in a log entry of its own.
 func (f *fixture) do(body command.Body) any {
 	f.t.Helper()
 	return f.entry(f.command(body))[0]
@@ -213,7 +213,7 @@ func create(table object.TableID, id, n int, version object.LocationVersion) *co
 		Targets: []command.Target{{ID: idOf(table, id), Version: version, Row: rowOf(id, n, "s")}}}
 }
 
-// increment is UPDATE SET n = n + 1 RETURNING n.
+// increment returns the command for UPDATE SET n = n + 1 RETURNING n.
 func increment(table object.TableID, id int, version object.LocationVersion) *command.Write {
 	return &command.Write{Kind: command.Update, Table: table, PushdownExpr: incrementProgram(),
 		Targets: []command.Target{{ID: idOf(table, id), Version: version}}}
@@ -329,7 +329,7 @@ func errorOf(t testing.TB, r *command.Result, code string) *pgerror.Error {
 	return r.Err
 }
 
-// content returns all that a space holds.
+// content returns all keys and values of a storage space.
 func content(t testing.TB, r storage.Reader) map[string]string {
 	t.Helper()
 	it, err := r.NewIterator(nil, nil)
@@ -363,7 +363,7 @@ func keyOf(id object.ID) int {
 	return int(list[0].Int())
 }
 
-// numberOf is n of a stored row.
+// numberOf returns column n of a stored row.
 func numberOf(t testing.TB, row []byte) int {
 	t.Helper()
 	values := make([]datum.Datum, 3)
@@ -373,8 +373,7 @@ func numberOf(t testing.TB, row []byte) int {
 	return int(values[1].Int())
 }
 
-// become replaces the content by that of another replica, as a stream of its state
-// does.
+// become replaces the stored state with that of another replica, like installing a Raft snapshot.
 func (f *fixture) become(other *fixture) {
 	f.t.Helper()
 	batch := f.space.NewBatch()

@@ -64,7 +64,7 @@ func TestFormatOfTheState(t *testing.T) {
 	step("raise the floor", &command.RaiseVersionFloor{Floor: 12})
 	step("drop the table", &command.DropTable{Table: table})
 
-	// The oldest aborted transactions are remembered by one number.
+	// Exceed the limit on abort records, so that the oldest ones are replaced by an abort floor.
 	for n := range maxAborted {
 		f.do(&command.Resolve{Transaction: tx(10 + n)})
 	}

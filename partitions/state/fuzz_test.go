@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Whatever can be decoded is executed or refused: no panic, no replica that stops.
-// The state is that of all inputs before.
+// Every command that can be decoded is executed or rejected, without a panic or an error that stops the replica.
+// The state accumulates across inputs.
 func FuzzApply(f *testing.F) {
 	x := idOf(directoryTable, 1)
 	write := func(w *command.Write) *command.Write { w.Schema = schemaVersion; return w }
@@ -74,7 +74,7 @@ func FuzzQuery(f *testing.F) {
 	})
 }
 
-// What is stored of transactions is decoded or refused.
+// FuzzStored checks that arbitrary stored transaction records either decode or return an error.
 func FuzzStored(f *testing.F) {
 	key := stored.AppendTransactionID(nil, tx(1))
 	held := stored.AppendLocks(nil, []locks.Object{{ID: idOf(directoryTable, 1), Mode: command.LockShared}},

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// spansAtHome reads, evaluates, writes and prepares objects [from, to) of the static table
-// as their home, and tells whether all four were executed; they agree.
+// spansAtHome reads, evaluates, writes and prepares the objects [from, to) of the static table, with Home set. It
+// checks that all four requests are accepted or all are rejected, and reports which.
 func (f *fixture) spansAtHome(from, to int) bool {
 	f.t.Helper()
 	spans := []command.Span{{Start: idOf(staticTable, from), End: idOf(staticTable, to)}}
@@ -46,7 +46,7 @@ func (f *fixture) spansAtHome(from, to int) bool {
 	return true
 }
 
-// What is for the home of all objects is executed there only while it holds all of them.
+// A request with Home set is executed only while the partition holds all objects of its spans.
 func TestHomeOfSpans(t *testing.T) {
 	f := newFixture(t, 1)
 	expect := func(when string, want bool) {
@@ -75,19 +75,19 @@ func TestHomeOfSpans(t *testing.T) {
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	f.do(&command.RaiseVersionFloor{Floor: 30})
 	expect("long since", false)
-	f.do(arrives(31, d, idOf(staticTable, 7))) // from wherever it was
+	f.do(arrives(31, d, idOf(staticTable, 7))) // it returns from another partition
 	expect("it is back", true)
 	f.do(departs(32, 2, idOf(staticTable, 7)))
 	expect("it has left again", false)
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{32}})
-	f.do(departs(33, 0, idOf(staticTable, 7))) // it was deleted elsewhere, and its exception ends
+	f.do(departs(33, 0, idOf(staticTable, 7))) // deleted elsewhere, which ends its placement exception
 	expect("its exception has ended", true)
 	f.do(arrives(40, &command.DepartResult{Objects: []command.DepartedObject{{Row: rowOf(8, 1, "s")}}}, idOf(staticTable, 8)))
 	f.write(remove(staticTable, 8, 40))
 	expect("one that was elsewhere once has been deleted at home", true)
 }
 
-// A read of the home sees rows and markers of one moment.
+// A read with Home set sees the rows and the markers of the same state.
 func TestHomeOfSpansAtOneMoment(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	for i := range 3 {
@@ -117,8 +117,8 @@ func TestHomeOfSpansAtOneMoment(t *testing.T) {
 	}
 }
 
-// A read of the home does not wait for transactions: a snapshot of all partitions says
-// whether they count.
+// A read with Home set is rejected instead of waiting for a prepared transaction. A snapshot of all partitions then
+// decides whether the transaction is visible.
 func TestHomeOfSpansAndTransactions(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	for i := range 10 {

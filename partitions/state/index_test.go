@@ -19,7 +19,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// The indexes of the tests: on n; on s and n; on lower(s), of the rows with n > 5; on 100 / n, which can fail.
+// The test indexes are on n; on (s, n); on lower(s) where n > 5; and on 100 / n, which can fail.
 const (
 	indexN object.OID = iota + 101
 	indexSN
@@ -45,7 +45,7 @@ func testIndexes() []catalog.Index {
 	}
 }
 
-// build goes on with an index, and reports whether it is built.
+// build runs one step of an index build, and reports whether the build is complete.
 func (f *fixture) build(table object.TableID, index object.OID) bool {
 	f.t.Helper()
 	return len(f.do(&command.BuildIndex{Table: table, Index: index}).(*command.Result).Rest) == 0
@@ -58,7 +58,8 @@ func (f *fixture) checkIndexes() {
 	}
 }
 
-// lookupOf is a look-up of what begins with the values of start, or with an end, which it does not reach, from start on.
+// lookupOf returns an index lookup of the keys in [start, end). If end is nil, it matches the keys that have start
+// as a prefix.
 func lookupOf(index object.OID, start, end []datum.Datum) *command.IndexLookup {
 	key := func(values []datum.Datum) []byte {
 		var b []byte
@@ -78,7 +79,7 @@ func filtered(x expr.Expr) []byte {
 	return command.EncodePushdownExpr(&command.PushdownExpr{Filter: x, Project: []expr.Expr{expr.NewColumn(0, datum.Int4, "id"), columnN, columnS}})
 }
 
-// TestIndexedReads writes at random while indexes are built, and compares what is found by them with what is found without.
+// TestIndexedReads makes random writes during index builds, and compares index lookups with table scans.
 func TestIndexedReads(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -105,8 +106,8 @@ func TestIndexedReads(t *testing.T) {
 	}
 }
 
-// TestUpdatesOfOtherColumns mixes updates that leave the entries alone with other writes of the same objects, in the same log
-// entries. Rows get heads, and lose them.
+// TestUpdatesOfOtherColumns mixes updates that change no index entry with other writes of the same objects, in the
+// same log entries. Rows gain and lose their row summaries as their size changes.
 func TestUpdatesOfOtherColumns(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 0))
 	f := newFixture(t, 1).allSlots(1)
@@ -114,7 +115,7 @@ func TestUpdatesOfOtherColumns(t *testing.T) {
 	for range 10 {
 		f.randomWrites(rnd, []string{"a", "b", "c", strings.Repeat("x", indexes.MinSummarizedRowBytes)}, 500)
 		f.checkIndexes()
-		f.reopen() // without the cache, heads are read
+		f.reopen() // empties the cache, so row summaries are read
 	}
 }
 
@@ -135,7 +136,7 @@ func (f *fixture) randomWrites(rnd *rand.Rand, texts []string, count int) {
 				w = remove(staticTable, id, 0)
 			case 1:
 				w = increment(staticTable, id, 0)
-			case 2: // it fails, and what it has done before is taken back
+			case 2: // fails, and its earlier changes are rolled back
 				w.Conflict, w.Targets = command.ConflictFails, append(w.Targets, command.Target{ID: idOf(staticTable, id), Row: rowOf(id, n, "twice")})
 			case 3:
 				w = increment(staticTable, id, 0)
@@ -164,7 +165,7 @@ func (f *fixture) compareReads(rnd *rand.Rand, texts []string) {
 		{must(expr.NewAnd(is(columnS, "=", text), is(columnN, "=", expr.NewConst(number, datum.Int4)))), lookupOf(indexSN, []datum.Datum{word, number}, nil)},
 		{must(expr.NewAnd(is(must(expr.NewFunction("lower", columnS)), "=", text), is(columnN, ">", expr.NewConst(datum.NewInt(5), datum.Int4)))),
 			lookupOf(indexLower, []datum.Datum{word}, nil)},
-		{must(expr.NewOr(is(columnS, "=", text), is(columnN, "=", expr.NewConst(number, datum.Int4)))), // by two indexes
+		{must(expr.NewOr(is(columnS, "=", text), is(columnN, "=", expr.NewConst(number, datum.Int4)))), // uses two indexes
 			&command.IndexLookup{Index: indexSN, Spans: append(lookupOf(indexN, []datum.Datum{number}, nil).Spans, lookupOf(indexSN, []datum.Datum{word}, nil).Spans...)}},
 	} {
 		read := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, PushdownExpr: filtered(c.filter)}
@@ -198,7 +199,7 @@ func (f *fixture) compareReads(rnd *rand.Rand, texts []string) {
 	}
 }
 
-// TestIndexIsUsed guards that few objects are looked at where an index tells which.
+// An index lookup scans only a few objects.
 func TestIndexIsUsed(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	const rows = 2500
@@ -231,7 +232,7 @@ func TestIndexIsUsed(t *testing.T) {
 	}
 	f.checkIndexes()
 
-	// Without the index in the table's descriptor its entries are gone.
+	// Removing the index from the table's descriptor deletes its entries.
 	next := testTable(t, staticTable)
 	next.Version, next.Indexes = 2, nil
 	f.do(&command.InstallTable{Table: next})
@@ -242,7 +243,7 @@ func TestIndexIsUsed(t *testing.T) {
 	}
 }
 
-// TestLongKeys guards that texts are found whose entries are cut.
+// An index lookup finds long values whose index entries are truncated.
 func TestLongKeys(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	f.build(staticTable, indexSN)
@@ -264,7 +265,7 @@ func TestLongKeys(t *testing.T) {
 	}
 }
 
-// TestMismatchesAreFound guards that a read which asks for what does not agree finds it, either way.
+// A read with CheckIndexes finds both missing and superfluous index entries.
 func TestMismatchesAreFound(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	for i := range 3 {

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// counting is a context that counts how often it is looked at.
+// counting is a context that counts the calls to Err.
 type counting struct {
 	context.Context
 	looks int
@@ -21,7 +21,8 @@ type counting struct {
 
 func (c *counting) Err() error { c.looks++; return nil }
 
-// reading reads all chunks, by default of the whole table; that three times, so that columns are made, and then used.
+// reading returns a function that reads all chunks of r, which defaults to the whole table. A plain table scan is
+// run three times, so that the column cache is filled and then used.
 func reading(r command.Read, p command.PushdownExpr) func(context.Context, *fixture) error {
 	if r.Table, r.Schema, r.PushdownExpr = staticTable, schemaVersion, command.EncodePushdownExpr(&p); r.Limit == 0 {
 		r.Limit = -1
@@ -48,7 +49,7 @@ func reading(r command.Read, p command.PushdownExpr) func(context.Context, *fixt
 	}
 }
 
-// deleting evaluates a DELETE.
+// deleting returns a function that evaluates a DELETE.
 func deleting(w command.Write, filter expr.Expr) func(context.Context, *fixture) error {
 	w.Kind, w.Table, w.Schema, w.PushdownExpr = command.Delete, staticTable, schemaVersion, command.EncodePushdownExpr(&command.PushdownExpr{Filter: filter})
 	return func(ctx context.Context, f *fixture) error {
@@ -73,14 +74,14 @@ func listOf[T any](n int, item func(i int) T) []T {
 	return list
 }
 
-// absentSpans are ranges of a table, or of an index, in which there is nothing.
+// absentSpans returns n empty ranges of a table or index.
 func absentSpans(table object.TableID, n int) []command.Span {
 	return listOf(n, func(i int) command.Span {
 		return command.Span{Start: idOf(table, 1<<20+2*i), End: idOf(table, 1<<20+2*i+1)}
 	})
 }
 
-// To find nothing is work, too: a statement can name a million ranges.
+// Scans of empty ranges check for cancellation too, because a statement can name a million ranges.
 func TestFindingNothingLooksAtTheContext(t *testing.T) {
 	const many = 4000
 	f := newIndexed(t)
@@ -105,7 +106,8 @@ func TestFindingNothingLooksAtTheContext(t *testing.T) {
 	}
 }
 
-// Pin cannot be ended, so it decodes no large program, though it has to know which tables may be joined.
+// Pin cannot be canceled, so it must not decode a large expression, even though it needs to know which tables may
+// be joined.
 func TestPinDecodesNoLargeProgram(t *testing.T) {
 	f, _ := grouped(t, true)
 	f.do(prep(tx(1), two, &command.Write{Kind: command.Create, Table: groupSibling,
@@ -125,7 +127,7 @@ func TestPinDecodesNoLargeProgram(t *testing.T) {
 	}
 }
 
-// What a read does when it has seen all objects is done in pieces, too.
+// A read also checks for cancellation in the work that follows its scan.
 func TestFinishingLooksAtTheContext(t *testing.T) {
 	const objects = 20_000
 	f := newFixture(t, 1).allSlots(1)
@@ -156,7 +158,7 @@ func TestFinishingLooksAtTheContext(t *testing.T) {
 	}
 }
 
-// A read that is kept open counts what it has got from another node.
+// The memory of an open read includes the request that it received from another node.
 func TestOpenReadsHoldTheirRequest(t *testing.T) {
 	q := newFixture(t, 1).m.Begin(&command.Read{ReceivedBytes: 1 << 20})
 	defer q.Close()
@@ -165,14 +167,14 @@ func TestOpenReadsHoldTheirRequest(t *testing.T) {
 	}
 }
 
-// deleteFirst deletes the objects with the ids below n.
+// deleteFirst deletes the objects whose ids are below n.
 func deleteFirst(f *fixture, n int) {
 	for some := range slices.Chunk(listOf(n, func(i int) command.Target { return command.Target{ID: idOf(staticTable, i)} }), 200) {
 		f.expect("delete", outcome(f.write(&command.Write{Kind: command.Delete, Table: staticTable, Targets: some})), strconv.Itoa(len(some)))
 	}
 }
 
-// So is to pass what was deleted.
+// A scan checks for cancellation while it skips tombstones.
 func TestPassingTheDeletedLooksAtTheContext(t *testing.T) {
 	const many = 20_000
 	f := newIndexed(t)

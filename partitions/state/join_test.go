@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// joinSiblings pairs the rows of groupTable with those of groupSibling that have the same number.
+// joinSiblings joins groupTable with groupSibling on column n.
 func (f *fixture) joinSiblings(kind command.JoinKind, keys, chunk int) string {
 	f.t.Helper()
 	other := expr.NewColumn(len(testTable(f.t, 1).Columns)+3+1, datum.Int4, "n")
@@ -26,8 +26,8 @@ func (f *fixture) joinSiblings(kind command.JoinKind, keys, chunk int) string {
 	return chunkOutcome(f.t, f.read(read))
 }
 
-// TestJoinsWithinGroups holds that each kind of join gives the same rows, however they are found: by looking them up, in
-// what is kept of the group, and where there is no room for that; and in chunks of any size.
+// Each kind of join returns the same rows for any chunk size and any strategy: lookups by key, buffering the
+// placement group's rows, and the fallback if they do not fit in memory.
 func TestJoinsWithinGroups(t *testing.T) {
 	a, _ := grouped(t, false)
 	want := map[command.JoinKind][]string{}

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Schema changes wait for who has locked objects of the table, and others behind them.
+// A schema change waits for transactions that have locked objects of the table, and later commands queue behind it.
 func TestSchemaWaits(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
@@ -42,8 +42,8 @@ func TestSchemaWaits(t *testing.T) {
 	f.expect("dropped", chunkOutcome(t, f.point(directoryTable, 1, 10)), "schema old")
 }
 
-// A committed transaction is remembered until its coordinator has said that all know
-// it; when another says so, the coordinator may still ask.
+// A committed transaction is remembered until its coordinator sends Forget. A Forget from another node does not
+// drop it, because the coordinator may still ask about it.
 func TestForget(t *testing.T) {
 	f := newPair(t)
 	from := func(node object.NodeID, incarnation, sequence uint64, body command.Body) any {
@@ -86,7 +86,7 @@ func (f *fixture) stateOf(id object.TransactionID) string {
 	return "unknown"
 }
 
-// The revision of a value goes with it.
+// An object keeps its revision when it moves.
 func TestRevisionMoves(t *testing.T) {
 	f, g := newPair(t), newFixture(t, 2)
 	x := idOf(directoryTable, 1)
@@ -116,7 +116,7 @@ func TestRevisionMoves(t *testing.T) {
 	f.says("not here", effects(tx(1), two, effectOn(x, 20, command.EffectNone, r, nil)), "elsewhere p2@20")
 }
 
-// locksLeft is what is counted where a transaction holds n objects exclusively, and nobody waits.
+// locksLeft returns the expected DebugCounts if a transaction holds n exclusive locks and no command waits.
 func locksLeft(n int) string {
 	return fmt.Sprintf("%d locks held on %d objects, %d intents on %d objects, 0 waiters (0 oracle commands, 0 may skip the queue, 0 with ranges), 0 bytes queued", n, n, n, n)
 }

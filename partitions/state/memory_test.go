@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestAnswersTakeMemory: the rows that an evaluation keeps for its answer are taken before they are
-// made, and belong to the caller until he releases them.
+// An evaluation reserves memory for its result rows before it builds them. The reservation belongs to the caller
+// until the caller releases it.
 func TestAnswersTakeMemory(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	f.write(create(staticTable, 1, 1, 0))
@@ -45,7 +45,7 @@ func TestAnswersTakeMemory(t *testing.T) {
 	}
 }
 
-// TestChangesTakeMemory: what an evaluation changes takes memory also where it has no rows.
+// An evaluation reserves memory for its effects even if they contain no rows.
 func TestChangesTakeMemory(t *testing.T) {
 	const objects = 2000
 	f := newFixture(t, 1).allSlots(1)
@@ -62,8 +62,8 @@ func TestChangesTakeMemory(t *testing.T) {
 	}
 }
 
-// TestStoredArraysTakeMemory: an element of a stored array may have one byte, and takes 48 when it is decoded. That is taken
-// before, by reads and by evaluations, and given back.
+// An element of a stored array can take one byte, but takes 48 when it is decoded. Reads and evaluations reserve
+// that memory before decoding, and release it afterwards.
 func TestStoredArraysTakeMemory(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	long := datum.NewArray(datum.Text, make([]datum.Datum, 500_000))

@@ -20,12 +20,12 @@ var (
 	modelSteps = flag.Int("model.steps", 3000, "steps of TestModel")
 )
 
-// TestModel runs random commands of clients with stale caches against three
-// partitions, between the steps of random moves and releases, with steps and
-// commands repeated, partitions restarted and floors raised. Every answer must be
-// that of a map (invariants 1 and 4), there must be exactly one copy of each
-// object at the end, and a replica that applies the same log must hold the same
-// bytes (invariant 5).
+// TestModel runs random commands from clients with stale location caches against three partitions. It interleaves
+// them with the steps of random moves and releases, repeats steps and commands, restarts partitions and raises
+// version floors.
+//
+// Every result must match that of a plain map (invariants 1 and 4 in ARCHITECTURE.md). At the end there must be
+// exactly one copy of each object, and a replica that applies the same log must store the same bytes (invariant 5).
 func TestModel(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6}
 	if *modelSeed != 0 {
@@ -38,19 +38,18 @@ func TestModel(t *testing.T) {
 
 const modelPartitions = 3
 
-// world is partitions, an oracle, clients' caches, and what all of it should
-// amount to.
+// world simulates the partitions, the oracle and the clients' location caches, and tracks the expected contents.
 type world struct {
 	t          *testing.T
 	rnd        *rand.Rand
 	partitions map[object.PartitionID]*fixture
-	version    object.LocationVersion // of the oracle's log
+	version    object.LocationVersion // position in the oracle's log
 	directory  map[object.ID]object.Location
-	arriving   map[object.ID]bool // departed and not yet arrived
-	busy       map[object.ID]bool // in a move or release
-	assigned   map[object.ID]bool // has an entry, perhaps without an object ever
+	arriving   map[object.ID]bool // departed but not yet arrived
+	busy       map[object.ID]bool // being moved or released
+	assigned   map[object.ID]bool // has a directory entry, even if it was never created
 	jobs       []*job
-	history    []func() // to repeat what was sent before
+	history    []func() // each function resends an earlier command
 	caches     [2]map[object.ID]cached
 	model      map[object.ID]int
 	trace      []string
@@ -61,7 +60,7 @@ type cached struct {
 	arriving bool
 }
 
-// job is a move or a release, step by step.
+// job is a move or a release in progress.
 type job struct {
 	move     object.LocationVersion
 	from, to object.PartitionID
@@ -127,7 +126,7 @@ func (w *world) step() {
 		if len(w.history) > 0 {
 			w.note("something is repeated")
 			from := 0
-			if w.rnd.IntN(4) > 0 { // mostly what is not below the floor yet
+			if w.rnd.IntN(4) > 0 { // prefer recent commands, which are above the floor
 				from = max(0, len(w.history)-40)
 			}
 			w.history[from+w.rnd.IntN(len(w.history)-from)]()
@@ -157,7 +156,7 @@ func (w *world) nextVersion() object.LocationVersion {
 	return w.version
 }
 
-// confirm is the oracle's answer. ok is false where there is no location.
+// confirm asks the oracle for an id's location. It returns false if the id has none.
 func (w *world) confirm(id object.ID) (cached, bool) {
 	if l, found := w.directory[id]; found {
 		return cached{l, w.arriving[id]}, true
@@ -168,7 +167,7 @@ func (w *world) confirm(id object.ID) (cached, bool) {
 	return cached{}, false
 }
 
-// locate is what a node believes: its cache, or the oracle.
+// locate returns an id's location from the node's cache, or from the oracle on a cache miss.
 func (w *world) locate(node int, id object.ID) (c cached, fromCache, ok bool) {
 	if c, found := w.caches[node][id]; found {
 		return c, true, true
@@ -284,8 +283,7 @@ func (w *world) clientRead() {
 	}
 }
 
-// carryOut is the planner's redirect loop. ok is false where the oracle says that
-// the id has no location.
+// carryOut mimics the planner's redirect loop. ok is false if the oracle has no location for the id.
 func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached) (*command.Rejection, bool, any)) (answer any, ok bool) {
 	c, fromCache, found := w.locate(node, id)
 	for round := 0; ; round++ {
@@ -346,7 +344,7 @@ func (w *world) startMove() {
 	}
 	c, found := w.confirm(id)
 	if !found && w.rnd.IntN(3) == 0 {
-		c = w.assign(id) // and the client crashes
+		c = w.assign(id) // the client crashes before it creates the object
 		found = true
 	}
 	to := object.PartitionID(w.rnd.IntN(modelPartitions)) + 1
@@ -374,14 +372,14 @@ func (w *world) advanceAll() {
 	}
 }
 
-// sendMove has a step of a move executed, and may repeat it any time.
+// sendMove executes a step of a move, and records it so that it can be repeated later.
 func (w *world) sendMove(p object.PartitionID, body command.Body) any {
 	f := w.partitions[p]
 	w.history = append(w.history, func() { f.do(body) })
 	return f.do(body)
 }
 
-// advance makes the next step of a move or release, and may make it twice.
+// advance performs the next step of a move or release, sometimes twice.
 func (w *world) advance(i int) {
 	j := w.jobs[i]
 	done := false
@@ -410,7 +408,7 @@ func (w *world) advance(i int) {
 		delete(w.arriving, j.id)
 		if done = j.to == 0; done {
 			delete(w.directory, j.id)
-			for n := range w.caches { // that the entry ended is pushed, too
+			for n := range w.caches { // the oracle also pushes the deletion to caches
 				if w.rnd.IntN(2) == 0 {
 					delete(w.caches[n], j.id)
 				}
@@ -431,8 +429,8 @@ func (w *world) advance(i int) {
 	}
 }
 
-// raiseFloor sweeps what was assigned and never created, as the oracle has to
-// before it raises a floor over it, and raises the floor.
+// raiseFloor raises the version floor. Like the oracle, it first releases the ids that were assigned but never
+// created.
 func (w *world) raiseFloor() {
 	for len(w.jobs) > 0 {
 		w.advance(0)
@@ -455,8 +453,7 @@ func (w *world) raiseFloor() {
 	}
 }
 
-// finish checks that there is exactly one copy of each object, and that another
-// replica comes to the same bytes.
+// finish checks that there is exactly one copy of each object, and that another replica stores the same bytes.
 func (w *world) finish() {
 	found := make(map[object.ID]int)
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
@@ -492,8 +489,8 @@ func (w *world) finish() {
 	}
 }
 
-// replay applies a fixture's log to another replica, several entries to a batch,
-// and compares the contents.
+// replay applies a fixture's log to another replica, with several entries per batch, and compares the stored
+// contents.
 func (w *world) replay(f *fixture, want map[string]string) {
 	space, err := openStore(w.t).Space(f.space.Group())
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// TestPinnedBesideApply holds that a state which is pinned while an entry is carried out lists what the entry has left: its
-// batch is committed before it is shown.
+// A log entry's batch is committed before the entry is published. A state that is pinned in between must list the
+// transactions and moves as of after that entry.
 func TestPinnedBesideApply(t *testing.T) {
 	f := newPair(t)
 	known := func(when, want string) {
@@ -47,7 +47,8 @@ func TestPinnedBesideApply(t *testing.T) {
 	}
 }
 
-// TestPinnedTransactions holds that a pinned state lists the transactions that are stored in it, few from memory and many from the store.
+// A pinned state lists the transactions that are stored in it. It takes them from memory if there are few, and from
+// the store if there are many.
 func TestPinnedTransactions(t *testing.T) {
 	f := newPair(t)
 	agree := func(count int) {
@@ -66,7 +67,7 @@ func TestPinnedTransactions(t *testing.T) {
 	const most = maxPublishedTransactions + 3
 	tx := func(n int) object.TransactionID {
 		return object.TransactionID{Node: "a", Incarnation: 1, Sequence: uint64(n)}
-	} // of who forgets them
+	} // on the node that sends Forget
 	for n := 1; n <= most; n++ {
 		f.do(prep(tx(n), two, increment(directoryTable, 1, 10)))
 		agree(n)

@@ -17,14 +17,16 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// largeMoves is group 7 going to and fro between two partitions. Both have groups 6 and 8 beside it.
+// largeMoves moves placement group 7 back and forth between two partitions. Both also hold rows of placement groups
+// 6 and 8.
 type largeMoves struct {
 	t           *testing.T
 	r           *rand.Rand
 	home, other *fixture
-	// with and without are what the one should show that has the group, and the other one. Nothing moves there.
+	// with and without are reference partitions in which nothing moves. They show the expected contents of a
+	// partition that has placement group 7, and of one that does not.
 	with, without *fixture
-	move, version object.LocationVersion // the last one, and the one that has brought the group
+	move, version object.LocationVersion // the latest move, and the move that brought the placement group to home
 }
 
 var groupTables = []object.TableID{groupTable, groupSibling}
@@ -47,7 +49,8 @@ func newLargeMoves(t *testing.T, seed uint64) *largeMoves {
 	return l
 }
 
-// write creates, changes and deletes rows of the group. Only the partition where it lives does that.
+// write creates, updates and deletes random rows of the placement group. Only the partition that owns it accepts
+// the writes.
 func (l *largeMoves) write(count int) {
 	l.t.Helper()
 	for range count {
@@ -76,7 +79,7 @@ func (l *largeMoves) write(count int) {
 	}
 }
 
-// shown tells what can be read of the tables, in all ways.
+// shown reads the tables through every access path and returns the results.
 func shown(f *fixture, read func(*command.Read) *command.ReadChunk) (list []string) {
 	count := must(expr.NewAggregate("count", true, nil, nil, false, nil))
 	b := datum.NewText("b")
@@ -115,7 +118,7 @@ func (l *largeMoves) same(what string, got []string, like *fixture) {
 	}
 }
 
-// check holds that all of the group is in one partition, and nothing of it in the other.
+// check verifies that the whole placement group is visible in one partition, and none of it in the other.
 func (l *largeMoves) check() {
 	l.t.Helper()
 	for f, like := range map[*fixture]*fixture{l.home: l.with, l.other: l.without} {
@@ -126,7 +129,7 @@ func (l *largeMoves) check() {
 	}
 }
 
-// between is what may happen between two commands.
+// between runs random writes, restarts and index build steps between two commands of a move.
 func (l *largeMoves) between() {
 	l.write(l.r.IntN(6))
 	switch f := []*fixture{l.home, l.other}[l.r.IntN(2)]; l.r.IntN(5) {
@@ -139,7 +142,8 @@ func (l *largeMoves) between() {
 	}
 }
 
-// onItsWay holds that a group which has left, and not arrived, is in no partition; and that all of it is there for who counts its move in.
+// onItsWay checks that a placement group in transit is visible in neither partition, and that a read that includes
+// the outgoing move sees all of it.
 func (l *largeMoves) onItsWay(b *command.Depart) {
 	l.t.Helper()
 	p := must(l.home.m.Pin())
@@ -166,7 +170,8 @@ func (l *largeMoves) onItsWay(b *command.Depart) {
 	}), l.with)
 }
 
-// step takes one step, in one entry or in two, begun in the one way and ended in the other, and sent again.
+// step performs one step of the move. It randomly uses a single-entry move, separate Depart and Arrive commands or
+// a mix of both, and resends commands.
 func (l *largeMoves) step(copyOnly bool) command.CopyState {
 	l.t.Helper()
 	l.move += 10
@@ -190,7 +195,7 @@ func (l *largeMoves) step(copyOnly bool) command.CopyState {
 	if l.r.IntN(4) == 0 {
 		transfer(l.t, from, to, b)
 	}
-	for _, i := range l.r.Perm(len(answers)) { // whichever comes first
+	for _, i := range l.r.Perm(len(answers)) { // the results may arrive in any order
 		to.do(b.ArriveCommand(answers[i]))
 	}
 	from.do(&command.CleanUpMove{Moves: []object.LocationVersion{l.move}})
@@ -209,7 +214,7 @@ func (l *largeMoves) step(copyOnly bool) command.CopyState {
 	return answers[0].Objects[0].Copy
 }
 
-// discard holds that nothing is left of a copy.
+// discard sends Discard to both partitions, and checks that nothing is left of the copy.
 func (l *largeMoves) discard() *command.Discard {
 	l.t.Helper()
 	l.move += 10
@@ -228,8 +233,9 @@ func (l *largeMoves) discard() *command.Discard {
 	return b
 }
 
-// TestLargeGroupsAreCopied holds invariant 1 for a group that is too large for one step: while it is copied, and written, all of
-// it is in one partition and nothing in the other, however they are read; and so it is when it was switched, or its move cancelled.
+// TestLargeGroupsAreCopied checks invariant 1 of ARCHITECTURE.md for a placement group that is too large for one
+// step. While it is copied and written, every kind of read sees all of it in one partition and none of it in the
+// other. The same holds after the switchover, and after the move is canceled.
 func TestLargeGroupsAreCopied(t *testing.T) {
 	seen := map[command.CopyState]int{}
 	for seed := range uint64(4) {
@@ -241,7 +247,7 @@ func TestLargeGroupsAreCopied(t *testing.T) {
 				for state != command.Switched && !cancelled {
 					state, cancelled = l.step(state.Incomplete()), l.r.IntN(20) == 0
 					seen[state]++
-					l.home.do(last) // a late one
+					l.home.do(last) // a late Discard from the previous move
 					l.other.do(last)
 				}
 				last = l.discard()
@@ -253,7 +259,8 @@ func TestLargeGroupsAreCopied(t *testing.T) {
 	}
 }
 
-// copied is group 7 with rows 0, 2, .. 198, of which the second partition has a copy that lacks nothing, and the Depart that switches.
+// copied returns two partitions. The first owns placement group 7 with the rows 0, 2, ..., 198, and the second has
+// a complete copy of it. last is the Depart that switches over.
 func copied(t *testing.T) (a, b *fixture, last *command.Depart) {
 	a, b = grouped(t, false)
 	for n := range 100 {
@@ -267,8 +274,8 @@ func copied(t *testing.T) (a, b *fixture, last *command.Depart) {
 	return a, b, departure(t, 30, 2, 7)
 }
 
-// TestLockedGroupStays holds that a switch which meets locks leaves the group where it is, and its copy in use; and that the first answer
-// to a Depart counts, whatever is locked when it is sent again.
+// A switchover that hits row locks leaves the placement group in place and keeps its copy usable. The first result
+// of a Depart stands, whichever locks are held when it is resent.
 func TestLockedGroupStays(t *testing.T) {
 	a, b, last := copied(t)
 	for _, step := range []struct {
@@ -288,7 +295,7 @@ func TestLockedGroupStays(t *testing.T) {
 		departed := a.do(last).(*command.DepartResult)
 		b.do(last.ArriveCommand(departed))
 		if step.move == 30 && step.locked {
-			a.createMember(groupTable, 7, 1, 10) // by the holder
+			a.createMember(groupTable, 7, 1, 10) // written by the lock holder
 		}
 		a.expect("the answer", fmt.Sprint(departed.Objects[0]), fmt.Sprint(step.want))
 		a.expect("rows in both partitions", fmt.Sprint(a.ofGroup(groupTable, 7), b.ofGroup(groupTable, 7)), step.rows)
@@ -296,8 +303,8 @@ func TestLockedGroupStays(t *testing.T) {
 	}
 }
 
-// TestSwitchIsAChange holds that who has read ranges of a group is not disturbed by its copy, and is told of the switch in both partitions,
-// also where it has found no rows.
+// Copy steps do not conflict with a transaction that has read ranges of the placement group. The switchover
+// conflicts in both partitions, even if the ranges were empty.
 func TestSwitchIsAChange(t *testing.T) {
 	a, b, last := copied(t)
 	read := func(f *fixture, from, to int) *command.TransactionPart {
@@ -319,8 +326,8 @@ func TestSwitchIsAChange(t *testing.T) {
 	b.expect("rows have come", b.validate(nothingYet), "conflict")
 }
 
-// TestOnlyTheSwitchWaits holds that locks do not stand in the way of a copy, and that what a transaction writes under them is in it; and that
-// the switch waits for them in both partitions.
+// Locks do not block copy steps, and the copy includes the writes that are made under those locks. The switchover
+// waits for the locks in both partitions.
 func TestOnlyTheSwitchWaits(t *testing.T) {
 	a, b, last := copied(t)
 	a.says("a transaction deletes a row", prep(tx(1), two, &command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion,
@@ -341,7 +348,8 @@ func TestOnlyTheSwitchWaits(t *testing.T) {
 	b.expect("rows", fmt.Sprint(b.ofGroup(groupTable, 7)), "99")
 }
 
-// TestCopiesThatLagAreTold holds that a copy lags whose steps get no further, and not one that has much to catch up with.
+// Events.Lagging fires if the steps of a copy make no progress, but not if the copy merely has many rows to catch
+// up on.
 func TestCopiesThatLagAreTold(t *testing.T) {
 	a, _ := grouped(t, false)
 	told, move := 0, object.LocationVersion(20)
@@ -371,7 +379,7 @@ func TestCopiesThatLagAreTold(t *testing.T) {
 	a.expect("beside writers who are faster", fmt.Sprint(told), "1")
 }
 
-// TestHiddenRowsAreNoDuplicates holds that a load is sent on where it meets a row of a copy.
+// A bulk load that hits a hidden row of a copy is redirected, and does not report a duplicate key.
 func TestHiddenRowsAreNoDuplicates(t *testing.T) {
 	_, b, _ := copied(t)
 	b.says("a load", &command.Prepare{Transaction: tx(1), Participants: two, BulkLoadSpans: wholeTable(groupTable), Part: command.TransactionPart{
@@ -380,7 +388,7 @@ func TestHiddenRowsAreNoDuplicates(t *testing.T) {
 	}}, "elsewhere")
 }
 
-// TestCopiesGoWithTheirTables holds that nothing is left of a copy when the last table with its groups is dropped.
+// Dropping the last member table of a placement group deletes its copies.
 func TestCopiesGoWithTheirTables(t *testing.T) {
 	a, b, _ := copied(t)
 	a.createMember(groupTable, 7, 1, 10)
@@ -396,7 +404,7 @@ func TestCopiesGoWithTheirTables(t *testing.T) {
 	}
 }
 
-// TestCopiesGoWithTheirRows holds that a destination forgets a copy whose tables were replaced, and that the group can come all the same.
+// A destination forgets a copy whose tables were replaced, and the placement group can still move there.
 func TestCopiesGoWithTheirRows(t *testing.T) {
 	a, b, last := copied(t)
 	for _, f := range []*fixture{a, b} {
@@ -408,7 +416,8 @@ func TestCopiesGoWithTheirRows(t *testing.T) {
 	b.expect("rows", fmt.Sprint(b.ofGroup(groupSibling, 7)), "1")
 }
 
-// TestHiddenRowsAreInNoRange holds that what means key ranges in the log does not meet a copy, and that it is not measured.
+// Commands over key ranges do not see the hidden rows of a copy, and those rows do not count towards the placement
+// group's size.
 func TestHiddenRowsAreInNoRange(t *testing.T) {
 	_, b, _ := copied(t)
 	all := func() *command.Write {
@@ -428,8 +437,8 @@ func TestHiddenRowsAreInNoRange(t *testing.T) {
 	}
 }
 
-// TestCopiesShareEntries holds that commands in the entry of an arrival see the rows exactly from the switch on, and that a state which was pinned
-// before stays as it was.
+// Commands in the same log entry as an Arrive see the rows exactly from the switchover on. A state that was pinned
+// earlier does not change.
 func TestCopiesShareEntries(t *testing.T) {
 	a, b, last := copied(t)
 	deletion := func(n int, version object.LocationVersion) *command.Command {
@@ -456,7 +465,7 @@ func TestCopiesShareEntries(t *testing.T) {
 	}
 }
 
-// TestSwitchDuringARead holds that a read without a snapshot goes by what is hidden when it looks.
+// A read without a snapshot uses the spans that are hidden when it reads, not those at the time of Pin.
 func TestSwitchDuringARead(t *testing.T) {
 	a, _, last := copied(t)
 	q := a.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Limit: -1, PushdownExpr: projectAll(),
@@ -471,7 +480,8 @@ func TestSwitchDuringARead(t *testing.T) {
 	}
 }
 
-// TestSmallGroupsAreNotCopied holds that a group which does not fit into what others have left of a step waits for the next one.
+// A small placement group that does not fit in the rest of a step is deferred to the next step, not copied in
+// pieces.
 func TestSmallGroupsAreNotCopied(t *testing.T) {
 	a, _ := grouped(t, false)
 	for n := range 20 {
@@ -484,7 +494,8 @@ func TestSmallGroupsAreNotCopied(t *testing.T) {
 	}
 }
 
-// BenchmarkCatchingUp is a step that copies rows again, of a group all of whose rows were written while it was copied, and are written still.
+// BenchmarkCatchingUp measures a step that copies rewritten rows. All rows of the placement group were written
+// during the copy, and writes continue.
 func BenchmarkCatchingUp(b *testing.B) {
 	const rows, each = 100_000, 512
 	source, _ := grouped(b, false)

@@ -20,7 +20,7 @@ const (
 	groupSibling object.TableID = 52
 )
 
-// groupedTable has the rows (id, n) of group id.
+// groupedTable returns a table with the primary key (id, n), whose placement groups are keyed by id.
 func groupedTable(t testing.TB, id object.TableID, static bool) *catalog.Table {
 	d := testTable(t, id)
 	d.PrimaryKey = []int{0, 1}
@@ -37,7 +37,7 @@ func groupID(t testing.TB, group int) object.ID {
 	return object.NewID(groupNumber, must(datum.AppendKey(nil, datum.NewInt(int64(group)), datum.Int4)))
 }
 
-// groupVersion is the location version of groups' rows: those of static tables have none.
+// groupVersion returns the location version of the test's placement groups. It is 0 under static placement.
 func groupVersion(static bool) object.LocationVersion {
 	if static {
 		return 0
@@ -45,7 +45,8 @@ func groupVersion(static bool) object.LocationVersion {
 	return 10
 }
 
-// grouped is two partitions with groups in two tables; the first has all slots.
+// grouped returns two partitions with two tables that share placement groups. The first partition owns all hash
+// slots.
 func grouped(t testing.TB, static bool) (a, b *fixture) {
 	a, b = newFixture(t, 1), newFixture(t, 2)
 	a.allSlots(1)
@@ -62,7 +63,7 @@ func (f *fixture) createMember(table object.TableID, group, n int, version objec
 		Targets: []command.Target{{ID: memberID(f.t, table, group, n), Version: version, Row: rowOf(group, n, "x")}}})
 }
 
-// ofGroup counts the rows of a group as its home; -1: the partition is not.
+// ofGroup counts the rows of a placement group. It returns -1 if the partition does not own the placement group.
 func (f *fixture) ofGroup(table object.TableID, group int) int {
 	f.t.Helper()
 	chunk := f.read(&command.Read{Table: table, Schema: schemaVersion, Home: true, Limit: -1, PushdownExpr: projectAll(),
@@ -84,8 +85,8 @@ func departure(t testing.TB, move object.LocationVersion, to object.PartitionID,
 	return b
 }
 
-// TestGroupsMoveWhole holds invariant 1 for groups: all rows of a group, in all of its tables, leave in
-// one step and arrive in one, and from then on the partition that they have left creates no more.
+// TestGroupsMoveWhole checks invariant 1 of ARCHITECTURE.md for placement groups. The rows in all member tables
+// leave in one step and arrive in one step. Afterwards the source rejects new rows of the placement group.
 func TestGroupsMoveWhole(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
@@ -111,14 +112,14 @@ func TestGroupsMoveWhole(t *testing.T) {
 			if a.ofGroup(groupTable, 7) != -1 || a.ofGroup(groupTable, 8) != 1 {
 				t.Fatal("the other group has left, or this one has not")
 			}
-			for range 2 { // idempotent
+			for range 2 { // Arrive is idempotent
 				b.do(depart.ArriveCommand(departed))
 			}
 			if b.ofGroup(groupTable, 7) != 3 || b.ofGroup(groupSibling, 7) != 1 {
 				t.Fatal("it has not arrived whole")
 			}
 			b.expect("create where it is", outcome(b.createMember(groupTable, 7, 9, 20)), "1")
-			// And back, after all that is remembered of the first move may be forgotten.
+			// Move it back, after the records of the first move may have been deleted.
 			a.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 			for _, f := range []*fixture{a, b} {
 				f.do(&command.RaiseVersionFloor{Floor: 25})
@@ -133,7 +134,7 @@ func TestGroupsMoveWhole(t *testing.T) {
 	}
 }
 
-// A read of a group finds all of its rows or is refused, while the group leaves and comes back beside it.
+// While a placement group moves away and back, a concurrent read either finds all of its rows or is rejected.
 func TestGroupsAreReadWhole(t *testing.T) {
 	a, b := grouped(t, false)
 	for n := range 3 {
@@ -169,8 +170,7 @@ func TestGroupsAreReadWhole(t *testing.T) {
 	readers.Wait()
 }
 
-// TestGroupsAreGivenUpEmpty holds that a group is released only where it has no rows, and that a
-// create which comes with the old location is refused then.
+// A placement group is released only if it has no rows. Afterwards, a create with the old location is rejected.
 func TestGroupsAreGivenUpEmpty(t *testing.T) {
 	a, _ := grouped(t, false)
 	a.createMember(groupSibling, 7, 1, 10)
@@ -189,8 +189,7 @@ func TestGroupsAreGivenUpEmpty(t *testing.T) {
 	a.expect("with a new location", outcome(a.createMember(groupTable, 7, 1, 22)), "1")
 }
 
-// TestGroupsOfNewTables holds that a departure which does not know of a table with the groups takes
-// nothing.
+// A Depart that omits a member table of the placement group is rejected and moves nothing.
 func TestGroupsOfNewTables(t *testing.T) {
 	a, _ := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)
@@ -201,7 +200,7 @@ func TestGroupsOfNewTables(t *testing.T) {
 	}
 }
 
-// TestStepsTakeWhatTheyAreGiven holds that who moves a large group can have it copied in smaller steps, and not in larger ones.
+// Depart.Rows can lower the number of rows that a step copies, but cannot raise it above the limit.
 func TestStepsTakeWhatTheyAreGiven(t *testing.T) {
 	a, _ := grouped(t, false)
 	w := &command.Write{Kind: command.Create, Table: groupTable, Schema: schemaVersion}
@@ -218,7 +217,8 @@ func TestStepsTakeWhatTheyAreGiven(t *testing.T) {
 	}
 }
 
-// TestGroupsNeedNoSureSender holds that a row is found absent where its group lives, whatever the sender is sure of, and nowhere else.
+// Only the partition that owns a placement group confirms that one of its rows is absent. It does so even if the
+// sender has set MaybeStale.
 func TestGroupsNeedNoSureSender(t *testing.T) {
 	a, _ := grouped(t, false)
 	absent := func(group int) string {

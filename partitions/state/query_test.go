@@ -16,8 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// loaded is a partition with the objects 0 to n-1 of the static table; object i has
-// n = i % 10.
+// loaded returns a partition with the objects 0 to n-1 of the static table. Column n of object i is i % 10.
 func loaded(t testing.TB, n int) *fixture {
 	f := newFixture(t, 1).allSlots(5)
 	f.keepLog = false
@@ -105,7 +104,8 @@ func TestScans(t *testing.T) {
 	}
 }
 
-// The groups of a read are halves where memory is short: merged, they are right.
+// If memory is short, a read returns several partial states per GROUP BY key. Merging them gives the correct
+// result.
 func TestGroupsWithinAnyMemory(t *testing.T) {
 	f := loaded(t, 1000)
 	count := must(expr.NewAggregate("count", true, nil, nil, false, nil))
@@ -140,13 +140,13 @@ func TestGroupsWithinAnyMemory(t *testing.T) {
 			}
 		}
 	}
-	// Without groups there is one row, also of no objects.
+	// Without GROUP BY there is always one row, even if no object matches.
 	p = &command.PushdownExpr{Aggregates: []*expr.Aggregate{count}}
 	f.expect("count of nothing", f.scan(command.Read{Spans: []command.Span{{Start: idOf(staticTable, 2000), End: idOf(staticTable, 3000)}}}, p), "0")
 	f.expect("count", f.scan(command.Read{}, p), "1000")
 }
 
-// First rows and DISTINCT keep their promise where memory is short: a superset.
+// If memory is short, top-N and DISTINCT reads return a superset of the correct result.
 func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
 	f := loaded(t, 300)
 	for _, bytes := range []int{1, 500, 1 << 20} {
@@ -172,7 +172,7 @@ func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
 	}
 }
 
-// A read sees one moment, whatever is applied between its chunks.
+// A read sees one consistent state, even if writes are applied between its chunks.
 func TestScanSeesOneMoment(t *testing.T) {
 	f := loaded(t, 100)
 	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1, ChunkBytes: 20})
@@ -206,8 +206,7 @@ func TestScanEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// A read's answers are those of a sorted map, for random spans, limits, directions
-// and chunk sizes.
+// TestRandomScans compares reads with a sorted map, for random spans, limits, directions and chunk sizes.
 func TestRandomScans(t *testing.T) {
 	f := loaded(t, 200)
 	rnd := rand.New(rand.NewPCG(7, 7))
@@ -279,7 +278,7 @@ func BenchmarkScan(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/10000, "ns/object")
 }
 
-// A read of many objects ends with its context, also where none of them is there.
+// A read of many objects stops when its context is canceled, even if none of the objects exists.
 func TestReadOfAbsentObjectsEnds(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	ended, end := context.WithCancel(t.Context())

@@ -23,8 +23,8 @@ func arrives(move object.LocationVersion, d *command.DepartResult, ids ...object
 	return a
 }
 
-// DESIGN, "Location and existence are two things": a delete and a create of the
-// same id can never cross.
+// The release of a deleted id and a new create of the same id are safe in either order. See "Ownership of an id" in
+// DESIGN.md.
 func TestDeleteAndCreateCross(t *testing.T) {
 	f := newFixture(t, 1)
 	x := idOf(directoryTable, 7)
@@ -34,7 +34,7 @@ func TestDeleteAndCreateCross(t *testing.T) {
 	// Until the oracle releases the id, the partition owns it.
 	f.expect("create after delete", outcome(f.write(create(directoryTable, 7, 2, 10))), "1")
 
-	// The release finds the object: it stays.
+	// The release finds an object, so the id stays here.
 	d := f.do(departs(20, 0, x)).(*command.DepartResult)
 	if d.Objects[0].Gone {
 		t.Fatal("an id with an object was released")
@@ -44,21 +44,21 @@ func TestDeleteAndCreateCross(t *testing.T) {
 	if !d.Objects[0].Gone {
 		t.Fatal("an id without an object was not released")
 	}
-	// A create that comes with the old version is sent back to the oracle.
+	// A create with the old location version is sent back to the oracle.
 	f.expect("late create", outcome(f.write(create(directoryTable, 7, 3, 10))), "elsewhere")
 	f.expect("late read", chunkOutcome(t, f.point(directoryTable, 7, 10)), "elsewhere")
 	f.expect("late delete", outcome(f.write(remove(directoryTable, 7, 10))), "elsewhere")
-	// The oracle has assigned it anew.
+	// The oracle has assigned the id again.
 	f.expect("new create", outcome(f.write(create(directoryTable, 7, 4, 30))), "1")
 	f.expect("old version, object there", chunkOutcome(t, f.point(directoryTable, 7, 10)), "7,4,s")
-	// The release, repeated by another leader of the oracle, changes nothing.
+	// Another leader of the oracle repeats the release, which changes nothing.
 	if d = f.do(departs(21, 0, x)).(*command.DepartResult); !d.Objects[0].Gone {
 		t.Fatal("a repeated release gave another answer")
 	}
 	f.expect("after repeated release", chunkOutcome(t, f.point(directoryTable, 7, 30)), "7,4,s")
 }
 
-// What the floor makes void is forgotten in steps, which tell whether there was something left.
+// Markers below the version floor are deleted in batches. Each RaiseVersionFloor returns how many it deleted.
 func TestFloorInSteps(t *testing.T) {
 	f := newFixture(t, 1)
 	var ids []object.ID
@@ -76,15 +76,15 @@ func TestFloorInSteps(t *testing.T) {
 	}
 }
 
-// A create that is below the floor is refused, unless the partition itself knows
-// that the id is its own.
+// A create with a location version below the floor is rejected, unless the partition's own marker shows that it
+// owns the id.
 func TestLateCreateBelowTheFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
 	f.write(remove(directoryTable, 1, 10))
 	f.do(departs(20, 0, idOf(directoryTable, 1)))
 	f.write(create(directoryTable, 2, 1, 11))
-	f.write(remove(directoryTable, 2, 11)) // not released: vacant
+	f.write(remove(directoryTable, 2, 11)) // not released, so the id is vacant
 	f.do(&command.RaiseVersionFloor{Floor: 50})
 	f.expect("released, below the floor", outcome(f.write(create(directoryTable, 1, 1, 10))), "elsewhere")
 	f.expect("never seen, below the floor", outcome(f.write(create(directoryTable, 3, 1, 12))), "elsewhere")
@@ -96,14 +96,14 @@ func TestLateCreateBelowTheFloor(t *testing.T) {
 	}
 }
 
-// DESIGN, "move": every step is idempotent by (id, m); the value is in the outgoing
-// marker until the move is settled; commands that come early are awaited.
+// Every step of a move is idempotent for a given id and move version. The outgoing marker holds the row until the
+// move is cleaned up, and commands that reach the destination early must wait. See "Moves" in DESIGN.md.
 func TestMoveStepByStep(t *testing.T) {
 	source, destination := newFixture(t, 1), newFixture(t, 2)
 	x, y := idOf(directoryTable, 7), idOf(directoryTable, 8)
 	source.write(create(directoryTable, 7, 1, 10))
 
-	// Early: the sender has heard of the intent before the object has come.
+	// The sender has learned of the move before the object has arrived.
 	early := increment(directoryTable, 7, 20)
 	early.Targets[0].Arriving = true
 	destination.expect("early", outcome(destination.write(early)), "awaited")
@@ -124,15 +124,15 @@ func TestMoveStepByStep(t *testing.T) {
 	arrival := arrives(20, first, x)
 	destination.expect("arrive", outcome(destination.do(arrival).(*command.Result)), "1")
 	destination.expect("update", outcome(destination.write(early)), "1")
-	// x was updated; the repeated arrival must not bring the old value back.
+	// x was updated, so the repeated Arrive must not restore the old value.
 	destination.expect("arrive again", outcome(destination.do(arrival).(*command.Result)), "0")
 	destination.expect("value", chunkOutcome(t, destination.point(directoryTable, 7, 20)), "7,2,s")
-	// y was left out of the batch: it is not here, though its batch has come.
+	// y was left out of the batch. The batch has arrived, so the command must not wait for y.
 	lost := increment(directoryTable, 8, 20)
 	lost.Targets[0].Arriving = true
 	destination.expect("left out", outcome(destination.write(lost)), "elsewhere")
 
-	// Deleted, and the arrival repeated: it stays deleted.
+	// A repeated Arrive does not resurrect a deleted object.
 	destination.expect("delete", outcome(destination.write(remove(directoryTable, 7, 20))), "1")
 	destination.do(arrival)
 	destination.expect("after delete", outcome(destination.write(early)), "absent")
@@ -157,8 +157,7 @@ func TestMoveStepByStep(t *testing.T) {
 	}
 }
 
-// A move there, a move back, and every old step repeated: the object stays where
-// the last move put it.
+// An object moves away and back, and then every old step is repeated. The object stays where the last move put it.
 func TestMoveThereAndBackWithRepeatedSteps(t *testing.T) {
 	a, b := newFixture(t, 1), newFixture(t, 2)
 	x := idOf(directoryTable, 7)
@@ -187,15 +186,16 @@ func TestMoveThereAndBackWithRepeatedSteps(t *testing.T) {
 	b.expect("b has forgotten", outcome(b.write(create(directoryTable, 7, 1, 20))), "elsewhere")
 }
 
-// A static object's home forwards as long as the object lives elsewhere, also above
-// the floor, and owns the id again when the exception ends.
+// The home of a static object redirects requests as long as the object lives elsewhere, even after the floor has
+// passed the move. It owns the id again when the placement exception ends.
 func TestForwardingAtHome(t *testing.T) {
 	home, other := newFixture(t, 1).allSlots(5), newFixture(t, 2)
 	x := idOf(staticTable, 7)
 	home.expect("create", outcome(home.write(create(staticTable, 7, 1, 0))), "1")
 	other.expect("not the home", outcome(other.write(create(staticTable, 7, 1, 0))), "elsewhere")
 	d := home.do(departs(20, 2, x)).(*command.DepartResult)
-	// A static object's version was made by a move: it is awaited without a hint.
+	// A static object's location version always stems from a move, so the command waits even without
+	// Target.Arriving.
 	other.expect("early", outcome(other.write(increment(staticTable, 7, 20))), "awaited")
 	other.do(arrives(20, d, x))
 	home.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
@@ -219,7 +219,7 @@ func TestForwardingAtHome(t *testing.T) {
 	home.expect("repeated end", chunkOutcome(t, home.point(staticTable, 7, 0)), "7,9,s")
 }
 
-// An object that went back to its home is its home's like any other.
+// An object that has moved back to its home behaves like one that never left.
 func TestReturnToHome(t *testing.T) {
 	home, other := newFixture(t, 1).allSlots(5), newFixture(t, 2)
 	x := idOf(staticTable, 7)
@@ -239,8 +239,7 @@ func TestReturnToHome(t *testing.T) {
 	home.expect("after an old depart", chunkOutcome(t, home.point(staticTable, 7, 0)), "7,5,s")
 }
 
-// "A partition refuses a command that was planned against another version of the
-// table."
+// A partition rejects a command that was planned with a different descriptor version.
 func TestStaleSchema(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
@@ -254,7 +253,7 @@ func TestStaleSchema(t *testing.T) {
 	w := create(directoryTable, 2, 1, 10)
 	w.Schema = 6
 	f.expect("newer version", outcome(f.write(w)), "schema new")
-	f.do(&command.InstallTable{Table: testTable(t, directoryTable)}) // older: ignored
+	f.do(&command.InstallTable{Table: testTable(t, directoryTable)}) // an older version is ignored
 	f.expect("still", chunkOutcome(t, f.point(directoryTable, 1, 10)), "schema old")
 	w = create(9, 2, 1, 10)
 	f.expect("unknown table", outcome(f.write(w)), "schema new")
@@ -268,7 +267,7 @@ func TestStaleSchema(t *testing.T) {
 	f.expect("dropped, after a restart", outcome(f.write(create(directoryTable, 2, 1, 10))), "schema old")
 }
 
-// Invariant 4: a command is executed at most once, however often it is sent.
+// A command is executed at most once, however often it is sent (invariant 4 in ARCHITECTURE.md).
 func TestCommandsAreExecutedOnce(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
@@ -287,8 +286,8 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 	other.become(f)
 	f.expect("at a replica that was sent the state", values(t, other.entry(c)[0].(*command.Result).Rows), "2")
 
-	// A refusal is an answer too: when the object has come back, an old copy of the
-	// command must not be executed after all.
+	// Rejections are saved too. Otherwise a late copy of the command could be executed after the object has come
+	// back.
 	refused := f.command(func() *command.Write {
 		w := create(directoryTable, 9, 1, 0)
 		w.Schema = schemaVersion
@@ -297,12 +296,12 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 	f.expect("refused", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
 	f.expect("refused again", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
 
-	// Acknowledged by a later command: forgotten, and not executed.
+	// Once a later command acknowledges the outcome, it is forgotten. The command is still not executed again.
 	f.write(create(directoryTable, 8, 1, 10))
 	f.expect("acknowledged", outcome(f.entry(c)[0].(*command.Result)), "expired")
 	f.expect("executed once", chunkOutcome(t, f.point(directoryTable, 7, 10)), "7,2,s")
 
-	// A new incarnation voids the old one.
+	// A new incarnation of the sender invalidates the old one's commands.
 	newer := &command.Command{ID: object.CommandID{Node: "a", Incarnation: 2, Sequence: 1}, Body: w}
 	f.expect("newer incarnation", outcome(f.entry(newer)[0].(*command.Result)), "1")
 	old := f.command(w)
@@ -312,7 +311,8 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 	f.expect("newer, again", values(t, f.entry(newer)[0].(*command.Result).Rows), "3")
 }
 
-// The window is bounded, and what falls out of it is Expired, on every replica.
+// The window of saved outcomes is bounded. A command that has dropped out of it is rejected as Expired on every
+// replica.
 func TestWindowIsBounded(t *testing.T) {
 	f := newFixture(t, 1)
 	id := func(sequence uint64) object.CommandID {
@@ -335,8 +335,7 @@ func TestWindowIsBounded(t *testing.T) {
 	}
 }
 
-// Records of results take the place of those that are forgotten, and what they say of a
-// window is the same after a restart.
+// New outcome records reuse the keys of acknowledged ones, and a restart restores the same window from them.
 func TestResultsTakePlaces(t *testing.T) {
 	f := newFixture(t, 1)
 	f.do(&command.CleanUpMove{})
@@ -349,7 +348,7 @@ func TestResultsTakePlaces(t *testing.T) {
 		return n
 	}
 	for range 10 {
-		f.do(&command.CleanUpMove{}) // acknowledges all before it
+		f.do(&command.CleanUpMove{}) // acknowledges all earlier commands
 	}
 	if n := places(); n != 1 {
 		t.Errorf("%d records of results, want 1", n)
@@ -362,10 +361,10 @@ func TestResultsTakePlaces(t *testing.T) {
 	if n := places(); n != 11 {
 		t.Errorf("%d records of results, want 11", n)
 	}
-	for range 10 { // a repeat leaves nothing
+	for range 10 { // a repeated command stores nothing
 		f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Body: &command.CleanUpMove{}})
 	}
-	// One that only acknowledges is noted: what is acknowledged is not executed after a restart.
+	// A repeated command's acknowledgment is stored, so the acknowledged commands are not executed after a restart.
 	f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Acknowledged: first + 5, Body: &command.CleanUpMove{}})
 	before := content(t, f.space)
 	f.reopen()
@@ -382,7 +381,8 @@ func TestResultsTakePlaces(t *testing.T) {
 	}
 }
 
-// A large row that has left is kept once, as outgoing: its departure is answered from there again.
+// A large row that has departed is stored only in its outgoing marker, and not also in the saved outcome. A new
+// Depart for the same move is answered from the marker.
 func TestLargeDeparturesAreNotRemembered(t *testing.T) {
 	f, id := newFixture(t, 1), idOf(directoryTable, 7)
 	w := create(directoryTable, 7, 1, 10)

@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// stages is a Prepare of effects with another participant.
+// stages returns a Prepare of the given effects, for a transaction with two participants.
 func stages(n int, list ...command.Effect) *command.Prepare { return effects(tx(n), two, list...) }
 
 func (f *fixture) yes(b *command.Prepare) {
@@ -54,8 +54,8 @@ func span(from, to int) command.Span {
 	return command.Span{Start: idOf(staticTable, from), End: idOf(staticTable, to)}
 }
 
-// DESIGN: a read of an object that a prepared T has locked exclusively waits for T's
-// outcome, because T may have been answered. Nothing else waits.
+// A read of an object that a prepared transaction has locked exclusively waits for the outcome, because the commit
+// may already have been acknowledged. No other read waits. See "The latest state" in DESIGN.md.
 func TestReadsWaitForStagedChanges(t *testing.T) {
 	f := loaded(t, 10)
 	arrived := 0
@@ -67,7 +67,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 	reads := []struct {
 		name string
 		read func() string
-		want string // after the commits
+		want string // the result after the commits
 	}{
 		{"target", func() string { return chunkOutcome(t, f.point(staticTable, 3, 0)) }, "3,33,s"},
 		{"span", func() string {
@@ -116,7 +116,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 	}
 }
 
-// checks reads object 0 of the newest state, with checks.
+// checks reads object 0 from the latest state, and validates p in the same request.
 func (f *fixture) checks(p *command.TransactionPart) string {
 	f.t.Helper()
 	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: projectAll(), Limit: -1,
@@ -132,8 +132,8 @@ func (f *fixture) checks(p *command.TransactionPart) string {
 	return chunkOutcome(f.t, chunk)
 }
 
-// A transaction that is carried out in several entries is seen whole or not at all,
-// and reads need the same memory whatever its size.
+// A transaction that is applied over several log entries is visible either completely or not at all. The memory
+// that a read needs does not depend on the transaction's size.
 func TestLargeTransactionIsSeenWhole(t *testing.T) {
 	const n = maxFinalizeObjects + 500
 	f := loaded(t, 10)
@@ -153,7 +153,7 @@ func TestLargeTransactionIsSeenWhole(t *testing.T) {
 	defer prepared.Close()
 	f.expect("prepared", read(prepared, command.StateView{}), "10")
 	f.expect("prepared and included", read(prepared, include), fmt.Sprint(n+10))
-	least := float64(n) // the store's own goroutines are counted too
+	least := float64(n) // the minimum, because the store's goroutines allocate too
 	for tries := 0; tries < 10 && least > n/10; tries++ {
 		least = min(least, testing.AllocsPerRun(1, func() { read(prepared, include) }))
 	}
@@ -174,7 +174,7 @@ func TestLargeTransactionIsSeenWhole(t *testing.T) {
 	f.expect("still prepared", read(prepared, command.StateView{}), "10")
 }
 
-// Validate finds what has changed, and only that.
+// Validate reports a conflict if and only if the read set has changed.
 func TestValidate(t *testing.T) {
 	f := loaded(t, 30)
 	less := command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(3), datum.Int4))),
@@ -189,12 +189,12 @@ func TestValidate(t *testing.T) {
 	f.expect("nothing has changed", f.validate(part()), "yes")
 	f.write(increment(directoryTable, 1, 0))
 	f.expect("another table has", f.validate(part()), "yes")
-	f.write(increment(staticTable, 7, 0)) // n 7 to 8: the filter rejects both
+	f.write(increment(staticTable, 7, 0)) // n goes from 7 to 8; the filter rejects both
 	f.expect("an object that was not read", f.validate(part()), "yes")
-	f.write(create(staticTable, 25, 1, 0)) // there: fails
+	f.write(create(staticTable, 25, 1, 0)) // fails, because the object exists
 	f.write(create(staticTable, 100, 1, 0))
 	f.expect("an object outside of the range", f.validate(part()), "yes")
-	f.write(increment(staticTable, 12, 0)) // n 2 to 3
+	f.write(increment(staticTable, 12, 0)) // n goes from 2 to 3
 	f.expect("an object of the range", f.validate(part()), "conflict")
 	r = command.ReadRange{}
 	r.Table = staticTable
@@ -217,7 +217,7 @@ func TestValidate(t *testing.T) {
 	f.expect("a newer descriptor", voteText(&must(q.Run(context.Background())).Vote), "schema new")
 }
 
-// readTracked gives the chunk of a tracked read.
+// readTracked runs a read with StateView.Track set, and returns its chunk.
 func (f *fixture) readTracked(r *command.Read) *command.ReadChunk {
 	f.t.Helper()
 	r.Schema, r.View.Track = schemaVersion, true
@@ -238,8 +238,8 @@ func (f *fixture) readTracked(r *command.Read) *command.ReadChunk {
 	return must(q.Next(context.Background()))
 }
 
-// A table that no entry has touched since is not compared; which one has is known
-// after a restart, because it decides.
+// Validation skips a table that no log entry has changed since the read. The index of the last change survives a
+// restart, because it affects the result.
 func TestUntouchedTablesAreNotCompared(t *testing.T) {
 	f := loaded(t, 30)
 	f.write(increment(staticTable, 1, 0))
@@ -256,7 +256,7 @@ func TestUntouchedTablesAreNotCompared(t *testing.T) {
 	}
 }
 
-// A tracked read of the newest state gives revisions, and what it has come to.
+// A tracked read of the latest state returns revisions, and reports how far it has scanned.
 func TestTrackedReads(t *testing.T) {
 	f := loaded(t, 10)
 	f.write(remove(staticTable, 4, 0))
@@ -289,8 +289,7 @@ func TestTrackedReads(t *testing.T) {
 	}
 }
 
-// A filter that has its moods accepts others the next time: all that it was asked about
-// was read.
+// A volatile filter may accept different objects the next time, so every scanned object is part of the read set.
 func TestUnsteadyFilters(t *testing.T) {
 	f := loaded(t, 30)
 	half := must(expr.NewOperator("<", must(expr.NewFunction("random")), expr.NewConst(datum.NewFloat(0.5), datum.Float8)))
@@ -304,13 +303,13 @@ func TestUnsteadyFilters(t *testing.T) {
 		t.Errorf("%d effects, %d objects", len(e.Effects), e.Fingerprint.Count)
 	}
 	r := command.ReadRange{Table: staticTable, Spans: []command.Span{span(0, 20)}, PushdownExpr: program, Fingerprint: c.Fingerprint}
-	f.write(create(staticTable, 25, 1, 0)) // touches the table
+	f.write(create(staticTable, 25, 1, 0)) // so that validation does not skip the table
 	f.expect("nothing has changed", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), "yes")
 	f.write(increment(staticTable, 3, 0))
 	f.expect("an object has", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{r}}), "conflict")
 }
 
-// What a session has done itself decides what its next write would do.
+// An evaluation sees the transaction's own earlier writes.
 func TestEvaluateOnOwnWrites(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
@@ -356,7 +355,7 @@ func TestEvaluateOnOwnWrites(t *testing.T) {
 	f.expect("checks hold", evaluationText(t, f.evaluate(e)), fmt.Sprintf("1: put 2 v10 r%d", r.Revision))
 	f.write(increment(directoryTable, 1, 10))
 	f.expect("checks do not", evaluationText(t, f.evaluate(e)), "conflict")
-	// The deletion of an included transaction leaves the id to the partition.
+	// After an included transaction deletes an object, the partition still owns the id.
 	d := &command.Prepare{Transaction: tx(1), Participants: two, Part: command.TransactionPart{Writes: []*command.Write{remove(directoryTable, 1, 10)}}}
 	d.Part.Writes[0].Schema = schemaVersion
 	f.yes(d)
@@ -396,7 +395,7 @@ func evaluationText(t testing.TB, e *command.EvaluateResult) string {
 	return s
 }
 
-// An evaluation is bounded: over spans it goes on in steps.
+// The size of an evaluation's result is bounded. An evaluation over spans continues in further steps.
 func TestEvaluationsAreBounded(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	f.keepLog = false
@@ -462,8 +461,8 @@ func TestArrivedInPinned(t *testing.T) {
 	}
 }
 
-// Money moves between objects, in one entry or in two, while pinned states and the
-// newest are read: no read sees some of a transaction.
+// Transactions transfer money between objects, in one log entry or in two, while readers sum the latest state and
+// pinned states. No read may see part of a transaction.
 func TestPinsWhileEntriesAreApplied(t *testing.T) {
 	const accounts, each, readers, transfers = 20, 100, 3, 400
 	f := newFixture(t, 1).allSlots(5)
@@ -480,7 +479,7 @@ func TestPinsWhileEntriesAreApplied(t *testing.T) {
 			for reading := true; reading; {
 				select {
 				case <-done:
-					reading = false // once more
+					reading = false // read once more
 				default:
 				}
 				if err := checkSum(f.m, rnd, sum, accounts*each); err != nil {
@@ -513,7 +512,7 @@ func TestPinsWhileEntriesAreApplied(t *testing.T) {
 	running.Wait()
 }
 
-// checkSum reads the newest state, or a pinned one of which some transactions count.
+// checkSum checks the sum in the latest state, or in a pinned state with some of its transactions included.
 func checkSum(m *Machine, rnd *rand.Rand, sum []byte, want int) error {
 	r := &command.Read{Table: staticTable, Schema: schemaVersion, PushdownExpr: sum, Limit: -1, Spans: wholeTable(staticTable)}
 	q := m.Begin(r)
@@ -557,7 +556,7 @@ func checkSum(m *Machine, rnd *rand.Rand, sum []byte, want int) error {
 	return nil
 }
 
-// BenchmarkScanView is BenchmarkScan where more counts than what is stored.
+// BenchmarkScanView is like BenchmarkScan, but merges staged effects or an overlay with the stored objects.
 func BenchmarkScanView(b *testing.B) {
 	f := loaded(b, 10000)
 	staged := make([]command.Effect, 1000)

@@ -21,41 +21,41 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// proposal is a part of an entry of a log that partitions share: a command for one of
-// them, or one for each of several, which are executed jointly.
+// proposal is one item in a log entry that partitions share. It is either a command for one partition, or a
+// single-entry commit with one command per participant.
 type proposal struct {
 	to       []*fixture
 	commands []*command.Command
-	oracle   *command.AssignResult // what the oracle says first, where it takes part
+	oracle   *command.AssignResult // the oracle's result, which comes first; nil if it takes no part
 }
 
-// jointOutcome is what an entry has given for a proposal.
+// jointOutcome is the outcome of a proposal.
 type jointOutcome struct {
 	results []any
-	// Of a joint one:
-	considered []any // what it would have given; first what the oracle has said
+	// The fields below are set only for a single-entry commit.
+	considered []any // the tentative results, starting with the oracle's
 	agreed     []bool
 	carriedOut bool
 }
 
-// decision is what was decided of a joint command, beside what its machine has said.
+// decision records a partition's vote on its part of a single-entry commit, and whether the commit was applied.
 type decision struct {
 	agreed, carryOut bool
-	earlier          []any // what was said of the commands before it
+	earlier          []any // the results of the preceding participants
 }
 
-// decisions are those of an entry, by their place among its commands.
+// decisions holds the decisions of one log entry, by command position.
 type decisions map[int]decision
 
-// sharing is an entry of a shared log that is being applied by one partition.
+// sharing is one partition's state while it applies a shared log entry.
 type sharing struct {
 	f     *fixture
-	entry replication.Entry // with the commands so far
-	lent  [][]byte          // as they were given to the machine
+	entry replication.Entry // holds the commands so far
+	lent  [][]byte          // the copies that were passed to the machine
 	batch *storage.Batch
 }
 
-// lend returns a command as the machine is given it. It is valid until the entry ends.
+// lend encodes a command and returns a copy to pass to the machine. The copy is valid until the log entry ends.
 func (s *sharing) lend(c *command.Command) []byte {
 	encoded := command.AppendCommand(nil, c)
 	s.entry.Commands = append(s.entry.Commands, encoded)
@@ -143,7 +143,7 @@ func applyShared(t testing.TB, proposals []proposal) []jointOutcome {
 	return outcomes
 }
 
-// applyDecided applies an entry of a log that was shared, as it was decided.
+// applyDecided replays a shared log entry on one partition, using the recorded decisions.
 func applyDecided(m *Machine, e replication.Entry, decided decisions, batch *storage.Batch) error {
 	if len(decided) == 0 {
 		_, err := m.Apply(e, batch)
@@ -173,7 +173,7 @@ func applyDecided(m *Machine, e replication.Entry, decided decisions, batch *sto
 	return nil
 }
 
-// accounts are two partitions with some objects each: 11, 12, 13 and 21, 22, 23.
+// accounts is two partitions, one with the objects 11, 12 and 13, and the other with 21, 22 and 23.
 type accounts struct {
 	t        testing.TB
 	one, two *fixture
@@ -192,12 +192,12 @@ func newAccounts(t testing.TB) *accounts {
 
 func (a *accounts) both() []*fixture { return []*fixture{a.one, a.two} }
 
-// commands are new ones for both.
+// commands returns a single-entry commit with a new command for each partition.
 func (a *accounts) commands(one, two *command.Prepare) proposal {
 	return proposal{to: a.both(), commands: []*command.Command{a.one.command(one), a.two.command(two)}}
 }
 
-// says attempts a transaction in one entry.
+// says attempts a single-entry commit and checks that its outcome is want.
 func (a *accounts) says(what string, one, two *command.Prepare, want string) jointOutcome {
 	a.t.Helper()
 	return a.repeats(what, a.commands(one, two), want)
@@ -210,7 +210,7 @@ func (a *accounts) repeats(what string, p proposal, want string) jointOutcome {
 	return o
 }
 
-// text is the votes, and whether that was carried out.
+// text formats the votes and whether the commit was applied.
 func (o *jointOutcome) text() string {
 	s := ""
 	for _, r := range o.results {
@@ -222,14 +222,14 @@ func (o *jointOutcome) text() string {
 	return s + "not done"
 }
 
-// holds expects the value of an object.
+// holds checks the value of an object.
 func (f *fixture) holds(id int, want string) {
 	f.t.Helper()
 	chunk := f.point(directoryTable, id, 10)
 	f.expect(fmt.Sprint("object ", id), chunkOutcome(f.t, chunk), fmt.Sprintf("%d,%s,s", id, want))
 }
 
-// state is all that is stored but for what is remembered of senders.
+// state returns all stored keys and values except for the saved outcomes.
 func (f *fixture) state() map[string]string {
 	all := content(f.t, f.space)
 	maps.DeleteFunc(all, func(key, _ string) bool { return key[0] == stored.PrefixResults })
@@ -244,7 +244,7 @@ func plus(t int, ids ...int) *command.Prepare {
 	return prep(tx(t), two, writes...)
 }
 
-// Both parts are carried out, in the entry, and nothing stays of the transaction.
+// A single-entry commit applies both parts in the log entry, and leaves no transaction record.
 func TestJointIsCarriedOut(t *testing.T) {
 	a := newAccounts(t)
 	var print conflicts.Fingerprint
@@ -297,7 +297,7 @@ func TestJointIsCarriedOut(t *testing.T) {
 	}
 }
 
-// big fills a partition with objects of which one entry cannot return all.
+// big creates more data than one log entry may return, and returns its span.
 func (f *fixture) big() command.Span {
 	for n := range 9 {
 		w := create(directoryTable, 1000+n, 0, 10)
@@ -307,13 +307,13 @@ func (f *fixture) big() command.Span {
 	return spanOf(directoryTable, 1000, 2000)
 }
 
-// Where one part is a no, nothing of the other is seen anywhere, whatever it was a no
-// for, and whoever was asked first.
+// If one participant votes no, the other's part leaves no trace. This holds for every reason to vote no, and
+// whichever participant is asked first.
 func TestJointNoLeavesNoTrace(t *testing.T) {
 	for _, no := range []struct {
 		name string
 		vote string
-		// makes the part for a partition; its objects are first+1 to first+3.
+		// make builds the part for a partition whose objects are first+1 to first+3.
 		make func(f *fixture, first int) *command.Prepare
 	}{
 		{"an error", "23505", func(_ *fixture, first int) *command.Prepare {
@@ -407,7 +407,7 @@ func TestJointNoLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// A no is not carried out even if it should be, and an agreed part that is dropped
+// A part that voted no is not applied even if Decide is told to apply it. A part that voted yes and was discarded
 // can be attempted again.
 func TestJointDecides(t *testing.T) {
 	a := newAccounts(t)
@@ -446,7 +446,7 @@ func TestJointDecides(t *testing.T) {
 	}
 }
 
-// What it writes has a revision that nothing had before.
+// A single-entry commit gives each object that it writes a new, unique revision.
 func TestJointRevisions(t *testing.T) {
 	a := newAccounts(t)
 	seen := make(map[object.Revision]string)
@@ -477,7 +477,7 @@ func TestJointRevisions(t *testing.T) {
 	a.says("third", plus(5, 11), plus(5, 21), "yes, yes, done")
 	note("third")
 
-	// A Prepare of the same entry stages another one.
+	// A Prepare in the same log entry stages a different revision.
 	prepare := a.one.command(plus(6, 11))
 	applyShared(t, []proposal{a.commands(plus(7, 11), plus(7, 21)), {to: []*fixture{a.one}, commands: []*command.Command{prepare}}})
 	note("fourth")
@@ -488,7 +488,7 @@ func TestJointRevisions(t *testing.T) {
 	a.two.holds(21, "106")
 }
 
-// It meets locks, and those who wait for them, but does not wait.
+// A single-entry commit conflicts with locks and with their waiters, and is rejected instead of waiting.
 func TestJointMeetsLocks(t *testing.T) {
 	a := newAccounts(t)
 	a.two.says("another prepares", plus(1, 21), "yes")
@@ -504,7 +504,7 @@ func TestJointMeetsLocks(t *testing.T) {
 	a.two.says("abort", aborts(tx(2)), "rest 0")
 	a.says("free", plus(6, 11), plus(6, 22), "yes, yes, done")
 
-	// A transaction that reads shares with those that read.
+	// Transactions that only read an object do not conflict with each other.
 	reads := func(n int) *command.Prepare {
 		return effects(tx(n), two, effectOn(idOf(directoryTable, 21), 10, command.EffectNone, a.two.revisionOf(directoryTable, 21), nil))
 	}
@@ -514,7 +514,7 @@ func TestJointMeetsLocks(t *testing.T) {
 	a.one.holds(11, "103")
 }
 
-// In one entry commands see what was done before them, and no more.
+// Each command in a shared log entry sees exactly the changes of the commands before it.
 func TestJointBesideOthers(t *testing.T) {
 	a := newAccounts(t)
 	single := func(f *fixture, b command.Body) proposal {
@@ -529,7 +529,7 @@ func TestJointBesideOthers(t *testing.T) {
 		single(a.one, increment(directoryTable, 11, 10)),
 		repeated,
 		single(a.two, increment(directoryTable, 21, 10)),
-		single(a.one, plus(2, 12)), // prepares
+		single(a.one, plus(2, 12)), // an ordinary Prepare
 		single(a.one, increment(directoryTable, 12, 10)),
 		a.commands(plus(3, 11), plus(3, 21)),
 		repeated,
@@ -588,7 +588,7 @@ func TestJointBesideOthers(t *testing.T) {
 	}
 }
 
-// A repeat is answered as the first was, where that is known, and does nothing.
+// A repeated single-entry commit has no effect. It gets the first attempt's results if they are still saved.
 func TestJointRepeated(t *testing.T) {
 	a := newAccounts(t)
 	long := increment(directoryTable, 11, 10)
@@ -606,7 +606,7 @@ func TestJointRepeated(t *testing.T) {
 	a.one.expect("as it was", values(t, o.results[0].(*command.Vote).Results[0].Rows), "101")
 	a.one.reopen()
 	a.repeats("restarted", q, "yes, yes, not done")
-	// The sender has said that it has one of the answers.
+	// The sender has acknowledged one of the results.
 	acknowledges := a.one.command(increment(directoryTable, 13, 10))
 	acknowledges.Body.(*command.Write).Schema = schemaVersion
 	acknowledges.Acknowledged = acknowledges.ID.Sequence
@@ -615,7 +615,7 @@ func TestJointRepeated(t *testing.T) {
 	a.one.holds(12, "102")
 	a.two.holds(21, "102")
 
-	// A part that was decided before lets nobody else carry out anything.
+	// If one participant has already executed its command, the other's part is not applied.
 	r := a.commands(plus(3, 11), plus(3, 22))
 	a.one.entry(r.commands[0])
 	a.repeats("one has it", r, "yes, aborted, not done")
@@ -625,7 +625,7 @@ func TestJointRepeated(t *testing.T) {
 	a.one.says("abort", aborts(tx(3)), "rest 0")
 }
 
-// One side that does not know the sender (any more), or has no room for it, is a no.
+// A participant votes no if it does not accept the sender's incarnation, or has no capacity for another sender.
 func TestJointOfStrangers(t *testing.T) {
 	a := newAccounts(t)
 	sequence := map[*fixture]uint64{}
@@ -664,8 +664,8 @@ func TestJointOfStrangers(t *testing.T) {
 	a.repeats("one that is known", both("x", 2, 5), "yes, yes, done")
 }
 
-// What a part creates has the location version that the oracle assigns in the entry. A
-// part that counts on that does nothing where the oracle gives none.
+// With Prepare.Placed, new objects get the location version that the oracle assigns in the same log entry. If the
+// oracle assigns none, the parts have no effect.
 func TestJointPlaced(t *testing.T) {
 	a := newAccounts(t)
 	placed := func(n int, writes ...*command.Write) *command.Prepare {
@@ -693,7 +693,7 @@ func TestJointPlaced(t *testing.T) {
 	if want := (map[int]object.LocationVersion{15: 40, 16: 30, 25: 40, 21: 10}); !maps.Equal(versions, want) {
 		t.Errorf("versions are %v, want %v", versions, want)
 	}
-	first.oracle = &command.AssignResult{} // it has given them one
+	first.oracle = &command.AssignResult{} // the ids already have locations
 	a.repeats("again", first, "yes, yes, not done")
 	for i, state := range []map[string]string{a.one.state(), a.two.state()} {
 		a.repeats("not assigned", of(0, placed(2, create(directoryTable, 17, 1, 0)), placed(2, create(directoryTable, 27, 1, 0))), "aborted, aborted, not done")
@@ -710,7 +710,7 @@ func TestJointPlaced(t *testing.T) {
 	a.one.says("alone", placed(6, create(directoryTable, 18, 1, 0)), "XX000")
 }
 
-// What cannot be executed jointly must not be in a log.
+// Commands that cannot take part in a single-entry commit cause an error if they appear in one.
 func TestJointRefusesOthers(t *testing.T) {
 	a := newAccounts(t)
 	continues, more := plus(1, 11), plus(1, 11)

@@ -8,15 +8,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// transfer has two partitions of one log carry a Depart out in one entry.
+// transfer executes a Depart as a single-entry move between two partitions.
 func transfer(t testing.TB, from, to *fixture, b *command.Depart) (departed *command.DepartResult, done bool) {
 	t.Helper()
 	o := applyShared(t, []proposal{{to: []*fixture{from, to}, commands: []*command.Command{from.command(b), to.command(b)}}})[0]
 	return o.results[0].(*command.DepartResult), o.carriedOut
 }
 
-// TestGroupsMoveAtOnce holds that a group goes to another partition of the same log without being on its way, in steps if it is large:
-// after each one nothing is outgoing, and all rows are in one of them.
+// A placement group moves to another partition of the same Raft group without ever being in transit, in several
+// steps if it is large. After each step nothing is outgoing, and all rows are in one of the partitions.
 func TestGroupsMoveAtOnce(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestGroupsMoveAtOnce(t *testing.T) {
 				if again, done := transfer(t, a, b, depart); !done || again.Objects[0].Gone != departed.Objects[0].Gone {
 					t.Fatalf("step %d again: done %v, %+v", steps, done, again)
 				}
-				b.do(depart.ArriveCommand(a.do(depart).(*command.DepartResult))) // as a leader does who does not know of it
+				b.do(depart.ArriveCommand(a.do(depart).(*command.DepartResult))) // as sent by a leader that missed the result
 				if n := max(a.ofGroup(groupTable, 7)+a.ofGroup(groupSibling, 7), b.ofGroup(groupTable, 7)+b.ofGroup(groupSibling, 7)); n != rows || a.m.Outgoing() != 0 || len(a.m.movesInTransit) != 0 {
 					t.Fatalf("step %d: %d rows of %d, %d moves outgoing", steps, n, rows, a.m.Outgoing())
 				}
@@ -77,8 +77,7 @@ func count(f *fixture) int {
 	return int(sizes[groupTable].Objects + sizes[groupSibling].Objects)
 }
 
-// TestGroupsMoveAtOnceOrStay holds that nothing moves where one of both partitions cannot do it now: because a transaction has locked what it
-// means, or because it lacks a table.
+// A single-entry move does nothing if either partition has a conflicting lock or lacks one of the tables.
 func TestGroupsMoveAtOnceOrStay(t *testing.T) {
 	for _, where := range []int{0, 1} {
 		a, b := grouped(t, false)
@@ -104,7 +103,8 @@ func TestGroupsMoveAtOnceOrStay(t *testing.T) {
 	}
 }
 
-// TestStartedMovesEndAtOnce holds that a group which has departed by itself, and has not arrived, comes with the next attempt.
+// If a placement group has departed through an ordinary Depart and has not arrived, a single-entry retry completes
+// the move.
 func TestStartedMovesEndAtOnce(t *testing.T) {
 	a, b := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)
@@ -119,8 +119,8 @@ func TestStartedMovesEndAtOnce(t *testing.T) {
 	}
 }
 
-// TestGroupsStayWhereTheirTablesAreDropped holds that rows do not leave for a partition that has dropped all tables with their groups, and would
-// not take them.
+// Rows do not leave for a partition that has dropped all member tables of their placement group, because it would
+// not accept them.
 func TestGroupsStayWhereTheirTablesAreDropped(t *testing.T) {
 	a, b := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)
@@ -132,8 +132,8 @@ func TestGroupsStayWhereTheirTablesAreDropped(t *testing.T) {
 	}
 }
 
-// TestArrivalsNeedADeparture holds that a partition takes no rows, and goes on, where an entry has them arrive without the part in which
-// they leave.
+// If a log entry contains only the destination's part of a single-entry move, the destination takes no rows and
+// does not fail.
 func TestArrivalsNeedADeparture(t *testing.T) {
 	a, b := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/stopwatch"
 )
 
-// BenchmarkLongestStep reports for how long a large read does not look whether it is to end.
+// BenchmarkLongestStep reports the longest time that a large read runs without checking for cancellation.
 func BenchmarkLongestStep(b *testing.B) {
 	for _, l := range largeReads(b) {
 		b.Run(l.name, func(b *testing.B) {
@@ -34,7 +34,7 @@ type largeRead struct {
 	run  func(context.Context, *fixture) error
 }
 
-// tableOf makes a table with an index on n when it is first needed.
+// tableOf returns a function that creates a table with an index on n on its first call.
 func tableOf(b *testing.B, rows int, text func(id int) string) func() *fixture {
 	return sync.OnceValue(func() *fixture {
 		f := newFixture(b, 1).allSlots(1)

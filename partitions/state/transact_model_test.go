@@ -20,20 +20,18 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// TestTransactModel runs coordinators, movers and clients with single writes
-// against three partitions. Their commands are delivered in any order, several to an
-// entry, some twice, some never; partitions are restarted; coordinators vanish, and
-// others recover their transactions. Some transactions are attempted in one entry that
-// their partitions share, sometimes with the oracle. It holds that
+// TestTransactModel runs coordinators, moves and single writes against three partitions. Their commands are
+// delivered in any order, several per log entry, some twice and some never. Partitions restart, and coordinators
+// vanish so that their transactions must be recovered. Some transactions use a single-entry commit, sometimes
+// together with the oracle. The test checks that:
 //
-//   - what a transaction or a write does to an object starts from what was there
-//     (no lost update), and happens in all of its partitions or in none (atomicity),
-//   - there is one copy of each object,
-//   - nobody who waits is overtaken, and the queue drains,
-//   - a command that is repeated gets the same answer, and has no second effect,
-//   - what is attempted in one entry holds no lock, is listed nowhere, and never waits,
-//   - replicas that apply the same log, batched and restarted in other ways, and with
-//     nothing that is staged in memory, hold the same bytes.
+//   - no update is lost, and a transaction takes effect in all of its partitions or in none;
+//   - there is exactly one copy of each object;
+//   - no waiting command is overtaken, and the lock queue drains;
+//   - a repeated command gets the same result and has no second effect;
+//   - a single-entry commit holds no lock, leaves no transaction record and never waits;
+//   - replicas that apply the same log store the same bytes, even with different batches and restarts, and with no
+//     staged effects cached in memory.
 func TestTransactModel(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
 	if *modelSeed != 0 {
@@ -55,7 +53,7 @@ func TestTransactModel(t *testing.T) {
 	t.Logf("%v", counts)
 }
 
-// bank is what the test knows.
+// bank holds the partitions, the simulated network and the expected account values.
 type bank struct {
 	t       *testing.T
 	rnd     *rand.Rand
@@ -63,49 +61,49 @@ type bank struct {
 	outbox  map[object.PartitionID][]*sent
 	history map[object.PartitionID][]*sent
 	waiting map[object.PartitionID][]*sent
-	next    uint64 // of transactions and locations
+	next    uint64 // counter for transaction ids and location versions
 	at      map[int]object.Location
 	moving  map[int]bool
-	values  map[int]int // as carried out
-	want    map[int]int // as decided
+	values  map[int]int // account values after the applied changes
+	want    map[int]int // account values after the decided changes
 	open    []*attempted
-	// committed are those that were decided so; what they did may be told later.
+	// committed lists the transactions that were decided as committed. Their results may arrive later.
 	committed []*attempted
-	changes   []change // of the entry under delivery
-	// joints are attempts in one entry that are on their way, pastJoints those that were
-	// delivered, jointly the transactions that were not attempted in any other way.
-	joint              int // of a hundred transactions
+	changes   []change // made by the log entry being delivered
+	// joints holds the single-entry commits in flight, and pastJoints the delivered ones. jointly is the set of
+	// transactions that have only been attempted as single-entry commits.
+	joint              int // percentage of transactions that use a single-entry commit
 	joints, pastJoints []*together
 	jointly            map[object.TransactionID]bool
 	counts             map[string]int
 	trace              []string
 }
 
-// sent is a command on its way, or delivered.
+// sent is a command that is in flight or has been delivered.
 type sent struct {
 	c       *command.Command
 	to      object.PartitionID
-	holds   bool // its transaction may hold locks there already
+	holds   bool // its transaction may already hold locks in the partition
 	answer  func(any)
-	first   []byte // the answer, encoded
+	first   []byte // the first result, encoded
 	pending *PendingCommand
-	joint   *together // that it is a part of
+	joint   *together // the single-entry commit that it belongs to, if any
 }
 
-// together is an attempt of a transaction in one entry.
+// together is one attempt at a single-entry commit.
 type together struct {
 	a      *attempted
 	bodies map[object.PartitionID]*command.Prepare
 	sent   []*sent
-	oracle *command.AssignResult // what it says, where it takes part
-	// restarts says how often partitions were restarted when it was delivered first.
+	oracle *command.AssignResult // the oracle's result; nil if it takes no part
+	// restarts is the number of partition restarts before the attempt was first delivered.
 	restarts int
 }
 
-// change is what happened to an object in an entry.
+// change records an object's value before and after a write.
 type change struct{ id, before, after int }
 
-// attempted is a transaction under way.
+// attempted is a transaction in flight.
 type attempted struct {
 	id      object.TransactionID
 	parts   map[object.PartitionID]*share
@@ -196,7 +194,7 @@ func (b *bank) transactionID() object.TransactionID {
 	return object.TransactionID{Node: "c", Incarnation: 1, Sequence: b.next}
 }
 
-// send puts a command on its way.
+// send queues a command for delivery.
 func (b *bank) send(to object.PartitionID, body command.Body, holds bool, answer func(any)) *sent {
 	s := &sent{c: b.parts[to].command(body), to: to, holds: holds, answer: answer}
 	b.outbox[to] = append(b.outbox[to], s)
@@ -208,7 +206,7 @@ func (b *bank) target(id int) command.Target {
 	return command.Target{ID: idOf(directoryTable, id), Version: l.Version, Arriving: true}
 }
 
-// add is UPDATE SET n = n + d RETURNING n.
+// add returns the command for UPDATE SET n = n + d RETURNING n, id.
 func (b *bank) add(id, d int) *command.Write {
 	return &command.Write{Kind: command.Update, Table: directoryTable, Schema: schemaVersion, Targets: []command.Target{b.target(id)},
 		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
@@ -217,7 +215,7 @@ func (b *bank) add(id, d int) *command.Write {
 		})}
 }
 
-// added is what an update of add did to each object.
+// added returns the changes that an update built by add has made.
 func (b *bank) added(w *command.Write, r *command.Result) (list []change) {
 	d := b.delta(w)
 	for _, row := range r.Rows {
@@ -231,14 +229,14 @@ func (b *bank) added(w *command.Write, r *command.Result) (list []change) {
 	return list
 }
 
-// Besides the accounts there is an object in each partition that comes and goes.
+// In addition to the accounts, each partition has one object that is repeatedly created and deleted.
 const (
-	comer   = 100 // and the number of its partition
+	comer   = 100 // the object's id is comer plus its partition number
 	present = 5
 	absent  = -1
 )
 
-// come is a create or a delete of the partition's comer.
+// come returns a Write that creates the partition's extra object, or deletes it if it exists.
 func (b *bank) come(p object.PartitionID) *command.Write {
 	id := comer + int(p)
 	w := create(directoryTable, id, present, 10)
@@ -251,7 +249,7 @@ func (b *bank) come(p object.PartitionID) *command.Write {
 	return w
 }
 
-// did is what a Write of a transaction did.
+// did returns the changes that a transaction's Write has made.
 func (b *bank) did(w *command.Write, r *command.Result) []change {
 	switch {
 	case w.Kind == command.Update:
@@ -264,7 +262,7 @@ func (b *bank) did(w *command.Write, r *command.Result) []change {
 	return []change{{keyOf(w.Targets[0].ID), present, absent}}
 }
 
-// write is a client's single update.
+// write sends a single update outside any transaction.
 func (b *bank) write() {
 	id, d := b.rnd.IntN(bankObjects), 1+b.rnd.IntN(3)
 	w := b.add(id, d)
@@ -276,8 +274,8 @@ func (b *bank) write() {
 	})
 }
 
-// transact begins a transfer between some objects: computed by their partitions, or by
-// the coordinator of what it has read, perhaps with a range.
+// transact begins a transfer between random objects. Either the partitions compute the new values, or the
+// coordinator computes them from its reads, which may include a range.
 func (b *bank) transact() {
 	if len(b.open) > 12 {
 		return
@@ -347,12 +345,12 @@ func (b *bank) transact() {
 	b.attempt(a, bodies)
 }
 
-// attempt sends the parts of a transaction one by one.
+// attempt sends each part of a transaction as a separate Prepare.
 func (b *bank) attempt(a *attempted, bodies map[object.PartitionID]*command.Prepare) {
 	b.open = append(b.open, a)
 	for _, p := range slices.Sorted(maps.Keys(bodies)) {
 		body := bodies[p]
-		if n := len(body.Part.Writes); n > 1 && b.rnd.IntN(3) == 0 { // in two commands
+		if n := len(body.Part.Writes); n > 1 && b.rnd.IntN(3) == 0 { // split the part into two commands
 			first := *body
 			first.Part.Writes, first.More = body.Part.Writes[:1], true
 			body.Part = command.TransactionPart{Writes: body.Part.Writes[1:]}
@@ -370,7 +368,7 @@ func (b *bank) attempt(a *attempted, bodies map[object.PartitionID]*command.Prep
 	}
 }
 
-// attemptJointly has a transaction attempted in one entry.
+// attemptJointly queues a transaction as a single-entry commit.
 func (b *bank) attemptJointly(a *attempted, bodies map[object.PartitionID]*command.Prepare) {
 	j := &together{a: a, bodies: bodies}
 	if b.rnd.IntN(2) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(bodies)), hasCreate) {
@@ -396,7 +394,7 @@ func hasCreate(b *command.Prepare) bool {
 	return slices.ContainsFunc(b.Part.Writes, func(w *command.Write) bool { return w.Kind == command.Create })
 }
 
-// unplaced makes Writes that create what has no location.
+// unplaced returns a copy of writes in which the creates have no location version.
 func unplaced(writes []*command.Write) []*command.Write {
 	writes = slices.Clone(writes)
 	for i, w := range writes {
@@ -410,8 +408,7 @@ func unplaced(writes []*command.Write) []*command.Write {
 	return writes
 }
 
-// votes takes the answers to an attempt in one entry, and reports whether it was carried
-// out.
+// votes processes the results of a single-entry commit, and reports whether it was applied.
 func (b *bank) votes(j *together, votes []any) (carriedOut bool) {
 	a, locked := j.a, false
 	carriedOut = true
@@ -453,7 +450,7 @@ func (b *bank) votes(j *together, votes []any) (carriedOut bool) {
 	return carriedOut
 }
 
-// read looks an object up where it is, without waiting for anybody.
+// read looks up an object directly in its partition's store, ignoring locks.
 func (b *bank) read(id int) (objects.Record, bool) {
 	r, found, err := objects.Store{Reader: b.parts[b.at[id].Partition].space}.Object(idOf(directoryTable, id))
 	if err != nil {
@@ -483,7 +480,7 @@ func (b *bank) readRange(p object.PartitionID) command.ReadRange {
 	return command.ReadRange{Table: directoryTable, Spans: []command.Span{span}, Fingerprint: print.Summary(f.index)}
 }
 
-// vote takes the answer of a participant.
+// vote processes a participant's vote.
 func (b *bank) vote(a *attempted, p object.PartitionID, body *command.Prepare, v *command.Vote) {
 	s := a.parts[p]
 	b.note("%v at p%d: %s", a.id, p, voteText(v))
@@ -516,7 +513,7 @@ func (b *bank) vote(a *attempted, p object.PartitionID, body *command.Prepare, v
 	b.decide(a)
 }
 
-// delta is by how much a write of add changes its object.
+// delta returns the amount by which an update built by add changes its object.
 func (b *bank) delta(w *command.Write) int {
 	p := must(command.DecodePushdownExpr(w.PushdownExpr))
 	env := expr.Env{Row: []datum.Datum{datum.NewInt(0), datum.NewInt(0), datum.NewText("")}}
@@ -524,18 +521,19 @@ func (b *bank) delta(w *command.Write) int {
 	return int(v.Int())
 }
 
-// decide is the coordinator's: once all have said yes, or one has not. It may vanish.
+// decide acts as the coordinator once all participants have voted yes or one has voted no. Sometimes the
+// coordinator vanishes instead.
 func (b *bank) decide(a *attempted) {
 	if a.decided || a.votes < len(a.parts) && !a.no {
 		return
 	}
 	if b.rnd.IntN(6) == 0 {
 		b.note("the coordinator of %v vanishes", a.id)
-		return // recover finds it
+		return // recover will finish the transaction
 	}
 	if a.no {
 		for _, s := range a.parts {
-			if !s.voted { // it may be prepared yet: only asking ends it
+			if !s.voted { // it may still be prepared; only Resolve rules that out
 				return
 			}
 		}
@@ -554,7 +552,7 @@ func (b *bank) done(a *attempted, commit bool) {
 	b.committed = append(b.committed, a)
 }
 
-// conclude tells all participants.
+// conclude sends the commit or abort to all participants.
 func (b *bank) conclude(a *attempted, commit bool) {
 	if a.decided {
 		return
@@ -582,7 +580,7 @@ func (b *bank) conclude(a *attempted, commit bool) {
 	}
 }
 
-// carriedOut notes that a part has become the partition's state.
+// carriedOut records that a participant has applied its part.
 func (b *bank) carriedOut(s *share) {
 	if !s.concluded {
 		s.concluded = true
@@ -590,7 +588,7 @@ func (b *bank) carriedOut(s *share) {
 	}
 }
 
-// recover asks all participants of a transaction what became of it.
+// recover resolves a random open transaction by asking all of its participants.
 func (b *bank) recover() {
 	if len(b.open) == 0 {
 		return
@@ -616,7 +614,7 @@ func (b *bank) recover() {
 	}
 }
 
-// move brings an object to another partition.
+// move moves a random object to another partition.
 func (b *bank) move() {
 	id, to := b.rnd.IntN(bankObjects), b.anyPartition()
 	from := b.at[id].Partition
@@ -645,7 +643,7 @@ func (b *bank) restart(p object.PartitionID) {
 	if len(b.waiting[p]) == 0 {
 		return
 	}
-	// Senders send again what waits, and wait for it again.
+	// The senders resend the queued commands and wait for them again.
 	var again []*command.Command
 	for _, s := range b.waiting[p] {
 		b.parts[p].ended("waits at a restart", s.pending, "nothing")
@@ -656,8 +654,8 @@ func (b *bank) restart(p object.PartitionID) {
 	}
 }
 
-// take takes some of the commands on their way to a partition, and perhaps one that it
-// has had before.
+// take removes some of a partition's in-flight commands and returns them, sometimes together with a command that
+// was already delivered.
 func (b *bank) take(p object.PartitionID, most int) (batch []*sent) {
 	for range most {
 		box := b.outbox[p]
@@ -677,8 +675,7 @@ func (b *bank) take(p object.PartitionID, most int) (batch []*sent) {
 	return batch
 }
 
-// deliver makes an entry of some of the commands for a partition, and of some that it
-// has had before.
+// deliver applies a log entry that holds some of a partition's in-flight commands and some repeated ones.
 func (b *bank) deliver(p object.PartitionID) {
 	batch := b.take(p, 1+b.rnd.IntN(4))
 	if len(batch) == 0 {
@@ -699,8 +696,8 @@ func (b *bank) deliver(p object.PartitionID) {
 	b.chain(p)
 }
 
-// deliverJointly makes an entry of attempts that are made in one, new ones and some that
-// were delivered before, and of other commands of their participants.
+// deliverJointly applies a shared log entry that holds new and repeated single-entry commits, and other commands
+// for their participants.
 func (b *bank) deliverJointly() {
 	var attempts []*together
 	for n := b.rnd.IntN(3); n > 0 && len(b.joints) > 0; n-- {
@@ -766,7 +763,8 @@ func (b *bank) deliverJointly() {
 	b.chain(order...)
 }
 
-// assigned is what the oracle says of an attempt: it gives no version to what exists.
+// assigned returns the oracle's result for a single-entry commit. The oracle assigns no version if an object
+// already exists.
 func (b *bank) assigned(j *together) *command.AssignResult {
 	for p, body := range j.bodies {
 		for _, w := range body.Part.Writes {
@@ -783,8 +781,7 @@ func (b *bank) assigned(j *together) *command.AssignResult {
 	return j.oracle
 }
 
-// arrives takes what an entry has given for a command, and reports whether it was
-// executed in it.
+// arrives processes a command's outcome from a log entry, and reports whether that entry executed the command.
 func (b *bank) arrives(s *sent, o any) bool {
 	pending, ok := o.(*PendingCommand)
 	if !ok {
@@ -801,8 +798,8 @@ func (b *bank) arrives(s *sent, o any) bool {
 	return false
 }
 
-// arriveTogether takes what an entry has given for an attempt that is made in one, and
-// reports whether it was carried out in it.
+// arriveTogether processes a single-entry commit's outcome from a log entry, and reports whether that entry applied
+// the commit.
 func (b *bank) arriveTogether(j *together, o jointOutcome) bool {
 	again := j.sent[0].first != nil
 	for i, s := range j.sent {
@@ -830,7 +827,7 @@ func (b *bank) arriveTogether(j *together, o jointOutcome) bool {
 	return o.carriedOut
 }
 
-// wake takes the answers to those who have waited, and returns who was executed.
+// wake processes the results of queued commands that have completed, and returns the commands that were executed.
 func (b *bank) wake(p object.PartitionID) (ran []*sent) {
 	still := b.waiting[p][:0]
 	for _, s := range b.waiting[p] {
@@ -849,7 +846,7 @@ func (b *bank) wake(p object.PartitionID) (ran []*sent) {
 	return ran
 }
 
-// afterEntry checks what holds after each entry of a partition.
+// afterEntry checks the invariants that must hold after each log entry.
 func (b *bank) afterEntry(p object.PartitionID, ran, before []*sent) {
 	for _, s := range ran {
 		b.overtakes(s, before)
@@ -859,8 +856,7 @@ func (b *bank) afterEntry(p object.PartitionID, ran, before []*sent) {
 	b.compareHeld(p)
 }
 
-// jointsHoldNothing checks that transactions that are attempted in one entry hold nothing
-// after it, and do not wait.
+// jointsHoldNothing checks that single-entry commits leave no transaction record, lock or waiter.
 func (b *bank) jointsHoldNothing(p object.PartitionID) {
 	m := b.parts[p].m
 	for _, t := range m.Transactions() {
@@ -875,16 +871,15 @@ func (b *bank) jointsHoldNothing(p object.PartitionID) {
 	}
 }
 
-// nobodyMayRun checks that whoever is in the queue after an entry is kept there by
-// somebody.
+// nobodyMayRun checks that every command that remains in the lock queue is blocked by a lock or by another waiter.
 func (b *bank) nobodyMayRun(p object.PartitionID) {
 	if err := b.parts[p].m.locks.Check(); err != nil {
 		b.t.Fatalf("p%d: %v", p, err)
 	}
 }
 
-// answered takes the answer to a command and reports whether it is the first, and says
-// that the command was executed.
+// answered processes a command's result, and checks that a repeated result equals the first. It returns true if
+// this is the first result and the command was executed.
 func (b *bank) answered(s *sent, o any) bool {
 	encoded := command.AppendOutcome(nil, o)
 	if s.first != nil {
@@ -894,7 +889,7 @@ func (b *bank) answered(s *sent, o any) bool {
 		return false
 	}
 	s.first = encoded
-	if s.joint == nil { // it is repeated as a whole
+	if s.joint == nil { // single-entry commits are only repeated as a whole
 		b.history[s.to] = append(b.history[s.to], s)
 	}
 	s.answer(o)
@@ -909,8 +904,8 @@ func (b *bank) answered(s *sent, o any) bool {
 	return false
 }
 
-// overtakes checks that a command that was executed needed nothing of those who were in
-// the queue before, and are still.
+// overtakes checks that an executed command does not conflict with an earlier command that is still in the lock
+// queue.
 func (b *bank) overtakes(s *sent, before []*sent) {
 	switch s.c.Body.(type) {
 	case *command.Write, *command.Prepare:
@@ -924,7 +919,7 @@ func (b *bank) overtakes(s *sent, before []*sent) {
 	mine.SetFrom(s.c.Body)
 	for _, w := range before {
 		if w == s {
-			return // the others came after it
+			return // the remaining commands were queued later
 		}
 		if w.pending == nil {
 			continue
@@ -945,8 +940,8 @@ func (b *bank) overtakes(s *sent, before []*sent) {
 	}
 }
 
-// chain checks that what happened to each object in an entry starts from what was there,
-// in some order.
+// chain checks that the changes to each object in a log entry can be ordered so that each starts from the previous
+// value.
 func (b *bank) chain(in ...object.PartitionID) {
 	of := make(map[int][]change)
 	for _, c := range b.changes {
@@ -977,7 +972,7 @@ func chained(value int, list []change) (after int, ok bool) {
 	return 0, false
 }
 
-// compareHeld compares what is in memory with what Open makes of the store.
+// compareHeld compares the in-memory locks and transactions with those that Open rebuilds from the store.
 func (b *bank) compareHeld(p object.PartitionID) {
 	if b.rnd.IntN(8) > 0 {
 		return
@@ -1014,7 +1009,7 @@ func sameLocks(a, b []locks.Info) bool {
 	return true
 }
 
-// drain ends everything.
+// drain delivers all commands and finishes all transactions.
 func (b *bank) drain() {
 	for round := 0; ; round++ {
 		if round > 200 {
@@ -1096,8 +1091,8 @@ func (b *bank) finish() {
 	}
 }
 
-// replay applies a partition's log to another replica, several entries to a batch, with
-// restarts, and compares the contents.
+// replay applies a partition's log to another replica, with several entries per batch and with restarts, and
+// compares the stored contents.
 func (b *bank) replay(f *fixture, want map[string]string) {
 	space, err := openStore(b.t).Space(f.space.Group())
 	if err != nil {

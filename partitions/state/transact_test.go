@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// tx names a transaction of the tests.
+// tx returns the id of test transaction n.
 func tx(n int) object.TransactionID {
 	return object.TransactionID{Node: "c", Incarnation: 1, Sequence: uint64(n)}
 }
@@ -25,7 +25,7 @@ var two = []object.PartitionID{1, 2}
 
 var bothTables = []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}, {Table: staticTable, Schema: schemaVersion}}
 
-// prep is a Prepare of a part of writes.
+// prep returns a Prepare of the given Writes.
 func prep(t object.TransactionID, participants []object.PartitionID, writes ...*command.Write) *command.Prepare {
 	for _, w := range writes {
 		w.Schema = schemaVersion
@@ -33,7 +33,7 @@ func prep(t object.TransactionID, participants []object.PartitionID, writes ...*
 	return &command.Prepare{Transaction: t, Participants: participants, Part: command.TransactionPart{Tables: bothTables, Writes: writes}}
 }
 
-// effects makes a Prepare of what a transaction has computed.
+// effects returns a Prepare of the given precomputed effects.
 func effects(t object.TransactionID, participants []object.PartitionID, list ...command.Effect) *command.Prepare {
 	return &command.Prepare{Transaction: t, Participants: participants, Part: command.TransactionPart{Tables: bothTables, Effects: list}}
 }
@@ -103,13 +103,13 @@ func (f *fixture) says(what string, body command.Body, want string) any {
 	return o
 }
 
-// pends sends what has to wait.
+// pends executes a command and checks that it waits in the lock queue.
 func (f *fixture) pends(what string, body command.Body) *PendingCommand {
 	f.t.Helper()
 	return f.says(what, body, "waits").(*PendingCommand)
 }
 
-// ended expects the outcome of what has waited; "" where it waits still.
+// ended checks the outcome of a queued command. want is "" if the command should still be waiting.
 func (f *fixture) ended(what string, p *PendingCommand, want string) {
 	f.t.Helper()
 	got := ""
@@ -145,8 +145,8 @@ func (f *fixture) hasIntents(id object.ID) bool {
 	return f.m.locks.Intents.Overlaps([]command.Target{{ID: id}}, nil)
 }
 
-// A part is checked, locked and staged, all or none; its objects change when it is
-// committed, and others wait until then.
+// A Prepare validates, locks and stages its part atomically. The objects change at the commit, and other commands
+// wait until then.
 func TestPrepareStages(t *testing.T) {
 	f := newPair(t)
 	one, other := idOf(directoryTable, 1), idOf(directoryTable, 2)
@@ -183,7 +183,7 @@ func TestPrepareStages(t *testing.T) {
 	}
 }
 
-// The locks that a transaction relies on are kept for as long as it is prepared.
+// The row locks that a transaction depends on are stored for as long as it is prepared.
 func TestReliedIsKept(t *testing.T) {
 	f := newPair(t)
 	b := prep(tx(1), two, increment(directoryTable, 1, 10))
@@ -212,7 +212,7 @@ func TestAbortRestores(t *testing.T) {
 	f.says("not remembered", prep(tx(2), two, increment(directoryTable, 1, 10)), "yes")
 }
 
-// With one participant there is one entry and no record.
+// A transaction with one participant commits in one log entry and leaves no record.
 func TestOneParticipant(t *testing.T) {
 	f := newPair(t)
 	f.says("one", prep(tx(1), two[:1], increment(directoryTable, 1, 10), increment(directoryTable, 1, 10), create(directoryTable, 9, 5, 12)), "yes")
@@ -228,7 +228,7 @@ func TestOneParticipant(t *testing.T) {
 	}
 }
 
-// Effects are checked against the revisions that were read.
+// Effects are validated against the revisions that the transaction read.
 func TestEffects(t *testing.T) {
 	f := newPair(t)
 	one, two2, nine := idOf(directoryTable, 1), idOf(directoryTable, 2), idOf(directoryTable, 9)
@@ -267,7 +267,7 @@ func TestEffects(t *testing.T) {
 		Part: command.TransactionPart{Effects: []command.Effect{effectOn(one, 10, command.EffectNone, r1, nil)}}}, "XX000")
 }
 
-// Standings and schemas come before locks.
+// A Prepare checks ownership and descriptor versions before it takes locks.
 func TestPrepareRefuses(t *testing.T) {
 	f := newPair(t)
 	f.says("elsewhere", prep(tx(1), two, increment(directoryTable, 1, 10), increment(directoryTable, 50, 0)), "elsewhere")
@@ -284,8 +284,8 @@ func TestPrepareRefuses(t *testing.T) {
 	}
 }
 
-// Who waits is executed in the order of arrival, in the entry that gives up what he
-// waits for, and nobody overtakes him.
+// Queued commands run in arrival order, in the log entry that releases their locks. Later commands do not overtake
+// them.
 func TestQueueIsFair(t *testing.T) {
 	f := newPair(t)
 	f.says("holder", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
@@ -296,7 +296,7 @@ func TestQueueIsFair(t *testing.T) {
 	f.says("another", increment(directoryTable, 3, 10), "1")
 	move := f.pends("a move", departs(20, 2, idOf(directoryTable, 1)))
 	f.reopen()
-	// Repeats wait for the same.
+	// The restart completes the pending commands without an outcome, but they stay in the queue.
 	for _, p := range []*PendingCommand{a, b, c, move} {
 		f.ended("after a restart", p, "nothing")
 	}
@@ -325,8 +325,8 @@ func TestQueueIsFair(t *testing.T) {
 	}
 }
 
-// A repeat of a command that waits gets the same Pending, and later its outcome; the
-// queue outlives a restart and goes with a copy of the state.
+// A retry of a queued command gets the same PendingCommand, and later the same outcome. The queue survives a
+// restart and is part of a copy of the state.
 func TestRepeatOfWaiting(t *testing.T) {
 	f := newPair(t)
 	f.unacknowledged = true
@@ -357,13 +357,13 @@ func TestRepeatOfWaiting(t *testing.T) {
 	f.m.Close()
 }
 
-// pends0 has something wait.
+// pends0 locks an object and queues a write to it.
 func (f *fixture) pends0(t *testing.T) *PendingCommand {
 	f.says("holder", prep(tx(90), two, increment(directoryTable, 4, 10)), "yes")
 	return f.pends("waits", increment(directoryTable, 4, 10))
 }
 
-// Withdraw takes a command out of the queue; who waits behind it goes on.
+// CancelCommand removes a command from the lock queue, which unblocks the commands behind it.
 func TestWithdraw(t *testing.T) {
 	f := newPair(t)
 	f.unacknowledged = true
@@ -379,14 +379,14 @@ func TestWithdraw(t *testing.T) {
 	f.ended("behind", q, "yes")
 	f.expect("again", answer(f.entry(&command.Command{ID: c.ID, Body: c.Body})[0]), "withdrawn")
 	f.says("nothing", &command.CancelCommand{Command: c.ID}, "0")
-	// One that has not come yet is executed, if only its waiting was to be ended.
+	// With OnlyIfWaiting, a command that arrives after its cancellation is still executed.
 	c = f.command(prep(tx(4), two, increment(directoryTable, 2, 10)))
 	f.says("not there", &command.CancelCommand{Command: c.ID, OnlyIfWaiting: true}, "0")
 	f.expect("comes", answer(f.entry(c)[0]), "yes")
 }
 
-// A large transaction sees in each part what it has staged before, and gives up all its locks at the end,
-// whether others have some or not.
+// Each command of a large transaction sees the changes that its earlier commands staged. The transaction releases
+// all its locks at the end, whether or not other transactions hold locks.
 func TestLocksOfLargeTransactions(t *testing.T) {
 	for _, others := range []bool{false, true} {
 		f := newPair(t)
@@ -409,8 +409,8 @@ func TestLocksOfLargeTransactions(t *testing.T) {
 	}
 }
 
-// What a transaction has locked is given up in several entries where it is much, also after a restart, and
-// whether it is committed or aborted. Who waits for it comes to his.
+// A transaction with many locks releases them over several log entries, on commit and on abort, and also after a
+// restart. Commands that wait for the locks eventually run.
 func TestLocksAreReleasedInParts(t *testing.T) {
 	const parts, each = 5, maxFinalizeLocks / 4
 	const all, first, last = parts*each + 1, 100, 99 + parts*each
@@ -458,8 +458,8 @@ func TestLocksAreReleasedInParts(t *testing.T) {
 	}
 }
 
-// Resolve has a transaction that is not prepared never be; the floor of a node rises
-// with what there is no room for.
+// After Resolve, a transaction that was not prepared can never be prepared. If a node has too many abort records,
+// its abort floor rises instead.
 func TestResolve(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
@@ -495,7 +495,7 @@ func TestResolve(t *testing.T) {
 	f.says("another node's", prep(object.TransactionID{Node: "b", Incarnation: 1, Sequence: 1}, two, increment(directoryTable, 3, 10)), "yes")
 }
 
-// A large part comes in several commands; only the last is a vote.
+// A large part is sent as several commands, and only the last one prepares the transaction.
 func TestContinues(t *testing.T) {
 	f := newPair(t)
 	one := prep(tx(1), two, increment(directoryTable, 1, 10))
@@ -518,7 +518,7 @@ func TestContinues(t *testing.T) {
 	f.expect("2", chunkOutcome(t, f.point(directoryTable, 2, 10)), "2,21,s")
 	f.says("a continuation of nothing", &command.Prepare{Transaction: tx(8), Participants: two, Continues: true}, "aborted")
 
-	// One participant in several commands is staged, too.
+	// A transaction with one participant is staged too if it needs several commands.
 	first := prep(tx(3), two[:1], increment(directoryTable, 3, 10))
 	first.More = true
 	f.says("one participant", first, "yes")
@@ -533,7 +533,7 @@ func spanOf(table object.TableID, from, to int) command.Span {
 	return command.Span{Start: idOf(table, from), End: idOf(table, to)}
 }
 
-// Ranges that were read are compared and keep others from changing what is in them.
+// A Prepare validates the ranges that the transaction read, and locks them against writers.
 func TestRanges(t *testing.T) {
 	f := newPair(t)
 	span := spanOf(directoryTable, 1, 4)
@@ -568,7 +568,7 @@ func TestRanges(t *testing.T) {
 	f.ended("move", out, "nothing")
 }
 
-// A Write over spans locks them as a whole, also what is not there.
+// A prepared Write over spans locks the whole spans, including ids that do not exist.
 func TestPrepareOverSpans(t *testing.T) {
 	f := newPair(t)
 	w := &command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: []command.Span{spanOf(directoryTable, 2, 100)}}
@@ -584,7 +584,7 @@ func TestPrepareOverSpans(t *testing.T) {
 	f.ended("after", p, "1")
 	f.expect("all", values(t, f.read(&command.Read{Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 0, 100)}}).Rows),
 		"1,11,s 2,21,s 4,41,s 50,1,s")
-	// With one participant it is done at once.
+	// With one participant, the Write is applied immediately.
 	again := &command.Write{Kind: command.Delete, Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 2, 100)}}
 	f.says("one", prep(tx(2), two[:1], increment(directoryTable, 2, 10), again), "yes")
 	f.expect("all", values(t, f.read(&command.Read{Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 0, 100)}}).Rows), "1,11,s")
@@ -593,8 +593,8 @@ func TestPrepareOverSpans(t *testing.T) {
 	f.expect("nothing", values(t, f.read(&command.Read{Table: directoryTable, Spans: []command.Span{spanOf(directoryTable, 0, 100)}}).Rows), "1,11,s")
 }
 
-// What one entry may do bounds a part: it goes on with Rest, and a commit in several
-// Concludes, during which everything stays locked.
+// A part that exceeds the limits of one log entry continues with Result.Rest. Its commit takes several Finalize
+// commands, and all objects stay locked until the last one.
 func TestLargeTransaction(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	const n = writes.MaxSpanChanges + 100
@@ -639,7 +639,7 @@ func TestLargeTransaction(t *testing.T) {
 	}
 }
 
-// What is listed may be asked for while entries are applied.
+// Transactions and locks can be listed while log entries are applied.
 func TestListsBesideApply(t *testing.T) {
 	f := newPair(t)
 	stop := make(chan struct{})

@@ -11,9 +11,8 @@ func transitID(n uint64) object.TransactionID {
 	return object.TransactionID{Node: "a", Incarnation: 1, Sequence: n}
 }
 
-// A statement over key ranges of several partitions means all objects. One that has left
-// its partition and has not arrived is in none of them: the statement waits. (Found by
-// tests/simulation.)
+// A statement over key ranges of several partitions must see every object. An object in transit is in none of them,
+// so the statement has to wait. tests/simulation found this bug.
 func TestRangesWaitForObjectsInTransit(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
@@ -27,7 +26,7 @@ func TestRangesWaitForObjectsInTransit(t *testing.T) {
 		}).(*command.Vote)
 	}
 	f.do(departs(20, 2, idOf(directoryTable, 7)))
-	f.do(departs(21, 0, idOf(directoryTable, 9))) // a release: there is no object
+	f.do(departs(21, 0, idOf(directoryTable, 9))) // a release, which moves no object
 	if v := sweep(1, 0, 100); v.Rejection == nil || v.Rejection.Reason != command.NotArrived {
 		t.Fatalf("an object is in transit: %+v", v)
 	}
@@ -41,9 +40,8 @@ func TestRangesWaitForObjectsInTransit(t *testing.T) {
 	}
 }
 
-// Below the floor the partition has forgotten what has left it: a transaction does not
-// take such an object for absent, whatever its sender believes. (Found by
-// tests/simulation.)
+// A partition forgets departures below the version floor. A transaction must therefore not treat an object with
+// such a version as absent, however sure the sender is of the location. tests/simulation found this bug.
 func TestPrepareBelowTheFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
@@ -60,20 +58,21 @@ func TestPrepareBelowTheFloor(t *testing.T) {
 	}
 }
 
-// Neither does one that only compares what it has read: nobody asks the oracle behind it.
+// Validation does not treat an id below the version floor as absent either, because no later step checks with the
+// oracle.
 func TestComparisonBelowTheFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
 	f.write(remove(directoryTable, 7, 10))
 	read := &command.TransactionPart{Effects: []command.Effect{{Target: command.Target{ID: idOf(directoryTable, 7), Version: 10}}}}
 	f.expect("it is absent", f.validate(read), "yes")
-	f.do(departs(20, 0, idOf(directoryTable, 7))) // it may be created elsewhere from now on
+	f.do(departs(20, 0, idOf(directoryTable, 7))) // it may now be created elsewhere
 	f.expect("it is given up", f.validate(read), "elsewhere")
 	f.do(&command.RaiseVersionFloor{Floor: 50})
 	f.expect("that is forgotten", f.validate(read), "elsewhere")
 }
 
-// Moves pass those who wait; they wait for transactions.
+// A move overtakes queued commands, but waits for the locks of prepared transactions.
 func TestMovesPassWaiters(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 3, 10)), "yes")
@@ -91,7 +90,7 @@ func TestMovesPassWaiters(t *testing.T) {
 	}
 }
 
-// What is known to have arrived is not in transit; the move may be asked for still.
+// An object that is known to have arrived is no longer in transit. Its Depart can still be repeated.
 func TestRangesDoNotWaitForWhatHasArrived(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
@@ -131,12 +130,11 @@ func TestRangesDoNotWaitForWhatHasArrived(t *testing.T) {
 	}
 }
 
-// An object is created after a transaction has read its range, and moves on while the
-// transaction is prepared, the destination first. Wherever the move stands, the transaction
-// is not prepared at both without meeting it.
+// An object is created after a transaction has read its range. It then moves while the transaction is being
+// prepared, first at the destination and then at the source. At no stage of the move may both partitions vote yes.
 func TestPhantomOnTheMove(t *testing.T) {
 	id := idOf(directoryTable, 7)
-	for steps := range 5 { // of the move, before the source is asked; the rest after
+	for steps := range 5 { // steps of the move that run before the source's Prepare
 		source, destination := newFixture(t, 1), newFixture(t, 2)
 		prepare := func() *command.Prepare {
 			return &command.Prepare{Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{
@@ -147,7 +145,7 @@ func TestPhantomOnTheMove(t *testing.T) {
 		source.write(create(directoryTable, 7, 1, 10))
 		var departed *command.DepartResult
 		var arrival *PendingCommand
-		early := steps == 4 // it has arrived before the destination is asked
+		early := steps == 4 // the object arrives before the destination's Prepare
 		move := []func(){
 			func() { departed = source.do(departs(20, 2, id)).(*command.DepartResult) },
 			func() { arrival, _ = destination.do(arrives(20, departed, id)).(*PendingCommand) },

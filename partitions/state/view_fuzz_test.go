@@ -9,8 +9,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// fuzzed is a partition with a prepared transaction and a departed object, and its
-// pinned state.
+// fuzzed returns a partition with a prepared transaction and a departed object, and its pinned state.
 func fuzzed(f *testing.F) (*fixture, *reads.PinnedState) {
 	fx := loaded(f, 20)
 	fx.yes(stages(1, puts(3, 33, fx.revisionOf(staticTable, 3)), puts(40, 4, 0)))
@@ -30,7 +29,7 @@ func fuzzedView() command.StateView {
 	}
 }
 
-// Whatever can be decoded is answered: no panic, and no error but that of a statement.
+// Every read that can be decoded is answered without a panic, and fails only with a statement error.
 func FuzzViews(f *testing.F) {
 	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(),
 		Limit: -1, ChunkBytes: 9, View: fuzzedView()}))

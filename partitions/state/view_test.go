@@ -21,9 +21,9 @@ import (
 
 var viewSeed = flag.Uint64("view.seed", 0, "seed of TestViews; 0: a few fixed ones")
 
-// TestViews compares reads and evaluations of pinned states with those of maps: for
-// random states with prepared transactions and departed objects, random choices of
-// what of it counts, and random overlays (DESIGN, "Scans" and "Transactions").
+// TestViews compares reads and evaluations of pinned states with a model made of maps. It uses random states with
+// prepared transactions and outgoing moves, includes a random subset of them, and adds random overlays. See "Pinned
+// states and views" in DESIGN.md.
 func TestViews(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
 	if *viewSeed != 0 {
@@ -44,7 +44,7 @@ func TestViews(t *testing.T) {
 				}
 				p.pin()
 				for range 20 {
-					p.step() // none of it is seen
+					p.step() // must not affect the pinned state
 				}
 				for range 40 {
 					p.choose()
@@ -59,7 +59,7 @@ func TestViews(t *testing.T) {
 
 const viewIDs = 40
 
-// thing is an object in a map.
+// thing is the model of one object.
 type thing struct {
 	n        int
 	revision object.Revision
@@ -68,10 +68,10 @@ type thing struct {
 
 type things map[int]thing
 
-// work is what a prepared transaction does: nil deletes.
+// work holds the writes of a prepared transaction, by object. A nil value is a deletion.
 type work map[int]*thing
 
-// painting is a partition, and what it should hold.
+// painting is a partition together with the model of its expected contents.
 type painting struct {
 	t    *testing.T
 	rnd  *rand.Rand
@@ -84,19 +84,19 @@ type painting struct {
 	outgoing map[object.LocationVersion]things
 	departed map[int]bool
 	locked   map[int]bool
-	ended    map[object.TransactionID]bool // committed and not forgotten
+	ended    map[object.TransactionID]bool // committed but not yet forgotten
 
 	pinned *reads.PinnedState
-	snap   *storage.Snapshot // of the same state
+	snap   *storage.Snapshot // a storage snapshot of the pinned state
 	was    painting0
 
-	// What counts beside the base:
+	// view selects the transactions, moves and overlay that a read sees on top of base.
 	view  command.StateView
-	sees  things // without the overlay
-	shown things // with it
+	sees  things // expected objects, without the overlay
+	shown things // expected objects, with the overlay
 }
 
-// painting0 is the painting when it was pinned.
+// painting0 is a copy of the model at the time of the pin.
 type painting0 struct {
 	base     things
 	prepared map[object.TransactionID]work
@@ -180,7 +180,7 @@ func (p *painting) prepare() {
 			if there {
 				does[id] = nil
 			}
-		case k == 1 && there: // it is checked only
+		case k == 1 && there: // validated but not written
 		default:
 			n := p.rnd.IntN(900)
 			e.Kind, e.Row = command.EffectPut, rowOf(id, n, "s")
@@ -248,7 +248,7 @@ func (p *painting) depart() {
 	case 0:
 		p.f.do(&command.CleanUpMove{Moves: []object.LocationVersion{p.move}})
 		delete(p.outgoing, p.move)
-	case 1: // they come back
+	case 1: // the objects move back
 		p.move++
 		a := &command.Arrive{Move: p.move}
 		for _, id := range slices.Sorted(maps.Keys(left)) {
@@ -262,7 +262,7 @@ func (p *painting) depart() {
 	}
 }
 
-// pin pins the state and compares what it lists.
+// pin pins the state, and compares its transactions and moves with the model.
 func (p *painting) pin() {
 	var err error
 	if p.pinned, err = p.f.m.Pin(); err != nil {
@@ -300,7 +300,7 @@ func (p *painting) pin() {
 	p.was = painting0{maps.Clone(p.base), maps.Clone(p.prepared), maps.Clone(p.outgoing), maps.Clone(p.departed)}
 }
 
-// choose chooses what counts, and an overlay.
+// choose picks random transactions and moves to include, and a random overlay.
 func (p *painting) choose() {
 	p.view = command.StateView{Track: p.rnd.IntN(3) > 0}
 	p.sees = make(things)
@@ -353,7 +353,7 @@ func overlaid(own []command.OverlayObject, id int) bool {
 	return slices.ContainsFunc(own, func(o command.OverlayObject) bool { return o.ID == idOf(staticTable, id) })
 }
 
-// spans are random, and in says which ids they have.
+// spans returns random spans, and a function that reports whether they contain an id.
 func (p *painting) spans() (spans []command.Span, in func(int) bool) {
 	set := make(map[int]bool)
 	for range p.rnd.IntN(3) + 1 {
@@ -369,7 +369,7 @@ func (p *painting) spans() (spans []command.Span, in func(int) bool) {
 	return spans, func(id int) bool { return set[id] }
 }
 
-// small is n < 450.
+// small is the filter n < 450.
 var small = must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(450), datum.Int4)))
 
 func (p *painting) begin(r *command.Read) *reads.Query {
@@ -424,7 +424,7 @@ func (p *painting) checkScan() {
 	if !slices.Equal(got, want) {
 		p.t.Fatalf("spans %q, limit %d, reverse %v, view %+v:\n got %q\nwant %q", spans, limit, reverse, p.view, got, want)
 	}
-	// Aggregated, and sorted.
+	// Check an aggregating read and a sorted read too.
 	count := must(expr.NewAggregate("count", true, nil, nil, false, nil))
 	total := 0
 	for id, o := range p.shown {
@@ -454,7 +454,7 @@ func (p *painting) expectRows(r command.Read, prog *command.PushdownExpr, want s
 	}
 }
 
-// reader reads what is stored in the state that is looked at.
+// reader returns a storage reader for the pinned state, or for the latest state if none is pinned.
 func (p *painting) reader() storage.Reader {
 	if p.pinned != nil {
 		return p.snap
@@ -462,7 +462,7 @@ func (p *painting) reader() storage.Reader {
 	return p.f.m.ReadSpace.Load()
 }
 
-// checkPrint compares what a chunk tells of what was read, and has it compared.
+// checkPrint compares a chunk's fingerprint with the model, and then validates it.
 func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, reverse bool, in func(int) bool, accepts func(thing) bool, program []byte) {
 	covered := func(id int) bool {
 		key := idOf(staticTable, id)
@@ -477,7 +477,7 @@ func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, re
 	if !want.Equals(chunk.Fingerprint) {
 		p.t.Fatalf("print %+v up to %q, want %+v; spans %q, reverse %v", chunk.Fingerprint, chunk.StoppedAt, want, spans, reverse)
 	}
-	// The same is found again, in this state; something else where that is not the same.
+	// The fingerprint must validate against the same state, and an altered fingerprint must not.
 	r := command.ReadRange{Table: staticTable, PushdownExpr: program, Fingerprint: chunk.Fingerprint}
 	for _, s := range command.NormalizeSpans(spans, staticTable) {
 		if chunk.StoppedAt != "" && reverse {
@@ -487,7 +487,7 @@ func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, re
 		}
 		r.Spans = append(r.Spans, s)
 	}
-	r.Fingerprint.Index = 0 // so that all departures count as later ones, too
+	r.Fingerprint.Index = 0 // so that every departure counts as later than the read
 	left := !p.f.m.Departures.Complete(staticTable, 0)
 	for _, s := range r.Spans {
 		left = left || must(conflicts.LeftSince(p.reader(), p.f.m.live.Tables[staticTable].Desc, s, 0))
@@ -498,7 +498,7 @@ func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, re
 	}
 }
 
-// expectChecks reads nothing, with checks.
+// expectChecks validates checks through a read of no objects, and expects success if hold is true.
 func (p *painting) expectChecks(checks *command.TransactionPart, hold bool) {
 	p.t.Helper()
 	v := p.view
@@ -555,7 +555,7 @@ func (p *painting) checkTargets() {
 	}
 }
 
-// redirects is what the text of a refusal says of locations.
+// redirects returns the redirect locations from a rejection's text.
 func (p *painting) redirects(r *command.Rejection) string {
 	if r == nil {
 		return " nowhere"
@@ -563,8 +563,8 @@ func (p *painting) redirects(r *command.Rejection) string {
 	return refusalText(r)[len("elsewhere"):]
 }
 
-// checkEvaluate evaluates a Write, and has it executed by a partition that holds what
-// the view shows.
+// checkEvaluate evaluates a random Write, and compares the result with executing it on a reference partition that
+// stores the view's objects.
 func (p *painting) checkEvaluate() {
 	reference := newFixture(p.t, 1).allSlots(5)
 	all := &command.Write{Kind: command.Create, Table: staticTable}
@@ -632,8 +632,8 @@ func (p *painting) checkEvaluate() {
 	}
 }
 
-// randomWrite returns a Write of objects that the partition owns in the view; nil where
-// chance names another.
+// randomWrite returns a random Write. It returns nil if it picks an object that the partition does not own in the
+// view.
 func (p *painting) randomWrite() *command.Write {
 	w := &command.Write{Kind: command.WriteKind(p.rnd.IntN(3) + 1), Table: staticTable, Schema: schemaVersion}
 	prog := command.PushdownExpr{Project: []expr.Expr{columnI, columnN}}

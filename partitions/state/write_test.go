@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// The errors of constraints are PostgreSQL's, field by field.
+// Constraint violations match PostgreSQL's errors in every field.
 func TestConstraintErrors(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
@@ -29,14 +29,14 @@ func TestConstraintErrors(t *testing.T) {
 		e.Detail != "Failing row contains (2, null, "+strings.Repeat("ä", 32)+"...)." {
 		t.Errorf("not null: %+v", e)
 	}
-	e = errorOf(t, f.write(create(directoryTable, 1, 5000, 10)), "23514") // before the duplicate, as in PostgreSQL
+	e = errorOf(t, f.write(create(directoryTable, 1, 5000, 10)), "23514") // reported before the duplicate key, as in PostgreSQL
 	if e.Message != `new row for relation "t1" violates check constraint "small"` || e.Constraint != "small" ||
 		e.Detail != "Failing row contains (1, 5000, s)." {
 		t.Errorf("check: %+v", e)
 	}
 }
 
-// A command is executed on all its objects or on none.
+// A command changes either all of its objects or none.
 func TestAllOrNone(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 998, 10))
@@ -95,7 +95,7 @@ func TestOnConflict(t *testing.T) {
 	if e.Message != "ON CONFLICT DO UPDATE command cannot affect row a second time" {
 		t.Error(e.Message)
 	}
-	// Of two equal new rows, DO NOTHING takes the first, and no action is 23505.
+	// If two new rows have the same key, DO NOTHING inserts the first. Without ON CONFLICT the result is 23505.
 	w = create(directoryTable, 3, 1, 10)
 	w.Targets = append(w.Targets, w.Targets[0])
 	errorOf(t, f.write(w), "23505")
@@ -103,7 +103,7 @@ func TestOnConflict(t *testing.T) {
 	f.expect("once", outcome(f.write(w)), "1")
 }
 
-// An update of the key's column is refused, unless it does not change it.
+// An update of a key column is rejected unless it leaves the value unchanged.
 func TestUpdateOfTheKey(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 5, 10))
@@ -117,8 +117,7 @@ func TestUpdateOfTheKey(t *testing.T) {
 	f.expect("same", outcome(set(expr.NewColumn(0, datum.Int4, "id"))), "1")
 }
 
-// Columns that were added later have their Missing value in older rows; a row is
-// written with all columns.
+// A column that was added later has its Missing value in older rows. An update writes the row with all columns.
 func TestMissingColumns(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 5, 10))
@@ -136,8 +135,7 @@ func TestMissingColumns(t *testing.T) {
 	f.expect("update", values(t, f.write(w).Rows), "47,42,1,10")
 }
 
-// A statement over many objects is executed in parts, each within the bounds of
-// one entry, and none twice.
+// A statement over many objects is executed in batches that each fit in one log entry. No object is changed twice.
 func TestSpansAreCut(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	f.keepLog = false
@@ -174,7 +172,7 @@ func TestSpansAreCut(t *testing.T) {
 	}
 }
 
-// runParts does what a client does with Rest.
+// runParts repeats a Write with Result.Rest until it is complete, as a client does.
 func (f *fixture) runParts(w *command.Write) (total int64, parts int) {
 	f.t.Helper()
 	for {
@@ -194,8 +192,8 @@ func (f *fixture) runParts(w *command.Write) (total int64, parts int) {
 	}
 }
 
-// Commands of one entry see what those before them did, through cells, spans and
-// drops alike.
+// Each command in a log entry sees the changes of the earlier ones, whether they were writes by key, writes over
+// spans or dropped tables.
 func TestCommandsOfOneEntry(t *testing.T) {
 	f := newFixture(t, 1)
 	with := func(w *command.Write) *command.Command {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// store is what a participant's log has made of the transaction.
+// store is the transaction's state in one participant.
 type store uint8
 
 const (
@@ -18,10 +18,10 @@ const (
 	isPrepared
 	isCommitted
 	isAborted
-	isForgotten // it was committed
+	isForgotten // committed and then forgotten
 )
 
-// driver is an attempt with the steps that it has asked for and that are not done.
+// driver is an Attempt together with its outstanding steps.
 type driver struct {
 	attempt *Attempt
 	steps   []Step
@@ -42,17 +42,17 @@ func (d *driver) copy() driver {
 
 func (d *driver) ask() { d.steps = d.attempt.AppendSteps(d.steps) }
 
-// world is everything at one moment: the participants, the coordinator, one that
-// recovers, and Prepares that nobody waits for any more and that may still be executed.
+// world is one state of the model. It holds the participants, the coordinator, a recovering node, and the abandoned
+// Prepares that may still be executed.
 type world struct {
 	stores   []store
 	votesNo  []bool
-	executed []bool // its Prepare was, which happens once
+	executed []bool // whether each participant has executed its Prepare
 	flying   []bool
-	applied  []bool // its effects were
+	applied  []bool // whether each participant has applied its effects
 	drivers  [2]driver
 	gaveUp   bool
-	told     Decision // what the coordinator's client was told
+	told     Decision // the decision that was reported to the client
 }
 
 func (w *world) copy() *world {
@@ -66,7 +66,7 @@ func (w *world) copy() *world {
 	return c
 }
 
-// key is the same for worlds that go on in the same ways.
+// key encodes the world. Worlds with the same key behave identically from here on.
 func (w *world) key() string {
 	b := make([]byte, 0, 64)
 	flag := func(is bool) {
@@ -102,7 +102,7 @@ func (w *world) key() string {
 	return string(b)
 }
 
-// prepare executes a Prepare in a log.
+// prepare executes a Prepare on participant i.
 func (w *world) prepare(i int) Vote {
 	if w.executed[i] {
 		panic("executed twice")
@@ -142,9 +142,9 @@ func (w *world) undecided() bool {
 	return !d.dead && d.attempt.Decision() == Undecided
 }
 
-// explorer goes through every order of events.
+// explorer explores every order of events.
 type explorer struct {
-	gated bool // a recoverer's Forget waits for the coordinator
+	gated bool // recovery sends Forget only after the coordinator has decided
 	seen  map[string]bool
 	fault string
 }
@@ -192,7 +192,7 @@ func (e *explorer) explore(w *world) {
 	}
 }
 
-// recover has a participant that knows the transaction begin to recover it.
+// recover starts recovery from a participant that has prepared or committed the transaction.
 func (e *explorer) recover(w *world) {
 	ids := make([]object.PartitionID, len(w.stores))
 	for i := range ids {
@@ -211,7 +211,7 @@ func (e *explorer) recover(w *world) {
 	}
 }
 
-// next notes what the coordinator has decided, and asks for what is to be done.
+// next records the coordinator's decision, and fetches the next steps of driver d.
 func (w *world) next(d int) {
 	if d == 0 {
 		if now := w.drivers[0].attempt.Decision(); now != w.told {
@@ -224,7 +224,7 @@ func (w *world) next(d int) {
 	w.drivers[d].ask()
 }
 
-// perform does one step in each way that it can go.
+// perform explores every possible outcome of one step.
 func (e *explorer) perform(w *world, d, s int) {
 	step := w.drivers[d].steps[s]
 	i, p := int(step.Partition)-1, step.Partition
@@ -240,7 +240,7 @@ func (e *explorer) perform(w *world, d, s int) {
 		after(func(c *world, a *Attempt) { a.Voted(p, c.prepare(i)) })
 		after(func(c *world, a *Attempt) { c.prepare(i); a.Lost(p) })
 		after(func(c *world, a *Attempt) { c.flying[i] = true; a.Lost(p) })
-		after(func(_ *world, a *Attempt) { a.Voted(p, No) }) // it was not sent
+		after(func(_ *world, a *Attempt) { a.Voted(p, No) }) // the Prepare was never sent
 	case Resolve:
 		after(func(c *world, a *Attempt) { a.Resolved(p, c.resolve(i)) })
 	case Commit, Abort:
@@ -255,10 +255,10 @@ func (e *explorer) perform(w *world, d, s int) {
 	}
 }
 
-// check holds the world against what must always be so.
+// check verifies the invariants in one world.
 func (e *explorer) check(w *world) {
 	applied := slices.Contains(w.applied, true)
-	lost := false // it can never be prepared everywhere
+	lost := false // true if the transaction can never be prepared everywhere
 	for i, s := range w.stores {
 		lost = lost || !w.applied[i] && (s == isAborted || s == unknown && w.executed[i])
 	}
@@ -270,7 +270,7 @@ func (e *explorer) check(w *world) {
 	case w.told == NotCommitted && applied:
 		e.fail(w, "the client was told that there was no commit")
 	}
-	// Whoever is left at the end can be recovered.
+	// Once the coordinator has finished, no participant may be left prepared or without the commit.
 	if !w.drivers[0].dead && w.drivers[0].attempt.Finished() && len(w.drivers[0].steps) == 0 && !slices.Contains(w.flying, true) {
 		for i, s := range w.stores {
 			if s == isPrepared {
@@ -304,9 +304,9 @@ func explore(n int, ordered, gated bool, votesNo []bool) *explorer {
 	return e
 }
 
-// Every order of votes, lost answers, late Prepares, a caller that gives up, the
-// coordinator's death and a recovery side by side: all participants or none, and the
-// client is told which (invariants 1, 3 and 7 of the design).
+// TestEveryOrder explores every order of votes, lost responses, late Prepares, cancellation by the caller, the
+// coordinator's death and concurrent recovery. Either all participants commit or none does, and the client is told
+// the true outcome.
 func TestEveryOrder(t *testing.T) {
 	states := 0
 	for n := 1; n <= 3; n++ {
@@ -317,7 +317,7 @@ func TestEveryOrder(t *testing.T) {
 			}
 			for _, ordered := range []bool{false, true} {
 				if n == 3 && (no > 1 && !ordered || no > 0 && testing.Short()) {
-					continue // by symmetry
+					continue // symmetric to another case
 				}
 				e := explore(n, ordered, true, votesNo)
 				states += len(e.seen)
@@ -330,8 +330,8 @@ func TestEveryOrder(t *testing.T) {
 	t.Logf("%d states", states)
 }
 
-// The rule of the package comment is needed: where recovery has participants forget
-// what the coordinator has not decided yet, the coordinator comes to another decision.
+// Recovery must not send Forget before the coordinator has decided. Without this rule, the exploration finds an
+// order in which the coordinator reaches a different decision.
 func TestForgettingTooEarlyIsFound(t *testing.T) {
 	if e := explore(2, false, false, make([]bool, 2)); e.fault == "" {
 		t.Fatal("the exploration does not find it")

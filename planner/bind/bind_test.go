@@ -20,10 +20,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestGolden binds the statements of testdata/statements, one a line. "ddl" applies schema
-// changes to the catalog of the file and prints the descriptors; "plan" prints
-// plans, with params=(types) as the client declared them; errors are printed
-// with SQLSTATE and position.
+// TestGolden binds the statements in testdata/statements, one per line. The command "ddl" applies schema changes to
+// the file's catalog and prints the descriptors. The command "plan" prints plans, and its argument params=(types)
+// gives the parameter types that the client declared. Errors are printed with their SQLSTATE and position.
 func TestGolden(t *testing.T) {
 	datadriven.Walk(t, "testdata/statements", func(t *testing.T, path string) {
 		c := newTestCatalog()
@@ -84,7 +83,7 @@ func describeError(err error) string {
 	return s
 }
 
-// testCatalog is a catalog that schema changes are applied to at once.
+// testCatalog is a catalog that applies schema changes immediately.
 type testCatalog struct {
 	snapshot *catalog.Snapshot
 	next     object.TableID
@@ -171,7 +170,7 @@ func (c *testCatalog) run(sql string, params []datum.Type) ([]string, error) {
 	return (&plan.Explain{Plan: p, Verbose: true, NoCosts: true}).Text(nil), nil
 }
 
-// group gives a table the number of its groups, as the oracle does.
+// group assigns a table's placement group id, as the oracle does.
 func (c *testCatalog) group(t *catalog.Table) {
 	g := &t.Placement.Group
 	if g.Columns == 0 {
@@ -255,8 +254,8 @@ func formatEncoded(b []byte) string {
 	return expr.Format(e)
 }
 
-// testPolicies knows hash, column and list, as far as binding needs them, and the
-// catalog's.
+// testPolicies implements the placement policies hash, column and list as far as binding needs them. It also knows
+// the placement policies in the catalog.
 type testPolicies struct{ snapshot *catalog.Snapshot }
 
 func (testPolicies) Builtin(policy string) bool {

@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestPlanningIsBounded plans statements whose plans would grow, or take time, by the square or
-// exponentially in their length. Without a bound this does not end.
+// TestPlanningIsBounded plans statements whose plan size or planning time would be quadratic or exponential in
+// their length. Without a limit, the test would not finish.
 func TestPlanningIsBounded(t *testing.T) {
 	c := newTestCatalog()
 	if _, err := c.run("create table t (id bigint primary key, n int)", nil); err != nil {
@@ -60,7 +60,8 @@ func TestPlanningIsBounded(t *testing.T) {
 	}
 }
 
-// Views that read the next one twice double at each level: neither who makes them nor who reads them binds them all.
+// If each view reads the previous one twice, the expansion doubles at each level. Both CREATE VIEW and queries must
+// stop at a limit.
 func TestViewsAreBounded(t *testing.T) {
 	c := newTestCatalog()
 	if _, err := c.run("create table v0 (a int)", nil); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// FuzzStatement binds whatever parses: it must not panic, its errors must be for
-// clients, and the programs of its plans must survive their encoding.
+// FuzzStatement binds every input that parses. Binding must not panic or return an internal error, and the plan's
+// pushed-down expressions must survive encoding and decoding.
 func FuzzStatement(f *testing.F) {
 	files, err := filepath.Glob("testdata/statements/*")
 	if err != nil {
@@ -68,7 +68,7 @@ func FuzzStatement(f *testing.F) {
 	})
 }
 
-// programs are those of a plan.
+// programs returns the pushed-down expressions of a plan.
 func programs(r plan.Root) []*plan.PushdownExpr {
 	switch r := r.(type) {
 	case *plan.Query:
@@ -87,7 +87,7 @@ func programs(r plan.Root) []*plan.PushdownExpr {
 	return nil
 }
 
-// leaf is the scan below a stage; nil if there is none.
+// leaf returns the first scan below a stage, or nil if there is none.
 func leaf(s plan.Stage) *plan.Scan {
 	scan, _ := plan.FirstScan(s)
 	return scan

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// A row is written with its entries in all indexes in one entry of the log, so there is a bound for these.
+// A row and all of its index entries are written in one log entry, so the number of indexes per table is limited.
 func TestTablesHaveSoManyIndexes(t *testing.T) {
 	c := newTestCatalog()
 	if _, err := c.run("create table t (id int primary key, a int)", nil); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// impatient is a context that ends when it has been asked so often.
+// impatient is a context that is canceled after a given number of calls to Err.
 type impatient struct {
 	context.Context
 	asked, patience int
@@ -24,8 +24,7 @@ func (c *impatient) Err() error {
 	return nil
 }
 
-// TestPlanningCanBeEnded: reading and binding of what is long look again and again whether it
-// is still wanted, and end when it is not.
+// Parsing and binding a long statement check for cancellation regularly, and stop when it is canceled.
 func TestPlanningCanBeEnded(t *testing.T) {
 	const long = 20_000
 	c := newTestCatalog()

@@ -17,12 +17,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestKeysAgreeWithFilter binds random conditions and compares the rows that
-// keys and the rest of the filter choose with those that the whole condition
-// chooses.
+// TestKeysAgreeWithFilter binds random conditions. The extracted keys and the remaining filter must together select
+// the same rows as the whole condition.
 func TestKeysAgreeWithFilter(t *testing.T) {
 	const rounds = 4000
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures are reproducible
 	rng := rand.New(rand.NewPCG(seed, 1))
 	c := newTestCatalog()
 	if _, err := c.run("create table p (a smallint, b text, c bigint, x int, primary key (a, b, c))", nil); err != nil {
@@ -70,7 +69,7 @@ type sample struct {
 	values []datum.Datum
 }
 
-// sampleRows are all rows of a small domain.
+// sampleRows returns one row for each key in a small range of values.
 func sampleRows(t *catalog.Table) []sample {
 	var out []sample
 	for a := int64(-1); a <= 4; a++ {
@@ -125,7 +124,7 @@ func has(o plan.ResolvedKeys, id object.ID) bool {
 	return false
 }
 
-// checkObjects checks what Objects promises: order, no duplicates, no overlap.
+// checkObjects checks that the resolved ids and spans are sorted, unique and do not overlap.
 func checkObjects(t *testing.T, cond string, o plan.ResolvedKeys) {
 	t.Helper()
 	for i := 1; i < len(o.IDs); i++ {
@@ -143,7 +142,7 @@ func checkObjects(t *testing.T, cond string, o plan.ResolvedKeys) {
 	}
 }
 
-// conditions makes random conditions over table p.
+// conditions generates random conditions on table p.
 type conditions struct{ rng *rand.Rand }
 
 func (g *conditions) pick(list ...string) string { return list[g.rng.IntN(len(list))] }
@@ -235,7 +234,7 @@ func (g *conditions) atom() string {
 	return g.pick("true", "false", "x is null", "a = c", "b is not null", "(a, x) > (1, 1)", "(a = 1) is true")
 }
 
-// BenchmarkBindPointRead is what a point read pays where its plan is not cached.
+// BenchmarkBindPointRead measures the cost of binding a point read whose plan is not cached.
 func BenchmarkBindPointRead(b *testing.B) {
 	c := newTestCatalog()
 	if _, err := c.run("create table t (id bigint primary key, n int, name text)", nil); err != nil {

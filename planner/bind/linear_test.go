@@ -10,11 +10,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestPlansAreLinear binds random nested expressions: what is sent to partitions, and what
-// the catalog keeps, is not much longer than the text, however deep it nests.
+// TestPlansAreLinear binds random nested expressions. The encoded expressions that are sent to partitions or stored
+// in the catalog must be linear in the length of the text, at any nesting depth.
 func TestPlansAreLinear(t *testing.T) {
-	const rounds, most = 300, 12 // encoded bytes for each byte of text
-	const seed = 1               // the same in every run, so that one fails by what was changed alone
+	const rounds, most = 300, 12 // most is the limit on encoded bytes per byte of text
+	const seed = 1               // fixed, so that failures are reproducible
 	g := &nested{rng: rand.New(rand.NewPCG(seed, 1))}
 	for i := range rounds {
 		c := newTestCatalog()
@@ -40,7 +40,7 @@ func TestPlansAreLinear(t *testing.T) {
 	}
 }
 
-// nested makes expressions that have a nested one in one of their places.
+// nested generates expressions in which one operand is another nested expression.
 type nested struct{ rng *rand.Rand }
 
 func (g *nested) number(depth int) string {
@@ -64,8 +64,8 @@ func (g *nested) number(depth int) string {
 	return fmt.Sprintf(form, g.number(depth-1))
 }
 
-// TestNestedRecursionIsBoundOnce nests recursive queries in the second sides of others: bound twice for each
-// level, they would have more expressions than a statement may have.
+// TestNestedRecursionIsBoundOnce nests recursive queries in the recursive terms of others. If each level were bound
+// twice, the statement would exceed the limit on expressions.
 func TestNestedRecursionIsBoundOnce(t *testing.T) {
 	for _, form := range []string{
 		"with recursive t as (select 1 as n union all select t.n + 1 from (%s) as inside, t where t.n < 3) select n from t",
@@ -82,7 +82,7 @@ func TestNestedRecursionIsBoundOnce(t *testing.T) {
 	}
 }
 
-// TestNestingAddsUp: queries of WITH that ask one another are evaluated within one another, so their depths count together.
+// WITH queries that refer to one another are evaluated inside one another, so their nesting depths add up.
 func TestNestingAddsUp(t *testing.T) {
 	for queries, want := range map[int]string{8: "", 12: "54001"} {
 		text := "with c0 as (select 1 as n)"

@@ -10,8 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// TestBindingTakesLittle bounds the memory that a long statement takes while it is bound, for
-// each byte of it.
+// TestBindingTakesLittle limits the memory that binding a long statement uses per byte of its text.
 func TestBindingTakesLittle(t *testing.T) {
 	c := newTestCatalog()
 	if _, err := c.run("create table t (id bigint primary key, name text, price numeric(10, 2))", nil); err != nil {

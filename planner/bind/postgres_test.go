@@ -18,12 +18,12 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestBesidePostgres prepares the statements of testdata in a PostgreSQL 15
-// (SSMR_TEST_POSTGRES is its connection string, with a database app) and
-// compares what it infers: types of parameters, names and types of result
-// columns, and for what it refuses the SQLSTATE, the message and the position.
-// Differences that are meant are in testdata/beside-postgres, one statement a
-// line.
+// TestBesidePostgres prepares the statements in testdata on PostgreSQL 15 and compares the results with ssmr's. It
+// compares the parameter types, the names and types of result columns, and the SQLSTATE, message and position of
+// errors.
+//
+// SSMR_TEST_POSTGRES is the connection string, and the server needs a database named app. Intended differences are
+// listed in testdata/beside-postgres, one statement per line.
 func TestBesidePostgres(t *testing.T) {
 	dsn := os.Getenv("SSMR_TEST_POSTGRES")
 	if dsn == "" {
@@ -91,7 +91,7 @@ func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
 			_, refused := c.run(sql, nil)
 			ours = errorLine(refused)
 			if refused != nil && err == nil {
-				_, _ = conn.Exec(ctx, "drop table if exists x") // the name of all tables that are refused
+				_, _ = conn.Exec(ctx, "drop table if exists x") // all tables that ssmr rejects are named x
 			}
 		} else {
 			theirs = describePostgres(ctx, conn, sql)
@@ -99,7 +99,7 @@ func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
 		}
 		compared++
 		if strings.HasPrefix(ours, "0A000") && strings.Contains(ours, "is not supported") {
-			continue // refused by name
+			continue // explicitly unsupported
 		}
 		if ours != theirs {
 			t.Errorf("%s\n  ssmr     %s\n  postgres %s", sql, ours, theirs)
@@ -108,7 +108,7 @@ func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
 	t.Logf("%d statements compared", compared)
 }
 
-// ownWord reports whether a statement is about what only ssmr has.
+// ownWord reports whether a statement uses a feature that only ssmr has.
 func ownWord(sql string) bool {
 	for _, w := range []string{"_partition", "_location_version", "_revision", "(_id", "ssmr.", "placement", "move "} {
 		if strings.Contains(sql, w) {
@@ -140,7 +140,7 @@ func postgresError(err error) string {
 		return fmt.Sprint(err)
 	}
 	if strings.HasPrefix(e.Hint, "Perhaps you meant to reference the column") {
-		e.Hint = "" // ssmr does not guess
+		e.Hint = "" // PostgreSQL's column suggestions are ignored
 	}
 	return fmt.Sprintf("%s %s (at %d) %s|%s", e.Code, e.Message, e.Position, e.Detail, e.Hint)
 }

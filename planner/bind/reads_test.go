@@ -2,8 +2,9 @@ package bind_test
 
 import "testing"
 
-// TestJoinOfGroupReadsLate holds that a cursor over tables that live together is read ahead of its transaction's writes:
-// a transaction reads the tables one by one, and looks rows up as they are fetched.
+// A join within a placement group may start reads after its first row. In a transaction, the tables are read
+// separately and rows are looked up as they are fetched. A cursor over such a join must therefore be read ahead
+// before the transaction writes.
 func TestJoinOfGroupReadsLate(t *testing.T) {
 	c := newTestCatalog()
 	for _, name := range []string{"a", "b"} {

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestRepeatedNames binds statements that name the same again and again: it counts once.
+// A name that a statement repeats many times counts only once.
 func TestRepeatedNames(t *testing.T) {
 	c := newTestCatalog()
 	if _, err := c.run("create table t (id bigint primary key, n int)", nil); err != nil {
@@ -41,7 +41,7 @@ func TestRepeatedNames(t *testing.T) {
 	}
 }
 
-// TestManyForeignKeys: there are as many as a table can have, all of which have names.
+// A table can have foreign keys up to a limit, and each gets a generated name.
 func TestManyForeignKeys(t *testing.T) {
 	c := newTestCatalog()
 	key := ", foreign key (id) references t (id)"
@@ -58,7 +58,7 @@ func TestManyForeignKeys(t *testing.T) {
 	}
 }
 
-// TestManyLabels binds an enum that is larger than a definition can be: it is refused here.
+// The binder rejects an enum that exceeds the maximum size of a definition.
 func TestManyLabels(t *testing.T) {
 	c := newTestCatalog()
 	labels := make([]string, 300_000)
@@ -78,8 +78,8 @@ func TestManyLabels(t *testing.T) {
 	}
 }
 
-// TestFullCatalog: comments and enums count like tables in what all definitions can have together. Where that is
-// full, what makes them smaller is still done.
+// Comments and enums count towards the catalog's size limit, as tables do. If the catalog is full, statements that
+// shrink it still succeed.
 func TestFullCatalog(t *testing.T) {
 	c := newTestCatalog()
 	if _, err := c.run("create table t (id bigint primary key)", nil); err != nil {

@@ -16,8 +16,8 @@ var (
 	csv  = Options{CSV: true, Delimiter: ',', Quote: '"', Escape: '"'}
 )
 
-// read reads data that comes in pieces of so many bytes. Rows are written as text, with | between
-// the fields, and the error stands behind them.
+// read parses data that arrives in pieces of the given size. It returns each row as text with | between the fields,
+// followed by the error, if any.
 func read(o Options, data string, columns, piece int) []string {
 	r := Reader{Options: &o, More: func(context.Context) ([]byte, error) {
 		if data == "" {
@@ -52,7 +52,7 @@ func read(o Options, data string, columns, piece int) []string {
 	}
 }
 
-// TestRead holds what PostgreSQL reads, however the data is cut.
+// TestRead checks that data is parsed as in PostgreSQL, however it is split into pieces.
 func TestRead(t *testing.T) {
 	escape := csv
 	escape.Escape = '\\'
@@ -91,7 +91,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// FuzzRoundTrip holds that what is written is read back, and that nothing panics.
+// FuzzRoundTrip checks that written rows are read back unchanged, and that nothing panics.
 func FuzzRoundTrip(f *testing.F) {
 	f.Add("a", "b,\"\n", byte(0))
 	f.Add("", `\.`, byte(1))
@@ -114,7 +114,7 @@ func FuzzRoundTrip(f *testing.F) {
 	})
 }
 
-// A character that has to be escaped is found wherever it stands.
+// A special character is escaped at any position in a value.
 func TestEscapes(t *testing.T) {
 	w := Writer{Options: &Options{Delimiter: '|'}, Columns: []Column{{Type: datum.Text}}}
 	for special, escaped := range map[string]string{"\n": `\n`, "\r": `\r`, "\b": `\b`, `\`: `\\`, "|": `\|`, "\x0e": "\x0e", "ü": "ü", "[": "["} {
@@ -128,7 +128,7 @@ func TestEscapes(t *testing.T) {
 	}
 }
 
-// refusing is a meter that refuses when it has been asked so often.
+// refusing is a meter that fails after a given number of calls.
 type refusing int
 
 func (m *refusing) Spend(int64) error {
@@ -138,7 +138,7 @@ func (m *refusing) Spend(int64) error {
 	return nil
 }
 
-// TestLongLinesCanBeEnded: one line of megabytes is neither read nor written to its end when nobody wants it.
+// Reading or writing a very long line stops early if the statement is canceled.
 func TestLongLinesCanBeEnded(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// BenchmarkParse measures the whole way of a statement to its tree.
+// BenchmarkParse measures all stages from a statement's text to its syntax tree.
 func BenchmarkParse(b *testing.B) {
 	for _, bench := range []struct{ name, sql string }{
 		{"point read", "SELECT c FROM t WHERE id = $1"},
@@ -26,7 +26,7 @@ func BenchmarkParse(b *testing.B) {
 	}
 }
 
-// BenchmarkLexer measures the words alone, to compare with BenchmarkParse.
+// BenchmarkLexer measures only the lexer, for comparison with BenchmarkParse.
 func BenchmarkLexer(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {

@@ -34,15 +34,14 @@ func corpus(t testing.TB) []string {
 	return list
 }
 
-// dumpWithoutPositions is dump without positions, white space, and what
-// TestSpacing has put between the words of sources that are kept.
+// dumpWithoutPositions is like dump, but omits positions and white space. It also omits the filler that TestSpacing
+// inserts, which can appear in source text that the tree retains.
 func dumpWithoutPositions(stmt ast.Statement) string {
 	s := strings.ReplaceAll(dump(stmt), spacing, "")
 	return regexp.MustCompile(`@\d+|Offset=\d+|\s`).ReplaceAllString(s, "")
 }
 
-// checkPositions fails unless every node of a tree has a position inside of the
-// text.
+// checkPositions checks that every node of a tree has a position within the text.
 func checkPositions(t testing.TB, text string, n any) {
 	t.Helper()
 	most := utf8.RuneCountInString(text)
@@ -59,7 +58,7 @@ func checkPositions(t testing.TB, text string, n any) {
 			}
 		case reflect.Struct:
 			if v.IsZero() {
-				return // an optional part that is not there
+				return // an optional part that is absent
 			}
 			for i := 0; i < v.NumField(); i++ {
 				if p, ok := v.Field(i).Interface().(ast.Pos); ok {
@@ -75,8 +74,7 @@ func checkPositions(t testing.TB, text string, n any) {
 	walk(reflect.ValueOf(n))
 }
 
-// checkError fails unless an error is one that a client may see, about a place
-// in the text.
+// checkError checks that an error is not an internal error, and that its position is within the text.
 func checkError(t testing.TB, text string, err error) {
 	t.Helper()
 	e := pgerror.As(err)

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// TestDrivers: everything that drivers and tools are known to send is read, or
-// refused by name.
+// Every statement that drivers and tools are known to send either parses, or is rejected with an error that names
+// the unsupported feature.
 func TestDrivers(t *testing.T) {
 	file, err := os.ReadFile("testdata/drivers.sql")
 	if err != nil {
@@ -49,5 +49,5 @@ func TestDrivers(t *testing.T) {
 	t.Logf("%d read, refused: %v", parsed, refused)
 }
 
-// driversParsed is how many statements of testdata/drivers.sql are read at least.
+// driversParsed is the minimum number of statements in testdata/drivers.sql that must parse.
 const driversParsed = 197

@@ -8,15 +8,13 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// dump prints a tree as an S-expression: (Type@position field=value ...), without
-// the fields that are zero. Lists are in brackets; a value that is true is only
-// its field's name.
+// dump formats a tree as an S-expression, (Type@position field=value ...), and omits zero fields. Lists are in
+// brackets, and a true Boolean is shown as just its field name.
 func dump(n any) string {
 	return strings.Join(dumpLines(reflect.ValueOf(n)), "\n")
 }
 
-// dumpLines prints a value on one line if it fits, and otherwise one line for
-// each of its parts.
+// dumpLines formats a value on one line if it fits, and otherwise with one line per part.
 func dumpLines(v reflect.Value) []string {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		if v.IsNil() {

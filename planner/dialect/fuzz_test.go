@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// FuzzParse: any text gives a tree or an error for clients, with positions
-// inside of the text, and never a panic or an internal error.
+// FuzzParse checks that any text yields a tree or a client error, with positions within the text. It must never
+// cause a panic or an internal error.
 func FuzzParse(f *testing.F) {
 	for _, sql := range corpus(f) {
 		f.Add(sql)
@@ -39,8 +39,8 @@ func items(stmt ast.Statement) []ast.SelectItem {
 	return nil
 }
 
-// FuzzSplit: statements come back as they stand in the query, in their order,
-// and a query of one statement stays one.
+// FuzzSplit checks that Split returns the statements verbatim and in order, and does not split a single statement
+// further.
 func FuzzSplit(f *testing.F) {
 	for _, sql := range corpus(f) {
 		f.Add(sql + "; " + sql)

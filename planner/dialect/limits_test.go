@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// TestDepth: whatever nests is bounded; what is only long is not.
+// Every kind of nesting has a depth limit. Constructs that are long but flat are not affected by it.
 func TestDepth(t *testing.T) {
 	const deep = 20_000
 	for name, sql := range map[string]string{
@@ -62,7 +62,7 @@ func TestDepth(t *testing.T) {
 	}
 }
 
-// TestParams: the protocol can carry 65535 parameters.
+// Parameter numbers are limited to 65535, the maximum that the protocol can carry.
 func TestParams(t *testing.T) {
 	for number, ok := range map[string]bool{"1": true, "65535": true, "0": false, "65536": false,
 		"99999999999999999999": false} {
@@ -85,7 +85,7 @@ func TestParams(t *testing.T) {
 	}
 }
 
-// TestTooLong: the bounds are checked before memory is taken for what is beyond.
+// The limits on bytes and tokens are checked before memory is allocated for the excess.
 func TestTooLong(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes memory")
@@ -101,7 +101,8 @@ func TestTooLong(t *testing.T) {
 	}
 }
 
-// No token looks far ahead of itself. Otherwise the signs take hours, and the others fill the stack.
+// The lexer's lookahead is bounded. Otherwise the run of signs would take hours, and the other inputs would
+// overflow the stack.
 func TestTokensLookLittleAhead(t *testing.T) {
 	for _, repeated := range []string{"+-", "U&'a' ", `U&"a" `, "U&'a' UESCAPE "} {
 		text := "SELECT " + strings.Repeat(repeated, 500_000)

@@ -7,15 +7,14 @@ import (
 	"testing"
 )
 
-// TestParsingTakesLittle bounds the memory that a long statement takes while it is read, for
-// each byte of it.
+// TestParsingTakesLittle limits the memory that parsing a long statement uses per byte of its text.
 func TestParsingTakesLittle(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short runs are those of the race detector, which takes memory of its own")
 	}
 	for name, test := range map[string]struct {
 		sql  string
-		most uint64 // bytes for each byte of text, measured and a third more
+		most uint64 // bytes per byte of text: the measured value plus a third
 	}{
 		"values":  {"insert into t values (1, 'abc', 2.5)" + strings.Repeat(", (1, 'abc', 2.5)", 50_000), 66},
 		"list":    {"select 1 from t where id in (1" + strings.Repeat(", 1", 300_000) + ")", 92},

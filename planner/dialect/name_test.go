@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// TestColumnNames: names of output columns, as PostgreSQL 15 gives them.
+// Output columns get the same names as in PostgreSQL 15.
 func TestColumnNames(t *testing.T) {
 	for expr, want := range map[string]string{
 		"a":                                      "a",

@@ -13,11 +13,10 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// TestMeaning reads statements and compares their trees with those on file. The
-// expected trees were compared with what PostgreSQL 15 makes of the statements:
-// which are syntax errors and where, and how operators bind.
+// TestMeaning parses statements and compares their trees with golden files. The expected results were checked
+// against PostgreSQL 15 for operator precedence, and for syntax errors and their positions.
 //
-// Rewrite the files with -rewrite and review the difference.
+// Rewrite the files with -rewrite and review the diff.
 func TestMeaning(t *testing.T) {
 	statements := 0
 	datadriven.Walk(t, "testdata/trees", func(t *testing.T, path string) {
@@ -60,7 +59,7 @@ func describeError(t *testing.T, err error) string {
 
 const spacing = "/* ü -- /* */ ' */ "
 
-// TestSpacing: comments and white space between words change nothing.
+// Comments and white space between tokens do not change the tree.
 func TestSpacing(t *testing.T) {
 	for _, sql := range corpus(t) {
 		stmt, err := Parse(context.Background(), sql)
@@ -75,7 +74,7 @@ func TestSpacing(t *testing.T) {
 		for i, tok := range toks {
 			b.WriteString(spacing)
 			if i > 0 && tok.Kind == lexer.KindString && toks[i-1].IsWord("nchar") {
-				b.Reset() // N'..' is one word for a reader, two for the lexer
+				b.Reset() // N'..' is two tokens, but they must stay adjacent
 				b.WriteString(sql[:tok.Start])
 			}
 			b.WriteString(sql[tok.Start:tok.End])
@@ -91,7 +90,7 @@ func TestSpacing(t *testing.T) {
 	}
 }
 
-// TestParseNothing: a text without words is no statement.
+// A text with only white space, comments and semicolons yields no statement and no error.
 func TestParseNothing(t *testing.T) {
 	for _, text := range []string{"", " ", ";", " ; ;; ", "-- ping", "/* a /* b */ */", "\t\n\r\f"} {
 		if stmt, err := Parse(context.Background(), text); stmt != nil || err != nil {
@@ -100,7 +99,7 @@ func TestParseNothing(t *testing.T) {
 	}
 }
 
-// TestUnsupported: what ssmr does not have is refused by name, not as rubbish.
+// An unsupported feature is rejected with an error that names it, not with a syntax error.
 func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
 		"create partition 3":                "CREATE PARTITION",

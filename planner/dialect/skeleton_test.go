@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestSkeleton shows what the Vitess grammar gets to see: words of ours and
-// numbered placeholders, never a word of the client.
+// TestSkeleton checks the text that the Vitess parser receives. It contains only generated keywords and numbered
+// placeholders, and none of the client's text.
 func TestSkeleton(t *testing.T) {
 	for _, test := range []struct{ sql, want string }{
 		{"select c from t where id = $1",
@@ -38,7 +38,7 @@ func TestSkeleton(t *testing.T) {
 	}
 }
 
-// TestGrammarError: an error of the Vitess grammar is about the client's word.
+// A syntax error from the Vitess parser points to the corresponding token in the client's text.
 func TestGrammarError(t *testing.T) {
 	p, err := newParser(context.Background(), "select ü from t limit 5")
 	if err != nil {

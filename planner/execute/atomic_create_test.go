@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// Where the oracle and the partitions share a log, new objects are placed and created in
-// one round.
+// If the oracle and the partitions share a Raft group, new objects are assigned and created in one round of
+// replication.
 func TestNewObjectsAreFounded(t *testing.T) {
 	b := newBank(t, "founded")
 	var steps []string
@@ -41,13 +41,13 @@ func TestNewObjectsAreFounded(t *testing.T) {
 	}
 }
 
-// An id that another node has placed meanwhile is created where that stands.
+// If another node has assigned the id in the meantime, the object is created at that location.
 func TestFoundedByAnother(t *testing.T) {
 	b := newBank(t, "founded")
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "found" {
 			b.w.SetHook(nil)
-			_, err := b.w.Assign(context.Background(), []catalog.LocationAssignment{{ID: b.id(11), Partition: 1}}) // the policy chooses 3
+			_, err := b.w.Assign(context.Background(), []catalog.LocationAssignment{{ID: b.id(11), Partition: 1}}) // the placement policy would choose partition 3
 			return err
 		}
 		return nil
@@ -65,8 +65,8 @@ func TestFoundedByAnother(t *testing.T) {
 	}
 }
 
-// What becomes of the statement when founding fails: without effect it goes the long
-// way, with an unknown one the client is told.
+// If the combined assign-and-create fails without effect, the statement falls back to separate steps. If its
+// outcome is unknown, the client gets an error.
 func TestFoundingFails(t *testing.T) {
 	for _, c := range []struct {
 		err  error
@@ -98,7 +98,7 @@ func TestFoundingFails(t *testing.T) {
 	}
 }
 
-// A statement that fails leaves no location behind.
+// A failed statement leaves no directory entry behind.
 func TestFoundingThatFailsLeavesNothing(t *testing.T) {
 	b := newBank(t, "founded")
 	b.run("CREATE TABLE c (id int PRIMARY KEY, n int CHECK (n > 0)) WITH (placement = 'chosen')")

@@ -11,7 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// TestBuildsAreTold guards that others can see how far a unique index is, and that ssmr.jobs lists it until it is built.
+// TestBuildsAreTold checks that a unique index build reports its progress, and that ssmr.jobs lists the build until
+// it finishes.
 func TestBuildsAreTold(t *testing.T) {
 	f := newFixture(t)
 	const jobs = "SELECT count(*), sum(partitions), count(partitions_done) FROM ssmr.jobs WHERE job = 'CREATE INDEX' AND name = 'made' AND table_name = 't'"
@@ -37,7 +38,8 @@ func TestBuildsAreTold(t *testing.T) {
 	}
 }
 
-// TestCancelledBuildBesideChange guards that a cancelled index or foreign key goes, although its table has changed since it was begun.
+// TestCancelledBuildBesideChange checks that canceling a build removes the new index or foreign key, even if the
+// table was altered after the build started.
 func TestCancelledBuildBesideChange(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE INDEX made ON t (a)",
@@ -70,14 +72,15 @@ func TestCancelledBuildBesideChange(t *testing.T) {
 	}
 }
 
-// additions counts the indexes and foreign keys of a table.
+// additions returns the total number of indexes and foreign keys on a table.
 func (f *fixture) additions(name string) int {
 	t := f.w.Catalog().Relation("public", name)
 	return len(t.Indexes) + len(t.ForeignKeys)
 }
 
-// TestNewColumnNeedsNoBuild guards that a column comes with its constraint in one step where no row can break that: a cancel
-// between two would leave the column alone.
+// TestNewColumnNeedsNoBuild checks that a new column and its constraint are added in one step if no existing row
+// can violate the constraint. With two steps, a cancellation between them would leave the column without its
+// constraint.
 func TestNewColumnNeedsNoBuild(t *testing.T) {
 	f := newFixture(t)
 	f.s.BuildProgress = func(*pgcatalog.BuildProgress) { t.Error("something is built") }

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// write writes one row past all constraints.
+// write sends a single-row write directly to the partition, bypassing all constraints.
 func (f *fixture) write(kind command.WriteKind, t *catalog.Table, values ...datum.Datum) {
 	f.t.Helper()
 	id, err := plan.KeyOf(t, values)
@@ -31,7 +31,8 @@ func (f *fixture) write(kind command.WriteKind, t *catalog.Table, values ...datu
 	}
 }
 
-// TestCheckTable guards that a check finds entries without rows, rows without entries, and orphans.
+// TestCheckTable checks that CheckTable reports index entries without a row, rows without an index entry, and child
+// rows without a parent.
 func TestCheckTable(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE p (id int PRIMARY KEY, email text UNIQUE)")

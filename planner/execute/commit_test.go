@@ -11,17 +11,18 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestParentWithLostLock holds that READ COMMITTED does not delete a parent that has got a child while its lock was lost.
+// TestParentWithLostLock checks that a READ COMMITTED transaction cannot commit the deletion of a parent row if it
+// lost the row lock and a child row was then inserted.
 func TestParentWithLostLock(t *testing.T) {
 	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
 		for _, goesOn := range []bool{false, true} {
-			b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+			b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 			b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
 			tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
 			b.must(tx, "DELETE FROM a WHERE id = 1")
 			b.w.Unlock(tx.ID())
 			b.must(nil, "INSERT INTO child VALUES (1, 1)")
-			if goesOn { // with other locks in that partition
+			if goesOn { // take another lock in the same partition
 				b.must(tx, "UPDATE a SET n = 0 WHERE id = 4")
 			}
 			if err := tx.Commit(context.Background()); code(err) != pgerror.SerializationFailure {
@@ -31,7 +32,8 @@ func TestParentWithLostLock(t *testing.T) {
 	}
 }
 
-// TestParentWithoutLocks is the same of a transaction that has given up its locks to be executed again, and goes on because that failed.
+// TestParentWithoutLocks is like TestParentWithLostLock, but the transaction releases its own locks. That happens
+// when a session prepares to replay a transaction, and continues with the original after the replay fails.
 func TestParentWithoutLocks(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
@@ -42,8 +44,8 @@ func TestParentWithoutLocks(t *testing.T) {
 	b.commitFails(tx, pgerror.SerializationFailure)
 }
 
-// TestChildWithLostLock holds that a child is not committed behind the back of READ COMMITTED, which has deleted its parent and
-// does not look for children again.
+// TestChildWithLostLock checks that the insert of a child row cannot commit if it lost its lock on the parent and a
+// READ COMMITTED transaction deleted the parent. The deleting transaction does not search for children again.
 func TestChildWithLostLock(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
@@ -55,8 +57,9 @@ func TestChildWithLostLock(t *testing.T) {
 	b.commit(deletes)
 }
 
-// TestFoundRowsAreLockedWhereTheyLive holds that a search does not lock a row where the node's cache has it: another Raft group knows
-// nothing of that lock, and would let a deleted parent get children.
+// TestFoundRowsAreLockedWhereTheyLive checks that a row found by a scan is locked in the partition that stores it,
+// even if the node's directory cache is stale. A lock in the wrong Raft group would not prevent inserting children
+// of a deleted parent.
 func TestFoundRowsAreLockedWhereTheyLive(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("UPDATE a SET n = 7 WHERE id = 1")
@@ -70,10 +73,11 @@ func TestFoundRowsAreLockedWhereTheyLive(t *testing.T) {
 	}
 }
 
-// TestColumnsBehindManyChanges holds that what was used of a row is not forgotten when a search writes it without a lock, and its
-// partition has had too many changes to name them.
+// TestColumnsBehindManyChanges checks that the columns that a transaction read from a row are still validated when
+// a range UPDATE later writes the row without locking it. The partition has too many recent changes to list them
+// individually.
 func TestColumnsBehindManyChanges(t *testing.T) {
-	b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	b.run("CREATE TABLE busy (id int PRIMARY KEY) WITH (placement = 'chosen')")
 	b.run("CREATE TABLE large (id int PRIMARY KEY) WITH (placement = 'chosen')")
 	b.run("ALTER TABLE a ADD COLUMN x int")
@@ -87,7 +91,8 @@ func TestColumnsBehindManyChanges(t *testing.T) {
 	b.fails(tx, "UPDATE a SET n = 101 WHERE id < 2", pgerror.SerializationFailure)
 }
 
-// TestLockingQueryIsOfOneState holds that FOR UPDATE outside of a transaction returns all that another one has written, or nothing of it.
+// TestLockingQueryIsOfOneState checks that an autocommit SELECT FOR UPDATE sees either all or none of a concurrent
+// transaction's writes.
 func TestLockingQueryIsOfOneState(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		other := b.x.Begin(execute.TransactionOptions{})
@@ -104,7 +109,8 @@ func TestLockingQueryIsOfOneState(t *testing.T) {
 	})
 }
 
-// TestInsertOfSharedRows holds that an INSERT is one instant with what it reads by a query of WITH that is computed once.
+// TestInsertOfSharedRows checks that an INSERT is atomic with the reads of a materialized CTE that supplies its
+// rows.
 func TestInsertOfSharedRows(t *testing.T) {
 	for _, sql := range []string{
 		"WITH s AS MATERIALIZED (SELECT n FROM a WHERE id = 1) INSERT INTO a SELECT 50, n FROM s",
@@ -125,7 +131,8 @@ func TestInsertOfSharedRows(t *testing.T) {
 	}
 }
 
-// TestCascadeFindsRekeyedChild holds that READ COMMITTED does not give up on a child that gets another key each time before it is locked.
+// TestCascadeFindsRekeyedChild checks that a cascading update under READ COMMITTED keeps searching for a child row
+// whose primary key changes repeatedly just before the row is locked.
 func TestCascadeFindsRekeyedChild(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE child (parent int REFERENCES a ON UPDATE CASCADE, k int, PRIMARY KEY (parent, k))")
@@ -151,7 +158,7 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 	b.want(nil, "SELECT parent FROM child", "70")
 }
 
-// TestLockingQueryLocksWhereRowsLive is TestFoundRowsAreLockedWhereTheyLive of FOR UPDATE.
+// TestLockingQueryLocksWhereRowsLive is like TestFoundRowsAreLockedWhereTheyLive, for SELECT FOR UPDATE.
 func TestLockingQueryLocksWhereRowsLive(t *testing.T) {
 	for _, rest := range []string{"WHERE n = 7", "ORDER BY id", "ORDER BY n LIMIT 2"} {
 		b := newBank(t, "hash")

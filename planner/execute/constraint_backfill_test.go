@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestBuildOfUnchangedRows guards that the rows of a unique index are read once while nobody changes them.
+// TestBuildOfUnchangedRows checks that a unique index build reads the rows only once if there are no concurrent
+// writes.
 func TestBuildOfUnchangedRows(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		var mu sync.Mutex // guards steps
@@ -32,7 +33,7 @@ func TestBuildOfUnchangedRows(t *testing.T) {
 	})
 }
 
-// TestBuildBesideChanges has rows change between the moment that the building of an index has seen and its COMMIT.
+// TestBuildBesideChanges changes rows after an index build has read them and before it commits.
 func TestBuildBesideChanges(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
@@ -69,12 +70,12 @@ func TestBuildBesideChanges(t *testing.T) {
 	})
 }
 
-// agrees fails the test where the indexes of table a do not agree with its rows.
+// agrees fails the test if the indexes of table a are inconsistent with its rows.
 func (b *bank) agrees(t *testing.T, when string) {
 	t.Helper()
 	a := b.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "a"}]
 	problems, err := b.x.CheckTable(t.Context(), a.OID, &b.s)
-	for range 10 { // not all partitions have all descriptors yet
+	for range 10 { // some partitions may still lack a table descriptor
 		if err != nil {
 			problems, err = b.x.CheckTable(t.Context(), a.OID, &b.s)
 		}
@@ -84,11 +85,11 @@ func (b *bank) agrees(t *testing.T, when string) {
 	}
 }
 
-// uniqueKinds add a constraint that is checked at once, and one that is deferred.
+// uniqueKinds holds two statements that add a unique constraint: the first immediate, the second deferred.
 var uniqueKinds = []string{"ALTER TABLE a ADD CONSTRAINT u UNIQUE (n)", "ALTER TABLE a ADD CONSTRAINT u UNIQUE (n) DEFERRABLE INITIALLY DEFERRED"}
 
-// TestBuildBesideDuplicatesThatGo has two rows with the same key while an index is built, of which one has the entry. When the other
-// loses the key, the entry stays.
+// TestBuildBesideDuplicatesThatGo creates two rows with the same key during an index build, so that only one of
+// them owns the index entry. The entry must remain when the other row is deleted or gets a different key.
 func TestBuildBesideDuplicatesThatGo(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, add := range uniqueKinds {
@@ -120,7 +121,8 @@ func TestBuildBesideDuplicatesThatGo(t *testing.T) {
 	})
 }
 
-// TestBuildBesideDeferredCheck has the building come between the check of a deferred constraint and its COMMIT.
+// TestBuildBesideDeferredCheck lets an index build commit after another transaction has checked the deferred
+// constraint but before that transaction commits.
 func TestBuildBesideDeferredCheck(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
@@ -133,7 +135,7 @@ func TestBuildBesideDeferredCheck(t *testing.T) {
 				return nil
 			}
 			switch commits.Add(1) {
-			case 1: // of the building
+			case 1: // the index build's commit
 				b.must(tx, "DELETE FROM a WHERE id = 3")
 				go func() { ended <- tx.Commit(t.Context()) }()
 				<-checked
@@ -152,7 +154,8 @@ func TestBuildBesideDeferredCheck(t *testing.T) {
 	})
 }
 
-// TestValidationBesideNewKey has a row without a parent get another primary key while its foreign key is checked.
+// TestValidationBesideNewKey changes the primary key of an orphaned child row while the foreign key is being
+// validated.
 func TestValidationBesideNewKey(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "CREATE TABLE child (id int PRIMARY KEY, parent int)")
@@ -177,8 +180,8 @@ func TestValidationBesideNewKey(t *testing.T) {
 	})
 }
 
-// TestDeferredBehindSavepoint guards that a transaction leaves the entries of rows alone which a savepoint has taken from it: others
-// may change these.
+// TestDeferredBehindSavepoint checks that COMMIT does not touch the index entries of rows whose writes were rolled
+// back to a savepoint. Other transactions may be changing those rows.
 func TestDeferredBehindSavepoint(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
@@ -204,8 +207,9 @@ func TestDeferredBehindSavepoint(t *testing.T) {
 	})
 }
 
-// TestBuildBesideTransaction has a transaction take a row away that has no entry yet, and end only when the building would have
-// written that: no entry is left without its row, and the transaction does not fail.
+// TestBuildBesideTransaction deletes or updates a row that an index build has not indexed yet, in a transaction
+// that ends only after the build would have written the entry. The transaction must succeed and leave no dangling
+// index entry.
 func TestBuildBesideTransaction(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{"DELETE FROM a WHERE id = 3", "UPDATE a SET n = 30 WHERE id = 3"} {
@@ -229,14 +233,15 @@ func TestBuildBesideTransaction(t *testing.T) {
 				if err := <-ended; err != nil {
 					t.Errorf("%s: %v", sql, err)
 				}
-				b.must(nil, "INSERT INTO a VALUES (4, 3)") // nobody has this value any more
+				b.must(nil, "INSERT INTO a VALUES (4, 3)") // no row has n = 3 any more
 				b.must(nil, "DROP INDEX u")
 			}
 		}
 	})
 }
 
-// buildGivingWay builds a unique index, which is told of a deadlock at its first lock where due says so. due sees all steps.
+// buildGivingWay builds a unique index and injects a deadlock error into the first lock request for which due
+// returns true. due is called for every step.
 func (b *bank) buildGivingWay(t *testing.T, due func(step string) bool) {
 	t.Helper()
 	var gaveWay atomic.Bool
@@ -253,7 +258,8 @@ func (b *bank) buildGivingWay(t *testing.T, due func(step string) bool) {
 	}
 }
 
-// TestBuildMeetsDeadlock guards that an index is built though a transaction of the building had to give way.
+// TestBuildMeetsDeadlock checks that an index build completes even if one of its transactions is chosen as a
+// deadlock victim.
 func TestBuildMeetsDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		var changed, waits atomic.Bool
@@ -267,12 +273,13 @@ func TestBuildMeetsDeadlock(t *testing.T) {
 	})
 }
 
-// TestChangeMeetsDeadlock guards that a schema change outside of a transaction tries again where it had to give way for its table.
+// TestChangeMeetsDeadlock checks that autocommit DDL is retried if it deadlocks while locking its table.
 func TestChangeMeetsDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) { b.buildGivingWay(t, func(string) bool { return true }) })
 }
 
-// TestConflictBesideBuild has ON CONFLICT meet rows that have no entries yet: they are in its way all the same.
+// TestConflictBesideBuild checks that ON CONFLICT detects conflicts with rows that a running index build has not
+// indexed yet.
 func TestConflictBesideBuild(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "CREATE TABLE c (id int PRIMARY KEY, n int, m int)")

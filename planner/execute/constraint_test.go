@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
-// What is done for each of many rows heeds the end of its statement, also where it waits for nothing.
+// Per-row loops must check for cancellation, even if they never block.
 func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
 	cause := errors.New("cancelled")
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -34,7 +34,7 @@ func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
 	}
 }
 
-// A COMMIT of many rows heeds the end of its context before anything is sent.
+// A COMMIT of many rows must check for cancellation while it prepares its requests.
 func TestCommitsEndWithTheirContext(t *testing.T) {
 	cause := errors.New("cancelled")
 	ctx, cancel := context.WithCancelCause(context.Background())

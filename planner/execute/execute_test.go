@@ -23,7 +23,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// fixture is an executor over a world in memory.
+// fixture is an executor that runs on an in-memory fake cluster.
 type fixture struct {
 	t *testing.T
 	w *executetest.FakeCluster
@@ -55,7 +55,7 @@ func (f *fixture) start(ctx context.Context, sql string) (*execute.Execution, er
 	return f.startIn(ctx, sql, nil)
 }
 
-// startIn plans and starts a statement of a transaction.
+// startIn plans and starts a statement in tx, or in autocommit mode if tx is nil.
 func (f *fixture) startIn(ctx context.Context, sql string, tx *execute.Transaction) (*execute.Execution, error) {
 	f.t.Helper()
 	tree, err := dialect.Parse(context.Background(), sql)
@@ -69,7 +69,7 @@ func (f *fixture) startIn(ctx context.Context, sql string, tx *execute.Transacti
 	return f.x.Start(ctx, p, nil, &f.s, tx)
 }
 
-// rows runs a statement to its end and returns its rows as texts, and its tag.
+// rows runs a statement to completion and returns its rows as text, and its command tag.
 func (f *fixture) rows(ctx context.Context, sql string) (out []string, tag string, err error) {
 	f.t.Helper()
 	e, err := f.start(ctx, sql)
@@ -109,7 +109,7 @@ func code(err error) string {
 	return ""
 }
 
-// count counts the calls of some steps.
+// count installs a hook that counts the fake cluster's calls of the named steps.
 func (f *fixture) count(steps ...string) *atomic.Int64 {
 	n := new(atomic.Int64)
 	f.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -153,7 +153,7 @@ func TestLimitStopsEarly(t *testing.T) {
 	if got := f.run("SELECT id FROM t LIMIT 2"); len(got) != 2 {
 		t.Errorf("got %v", got)
 	}
-	// The limit is told to the partitions: each has one chunk beyond the first.
+	// The limit is pushed down, so each partition sends about one chunk after its first.
 	if next.Load() > 8 {
 		t.Errorf("%d chunks were asked for", next.Load())
 	}
@@ -162,8 +162,8 @@ func TestLimitStopsEarly(t *testing.T) {
 	}
 }
 
-// TestPull sees to it that nobody reads ahead of a slow client by more than a
-// chunk for each partition, and that a query can be left in its middle.
+// TestPull checks that a scan prefetches at most one chunk per partition for a slow client, and that a query can be
+// closed before its last row.
 func TestPull(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkRows = 1
@@ -175,7 +175,7 @@ func TestPull(t *testing.T) {
 	if _, ok, err := e.Next(context.Background()); !ok {
 		t.Fatal(err)
 	}
-	e.Close() // waits for what is under way
+	e.Close() // waits for in-flight reads
 	if calls.Load() > 4+1 {
 		t.Errorf("%d chunks were asked for, for one row", calls.Load())
 	}
@@ -211,15 +211,15 @@ func TestWorkMem(t *testing.T) {
 	}
 }
 
-// TestStatementsTakeAsMuchAsTransactions: what INSERT inserts and RETURNING returns is bounded
-// by what a transaction may keep, whatever work_mem is.
+// TestStatementsTakeAsMuchAsTransactions checks that inserted rows and RETURNING results are bounded by the
+// transaction memory limit, regardless of work_mem.
 func TestStatementsTakeAsMuchAsTransactions(t *testing.T) {
 	f := newFixture(t, func(cfg *execute.Config, _ *execute.Dependencies) { cfg.TransactionBytes = 80 << 10 })
 	f.s.WorkMem = 1000
 	f.run("CREATE TABLE s (id int PRIMARY KEY, a text)")
 	f.run("INSERT INTO s SELECT g, 'x' FROM generate_series(1, 200) AS g RETURNING id")
 	for _, sql := range []string{
-		"INSERT INTO d SELECT id, a FROM t", // the policy is told the values, which take more
+		"INSERT INTO d SELECT id, a FROM t", // the values kept for the placement policy take extra memory
 		"INSERT INTO s SELECT g, 'x' FROM generate_series(201, 500) AS g",
 		"INSERT INTO s SELECT g, repeat('x', 1000) FROM generate_series(201, 300) AS g",
 		"UPDATE s SET a = 'y' RETURNING repeat(a, 1000)",
@@ -256,8 +256,8 @@ func TestLostCursor(t *testing.T) {
 	}
 }
 
-// TestBegunEverywhere fails one partition after the others have answered: no row has been
-// given out, so that the statement can be started again.
+// TestBegunEverywhere makes one partition fail after the others have responded. The scan must not have returned a
+// row yet, so that the statement can be restarted.
 func TestBegunEverywhere(t *testing.T) {
 	for _, sql := range []string{"SELECT a FROM t", "SELECT id FROM t ORDER BY id"} {
 		f := newFixture(t)
@@ -288,9 +288,9 @@ func TestBegunEverywhere(t *testing.T) {
 	}
 }
 
-// TestDescriptorMissing reads and writes where a partition has not had the table yet: it is
-// given the descriptor, and what was pinned before is not asked again. Where that has no
-// answer the statement can be started again.
+// TestDescriptorMissing reads from and writes to a partition that lacks the table's descriptor. The executor must
+// install the descriptor and must not reuse a snapshot taken before that. If the install request gets no response,
+// the statement fails with ErrRestart.
 func TestDescriptorMissing(t *testing.T) {
 	const part = 2
 	f := newFixture(t)
@@ -311,7 +311,7 @@ func TestDescriptorMissing(t *testing.T) {
 		}
 		installs := f.count("install")
 		_, _, err := f.rows(context.Background(), sql)
-		if errors.Is(err, execute.ErrRestart) { // from another snapshot
+		if errors.Is(err, execute.ErrRestart) { // retry with a new snapshot
 			_, _, err = f.rows(context.Background(), sql)
 		}
 		if err != nil || installs.Load() != 1 {
@@ -335,7 +335,7 @@ func TestCancelledPull(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
 	for err = nil; err == nil; {
-		_, _, err = e.Next(ctx) // rows that are there may still come
+		_, _, err = e.Next(ctx) // buffered rows may still be returned
 	}
 	if !errors.Is(err, cause) {
 		t.Errorf("error is %v", err)
@@ -370,7 +370,7 @@ func TestPolicyIsChecked(t *testing.T) {
 	}
 }
 
-// stubborn refuses everything as being elsewhere, once it is on.
+// stubborn rejects every request with WrongPartition while its on field is set.
 type stubborn struct {
 	execute.Partitions
 	on bool
@@ -406,7 +406,8 @@ func TestRoundsAreBounded(t *testing.T) {
 	}
 }
 
-// TestRepeatedKeys has rows of one INSERT come in and out of the order of their keys.
+// TestRepeatedKeys checks that duplicate keys within one INSERT are detected, whether or not the rows arrive in key
+// order.
 func TestRepeatedKeys(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE s (id int PRIMARY KEY)")
@@ -424,7 +425,7 @@ func TestRepeatedKeys(t *testing.T) {
 	}
 }
 
-// watched notes how reads are asked for.
+// watched records the MaxStaleness of each read request.
 type watched struct {
 	execute.Partitions
 	staleness []int64
@@ -449,7 +450,7 @@ func TestStaleReads(t *testing.T) {
 	}
 }
 
-// batches notes what is moved, and cancels after a number of batches.
+// batches records the size of each move request. It calls cancel, if set, after the second request.
 type batches struct {
 	execute.Mover
 	sizes  []int
@@ -482,7 +483,7 @@ func TestMoveInBatches(t *testing.T) {
 	}
 }
 
-// TestManyKeys names more objects than one read may.
+// TestManyKeys looks up more keys than fit in one read request.
 func TestManyKeys(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d SELECT g, 1 FROM generate_series(1, 40000) AS g")
@@ -530,7 +531,7 @@ func TestSeries(t *testing.T) {
 	}
 }
 
-// Of many who take values at once none gets one that another has.
+// Concurrent callers of NextValue never get the same value.
 func TestNextValues(t *testing.T) {
 	f := newFixture(t)
 	name := catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "s", Sequence: catalog.NewSequence(datum.Int8)}

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestExplainedWriteIsWhole holds that EXPLAIN ANALYZE of a write that fails half way leaves nothing: it may be started over.
+// TestExplainedWriteIsWhole checks that a write under EXPLAIN ANALYZE leaves no partial effects if it fails midway.
+// The statement could otherwise not be restarted safely.
 func TestExplainedWriteIsWhole(t *testing.T) {
 	for _, sql := range []string{"UPDATE a SET id = 2 WHERE id = 1", "INSERT INTO a VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET id = 2"} {
 		for _, explain := range []string{"", "EXPLAIN ANALYZE "} {
@@ -24,7 +25,8 @@ func TestExplainedWriteIsWhole(t *testing.T) {
 	}
 }
 
-// TestExplainedWriteIsNotCancelledLate holds that EXPLAIN ANALYZE of a write that has committed does not fail.
+// TestExplainedWriteIsNotCancelledLate checks that a cancellation does not fail EXPLAIN ANALYZE after its write has
+// committed.
 func TestExplainedWriteIsNotCancelledLate(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		ctx, cancel := context.WithCancel(context.Background())

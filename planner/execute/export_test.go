@@ -1,7 +1,8 @@
 package execute
 
-// Failed returns the error that everything but Rollback fails with; nil where the transaction goes on.
+// Failed returns the error that every operation except Rollback now returns, or nil if the transaction has not
+// failed.
 func (t *Transaction) Failed() error { return t.failed }
 
-// MaxLocks is for tests.
+// MaxLocks exports maxLocks for tests.
 const MaxLocks = maxLocks

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// asked runs a statement and returns the partitions that were read.
+// asked runs a statement and returns the partitions that it read, and its result rows.
 func (f *fixture) asked(sql string) (parts []object.PartitionID, rows string) {
 	f.t.Helper()
 	var mu sync.Mutex
@@ -35,7 +35,7 @@ func (f *fixture) checked(table string) {
 	f.t.Helper()
 	t := f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: table}]
 	problems, err := f.x.CheckTable(context.Background(), t.OID, &f.s)
-	for tries := 0; err != nil && tries < 10; tries++ { // not all partitions have all descriptors yet
+	for tries := 0; err != nil && tries < 10; tries++ { // some partitions may still lack a table descriptor
 		problems, err = f.x.CheckTable(context.Background(), t.OID, &f.s)
 	}
 	if err != nil || len(problems) > 0 {
@@ -43,8 +43,9 @@ func (f *fixture) checked(table string) {
 	}
 }
 
-// TestGlobalIndexOfEqualValues guards that a look-up by a global index that is not unique asks the partition that has the entries of
-// the value, and those of the rows, and that entries follow their rows.
+// TestGlobalIndexOfEqualValues checks that a lookup in a non-unique global index reads only the partition with the
+// value's index entries and the partitions with the matching rows. It also checks that the entries are maintained
+// when rows change.
 func TestGlobalIndexOfEqualValues(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int, b int)")
@@ -80,8 +81,8 @@ func TestGlobalIndexOfEqualValues(t *testing.T) {
 	}
 }
 
-// TestGlobalIndexIsCheckedAtCommit guards that a transaction fails if others have changed what it has found by a global index,
-// or not found.
+// TestGlobalIndexIsCheckedAtCommit checks that a transaction fails if a concurrent write changes the result of one
+// of its global index lookups, including an empty result.
 func TestGlobalIndexIsCheckedAtCommit(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
@@ -118,7 +119,8 @@ func TestGlobalIndexIsCheckedAtCommit(t *testing.T) {
 	f.checked("g")
 }
 
-// TestGlobalIndexOfOneValue guards that a value which many rows have is not looked up row by row.
+// TestGlobalIndexOfOneValue checks that the rows for a very common value are not fetched one by one through the
+// index.
 func TestGlobalIndexOfOneValue(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.LookUpRows = 100 })
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
@@ -135,7 +137,7 @@ func TestGlobalIndexOfOneValue(t *testing.T) {
 		}
 	}
 	f.run("CREATE TABLE z (id int PRIMARY KEY)")
-	for _, c := range [][2]string{ // these are transactions, which cannot go on without one
+	for _, c := range [][2]string{ // these write or lock, so they cannot be restarted on a snapshot
 		{"WITH w AS (INSERT INTO z VALUES (5) RETURNING id) SELECT (SELECT id FROM w), count(*) FROM g WHERE a = 1", "5,200"},
 		{"SELECT id FROM z WHERE EXISTS (SELECT FROM g WHERE a = 1) FOR UPDATE", "5"},
 		{"SELECT id FROM z WHERE EXISTS (SELECT FROM g WHERE a = 1 AND g.id <> z.id) FOR UPDATE", "5"},
@@ -148,7 +150,8 @@ func TestGlobalIndexOfOneValue(t *testing.T) {
 	}
 }
 
-// TestGlobalIndexOfQueue guards that who takes the first row of a value neither locks others nor fails for what becomes of them.
+// TestGlobalIndexOfQueue checks that a transaction that locks the first row with an indexed value does not lock the
+// other matching rows, and does not fail if they change.
 func TestGlobalIndexOfQueue(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
@@ -170,12 +173,12 @@ func TestGlobalIndexOfQueue(t *testing.T) {
 	}
 }
 
-// TestDescriptorOnItsWay guards that a query does not fail, when it has given out rows, for a partition that had not heard of a
-// new index when its snapshot was taken.
+// TestDescriptorOnItsWay checks that a query that has already returned rows does not fail because a partition
+// lacked the descriptor of a new index when the snapshot was taken.
 func TestDescriptorOnItsWay(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (b int UNIQUE)")
-	f.run("INSERT INTO g SELECT -id FROM t") // all partitions have the entries' descriptor now
+	f.run("INSERT INTO g SELECT -id FROM t") // now every partition has the index's descriptor
 	entries := f.w.Catalog().Relation("public", "g").EntryTables(nil)[0]
 	const sql = "SELECT 1 FROM t WHERE NOT EXISTS (SELECT FROM g WHERE g.b = t.id LIMIT 1 OFFSET 1)"
 	for p := object.PartitionID(1); p <= 4; p++ {

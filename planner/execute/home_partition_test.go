@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// newTenants is a bank with a table of tenants' objects beside its own.
+// newTenants returns a bank with an additional table c, whose rows are placed by their tenant column.
 func newTenants(t *testing.T) *bank {
 	b := newBank(t, "hash")
 	b.run("CREATE TABLE c (tenant int, id int, n int, PRIMARY KEY (tenant, id)) WITH (placement = 'column', column.columns = 'tenant')")
@@ -28,7 +28,7 @@ func (b *bank) tenantID(tenant, id int64) object.ID {
 	return object.NewID(b.w.Catalog().Relation("public", "c").ID, key)
 }
 
-// moveOn moves an object to the next partition.
+// moveOn moves a row of table c to the next partition.
 func (b *bank) moveOn(tenant, id int64) {
 	b.w.Depart(b.tenantID(tenant, id), b.next(tenant, id))
 	b.w.Arrive(b.tenantID(tenant, id))
@@ -41,8 +41,8 @@ func (b *bank) next(tenant, id int64) object.PartitionID {
 	return 1
 }
 
-// TestHomeOfPrefix: the home of a prefix is asked alone, unless an object of the range lives
-// elsewhere.
+// TestHomeOfPrefix checks that a scan of a key prefix reads only the prefix's home partition, unless a row in the
+// range has moved to another partition.
 func TestHomeOfPrefix(t *testing.T) {
 	b := newTenants(t)
 	var reads, snapshots, transacts atomic.Int64
@@ -90,7 +90,7 @@ func TestHomeOfPrefix(t *testing.T) {
 	expect("DELETE FROM c WHERE tenant = 1 AND id > 20", "DELETE 2: 0 0 1")
 	b.moveOn(1, 16)
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "400: "+everywhere)
-	b.moveOn(1, 16) // home
+	b.moveOn(1, 16) // back to its home partition
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "400: "+alone)
 
 	tx := b.x.Begin(execute.TransactionOptions{})
@@ -104,11 +104,12 @@ func TestHomeOfPrefix(t *testing.T) {
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "404: "+alone)
 }
 
-// TestLeftHome: a transaction has read one partition alone, and what it has read may be elsewhere when it is committed.
+// TestLeftHome checks that a transaction that scanned only a home partition fails if a row in the scanned range
+// moves to another partition before the commit.
 func TestLeftHome(t *testing.T) {
 	for _, created := range []bool{false, true} {
 		b := newTenants(t)
-		if created { // nothing is left at the home, and there was nothing before
+		if created { // the home partition is empty both at the read and at the commit
 			b.do("DELETE FROM c WHERE tenant = 1")
 		}
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -127,7 +128,8 @@ func TestLeftHome(t *testing.T) {
 	}
 }
 
-// TestRacesOfPrefixes steps moves through statements that are for the home of a prefix.
+// TestRacesOfPrefixes injects moves at every step of statements that address only the home partition of a key
+// prefix.
 func TestRacesOfPrefixes(t *testing.T) {
 	happenings := map[string][2]func(b *bank){
 		"move":       {func(b *bank) { b.moveOn(1, 16) }},
@@ -143,7 +145,7 @@ func TestRacesOfPrefixes(t *testing.T) {
 		{"DELETE FROM c WHERE tenant = 1 AND id >= 16", "", "DELETE 3", "300"},
 	} {
 		for name, h := range happenings {
-			for away := range 3 { // moves before
+			for away := range 3 { // number of moves before the statement
 				for k := 0; ; k++ {
 					b := newTenants(t)
 					for range away {

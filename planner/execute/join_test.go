@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// plan makes the plan of a statement.
+// plan parses and plans a statement.
 func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 	f.t.Helper()
 	tree, err := dialect.Parse(context.Background(), sql)
@@ -29,8 +29,8 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 	return p
 }
 
-// join is a join of two queries by their first columns; with arrays the second one has an
-// array of them as $1.
+// join returns a plan that joins two queries on their first columns. If arrays is not nil, it is a lookup join, and
+// the right query receives an array of the left keys as $1.
 func (f *fixture) join(left, right string, arrays []int) *plan.Plan {
 	f.t.Helper()
 	var params []datum.Type
@@ -64,8 +64,8 @@ func (f *fixture) execute(p *plan.Plan, tx *execute.Transaction) (out []string) 
 	}
 }
 
-// TestJoinOfTables joins tables by all ways of reading them, in and out of transactions: a
-// statement takes one snapshot for all that it reads, and a transaction sees what it has written.
+// TestJoinOfTables joins tables using each access method, inside and outside transactions. A statement must take
+// one snapshot for all its reads, and a transaction must see its own writes.
 func TestJoinOfTables(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d SELECT g, g FROM generate_series(100, 300) AS g")
@@ -109,8 +109,8 @@ func TestJoinOfTables(t *testing.T) {
 	}
 }
 
-// TestLockingJoin guards that a query which locks some of what it reads is of one instant: outside
-// of a transaction it is one of its own, and is to be started over where something has changed.
+// TestLockingJoin checks that a query that locks only some of the rows that it reads still sees one consistent
+// state. In autocommit mode it runs in its own transaction, and must be restarted if those rows change.
 func TestLockingJoin(t *testing.T) {
 	f := newFixture(t)
 	p := f.join("SELECT id, a FROM t WHERE id < 4 FOR UPDATE", "SELECT id, a FROM t", nil)
@@ -121,5 +121,5 @@ func TestLockingJoin(t *testing.T) {
 		t.Errorf("%v after %d locks, want %v", got, locks.Load(), want)
 	}
 	f.w.SetHook(nil)
-	f.run("UPDATE t SET a = 7 WHERE id = 2") // waits for no lock
+	f.run("UPDATE t SET a = 7 WHERE id = 2") // must not block: the locks were released
 }

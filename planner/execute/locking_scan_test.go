@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestForUpdate has locks keep others away until the transaction ends.
+// TestForUpdate checks that row locks block other writers and lock requests until the transaction ends.
 func TestForUpdate(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, where := range []string{"id = 1", "id IN (1, 2)", "id < 3", "n = 100 AND id < 3"} {
@@ -22,7 +22,7 @@ func TestForUpdate(t *testing.T) {
 			b.must(tx, "SELECT id, n FROM a WHERE "+where+" ORDER BY id FOR UPDATE")
 			b.fails(other, "SELECT n FROM a WHERE id = 1 FOR UPDATE NOWAIT", pgerror.LockNotAvailable)
 			b.fails(other, "SELECT n FROM a WHERE id <= 1 FOR SHARE NOWAIT", pgerror.LockNotAvailable)
-			b.want(other, "SELECT n FROM a WHERE id = 1", "100") // reads pass
+			b.want(other, "SELECT n FROM a WHERE id = 1", "100") // plain reads do not block
 			b.s.LockTimeout = 5 * time.Millisecond
 			b.fails(nil, "UPDATE a SET n = 5 WHERE id = 1", pgerror.LockNotAvailable)
 			b.fails(nil, "UPDATE a SET n = 5", pgerror.LockNotAvailable)
@@ -37,7 +37,7 @@ func TestForUpdate(t *testing.T) {
 	})
 }
 
-// TestForUpdateWaits waits for a lock, and sees what its holder has written.
+// TestForUpdateWaits checks that SELECT FOR UPDATE waits for a locked row and then sees the lock holder's write.
 func TestForUpdateWaits(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{
@@ -84,8 +84,8 @@ func TestForUpdateWaits(t *testing.T) {
 	})
 }
 
-// TestSkipLocked takes jobs from a queue: each is taken by one, in order, and nobody
-// fails for what others do.
+// TestSkipLocked uses a table as a job queue. Each job must be claimed by exactly one transaction, in order, and no
+// transaction may fail because of the others.
 func TestSkipLocked(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, order := range []string{"id", "n DESC, id"} {
@@ -109,7 +109,8 @@ func TestSkipLocked(t *testing.T) {
 	})
 }
 
-// TestTakeJobs has two transactions take the next job in the ways that job queues do: neither waits for the other.
+// TestTakeJobs checks that two transactions can each claim a job without blocking each other, using the statements
+// that job queues commonly use.
 func TestTakeJobs(t *testing.T) {
 	const next = "SELECT id FROM a WHERE n >= 100 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
 	both(t, func(t *testing.T, b *bank) {
@@ -130,8 +131,8 @@ func TestTakeJobs(t *testing.T) {
 	})
 }
 
-// TestDeadlock has two transactions write two objects in opposite orders: one is told, the other
-// goes on.
+// TestDeadlock locks two rows in opposite orders from two transactions. One must get a deadlock error and the other
+// must proceed.
 func TestDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{"SELECT n FROM a WHERE id = %d FOR UPDATE", "UPDATE a SET n = n + 1 WHERE id = %d"} {
@@ -166,7 +167,8 @@ func TestDeadlock(t *testing.T) {
 	})
 }
 
-// TestDeadlockAtCommit guards that a COMMIT which is given up while it waits for locks leaves no doubt about its outcome.
+// TestDeadlockAtCommit checks that a COMMIT that is aborted while waiting for locks reports a deadlock, not an
+// unknown outcome.
 func TestDeadlockAtCommit(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -184,8 +186,8 @@ func TestDeadlockAtCommit(t *testing.T) {
 	})
 }
 
-// TestWritersWaitForEachOther has transactions change the same objects, statement by statement:
-// each waits for those before it, and none fails.
+// TestWritersWaitForEachOther checks that concurrent transactions that update the same rows queue for the locks and
+// all commit.
 func TestWritersWaitForEachOther(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		var all sync.WaitGroup
@@ -218,7 +220,7 @@ func TestWritersWaitForEachOther(t *testing.T) {
 	})
 }
 
-// TestSavepointGivesLocksBack holds that ROLLBACK TO gives up what was locked since.
+// TestSavepointGivesLocksBack checks that ROLLBACK TO releases the locks acquired after the savepoint.
 func TestSavepointGivesLocksBack(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -239,8 +241,8 @@ func TestSavepointGivesLocksBack(t *testing.T) {
 	})
 }
 
-// TestLostLocksFailTheTransaction has the locks of FOR UPDATE given up, as those of a silent node
-// are: the transaction hears of it. One that has only written does not need them.
+// TestLostLocksFailTheTransaction drops a transaction's locks, as happens when its node is unresponsive. The
+// transaction must fail if it used FOR UPDATE. A transaction that only wrote rows can commit without its locks.
 func TestLostLocksFailTheTransaction(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		lose := func() {
@@ -254,12 +256,12 @@ func TestLostLocksFailTheTransaction(t *testing.T) {
 			b.must(tx, "UPDATE a SET n = 1 WHERE id = 3")
 			lose()
 			if then != "" {
-				_, _, _ = b.in(tx, then) // it may hear of it here
+				_, _, _ = b.in(tx, then) // may already report the lost locks
 			}
 			b.commitFails(tx, pgerror.SerializationFailure)
 		}
 		tx := b.x.Begin(execute.TransactionOptions{})
-		b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE") // and nothing else
+		b.must(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE") // the transaction's only statement
 		lose()
 		b.commitFails(tx, pgerror.SerializationFailure)
 		tx = b.x.Begin(execute.TransactionOptions{})
@@ -269,7 +271,7 @@ func TestLostLocksFailTheTransaction(t *testing.T) {
 	})
 }
 
-// TestOwnRowsForUpdate locks what the transaction has written.
+// TestOwnRowsForUpdate checks that SELECT FOR UPDATE sees the transaction's own writes.
 func TestOwnRowsForUpdate(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, access := range []string{"id IN (1, 2, 3, 9)", "id < 4 OR id = 9"} {
@@ -285,14 +287,15 @@ func TestOwnRowsForUpdate(t *testing.T) {
 	})
 }
 
-// TestReadOnlyForUpdate refuses locks in a read-only transaction.
+// TestReadOnlyForUpdate checks that FOR UPDATE is rejected in a read-only transaction.
 func TestReadOnlyForUpdate(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
 	b.fails(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE", pgerror.ReadOnlySQLTransaction)
 }
 
-// TestLostLock has the answer to a lock lost: the locks go when the transaction ends.
+// TestLostLock drops the response to a granted lock request. The lock must still be released when the transaction
+// ends.
 func TestLostLock(t *testing.T) {
 	b := newBank(t, "hash")
 	lost := errors.New("the connection broke")
@@ -314,8 +317,8 @@ func TestLostLock(t *testing.T) {
 	b.clean()
 }
 
-// TestRejectedRowsAreNotLocked has statements name rows that the rest of their WHERE rejects: others
-// may lock them at once.
+// TestRejectedRowsAreNotLocked checks that rows addressed by primary key do not stay locked if the rest of the
+// WHERE clause filters them out.
 func TestRejectedRowsAreNotLocked(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestOracleSilent has the oracle not answer: nothing took effect, and the error
-// says so without details of the inside.
+// TestOracleSilent makes calls to the oracle fail. The error must say that the statement had no effect, and must
+// not expose internal details.
 func TestOracleSilent(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d VALUES (1, 1)")

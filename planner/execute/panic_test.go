@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestPanicsEndStatements has whatever a statement asks of partitions panic, on whichever goroutine: that ends the statement.
+// TestPanicsEndStatements injects a panic into each kind of partition call. The statement must fail with an
+// internal error, whichever goroutine panics.
 func TestPanicsEndStatements(t *testing.T) {
 	f := newFixture(t)
 	for _, sql := range []string{
@@ -29,7 +30,7 @@ func TestPanicsEndStatements(t *testing.T) {
 			})
 			err := func() (err error) {
 				defer func() {
-					if p := recover(); p != nil { // as the client's connection does
+					if p := recover(); p != nil { // the connection handler recovers in the same way
 						err = pgerror.OpaqueInternal()
 					}
 				}()
@@ -42,7 +43,7 @@ func TestPanicsEndStatements(t *testing.T) {
 				continue
 			}
 			steps++
-			background := strings.HasPrefix(sql, "CREATE INDEX") // partitions go on with it
+			background := strings.HasPrefix(sql, "CREATE INDEX") // the partitions continue the build on their own
 			if e := pgerror.As(err); (e == nil || e.Code != pgerror.InternalError) && !(background && err == nil) {
 				t.Errorf("%s, where %q panics: %v", sql, step, err)
 			}

@@ -18,14 +18,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// listen has the fixture keep what clients are told, as "code message".
+// listen starts recording the notices sent to the client, each as "code message".
 func (f *fixture) listen() *[]string {
 	told := new([]string)
 	f.s.Notice = func(n plan.Notice) { *told = append(*told, n.Code+" "+n.Message) }
 	return told
 }
 
-// history is the history of an object as texts: from>to by user, policy, version: reason.
+// history returns the placement history of account n. Each entry has the form "from>to user/policy/version:
+// reason".
 func (b *bank) history(n int64) string {
 	b.t.Helper()
 	places, err := b.w.History(context.Background(), b.id(n))
@@ -43,7 +44,8 @@ func (b *bank) history(n int64) string {
 	return strings.Join(out, "; ")
 }
 
-// chosen runs a test with accounts whose places a policy chooses, in two rounds and in one.
+// chosen runs a test on accounts that are placed by a placement policy. It runs once with separate location
+// assignment and insert, and once with both in one round trip (AtomicCreator).
 func chosen(t *testing.T, run func(t *testing.T, b *bank)) {
 	for _, placement := range []string{"chosen", "founded"} {
 		t.Run(placement, func(t *testing.T) { run(t, newBank(t, placement)) })
@@ -57,8 +59,7 @@ func (b *bank) limit(p object.PartitionID, l catalog.PartitionLimits) {
 	}
 }
 
-// TestPoliciesAreNotAsked counts the calls of policies: what reads, updates or deletes
-// objects that exist calls none.
+// TestPoliciesAreNotAsked checks that reading, updating or deleting existing rows never calls the placement policy.
 func TestPoliciesAreNotAsked(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT n FROM a WHERE id = 1",
@@ -100,7 +101,7 @@ func TestPoliciesAreNotAsked(t *testing.T) {
 	}
 }
 
-// TestCreatesAskOnce counts the calls for what is new: one for a statement.
+// TestCreatesAskOnce checks that a statement that inserts new rows calls the placement policy exactly once.
 func TestCreatesAskOnce(t *testing.T) { chosen(t, createsAskOnce) }
 
 func createsAskOnce(t *testing.T, b *bank) {
@@ -117,7 +118,7 @@ func createsAskOnce(t *testing.T, b *bank) {
 	}
 }
 
-// TestOrigins follows who has chosen a place, and why, into the oracle.
+// TestOrigins checks that the oracle records the user, placement policy and reason behind each location.
 func TestOrigins(t *testing.T) { chosen(t, origins) }
 
 func origins(t *testing.T, b *bank) {
@@ -127,7 +128,7 @@ func origins(t *testing.T, b *bank) {
 	b.must(tx, "INSERT INTO a VALUES (12, 1)")
 	b.must(tx, "INSERT INTO a VALUES (13, 1)")
 	b.w.Release([]object.ID{b.id(12)})
-	if b.w.Sweep() != 1 { // it has no object yet; COMMIT places it again
+	if b.w.Sweep() != 1 { // releases the uncommitted row's location; COMMIT assigns a new one
 		t.Fatal("the id was not given up")
 	}
 	b.commit(tx)
@@ -149,12 +150,12 @@ func origins(t *testing.T, b *bank) {
 	}
 }
 
-// TestPins moves by hand what policies then leave alone.
+// TestPins checks that an explicit MOVE pins rows, and that placement policies do not move pinned rows.
 func TestPins(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		told := b.listen()
 		b.must(nil, "MOVE a WHERE id IN (1, 2) TO PARTITION 3")
-		if at := b.w.Where(b.id(3))[0]; true { // where it is: pinned all the same
+		if at := b.w.Where(b.id(3))[0]; true { // moving a row to its current partition also pins it
 			b.must(nil, fmt.Sprintf("MOVE a WHERE id = 3 TO PARTITION %d", at))
 			b.must(nil, fmt.Sprintf("MOVE a WHERE id >= 3 AND id < 4 TO PARTITION %d", at))
 		}
@@ -180,8 +181,8 @@ func TestPins(t *testing.T) {
 	})
 }
 
-// TestBarredMoves moves to where nothing may go, as this node knows and as only the
-// oracle knows.
+// TestBarredMoves checks that MOVE to a closed partition fails, whether or not the node's catalog already shows the
+// partition as closed.
 func TestBarredMoves(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, lag := range []bool{false, true} {
@@ -197,7 +198,8 @@ func TestBarredMoves(t *testing.T) {
 	})
 }
 
-// TestLimitsOnlyTheOracleKnows closes a partition behind the node's back.
+// TestLimitsOnlyTheOracleKnows checks that inserts avoid a closed partition that the node's stale catalog still
+// shows as open.
 func TestLimitsOnlyTheOracleKnows(t *testing.T) {
 	for _, way := range []string{"statement", "founded", "transaction", "commit"} {
 		placement := "chosen"
@@ -219,7 +221,7 @@ func TestLimitsOnlyTheOracleKnows(t *testing.T) {
 			tx := b.x.Begin(execute.TransactionOptions{})
 			b.must(tx, "INSERT INTO a VALUES (11, 1), (12, 1)")
 			b.commit(tx)
-		case "commit": // the id was given up before the object was there
+		case "commit": // the row's location is released before the commit
 			tx := b.x.Begin(execute.TransactionOptions{})
 			b.must(tx, "INSERT INTO a VALUES (11, 1), (12, 1)")
 			closing()
@@ -239,7 +241,7 @@ func TestLimitsOnlyTheOracleKnows(t *testing.T) {
 	}
 }
 
-// TestNoPartitionAccepts closes all.
+// TestNoPartitionAccepts closes all partitions. Inserts must fail, while updates and deletes still work.
 func TestNoPartitionAccepts(t *testing.T) { chosen(t, noPartitionAccepts) }
 
 func noPartitionAccepts(t *testing.T, b *bank) {
@@ -251,7 +253,8 @@ func noPartitionAccepts(t *testing.T, b *bank) {
 	b.must(nil, "DELETE FROM a WHERE id = 1")
 }
 
-// TestAbsenceWhereHomeIsClosed sees that there is no object whose home accepts none.
+// TestAbsenceWhereHomeIsClosed checks that a writing transaction can read a nonexistent key whose home partition is
+// closed.
 func TestAbsenceWhereHomeIsClosed(t *testing.T) {
 	for _, lag := range []bool{false, true} {
 		b := newBank(t, "chosen")
@@ -266,7 +269,7 @@ func TestAbsenceWhereHomeIsClosed(t *testing.T) {
 	}
 }
 
-// TestClosedHome creates objects of a static table whose home accepts none.
+// TestClosedHome checks that an insert into a statically placed table fails if the row's home partition is closed.
 func TestClosedHome(t *testing.T) {
 	b := newBank(t, "hash")
 	table := b.w.Catalog().Relation("public", "a")
@@ -286,7 +289,7 @@ func TestClosedHome(t *testing.T) {
 	b.must(nil, fmt.Sprintf("INSERT INTO a VALUES (%d, 1)", other))
 	b.want(nil, "UPDATE a SET n = 1 RETURNING n", "1 1 1 1 1 1 1")
 
-	// Whoever is there already may be meant.
+	// ON CONFLICT may still target a row that already exists in the closed partition.
 	there := int64(1)
 	for b.w.Where(b.id(there))[0] != home {
 		there++
@@ -305,7 +308,8 @@ func TestClosedHome(t *testing.T) {
 	b.must(nil, "INSERT INTO a VALUES (70, 1)")
 }
 
-// TestFallBackIsToldOnce has the policy fail for a statement of many rows.
+// TestFallBackIsToldOnce checks that a multi-row statement sends the client only one warning if the placement
+// policy fails.
 func TestFallBackIsToldOnce(t *testing.T) { chosen(t, fallBackIsToldOnce) }
 
 func fallBackIsToldOnce(t *testing.T, b *bank) {
@@ -323,8 +327,8 @@ func fallBackIsToldOnce(t *testing.T, b *bank) {
 	}
 }
 
-// TestChangesOfPolicies makes, changes and drops a policy: its program is checked before
-// the oracle hears of it.
+// TestChangesOfPolicies creates, alters and drops a placement policy. The plugin must be checked before the change
+// is sent to the oracle.
 func TestChangesOfPolicies(t *testing.T) {
 	b := newBank(t, "hash")
 	told := b.listen()
@@ -345,7 +349,7 @@ func TestChangesOfPolicies(t *testing.T) {
 	}
 	checks.Store(0)
 
-	// A plan that is older than the catalog is made anew.
+	// A plan built from an older catalog must be replanned.
 	tree, err := dialect.Parse(context.Background(), "CREATE PLACEMENT POLICY other FROM 'geo-policy'")
 	if err != nil {
 		t.Fatal(err)
@@ -379,7 +383,7 @@ func TestChangesOfPolicies(t *testing.T) {
 	}
 }
 
-// TestHistory shows the places of objects.
+// TestHistory checks the output of SHOW PLACEMENT HISTORY.
 func TestHistory(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.s.Session.User = "ann"
@@ -407,7 +411,7 @@ func TestHistory(t *testing.T) {
 			return out
 		}
 		at := b.w.Where(b.id(1))[0]
-		new := b.w.Catalog().Relation("public", "a").Placement.Static // nobody has placed it
+		new := b.w.Catalog().Relation("public", "a").Placement.Static // static placement records no initial choice
 		want := []string{fmt.Sprintf("%v true>%d by true: false", new, at)}
 		if got := show(); !slices.Equal(got, want) {
 			t.Errorf("of what was never moved: %q, want %q", got, want)
@@ -422,8 +426,8 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// TestLocationsOfStaticTimes creates objects in transactions whose cached locations are of
-// a time when the table was static: the oracle has no entry of them.
+// TestLocationsOfStaticTimes inserts rows in transactions while the directory cache holds locations from when the
+// table was statically placed. The oracle has no directory entries for these locations.
 func TestLocationsOfStaticTimes(t *testing.T) {
 	for name, statements := range map[string][]string{
 		"created":          {"INSERT INTO a VALUES (70, 5)"},
@@ -436,12 +440,12 @@ func TestLocationsOfStaticTimes(t *testing.T) {
 		home := b.w.Where(b.id(70))[0]
 		b.must(nil, fmt.Sprintf("MOVE a WHERE id = 70 TO PARTITION %d", home%3+1))
 		b.must(nil, "MOVE a WHERE id = 70 TO POLICY UNPIN")
-		l := b.w.Directory(b.id(70)) // its home has no marker any more
+		l := b.w.Directory(b.id(70)) // the home partition no longer marks the row as moved
 		b.must(nil, "DELETE FROM a WHERE id = 70")
 		b.w.Release([]object.ID{b.id(70)})
 		b.w.Sweep()
 		b.w.RaiseVersionFloor()
-		b.must(nil, "DELETE FROM a") // what is left would be without entries
+		b.must(nil, "DELETE FROM a") // remaining rows would have no directory entries
 		b.must(nil, "ALTER TABLE a SET (placement = 'chosen')")
 		remember := func() { b.w.SetCached(b.id(70), l) }
 
@@ -461,7 +465,7 @@ func TestLocationsOfStaticTimes(t *testing.T) {
 	}
 }
 
-// TestExplainOfBarredMoves says that a MOVE would fail.
+// TestExplainOfBarredMoves checks that EXPLAIN sends a notice if the MOVE would fail.
 func TestExplainOfBarredMoves(t *testing.T) {
 	b := newBank(t, "hash")
 	told := b.listen()

@@ -13,11 +13,11 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// stepped has an event happen before step k of what follows, and later before step
-// k+6. reached tells whether there is a step k.
+// stepped injects an event into the code under test. It calls act before step k and later before step k+6, where a
+// step is a call of the fake cluster's hook. reached records whether step k occurred.
 type stepped struct {
 	b       *bank
-	mu      sync.Mutex // guards what follows: hooks are called from several goroutines
+	mu      sync.Mutex // guards the fields below; hooks run on several goroutines
 	k, n    int
 	acting  bool
 	act     func()
@@ -40,7 +40,7 @@ func (s *stepped) start() {
 		s.acting = true
 		s.mu.Unlock()
 		switch {
-		case n == s.k && s.b.w.Locks() > 0: // the event would wait for a lock for ever
+		case n == s.k && s.b.w.Locks() > 0: // the event would block forever on a lock
 			s.reached, s.later = true, nil
 		case n == s.k:
 			s.reached = true
@@ -78,13 +78,13 @@ func (b *bank) move(n int64) {
 	b.w.Arrive(b.id(n))
 }
 
-// event is what happens between two steps.
+// event is a concurrent action that is injected between two steps of a statement.
 type event struct {
 	name  string
 	act   func(b *bank)
 	later func(b *bank)
-	// fails says that a transaction may fail for it, with 40001; moves, that one may that
-	// has read ranges.
+	// fails is true if the event may make a transaction fail with 40001. moves is true if it may do so only to a
+	// transaction that has read key ranges.
 	fails, moves bool
 }
 
@@ -113,7 +113,7 @@ var events = []event{
 	{name: "another object", act: func(b *bank) { b.do("INSERT INTO a VALUES (60, 0)"); b.do("DELETE FROM a WHERE id = 60") }},
 }
 
-// giveUp has the oracle drop what it knows of ids that nobody has created.
+// giveUp makes the oracle and the directory cache forget the locations of the given accounts, which must not exist.
 func (b *bank) giveUp(ids ...int64) {
 	for _, n := range ids {
 		b.w.Release([]object.ID{b.id(n)})
@@ -122,7 +122,7 @@ func (b *bank) giveUp(ids ...int64) {
 	b.w.Sweep()
 }
 
-// do runs a statement from whatever goroutine.
+// do runs an autocommit statement. Unlike must, it is safe to call from any goroutine.
 func (b *bank) do(sql string) {
 	if _, _, err := b.in(nil, sql); err != nil {
 		b.t.Errorf("%s: %v", sql, err)
@@ -133,7 +133,7 @@ func (b *bank) transfer(from, to int) {
 	b.do(fmt.Sprintf("UPDATE a SET n = n + CASE WHEN id = %d THEN -10 ELSE 10 END WHERE id IN (%d, %d)", from, from, to))
 }
 
-// sweep runs something with each event before each of its steps.
+// sweep calls run and then check for every combination of placement, event and step at which the event is injected.
 func sweep(t *testing.T, run func(b *bank) error, check func(t *testing.T, b *bank, e event, k int, err error)) {
 	for _, placement := range placements {
 		for _, e := range events {
@@ -173,8 +173,7 @@ func sum(t *testing.T, b *bank) {
 	}
 }
 
-// TestRacesOfReads steps events through reads of several partitions: each sees one
-// instant (invariant 3).
+// TestRacesOfReads injects events into multi-partition reads. Each read must see one consistent state.
 func TestRacesOfReads(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT sum(n) FROM a",
@@ -190,8 +189,8 @@ func TestRacesOfReads(t *testing.T) {
 	}
 }
 
-// TestRacesOfWrites steps events through writes of several partitions: all or nothing,
-// and never an error that a retry inside could have solved.
+// TestRacesOfWrites injects events into multi-partition writes. Each write must be atomic, and must not return an
+// error that an internal retry could have avoided.
 func TestRacesOfWrites(t *testing.T) {
 	for _, sql := range []string{
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4)",
@@ -215,7 +214,7 @@ func TestRacesOfWrites(t *testing.T) {
 	}
 }
 
-// TestRacesOfDeletes steps events through a delete: nothing of it is left.
+// TestRacesOfDeletes injects events into a DELETE, which must still remove all matching rows.
 func TestRacesOfDeletes(t *testing.T) {
 	for _, sql := range []string{"DELETE FROM a WHERE id IN (1, 4, 5, 6)", "DELETE FROM a WHERE id = 1 OR id > 3"} {
 		sweep(t, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
@@ -226,9 +225,9 @@ func TestRacesOfDeletes(t *testing.T) {
 	}
 }
 
-// TestRacesOfTransactions steps events through transactions: they commit, or fail with
-// 40001 for something that has really changed, and then nothing of them is there. What
-// follows an arrow is what a statement has to give: a transaction sees its own writes.
+// TestRacesOfTransactions injects events into transactions. Each transaction must either commit, or fail with 40001
+// because of a real conflict and leave no effects. In the scripts, "->" introduces a statement's expected result,
+// which includes the transaction's own writes.
 func TestRacesOfTransactions(t *testing.T) {
 	for _, script := range []string{
 		"SELECT n FROM a WHERE id = 1; SELECT n FROM a WHERE id = 2; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
@@ -272,7 +271,8 @@ func TestRacesOfTransactions(t *testing.T) {
 	}
 }
 
-// TestUnknownOutcome loses the answer to a commit, and one to a statement of its own.
+// TestUnknownOutcome checks the errors returned when the response to a COMMIT or to an autocommit statement is
+// lost.
 func TestUnknownOutcome(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		lost := errors.New("the connection broke")
@@ -298,11 +298,11 @@ func TestUnknownOutcome(t *testing.T) {
 			b.fails(nil, "UPDATE a SET n = n + 1 WHERE id IN (3, 4, 5)", c.want)
 			b.w.SetHook(nil)
 		}
-		b.want(nil, "SELECT sum(n) FROM a", "605") // each at most once
+		b.want(nil, "SELECT sum(n) FROM a", "605") // no write was applied twice
 	})
 }
 
-// TestNothingInPart fails a statement in one partition: nothing is done in the others.
+// TestNothingInPart checks that a statement that fails in one partition has no effect in the others.
 func TestNothingInPart(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for sql, want := range map[string]string{
@@ -326,14 +326,13 @@ func TestNothingInPart(t *testing.T) {
 	})
 }
 
-// TestReleases guards that ids are given up when a delete has been committed, and not
-// before.
+// TestReleases checks that the locations of deleted rows are released after the commit, and not before.
 func TestReleases(t *testing.T) {
 	b := newBank(t, "chosen")
 	tx := b.x.Begin(execute.TransactionOptions{})
 	b.must(tx, "DELETE FROM a WHERE id IN (1, 2)")
 	b.must(tx, "INSERT INTO a VALUES (2, 2)")
-	b.must(tx, "SELECT n FROM a WHERE id = 70") // its absence is checked where it is given a place
+	b.must(tx, "SELECT n FROM a WHERE id = 70") // COMMIT assigns a temporary location to validate the absence
 	if n := b.w.Sweep(); n != 0 {
 		t.Errorf("%d ids were given up before the commit", n)
 	}
@@ -344,7 +343,8 @@ func TestReleases(t *testing.T) {
 	b.want(nil, "SELECT id, n FROM a WHERE id IN (1, 2, 70)", "2,2")
 }
 
-// TestSchemaChange changes a table under a transaction that has read it: the change waits, and the transaction goes on.
+// TestSchemaChange checks that DDL waits for a transaction that has read the table, and that the transaction can
+// continue.
 func TestSchemaChange(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.run("CREATE TABLE b (id int PRIMARY KEY, n int)")
@@ -371,7 +371,7 @@ func TestSchemaChange(t *testing.T) {
 				b.run("ALTER TABLE a DROP COLUMN IF EXISTS x")
 			}
 		}
-		// One that has not used the table yet goes on.
+		// A transaction that has not used the table yet is unaffected.
 		tx := b.x.Begin(execute.TransactionOptions{})
 		b.must(tx, "SELECT 1")
 		b.must(nil, "ALTER TABLE a ADD COLUMN x int")
@@ -381,7 +381,8 @@ func TestSchemaChange(t *testing.T) {
 	})
 }
 
-// TestSchemaChangeWaits changes a table whose rows transactions have locked: they go on, and are committed.
+// TestSchemaChangeWaits checks that DDL waits for transactions that hold row locks in the table, and that they can
+// continue and commit.
 func TestSchemaChangeWaits(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, change := range []string{"ALTER TABLE a ADD COLUMN x int", "CREATE INDEX i ON a (n)", "CREATE UNIQUE INDEX u ON a (id, n)", "TRUNCATE a", "DROP TABLE a"} {

@@ -19,11 +19,11 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// country is a world whose objects live in the partition that their column n says.
+// country is a bank whose placement policy puts each row in the partition given by its column n.
 type country struct {
 	*bank
 	mu    sync.Mutex
-	asked []int64 // keys that the policy was asked about again
+	asked []int64 // keys passed to the placement policy for relocation
 }
 
 func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.FakeCluster, *execute.Dependencies)) *country {
@@ -74,7 +74,7 @@ func (c *country) counter(name string) int64 {
 	return 0
 }
 
-// until waits for a condition.
+// until polls cond until it is true, and fails the test after a timeout.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(60 * time.Second); !cond(); time.Sleep(time.Millisecond) {
@@ -84,7 +84,7 @@ func until(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// lives waits until objects live in a partition.
+// lives waits until the given rows are in partition p.
 func (c *country) lives(p object.PartitionID, ids ...int64) {
 	c.t.Helper()
 	for _, n := range ids {
@@ -94,8 +94,8 @@ func (c *country) lives(p object.PartitionID, ids ...int64) {
 	}
 }
 
-// TestReplace updates the column that places objects, in all ways: exactly what was updated
-// is asked about, and moved behind the statement.
+// TestReplace updates the placement column with every kind of statement. Exactly the updated rows must be passed to
+// the placement policy and relocated after the statement.
 func TestReplace(t *testing.T) {
 	for _, test := range []struct {
 		sql, out, tag string
@@ -118,7 +118,7 @@ func TestReplace(t *testing.T) {
 		for _, cached := range []bool{true, false} {
 			for _, in := range []bool{false, true} {
 				c := newCountry(t, execute.Config{})
-				if !cached { // what is asked from the oracle may be chosen for in vain
+				if !cached { // on a cache miss the policy may also be called for existing rows
 					for n := range int64(6) {
 						c.w.SetCached(c.id(n+1), object.Location{})
 					}
@@ -154,7 +154,7 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestReplaceWhatStands asks about what a transaction does in the end.
+// TestReplaceWhatStands checks that relocation considers only the writes that a transaction finally commits.
 func TestReplaceWhatStands(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	tx := c.x.Begin(execute.TransactionOptions{})
@@ -169,7 +169,7 @@ func TestReplaceWhatStands(t *testing.T) {
 	c.must(tx, "UPDATE a SET n = 3 WHERE id = 3")
 	c.must(tx, "DELETE FROM a WHERE id = 3")
 	c.must(tx, "INSERT INTO a VALUES (80, 1)")
-	c.must(tx, "UPDATE a SET n = 4 WHERE id = 80") // it was placed by what it was
+	c.must(tx, "UPDATE a SET n = 4 WHERE id = 80") // the row was placed using its inserted value
 	if n := c.counter("replace_asked"); n != 0 {
 		t.Errorf("%d were asked about before the commit", n)
 	}
@@ -185,12 +185,12 @@ func TestReplaceWhatStands(t *testing.T) {
 	}
 }
 
-// TestReplaceTakesNoSnapshot reads objects of several partitions, which need not be of one
-// instant.
+// TestReplaceTakesNoSnapshot checks that relocation reads rows from several partitions without a snapshot, since it
+// does not need a consistent view.
 func TestReplaceTakesNoSnapshot(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.must(nil, "MOVE a WHERE id > 3 TO PARTITION 2 NO PIN")
-	c.must(nil, "SELECT n FROM a WHERE id IN (1, 2, 3, 4, 5, 6)") // the node knows where they live
+	c.must(nil, "SELECT n FROM a WHERE id IN (1, 2, 3, 4, 5, 6)") // warm the directory cache
 	snapshots, asked := c.count("snapshot"), c.counter("replace_asked")
 	tx := c.x.Begin(execute.TransactionOptions{})
 	c.must(tx, "UPDATE a SET n = 3")
@@ -202,7 +202,8 @@ func TestReplaceTakesNoSnapshot(t *testing.T) {
 	}
 }
 
-// TestReplaceTriesAgain defers, fails and pins.
+// TestReplaceTriesAgain checks that deferred and failed relocations are retried, and that pinned rows are not
+// relocated.
 func TestReplaceTriesAgain(t *testing.T) {
 	var deferred, failures atomic.Int64
 	c := newCountry(t, execute.Config{})
@@ -229,15 +230,15 @@ func TestReplaceTriesAgain(t *testing.T) {
 	c.x.Close()
 	c.lives(4, 1)
 
-	before = c.counter("replace_dropped")          // the last one, too, if the end has come in its way
-	c.must(nil, "UPDATE a SET n = 2 WHERE id = 2") // nobody hears of it any more
+	before = c.counter("replace_dropped")          // may include the previous update, if Close interrupted it
+	c.must(nil, "UPDATE a SET n = 2 WHERE id = 2") // the relocation worker has stopped
 	if n := c.counter("replace_dropped") - before; n != 1 {
 		t.Errorf("%d dropped after the end", n)
 	}
 	c.x.Close()
 }
 
-// slowMover never gets an object to partition 2, and notes where it was to move one last.
+// slowMover never completes a move to partition 2. It records the destination of the latest move request.
 type slowMover struct {
 	*executetest.FakeCluster
 	last atomic.Uint32
@@ -250,7 +251,8 @@ func (m *slowMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.
 	return m.FakeCluster.Move(ctx, r)
 }
 
-// TestReplaceStopsACopy changes a row back while its group is being copied: the oracle has to hear that it stays.
+// TestReplaceStopsACopy reverts an update while the row's placement group is being copied to another partition. The
+// oracle must be told that the placement group stays where it is.
 func TestReplaceStopsACopy(t *testing.T) {
 	var mover slowMover
 	c := newCountry(t, execute.Config{}, func(w *executetest.FakeCluster, deps *execute.Dependencies) {
@@ -265,14 +267,14 @@ func TestReplaceStopsACopy(t *testing.T) {
 	}
 }
 
-// TestReplaceWithinABudget defers many moves at a time: they come back as the budget allows,
-// and none is given up.
+// TestReplaceWithinABudget makes the move budget defer many relocations at once. All of them must be retried as the
+// budget allows, and none may be dropped.
 func TestReplaceWithinABudget(t *testing.T) {
 	var mu sync.Mutex
 	var room float64
 	last := time.Now()
 	c := newCountry(t, execute.Config{})
-	c.w.Defers = func(object.ID) bool { // 200 a second, at most 20 at once
+	c.w.Defers = func(object.ID) bool { // token bucket: 200 per second, burst of 20
 		mu.Lock()
 		defer mu.Unlock()
 		now := time.Now()
@@ -296,7 +298,7 @@ func TestReplaceWithinABudget(t *testing.T) {
 	}
 }
 
-// TestReplaceIsBounded fills the queue: it costs the statement nothing.
+// TestReplaceIsBounded checks that a full relocation queue does not block or fail statements.
 func TestReplaceIsBounded(t *testing.T) {
 	stuck := make(chan struct{})
 	c := newCountry(t, execute.Config{RelocateQueue: 2})
@@ -317,7 +319,8 @@ func TestReplaceIsBounded(t *testing.T) {
 	until(t, "the rest", func() bool { return c.counter("replace_moved") >= 2 })
 }
 
-// TestMoveAsksAboutFewLargeRows holds that the rows which wait for the policy are bounded by their bytes.
+// TestMoveAsksAboutFewLargeRows checks that the batches of rows passed to the placement policy are limited by their
+// size in bytes.
 func TestMoveAsksAboutFewLargeRows(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.run("CREATE TABLE big (id int PRIMARY KEY, n int, v text) WITH (placement = 'chosen')")
@@ -334,14 +337,14 @@ func TestMoveAsksAboutFewLargeRows(t *testing.T) {
 	}
 }
 
-// traces keeps what was touched.
+// traces records the object accesses that the executor reports.
 type traces struct{ told [][]execute.ObjectAccess }
 
 func (s *traces) Touched(touches []execute.ObjectAccess) {
 	s.told = append(s.told, slices.Clone(touches))
 }
 
-// texts are the touches as texts, one for each command.
+// texts formats the recorded accesses, one string per command.
 func (s *traces) texts() (out []string) {
 	kinds := map[execute.AccessKind]string{execute.AccessRead: "read", execute.AccessCreate: "create", execute.AccessUpdate: "update", execute.AccessDelete: "delete"}
 	for _, command := range s.told {
@@ -370,7 +373,7 @@ func (s *traces) texts() (out []string) {
 	return out
 }
 
-// TestTrace hears of each command that took effect once.
+// TestTrace checks that each command that took effect is traced exactly once.
 func TestTrace(t *testing.T) {
 	s := &traces{}
 	c := newCountry(t, execute.Config{}, func(_ *executetest.FakeCluster, d *execute.Dependencies) { d.Trace = s })

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestAnalyze samples a table that is read whole, and one that is not: its share of each partition is larger than what
-// a sample reads there. Where keys have gaps, no row is read twice.
+// TestAnalyze samples a table that is small enough to be read completely, and tables that have more rows per
+// partition than the sample reads. No row may be read twice, even if the keys have gaps.
 func TestAnalyze(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE large (id int PRIMARY KEY, a int)")

@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// TestScanAgain runs one plan while its range grows: how partitions are asked depends on what they had last.
+// TestScanAgain reuses one plan while its table grows. The way a scan queries the partitions depends on the size of
+// the plan's previous result.
 func TestScanAgain(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE a (id int PRIMARY KEY, n int)")

@@ -9,17 +9,17 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestReadOnlyReadsOneState has everything change while a READ ONLY transaction reads: it
-// sees the state of its first statement, whatever way it asks, and does not fail.
+// TestReadOnlyReadsOneState changes and moves rows during a READ ONLY transaction. With every access method, the
+// transaction must succeed and see the state as of its first statement.
 func TestReadOnlyReadsOneState(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
-		b.must(nil, "UPDATE a SET n = 50 WHERE id = 6") // nothing was read yet
+		b.must(nil, "UPDATE a SET n = 50 WHERE id = 6") // visible, because the snapshot is not taken yet
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
 		b.must(nil, "UPDATE a SET n = 7")
 		b.must(nil, "DELETE FROM a WHERE id IN (1, 2)")
 		b.must(nil, "INSERT INTO a VALUES (1, 8), (9, 9)")
-		for id := int64(3); id < 6; id++ { // nobody knows where they were
+		for id := int64(3); id < 6; id++ { // the directory does not keep the old locations
 			at := b.w.Where(b.id(id))[0]
 			b.w.Depart(b.id(id), at%3+1)
 			b.w.Arrive(b.id(id))
@@ -42,8 +42,8 @@ func TestReadOnlyReadsOneState(t *testing.T) {
 	})
 }
 
-// TestReadOnlyThatIsTakenBack holds that only a transaction that can never write reads a
-// snapshot.
+// TestReadOnlyThatIsTakenBack checks that a transaction reads from a snapshot only if it can never write. ROLLBACK
+// TO SAVEPOINT can undo a switch to READ ONLY.
 func TestReadOnlyThatIsTakenBack(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -61,7 +61,7 @@ func TestReadOnlyThatIsTakenBack(t *testing.T) {
 		tx.Rollback()
 
 		tx = b.x.Begin(execute.TransactionOptions{ReadOnly: true})
-		if err := tx.Savepoint("s"); err != nil { // as drivers do before each statement
+		if err := tx.Savepoint("s"); err != nil { // some drivers set a savepoint before each statement
 			t.Fatal(err)
 		}
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "7")
@@ -71,8 +71,8 @@ func TestReadOnlyThatIsTakenBack(t *testing.T) {
 	})
 }
 
-// TestLostSnapshot holds that a READ ONLY transaction fails, and does not read another
-// state, where its snapshot is lost, or a table is not what it was.
+// TestLostSnapshot checks that a READ ONLY transaction fails, instead of reading a different state, if its snapshot
+// is lost or a table has been altered.
 func TestLostSnapshot(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		begin := func() *execute.Transaction {
@@ -95,14 +95,14 @@ func TestLostSnapshot(t *testing.T) {
 			tx.Rollback()
 		}
 		tx := begin()
-		tx.Unlock() // as where the node that knows what it has read does not answer
+		tx.Unlock() // as if DDL could not reach the node that holds the table locks
 		b.must(nil, "ALTER TABLE a ADD COLUMN extra int")
 		b.fails(tx, "SELECT sum(n) FROM a", pgerror.SerializationFailure)
 		tx.Rollback()
 	})
 }
 
-// TestReadOnlyCost bounds what one look-up asks the partitions.
+// TestReadOnlyCost checks that a point lookup in a READ ONLY transaction costs exactly one read request.
 func TestReadOnlyCost(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})

@@ -18,13 +18,14 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// bank is a world with accounts in several partitions, the sum of which is 100 each.
+// bank is a fixture with a table of accounts spread over several partitions. Each account starts with a balance of
+// 100.
 type bank struct{ *fixture }
 
 const accounts = 6
 
-// newBank makes accounts. Placement founded is chosen where the oracle and the partitions
-// share a log.
+// newBank creates a bank with the given placement policy. The special name "founded" means the policy "chosen" with
+// an AtomicCreator, as when the oracle and the partitions share a Raft log.
 func newBank(t *testing.T, placement string) *bank {
 	w := executetest.New(3)
 	deps := w.Dependencies()
@@ -48,7 +49,7 @@ func newBank(t *testing.T, placement string) *bank {
 	return b
 }
 
-// id is the id of an account.
+// id returns the object ID of account n.
 func (b *bank) id(n int64) object.ID {
 	t := b.w.Catalog().Relation("public", "a")
 	key, err := datum.AppendKey(nil, datum.NewInt(n), t.Columns[0].Type)
@@ -58,7 +59,8 @@ func (b *bank) id(n int64) object.ID {
 	return object.NewID(t.ID, key)
 }
 
-// in runs a statement in a transaction, as a session does: anew where that is asked for.
+// in runs a statement in tx, or in autocommit mode if tx is nil. Like a session, it retries after ErrReplan and
+// ErrRestart.
 func (f *fixture) in(tx *execute.Transaction, sql string) (out []string, tag string, err error) {
 	f.t.Helper()
 	for range 100 {
@@ -100,7 +102,7 @@ func drain(e *execute.Execution) (out []string, tag string, err error) {
 	}
 }
 
-// must runs a statement and returns its rows.
+// must runs a statement that must succeed, and returns its rows separated by spaces.
 func (f *fixture) must(tx *execute.Transaction, sql string) string {
 	f.t.Helper()
 	out, _, err := f.in(tx, sql)
@@ -110,7 +112,7 @@ func (f *fixture) must(tx *execute.Transaction, sql string) string {
 	return strings.Join(out, " ")
 }
 
-// fails runs a statement that fails with a code, and returns the error.
+// fails runs a statement that must fail with the SQLSTATE want, and returns the error.
 func (f *fixture) fails(tx *execute.Transaction, sql, want string) *pgerror.Error {
 	f.t.Helper()
 	_, _, err := f.in(tx, sql)
@@ -143,7 +145,7 @@ func (f *fixture) want(tx *execute.Transaction, sql, want string) {
 	}
 }
 
-// clean checks that nothing is left open.
+// clean checks that no cursors, snapshots or locks remain.
 func (f *fixture) clean() {
 	f.t.Helper()
 	if c, s, l := f.w.Cursors(), f.w.Snapshots(), f.w.Locks(); c+s+l != 0 {
@@ -153,7 +155,7 @@ func (f *fixture) clean() {
 
 var placements = []string{"hash", "chosen", "founded"}
 
-// both runs a test with static placement and with a policy.
+// both runs a test on a new bank for each entry of placements, which covers static and policy-chosen placement.
 func both(t *testing.T, run func(t *testing.T, b *bank)) {
 	for _, placement := range placements {
 		t.Run(placement, func(t *testing.T) {
@@ -209,8 +211,8 @@ func TestRollback(t *testing.T) {
 	})
 }
 
-// TestConflicts has another session change what a transaction has read: a write is
-// refused, and what is read later is not of another state (invariant 3).
+// TestConflicts changes rows that a transaction has read. The transaction must not commit a write, and its later
+// reads must not see an inconsistent state.
 func TestConflicts(t *testing.T) {
 	for _, c := range []struct{ name, first, other, then, want string }{
 		{"lost update", "SELECT n FROM a WHERE id = 1", "UPDATE a SET n = 5 WHERE id = 1", "UPDATE a SET n = 101 WHERE id = 1", "key (1) of table \"a\""},
@@ -257,7 +259,7 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-// TestNoConflict has another session change what a transaction has not read.
+// TestNoConflict checks that a transaction commits if concurrent writes affect only rows that it has not read.
 func TestNoConflict(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -274,8 +276,8 @@ func TestNoConflict(t *testing.T) {
 	})
 }
 
-// TestOwnObjectLivesNowhere has the oracle drop the entry of an object that exists in
-// the transaction only: the transaction sees it all the same. (Found by tests/fault.)
+// TestOwnObjectLivesNowhere makes the oracle drop the directory entry of a row that a transaction has inserted but
+// not committed. The transaction must still see the row. tests/fault found this bug.
 func TestOwnObjectLivesNowhere(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -293,7 +295,8 @@ func TestOwnObjectLivesNowhere(t *testing.T) {
 	})
 }
 
-// TestCollapse guards that an object is written once, against what was there first.
+// TestCollapse checks that several writes to a row in one transaction collapse into one write, which is validated
+// against the row's original state.
 func TestCollapse(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
@@ -310,7 +313,7 @@ func TestCollapse(t *testing.T) {
 		b.must(tx, "INSERT INTO a VALUES (30, 1)")
 		b.must(tx, "DELETE FROM a WHERE id = 30")
 		b.must(tx, "UPDATE a SET n = 1 WHERE id = 2")
-		b.s.LockTimeout = time.Millisecond // what it has written, it has for itself
+		b.s.LockTimeout = time.Millisecond // the transaction still holds the lock on key 30
 		b.fails(nil, "INSERT INTO a VALUES (30, 2)", pgerror.LockNotAvailable)
 		b.s.LockTimeout = 0
 		b.commit(tx)
@@ -330,18 +333,18 @@ func TestSavepoints(t *testing.T) {
 		check(tx.Savepoint("x"))
 		b.must(tx, "UPDATE a SET n = 2 WHERE id = 1")
 		b.must(tx, "DELETE FROM a WHERE id = 2")
-		check(tx.Savepoint("x")) // hides the first
+		check(tx.Savepoint("x")) // shadows the first savepoint x
 		b.must(tx, "INSERT INTO a VALUES (2, 22), (40, 40)")
 		b.fails(tx, "INSERT INTO a VALUES (40, 41)", pgerror.UniqueViolation)
 		check(tx.RollbackTo("x"))
 		b.want(tx, "SELECT id, n FROM a WHERE id IN (1, 2, 40)", "1,2")
-		check(tx.RollbackTo("x")) // it is still there
+		check(tx.RollbackTo("x")) // the savepoint survives ROLLBACK TO
 		check(tx.Savepoint("y"))
 		b.must(tx, "UPDATE a SET n = 3 WHERE id = 1")
 		check(tx.Release("y"))
 		b.want(tx, "SELECT n FROM a WHERE id = 1", "3")
 		check(tx.Release("x"))
-		check(tx.RollbackTo("x")) // the first one
+		check(tx.RollbackTo("x")) // the first savepoint x
 		b.want(tx, "SELECT id, n FROM a WHERE id IN (1, 2, 40) ORDER BY id", "1,1 2,100")
 		for _, err := range []error{tx.RollbackTo("y"), tx.Release("z")} {
 			if code(err) != "3B001" {
@@ -355,7 +358,7 @@ func TestSavepoints(t *testing.T) {
 		b.commit(tx)
 		b.want(nil, "SELECT id, n FROM a ORDER BY id", "1,1 2,100 3,100 4,100 5,100 6,100")
 
-		// What was read stays read.
+		// Rolling back to a savepoint does not remove reads from the read set.
 		tx = b.x.Begin(execute.TransactionOptions{})
 		check(tx.Savepoint("x"))
 		b.must(tx, "SELECT n FROM a WHERE id = 1")
@@ -383,7 +386,7 @@ func TestNotInABlock(t *testing.T) {
 	b.commit(tx)
 }
 
-// TestTooMuch bounds what a transaction keeps.
+// TestTooMuch checks that both writes and reads count toward a transaction's memory limit.
 func TestTooMuch(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(execute.TransactionOptions{MaxBytes: 20000})
@@ -400,8 +403,8 @@ func TestTooMuch(t *testing.T) {
 	tx.Rollback()
 }
 
-// TestOpenScan reads on from a query of a transaction after other statements: what it
-// gives out later is of the state of the transaction, or it fails.
+// TestOpenScan resumes an open query after other statements of its transaction have run. The query must return rows
+// consistent with the transaction's other reads, or fail.
 func TestOpenScan(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, change := range []bool{false, true} {
@@ -417,7 +420,7 @@ func TestOpenScan(t *testing.T) {
 			if change {
 				b.must(nil, "UPDATE a SET n = n + 1 WHERE id = 6")
 			}
-			// This one is of a state in which the last object is another one.
+			// If change is true, this read sees a state in which the scan's last row has been updated.
 			b.must(tx, "SELECT n FROM a WHERE id = 1000")
 			n := 0
 			for err == nil {
@@ -436,7 +439,7 @@ func TestOpenScan(t *testing.T) {
 	})
 }
 
-// TestInsertSelectIsOneStep changes the source while an INSERT ... SELECT is carried out.
+// TestInsertSelectIsOneStep checks that INSERT ... SELECT is atomic when its source table changes concurrently.
 func TestInsertSelectIsOneStep(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.run("CREATE TABLE copy (id int PRIMARY KEY, n int)")
@@ -489,7 +492,8 @@ func TestExplainTellsPartitions(t *testing.T) {
 	}
 }
 
-// TestExplainAnalyzeChanges: statements of WITH that change data are carried out once, whoever reads their rows.
+// TestExplainAnalyzeChanges checks that EXPLAIN ANALYZE executes a data-modifying CTE exactly once, whether or not
+// its rows are read.
 func TestExplainAnalyzeChanges(t *testing.T) {
 	b := newBank(t, "hash")
 	b.must(nil, "EXPLAIN ANALYZE WITH w AS (INSERT INTO a (id, n) VALUES (1001, 1) RETURNING id) SELECT 1")
@@ -498,7 +502,7 @@ func TestExplainAnalyzeChanges(t *testing.T) {
 	b.want(nil, "SELECT n FROM a WHERE id = 1001", "3")
 }
 
-// TestStepsAreTakenBack holds that a statement which is started again does not find what it has written itself.
+// TestStepsAreTakenBack checks that a restarted statement does not see the writes of its previous attempt.
 func TestStepsAreTakenBack(t *testing.T) {
 	b := newBank(t, "chosen")
 	b.run("CREATE TABLE u (id int PRIMARY KEY, label int UNIQUE)")
@@ -508,9 +512,9 @@ func TestStepsAreTakenBack(t *testing.T) {
 	} {
 		for step, reached := 1, true; reached; step++ {
 			sql := fmt.Sprintf(sql, step)
-			var calls atomic.Int32 // partitions are asked side by side
+			var calls atomic.Int32 // hooks run concurrently
 			b.w.SetHook(func(call string, _ object.PartitionID) error {
-				if call == "locate" || call == "confirm" { // where objects are does not hang on the plan
+				if call == "locate" || call == "confirm" { // directory lookups do not depend on the plan
 					return nil
 				}
 				if calls.Add(1) == int32(step) {
@@ -530,7 +534,8 @@ func TestStepsAreTakenBack(t *testing.T) {
 	}
 }
 
-// TestRangeAtHomeNeedsNoSnapshot guards that a transaction's write of rows with one home pins nothing.
+// TestRangeAtHomeNeedsNoSnapshot checks that a range update in a transaction takes no snapshot if all its rows have
+// the same home partition.
 func TestRangeAtHomeNeedsNoSnapshot(t *testing.T) {
 	b := newBank(t, placements[0])
 	b.must(nil, "CREATE TABLE line (o int, n int, v int, PRIMARY KEY (o, n)) WITH (placement = 'column', 'placement.columns' = 'o')")

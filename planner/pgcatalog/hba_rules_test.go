@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestRulesOfAccess holds that pg_hba_file_rules takes rules apart as PostgreSQL does.
+// TestRulesOfAccess checks that pg_hba_file_rules splits rules into columns as PostgreSQL does.
 func TestRulesOfAccess(t *testing.T) {
 	s := testSource(t)
 	var err error

@@ -45,7 +45,7 @@ func testSource(t *testing.T) *Source {
 	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics}}
 }
 
-// testStatistics are those of a table with one row.
+// testStatistics returns statistics for a table with one row.
 func testStatistics(t *catalog.Table) *statistics.Table {
 	s := &statistics.Table{Count: 1, Columns: make([]statistics.Column, len(t.Columns))}
 	for i := range s.Columns {
@@ -58,7 +58,7 @@ func testStatistics(t *catalog.Table) *statistics.Table {
 	return s
 }
 
-// testView is a view of the first table.
+// testView returns a view over the table "account".
 func testView(oid object.OID, name string, materialized bool) *catalog.Table {
 	return &catalog.Table{
 		ID: object.TableID(oid), OID: oid, Schema: catalog.PublicSchema, Name: name, PrimaryKey: []int{0},
@@ -70,7 +70,7 @@ func testView(oid object.OID, name string, materialized bool) *catalog.Table {
 	}
 }
 
-// empty are relations that have no rows in the catalog of testSource.
+// empty lists the relations that have no rows in the catalog of testSource.
 var empty = []string{
 	"pg_settings", "pg_stat_activity", "pg_stat_progress_copy", "pg_stat_progress_create_index", "pg_locks", "pg_auth_members", "pg_default_acl", "pg_db_role_setting",
 	"pg_stat_statements", "pg_stat_statements_info", "pg_cursors", "pg_prepared_statements", "pg_sequence", "pg_sequences", "sequences", "pg_enum", "pg_shdescription", "applicable_roles", "domains", "domain_constraints",
@@ -78,8 +78,9 @@ var empty = []string{
 	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend",
 }
 
-// TestRowsFitTheirColumns computes all relations: each value is of its column's kind, and none is NULL
-// where PostgreSQL has none. A row that is asked for by a number is the one that there is among all.
+// TestRowsFitTheirColumns generates the rows of every system relation. Each value must match its column's type, and
+// must not be NULL if PostgreSQL declares the column NOT NULL. A lookup by OID must find the same number of rows as
+// a full scan.
 func TestRowsFitTheirColumns(t *testing.T) {
 	s := testSource(t)
 	for _, r := range relations().all {
@@ -123,8 +124,8 @@ func TestRowsFitTheirColumns(t *testing.T) {
 	}
 }
 
-// TestDependentsHeedCancel holds that going through all tables for pg_depend ends with its statement, and that what
-// was found until then is not taken for all.
+// TestDependentsHeedCancel checks that the scan of all tables for pg_depend stops on cancellation, and that its
+// partial result is not reused as if it were complete.
 func TestDependentsHeedCancel(t *testing.T) {
 	s := testSource(t)
 	cancelled, cancel := context.WithCancel(t.Context())

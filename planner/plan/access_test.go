@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestCeiling guards that a value that a key column cannot hold matches nothing,
-// and bounds a range at the right place.
+// TestCeiling checks that a value that a key column cannot represent matches no row, and is rounded correctly when
+// used as a range bound.
 func TestCeiling(t *testing.T) {
 	num := func(s string) datum.Datum {
 		d, err := datum.ParseText(s, datum.Numeric, nil)
@@ -72,7 +72,7 @@ func keyTable() *catalog.Table {
 		{Name: "x", Type: datum.Int8, NotNull: true, Serial: true}, {Name: "gone", Type: datum.Int4, Dropped: true}}}
 }
 
-// TestResolveBounds guards the bound on how many objects a statement may name.
+// TestResolveBounds checks the limit on the number of keys that a statement may address.
 func TestResolveBounds(t *testing.T) {
 	elems := make([]datum.Datum, 2000)
 	for i := range elems {
@@ -93,8 +93,7 @@ func TestResolveBounds(t *testing.T) {
 	}
 }
 
-// TestResolveWholeTable guards that the range of a table holds all its objects
-// and no other's.
+// TestResolveWholeTable checks that a table's key range covers all of its objects and none of another table.
 func TestResolveWholeTable(t *testing.T) {
 	o, err := (&Access{Table: keyTable(), All: true}).Resolve(&expr.Env{})
 	if err != nil || len(o.Spans) != 1 {
@@ -110,8 +109,8 @@ func TestResolveWholeTable(t *testing.T) {
 	}
 }
 
-// TestResolveKeysAndRanges guards that a key within a range is not meant twice,
-// and that keys beside ranges become ranges.
+// TestResolveKeysAndRanges checks that a key inside a range is not returned twice, and that individual keys are
+// converted to ranges if the access also has ranges.
 func TestResolveKeysAndRanges(t *testing.T) {
 	table := keyTable()
 	one := func(v int64) KeyValues {
@@ -133,8 +132,8 @@ func TestResolveKeysAndRanges(t *testing.T) {
 	}
 }
 
-// TestResolvePairs guards that keys of several columns are found by arrays that belong together,
-// and that one which no object has is left out.
+// TestResolvePairs checks that multi-column keys are built from parallel arrays, and that keys that cannot exist
+// (NULL or out of range) are omitted.
 func TestResolvePairs(t *testing.T) {
 	table := keyTable()
 	array := func(elem, array datum.Type, values ...datum.Datum) KeyValues {
@@ -165,7 +164,7 @@ func TestResolvePairs(t *testing.T) {
 	}
 }
 
-// BenchmarkResolvePoint is what a point read pays to find its key.
+// BenchmarkResolvePoint measures the cost of computing the key for a point read.
 func BenchmarkResolvePoint(b *testing.B) {
 	table := &catalog.Table{ID: 7, PrimaryKey: []int{0}, Columns: []catalog.Column{{Name: "a", Type: datum.Int8}}}
 	a := &Access{Table: table, Alternatives: []KeyCondition{{Prefix: []KeyValues{
@@ -179,8 +178,8 @@ func BenchmarkResolvePoint(b *testing.B) {
 	}
 }
 
-// TestSinglePartition guards which accesses have one home: those that fix each column of the
-// placement, and all before it, to one value.
+// TestSinglePartition checks which accesses have a single home partition. An access must fix every placement
+// column, and all key columns before it, to one value.
 func TestSinglePartition(t *testing.T) {
 	table := *keyTable()
 	one := KeyValues{Exprs: []expr.Expr{expr.NewConst(datum.NewInt(1), datum.Int4)}, Type: datum.Int4}
@@ -219,7 +218,7 @@ func TestSinglePartition(t *testing.T) {
 	}
 }
 
-// interrupted ends a statement at the n-th look.
+// interrupted is a context that reports cancellation from the nth call of Err onward.
 type interrupted struct {
 	context.Context
 	looks, n int
@@ -232,7 +231,7 @@ func (c *interrupted) Err() error {
 	return nil
 }
 
-// A statement that names many keys can be cancelled while they are computed, and not only when they are sorted.
+// A statement with many keys can be canceled while the keys are computed, not only while they are sorted.
 func TestResolveHeedsCancel(t *testing.T) {
 	const many = 500
 	var out, in []expr.Expr

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestTextWithFacts guards what EXPLAIN and EXPLAIN ANALYZE say beside the plan.
+// TestTextWithFacts checks the execution statistics that EXPLAIN and EXPLAIN ANALYZE print in addition to the plan.
 func TestTextWithFacts(t *testing.T) {
 	table := keyTable()
 	scan := &Scan{Table: table, Columns: 1, Access: &Access{Table: table, Alternatives: []KeyCondition{{Prefix: []KeyValues{
@@ -103,7 +103,7 @@ Execution Time: 3.000 ms`)
   Round Trips: 1`)
 }
 
-// TestTextOfMove guards the dry run of MOVE.
+// TestTextOfMove checks the output of EXPLAIN MOVE.
 func TestTextOfMove(t *testing.T) {
 	table := keyTable()
 	table.Placement.Policy = "list"
@@ -121,7 +121,7 @@ Round Trips: 0`
 	}
 }
 
-// TestTextIsBounded guards that a list of many values is cut.
+// TestTextIsBounded checks that long value lists are truncated.
 func TestTextIsBounded(t *testing.T) {
 	var list []expr.Expr
 	for i := range 1000 {
@@ -133,8 +133,8 @@ func TestTextIsBounded(t *testing.T) {
 	}
 }
 
-// TestTextOfCombined guards what EXPLAIN says of stages with two inputs, and of queries that
-// stand beside the tree.
+// TestTextOfCombined checks the EXPLAIN output for stages with two inputs, and for subqueries and CTEs, which are
+// outside the main plan tree.
 func TestTextOfCombined(t *testing.T) {
 	column := func(i int, name string) expr.Expr { return expr.NewColumn(i, datum.Int4, name) }
 	values := &Values{Rows: [][]expr.Expr{{expr.NewConst(datum.NewInt(1), datum.Int4)}}, Columns: 1}

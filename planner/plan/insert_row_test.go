@@ -55,7 +55,7 @@ func TestBuild(t *testing.T) {
 	}
 }
 
-// TestBuildRefuses guards PostgreSQL's texts of what an INSERT may violate.
+// TestBuildRefuses checks that constraint violations in an INSERT produce PostgreSQL's error codes and details.
 func TestBuildRefuses(t *testing.T) {
 	n := buildInsert(t)
 	lost := errors.New("no sequence")
@@ -85,7 +85,7 @@ func TestBuildRefuses(t *testing.T) {
 	}
 }
 
-// TestBuildSerialRange guards that a column has no value of a sequence that its type has not.
+// TestBuildSerialRange checks that a sequence value is rejected if it is out of range for the column's type.
 func TestBuildSerialRange(t *testing.T) {
 	n := buildInsert(t)
 	n.Table.Columns[2].Type = datum.Int2
@@ -96,7 +96,7 @@ func TestBuildSerialRange(t *testing.T) {
 	}
 }
 
-// TestLimit guards the errors and the bounds of LIMIT and OFFSET.
+// TestLimit checks the validation of LIMIT and OFFSET, and the number of input rows that they require.
 func TestLimit(t *testing.T) {
 	env := &expr.Env{Params: []datum.Datum{datum.NewInt(3), datum.NewInt(-1), datum.Null}}
 	p := func(i int) expr.Expr { return param(i, datum.Int8) }

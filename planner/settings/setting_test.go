@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestReadSetting is the table of values that parameters take.
+// TestReadSetting checks how parameter values are parsed, stored and displayed.
 func TestReadSetting(t *testing.T) {
 	for _, c := range []struct{ name, value, kept, shown string }{
 		{"statement_timeout", "1min", "60000", "1min"},

@@ -8,12 +8,13 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestSampleOfRuns holds that runs of neighbours do not mislead: each fourth row has the same order as the one before.
+// TestSampleOfRuns checks that sampling runs of adjacent rows does not bias the estimates, even if adjacent rows
+// are correlated. In the second column, every four consecutive rows share a value.
 func TestSampleOfRuns(t *testing.T) {
 	const rows = 400_000
 	r := rand.New(rand.NewPCG(1, 1))
 	row := func(i int) []datum.Datum {
-		skewed := datum.NewInt(0) // half of all
+		skewed := datum.NewInt(0) // half of all rows
 		if i%2 == 1 {
 			skewed = datum.NewInt(int64(r.IntN(1000)) + 1)
 		}

@@ -28,7 +28,7 @@ func TestSumsOfAllSessions(t *testing.T) {
 	}
 }
 
-// TestBounds holds that statements which come once neither fill the memory nor push out one that is in use.
+// TestBounds checks that one-off statements neither exceed the memory limit nor evict a frequently used statement.
 func TestBounds(t *testing.T) {
 	for _, text := range []string{"q", strings.Repeat("q", MaxText)} {
 		var table Table

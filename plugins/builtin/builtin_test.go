@@ -152,8 +152,8 @@ func TestLeastLoadedSpreadsABurst(t *testing.T) {
 	}
 }
 
-// TestLeastLoadedLeavesWhatIsEven guards that MOVE <table> TO POLICY moves what
-// makes loads even and no more, and that a dry run leaves no trace.
+// TestLeastLoadedLeavesWhatIsEven checks that MOVE ... TO POLICY moves only as many objects as needed to balance
+// the load, and that a dry run does not change the policy's state.
 func TestLeastLoadedLeavesWhatIsEven(t *testing.T) {
 	p, err := configure(t, "least_loaded", nil)
 	if err != nil {
@@ -179,7 +179,7 @@ func TestLeastLoadedLeavesWhatIsEven(t *testing.T) {
 		t.Errorf("%d objects leave even partitions", n)
 	}
 	size := sizeOf(placement.Object{Values: row("a", "1", "eu", "1")})
-	moves(false, 100_000+8*size, 100_000) // what is placed on top of an older report
+	moves(false, 100_000+8*size, 100_000) // these placements apply to an older load report
 	for range 2 {
 		if n := moves(true, 100_000+20*size, 100_000); n != 10 {
 			t.Errorf("%d objects of 20 too many are to leave, want 10", n)
@@ -216,13 +216,13 @@ func TestOptionsAreChecked(t *testing.T) {
 	}
 }
 
-// What a policy says that it reads is all that it looks at: the others may be NULL, and those
-// behind the last one may be missing.
+// A policy uses only the columns that it declares in ReadColumns. The other values may be NULL, and those after the
+// last declared column may be missing.
 func TestReadColumns(t *testing.T) {
 	cases := []struct {
 		name    string
 		options placement.Options
-		last    int // column that is read; -1: none
+		last    int // index of the last column read; -1 if none
 	}{
 		{"hash", nil, -1},
 		{"column", placement.Options{"placement.columns": "region, tenant"}, 2},

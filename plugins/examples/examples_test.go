@@ -1,4 +1,4 @@
-// Package examples tries the example policies out as their authors would.
+// Package examples tests the example placement policies the way a plugin author would.
 package examples
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/verify"
 )
 
-// build builds an example's program.
+// build compiles an example plugin and returns the path of the executable.
 func build(t *testing.T, example string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), example+"-policy")
@@ -23,10 +23,10 @@ func build(t *testing.T, example string) string {
 	return path
 }
 
-// passes wants everything that is tried of a policy to be as it should be.
+// passes runs the plugin verifier and fails the test unless all checks pass.
 func passes(t *testing.T, cfg verify.Config) *verify.Report {
 	t.Helper()
-	cfg.Deadline = 5 * time.Second // this is no test of how quick the machine is
+	cfg.Deadline = 5 * time.Second // generous, so that a slow machine does not fail the test
 	report, err := verify.Run(context.Background(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func detail(t *testing.T, r *verify.Report, check string) string {
 	return ""
 }
 
-// messages is a table whose rows live in groups.
+// messages returns a table whose rows are in placement groups by tenant.
 func messages(t *testing.T) placement.Table {
 	t.Helper()
 	table, err := verify.ParseTable("tenant text, id bigint, body text", "tenant, id", "tenant")

@@ -17,8 +17,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/verify"
 )
 
-// nodePolicy installs the policy that is written in JavaScript, as its README says, and
-// returns its program.
+// nodePolicy installs the JavaScript example plugin as its README describes, and returns the path of the
+// executable.
 func nodePolicy(t *testing.T) string {
 	t.Helper()
 	for _, name := range []string{"node", "npm"} {
@@ -50,7 +50,7 @@ func nodePolicy(t *testing.T) string {
 	return program
 }
 
-// The contract is public: a program that knows only placement.proto passes all trials.
+// A plugin written from placement.proto alone, without the Go SDK, must pass all verifier checks.
 func TestNode(t *testing.T) {
 	program := nodePolicy(t)
 	r := passes(t, verify.Config{Program: program, PlainText: true, TableOptions: map[string]string{"busy.label": "region=us"}})
@@ -85,7 +85,7 @@ func TestNode(t *testing.T) {
 	}{
 		{nil, []uint32{3, 3}},
 		{placement.Options{"busy.label": "disk=ssd"}, []uint32{4, 4}},
-		{placement.Options{"busy.label": "disk=tape"}, []uint32{1, 2}}, // their homes
+		{placement.Options{"busy.label": "disk=tape"}, []uint32{1, 2}}, // no label matches, so the home partitions are used
 	} {
 		if accepted, err := p.Configure(ctx, c.options, *b.Table); err != nil || len(accepted.ReplaceColumns) > 0 {
 			t.Fatalf("%v: accepted as %+v, error %v", c.options, accepted, err)

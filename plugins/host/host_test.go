@@ -20,7 +20,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// programs makes a folder with a program for each behaviour.
+// programs returns a directory that contains a test plugin for each named behavior.
 func programs(t *testing.T, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -30,7 +30,7 @@ func programs(t *testing.T, names ...string) string {
 	return dir
 }
 
-// buffer is a log that can be read meanwhile.
+// buffer is a log destination that is safe to read while it is being written.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -54,7 +54,7 @@ func newHost(t *testing.T, cfg Config) *Host {
 	if cfg.HealthInterval == 0 {
 		cfg.HealthInterval = 50 * time.Millisecond
 	}
-	if cfg.HealthTimeout == 0 { // a program that a busy machine keeps waiting is well
+	if cfg.HealthTimeout == 0 { // do not mistake a slow machine for an unhealthy plugin
 		cfg.HealthTimeout = time.Minute
 	}
 	if cfg.StartTimeout == 0 {
@@ -91,7 +91,7 @@ func batch() *placement.Batch {
 	}
 }
 
-// until waits for a condition.
+// until polls cond until it is true, and fails the test after a minute.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(60 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
@@ -122,7 +122,7 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// A policy that does not answer costs its deadline, is killed and started again.
+// A call to a misbehaving plugin fails by its deadline. An unresponsive plugin is killed and restarted.
 func TestMisbehaviour(t *testing.T) {
 	cases := map[string]string{
 		"hangs": "did not respond within", "crashes": "", "panics": "", "short": "0 placements for 1 objects",
@@ -168,7 +168,7 @@ func TestMisbehaviour(t *testing.T) {
 	}
 }
 
-// A process that was stopped is noticed without a call, and killed.
+// The health check detects a process that was stopped by SIGSTOP and kills it, without any Place call.
 func TestStopped(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "good"), Backoff: time.Millisecond, HealthTimeout: 500 * time.Millisecond})
 	p := open(t, h, "good")
@@ -183,8 +183,7 @@ func TestStopped(t *testing.T) {
 	}
 }
 
-// What a policy prints is logged with its name, at most so much of it; and however it
-// prints, it goes on.
+// A plugin's output is logged with the policy name and is rate-limited. Printing never blocks the plugin.
 func TestTalkative(t *testing.T) {
 	log := &buffer{}
 	h := newHost(t, Config{Dir: programs(t, "prints", "floods", "raw"), CallTimeout: 20 * time.Second, MaxLogLinesPerSecond: 10,
@@ -238,7 +237,7 @@ func TestStartFails(t *testing.T) {
 	}
 }
 
-// swap puts another program in the place of the one that runs.
+// swap replaces the running process of p with one started from spec.
 func swap(ctx context.Context, p *Plugin, spec Spec) error {
 	c, err := p.host.StartCandidate(ctx, spec)
 	if err != nil {
@@ -283,7 +282,7 @@ func TestSwap(t *testing.T) {
 	}
 }
 
-// A policy does not outlive the process that has started it.
+// A plugin process exits when its host process dies.
 func TestDiesWithHost(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "HOST_TEST_DIR="+programs(t, "good"), "TMPDIR="+t.TempDir())
@@ -304,7 +303,7 @@ func TestDiesWithHost(t *testing.T) {
 	until(t, "the policy is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || zombie(pid) })
 }
 
-// zombie reports whether a process is dead and was not waited for.
+// zombie reports whether a process has exited but has not been reaped.
 func zombie(pid int) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && strings.Contains(string(b), ") Z ")

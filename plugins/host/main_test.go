@@ -23,7 +23,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// The test binary is the policies' program as well: its name says how it behaves.
+// The test binary also serves as the plugin executable. Its file name selects the plugin's behavior.
 func TestMain(m *testing.M) {
 	if how, ok := hosttest.PluginName(); ok {
 		behave(how)
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// behave is a policy that behaves in one way.
+// behave runs the test plugin with the named behavior.
 func behave(how string) {
 	switch how {
 	case "ends":
@@ -61,7 +61,7 @@ func behave(how string) {
 	placement.Serve(&policy{how: how})
 }
 
-// garbage encodes answers of Place as no protobuf.
+// garbage is a codec that encodes Place responses as invalid protobuf.
 type garbage struct{ encoding.Codec }
 
 func (g garbage) Marshal(v any) ([]byte, error) {
@@ -75,10 +75,10 @@ func (garbage) Name() string { return "proto" }
 
 func (garbage) Unmarshal(b []byte, v any) error { return proto.Unmarshal(b, v.(proto.Message)) }
 
-// policy places everything at home, after it has behaved.
+// policy performs the behavior named by how, and places every object in its home partition.
 type policy struct {
 	how   string
-	color string // an option of the table
+	color string // value of the table option "color"
 }
 
 func (p *policy) Name() string { return p.how }
@@ -109,13 +109,13 @@ func (p *policy) Replace(ctx context.Context, b *placement.Batch) ([]placement.P
 }
 
 const (
-	// slowTime is what an answer to a slow question takes.
+	// slowTime is how long the plugin takes to answer a request with the hint "slow".
 	slowTime = 200 * time.Millisecond
-	// atOnce are the questions that the program together wants to have before it answers.
+	// atOnce is the number of concurrent requests that the plugin "together" waits for before it responds.
 	atOnce = 2 * maxIdleStreams
 )
 
-var asked sync.WaitGroup // of the program together
+var asked sync.WaitGroup // counts down the requests to the plugin "together"
 
 func (p *policy) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	placed := make([]placement.Placement, len(b.Objects))
@@ -135,7 +135,7 @@ func (p *policy) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 	switch p.how {
 	case "tells":
 		placed[0].Reason = fmt.Sprintf("%s %v of %s %v, %v", p.color, b.Table.Columns, b.Table.Name, b.Table.Key, b.Partitions)
-		slices.Reverse(b.Partitions) // which is its own matter
+		slices.Reverse(b.Partitions) // modifying the batch must not affect later requests
 		b.Table.Name = ""
 	case "together":
 		asked.Done()
@@ -158,7 +158,7 @@ func (p *policy) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 		for i := range 20000 {
 			fmt.Fprintln(os.Stderr, "line", i)
 		}
-	case "raw": // not through the SDK, and no line
+	case "raw": // bypasses the SDK and writes without newlines
 		for range 20 {
 			_, _ = syscall.Write(1, bytes.Repeat([]byte("x"), 64<<10))
 		}
@@ -171,7 +171,7 @@ func (p *policy) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 		}
 	case "verbose":
 		placed[0].Reason = "\x00" + strings.Repeat("ä", 1000)
-	case "leaves": // children behind: one in its group, one that holds its output and has left the group
+	case "leaves": // one child stays in the process group; one leaves it and keeps the output pipe open
 		for _, setsid := range []bool{false, true} {
 			c := exec.Command("/bin/sleep", "5")
 			c.Stdout, c.Stderr = os.NewFile(1, "stdout"), os.NewFile(2, "stderr")
@@ -187,7 +187,7 @@ func (p *policy) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 	return placed, nil
 }
 
-// hostUntilKilled opens a policy, tells its process id and waits.
+// hostUntilKilled starts a plugin, prints the plugin's process ID and blocks forever.
 func hostUntilKilled(dir string) {
 	h, err := New(Config{Dir: dir})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// idle is the number of conversations with the program that wait for a question.
+// idle returns the number of idle PlaceMany streams to the plugin.
 func (p *Plugin) idle() int {
 	c := &p.proc.Load().streams
 	c.mu.Lock()
@@ -24,8 +24,8 @@ func (p *Plugin) idle() int {
 	return len(c.idle)
 }
 
-// Questions that come one after another have one conversation, those at once have one each,
-// and not more than some are kept.
+// Sequential requests reuse one stream, and concurrent requests each get their own. At most maxIdleStreams streams
+// are kept afterwards.
 func TestConversations(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "good", "together"), CallTimeout: time.Minute})
 	p := open(t, h, "good")
@@ -37,7 +37,7 @@ func TestConversations(t *testing.T) {
 	if n := p.idle(); n != 1 {
 		t.Errorf("%d conversations after one question at a time", n)
 	}
-	p = open(t, h, "together") // it answers nobody before all have asked
+	p = open(t, h, "together") // responds only after all requests have arrived
 	var asking sync.WaitGroup
 	for range atOnce {
 		asking.Go(func() {
@@ -52,8 +52,8 @@ func TestConversations(t *testing.T) {
 	}
 }
 
-// A question whose asker is gone, one that is refused and one that is answered wrongly end
-// their conversations; the next one is answered.
+// A stream is closed if its request is canceled, rejected or answered with an invalid response. The next request
+// still succeeds.
 func TestConversationEnds(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "hinted"), CallTimeout: 30 * time.Second})
 	p := open(t, h, "hinted")
@@ -81,8 +81,8 @@ func TestConversationEnds(t *testing.T) {
 	}
 }
 
-// What is not sent again is as it was in the question before, whatever the policy does with
-// what it gets; what has changed is sent.
+// Fields that are omitted from a request on a stream keep their values from the previous request, even if the
+// policy modified its copy. Changed fields are sent again.
 func TestSameAsBefore(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "tells"), CallTimeout: 30 * time.Second})
 	p := open(t, h, "tells")
@@ -115,11 +115,11 @@ func TestSameAsBefore(t *testing.T) {
 	}
 }
 
-// oldPolicy is a client of a program that does not know PlaceMany, or ends it early.
+// oldPolicy is a fake gRPC client for a plugin whose PlaceMany is unimplemented or fails.
 type oldPolicy struct {
 	placementpb.PolicyClient
 	placed int
-	err    error // of PlaceMany
+	err    error // returned by PlaceMany
 }
 
 func (o *oldPolicy) Place(context.Context, *placementpb.PlaceRequest, ...grpc.CallOption) (*placementpb.PlaceResponse, error) {
@@ -131,7 +131,7 @@ func (o *oldPolicy) PlaceMany(context.Context, ...grpc.CallOption) (grpc.BidiStr
 	return nil, o.err
 }
 
-// A program that does not know PlaceMany is asked by Place.
+// The host falls back to Place if the plugin does not implement PlaceMany.
 func TestWithoutConversations(t *testing.T) {
 	old := &oldPolicy{err: status.Error(codes.Unimplemented, "unknown method PlaceMany")}
 	c := streamPool{policy: old}

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// FuzzQuestion: a question is what protobuf reads of it, apart from what nobody knows and
-// from texts that are no UTF-8; and nothing panics.
+// FuzzQuestion checks that unmarshalPlaceRequest never panics and agrees with the protobuf library, except for
+// unknown fields and invalid UTF-8.
 func FuzzQuestion(f *testing.F) {
 	whole := &placementpb.PlaceRequest{
 		Table:   &placementpb.Table{Name: "t", Columns: []*placementpb.Column{{Name: "id", Type: "bigint"}}, Key: []string{"id"}},
@@ -30,20 +30,20 @@ func FuzzQuestion(f *testing.F) {
 			f.Fatal(err)
 		}
 		f.Add(b)
-		f.Add(append(b, b...))                            // two messages are read as one
-		f.Add(append(b, 0x98, 0x06, 0x01))                // a field that nobody knows
-		f.Add(append(b, 0x1a, 0x04, 0x08, 0x05, 0x08))    // objects that end too early
-		f.Add(append(b, 0x1a, 0x04, 0x08, 5, 0x10, 6))    // numbers that are not packed
-		f.Add(append(b, 0x18, 0x01))                      // objects that are a number
-		f.Add(append(b, 0x1a, 0x05, 0x22, 3, 0x12, 1))    // a text that ends too early
-		f.Add(append(b, 0x1a, 0x05, 0x22, 3, 0x0d, 1, 1)) // a column that is no number
+		f.Add(append(b, b...))                            // concatenated messages are merged
+		f.Add(append(b, 0x98, 0x06, 0x01))                // unknown field
+		f.Add(append(b, 0x1a, 0x04, 0x08, 0x05, 0x08))    // truncated objects message
+		f.Add(append(b, 0x1a, 0x04, 0x08, 5, 0x10, 6))    // unpacked repeated numbers
+		f.Add(append(b, 0x18, 0x01))                      // objects field with the varint wire type
+		f.Add(append(b, 0x1a, 0x05, 0x22, 3, 0x12, 1))    // truncated string
+		f.Add(append(b, 0x1a, 0x05, 0x22, 3, 0x0d, 1, 1)) // column field with the wrong wire type
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var want, got placementpb.PlaceRequest
 		wrong := protobuf.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, &want)
 		err := unmarshalPlaceRequest(b, &got)
 		switch {
-		case wrong != nil: // a text may be no UTF-8
+		case wrong != nil: // only protobuf rejects invalid UTF-8
 			return
 		case err != nil:
 			t.Fatalf("%x: %v", b, err)

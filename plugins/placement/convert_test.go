@@ -36,7 +36,7 @@ func sample(objects int, living bool) *Batch {
 	return b
 }
 
-// sent is what a program gets of a batch.
+// sent encodes and decodes a batch, and returns it as a plugin would receive it.
 func sent(t *testing.T, b *Batch, columns []int) *Batch {
 	t.Helper()
 	text, err := proto.Marshal(b.Message(Options{"a": "b"}, columns))
@@ -53,7 +53,7 @@ func sent(t *testing.T, b *Batch, columns []int) *Batch {
 	return BatchOf(&r)
 }
 
-// A batch arrives as it was sent; columns that were not are NULL.
+// A batch survives encoding and decoding. Columns that were not sent are NULL.
 func TestBatch(t *testing.T) {
 	for _, objects := range []int{0, 1, 7} {
 		for _, living := range []bool{false, true} {
@@ -78,7 +78,7 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// What does not fit its table or its objects does no harm.
+// Values that do not match the table's columns or the number of objects are ignored safely.
 func TestStrangeBatch(t *testing.T) {
 	r := sample(2, true).Message(nil, nil)
 	r.Objects.Current, r.Objects.Bytes = r.Objects.Current[:1], nil
@@ -95,7 +95,7 @@ func TestStrangeBatch(t *testing.T) {
 	}
 }
 
-// An answer arrives as it was given, and reasons that are shared are sent once.
+// A response survives encoding and decoding, and each distinct reason is sent only once.
 func TestAnswer(t *testing.T) {
 	placed := []Placement{{1, "de"}, {2, "us"}, {2, "us"}, {3, "de"}, {4, ""}}
 	m := encodePlacements(placed)
@@ -130,7 +130,7 @@ func TestAnswersThatDoNotFit(t *testing.T) {
 	}
 }
 
-// What Rebalance is asked, and says, arrives as it was sent.
+// Rebalance requests and responses survive encoding and decoding.
 func TestBalance(t *testing.T) {
 	table := people
 	table.Group, table.GroupName = []string{"id"}, "person"
@@ -153,7 +153,7 @@ func TestBalance(t *testing.T) {
 	}
 }
 
-// mover moves the second group.
+// mover is a policy whose Rebalance always moves the second placement group.
 type mover struct{}
 
 func (mover) Name() string                                       { return "mover" }

@@ -34,7 +34,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestVersionIsRequired guards what an author without a checkout gets.
+// TestVersionIsRequired checks the go.mod that is generated for an author who has no ssmr checkout. It must require
+// a released version.
 func TestVersionIsRequired(t *testing.T) {
 	files, err := render(&Result{Name: "shop", Program: "shop-policy", Module: "example.com/shop", Source: Source{Version: "v1.2.3", Go: "1.26.8"}})
 	if err != nil {

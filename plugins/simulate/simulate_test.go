@@ -17,7 +17,7 @@ import (
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// orders are placed by hash, and belong to tenants.
+// orders is a hash-placed table whose primary key starts with a tenant.
 var orders = &trace.Table{
 	ID: 7, Name: "orders", Key: []string{"tenant", "id"},
 	Columns:   []trace.Column{{Name: "tenant", Type: "text"}, {Name: "id", Type: "bigint"}, {Name: "country", Type: "text"}},
@@ -26,7 +26,7 @@ var orders = &trace.Table{
 
 func ptr(s string) *string { return &s }
 
-// workload writes a trace: five tenants' transactions, each over objects of one tenant.
+// workload builds a trace file for a test.
 type workload struct {
 	lines []trace.Line
 	at    time.Time
@@ -76,8 +76,8 @@ func created(table *trace.Table, key []string, values ...string) trace.AccessRec
 	return t
 }
 
-// tenants is a workload of pairs: two orders of one tenant are created, and then changed,
-// each time in one transaction.
+// tenants returns a workload in which one transaction creates two orders of the same tenant and the next
+// transaction updates both.
 func tenants(partitions int) *workload {
 	w := newWorkload(partitions, orders)
 	for i := range 500 {
@@ -106,7 +106,8 @@ func simulate(t *testing.T, cfg Config) *Report {
 	return report
 }
 
-// TestColumnAgainstHash is the point of it all: what placement by tenant is worth.
+// TestColumnAgainstHash covers the simulator's main use: measuring the benefit of placement by tenant over hash
+// placement.
 func TestColumnAgainstHash(t *testing.T) {
 	r := simulate(t, Config{
 		Traces:    []string{tenants(4).write(t)},
@@ -119,7 +120,7 @@ func TestColumnAgainstHash(t *testing.T) {
 	if column.SinglePartitionShare != 1 || column.MeanPartitions != 1 {
 		t.Errorf("column: %.3f of commands touch one partition, want all", column.SinglePartitionShare)
 	}
-	// Two objects are in one of four partitions by chance.
+	// With four partitions, two objects share a partition with probability 1/4.
 	if hash.SinglePartitionShare < 0.2 || hash.SinglePartitionShare > 0.3 || hash.MeanPartitions < 1.7 || hash.MeanPartitions > 1.8 {
 		t.Errorf("hash: %.3f of commands touch one partition, want 1/4", hash.SinglePartitionShare)
 	}
@@ -137,14 +138,15 @@ func TestColumnAgainstHash(t *testing.T) {
 	}
 }
 
-// TestGroups: with groups, a policy that knows nothing of tenants keeps each together, and ranges of one touch one partition.
+// TestGroups checks that placement groups keep each tenant's rows together under a policy that is unaware of
+// tenants, so that a range over one tenant touches one partition.
 func TestGroups(t *testing.T) {
 	w := tenants(4)
 	for i := range 50 {
 		w.command(trace.AccessRecord{Table: orders.ID, Range: []string{fmt.Sprintf("tenant-%d", i)}})
 	}
-	w.command(trace.AccessRecord{Table: orders.ID})                              // all
-	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"tenant-x"}}) // of a tenant that has none
+	w.command(trace.AccessRecord{Table: orders.ID})                              // the whole table
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"tenant-x"}}) // a tenant without rows
 	r := simulate(t, Config{
 		Traces:    []string{w.write(t)},
 		Candidate: PolicyChoice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "tenant"}},
@@ -170,7 +172,7 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// TestMorePartitions guards that --partitions counts, and not what the trace says.
+// TestMorePartitions checks that --partitions overrides the number of partitions in the trace.
 func TestMorePartitions(t *testing.T) {
 	r := simulate(t, Config{
 		Traces: []string{tenants(4).write(t)}, Partitions: 16,
@@ -186,13 +188,13 @@ func TestMorePartitions(t *testing.T) {
 	}
 }
 
-// TestRanges guards the rule by which ranges are counted.
+// TestRanges checks how many partitions a range access is counted as touching.
 func TestRanges(t *testing.T) {
 	w := newWorkload(4, orders)
-	w.command(trace.AccessRecord{Table: orders.ID})                                   // all of the table
-	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme"}})          // of a tenant
+	w.command(trace.AccessRecord{Table: orders.ID})                                   // the whole table
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme"}})          // one tenant
 	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme", "1"}})     // one object
-	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme"}}, created( // in its tenant's home
+	w.command(trace.AccessRecord{Table: orders.ID, Range: []string{"acme"}}, created( // created in the same tenant's home partition
 		orders, []string{"acme", "2"}, "acme", "2", "de"))
 	r := simulate(t, Config{
 		Traces:    []string{w.write(t)},
@@ -206,7 +208,7 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// TestDeletedObjectsAreNoLoad guards that loads are those at the end.
+// TestDeletedObjectsAreNoLoad checks that the reported partition sizes are those at the end of the trace.
 func TestDeletedObjectsAreNoLoad(t *testing.T) {
 	w := newWorkload(2, orders)
 	for i := range 10 {
@@ -216,7 +218,7 @@ func TestDeletedObjectsAreNoLoad(t *testing.T) {
 		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Delete, Key: []string{"a", fmt.Sprint(i)}})
 	}
 	w.command(created(orders, []string{"a", "9"}, "a", "9", "de"))             // ON CONFLICT
-	w.command(trace.AccessRecord{Table: orders.ID, Key: []string{"old", "1"}}) // was there before
+	w.command(trace.AccessRecord{Table: orders.ID, Key: []string{"old", "1"}}) // existed before the trace started
 	r := simulate(t, Config{Traces: []string{w.write(t)}, Candidate: PolicyChoice{Policy: "least_loaded"}})
 	for _, o := range r.Outcomes {
 		objects, bytes := int64(0), int64(0)
@@ -229,7 +231,7 @@ func TestDeletedObjectsAreNoLoad(t *testing.T) {
 	}
 }
 
-// geoDir holds the example, once geoBuilt has built it.
+// geoDir is the directory of the geo example plugin. It is set by geoBuilt.
 var geoDir string
 
 var geoBuilt = sync.OnceValues(func() (string, error) {
@@ -262,7 +264,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestProgram replays under a program: calls, Replace, fall-backs, a table that it refuses.
+// TestProgram replays a trace with a plugin. It covers call counts, relocation, fallback placement, and a table
+// that the plugin rejects.
 func TestProgram(t *testing.T) {
 	people := &trace.Table{
 		ID: 8, Name: "people", Key: []string{"id"}, Columns: []trace.Column{{Name: "id", Type: "bigint"}, {Name: "country", Type: "text"}},
@@ -274,14 +277,14 @@ func TestProgram(t *testing.T) {
 		id := fmt.Sprint(i)
 		w.command(
 			created(orders, []string{"a", id}, "a", id, "de"), created(orders, []string{"b", id}, "b", id, "us"),
-			created(people, []string{id}, id, "us")) // which its table forbids
+			created(people, []string{id}, id, "us")) // the table's placement rules require region eu
 		w.command(created(plain, []string{id}, id))
 	}
 	for i := range 10 {
 		key := []string{"a", fmt.Sprint(i)}
 		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key, Set: map[string]*string{"country": ptr("us")}})
 		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key, Set: map[string]*string{"country": ptr("us")}})
-		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key}) // of another column
+		w.command(trace.AccessRecord{Table: orders.ID, Kind: trace.Update, Key: key}) // updates a column other than country
 	}
 	r := simulate(t, Config{
 		Traces:    []string{w.write(t)},
@@ -297,15 +300,15 @@ func TestProgram(t *testing.T) {
 	if geo.Calls != 40*2+20 || geo.FailedCalls != 0 || geo.Mean <= 0 || geo.Slowest < geo.Mean {
 		t.Errorf("%d calls, %d failed, mean %d, slowest %d", geo.Calls, geo.FailedCalls, geo.Mean, geo.Slowest)
 	}
-	// Where no partition of a person's region may get the person, geo names the home, which
-	// may not either.
+	// The placement rules exclude every partition in a person's region, so geo chooses the home partition. The
+	// rules exclude some of the home partitions too.
 	if geo.FallBacks == 0 || geo.FallBacks == 40 || !strings.Contains(geo.Failure, "people") {
 		t.Errorf("%d objects by the fall-back: %s", geo.FallBacks, geo.Failure)
 	}
 	if geo.RelocationChecks != 20 || geo.Moves != 10 {
 		t.Errorf("Replace asked about %d objects, moved %d", geo.RelocationChecks, geo.Moves)
 	}
-	// 30 orders of the 40 stay in Europe, beside all people.
+	// 30 of the 40 European orders stay in Europe, along with all rows of people.
 	objects := [2]int64{}
 	for i, p := range geo.Partitions {
 		objects[i%2] += p.Objects
@@ -315,8 +318,8 @@ func TestProgram(t *testing.T) {
 	}
 }
 
-// TestRecordedProgram guards that a policy which the trace does not hold is asked for,
-// and that its tables' options are used again.
+// TestRecordedProgram replays a trace that was recorded with a plugin. The user must name a baseline, because the
+// trace does not contain the plugin. The recorded table options must be reused.
 func TestRecordedProgram(t *testing.T) {
 	people := *orders
 	people.Placement = trace.Placement{Policy: "geo", Program: true, Options: map[string]string{"geo.map": "de=eu, us=us"}}
@@ -333,7 +336,7 @@ func TestRecordedProgram(t *testing.T) {
 	}
 }
 
-// TestSlowPolicy guards that what a policy does wrong is told, and stops nothing.
+// TestSlowPolicy checks that policy failures are reported and do not stop the simulation.
 func TestSlowPolicy(t *testing.T) {
 	r := simulate(t, Config{
 		Traces: []string{tenants(4).write(t)}, Deadline: time.Nanosecond,
@@ -344,14 +347,14 @@ func TestSlowPolicy(t *testing.T) {
 	}
 }
 
-// TestSeveralTraces guards that those of several nodes are one workload.
+// TestSeveralTraces checks that traces from several nodes are merged into one workload.
 func TestSeveralTraces(t *testing.T) {
 	first, second := newWorkload(2, orders), newWorkload(2, orders)
 	second.at = noon.Add(5 * time.Millisecond)
 	for i := range 20 {
 		key := []string{"a", fmt.Sprint(i)}
 		first.command(created(orders, key, "a", key[1], "de"))
-		second.command(trace.AccessRecord{Table: orders.ID, Key: key}) // sees what the other has created
+		second.command(trace.AccessRecord{Table: orders.ID, Key: key}) // reads the row created in the first trace
 	}
 	r := simulate(t, Config{Traces: []string{second.write(t), first.write(t)}, Candidate: PolicyChoice{Policy: "hash"}})
 	if o := r.Outcomes[0]; r.Commands != 40 || o.Created != 20 || o.Preexisting != 0 {
@@ -388,7 +391,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestPrinted guards that the report can be read, by people and by programs.
+// TestPrinted checks the text and JSON forms of the report.
 func TestPrinted(t *testing.T) {
 	r := simulate(t, Config{
 		Traces:    []string{tenants(4).write(t)},

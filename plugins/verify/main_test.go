@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// The test binary is the policies' program as well: its name says what is wrong with it.
+// The test binary also serves as the plugin executable. Its file name selects the plugin's fault.
 func TestMain(m *testing.M) {
 	if fault, ok := hosttest.PluginName(); ok {
 		placement.Serve(faulty(fault))
@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// faulty is a policy with one fault.
+// faulty is a placement policy with the one fault that its value names.
 type faulty string
 
 func (f faulty) Name() string { return string(f) }
@@ -65,7 +65,7 @@ func (f faulty) Replace(ctx context.Context, b *placement.Batch) ([]placement.Pl
 	return placed, err
 }
 
-// copyOf tells the copies of a program apart.
+// copyOf distinguishes processes that run the same plugin.
 var copyOf = os.Getpid()
 
 func (f faulty) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
@@ -101,7 +101,8 @@ func (f faulty) Place(_ context.Context, b *placement.Batch) ([]placement.Placem
 	return placed, nil
 }
 
-// Rebalance moves groups away from the first partition, one at a time.
+// Rebalance moves one placement group per call. With the fault "gradual" it empties partition 1; with "unsteady" it
+// never stops moving.
 func (f faulty) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Move, error) {
 	for i, g := range b.Groups {
 		if !g.Pinned && (f == "gradual" && g.Partition == 1 || f == "unsteady") {
@@ -111,7 +112,7 @@ func (f faulty) Rebalance(_ context.Context, b *placement.Balance) ([]placement.
 	return nil, nil
 }
 
-// TestFaultsAreFound guards that checks fail for what they look for.
+// TestFaultsAreFound checks that each fault fails the check that is meant to detect it.
 func TestFaultsAreFound(t *testing.T) {
 	for fault, check := range map[string]string{
 		"none":      "",
@@ -155,8 +156,8 @@ func TestFaultsAreFound(t *testing.T) {
 	}
 }
 
-// TestPanicIsOneFault: one panic is one failed check, which tells its first line, whatever else
-// meets it, and the checks behind it are made.
+// TestPanicIsOneFault checks that a panic is reported as one failed check, with the first line of the panic
+// message, even if other checks trigger it too. The remaining checks must still run.
 func TestPanicIsOneFault(t *testing.T) {
 	for fault, want := range map[string]string{"panics": "panic: no map", "null_panics": "panic: no value"} {
 		t.Run(fault, func(t *testing.T) {
@@ -183,7 +184,7 @@ func TestPanicIsOneFault(t *testing.T) {
 	}
 }
 
-// TestMissingOption: where an option of the table is missing, the flag that gives it is named.
+// TestMissingOption checks that the report names the flag that supplies a missing table option.
 func TestMissingOption(t *testing.T) {
 	report, err := Run(context.Background(), Config{Program: hosttest.InstallPlugin(t, t.TempDir(), "needy"), Deadline: 5 * time.Second})
 	if err != nil {

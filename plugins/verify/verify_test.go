@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// build builds a program of this module.
+// build compiles a main package of this module and returns the path of the executable.
 func build(t *testing.T, pkg string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "policy")
@@ -65,7 +65,8 @@ func TestNoPolicyFails(t *testing.T) {
 	}
 }
 
-// TestRoomsPasses holds that a policy for groups is tried out with groups, and not with a table that has none.
+// TestRoomsPasses checks that a policy that requires placement groups passes with a table that has them, and fails
+// with a table that does not.
 func TestRoomsPasses(t *testing.T) {
 	table, err := ParseTable("room text, id bigint, body text", "room, id", "room")
 	if err != nil {

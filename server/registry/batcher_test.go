@@ -14,11 +14,11 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// gate is a program whose calls wait until they are let through. It places an object in
-// the partition that the object's value says, and refuses what is no number.
+// gate is a fake plugin whose calls block until the test releases them. It places each object in the partition
+// given by the object's value, and rejects values that are not numbers.
 type gate struct {
 	mu    sync.Mutex
-	sizes []int // objects of each call
+	sizes []int // number of objects in each call
 	came  chan struct{}
 	pass  chan struct{}
 }
@@ -52,7 +52,7 @@ func (g *gate) letThrough(n int) {
 	}
 }
 
-// questionOf asks about objects with these values.
+// questionOf returns a placement request with one object for each value.
 func (g *gate) questionOf(of *tableInfo, hint string, values ...string) *pluginRequest {
 	b := &placement.Batch{Hint: hint}
 	for _, v := range values {
@@ -61,7 +61,7 @@ func (g *gate) questionOf(of *tableInfo, hint string, values ...string) *pluginR
 	return &pluginRequest{PlaceRequest: host.PlaceRequest{Batch: b}, send: g.ask, table: of}
 }
 
-// occupy begins as many calls as go at once.
+// occupy starts maxCallsInFlight blocked calls, so that further requests are queued.
 func occupy(ctx context.Context, t *requestBatcher, g *gate, of *tableInfo, done *sync.WaitGroup) {
 	for range maxCallsInFlight {
 		done.Go(func() { _, _ = t.do(ctx, g.questionOf(of, "", "1")) })
@@ -69,7 +69,7 @@ func occupy(ctx context.Context, t *requestBatcher, g *gate, of *tableInfo, done
 	}
 }
 
-// waitFor waits until so many questions wait.
+// waitFor waits until n requests are queued.
 func waitFor(t *testing.T, g *requestBatcher, n int) {
 	t.Helper()
 	until(t, fmt.Sprintf("%d questions wait", n), func() bool {
@@ -79,8 +79,8 @@ func waitFor(t *testing.T, g *requestBatcher, n int) {
 	})
 }
 
-// TestTogether: what waits goes out in one call, each gets its own answer, and what is not
-// alike goes out apart.
+// TestTogether checks that compatible queued requests are sent in one call, that each caller gets its own result,
+// and that incompatible requests are sent separately.
 func TestTogether(t *testing.T) {
 	var tg requestBatcher
 	var done sync.WaitGroup
@@ -121,7 +121,7 @@ func TestTogether(t *testing.T) {
 	})
 }
 
-// TestOneIsRefused: a question that a policy refuses spoils no other's answer.
+// TestOneIsRefused checks that a request that the policy rejects does not fail the other requests in its batch.
 func TestOneIsRefused(t *testing.T) {
 	var tg requestBatcher
 	var done sync.WaitGroup
@@ -140,8 +140,8 @@ func TestOneIsRefused(t *testing.T) {
 	done.Wait()
 }
 
-// TestTogetherHasDeadlines: a question that waits keeps its own deadline, and what is large
-// does not wait for others.
+// TestTogetherHasDeadlines checks that a queued request honors its own deadline, and that a large request bypasses
+// the queue.
 func TestTogetherHasDeadlines(t *testing.T) {
 	var tg requestBatcher
 	var done sync.WaitGroup
@@ -159,7 +159,7 @@ func TestTogetherHasDeadlines(t *testing.T) {
 		large.Batch.Objects[i].Values = []placement.Value{{Text: "1"}}
 	}
 	done.Go(func() { _, _ = tg.do(t.Context(), large) })
-	<-g.came // at once, though others are under way
+	<-g.came // sent immediately, although other calls are in flight
 	g.letThrough(maxCallsInFlight + 1)
 	done.Wait()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// byCountry is what a policy mostly is: it looks at one column and at labels.
+// byCountry is a typical placement policy. It matches one column against partition labels.
 type byCountry struct{}
 
 func (byCountry) Name() string    { return "remote" }
@@ -43,13 +43,14 @@ func (byCountry) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 	return placed, nil
 }
 
-// objectwise is byCountry that claims it.
+// objectwise is byCountry with Objectwise declared, which allows its results to be cached.
 type objectwise struct{ byCountry }
 
 func (objectwise) Objectwise() bool { return true }
 
-// BenchmarkPlace: statements of a few sizes from a few clients at once, placed by a program
-// that reads one column, by one that is sent all, and by one whose answers are kept. It tells the processor time of an object in the server and in the program, and the calls.
+// BenchmarkPlace measures placement for several statement sizes and numbers of concurrent clients. It compares a
+// plugin that reads one column, one that receives all columns, and one whose results are cached. It reports the CPU
+// time per object in the server and in the plugin, and the number of calls.
 func BenchmarkPlace(b *testing.B) {
 	for _, name := range []string{"country", "all", "objectwise"} {
 		b.Run(name, func(b *testing.B) { benchmarkPlace(b, name) })
@@ -100,7 +101,7 @@ func benchmarkPlace(b *testing.B, name string) {
 	}
 }
 
-// ask asks from so many clients at once.
+// ask sends the request b.N times from the given number of concurrent clients.
 func (f *fixture) ask(b *testing.B, r execute.PlacementRequest, clients int) {
 	pid := f.status("remote").PID
 	plugin, err := f.Registry.lookupPlugin("remote").current(b.Context())
@@ -129,7 +130,7 @@ func (f *fixture) ask(b *testing.B, r execute.PlacementRequest, clients int) {
 	b.ReportMetric(float64(plugin.Status().Calls-calls)/float64(b.N), "calls/op")
 }
 
-// ownTime is the processor time of this process.
+// ownTime returns the CPU time used by this process.
 func ownTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -138,14 +139,14 @@ func ownTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// timeOf is the processor time of another process, in steps of 10 ms.
+// timeOf returns the CPU time used by another process, with a resolution of 10 ms.
 func timeOf(b *testing.B, pid int) time.Duration {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		b.Skip(err)
 	}
 	_, behind, _ := strings.Cut(string(text), ") ")
-	fields := strings.Fields(behind) // from the third on
+	fields := strings.Fields(behind) // starts at field 3 of /proc/pid/stat
 	var ticks int
 	for _, at := range []int{14, 15} {
 		n, err := strconv.Atoi(fields[at-3])

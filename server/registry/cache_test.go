@@ -15,8 +15,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// counting claims to be objectwise, and numbers its calls in its reasons, so that one can see
-// which answers are given again. It refuses the country xx.
+// counting is an objectwise policy that puts its call number in each reason, so that tests can recognize cached
+// results. It rejects the country "xx".
 type counting struct {
 	policy
 	calls *atomic.Int64
@@ -41,8 +41,8 @@ func (c *counting) Place(_ context.Context, b *placement.Batch) ([]placement.Pla
 	return out, nil
 }
 
-// TestObjectwise: of a program that claims to be objectwise, an answer is given again for the
-// same home and the same values of the columns read, while what it is told stays the same.
+// TestObjectwise checks that the result of an objectwise plugin is reused for objects with the same home partition
+// and the same values in the columns that it reads, as long as the plugin's other inputs are unchanged.
 func TestObjectwise(t *testing.T) {
 	f := newFixture(t, nil)
 	f.load = []placement.Partition{{ID: 1, Objects: 5}}
@@ -142,7 +142,7 @@ func number(t *testing.T, reason string) (n int) {
 	return n
 }
 
-// TestMemoryIsBounded: when it is full, all is forgotten.
+// TestMemoryIsBounded checks that the cache is cleared when it is full.
 func TestMemoryIsBounded(t *testing.T) {
 	var m placementCache
 	of := table("remote", nil)

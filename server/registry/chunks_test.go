@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestLongTextsAreToldWithinTheBudget: values of two bytes have texts of megabytes. Many of them need the memory of few, and
-// what does not fit is refused before it is made.
+// TestLongTextsAreToldWithinTheBudget uses two-byte values whose text form takes megabytes. Only a few of those
+// texts may be in memory at once, and a text that would not fit must be rejected before it is built.
 func TestLongTextsAreToldWithinTheBudget(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-country")})

@@ -22,9 +22,9 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// fakeCatalog is a catalog that a test changes.
+// fakeCatalog is a catalog that tests can modify directly.
 type fakeCatalog struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	snap    catalog.Snapshot
 	changed chan struct{}
 }
@@ -44,7 +44,8 @@ func (c *fakeCatalog) Changed() <-chan struct{} {
 
 func (c *fakeCatalog) Refresh(context.Context) error { return nil }
 
-// change makes the next snapshot. Its tables and partitions are its own: others read the one before.
+// change publishes a new snapshot, modified by f. It clones the tables and partitions, because other goroutines may
+// still be reading the previous snapshot.
 func (c *fakeCatalog) change(f func(next *catalog.Snapshot)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +56,8 @@ func (c *fakeCatalog) change(f func(next *catalog.Snapshot)) {
 	c.changed = make(chan struct{})
 }
 
-// policies makes these the policies; those without a version are new.
+// policies replaces the catalog's placement policies with list. Policies without a version get the new catalog
+// version.
 func (c *fakeCatalog) policies(list ...catalog.PlacementPolicy) {
 	c.change(func(next *catalog.Snapshot) {
 		for i := range list {
@@ -67,7 +69,7 @@ func (c *fakeCatalog) policies(list ...catalog.PlacementPolicy) {
 	})
 }
 
-// fixture is a registry, and what is around it.
+// fixture is a Registry together with its fake dependencies.
 type fixture struct {
 	*Registry
 	t       testing.TB
@@ -77,7 +79,7 @@ type fixture struct {
 	where   map[object.ID]object.PartitionID
 }
 
-// program makes a program of a version.
+// program installs a test plugin with the given version and returns its file name.
 func (f *fixture) program(version string) string {
 	f.t.Helper()
 	return filepath.Base(hosttest.InstallPlugin(f.t, f.dir, version))
@@ -122,7 +124,7 @@ func newFixture(t testing.TB, change func(*Config)) *fixture {
 	return f
 }
 
-// table is one whose objects a policy places.
+// table returns a table that is placed by the named placement policy.
 func table(policy string, change func(*catalog.Table)) *catalog.Table {
 	t := &catalog.Table{
 		ID: 7, Version: 1, Name: "t", PrimaryKey: []int{0},
@@ -135,7 +137,7 @@ func table(policy string, change func(*catalog.Table)) *catalog.Table {
 	return t
 }
 
-// request asks about objects with the homes.
+// request returns a placement request with one row for each home partition.
 func request(t *catalog.Table, hint string, homes ...object.PartitionID) execute.PlacementRequest {
 	r := execute.PlacementRequest{Table: t, Hint: hint, Homes: homes}
 	for i := range homes {
@@ -144,7 +146,7 @@ func request(t *catalog.Table, hint string, homes ...object.PartitionID) execute
 	return r
 }
 
-// until waits for a condition.
+// until polls cond until it is true, and fails the test after a minute.
 func until(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(60 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
@@ -154,7 +156,7 @@ func until(t testing.TB, what string, cond func() bool) {
 	}
 }
 
-// status returns a policy's row of ssmr.policies; its name is empty where there is none.
+// status returns a placement policy's row of ssmr.policies, or the zero value if there is no such policy.
 func (f *fixture) status(name string) status.PlacementPolicy {
 	for _, s := range f.Statuses() {
 		if s.Name == name {

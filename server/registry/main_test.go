@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// The test binary is the policies' program as well: its name is its version.
+// The test binary also serves as the plugin executable. Its file name selects the plugin's version.
 func TestMain(m *testing.M) {
 	if version, ok := hosttest.PluginName(); ok {
 		if version == "ends" {
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 			return
 		}
 		if version == "all" {
-			placement.Serve(struct{ placement.Policy }{byCountry{}}) // it does not say what it reads
+			placement.Serve(struct{ placement.Policy }{byCountry{}}) // hides the ReadColumns method
 			return
 		}
 		if strings.HasPrefix(version, "counting") {
@@ -50,7 +50,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// balancing wants all busy groups in partition 2, and objects beside the group of their country.
+// balancing is a policy that moves all busy placement groups to partition 2, and places each object with the
+// placement group of its country.
 type balancing struct{ policy }
 
 func (p *balancing) Configure(placement.Options, placement.Table) (placement.Policy, error) {
@@ -83,16 +84,17 @@ func (p *balancing) Rebalance(_ context.Context, b *placement.Balance) ([]placem
 
 func serve(p *policy) {
 	if p.version == "plain" {
-		placement.Serve(struct{ placement.Policy }{p}) // without further abilities
+		placement.Serve(struct{ placement.Policy }{p}) // hides the optional interfaces
 		return
 	}
 	placement.Serve(p)
 }
 
-// policy does what the hint says. It is a program, or built in.
+// policy is a test policy whose behavior is selected by the request's hint. It is used both as a plugin and as a
+// built-in policy.
 type policy struct {
 	name, version string
-	never         bool // that it is to be asked again
+	never         bool // declares no columns that trigger relocation
 }
 
 func (p *policy) Name() string    { return p.name }

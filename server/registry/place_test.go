@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// TestAnswersAreChecked: an answer that does not hold is not used; new objects are placed
-// by the fall-back, the client is told, and it is counted.
+// TestAnswersAreChecked checks that an invalid policy result is discarded. New objects are then placed by the
+// fallback policy, the client gets a notice, and the failure is counted.
 func TestAnswersAreChecked(t *testing.T) {
 	eu := map[string]string{"region": "eu"}
 	for name, c := range map[string]struct {
@@ -23,8 +23,8 @@ func TestAnswersAreChecked(t *testing.T) {
 		rules  catalog.PlacementRules
 		limits [3]catalog.PartitionLimits
 		loads  []placement.Partition
-		want   object.PartitionID // of the first of two objects with home 1
-		fell   int64              // of two
+		want   object.PartitionID // partition of the first of two objects, both with home 1
+		fell   int64              // how many of the two use the fallback policy
 		errors int64
 		notice string
 	}{
@@ -71,7 +71,8 @@ func TestAnswersAreChecked(t *testing.T) {
 	}
 }
 
-// TestStatusTellsTheLastComplaints: why a policy was not followed can be seen later.
+// TestStatusTellsTheLastComplaints checks that a policy's status shows its last failed call and its last invalid
+// placement.
 func TestStatusTellsTheLastComplaints(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, hint := range []string{"unknown", "error", ""} {
@@ -87,7 +88,7 @@ func TestStatusTellsTheLastComplaints(t *testing.T) {
 	}
 }
 
-// TestNowhere: where no partition may get an object, that is the statement's error.
+// TestNowhere checks that the statement fails if no partition may receive an object.
 func TestNowhere(t *testing.T) {
 	f := newFixture(t, nil)
 	places, err := f.Place(context.Background(), request(table("local", func(t *catalog.Table) {
@@ -99,7 +100,7 @@ func TestNowhere(t *testing.T) {
 	}
 }
 
-// TestPoliciesSeeTheSchema: the one that the table is in.
+// TestPoliciesSeeTheSchema checks that a placement policy receives the name of the table's schema.
 func TestPoliciesSeeTheSchema(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.change(func(next *catalog.Snapshot) { next.Schemas = catalog.SystemSchemas() })
@@ -109,8 +110,8 @@ func TestPoliciesSeeTheSchema(t *testing.T) {
 	}
 }
 
-// TestExistingObjectsStay: what exists stays where the policy's answer is not used, also
-// where its partition may get no objects.
+// TestExistingObjectsStay checks that an existing object stays in its partition if the policy's result is
+// discarded, even if that partition is closed.
 func TestExistingObjectsStay(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.change(func(next *catalog.Snapshot) { next.Partitions[2].Closed = true })
@@ -140,7 +141,7 @@ func TestExistingObjectsStay(t *testing.T) {
 	}
 }
 
-// TestAllowed: what a user moves by hand is checked like a policy's answer.
+// TestAllowed checks that the destination of an explicit MOVE is validated like a policy's result.
 func TestAllowed(t *testing.T) {
 	f := newFixture(t, nil)
 	f.load = []placement.Partition{{ID: 1, Bytes: 90}}
@@ -155,7 +156,8 @@ func TestAllowed(t *testing.T) {
 	}
 }
 
-// TestReasonsAreBounded: what a policy says is kept with objects, so it is short, and text.
+// TestReasonsAreBounded checks that placement reasons are truncated and sanitized to valid text, because they are
+// stored for each object.
 func TestReasonsAreBounded(t *testing.T) {
 	f := newFixture(t, nil)
 	places, err := f.Place(context.Background(), request(table("local", nil), "long", 1))
@@ -167,8 +169,8 @@ func TestReasonsAreBounded(t *testing.T) {
 	}
 }
 
-// TestDeadline: a policy that does not answer costs its deadline, and after some of them
-// its program is started again; the statement's own end is told as such.
+// TestDeadline checks that a call to an unresponsive plugin ends at its timeout, and that the plugin is restarted
+// after several timeouts. Cancellation of the statement must be reported as a cancellation.
 func TestDeadline(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.CallTimeout = 20 * time.Millisecond })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
@@ -187,7 +189,7 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// TestParts: a statement is one call, unless it is huge.
+// TestParts checks that a statement's objects are sent in one call, unless they exceed the count or size limit.
 func TestParts(t *testing.T) {
 	objects := make([]placement.Object, 2*maxCallObjects+1)
 	if got := len(splitIntoCalls(objects)); got != 3 {

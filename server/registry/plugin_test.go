@@ -18,10 +18,10 @@ import (
 
 func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
-// TestFollowsCatalog: programs are started, swapped and ended as the catalog says; one
-// that does not start leaves the old one, and is tried again.
+// TestFollowsCatalog checks that plugins are started, replaced and stopped to match the catalog. If a new plugin
+// fails to start, the old one keeps running and the start is retried.
 func TestFollowsCatalog(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.CallTimeout = 5 * time.Second }) // the old program ends after two of them
+	f := newFixture(t, func(c *Config) { c.CallTimeout = 5 * time.Second }) // a replaced plugin is stopped after twice this timeout
 	place := func() execute.PlacementResult {
 		t.Helper()
 		places, err := f.Place(context.Background(), request(table("remote", nil), "", 1))
@@ -51,7 +51,7 @@ func TestFollowsCatalog(t *testing.T) {
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: "policy-2"})
 	until(t, "the program is missed", func() bool { return strings.Contains(f.status("remote").Error, "does not exist in") })
-	f.program("2") // it arrives on this node
+	f.program("2") // the executable is now installed on this node
 	until(t, "version 2 is ready", func() bool { return f.status("remote").Version == "2" })
 	if p := place(); p.Version != "2" || p.Notice != "" {
 		t.Errorf("version 2: %+v", p)
@@ -72,8 +72,8 @@ func TestFollowsCatalog(t *testing.T) {
 	}
 }
 
-// TestCheck: what is checked is what runs when the catalog says so; a program that does
-// not start, or does not take the tables that the policy places, is an error.
+// TestCheck checks that the process started by Check is reused once the catalog contains the policy. Check must
+// fail if the plugin does not start or rejects a table that uses the policy.
 func TestCheck(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.SHA256 = map[string]string{"policy-pinned": strings.Repeat("0", 64)} })
 	ctx := context.Background()
@@ -84,7 +84,7 @@ func TestCheck(t *testing.T) {
 	two, three := catalog.PlacementPolicy{Name: "remote", Plugin: f.program("2")}, catalog.PlacementPolicy{Name: "remote", Plugin: f.program("3")}
 	f.program("ends")
 	f.program("pinned")
-	for _, policy := range []catalog.PlacementPolicy{one, two} { // the second one ends the first
+	for _, policy := range []catalog.PlacementPolicy{one, two} { // the second check stops the first one's process
 		if err := f.Check(ctx, policy); err != nil {
 			t.Fatal(err)
 		}
@@ -136,8 +136,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestConfiguredOptions: the options of the configuration reach the program, those of the
-// policy go before them.
+// TestConfiguredOptions checks that options from the node's configuration reach the plugin, and that the placement
+// policy's own options override them.
 func TestConfiguredOptions(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Options = map[string]map[string]string{"remote": {"bad": "1", "good": "1"}} })
 	f.program("1")
@@ -150,7 +150,7 @@ func TestConfiguredOptions(t *testing.T) {
 	}
 }
 
-// TestPlacement: a program checks the options of a table.
+// TestPlacement checks that a plugin validates a table's placement options.
 func TestPlacement(t *testing.T) {
 	f, ctx := newFixture(t, nil), context.Background()
 	if _, err := f.Placement(ctx, table("", nil), "remote", nil); pgerror.As(err) == nil || pgerror.As(err).Code != "42704" {
@@ -177,8 +177,8 @@ func TestPlacement(t *testing.T) {
 	}
 }
 
-// TestPlacementCanceled: who waits for a program that hangs, while it starts or is asked,
-// can be told to wait no longer, which says nothing of the program.
+// TestPlacementCanceled checks that a caller can cancel while a plugin hangs during startup or in a call, and that
+// this does not count as a plugin failure.
 func TestPlacementCanceled(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.StartTimeout = time.Minute })
 	f.catalog.policies(
@@ -202,8 +202,8 @@ func TestPlacementCanceled(t *testing.T) {
 	}
 }
 
-// TestReplaceColumns: they are known soon after a table or its policy is, and asking for
-// them never waits.
+// TestReplaceColumns checks that RelocateColumns never blocks, and that it returns the plugin's columns soon after
+// the table or its policy appears in the catalog.
 func TestReplaceColumns(t *testing.T) {
 	f := newFixture(t, nil)
 	of := table("remote", nil)
@@ -230,13 +230,13 @@ func TestReplaceColumns(t *testing.T) {
 	}
 }
 
-// TestReplaceBeforeColumns: what is updated before a program has said which updates it wants
-// to hear of is not lost.
+// TestReplaceBeforeColumns checks that no relocation is missed for rows that are updated before the plugin has
+// declared which columns trigger relocation.
 func TestReplaceBeforeColumns(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	f.AwaitPlugins(context.Background())
-	of := table("remote", nil) // which the catalog does not have yet
+	of := table("remote", nil) // not in the catalog yet
 	if got := f.RelocateColumns(of); len(got) != len(of.Columns) {
 		t.Fatalf("%v while it is not known, of %d columns", got, len(of.Columns))
 	}
@@ -250,7 +250,7 @@ func TestReplaceBeforeColumns(t *testing.T) {
 	}
 }
 
-// TestNoReplaceColumns: a program that names no columns is not asked again.
+// TestNoReplaceColumns checks that a plugin that declares no relocation columns is never called for relocation.
 func TestNoReplaceColumns(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
@@ -265,7 +265,8 @@ func TestNoReplaceColumns(t *testing.T) {
 	}
 }
 
-// TestReplace: a program says where changed objects are to live; what it cannot say stays.
+// TestReplace checks that a plugin chooses new partitions for updated objects, and that the objects stay in place
+// if the plugin does not support relocation.
 func TestReplace(t *testing.T) {
 	f := newFixture(t, nil)
 	for version, want := range map[string]object.PartitionID{"1": 2, "plain": 3} {
@@ -283,7 +284,7 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestOnUse: a program is started when it is asked first.
+// TestOnUse checks that with LazyStart a plugin is started on its first use.
 func TestOnUse(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.LazyStart = true })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})

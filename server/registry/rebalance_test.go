@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// rooms is a table whose rows live in groups by country.
+// rooms returns a table whose rows are in placement groups by country.
 func rooms() *catalog.Table {
 	return table("remote", func(t *catalog.Table) {
 		t.PrimaryKey = []int{1, 0}
@@ -28,7 +28,7 @@ func groupOf(t *testing.T, of *catalog.Table, country string) object.ID {
 	return id
 }
 
-// TestRebalance: a policy's moves of groups are checked like its places.
+// TestRebalance checks that the placement group moves proposed by a policy are validated like its placements.
 func TestRebalance(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
@@ -39,7 +39,7 @@ func TestRebalance(t *testing.T) {
 		t.Error("a table without groups is rebalanced")
 	}
 	var groups []status.PlacementGroup
-	for i, country := range []string{"there", "pinned", "unknown", "de"} { // the first lives where it is to go
+	for i, country := range []string{"there", "pinned", "unknown", "de"} { // the first is already at its destination
 		groups = append(groups, status.PlacementGroup{
 			ID: groupOf(t, of, country), CommandsPerSecond: 10, Size: &status.Size{Objects: 1, Bytes: 5},
 			Placed: catalog.PlacementEvent{To: object.PartitionID(2 - min(i, 1)), Pinned: country == "pinned"},
@@ -55,7 +55,7 @@ func TestRebalance(t *testing.T) {
 	}
 }
 
-// TestNear: a policy is told where other groups live that an object names.
+// TestNear checks that a policy receives the partitions of the related placement groups that an object refers to.
 func TestNear(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()

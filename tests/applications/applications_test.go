@@ -21,15 +21,15 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// database is what an application is given: a node of a cluster that does not know it yet.
+// database holds the connection details that an application gets, for one node of a fresh cluster.
 type database struct {
 	*pgx.ConnConfig
 	url string
-	// lose ends another node without a word, if there is one.
+	// lose kills another node of the cluster. It does nothing in a single-node cluster.
 	lose func()
 }
 
-// TestApplications holds that applications do not notice that this is not PostgreSQL.
+// TestApplications checks that real applications written for PostgreSQL work unmodified on ssmr.
 func TestApplications(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprintf("nodes=%d", nodes), func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestApplications(t *testing.T) {
 	}
 }
 
-// run runs a program to its end, which must be a good one, and returns what it says.
+// run runs a command that must succeed, and returns its combined output.
 func run(t *testing.T, input, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(harness.StepContext(t), name, args...)
@@ -79,7 +79,7 @@ func run(t *testing.T, input, name string, args ...string) string {
 	return string(out)
 }
 
-// contains fails the test where a part is missing.
+// contains fails the test unless text contains all of parts.
 func contains(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -89,7 +89,7 @@ func contains(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// usePowerDNS keeps a zone of a name server, with its keys.
+// usePowerDNS manages a DNS zone and its keys with PowerDNS.
 func usePowerDNS(t *testing.T, db database) {
 	schema, err := filepath.Glob("/usr/share/*pdns-backend-pgsql/schema/schema.pgsql.sql")
 	if err != nil || len(schema) == 0 {
@@ -134,7 +134,7 @@ func usePowerDNS(t *testing.T, db database) {
 	}
 }
 
-// useGoose migrates there and back, with statements that goose splits itself.
+// useGoose runs migrations up and down with goose, which splits the SQL files into statements itself.
 func useGoose(t *testing.T, db database) {
 	goose := func(args ...string) string {
 		t.Helper()
@@ -148,7 +148,7 @@ func useGoose(t *testing.T, db database) {
 	contains(t, goose("up"), "successfully migrated database to version: 2")
 }
 
-// useMigrate does the same with golang-migrate, which locks others out meanwhile.
+// useMigrate runs migrations up and down with golang-migrate, which holds an advisory lock while it migrates.
 func useMigrate(t *testing.T, db database) {
 	migrate := func(args ...string) string {
 		t.Helper()

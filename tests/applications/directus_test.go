@@ -18,7 +18,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// useDirectus has a content system make its own tables, and then others as its users ask for them.
+// useDirectus lets the Directus content management system create its system tables, and then creates user tables
+// through its API.
 func useDirectus(t *testing.T, db database) {
 	address := harness.FreePorts(t, 1)[0]
 	host, port, err := net.SplitHostPort(address)
@@ -49,7 +50,7 @@ func useDirectus(t *testing.T, db database) {
 	})
 
 	var token string
-	// ask sends a request, which has to succeed, and returns the answer.
+	// ask sends an HTTP request and returns the response body, or an error if the request did not succeed.
 	ask := func(method, path, body string) (string, error) {
 		r, err := http.NewRequestWithContext(harness.StepContext(t), method, "http://"+address+path, strings.NewReader(body))
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// useKine keeps what Kubernetes would keep in etcd.
+// useKine stores Kubernetes-style keys through kine, which implements the etcd API on a SQL database.
 func useKine(t *testing.T, db database) {
 	address := harness.FreePorts(t, 1)[0]
 	server := exec.Command("kine", "--endpoint", db.url, "--listen-address", address, "--metrics-bind-address", "0")
@@ -42,7 +42,7 @@ func useKine(t *testing.T, db database) {
 			t.Fatalf("kine does not answer: %v", err)
 		}
 	}
-	// put writes a value if the key has still this revision; 0: if it is not there.
+	// put writes a value if the key is still at the given revision. Revision 0 means that the key must not exist.
 	put := func(key, value string, revision int64) string {
 		t.Helper()
 		otherwise := ""

@@ -33,10 +33,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// firstOfUsers is the lowest type OID that a type of a user may have; each server has its own.
+// firstOfUsers is the lowest OID of a user-defined type. OIDs from here on differ between servers.
 const firstOfUsers = 16384
 
-// outcome is all that a client sees of one statement.
+// outcome is the client-visible result of one statement.
 type outcome struct {
 	Columns []string // name:type OID
 	Rows    []string
@@ -52,7 +52,7 @@ func (o outcome) String() string {
 	return fmt.Sprintf("%s %v\n      %s", o.Tag, o.Columns, strings.Join(o.Rows, "\n      "))
 }
 
-// statements splits a file: a statement ends with a semicolon at the end of a line.
+// statements splits a SQL file into statements. A statement ends with a semicolon at the end of a line.
 func statements(t *testing.T, file string) []string {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -106,8 +106,8 @@ func run(conn *pgconn.PgConn, sql string) (outcome, error) {
 	return o, err
 }
 
-// typeNumber is a type's number, where both systems have the same: a table's row has a type of its own in PostgreSQL,
-// and is a record in ssmr.
+// typeNumber normalizes a type OID for comparison. It maps all user-defined types and record types to one value,
+// because a table row has its own composite type in PostgreSQL but is a record in ssmr.
 func typeNumber(oid uint32) uint32 {
 	if oid == pgtype.RecordOID || oid == pgtype.RecordArrayOID {
 		return firstOfUsers
@@ -115,9 +115,8 @@ func typeNumber(oid uint32) uint32 {
 	return min(oid, firstOfUsers)
 }
 
-// TestSameAsPostgres holds that statements mean what PostgreSQL means by them:
-// equal rows, types, tags and SQLSTATEs. Rows are compared in their order, so the
-// files order them where it matters.
+// TestSameAsPostgres checks that statements return the same rows, types, command tags and SQLSTATEs as in
+// PostgreSQL. Rows are compared in order, so the SQL files must use ORDER BY if the order could vary.
 func TestSameAsPostgres(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.sql")
 	if err != nil || len(files) == 0 {
@@ -126,8 +125,8 @@ func TestSameAsPostgres(t *testing.T) {
 	compareFiles(t, files, "")
 }
 
-// TestSerializableAsPostgres repeats the files that are mainly about transactions at SERIALIZABLE. Statements take
-// another path at that level, because their reads are tracked.
+// TestSerializableAsPostgres reruns the transaction-related files at SERIALIZABLE. Statements take a different code
+// path at that level, because their reads are tracked.
 func TestSerializableAsPostgres(t *testing.T) {
 	var files []string
 	for _, name := range []string{
@@ -159,8 +158,8 @@ func compareFiles(t *testing.T, files []string, parameters string) {
 	t.Logf("%d statements", total)
 }
 
-// executions is how often a statement is executed: a query as often as it takes until it has
-// a plan that it shares with others of its shape.
+// executions returns how many times to execute a statement. A SELECT is repeated until it uses the plan that is
+// shared by statements with the same fingerprint.
 func executions(sql string) int {
 	if strings.HasPrefix(strings.ToLower(sql), "select") {
 		return 3
@@ -168,7 +167,7 @@ func executions(sql string) int {
 	return 1
 }
 
-// own makes statements of what PostgreSQL takes for comments.
+// own uncomments the /*ssmr ... ssmr*/ sections of a statement, which PostgreSQL treats as comments.
 var own = strings.NewReplacer("/*ssmr", "", "ssmr*/", "")
 
 func same(t *testing.T, ours, theirs *pgconn.PgConn, sql string) {
@@ -204,15 +203,16 @@ func dial(t *testing.T, dsn string) *pgconn.PgConn {
 	return conn
 }
 
-// TestPsqlPrintsTheSame runs the files through psql against both.
+// TestPsqlPrintsTheSame runs the SQL files through psql against ssmr and PostgreSQL, and compares the output.
 func TestPsqlPrintsTheSame(t *testing.T) {
 	psqlPrintsTheSame(t, "testdata/*.sql", psqlCommands)
 }
 
-// psqlCommands are the files with commands of psql's own.
+// psqlCommands matches the files that contain psql meta-commands.
 const psqlCommands = "testdata/psql/*.sql"
 
-// TestOtherVersionsOfPsql holds the same of psql's commands in other versions, which ask the catalog other things.
+// TestOtherVersionsOfPsql compares the output of meta-commands in other psql versions, which send different catalog
+// queries.
 func TestOtherVersionsOfPsql(t *testing.T) {
 	if len(harness.PostgresClientDirs()) == 0 {
 		t.Skip("POSTGRES_CLIENTS names no folders with other versions of psql")

@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestCopyErrors compares where errors of COPY FROM say that the data is wrong.
+// TestCopyErrors checks that COPY FROM errors identify the same line and column as in PostgreSQL.
 func TestCopyErrors(t *testing.T) {
 	conns := []*pgconn.PgConn{
 		dial(t, harness.Start(t, 1).Nodes[0].DSN()),
@@ -71,7 +71,7 @@ func TestCopyErrors(t *testing.T) {
 	}
 }
 
-// TestCopyProgress holds that other sessions see how far a COPY is, until it ends.
+// TestCopyProgress checks that other sessions can see the progress of a COPY while it runs.
 func TestCopyProgress(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE copied (a int, b int)")

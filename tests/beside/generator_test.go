@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// generator makes random queries over some tables.
+// generator generates a random schema and random queries over it.
 type generator struct {
 	*rand.Rand
-	schema []string // statements that make the tables
+	schema []string // statements that create the tables
 	tables []genTable
 	names  int
 	with   []genTable
 }
 
-// genTable is a relation with the types of its columns: i for integers, t for texts, n for numerics.
+// genTable is a generated relation. Each column has a kind: 'i' for integer, 't' for text or 'n' for numeric.
 type genTable struct {
 	name    string
 	columns []genColumn
-	key     int // how many of the first columns are the primary key
+	key     int // number of leading columns that form the primary key
 }
 
 type genColumn struct {
@@ -78,7 +78,7 @@ func newGenerator(r *rand.Rand) *generator {
 	return g
 }
 
-// named gives the table columns of some kinds, and returns their names.
+// named adds a column to t for each letter in kinds, and returns the comma-separated column names.
 func (t *genTable) named(kinds, prefix string) string {
 	names := make([]string, len(kinds))
 	for i := range kinds {
@@ -88,8 +88,8 @@ func (t *genTable) named(kinds, prefix string) string {
 	return strings.Join(names, ", ")
 }
 
-// indexes makes some indexes, which change no answer. They are drawn from a source of their own, so that the queries of
-// a seed are the same without them.
+// indexes adds random indexes, which must not change any query result. It uses a separate random source, so that a
+// seed produces the same queries with or without the indexes.
 func (g *generator) indexes() {
 	r := rand.New(rand.NewPCG(uint64(len(strings.Join(g.schema, ""))), 1))
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
@@ -122,7 +122,7 @@ func (g *generator) constant(kind byte) string {
 	switch kind {
 	case 't':
 		return []string{"'x'", "'y'", "''", "'xy'"}[g.IntN(4)]
-	case 'n': // none are equal and look different: which of them a group shows is open
+	case 'n': // no pair like 1 and 1.0, because GROUP BY could return either one
 		return []string{"0.5", "1", "3.75", "2.25"}[g.IntN(4)]
 	}
 	return fmt.Sprint(g.IntN(5))
@@ -133,7 +133,7 @@ func (g *generator) name() string {
 	return fmt.Sprintf("q%d", g.names)
 }
 
-// statement is a whole query, maybe with WITH, in any order of rows.
+// statement returns a complete query, possibly with a WITH clause. The order of its rows is unspecified.
 func (g *generator) statement() *sqlNode {
 	g.names, g.with = 0, nil
 	if g.IntN(5) > 0 {
@@ -152,8 +152,8 @@ func (g *generator) statement() *sqlNode {
 	return row(word("WITH %s (%s) AS %s(", t.name, names, hint), q, word(") "), main)
 }
 
-// query makes a query that can refer to outer relations. kinds are the types of its columns; empty:
-// any.
+// query returns a query that may refer to the outer relations, and the kinds of its columns. If kinds is empty, the
+// column types are chosen at random.
 func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, string) {
 	if depth > 1 && g.IntN(8) == 0 {
 		left, kinds := g.query(outer, depth-1, kinds)
@@ -222,7 +222,7 @@ func (g *generator) aggregate(k byte, all, scope []genTable, depth int) *sqlNode
 	return word("%s(%s)", []string{"min", "max"}[g.IntN(2)], g.column(k, scope))
 }
 
-// from makes a FROM clause, and the relations that it brings into scope.
+// from returns a FROM clause and the relations that it brings into scope.
 func (g *generator) from(outer []genTable, depth int) (*sqlNode, []genTable) {
 	n, scope := g.relation(nil, outer, depth)
 	for range g.IntN(2 + min(depth, 1)) {
@@ -240,7 +240,7 @@ func (g *generator) from(outer []genTable, depth int) (*sqlNode, []genTable) {
 		parts := []*sqlNode{n, word(" %s ", kind), right}
 		if kind != "CROSS JOIN" {
 			on := word("%s = %s", g.column('i', scope), g.column('i', more))
-			if kind == "FULL JOIN" { // PostgreSQL has no others
+			if kind == "FULL JOIN" { // PostgreSQL supports FULL JOIN only on equality conditions
 				on = word("%s = %s", g.plain('i', scope), g.plain('i', more))
 			} else if g.IntN(4) == 0 {
 				on = g.condition(append(both, outer...), 0)
@@ -254,7 +254,7 @@ func (g *generator) from(outer []genTable, depth int) (*sqlNode, []genTable) {
 	return n, scope
 }
 
-// relation makes one item of FROM. lateral are relations that a query in it can refer to.
+// relation returns one FROM item. If the item is a subquery, it may refer to the relations in lateral.
 func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []genTable) {
 	name := g.name()
 	if depth > 0 && (lateral != nil || g.IntN(4) == 0) {
@@ -275,7 +275,8 @@ func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []
 	return word("%s AS %s", t.name, name), []genTable{{name: name, columns: t.columns}}
 }
 
-// window calls a window function over rows of an integer x and some y. Where the order of peers would show, these are equal rows.
+// window returns a window function call over an integer column x and a column y of any type. If the result depends
+// on the order of peer rows, the window is ordered by both columns, so that peers are identical.
 func (g *generator) window() string {
 	pick := func(list ...string) string { return list[g.IntN(len(list))] }
 	call := pick("count(*)", "count(y)", "sum(x)", "min(x)", "max(x)", "10 * avg(x)", "sum(x) FILTER (WHERE y IS NULL)", "rank()", "dense_rank()", "7 * cume_dist()")
@@ -291,7 +292,7 @@ func (g *generator) window() string {
 	return fmt.Sprintf("%s OVER (%sORDER BY %s%s)", call, pick("", "PARTITION BY y ", "PARTITION BY x % 2 "), order, pick("", frame, frame))
 }
 
-// plain is a column of a kind; where there is none, any integer.
+// plain returns a bare reference to a column of kind k, or "" if no such column is in scope.
 func (g *generator) plain(k byte, scope []genTable) string {
 	for range 6 {
 		t := scope[g.IntN(len(scope))]
@@ -316,7 +317,7 @@ func (g *generator) column(k byte, scope []genTable) string {
 	return fmt.Sprintf("CAST(%s AS %s)", g.constant(k), genTypes[k])
 }
 
-// value makes an expression of a kind.
+// value returns a random expression of kind k.
 func (g *generator) value(k byte, scope []genTable, depth int) *sqlNode {
 	switch n := g.IntN(12); {
 	case n == 0:
@@ -337,7 +338,7 @@ func (g *generator) value(k byte, scope []genTable, depth int) *sqlNode {
 	return word("%s", g.column(k, scope))
 }
 
-// condition makes a condition over relations.
+// condition returns a random boolean expression over the relations in scope.
 func (g *generator) condition(scope []genTable, depth int) *sqlNode {
 	k := "iitn"[g.IntN(4)]
 	op := []string{"=", "=", "=", "<", "<=", ">", "<>"}[g.IntN(7)]

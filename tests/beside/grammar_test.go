@@ -13,11 +13,11 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// grammar has the alternatives of each of its names. In an alternative, <name> stands for
-// one of those of another name, chosen at random.
+// grammar maps each nonterminal to its alternatives. Within an alternative, <name> expands to a random alternative
+// of the nonterminal name.
 type grammar map[string][]string
 
-// readGrammar reads lines "name: alternative".
+// readGrammar parses a file whose lines have the form "name: alternative".
 func readGrammar(t *testing.T, file string) grammar {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -34,8 +34,8 @@ func readGrammar(t *testing.T, file string) grammar {
 	return g
 }
 
-// make writes one of a name's alternatives out. Deep down it takes the first one, which
-// must have an end.
+// make expands a random alternative of the nonterminal name. Beyond a depth limit it always chooses the first
+// alternative, whose expansion must therefore terminate.
 func (g grammar) make(r *rand.Rand, name string, depth int) string {
 	list := g[name]
 	if len(list) == 0 {
@@ -52,9 +52,9 @@ func (g grammar) make(r *rand.Rand, name string, depth int) string {
 
 var placeholder = regexp.MustCompile(`<[a-z0-9_]+>`)
 
-// TestGeneratedExpressions compares statements that a grammar makes: types, modifiers,
-// settings, functions and odd values in combinations that nobody has thought of. They are the
-// same in every run, so that one fails by what was changed alone; -seed=0 looks for new ones.
+// TestGeneratedExpressions compares ssmr with PostgreSQL on statements generated from a grammar, which combines
+// types, type modifiers, settings, functions and edge-case values. The default seed is fixed, so that a failure
+// always points to a code change. Use -seed=0 to try new statements.
 func TestGeneratedExpressions(t *testing.T) {
 	seed := *seed
 	if seed == 0 {
@@ -78,7 +78,7 @@ func TestGeneratedExpressions(t *testing.T) {
 			t.Fatalf("PostgreSQL: %s\n%v", sql, err)
 		}
 		if got.Code != "" && want.Code != "" {
-			failed++ // which of several errors comes first is not compared
+			failed++ // the two systems may report different errors first
 			continue
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) {

@@ -128,8 +128,8 @@ var probes = []string{
 	"INSERT INTO v VALUES (9, 9, 'reader', '1', 102) ON CONFLICT (code) DO UPDATE SET n = 7 RETURNING *",
 }
 
-// withHiddenRows calls test for each way of hiding rows, with and without placement groups, in which partitions join.
-// other is a second session of ssmr.
+// withHiddenRows calls test for each way of hiding rows. It does so with and without placement groups, which allow
+// joins to be pushed down to the partitions. other is a second ssmr session.
 func withHiddenRows(t *testing.T, test func(t *testing.T, p *pair, other *pgconn.PgConn)) {
 	cluster := harness.Start(t, 1)
 	ours, other := dial(t, cluster.Nodes[0].DSN()), dial(t, cluster.Nodes[0].DSN())
@@ -167,7 +167,7 @@ func TestHiddenRows(t *testing.T) {
 		p.rows("", "SET ROLE reader")
 		for _, sql := range probes {
 			if strings.HasPrefix(sql, "SELECT") {
-				p.rows("alone", sql) // partitions join only outside a transaction
+				p.rows("alone", sql) // joins are pushed down only outside a transaction
 			}
 			for _, level := range []string{"READ COMMITTED", "SERIALIZABLE"} {
 				p.rows("", "BEGIN ISOLATION LEVEL "+level)

@@ -114,7 +114,8 @@ func (s sessions) must(conn *pgconn.PgConn, sql string) outcome {
 // overlapping describes two statements that overlap.
 type overlapping struct {
 	setup, first, second string
-	// tableLock says that first locks whole tables. ssmr.locks does not list the statements that wait for such a lock.
+	// tableLock is true if first takes table locks. ssmr.locks does not list the statements that wait for such a
+	// lock.
 	tableLock bool
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestJoinMethods holds that joins of tables which are large enough for it are merged, filtered in the partitions, and
-// go over from look-ups to a hash table; and that their rows are those of a plain hash join.
+// TestJoinMethods checks that joins of sufficiently large tables use merge joins, push filters down to the
+// partitions, and switch from key lookups to a hash table. Each must return the same rows as a plain hash join.
 func TestJoinMethods(t *testing.T) {
 	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
 	for _, sql := range []string{
@@ -27,9 +27,10 @@ func TestJoinMethods(t *testing.T) {
 			t.Fatalf("%s: %s", sql, got)
 		}
 	}
-	const surprise = "generate_series(1, (SELECT 9000)) g" // has more rows than it is taken to have
+	const surprise = "generate_series(1, (SELECT 9000)) g" // returns more rows than the planner estimates
 	const uses = "(SELECT part, count(*) AS n FROM line GROUP BY part) u"
-	// The lines of a head are in several partitions, and each of these is sampled at the same keys.
+	// The line rows of one head are spread over several partitions, and ANALYZE samples the same keys in each
+	// partition.
 	if got := rowsOf(t, conn, "SELECT 'about right' FROM pg_stats WHERE tablename = 'line' AND attname = 'head' AND n_distinct BETWEEN -0.7 AND -0.3"); !strings.Contains(got, "about right") {
 		t.Errorf("ANALYZE has not found that there are two lines for each head: %s", got)
 	}
@@ -65,7 +66,8 @@ func TestJoinMethods(t *testing.T) {
 	}
 }
 
-// TestJoinsWithoutStatistics holds that tables of which nothing is known are joined by their conditions, not each row with each.
+// TestJoinsWithoutStatistics checks that tables without statistics are joined on their join conditions, not by a
+// Cartesian product.
 func TestJoinsWithoutStatistics(t *testing.T) {
 	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
 	rowsOf(t, conn, "CREATE TABLE a (id int PRIMARY KEY, k int); CREATE TABLE b (id int PRIMARY KEY, k int, m int); CREATE TABLE c (id int PRIMARY KEY, m int)")

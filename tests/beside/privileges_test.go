@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// belongings are the roles of the tests, and what they were given of a table.
+// belongings creates the test roles and a table, and grants the roles different privileges on the table.
 var belongings = []string{
 	"CREATE ROLE holder", "CREATE ROLE granted", "CREATE ROLE stranger", "CREATE ROLE clerk", "CREATE ROLE staff",
 	"CREATE ROLE member IN ROLE staff", "CREATE ROLE distant NOINHERIT IN ROLE staff", "CREATE ROLE heir IN ROLE holder",
@@ -30,7 +30,7 @@ var belongings = []string{
 
 var players = []string{"stranger", "granted", "clerk", "member", "distant", "reader", "writer", "heir", "holder"}
 
-// questions are statements that differ in what they need.
+// questions are statements that require different privileges.
 var questions = []string{
 	"SELECT * FROM t ORDER BY a", "SELECT a, b FROM t ORDER BY a", "SELECT 1 FROM t", "SELECT count(*) FROM t", "SELECT a FROM t WHERE a = 1",
 	"SELECT a FROM t WHERE c = 1", "SELECT a FROM t ORDER BY c", "SELECT b, count(*) FROM t GROUP BY b HAVING max(c) > 7",
@@ -49,8 +49,7 @@ var questions = []string{
 	"DELETE FROM t", "DELETE FROM t WHERE a = 3", "DELETE FROM t WHERE a = 3 RETURNING 1",
 }
 
-// changes are statements that are transactions of their own in ssmr. Each leaves t as it was, but
-// for the last one.
+// changes are statements that ssmr runs in a transaction of their own. Only the last one changes t permanently.
 var changes = []string{
 	"TRUNCATE t", "ALTER TABLE t ADD d int", "ALTER TABLE t DROP d", "ALTER TABLE t RENAME TO u", "ALTER TABLE u RENAME TO t",
 	"GRANT SELECT ON t TO holder", "GRANT SELECT (a) ON t TO holder", "REVOKE TRUNCATE ON t FROM holder", "GRANT TRUNCATE ON t TO holder",
@@ -58,14 +57,14 @@ var changes = []string{
 	"DROP TABLE t",
 }
 
-// pair is a session of ssmr and one of PostgreSQL that do the same.
+// pair is an ssmr session and a PostgreSQL session that execute the same statements.
 type pair struct {
 	t            *testing.T
 	ours, theirs *pgconn.PgConn
 }
 
-// both executes a statement in both, and holds that it comes out alike: in what it tells, or why it
-// is refused.
+// both executes a statement on both systems and checks that the command tags and SQLSTATEs are equal. If permission
+// is denied, the messages must be equal too.
 func (p *pair) both(when, sql string) {
 	p.t.Helper()
 	p.compare(when+": "+sql, func(c *pgconn.PgConn) (outcome, error) { return run(c, sql) })
@@ -87,9 +86,9 @@ func (p *pair) compare(what string, do func(*pgconn.PgConn) (outcome, error)) {
 	}
 }
 
-// TestPrivileges is the table of who may do what: each statement by each kind of role, in and
-// outside of transactions, by plans that others have made, and prepared before what it needs was
-// revoked and granted.
+// TestPrivileges compares privilege checks with PostgreSQL for each statement and each kind of role. Statements run
+// inside and outside transactions, with plans that other roles have cached, and as statements that were prepared
+// before a privilege was revoked or granted.
 func TestPrivileges(t *testing.T) {
 	cluster := harness.Start(t, 1)
 	p := &pair{t: t, ours: dial(t, cluster.Nodes[0].DSN()),
@@ -125,7 +124,7 @@ func TestPrivileges(t *testing.T) {
 	}
 }
 
-// prepared executes a prepared statement while what it needs comes and goes.
+// prepared executes a prepared statement repeatedly while the privileges that it requires are revoked and granted.
 func (p *pair) prepared(name, sql string) {
 	p.both("", "RESET ROLE")
 	p.compare("PREPARE "+sql, func(c *pgconn.PgConn) (outcome, error) { return prepare(c, name, sql) })
@@ -134,7 +133,7 @@ func (p *pair) prepared(name, sql string) {
 		"GRANT SELECT (a) ON t TO clerk", "REVOKE staff FROM member", "GRANT staff TO member",
 	} {
 		p.both("", "RESET ROLE")
-		if len(sql)%2 == i%2 { // some alone, and some in a transaction
+		if len(sql)%2 == i%2 { // make some changes in a transaction block, others in autocommit
 			p.both("", "BEGIN")
 			p.both("", change)
 			p.both("", "COMMIT")
@@ -150,8 +149,8 @@ func (p *pair) prepared(name, sql string) {
 	}
 }
 
-// granted executes a statement, and as it was prepared, in a transaction that changes what it needs: then,
-// after what takes that back, and with what stays.
+// granted executes a statement, both directly and prepared, in a transaction that changes the privileges it
+// requires. It does so after the change, and again after the change is rolled back to a savepoint.
 func (p *pair) granted(name, sql string) {
 	for _, change := range []string{
 		"REVOKE ALL ON t FROM granted", "GRANT SELECT, INSERT, UPDATE, DELETE ON t TO stranger", "REVOKE SELECT (a) ON t FROM clerk", "REVOKE staff FROM member",
@@ -195,7 +194,7 @@ func execute(c *pgconn.PgConn, name string) (outcome, error) {
 	return outcome{Tag: r.CommandTag.String()}, nil
 }
 
-// refusal is what a server has answered in place of a result; err where it was none.
+// refusal converts an error response from the server into an outcome. It returns any other error unchanged.
 func refusal(err error) (outcome, error) {
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) {

@@ -18,9 +18,9 @@ import (
 
 var queries = flag.Int("queries", 200, "the number of random queries over many tables")
 
-// TestRandomQueries sends random queries over random tables to both systems: joins, subqueries,
-// aggregates, windows, set operations and WITH, with NULLs everywhere. Rows are compared as multisets. A
-// difference is made smaller before it is printed, with the tables that it is about.
+// TestRandomQueries compares ssmr with PostgreSQL on random queries over random tables. The queries use joins,
+// subqueries, aggregates, window functions, set operations and WITH, and the data has many NULLs. Rows are compared
+// as multisets. A query whose results differ is minimized and printed with its tables.
 func TestRandomQueries(t *testing.T) {
 	cluster := harness.Start(t, 1)
 	ours := dial(t, cluster.Nodes[0].DSN())
@@ -28,7 +28,7 @@ func TestRandomQueries(t *testing.T) {
 	compareQueries(t, ours, theirs, *seed, *queries)
 }
 
-// perSchema is how many queries are sent over the same tables.
+// perSchema is the number of queries that run against each random schema.
 const perSchema = 40
 
 func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, count int) {
@@ -45,7 +45,7 @@ func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, coun
 			for _, sql := range g.schema {
 				same(t, ours, theirs, sql)
 			}
-			same(t, ours, theirs, "ANALYZE") // joins are planned by what it finds
+			same(t, ours, theirs, "ANALYZE") // statistics affect the join plans
 		}
 		q := g.statement()
 		sql := q.String()
@@ -69,7 +69,7 @@ func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, coun
 	}
 }
 
-// rowsOf is the result of a query, with its rows in an order of their own.
+// rowsOf returns the result of a query as text, with the rows sorted.
 func rowsOf(t *testing.T, conn *pgconn.PgConn, sql string) string {
 	t.Helper()
 	o, err := run(conn, sql)
@@ -83,11 +83,11 @@ func rowsOf(t *testing.T, conn *pgconn.PgConn, sql string) string {
 	return fmt.Sprint(o.Columns, " ", strings.Join(o.Rows, "; "))
 }
 
-// sqlNode is a part of a query that can be made smaller: some of its items can be left out.
+// sqlNode is a fragment of a generated query. shrink minimizes a query by omitting some of a node's items.
 type sqlNode struct {
-	text   string // without items
+	text   string // the SQL text of a leaf node
 	items  []*sqlNode
-	before string // where there are items: " WHERE "
+	before string // printed before the items, if any remain, such as " WHERE "
 	sep    string
 	least  int
 	gone   bool
@@ -95,7 +95,7 @@ type sqlNode struct {
 
 func word(format string, args ...any) *sqlNode { return &sqlNode{text: fmt.Sprintf(format, args...)} }
 
-// row is parts that belong together; optional is one that may be left out.
+// row returns a node that concatenates items, none of which may be omitted.
 func row(items ...*sqlNode) *sqlNode { return &sqlNode{items: items, least: len(items)} }
 
 func list(before, sep string, least int, items ...*sqlNode) *sqlNode {
@@ -118,7 +118,7 @@ func (n *sqlNode) String() string {
 	return n.before + strings.Join(parts, n.sep)
 }
 
-// shrink leaves out what a difference does not need.
+// shrink minimizes a query by omitting items for as long as differs still returns true.
 func shrink(n *sqlNode, differs func() bool) {
 	left := 0
 	for _, item := range n.items {

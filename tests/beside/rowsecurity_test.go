@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// documents are the rows that policies are tried on, and who may use the table.
+// documents creates the roles and tables on which the row security policies are tested.
 var documents = []string{
 	"CREATE ROLE author", "CREATE ROLE editor", "CREATE ROLE press", "CREATE ROLE printer IN ROLE press", "CREATE ROLE silent NOINHERIT IN ROLE press",
 	"CREATE ROLE auditor BYPASSRLS", "CREATE ROLE publisher", "CREATE ROLE heir IN ROLE publisher", "CREATE ROLE boss SUPERUSER",
@@ -32,7 +32,7 @@ const fill = "INSERT INTO d VALUES (1, 'author', 1, 'a'), (2, 'editor', 2, 'b'),
 
 var readers = []string{"author", "editor", "printer", "silent", "auditor", "publisher", "heir", "boss"}
 
-// policySets are made one after the other, each without those before.
+// policySets are sets of row security policies. Each set is tested alone, after the previous set has been dropped.
 var policySets = [][]string{
 	{},
 	{"CREATE POLICY own ON d USING (owner = current_user)"},
@@ -58,7 +58,7 @@ var policySets = [][]string{
 	{"CREATE POLICY m ON d USING (level IN (SELECT level FROM member))", "CREATE POLICY back ON member USING (level IN (SELECT level FROM d))", "ALTER TABLE member ENABLE ROW LEVEL SECURITY"},
 }
 
-// uses are statements that differ in which policies count for them.
+// uses are statements to which different row security policies apply.
 var uses = []string{
 	"SELECT * FROM d ORDER BY id", "SELECT count(*), max(level) FROM d", "SELECT id FROM d WHERE id = 1", "SELECT id FROM d WHERE id IN (1, 2, 5) ORDER BY id",
 	"SELECT 1 FROM d", "SELECT min(id), max(id) FROM d", "SELECT DISTINCT level FROM d ORDER BY level LIMIT 2", "SELECT id FROM d ORDER BY id DESC LIMIT 1",
@@ -84,8 +84,8 @@ var uses = []string{
 	"DELETE FROM d", "DELETE FROM d WHERE id = 1", "DELETE FROM d WHERE level < 3", "DELETE FROM d WHERE id = 3 RETURNING 1",
 }
 
-// TestRowSecurity is the table of what policies let whom do: each statement under each set of
-// policies by each role, most within a transaction and some alone.
+// TestRowSecurity compares row security with PostgreSQL for each combination of statement, set of policies and
+// role. Most statements run in a transaction block, and some in autocommit mode.
 func TestRowSecurity(t *testing.T) {
 	cluster := harness.Start(t, 1)
 	p := &pair{t: t, ours: dial(t, cluster.Nodes[0].DSN()),
@@ -123,7 +123,7 @@ func TestRowSecurity(t *testing.T) {
 	}
 }
 
-// alone executes a statement outside of a transaction, and takes back what it has changed.
+// alone executes a statement as role in autocommit mode, and then restores the table's rows.
 func (p *pair) alone(when, role, sql string) {
 	p.t.Helper()
 	p.rows("", "SET ROLE "+role)
@@ -136,8 +136,8 @@ func (p *pair) alone(when, role, sql string) {
 	}
 }
 
-// rows executes a statement in both, and holds that it comes out alike in all that it gives: rows
-// without an order in any. It reports whether the statement may have changed something.
+// rows executes a statement on both systems and checks that the complete results are equal. Row order is ignored
+// unless the statement has ORDER BY. It reports whether the statement may have changed data.
 func (p *pair) rows(when, sql string) (changed bool) {
 	p.t.Helper()
 	var all [2]outcome

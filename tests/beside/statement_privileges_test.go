@@ -37,7 +37,7 @@ func TestPrivilegesOfStatementsAndFunctions(t *testing.T) {
 		must(theirs, sql)
 	}
 	compare := func(sql string, roles []string, begin, end string) {
-		differences := make(map[string][]string) // roles by difference
+		differences := make(map[string][]string) // maps each difference to the roles that saw it
 		for _, role := range roles {
 			as := func(conn *pgconn.PgConn) outcome {
 				must(conn, begin+"SET SESSION AUTHORIZATION "+role)

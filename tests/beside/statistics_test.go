@@ -11,7 +11,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestStatisticsStay holds that what ANALYZE has found, and with it the plans, outlast a restart and changes of the schema.
+// TestStatisticsStay checks that the statistics from ANALYZE, and the plans based on them, survive a restart and
+// schema changes.
 func TestStatisticsStay(t *testing.T) {
 	cluster := harness.Start(t, 1)
 	node := cluster.Nodes[0]

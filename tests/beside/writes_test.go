@@ -15,9 +15,9 @@ import (
 
 var writes = flag.Int("writes", 1000, "the number of random writes of tables with constraints")
 
-// TestRandomWrites sends random writes to tables with random unique constraints and foreign keys in both systems: the
-// same statements are refused, and the same rows survive. Which constraint is named of several that a statement breaks is
-// open.
+// TestRandomWrites runs random writes against tables with random unique constraints and foreign keys. ssmr and
+// PostgreSQL must reject the same statements and end with the same rows. If a statement violates several
+// constraints, they may report different ones.
 func TestRandomWrites(t *testing.T) {
 	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
@@ -35,7 +35,7 @@ func TestRandomWrites(t *testing.T) {
 		}
 		for range perSchema {
 			sql := g.statement()
-			if g.IntN(4) == 0 { // one transaction
+			if g.IntN(4) == 0 { // two statements in one implicit transaction
 				sql += "; " + g.statement()
 			}
 			got, want := rowsOf(t, ours, own.Replace(sql)), rowsOf(t, theirs, sql)
@@ -61,13 +61,14 @@ func TestRandomWrites(t *testing.T) {
 
 const allWritten = "SELECT 0, * FROM w0 UNION ALL SELECT 1, * FROM w1 UNION ALL SELECT 2, * FROM w2 UNION ALL SELECT 3, * FROM w3"
 
-// writer makes statements whose outcome does not depend on the order of rows, by which PostgreSQL checks them.
+// writer generates write statements. PostgreSQL checks constraints row by row, so writer generates only statements
+// whose outcome does not depend on the order of rows.
 type writer struct{ *rand.Rand }
 
 func (g writer) pick(list ...string) string { return list[g.IntN(len(list))] }
 
-// schema has four tables that refer to any of them. The rows of one are either changed by its foreign keys, or are in the
-// way at once.
+// schema returns statements that create four tables with random foreign keys among them. The referential actions of
+// one table either all change its rows (CASCADE, SET NULL) or all reject the write (NO ACTION, RESTRICT).
 func (g writer) schema() []string {
 	list := []string{"DROP TABLE IF EXISTS w0, w1, w2, w3 CASCADE"}
 	for i := range 4 {
@@ -120,7 +121,7 @@ func (g writer) statement() string {
 		return fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s", table, g.pick("a", "b", "v"), g.value(), some)
 	case 6, 7:
 		return fmt.Sprintf("UPDATE %s SET %s = %s, %s = %s WHERE %s", table, key, g.value(), g.pick("a", "b", "v"), g.value(), one)
-	case 8: // the new keys are none of the old ones that change
+	case 8: // the new keys do not overlap the old keys of the updated rows
 		return fmt.Sprintf("UPDATE %s SET %s = (%[2]s + 4) %% 8 WHERE %[2]s BETWEEN %d AND %[3]d + 2", table, key, 1+g.IntN(5))
 	}
 	return fmt.Sprintf("DELETE FROM %s WHERE %s", table, some)

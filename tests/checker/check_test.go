@@ -13,7 +13,7 @@ func wri(key string, value int64) Operation { return Operation{Kind: Write, Key:
 func rea(key string, value int64) Operation { return Operation{Kind: Read, Key: key, Value: value} }
 func none(key string) Operation             { return Operation{Kind: Read, Key: key, Absent: true} }
 
-// tx is a committed transaction; each has a process of its own.
+// tx returns a committed transaction. history assigns each transaction its own process.
 func tx(invoke, complete int64, operations ...Operation) Transaction {
 	return Transaction{Invoke: invoke, Complete: complete, Operations: operations}
 }
@@ -28,12 +28,12 @@ func history(list ...Transaction) *History {
 	return &History{Transactions: list}
 }
 
-// Each history shows one anomaly, and only the one that is named, with the names of
-// Adya and of Kingsbury & Alvaro (Elle).
+// Each history must be reported with exactly the expected anomaly. The anomaly names are those of Adya and of
+// Kingsbury & Alvaro (Elle).
 func TestAnomalies(t *testing.T) {
 	for _, test := range []struct {
 		name, want string
-		words      string // of the explanation
+		words      string // expected substring of the explanation
 		history    *History
 	}{
 		{"dirty write: two transactions overwrite each other", "G0", "T0 before T1: it appended 1 to x, and T1 appended 2 later", history(
@@ -111,7 +111,7 @@ func TestAnomalies(t *testing.T) {
 			if !found || !strings.Contains(report.String(), test.words) {
 				t.Fatalf("want %s, %q; got:\n%s", test.want, test.words, report)
 			}
-			// What needs time to be wrong is serializable, and the other way round.
+			// A history must pass at level Serializable if and only if its anomaly depends on real-time order.
 			if plain := Check(test.history, Options{Level: Serializable}); plain.OK() != strings.HasSuffix(test.want, "by time") {
 				t.Fatalf("without time: %s", plain)
 			}
@@ -119,7 +119,7 @@ func TestAnomalies(t *testing.T) {
 	}
 }
 
-// Histories that a strictly serializable database shows.
+// TestPasses checks that strictly serializable histories are accepted.
 func TestPasses(t *testing.T) {
 	for _, test := range []struct {
 		name    string
@@ -155,8 +155,7 @@ func TestPasses(t *testing.T) {
 	}
 }
 
-// Under ReadCommitted those anomalies are allowed that come of rows which change between two
-// statements, and no others.
+// ReadCommitted allows only the anomalies that result from rows changing between two statements.
 func TestReadCommitted(t *testing.T) {
 	for _, test := range []struct {
 		name, want string
@@ -205,9 +204,9 @@ func TestMalformedHistoriesAreRefused(t *testing.T) {
 	}
 }
 
-// The cycle that is told is the shortest one.
+// If a history has several dependency cycles, the shortest one is reported.
 func TestShortestCycleIsTold(t *testing.T) {
-	// T0 -> T1 -> T2 -> T0 over x, y, z, and T0 -> T2 -> T0 over w and z.
+	// The cycles are T0 -> T1 -> T2 -> T0 on keys x, y and z, and T0 -> T2 -> T0 on keys w and z.
 	h := history(
 		tx(0, 10, ap("x", 1), ap("z", 32), ap("w", 41)),
 		tx(0, 10, ap("x", 2), ap("y", 21)),

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// database executes transactions at one instant each, or with a fault.
+// database is an in-memory model that executes each transaction atomically, unless a fault is injected.
 type database struct {
 	lists  map[string][]int64
 	values map[string]int64
@@ -18,7 +18,7 @@ func newDatabase() *database {
 	return &database{lists: make(map[string][]int64), values: make(map[string]int64)}
 }
 
-// run executes the operations and fills in what they read.
+// run executes the operations and stores the values that they read in them.
 func (d *database) run(operations []Operation, drop func() bool) {
 	for i := range operations {
 		o := &operations[i]
@@ -53,8 +53,8 @@ func (d *database) clone() *database {
 
 func never() bool { return false }
 
-// generator makes histories: in each step of time one process invokes, executes or
-// completes its transaction.
+// generator generates random histories. In each time step, one process invokes, executes or completes its
+// transaction.
 type generator struct {
 	rng      *rand.Rand
 	db       *database
@@ -63,7 +63,7 @@ type generator struct {
 	perTx    int
 	lists    bool
 	values   bool
-	faults   func(t *Transaction) (handled bool) // in place of the execution
+	faults   func(t *Transaction) (handled bool) // returns true if it replaced normal execution
 	unknowns float64
 }
 
@@ -112,7 +112,7 @@ func (g *generator) history(processes, transactions int) *History {
 			running[p] = nil
 		}
 	}
-	// In the end everything is read.
+	// A final transaction reads all keys.
 	last := Transaction{Process: processes, Invoke: 1 << 40, Complete: 1<<40 + 1}
 	for k := range g.keys {
 		key := fmt.Sprintf("l%d", k)
@@ -123,7 +123,7 @@ func (g *generator) history(processes, transactions int) *History {
 			last.Operations = append(last.Operations, Operation{Kind: Read, Key: "v" + key})
 		}
 	}
-	// Those that are under way are never answered.
+	// Transactions that are still in flight have an unknown outcome.
 	for p, t := range running {
 		if t != nil {
 			t.Outcome = Unknown
@@ -146,8 +146,7 @@ func newGenerator(seed uint64) *generator {
 	}
 }
 
-// A database that executes one transaction after the other passes, whatever the
-// clients and the losses of answers.
+// Every serial execution must pass, for any number of clients and any lost responses.
 func TestSerialExecutionsPass(t *testing.T) {
 	for seed := range uint64(600) {
 		g := newGenerator(seed)
@@ -158,10 +157,10 @@ func TestSerialExecutionsPass(t *testing.T) {
 	}
 }
 
-// A serial execution with one fault of the database, which others can see, fails.
+// A serial execution with a single observable fault must be rejected.
 func TestFaultsAreFound(t *testing.T) {
 	for name, fault := range map[string]func(g *generator, old *database, t *Transaction) bool{
-		// It is executed on a state that was overwritten before it was invoked.
+		// The transaction reads a state that was overwritten before the transaction was invoked.
 		"stale read": func(g *generator, old *database, t *Transaction) bool {
 			if old == nil {
 				return false
@@ -216,14 +215,14 @@ func TestFaultsAreFound(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			found := 0
 			for seed := range uint64(150) {
-				g := newGenerator(3*seed + 1) // lists
+				g := newGenerator(3*seed + 1) // these seeds select list operations
 				done, count := false, 0
 				var old *database
 				g.faults = func(tr *Transaction) bool {
 					if count++; count == 30 {
 						old = g.db.clone()
 					}
-					// What is read stale was overwritten before the transaction began.
+					// Inject the fault late, so that the old state was overwritten before the transaction began.
 					if count < 60 || tr.Outcome != Committed || done {
 						return false
 					}
@@ -246,7 +245,8 @@ func TestFaultsAreFound(t *testing.T) {
 	}
 }
 
-// strict finds out by trying all orders whether a history is strictly serializable.
+// strict decides by brute force whether some serial order of the transactions explains the history at the given
+// level.
 func strict(h *History, level Level) bool {
 	n := len(h.Transactions)
 	used := make([]bool, n)
@@ -284,8 +284,9 @@ func strict(h *History, level Level) bool {
 	return try(newDatabase())
 }
 
-// Small histories of a database that reads whatever it likes: for lists the checker says
-// what trying all orders says; for single values it reports nothing that is right.
+// TestAgainstAllOrders compares the checker with a brute-force search, on small histories with arbitrary stale
+// reads. For lists, the two must agree. For single values, the checker may miss an anomaly but must not reject a
+// valid history.
 func TestAgainstAllOrders(t *testing.T) {
 	counts := make(map[string]int)
 	seeds := uint64(20000)
@@ -302,7 +303,7 @@ func TestAgainstAllOrders(t *testing.T) {
 				return false
 			}
 			olds = append(olds, g.db.clone())
-			// It reads from older states, each key from another one, and writes to the newest.
+			// The transaction reads each key from a random older state, and writes to the newest state.
 			of := make(map[string]*database)
 			for i := range tr.Operations {
 				o := &tr.Operations[i]
@@ -339,7 +340,7 @@ func all(h *History) []int {
 	return list
 }
 
-// The time of the check grows with the history, not with its square.
+// The running time of Check must not be quadratic in the length of the history.
 func TestLargeHistory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("100,000 transactions")
@@ -353,7 +354,7 @@ func TestLargeHistory(t *testing.T) {
 	if !report.OK() {
 		t.Fatal(report)
 	}
-	for i := range slices.Backward(h.Transactions) { // a stale read at the end
+	for i := range slices.Backward(h.Transactions) { // inject a stale read near the end
 		tr := &h.Transactions[i]
 		if tr.Outcome == Committed && tr.Operations[0].Kind == List && len(tr.Operations[0].Values) > 5 {
 			tr.Operations = []Operation{{Kind: List, Key: tr.Operations[0].Key, Values: tr.Operations[0].Values[:2]}}

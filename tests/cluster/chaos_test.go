@@ -38,22 +38,21 @@ const (
 	clients = 8
 )
 
-// chaos is one run: clients, a mover and a source of failures on one cluster.
+// chaos is one test run, in which clients, a mover and a fault injector work on one cluster.
 type chaos struct {
 	t       *testing.T
 	cluster *harness.Cluster
 	began   time.Time
 	history register.History
 	stop    context.Context
-	answers [register.NumKinds]atomic.Int64 // certain answers
+	answers [register.NumKinds]atomic.Int64 // operations with a known outcome, by kind
 	unknown atomic.Int64
 	moves   atomic.Int64
 }
 
-// TestLinearizableUnderFailures holds invariants 1 to 4: with kill -9, SIGSTOP and
-// restarts of any node, and moves all the while, each object's history is
-// linearizable, nothing acknowledged is lost, and one copy of each object is left. Once
-// the partitions have a Raft group each, once all are in one.
+// TestLinearizableUnderFailures kills, pauses and restarts random nodes while objects move. Each object's history
+// must be linearizable, no acknowledged write may be lost, and exactly one copy of each object must remain. The
+// test runs once with a Raft group per partition and once with a single Raft group.
 func TestLinearizableUnderFailures(t *testing.T) {
 	for _, c := range []struct{ placement, groups string }{{"hash", "4"}, {"least_loaded", "1"}} {
 		t.Run(c.placement, func(t *testing.T) { runChaos(t, c.placement, c.groups) })
@@ -98,7 +97,7 @@ func runChaos(t *testing.T, placement, groups string) {
 	c.checkReplicas()
 }
 
-// client runs random operations, each on a random node, until the run stops.
+// client runs random operations on random nodes until the run stops.
 func (c *chaos) client(id int, rnd *rand.Rand) {
 	var conn *pgx.Conn
 	defer func() {
@@ -125,10 +124,10 @@ func (c *chaos) client(id int, rnd *rand.Rand) {
 	}
 }
 
-// now is the time of the run, in nanoseconds.
+// now returns the nanoseconds since the run began.
 func (c *chaos) now() int64 { return int64(time.Since(c.began)) }
 
-// do runs one operation and records what the client was told.
+// do runs one operation and records its result in the history.
 func (c *chaos) do(id int, conn *pgx.Conn, in register.Input) {
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	defer cancel()
@@ -149,8 +148,8 @@ func (c *chaos) do(id int, conn *pgx.Conn, in register.Input) {
 	c.history.Add(id, in, out, called, c.now())
 }
 
-// hadNoEffect reports whether an error says that the statement did nothing. A lost connection
-// does not, whatever pgconn.SafeToRetry says of it.
+// hadNoEffect reports whether err guarantees that the statement had no effect. A lost connection does not guarantee
+// that, even if pgconn.SafeToRetry returns true.
 func hadNoEffect(err error) bool {
 	return slices.Contains([]string{"40001", "53300", "57P03"}, harness.SQLState(err))
 }
@@ -182,8 +181,8 @@ func (c *chaos) mover(rnd *rand.Rand) {
 	}
 }
 
-// failures does one thing after another to one node at a time, so that a majority
-// lives, and leaves all nodes running.
+// failures injects random faults until the run stops. It affects one node at a time, so that a majority stays
+// available. All nodes are running when it returns.
 func (c *chaos) failures(rnd *rand.Rand) {
 	pause := func(least, most time.Duration) {
 		select {
@@ -214,7 +213,7 @@ func (c *chaos) failures(rnd *rand.Rand) {
 	}
 }
 
-// finalReads reads every object once more through every node.
+// finalReads reads every object through every node and adds the results to the history.
 func (c *chaos) finalReads() {
 	for i, n := range c.cluster.Nodes {
 		conn := harness.Connect(c.t, n)
@@ -241,8 +240,7 @@ func (c *chaos) check() {
 	}
 }
 
-// checkCopies scans the table: no object may be there twice, and a scan must find
-// what reads by key find.
+// checkCopies checks that a table scan returns no object twice, and that it agrees with reads by key.
 func (c *chaos) checkCopies() {
 	conn := harness.Connect(c.t, c.cluster.Nodes[0])
 	ctx := context.Background()
@@ -277,8 +275,8 @@ func (c *chaos) checkCopies() {
 	}
 }
 
-// checkReplicas waits until all replicas of each partition and of the oracle have
-// answered, and compares what they hold.
+// checkReplicas waits until all replicas of the partitions and of the oracle report a checksum, and then compares
+// the checksums.
 func (c *chaos) checkReplicas() {
 	conn := harness.Connect(c.t, c.cluster.Nodes[0])
 	type row struct {

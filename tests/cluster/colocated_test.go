@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestColocatedJoins sends random queries over tables of one group, and over tables with the same rows and no
-// groups: the rows are the same over 1, 4 and 16 partitions, in and out of a transaction that has written, while
-// groups move.
+// TestColocatedJoins checks that random joins return the same rows on tables that share placement groups as on
+// ungrouped copies of those tables. It uses 1, 4 and 16 partitions, runs inside and outside a transaction that has
+// written, and moves placement groups concurrently.
 func TestColocatedJoins(t *testing.T) {
 	from := max(*seed, 1)
 	for _, partitions := range []int{1, 4, 16} {
@@ -31,7 +31,7 @@ func TestColocatedJoins(t *testing.T) {
 
 const joinedTenants = 12
 
-// joinedTables are made with groups, and as plain_... without.
+// joinedTables are each created twice: with placement groups, and without them under the prefix "plain_".
 var joinedTables = []struct{ name, columns, rows string }{
 	{"customer", "tenant int, id int, name text, n int, PRIMARY KEY (tenant, id)",
 		"SELECT t, i, CASE i %% 5 WHEN 0 THEN NULL ELSE 'c' || i %% 3 END, i %% 7 FROM generate_series(1, %d) t, generate_series(1, 6) i"},
@@ -53,7 +53,7 @@ func joinColocated(t *testing.T, partitions int, r *rand.Rand) {
 		harness.MustExec(t, conn, "INSERT INTO plain_"+table.name+" "+rows)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	var still sync.Mutex // held where nothing may move: a transaction that notes what it reads would fail
+	var still sync.Mutex // blocks moves, which would abort a transaction that tracks its reads
 	moved := make(chan error, 1)
 	go func() {
 		random := rand.New(rand.NewPCG(r.Uint64(), 0))
@@ -96,8 +96,9 @@ func joinColocated(t *testing.T, partitions int, r *rand.Rand) {
 	}
 }
 
-// compareJoined compares a query over both kinds of tables: in a transaction that has changed rows of a tenant, or,
-// of tenant 0, in none. It returns 1 where partitions join them.
+// compareJoined compares the results of a query on the grouped and the ungrouped tables. If tenant is not 0, the
+// query runs in a transaction that has changed rows of that tenant. It returns 1 if the join was pushed down to the
+// partitions.
 func compareJoined(t *testing.T, conn *pgx.Conn, query string, tenant int) int {
 	t.Helper()
 	if tenant > 0 {
@@ -118,7 +119,7 @@ func compareJoined(t *testing.T, conn *pgx.Conn, query string, tenant int) int {
 	return 0
 }
 
-// joinedQuery is a random query. Its tables have %[1]s before their names.
+// joinedQuery returns a random join query as a format string, in which %[1]s precedes each table name.
 func joinedQuery(r *rand.Rand) string {
 	one := func(list ...string) string { return list[r.IntN(len(list))] }
 	tables := []string{"customer", "purchase", "line"}
@@ -168,7 +169,7 @@ func joinedQuery(r *rand.Rand) string {
 	return "SELECT count(*), sum(x) FROM (SELECT " + strings.Join(columns, " + ") + " AS x" + from + ") q"
 }
 
-// answer is the rows of a query as text, in an order of their own.
+// answer returns the rows of a query as sorted text.
 func answer(t *testing.T, conn *pgx.Conn, sql string) string {
 	t.Helper()
 	results, err := conn.PgConn().Exec(harness.StepContext(t), sql).ReadAll()

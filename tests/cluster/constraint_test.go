@@ -19,12 +19,12 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// addresses is how many e-mail addresses there are: so few that clients want the same.
+// addresses is the number of distinct email addresses. It is small so that clients collide.
 const addresses = 12
 
-// TestConstraintsHoldUnderRaces has clients of all nodes write the same unique values, and children of
-// parents that others delete, while rows move and a node is lost and comes back. In the end no value is
-// there twice, no child is without its parent, and the entries of the index are those of the rows.
+// TestConstraintsHoldUnderRaces runs clients on all nodes that write the same unique values and insert children of
+// parents that other clients delete. Meanwhile rows move, and a node is killed and restarted. At the end there must
+// be no duplicate values and no orphaned children, and the index entries must match the rows.
 func TestConstraintsHoldUnderRaces(t *testing.T) {
 	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
@@ -64,7 +64,7 @@ func TestConstraintsHoldUnderRaces(t *testing.T) {
 				switch errors.As(err, &failed); {
 				case err == nil:
 					succeeded.Add(1)
-				case failed == nil: // the node is gone
+				case failed == nil: // the node is down
 				case failed.Code == "23505":
 					duplicates.Add(1)
 				case failed.Code == "23503":
@@ -112,7 +112,7 @@ func TestConstraintsHoldUnderRaces(t *testing.T) {
 	}
 }
 
-// change is a statement that may break a constraint.
+// change returns a random statement that may violate a constraint.
 func change(r *rand.Rand) string {
 	id, email := r.IntN(20), fmt.Sprintf("a%d", r.IntN(addresses))
 	switch r.IntN(8) {
@@ -132,8 +132,9 @@ func change(r *rand.Rand) string {
 	return fmt.Sprintf(`INSERT INTO letter (sender) VALUES ('%s')`, email)
 }
 
-// TestHotParent has transactions of all nodes add children to one parent, which is updated meanwhile. None waits for
-// another, as all are driven by one goroutine; who would delete the parent does.
+// TestHotParent checks that transactions on all nodes can insert children of one parent row while that row is
+// updated. One goroutine drives them all, so any lock wait would hang the test. A DELETE of the parent row must
+// wait.
 func TestHotParent(t *testing.T) {
 	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -16,9 +16,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestMigrationsAreWholeOrNothing holds that a transaction which makes a table, changes another one
-// and writes into both takes effect as a whole, or not at all, while nodes are killed: also the one
-// that the client is on, at whatever moment of its COMMIT.
+// TestMigrationsAreWholeOrNothing checks the atomicity of transactions that create a table, alter another table and
+// insert rows. Nodes are killed meanwhile, including the client's own node at any point during COMMIT.
 func TestMigrationsAreWholeOrNothing(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	admin := harness.Connect(t, cluster.Nodes[0])
@@ -77,7 +76,7 @@ func TestMigrationsAreWholeOrNothing(t *testing.T) {
 	}
 }
 
-// migrate is one migration; it reports whether COMMIT said that it took effect.
+// migrate runs one migration and reports whether its COMMIT succeeded.
 func migrate(node *harness.Node, i int) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -99,8 +98,8 @@ func migrate(node *harness.Node, i int) bool {
 	return true
 }
 
-// TestSchemaLocks holds that sessions wait for tables that others change, no longer than lock_timeout,
-// and not for each other.
+// TestSchemaLocks checks that a session waits for a table that another transaction is altering, that lock_timeout
+// bounds the wait, and that deadlocks are detected.
 func TestSchemaLocks(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	one, two := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
@@ -151,12 +150,13 @@ func TestSchemaLocks(t *testing.T) {
 	}
 	harness.MustExec(t, one, "COMMIT")
 	harness.MustExec(t, two, "ROLLBACK")
-	harness.MustExec(t, two, "SET lock_timeout = 0") // its node hears of the COMMIT a moment later
+	harness.MustExec(t, two, "SET lock_timeout = 0") // its node learns of the COMMIT slightly later
 	harness.MustExec(t, two, "SELECT x FROM a")
 }
 
-// TestSchemaChangeWaitsForRows holds that a schema change waits for transactions that have locked rows of the table,
-// which go on and are committed, and that others get at its rows meanwhile.
+// TestSchemaChangeWaitsForRows checks that a schema change waits for transactions that hold row locks in the table.
+// Those transactions must be able to continue and commit, and other sessions must still be able to access the
+// table.
 func TestSchemaChangeWaitsForRows(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
@@ -181,7 +181,7 @@ func TestSchemaChangeWaitsForRows(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		harness.MustExec(t, three, "UPDATE a SET n = 7 WHERE id = 2") // it waits for a turn at most
+		harness.MustExec(t, three, "UPDATE a SET n = 7 WHERE id = 2") // waits only until the DDL yields
 		harness.MustExec(t, one, "UPDATE a SET n = n + 1 WHERE id = 3")
 		harness.MustExec(t, one, "COMMIT")
 		if err := <-changed; err != nil {
@@ -190,8 +190,9 @@ func TestSchemaChangeWaitsForRows(t *testing.T) {
 	}
 }
 
-// TestSchemaChangeWaitsForReaders holds that a schema change waits for transactions that have only read the table, which
-// write elsewhere then and are committed, and that others use the table meanwhile.
+// TestSchemaChangeWaitsForReaders checks that a schema change waits for transactions that have only read the table.
+// Those transactions must be able to write other tables and commit, and other sessions must still be able to use
+// the table.
 func TestSchemaChangeWaitsForReaders(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
@@ -218,7 +219,7 @@ func TestSchemaChangeWaitsForReaders(t *testing.T) {
 				}
 			}
 			harness.MustExec(t, three, "SELECT * FROM a")
-			harness.MustExec(t, three, "BEGIN; SELECT * FROM a; COMMIT") // it waits for a turn at most
+			harness.MustExec(t, three, "BEGIN; SELECT * FROM a; COMMIT") // waits only until the DDL yields
 			harness.MustExec(t, one, "SELECT * FROM a WHERE id = 2")
 			harness.MustExec(t, one, "INSERT INTO b VALUES (1)")
 			harness.MustExec(t, one, "COMMIT")
@@ -227,7 +228,7 @@ func TestSchemaChangeWaitsForReaders(t *testing.T) {
 			}
 		}
 	}
-	// Each has read what the other one changes.
+	// Deadlock: each transaction alters the table that the other one has read.
 	harness.MustExec(t, one, "BEGIN; SELECT * FROM a")
 	harness.MustExec(t, two, "BEGIN; SELECT * FROM b")
 	errs := make(chan error, 2)
@@ -247,8 +248,8 @@ func TestSchemaChangeWaitsForReaders(t *testing.T) {
 	}
 }
 
-// awaitLock waits until a statement has to wait at a node: other nodes than its own hear of what a
-// transaction is changing a moment later, and read what is committed until then.
+// awaitLock retries a statement on a node until it blocks on a lock. Remote nodes learn of a transaction's schema
+// changes slightly later than its own node, and use the committed schema until then.
 func awaitLock(t *testing.T, node *harness.Node, sql string) {
 	t.Helper()
 	conn := harness.Connect(t, node)

@@ -17,8 +17,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// owner is a client that alone writes to its part of a table, so that it knows
-// what every statement has to answer.
+// owner is a client that is the only writer of its part of a table, so it can predict the result of every
+// statement.
 type owner struct {
 	t     *testing.T
 	id    int
@@ -28,7 +28,7 @@ type owner struct {
 
 const keysOfOwner = 60
 
-// step has one statement executed through any node and checks its answer.
+// step executes one random statement on a random node and checks the result.
 func (o *owner) step(ctx context.Context) {
 	c, key, value := o.conns[rand.IntN(len(o.conns))], rand.IntN(keysOfOwner), rand.Int64N(1000)
 	before, exists := o.known[key]
@@ -75,12 +75,12 @@ func (o *owner) step(ctx context.Context) {
 	}
 }
 
-// owners are clients at work on table placed.
+// owners is a set of clients that work concurrently on the table "placed".
 type owners struct {
 	list    []*owner
-	pause   sync.RWMutex // held by each for a step
+	pause   sync.RWMutex // read-locked by each owner during a step
 	running sync.WaitGroup
-	end     func() // ends them, and waits
+	end     func() // stops the owners and waits for them
 }
 
 func startOwners(t *testing.T, cluster *harness.Cluster) *owners {
@@ -109,8 +109,8 @@ func startOwners(t *testing.T, cluster *harness.Cluster) *owners {
 	return l
 }
 
-// check compares what a node finds by scan, by key prefix and by keys with what
-// the owners know.
+// check pauses the owners and compares their expected rows with the results of a full scan, of key prefix scans and
+// of reads by key.
 func (l *owners) check(t *testing.T, conn *pgx.Conn, when string) {
 	t.Helper()
 	l.pause.Lock()
@@ -144,10 +144,9 @@ func (l *owners) check(t *testing.T, conn *pgx.Conn, when string) {
 	}
 }
 
-// TestPlacementChangesUnderLoad holds that clients see nothing of it when a whole
-// table goes from partition to partition, when its policy changes between static
-// placement and the directory, and when its objects follow the policy; all of it
-// while they create, change, delete and create again, and after a restart.
+// TestPlacementChangesUnderLoad checks that placement changes are invisible to clients that insert, update, delete
+// and reinsert rows. It moves a whole table between partitions, switches its placement policy between static and
+// directory placement, and moves its objects to follow the policy. It checks the rows again after a restart.
 func TestPlacementChangesUnderLoad(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	var admins []*pgx.Conn
@@ -158,7 +157,7 @@ func TestPlacementChangesUnderLoad(t *testing.T) {
 	l := startOwners(t, cluster)
 	change := func(round int, statement string) {
 		harness.MustExec(t, admins[round%3], statement)
-		time.Sleep(50 * time.Millisecond) // more load
+		time.Sleep(50 * time.Millisecond) // let the clients run
 		l.check(t, admins[(round+1)%3], statement)
 	}
 	for round := range 8 {
@@ -183,7 +182,7 @@ func TestPlacementChangesUnderLoad(t *testing.T) {
 	restart(t, cluster, l)
 }
 
-// restart ends all nodes at once, and checks what they find when they are back.
+// restart kills and restarts all nodes at once, and then checks the rows through each node.
 func restart(t *testing.T, cluster *harness.Cluster, l *owners) {
 	for _, n := range cluster.Nodes {
 		n.Kill()

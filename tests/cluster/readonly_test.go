@@ -22,8 +22,8 @@ var (
 	writers = flag.Int("writers", 16, "clients that write meanwhile")
 )
 
-// TestReadOnlyBesideWriters: a REPEATABLE READ, READ ONLY transaction, as pg_dump uses, that reads everything again and again beside
-// clients that write never fails, and sees one instant: that before its first statement.
+// TestReadOnlyBesideWriters checks that a REPEATABLE READ, READ ONLY transaction, such as pg_dump uses, never fails
+// because of concurrent writers. Each repeated read must return the snapshot taken at its first statement.
 func TestReadOnlyBesideWriters(t *testing.T) {
 	const accounts, each = 300, 100
 	cluster := harness.Start(t, 3)
@@ -76,7 +76,7 @@ func TestReadOnlyBesideWriters(t *testing.T) {
 	t.Logf("%d times the same beside %d transfers", seen, made)
 }
 
-// transfer moves an amount between two accounts. Those that fail change nothing.
+// transfer moves an amount between two accounts in one transaction.
 func transfer(ctx context.Context, conn *pgx.Conn, from, to, amount int) error {
 	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		for _, change := range []struct{ id, by int }{{min(from, to), -amount}, {max(from, to), amount}} {
@@ -91,7 +91,8 @@ func transfer(ctx context.Context, conn *pgx.Conn, from, to, amount int) error {
 	})
 }
 
-// everything reads both tables, whose sums say whether that is one instant, and returns what was read.
+// everything reads both tables, checks by their sums that they come from one snapshot, and returns the data as
+// text.
 func everything(ctx context.Context, tx pgx.Tx, total int) (seen string, err error) {
 	rows, err := tx.Query(ctx, "SELECT id, balance FROM account ORDER BY id")
 	if err != nil {

@@ -12,9 +12,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestSchemaChangesUnderLoad holds that a statement which was planned against an
-// older schema is planned anew, and that its client sees nothing of it: columns
-// come and go through one node while clients write and read through all.
+// TestSchemaChangesUnderLoad checks that a statement planned against an outdated schema is replanned transparently.
+// One node adds and drops columns while clients read and write through all nodes.
 func TestSchemaChangesUnderLoad(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	admin := harness.Connect(t, cluster.Nodes[0])

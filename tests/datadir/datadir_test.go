@@ -63,7 +63,8 @@ func prepareNode(t *testing.T) *harness.Cluster {
 	return harness.Prepare(t, 1, "--partitions", "4", "--plugins-dir", plugins, "--plugins-call-timeout", "1m", "--plugins-start-timeout", "1m")
 }
 
-// start starts the node and waits for its plugin, if it has one. Until then rows would be placed by the fallback.
+// start starts the node and waits until its plugin, if any, is ready. Until then, the fallback policy would place
+// the rows.
 func start(t *testing.T, cluster *harness.Cluster) {
 	cluster.Start()
 	conn := harness.Connect(t, cluster.Nodes[0])

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// TestPsqlCopy copies a table into a file, and from there into another one.
+// TestPsqlCopy uses \copy to export a table to a file and to import the file into another table.
 func TestPsqlCopy(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "rows")
 	input := `CREATE TABLE copy_a (id int PRIMARY KEY, name text);
@@ -31,7 +31,7 @@ func TestPsqlCopy(t *testing.T) {
 	}
 }
 
-// TestPgbenchData has pgbench make and fill its tables.
+// TestPgbenchData checks that pgbench -i can create and populate its tables.
 func TestPgbenchData(t *testing.T) {
 	if out, err := program(t, "", "pgbench", "-i", "-I", "dtg", "-q"); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -40,12 +40,12 @@ func TestPgbenchData(t *testing.T) {
 	if err := connect(t, modes[0]).QueryRow(limited(t), "SELECT count(*) FROM pgbench_accounts").Scan(&rows); err != nil || rows != 100_000 {
 		t.Errorf("%d rows, %v", rows, err)
 	}
-	if out, err := program(t, "", "pgbench", "-i", "-I", "d"); err != nil { // other tests make their own
+	if out, err := program(t, "", "pgbench", "-i", "-I", "d"); err != nil { // other tests create the same tables
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// TestPgxCopyFrom sends rows in the binary format; those of a COPY that fails are not there.
+// TestPgxCopyFrom checks COPY in binary format, and that a failed COPY inserts no rows.
 func TestPgxCopyFrom(t *testing.T) {
 	conn := connect(t, modes[0])
 	must(t, conn, "CREATE TABLE copy_pgx (id serial PRIMARY KEY, n int CHECK (n < 1000), name text)")
@@ -72,8 +72,8 @@ func TestPgxCopyFrom(t *testing.T) {
 	}
 }
 
-// TestCopyEndsWithinMessage: the connection goes on behind a COPY that was ended while a message was on
-// its way.
+// TestCopyEndsWithinMessage checks that the connection stays usable if COPY times out after only part of a CopyData
+// message has arrived.
 func TestCopyEndsWithinMessage(t *testing.T) {
 	pg := connect(t, modes[0]).PgConn()
 	if _, err := pg.Exec(limited(t), "CREATE TABLE copy_late (id int PRIMARY KEY); SET statement_timeout = '1s'").ReadAll(); err != nil {
@@ -90,7 +90,7 @@ func TestCopyEndsWithinMessage(t *testing.T) {
 	write((&pgproto3.Query{String: "COPY copy_late FROM STDIN"}).Encode(nil))
 	data, err := (&pgproto3.CopyData{Data: []byte("1\n")}).Encode(nil)
 	write(data[:6], err)
-	time.Sleep(1200 * time.Millisecond) // mostly it has been ended then
+	time.Sleep(1200 * time.Millisecond) // usually long enough for the timeout to fire
 	write(data[6:], nil)
 	write((&pgproto3.CopyDone{}).Encode(nil))
 	write((&pgproto3.Query{String: "SELECT 'on'"}).Encode(nil))

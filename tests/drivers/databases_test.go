@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// visit is a session in a database.
+// visit is a session connected to a particular database.
 type visit struct {
 	t *testing.T
 	*pgconn.PgConn
@@ -30,7 +30,7 @@ func enter(t *testing.T, address, user, database string) visit {
 	return visit{t, conn}
 }
 
-// answer is the values that statements return, or the SQLSTATE and the detail of their error.
+// answer returns the values that sql produces, or the SQLSTATE and detail of its error.
 func (v visit) answer(sql string) string {
 	results, err := v.Exec(limited(v.t), sql).ReadAll()
 	if e := new(pgconn.PgError); errors.As(err, &e) {
@@ -56,7 +56,8 @@ func (v visit) expect(sql, want string) {
 	}
 }
 
-// TestDatabasesHideFromEachOther holds that what is done in one database neither reaches nor shows another one.
+// TestDatabasesHideFromEachOther checks that statements in one database can neither affect nor reveal another
+// database.
 func TestDatabasesHideFromEachOther(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -110,7 +111,7 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 		}
 	})
 	t.Run("FORCE", func(t *testing.T) {
-		ofFirst := enter(t, at, "postgres", "used") // the name is free yet
+		ofFirst := enter(t, at, "postgres", "used") // an unused name connects to the first database
 		v := first(t, "used")
 		v.expect("CREATE ROLE stranger LOGIN", "")
 		inside := enter(t, at, "stranger", "used")
@@ -159,7 +160,8 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 	})
 }
 
-// TestTemporaryTablesAreApart holds that temporary tables are their session's, and are for who may make them.
+// TestTemporaryTablesAreApart checks that temporary tables are private to their session, and that creating them
+// requires the TEMPORARY privilege.
 func TestTemporaryTablesAreApart(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -178,7 +180,7 @@ func TestTemporaryTablesAreApart(t *testing.T) {
 	}
 	own.expect("ALTER SEQUENCE s SET SCHEMA public", "0A000")
 	own.expect("CREATE MATERIALIZED VIEW m AS SELECT * FROM t", "0A000")
-	other.expect("DROP TABLE "+schema+".t", "") // as of a session that is lost
+	other.expect("DROP TABLE "+schema+".t", "") // allowed, to clean up after a lost session
 
 	own.expect("CREATE ROLE guest", "")
 	own.expect("SET ROLE guest; CREATE TEMP TABLE u (); SELECT * FROM pg_temp.u; RESET ROLE", "")
@@ -186,8 +188,8 @@ func TestTemporaryTablesAreApart(t *testing.T) {
 	other.expect("SET ROLE guest; CREATE TABLE pg_temp.v ()", "42501")
 }
 
-// TestDatabasesAreMadeWhole holds that clients who come to several nodes at once for a database that is made at login
-// find the same one, with its schema, whatever is said of the bootstrap role.
+// TestDatabasesAreMadeWhole connects through several nodes at once to a database that is created on first login.
+// All clients must get the same database, complete with its public schema, even if the bootstrap role is NOLOGIN.
 func TestDatabasesAreMadeWhole(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -212,7 +214,7 @@ func TestDatabasesAreMadeWhole(t *testing.T) {
 		}
 		all.Wait()
 		v.expect("DROP DATABASE template1 WITH (FORCE)", "")
-		for _, n := range nodes { // all have heard of it
+		for _, n := range nodes { // make sure that every node has seen the drop
 			enter(t, n.SQL, "guest", "other").expect("SELECT count(*) FROM pg_database", "1")
 		}
 	}

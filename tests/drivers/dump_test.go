@@ -13,18 +13,18 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// notDumped are the lines of a dump that differ each time.
+// notDumped matches the lines of a dump that differ on every run.
 var notDumped = regexp.MustCompile(`(?m)^(\\(un)?restrict|-- Dumped).*\n`)
 
-// sorted are the lines of a text in their order.
+// sorted returns text with its lines sorted.
 func sorted(text string) string {
 	lines := strings.Split(text, "\n")
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
 }
 
-// TestDump dumps a database and restores it into another one, whose dump is the same, and into PostgreSQL; from
-// there it comes back, with its database.
+// TestDump dumps a database, restores it into a second one and checks that both dumps are equal. It then restores
+// the dump into PostgreSQL, dumps it there, and restores it into ssmr with --create.
 func TestDump(t *testing.T) {
 	run, archive := runner(t), dumpAndRestore(t)
 	theirs := "postgres://postgres@" + harness.StartPostgres(t, 1)
@@ -61,8 +61,8 @@ func TestDumpOfHostileDefinitions(t *testing.T) {
 	run("dropdb", "victim")
 }
 
-// TestDumpOfOtherVersions does the same with other versions of pg_dump and pg_restore. Since 17 these set a parameter that
-// PostgreSQL 15 does not have, so they restore into ssmr alone.
+// TestDumpOfOtherVersions repeats the dump and restore with other versions of pg_dump and pg_restore. It restores
+// only into ssmr, because versions 17 and later set a parameter that PostgreSQL 15 does not have.
 func TestDumpOfOtherVersions(t *testing.T) {
 	if len(harness.PostgresClientDirs()) == 0 {
 		t.Skip("POSTGRES_CLIENTS names no folders with other versions of pg_dump")
@@ -75,7 +75,7 @@ func TestDumpOfOtherVersions(t *testing.T) {
 	}
 }
 
-// runner runs programs that have to succeed.
+// runner returns a function that runs a client program and returns its output. The test fails if the program fails.
 func runner(t *testing.T) func(name string, args ...string) string {
 	return func(name string, args ...string) string {
 		t.Helper()
@@ -87,7 +87,8 @@ func runner(t *testing.T) func(name string, args ...string) string {
 	}
 }
 
-// dumpAndRestore goes from one database of ssmr to another. It returns an archive that PostgreSQL can take.
+// dumpAndRestore dumps one ssmr database and restores it into another. It returns the path of an archive that
+// PostgreSQL can restore.
 func dumpAndRestore(t *testing.T) (archive string) {
 	run := runner(t)
 	archive = filepath.Join(t.TempDir(), "dumped")
@@ -97,7 +98,7 @@ func dumpAndRestore(t *testing.T) (archive string) {
 	run("pg_dump", "-Fc", "-f", archive, "dumped")
 	run("pg_restore", "--exit-on-error", "-j", "2", "-d", "restored", archive)
 	want, got := run("pg_dump", "dumped"), run("pg_dump", "restored")
-	if sorted(got) != sorted(want) { // rows come in any order
+	if sorted(got) != sorted(want) { // row order is unspecified
 		t.Errorf("the dump of what was restored differs:\n%s\nwas\n%s", got, want)
 	}
 	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'", "DEFAULT 180"} {

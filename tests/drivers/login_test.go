@@ -23,15 +23,15 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// login is one way to come, and what the server says to it.
+// login is a connection attempt and its expected outcome.
 type login struct {
 	name string
-	url  string // behind postgres://, with HOST and CERTS in it
-	// refusal is what the client is told, beginning with the SQLSTATE; "" where it is let in, and
-	// "client" where it is the client that turns away.
+	url  string // the part after postgres://, with placeholders HOST and CERTS
+	// refusal is the expected error, starting with its SQLSTATE. It is "" if the login succeeds, and "client" if
+	// the client rejects the server.
 	refusal string
-	only    string // the drivers that know the option; "" for all
-	ssmr    bool   // PostgreSQL 15 does not do so
+	only    string // the drivers that support the option; "" means all
+	ssmr    bool   // true if PostgreSQL 15 behaves differently
 }
 
 const verified = "?sslmode=verify-full&sslrootcert=CERTS/ca.crt"
@@ -40,7 +40,7 @@ func shows(user string) string {
 	return verified + "&sslcert=CERTS/client." + user + ".crt&sslkey=CERTS/client." + user + ".key"
 }
 
-// The rules that the tests' server has; PostgreSQL reads the same.
+// accessRules are the test server's access rules. They are also valid pg_hba.conf lines.
 var accessRules = []string{
 	"hostssl sealed all 127.0.0.1/32 cert",
 	"hostssl strict all 127.0.0.1/32 scram-sha-256 clientcert=verify-full",
@@ -55,9 +55,9 @@ const (
 
 var logins = []login{
 	{name: "password", url: "ada:lovelace@HOST/app" + verified},
-	{name: "password of Unicode", url: "grace:h%C3%B6pper%E2%80%89%C2%AA@HOST/app" + verified, only: "psql psycopg2 node"}, // the others do not normalize it
+	{name: "password of Unicode", url: "grace:h%C3%B6pper%E2%80%89%C2%AA@HOST/app" + verified, only: "psql psycopg2 node"}, // the other drivers do not normalize passwords
 	{name: "bound to the connection", url: "ada:lovelace@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node"},
-	{name: "TLS at once", url: "ada:lovelace@HOST/app" + verified + "&sslnegotiation=direct", only: "pgx node", ssmr: true}, // pq does not name the protocol
+	{name: "TLS at once", url: "ada:lovelace@HOST/app" + verified + "&sslnegotiation=direct", only: "pgx node", ssmr: true}, // lib/pq does not send the ALPN protocol name
 	{name: "wrong password", url: "ada:wrong@HOST/app" + verified, refusal: wrongPassword + `ada"`},
 	{name: "wrong password, bound", url: "ada:wrong@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node", refusal: wrongPassword + `ada"`},
 	{name: "unknown user", url: "nobody:wrong@HOST/app" + verified, refusal: wrongPassword + `nobody"`},
@@ -75,17 +75,17 @@ var logins = []login{
 	{name: "certificate and wrong password", url: "ada:wrong@HOST/strict" + shows("ada"), refusal: wrongPassword + `ada"`},
 }
 
-// Logins while the server shows a certificate that its clients must not take.
+// deceived are the logins to try while the server presents a certificate that clients must reject.
 var deceived = []login{{name: "server", url: "ada:lovelace@HOST/app" + verified, refusal: "client"}}
 
-// driver logs in by each of urls, and returns what became of it: nothing, or the SQLSTATE (where the
-// driver tells it) and the message.
+// driver is a client library under test. try connects to each URL and returns one result per URL: "" on success, or
+// else the error message, preceded by the SQLSTATE if the driver exposes it.
 type driver struct {
 	name string
 	try  func(t *testing.T, urls []string) []string
 }
 
-// each tries logins one by one.
+// each adapts a function that tries one URL into a function that tries a list of URLs.
 func each(try func(t *testing.T, url string) string) func(*testing.T, []string) []string {
 	return func(t *testing.T, urls []string) (out []string) {
 		for _, url := range urls {
@@ -141,7 +141,7 @@ var loginDrivers = []driver{
 	}},
 }
 
-// scriptLogins has a script try urls: it reads a list and prints one of answers.
+// scriptLogins runs a script that reads a JSON list of URLs, connects to each, and prints a JSON list of results.
 func scriptLogins(t *testing.T, urls []string, args ...string) (answers []string) {
 	t.Helper()
 	list, err := json.Marshal(urls)
@@ -161,9 +161,9 @@ func scriptLogins(t *testing.T, urls []string, args ...string) (answers []string
 	return answers
 }
 
-// TestLogins: every driver gets in by password, by certificate and by both, over TLS whose
-// server it has verified, and is refused with PostgreSQL's errors. The server's certificate is
-// replaced meanwhile: nobody takes one that has expired, or that names another host.
+// TestLogins checks that every driver can log in over verified TLS with a password, a client certificate or both,
+// and that rejected logins get PostgreSQL's errors. It also replaces the certificate of the running server, and
+// checks that no driver accepts one that has expired or names another host.
 func TestLogins(t *testing.T) {
 	dir := harness.Certificates(t, []string{"n1", "renewed"}, []string{"ada", "eve", "nobody"})
 	authority, err := certs.OpenAuthority(dir)
@@ -205,7 +205,7 @@ func TestLogins(t *testing.T) {
 	t.Run("renewed", func(t *testing.T) { try(t, loginDrivers[0], logins[:1]) })
 }
 
-// A server whose database has a name refuses those who ask for another one.
+// A server started with --database rejects connections to a database that does not exist.
 func TestUnknownDatabase(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -222,7 +222,8 @@ func TestUnknownDatabase(t *testing.T) {
 	}
 }
 
-// TestDatabasesAreListed holds that the first database is seen from the others, where it has a name.
+// TestDatabasesAreListed checks that the first database appears in pg_database of other databases if --database
+// gives it a name.
 func TestDatabasesAreListed(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -234,8 +235,8 @@ func TestDatabasesAreListed(t *testing.T) {
 	}
 }
 
-// TestDatabasesOfTools holds that postgres and template1 are there beside a first database of another name, and that
-// nothing hides that one.
+// TestDatabasesOfTools checks that the databases postgres and template1 exist even if the first database has
+// another name, and that no other database can take that name.
 func TestDatabasesOfTools(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -270,7 +271,8 @@ func TestDatabasesOfTools(t *testing.T) {
 	}
 }
 
-// fits compares an answer with what is right. libpq tells no SQLSTATE of a login.
+// fits reports whether got matches the expected outcome. The SQLSTATE is optional, because libpq does not expose it
+// for login errors.
 func (l *login) fits(got string) bool {
 	switch {
 	case l.refusal == "":
@@ -282,7 +284,8 @@ func (l *login) fits(got string) bool {
 	return regexp.MustCompile(`^`+code+` `+message).MatchString(got) || regexp.MustCompile(`FATAL:  `+message).MatchString(got)
 }
 
-// secured starts a server with TLS, passwords and users. show has it use another certificate.
+// secured starts a server with TLS and with users that have passwords. show switches the server to another
+// certificate.
 func secured(t *testing.T, dir string) (address string, show func(name string)) {
 	t.Helper()
 	var admin string
@@ -301,7 +304,7 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 				}
 				write(t, filepath.Join(dir, "n1"+ending), string(text))
 			}
-			time.Sleep(1200 * time.Millisecond) // files are looked at once in a second
+			time.Sleep(1200 * time.Millisecond) // the server checks the files once per second
 		}
 	}
 	conn, err := pgx.Connect(limited(t), admin)
@@ -325,7 +328,8 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 	return address, show
 }
 
-// TestClientWithoutRole holds that who has got in under a name that no role has can give himself what he makes.
+// TestClientWithoutRole checks that a client whose user name matches no role can still own objects and grant itself
+// privileges on them.
 func TestClientWithoutRole(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeExec)
 	for _, sql := range []string{
@@ -336,7 +340,8 @@ func TestClientWithoutRole(t *testing.T) {
 	}
 }
 
-// TestStatusOfOneDatabase holds that schema ssmr shows no tables and no groups of other databases.
+// TestStatusOfOneDatabase checks that the views in schema ssmr show no tables or placement groups of other
+// databases.
 func TestStatusOfOneDatabase(t *testing.T) {
 	if *postgres {
 		t.Skip("PostgreSQL has no such schema")
@@ -361,8 +366,8 @@ func TestStatusOfOneDatabase(t *testing.T) {
 	}
 }
 
-// TestNewDatabaseAtOtherNodes holds that who names a database right after it was made is in that one at every
-// node, and not in the first one, which goes by all other names.
+// TestNewDatabaseAtOtherNodes checks that a client can connect to a new database through any node immediately after
+// CREATE DATABASE. It must not end up in the first database, to which all unknown names resolve.
 func TestNewDatabaseAtOtherNodes(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -370,7 +375,7 @@ func TestNewDatabaseAtOtherNodes(t *testing.T) {
 	nodes := harness.Start(t, 3).Nodes
 	first := harness.Connect(t, nodes[0])
 	must(t, first, "CREATE TABLE of_first ()")
-	for round := range 20 { // each is the only one that was made
+	for round := range 20 { // only one created database exists at a time
 		name := fmt.Sprint("fresh", round)
 		config := first.Config()
 		must(t, first, "CREATE DATABASE "+name)
@@ -384,6 +389,6 @@ func TestNewDatabaseAtOtherNodes(t *testing.T) {
 		}
 		conn.Close(limited(t))
 		must(t, first, "DROP DATABASE "+name+" WITH (FORCE)")
-		must(t, harness.Connect(t, nodes[1+(round+1)%2]), "SELECT * FROM of_first") // the next node hears of the drop
+		must(t, harness.Connect(t, nodes[1+(round+1)%2]), "SELECT * FROM of_first") // make the next node learn of the drop
 	}
 }

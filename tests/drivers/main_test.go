@@ -17,8 +17,8 @@ import (
 
 var postgres = flag.Bool("postgres", false, "run the tests against a PostgreSQL server instead, to see whether they are right")
 
-// shared is the server of all the tests of this package: they use tables of their
-// own, and starting a node takes longer than most of them.
+// shared is the server that the tests of this package share, because starting a node takes longer than most of the
+// tests. Each test uses its own tables.
 var shared struct {
 	sync.Once
 	reporter *outliving
@@ -27,8 +27,8 @@ var shared struct {
 	user     string
 }
 
-// outliving is a harness.Reporter whose servers live until the end of the
-// process instead of the end of the first test.
+// outliving is a harness.Reporter that keeps its servers running until the process exits, instead of stopping them
+// when the first test ends.
 type outliving struct {
 	testing.TB
 	cleanups []func()
@@ -39,7 +39,8 @@ func (o *outliving) Cleanup(f func()) { o.cleanups = append(o.cleanups, f) }
 
 func (o *outliving) TempDir() string { return o.dir }
 
-// Failed is asked when the last test has ended; TestMain shows the log itself.
+// Failed is called only after the last test has ended. It returns false because TestMain prints the node's log
+// itself.
 func (o *outliving) Failed() bool { return false }
 
 func (o *outliving) end() {
@@ -84,14 +85,15 @@ func server(t *testing.T) {
 	}
 }
 
-// dsn is how to connect to the server.
+// dsn returns the connection string of the shared server.
 func dsn(t *testing.T) string {
 	t.Helper()
 	server(t)
 	return fmt.Sprintf("postgres://%s@%s/%[1]s?sslmode=disable&timezone=UTC", shared.user, shared.address)
 }
 
-// environment are libpq's variables for the server, and node-postgres's.
+// environment returns the process environment plus the variables that point libpq and node-postgres at the shared
+// server.
 func environment(t *testing.T) []string {
 	t.Helper()
 	server(t)
@@ -103,7 +105,7 @@ func environment(t *testing.T) []string {
 		"PGSSLMODE=disable", "PGTZ=UTC")
 }
 
-// limited is a context that ends long after any test should have.
+// limited returns a context whose timeout is far longer than any test should need.
 func limited(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)

@@ -25,7 +25,7 @@ func must(t *testing.T, conn *pgx.Conn, sql string, args ...any) pgconn.CommandT
 	return tag
 }
 
-// failure is the error of PostgreSQL in an error.
+// failure returns the server error that err wraps, and fails the test if there is none.
 func failure(t *testing.T, err error) *pgconn.PgError {
 	t.Helper()
 	var pg *pgconn.PgError
@@ -35,7 +35,7 @@ func failure(t *testing.T, err error) *pgconn.PgError {
 	return pg
 }
 
-// TestPgxModes runs the life of a table in every mode.
+// TestPgxModes runs basic DDL and DML in each of pgx's query modes.
 func TestPgxModes(t *testing.T) {
 	for i, mode := range modes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestPgxModes(t *testing.T) {
 	}
 }
 
-// TestPgxInference holds the types that parameters are inferred to have.
+// TestPgxInference checks the inferred types of parameters.
 func TestPgxInference(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeCacheStatement)
 	must(t, conn, `CREATE TABLE pgx_infer (id bigint PRIMARY KEY, s smallint, i int, f float8, n numeric(10,2), b boolean, t text,
@@ -109,8 +109,8 @@ func TestPgxInference(t *testing.T) {
 	}
 }
 
-// TestPgxBatch holds that a pipeline is answered statement by statement, that an
-// error in its middle skips the rest up to the Sync, and that the connection goes on.
+// TestPgxBatch checks that each statement of a batch gets its own result, that an error skips the remaining
+// statements up to Sync, and that the connection stays usable.
 func TestPgxBatch(t *testing.T) {
 	for i, mode := range modes[:4] {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -151,7 +151,7 @@ func TestPgxBatch(t *testing.T) {
 	}
 }
 
-// TestPgxPipeline drives several statements and Syncs of a pipeline by hand.
+// TestPgxPipeline sends several statements and Sync messages through the low-level pipeline API.
 func TestPgxPipeline(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeCacheStatement).PgConn()
 	p := conn.StartPipeline(limited(t))
@@ -200,7 +200,7 @@ func TestPgxPipeline(t *testing.T) {
 	}
 }
 
-// TestPgxStructs reads rows into structs.
+// TestPgxStructs scans rows into structs.
 func TestPgxStructs(t *testing.T) {
 	type item struct {
 		ID   int64
@@ -228,7 +228,7 @@ func TestPgxStructs(t *testing.T) {
 	}
 }
 
-// TestPgxErrors holds the fields of errors that programs look at.
+// TestPgxErrors checks the error fields that applications rely on.
 func TestPgxErrors(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeCacheStatement)
 	must(t, conn, "CREATE TABLE pgx_error (id bigint PRIMARY KEY, n int NOT NULL, p int CONSTRAINT positive CHECK (p > 0))")
@@ -255,9 +255,8 @@ func TestPgxErrors(t *testing.T) {
 	}
 }
 
-// TestPgxCachedPlan holds what a prepared statement does whose table is changed:
-// where its result stays as it was it goes on, otherwise pgx is told in the words
-// that it knows, and prepares anew.
+// TestPgxCachedPlan checks a prepared statement whose table is altered. It must keep working if its result columns
+// are unchanged. Otherwise it must fail with the error that makes pgx prepare it again.
 func TestPgxCachedPlan(t *testing.T) {
 	conn, other := connect(t, pgx.QueryExecModeCacheStatement), connect(t, pgx.QueryExecModeExec)
 	must(t, conn, "CREATE TABLE pgx_plan (id bigint PRIMARY KEY, v text)")
@@ -301,8 +300,8 @@ func TestPgxCachedPlan(t *testing.T) {
 	}
 }
 
-// TestPgxCancel holds that the end of a context ends the statement in the server,
-// by a request to cancel, and that the connection lives on.
+// TestPgxCancel checks that an expired context cancels the statement on the server through a cancel request, and
+// that the connection stays usable.
 func TestPgxCancel(t *testing.T) {
 	cfg, err := pgx.ParseConfig(dsn(t))
 	if err != nil {
@@ -338,7 +337,7 @@ func cancels(c *pgconn.PgConn) ctxwatch.Handler {
 	return &pgconn.CancelRequestContextWatcherHandler{Conn: c, DeadlineDelay: 30 * time.Second}
 }
 
-// TestPgxPool runs statements over a pool from several goroutines.
+// TestPgxPool runs statements from several goroutines through a connection pool.
 func TestPgxPool(t *testing.T) {
 	cfg, err := pgxpool.ParseConfig(dsn(t) + "&pool_max_conns=4")
 	if err != nil {
@@ -379,7 +378,7 @@ func TestPgxPool(t *testing.T) {
 	}
 }
 
-// TestPgxLarge reads many rows and large values, and leaves a result unread.
+// TestPgxLarge reads many rows and large values, and abandons a result without reading it.
 func TestPgxLarge(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeCacheStatement)
 	rows, err := conn.Query(limited(t), "SELECT i, repeat('x', 100) FROM generate_series(1, $1) i", 50000)

@@ -14,13 +14,13 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// modes are all the ways in which pgx carries out a query.
+// modes lists all of pgx's query execution modes.
 var modes = []pgx.QueryExecMode{
 	pgx.QueryExecModeCacheStatement, pgx.QueryExecModeCacheDescribe, pgx.QueryExecModeDescribeExec,
 	pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol,
 }
 
-// connect opens a connection of pgx that executes in a mode.
+// connect opens a pgx connection that uses the given query mode.
 func connect(t *testing.T, mode pgx.QueryExecMode) *pgx.Conn {
 	t.Helper()
 	cfg, err := pgx.ParseConfig(dsn(t))
@@ -36,9 +36,9 @@ func connect(t *testing.T, mode pgx.QueryExecMode) *pgx.Conn {
 	return conn
 }
 
-// value is a value of a type, as Go has it and as PostgreSQL writes it.
+// value is a test value of one SQL type, as a Go value and in PostgreSQL's text format.
 type value struct {
-	sql  string // the type
+	sql  string // name of the SQL type
 	goes any
 	text string
 }
@@ -128,14 +128,13 @@ var values = []value{
 	{"jsonb[]", []map[string]any{{"a": 1.0}}, `{"{\"a\": 1}"}`},
 }
 
-// column is the name of a column for a type.
+// column returns the name of the test column for a type.
 func column(typ string) string {
 	return "c_" + strings.NewReplacer(" ", "_", "[]", "_array", "(", "", ")", "").Replace(typ)
 }
 
-// inSQL reports whether the simple protocol has a spelling for the value: pgx
-// writes a Go map or slice into the text only where its own type tells which
-// PostgreSQL type it is.
+// inSQL reports whether pgx can send the value as a literal in the simple protocol. pgx can do that for a Go map or
+// slice only if the Go type determines the PostgreSQL type.
 func (v value) inSQL() bool {
 	switch v.goes.(type) {
 	case [][]int32, map[string]any, []map[string]any, [][16]byte, [16]byte:
@@ -144,7 +143,7 @@ func (v value) inSQL() bool {
 	return true
 }
 
-// equal compares what was read with what was written.
+// equal is like reflect.DeepEqual, but compares times with time.Time.Equal.
 func equal(a, b any) bool {
 	x, ok := a.(time.Time)
 	y, ok2 := b.(time.Time)
@@ -158,9 +157,8 @@ func equal(a, b any) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// TestPgxValues holds that every value of every type arrives as it was sent, as a
-// parameter, through a column, and back, in all of pgx's modes, as text and in
-// binary.
+// TestPgxValues checks that values of every type survive a round trip as a parameter and through a column, in all
+// of pgx's modes and in both text and binary format.
 func TestPgxValues(t *testing.T) {
 	setup := connect(t, pgx.QueryExecModeSimpleProtocol)
 	var columns []string
@@ -186,7 +184,7 @@ func TestPgxValues(t *testing.T) {
 	}
 }
 
-// described reports whether pgx knows the parameters' types in a mode.
+// described reports whether pgx learns the parameter types from the server in the given mode.
 func described(mode pgx.QueryExecMode) bool {
 	return mode != pgx.QueryExecModeExec && mode != pgx.QueryExecModeSimpleProtocol
 }
@@ -242,8 +240,7 @@ func nullTrip(t *testing.T, conn *pgx.Conn, id int64, typ string) {
 	}
 }
 
-// TestPgxGenericScan holds that what pgx makes of a value without being told a Go
-// type is the same as with PostgreSQL.
+// TestPgxGenericScan checks that pgx decodes values to the same default Go types as it does with PostgreSQL.
 func TestPgxGenericScan(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeCacheStatement)
 	rows, err := conn.Query(limited(t), `SELECT true, 1::int2, 2, 3::int8, 1.5::float4, 2.5::float8, 'x', 'y'::varchar(3),

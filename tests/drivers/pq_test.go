@@ -15,7 +15,7 @@ import (
 	"github.com/lib/pq"
 )
 
-// open opens a pool of lib/pq. parameters are added to how it connects.
+// open opens a lib/pq connection pool. parameters is appended to the connection string.
 func open(t *testing.T, parameters string) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("postgres", dsn(t)+parameters)
@@ -26,7 +26,7 @@ func open(t *testing.T, parameters string) *sql.DB {
 	return db
 }
 
-// pqWays are the ways in which lib/pq sends parameters.
+// pqWays maps each of lib/pq's parameter formats to the connection option that selects it.
 var pqWays = map[string]string{"text": "", "binary": "&binary_parameters=yes"}
 
 func pqExec(t *testing.T, db *sql.DB, query string, args ...any) int64 {
@@ -42,7 +42,7 @@ func pqExec(t *testing.T, db *sql.DB, query string, args ...any) int64 {
 	return n
 }
 
-// TestPqValues sends values of Go's types and scans them back.
+// TestPqValues checks that Go values survive a round trip through lib/pq.
 func TestPqValues(t *testing.T) {
 	for way, parameters := range pqWays {
 		t.Run(way, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestPqStatements(t *testing.T) {
 	}
 }
 
-// TestPqErrors holds the fields of lib/pq's errors.
+// TestPqErrors checks the fields of the errors that lib/pq returns.
 func TestPqErrors(t *testing.T) {
 	db := open(t, "")
 	pqExec(t, db, "CREATE TABLE pq_errors (id bigint PRIMARY KEY, n int NOT NULL)")
@@ -179,7 +179,7 @@ func TestPqErrors(t *testing.T) {
 	}
 }
 
-// TestPqTimeout holds that lib/pq's cancel requests end a statement.
+// TestPqTimeout checks that lib/pq's cancel request stops a statement.
 func TestPqTimeout(t *testing.T) {
 	db := open(t, "")
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -196,7 +196,7 @@ func TestPqTimeout(t *testing.T) {
 	pqExec(t, db, "SELECT 1")
 }
 
-// TestPqSettings holds that settings of the connection string are the session's.
+// TestPqSettings checks that settings in the connection string apply to the session.
 func TestPqSettings(t *testing.T) {
 	db := open(t, "&application_name=pq-test&search_path=public&statement_timeout=12345")
 	var name, timeout string

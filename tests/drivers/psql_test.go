@@ -19,7 +19,7 @@ func program(t *testing.T, input, name string, args ...string) (string, error) {
 	if err != nil {
 		t.Fatalf("%s is not installed", name)
 	}
-	env := environment(t) // the server may have to start first
+	env := environment(t) // may start the server, so call it before the timeout begins
 	cmd := exec.CommandContext(limited(t), path, args...)
 	cmd.Env = env
 	cmd.Stdin = strings.NewReader(input)
@@ -27,10 +27,10 @@ func program(t *testing.T, input, name string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// place is what psql puts before an error in a file.
+// place matches the file and line prefix of psql's error messages.
 var place = regexp.MustCompile(`psql:<stdin>:\d+: `)
 
-// TestPsql holds what psql's own commands make of the server's answers.
+// TestPsql checks the output of psql's meta-commands.
 func TestPsql(t *testing.T) {
 	for _, c := range []struct{ name, input, want string }{
 		{"variables", `\set id 7
@@ -67,7 +67,8 @@ func TestPsql(t *testing.T) {
 	}
 }
 
-// TestPsqlTellsPlacement holds that \d says of each table how it is placed, and that dumps have no tablespace for that.
+// TestPsqlTellsPlacement checks that \d shows each table's placement, and that pg_dump does not dump the placement
+// as a tablespace.
 func TestPsqlTellsPlacement(t *testing.T) {
 	got, err := program(t, `CREATE TABLE psql_plain (id int PRIMARY KEY);
 		CREATE TABLE psql_rooms (room int PRIMARY KEY) WITH (placement = 'least_loaded');
@@ -88,8 +89,8 @@ func TestPsqlTellsPlacement(t *testing.T) {
 	}
 }
 
-// TestEncodings holds the names of encodings that clients connect with: psql in a
-// terminal without a locale asks for SQL_ASCII, asyncpg has quotes around its name.
+// TestEncodings checks the client_encoding names that clients send. psql requests SQL_ASCII in a terminal without a
+// locale, and asyncpg puts quotes around the name.
 func TestEncodings(t *testing.T) {
 	for asked, want := range map[string]string{"SQL_ASCII": "SQL_ASCII", "'utf-8'": "UTF8", "Unicode": "UTF8"} {
 		cfg, err := pgx.ParseConfig(dsn(t))
@@ -109,8 +110,8 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
-// TestPsqlRefusals holds that what is not there is refused in words that say so,
-// and that psql goes on.
+// TestPsqlRefusals checks that unsupported features are rejected with a clear message, and that psql can continue
+// afterwards.
 func TestPsqlRefusals(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -130,8 +131,8 @@ func TestPsqlRefusals(t *testing.T) {
 	}
 }
 
-// TestPgbench runs pgbench's own read-only script, and scripts without
-// transactions, in all its modes.
+// TestPgbench runs pgbench's built-in read-only script and custom scripts without transaction blocks, in all of its
+// query modes.
 func TestPgbench(t *testing.T) {
 	dir := t.TempDir()
 	out, err := program(t, `CREATE TABLE pgbench_accounts (aid int PRIMARY KEY, bid int, abalance int, filler char(84));

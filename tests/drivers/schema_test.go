@@ -21,7 +21,7 @@ func hasColumns(t *testing.T, conn *pgx.Conn, table, want string) {
 	}
 }
 
-// TestPgxMigrates changes a table in a transaction, and asks the catalog.
+// TestPgxMigrates alters a table in a transaction and checks the result in the system catalogs.
 func TestPgxMigrates(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeCacheStatement)
 	for _, sql := range []string{"BEGIN", "CREATE TABLE pgx_migrated (id int PRIMARY KEY)", "INSERT INTO pgx_migrated VALUES (1)",
@@ -32,7 +32,7 @@ func TestPgxMigrates(t *testing.T) {
 	must(t, conn, "DROP TABLE pgx_migrated")
 }
 
-// TestPqMigrates does so with lib/pq.
+// TestPqMigrates is like TestPgxMigrates, but uses lib/pq.
 func TestPqMigrates(t *testing.T) {
 	db := open(t, "")
 	pqExec(t, db, "BEGIN; CREATE TABLE pq_migrated (id int PRIMARY KEY); ALTER TABLE pq_migrated ADD note text UNIQUE; COMMIT")
@@ -48,8 +48,8 @@ func TestPqMigrates(t *testing.T) {
 	pqExec(t, db, "DROP TABLE pq_migrated")
 }
 
-// TestMigrationOfALostClient holds that schema changes are rolled back when their client goes away before COMMIT,
-// and that their names and tables are free again.
+// TestMigrationOfALostClient checks that schema changes are rolled back if the client disconnects before COMMIT,
+// and that their names and table locks are released.
 func TestMigrationOfALostClient(t *testing.T) {
 	conn, gone := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	must(t, conn, "CREATE TABLE lost_altered (id int PRIMARY KEY, n int)")
@@ -66,7 +66,7 @@ func TestMigrationOfALostClient(t *testing.T) {
 	if err := gone.PgConn().Conn().Close(); err != nil {
 		t.Fatal(err)
 	}
-	must(t, conn, "INSERT INTO lost_altered VALUES (2, 1)") // the unique index would refuse it
+	must(t, conn, "INSERT INTO lost_altered VALUES (2, 1)") // would violate the rolled-back unique index
 	if n := must(t, conn, "DELETE FROM lost_dropped").RowsAffected(); n != 1 {
 		t.Errorf("the table that was dropped had %d rows", n)
 	}

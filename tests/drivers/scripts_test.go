@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// script runs a driver's script, which says ok when all was as it should be.
+// script runs a driver's test script, which must print only "ok".
 func script(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	cmd.Env = append(environment(t), cmd.Env...)
@@ -23,15 +23,15 @@ func script(t *testing.T, cmd *exec.Cmd) {
 	}
 }
 
-// installed are the folders with packages of npm that were installed for the tests of this process, by
-// what is in them.
+// installed caches the directories into which this process has installed npm packages, keyed by the package list.
 var installed struct {
 	sync.Mutex
 	dirs map[string]string
 	errs map[string]error
 }
 
-// nodeScript puts a script beside some packages of npm, where these can be had.
+// nodeScript installs npm packages, copies a script into their directory and returns the path of the copy. It skips
+// the test if the packages cannot be installed.
 func nodeScript(t *testing.T, name, packages string) string {
 	t.Helper()
 	for _, name := range []string{"node", "npm"} {
@@ -74,7 +74,8 @@ func install(t *testing.T, packages string) (dir string, err error) {
 	return dir, err
 }
 
-// nodePostgres is node-postgres; orms are libraries above it, which look into the catalog and migrate.
+// nodePostgres is the node-postgres package. orms adds libraries built on it, which inspect the catalogs and run
+// migrations.
 const (
 	nodePostgres = "pg@8.23.1"
 	orms         = nodePostgres + " kysely@0.28.21 knex@3.3.0 sequelize@6.37.8 typeorm@1.1.4 reflect-metadata@0.2.2 drizzle-orm@0.45.4 objection@4.4.3 @mikro-orm/core@6.6.17 @mikro-orm/postgresql@6.6.17"
@@ -88,7 +89,7 @@ func TestORMs(t *testing.T) {
 	}
 	for _, name := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".js"), func(t *testing.T) {
-			file := nodeScript(t, name, orms) // which may take long, and is not in the script's time
+			file := nodeScript(t, name, orms) // the slow install must not count toward the script's timeout
 			script(t, exec.CommandContext(limited(t), "node", file))
 		})
 	}
@@ -118,7 +119,7 @@ func TestJDBC(t *testing.T) {
 	script(t, exec.CommandContext(limited(t), "java", "-cp", driver, "testdata/debian/Jdbc.java"))
 }
 
-// compile runs a compiler in a folder, which may take long.
+// compile runs a compiler in dir with a long timeout.
 func compile(t *testing.T, dir, compiler string, args ...string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -160,8 +161,8 @@ func TestTokioPostgres(t *testing.T) {
 	script(t, exec.CommandContext(limited(t), filepath.Join(dir, "target/debug/tokio-script")))
 }
 
-// pythonWith is the python that has some modules, of which Debian has packages. Those are for the
-// system's python, which need not be the first in the PATH.
+// pythonWith returns the path of a Python interpreter that can import modules, or skips the test. The Debian
+// packages named by packages install for the system's Python, which may not be first in PATH.
 func pythonWith(t *testing.T, modules, packages string) string {
 	t.Helper()
 	for _, python := range []string{"python3", "/usr/bin/python3"} {
@@ -199,8 +200,8 @@ func TestAlembic(t *testing.T) {
 	script(t, exec.CommandContext(limited(t), python, "testdata/alembic_migrations.py"))
 }
 
-// TestDebian runs the scripts in testdata/debian, for drivers that Debian has: each is skipped where its
-// first line of code, which loads the driver, fails.
+// TestDebian runs the scripts in testdata/debian, which test drivers that Debian packages. A script is skipped if
+// its driver cannot be loaded.
 func TestDebian(t *testing.T) {
 	for _, c := range []struct{ file, program, load string }{
 		{"pdo.php", "php", "-r exit(extension_loaded('pdo_pgsql')?0:1);"},

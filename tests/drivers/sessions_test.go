@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// TestNotifications holds that who listens hears what is committed, once and in order, also while it waits
-// for nothing else.
+// TestNotifications checks that a listener receives each committed notification once and in order, even while it is
+// idle.
 func TestNotifications(t *testing.T) {
 	listener, speaker := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	must(t, listener, "LISTEN go_events")
@@ -30,7 +30,7 @@ func TestNotifications(t *testing.T) {
 		defer close(spoken)
 		_, _ = speaker.Exec(limited(t), "SELECT pg_notify('go_events', 'third')")
 	}()
-	defer func() { <-spoken }() // before it is closed
+	defer func() { <-spoken }() // wait before speaker is closed
 	for _, want := range []string{"first", "second", "third"} {
 		n, err := listener.WaitForNotification(limited(t))
 		if err != nil {
@@ -42,7 +42,7 @@ func TestNotifications(t *testing.T) {
 	}
 }
 
-// TestSignals holds that a session sees others, cancels what they do, and ends them.
+// TestSignals checks that a session can see other sessions, cancel their statements and terminate them.
 func TestSignals(t *testing.T) {
 	victim, killer := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	pid := victim.PgConn().PID()
@@ -65,13 +65,13 @@ func TestSignals(t *testing.T) {
 	if err := killer.QueryRow(limited(t), "SELECT pg_terminate_backend($1)", pid).Scan(&ended); err != nil || !ended {
 		t.Fatalf("%v, %v", ended, err)
 	}
-	must(t, killer, "SELECT pg_advisory_lock(77)") // what the other had is free
+	must(t, killer, "SELECT pg_advisory_lock(77)") // the terminated session's lock was released
 	if _, err := victim.Exec(limited(t), "SELECT 1"); err == nil {
 		t.Error("the session goes on")
 	}
 }
 
-// TestDeadlockOverAdvisoryLock holds that a circle over an advisory lock and a row is found.
+// TestDeadlockOverAdvisoryLock checks that a deadlock between an advisory lock and a row lock is detected.
 func TestDeadlockOverAdvisoryLock(t *testing.T) {
 	a, b := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	must(t, a, "DROP TABLE IF EXISTS go_circle")
@@ -101,13 +101,13 @@ func TestDeadlockOverAdvisoryLock(t *testing.T) {
 	}
 }
 
-// TestDatabasesAreApart holds that each database has its own channels and advisory locks.
+// TestDatabasesAreApart checks that each database has its own notification channels and advisory locks.
 func TestDatabasesAreApart(t *testing.T) {
 	first := connect(t, pgx.QueryExecModeExec)
 	must(t, first, "CREATE DATABASE go_channels")
 	defer must(t, first, "DROP DATABASE go_channels WITH (FORCE)")
 	config := first.Config()
-	config.Database, config.OnNotification = "go_channels", nil // the first connection's would keep them
+	config.Database, config.OnNotification = "go_channels", nil // do not inherit first's handler
 	other, err := pgx.ConnectConfig(limited(t), config)
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestDatabasesAreApart(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsForWhom holds that pg_locks and pg_blocking_pids tell of waits for rows and for tables.
+// TestWhoWaitsForWhom checks that pg_locks and pg_blocking_pids report waits for row locks and table locks.
 func TestWhoWaitsForWhom(t *testing.T) {
 	holder, waiter, watcher := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	must(t, watcher, "CREATE TABLE waited (id int PRIMARY KEY, n int)")
@@ -168,7 +168,7 @@ func TestWhoWaitsForWhom(t *testing.T) {
 			}
 		}
 		hasLocks(holder, true, c.held)
-		if !*postgres || !strings.HasPrefix(c.wanted, "tuple") { // PostgreSQL waits for the holder's transaction
+		if !*postgres || !strings.HasPrefix(c.wanted, "tuple") { // PostgreSQL reports a transaction ID lock instead
 			hasLocks(waiter, false, c.wanted)
 		}
 		must(t, holder, "ROLLBACK")

@@ -20,10 +20,9 @@ import (
 
 var statementsFile = flag.String("statements", "../../planner/dialect/testdata/drivers.sql", "statements that clients were seen to send, one behind each line of dashes")
 
-// TestClientStatements sends what drivers, tools and benchmarks were seen to send,
-// as simple queries and to be prepared. Whatever is not supported is refused by a
-// SQLSTATE of its own: no statement is an internal error, and none ends the
-// connection.
+// TestClientStatements sends statements captured from drivers, tools and benchmarks, both as simple queries and as
+// statements to prepare. An unsupported statement must be rejected with a specific SQLSTATE. No statement may cause
+// an internal error or close the connection.
 func TestClientStatements(t *testing.T) {
 	if *postgres {
 		t.Skip("about ssmr alone")
@@ -33,7 +32,7 @@ func TestClientStatements(t *testing.T) {
 	simple, prepared := map[string]int{}, map[string]int{}
 	for _, sql := range clientStatements(t, *statementsFile) {
 		simple[outcome(t, conn.PgConn(), sql, false)]++
-		if conn.PgConn().TxStatus() != 'I' { // the next is not about this one's transaction
+		if conn.PgConn().TxStatus() != 'I' { // isolate the next statement from this transaction
 			must(t, conn, "ROLLBACK")
 		}
 		prepared[outcome(t, conn.PgConn(), sql, true)]++
@@ -50,7 +49,7 @@ func TestClientStatements(t *testing.T) {
 	}
 }
 
-// outcome sends a statement and returns the SQLSTATE of its answer.
+// outcome executes or prepares a statement and returns the resulting SQLSTATE.
 func outcome(t *testing.T, conn *pgconn.PgConn, sql string, prepare bool) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -59,7 +58,7 @@ func outcome(t *testing.T, conn *pgconn.PgConn, sql string, prepare bool) string
 	switch {
 	case prepare:
 		_, err = conn.Prepare(ctx, "", sql, nil)
-	case strings.Contains(strings.ToLower(sql), "from stdin"): // the server waits for rows
+	case strings.Contains(strings.ToLower(sql), "from stdin"): // the server expects COPY data
 		_, err = conn.CopyFrom(ctx, strings.NewReader(""), sql)
 	default:
 		_, err = conn.Exec(ctx, sql).ReadAll()
@@ -80,8 +79,7 @@ func outcome(t *testing.T, conn *pgconn.PgConn, sql string, prepare bool) string
 	return pg.Code
 }
 
-// clientStatements reads a file whose statements are behind lines that begin with
-// dashes.
+// clientStatements reads a file of statements, each of which follows a separator line that starts with dashes.
 func clientStatements(t *testing.T, name string) []string {
 	t.Helper()
 	text, err := os.ReadFile(name)

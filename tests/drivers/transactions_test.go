@@ -27,8 +27,8 @@ func count(t *testing.T, q interface {
 	return n
 }
 
-// TestPgxTransactions begins, commits, rolls back and nests transactions in every
-// mode. What pgx calls nested are savepoints.
+// TestPgxTransactions begins, commits, rolls back and nests transactions in every query mode. pgx implements nested
+// transactions with savepoints.
 func TestPgxTransactions(t *testing.T) {
 	for i, mode := range modes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -130,8 +130,8 @@ func failed(t *testing.T, conn *pgx.Conn, table string) {
 	}
 }
 
-// TestPgxBatchIsOneTransaction holds that a batch takes effect as a whole, or not at
-// all, and that one within a transaction is a part of it.
+// TestPgxBatchIsOneTransaction checks that a batch is atomic, and that a batch sent inside a transaction becomes
+// part of that transaction.
 func TestPgxBatchIsOneTransaction(t *testing.T) {
 	for i, mode := range modes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -177,8 +177,8 @@ func TestPgxBatchIsOneTransaction(t *testing.T) {
 	}
 }
 
-// TestPgxConflict holds what two transactions get that read what the other writes:
-// one of them 40001, and trying again helps.
+// TestPgxConflict runs two serializable transactions that each read the row that the other writes. One of them must
+// fail with 40001, and must succeed when retried.
 func TestPgxConflict(t *testing.T) {
 	one, two, ctx := connect(t, pgx.QueryExecModeCacheStatement), connect(t, pgx.QueryExecModeCacheStatement), limited(t)
 	must(t, one, "CREATE TABLE pgx_conflict (id bigint PRIMARY KEY, n int)")
@@ -222,8 +222,8 @@ func TestPgxConflict(t *testing.T) {
 	}
 }
 
-// TestPgxCounter has connections increment one number, each increment a
-// transaction that reads and writes: none is lost.
+// TestPgxCounter checks that no update is lost when several connections increment a counter in read-modify-write
+// transactions.
 func TestPgxCounter(t *testing.T) {
 	const clients, rounds = 4, 10
 	conn := connect(t, pgx.QueryExecModeCacheStatement)
@@ -266,8 +266,8 @@ func increment(ctx context.Context, c *pgx.Conn) error {
 	})
 }
 
-// TestPgxLocks holds that FOR UPDATE keeps others out: they wait, or are told, or
-// pass by.
+// TestPgxLocks checks that a row locked FOR UPDATE makes other transactions wait, fail (NOWAIT) or skip the row
+// (SKIP LOCKED).
 func TestPgxLocks(t *testing.T) {
 	one, two, ctx := connect(t, pgx.QueryExecModeCacheStatement), connect(t, pgx.QueryExecModeCacheStatement), limited(t)
 	must(t, one, "CREATE TABLE pgx_locks (id bigint PRIMARY KEY, n int)")
@@ -322,8 +322,7 @@ func TestPgxLocks(t *testing.T) {
 	leaves(t, two)
 }
 
-// leaves holds that a client that goes away in the middle of a transaction leaves
-// no locks.
+// leaves checks that a client's locks are released if it disconnects during a transaction.
 func leaves(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	gone := connect(t, pgx.QueryExecModeCacheStatement)
@@ -335,7 +334,7 @@ func leaves(t *testing.T, conn *pgx.Conn) {
 	must(t, conn, "UPDATE pgx_locks SET n = 0")
 }
 
-// TestPqTransactions is database/sql's life with transactions.
+// TestPqTransactions exercises the transaction API of database/sql with lib/pq.
 func TestPqTransactions(t *testing.T) {
 	for way, parameters := range pqWays {
 		t.Run(way, func(t *testing.T) {
@@ -390,8 +389,8 @@ func TestPqTransactions(t *testing.T) {
 	}
 }
 
-// TestPsqlTransactions holds what psql makes of transactions: ON_ERROR_ROLLBACK,
-// --single-transaction, cursors behind FETCH_COUNT, AUTOCOMMIT off.
+// TestPsqlTransactions checks the psql features that use transactions: ON_ERROR_ROLLBACK, --single-transaction, the
+// cursors used for FETCH_COUNT, and AUTOCOMMIT off.
 func TestPsqlTransactions(t *testing.T) {
 	for _, c := range []struct {
 		name, input, want string
@@ -426,8 +425,8 @@ func TestPsqlTransactions(t *testing.T) {
 	}
 }
 
-// TestPgbenchTransactions runs pgbench's own scripts: TPC-B, whose clients all
-// update one row and try again where they conflict, and the simple update.
+// TestPgbenchTransactions runs pgbench's built-in TPC-B and simple-update scripts. In TPC-B, all clients update the
+// same row and retry after conflicts.
 func TestPgbenchTransactions(t *testing.T) {
 	out, err := program(t, `DROP TABLE IF EXISTS pgbench_accounts, pgbench_branches, pgbench_tellers, pgbench_history;
 		CREATE TABLE pgbench_accounts (aid int PRIMARY KEY, bid int, abalance int, filler char(84));

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// at makes a result that was acknowledged.
+// at returns the result of an acknowledged operation.
 func at(client int, call, returned int64) result {
 	return result{outcome: done, client: client, call: call, returned: returned}
 }
 
-// lost makes one of an unknown outcome, no one of which nothing took effect.
+// lost returns the result of an operation whose outcome is unknown.
 func lost(client int, call int64) result {
 	return result{outcome: unknown, client: client, call: call, err: errors.New("connection lost")}
 }
@@ -22,7 +22,7 @@ func no(client int, call, returned int64) result {
 	return result{outcome: rejected, client: client, call: call, returned: returned, err: errors.New("refused")}
 }
 
-// finds holds that a checker finds what is wrong, and nothing where want is "".
+// finds checks that the first violation in found contains want. If want is "", found must be empty.
 func finds(t *testing.T, name string, found []violation, want string) {
 	t.Helper()
 	switch {
@@ -190,7 +190,7 @@ func TestQueueCheckerFindsWrongHistories(t *testing.T) {
 	}
 }
 
-// TestTornLogs holds that tearing a log changes its end only.
+// TestTornLogs checks that tear changes only the end of a log.
 func TestTornLogs(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 0))

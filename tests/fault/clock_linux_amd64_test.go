@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// TestMain is the process whose clock jumps, where it is asked to be.
+// TestMain acts as the child process of TestClocksJump if FAULT_TEST_CLOCK is set. The child prints its wall clock
+// time for each byte of input.
 func TestMain(m *testing.M) {
 	if os.Getenv("FAULT_TEST_CLOCK") != "" {
 		for line := make([]byte, 1); ; {
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestClocksJump holds that a process's wall clock can be made wrong, and right again.
+// TestClocksJump checks that the wall clock of another process can be shifted and restored.
 func TestClocksJump(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "FAULT_TEST_CLOCK=1")

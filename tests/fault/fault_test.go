@@ -20,7 +20,8 @@ var (
 	seed     = flag.Uint64("seed", 0, "seed of the random choices; 0 draws one")
 )
 
-// mix does one run and fails the test where it finds a violation.
+// mix performs one run of the fault suite with the given server binary, duration and arguments, and returns its
+// verdict.
 func mix(t *testing.T, program string, length time.Duration, args ...string) *verdict {
 	t.Helper()
 	args = append(args, "-duration", length.String(), "-server", program, "-history", filepath.Join(t.TempDir(), "history.jsonl"))
@@ -57,9 +58,9 @@ func build(t *testing.T, tags string) string {
 	return program
 }
 
-// TestFailures holds invariants 1 to 7 with all traffic, and in turns with failures of
-// processes, of the network and of disks; moves and changes of policies and of schemas
-// go on beside.
+// TestFailures runs all kinds of traffic under process, network and disk failures and under file damage, one
+// category at a time. Moves, placement policy changes and schema changes run concurrently. No checker may report a
+// violation.
 func TestFailures(t *testing.T) {
 	program := build(t, "fault")
 	for _, c := range []struct{ name, failures string }{
@@ -74,14 +75,14 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// TestReadCommitted holds that nobody is told 40001 under READ COMMITTED while nothing fails, whatever is done to the tables, and
-// though their rows go from one Raft group to another.
+// TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
+// while tables are altered and rows move between Raft groups.
 func TestReadCommitted(t *testing.T) {
 	hold(t, mix(t, build(t, "fault"), *duration/2, "-traffic", "bank,committed,register,set", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
 }
 
-// TestCheckersFindPlantedBugs checks the checkers: each bug that is planted is found, and
-// nothing is found where none is planted.
+// TestCheckersFindPlantedBugs tests the checkers themselves. They must detect each planted bug, and must report
+// nothing if no bug is planted.
 func TestCheckersFindPlantedBugs(t *testing.T) {
 	program := build(t, "fault,planted")
 	for _, p := range append([]plantedBug{{bug: ""}}, plantedBugs...) {
@@ -97,7 +98,8 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 				hold(t, mix(t, program, 10*time.Second, args...))
 				return
 			}
-			// A bug needs its failure at the right moment: not every run of ten seconds has that.
+			// A bug shows only if a failure occurs at the right moment, which does not happen in every ten-second
+			// run.
 			for range 8 {
 				v := mix(t, program, 10*time.Second, args...)
 				if v.code() == exitViolation {
@@ -111,7 +113,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 	}
 }
 
-// TestEveryPlantIsNamed holds that the parser takes what the table has.
+// TestEveryPlantIsNamed checks that the command-line parser accepts every entry of plantedBugs.
 func TestEveryPlantIsNamed(t *testing.T) {
 	var out bytes.Buffer
 	for _, p := range plantedBugs {

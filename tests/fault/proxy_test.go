@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestNetsplitsInOneDirection holds that a proxy knows who has opened a connection, and
-// holds up what one says to the other, but not the opposite.
+// TestNetsplitsInOneDirection checks that a proxy identifies the node that opened a connection, and can block
+// traffic between two nodes in one direction only.
 func TestNetsplitsInOneDirection(t *testing.T) {
 	names := []string{"a", "b"}
 	n := newNetwork(names)

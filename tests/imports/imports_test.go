@@ -1,4 +1,4 @@
-// Package imports holds the rules of who may import whom.
+// Package imports enforces the rules on which packages may import which others.
 package imports
 
 import (
@@ -13,7 +13,7 @@ import (
 
 const module = "github.com/ssmr/ssmr/"
 
-// owners names, for each heavy dependency, the packages that may import it.
+// owners maps each heavy dependency to the packages that may import it.
 var owners = map[string][]string{
 	"github.com/hashicorp/raft":           {"internal/replication"},
 	"github.com/cockroachdb/pebble/v2":    {"internal/storage"},
@@ -28,7 +28,7 @@ var owners = map[string][]string{
 	"github.com/prometheus/client_golang": {"server"},
 }
 
-// siblings are the components that only server plugs together.
+// siblings are the components that must not import each other. Package server wires them together.
 var siblings = []string{"pgwire", "planner", "oracle", "partitions", "plugins", "configs"}
 
 type goPackage struct {
@@ -65,7 +65,7 @@ func packages(t *testing.T) []goPackage {
 
 func within(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
 
-// component returns the sibling that a package of this module belongs to.
+// component returns the entry of siblings that contains the package path, or "" if there is none.
 func component(path string) string {
 	for _, s := range siblings {
 		if within(strings.TrimPrefix(path, module), s) {
@@ -99,7 +99,7 @@ func TestSiblingsDoNotKnowEachOther(t *testing.T) {
 			if within(self, "server") || within(self, "tests") {
 				continue
 			}
-			// The contract of policies is for everybody who asks them.
+			// Any component may import the placement policy API.
 			if imported == module+"plugins/placement" {
 				continue
 			}

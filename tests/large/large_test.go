@@ -16,11 +16,11 @@ import (
 
 var rows = flag.Int("rows", 100_000, "rows of 1 kB to load; the full size is 1,000,000")
 
-// memoryLimit is what the server process may use, in bytes.
+// memoryLimit is the maximum memory that the server process may use, in bytes.
 const memoryLimit = 512 << 20
 
-// TestMoreThanMemory loads, counts, scans and restarts, and holds that the server
-// stays within its memory: results stream, and the state is on disk.
+// TestMoreThanMemory loads, counts and scans more data than fits in memory, and restarts the server. The server
+// must stay within memoryLimit, because results are streamed and the state is on disk.
 //
 //	go test -tags cluster ./tests/large -rows 1000000 -v
 func TestMoreThanMemory(t *testing.T) {

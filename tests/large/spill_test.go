@@ -17,11 +17,12 @@ import (
 
 var joined = flag.Int("joined", 20_000, "rows of each side of a join, and a fifth of those that are sorted; the full size is 1,000,000")
 
-// spilled finds where a plan tells of temporary files.
+// spilled matches EXPLAIN ANALYZE output that shows the use of temporary files.
 var spilled = regexp.MustCompile(`Disk: |Batches: ([2-9]|\d\d)`)
 
-// TestJoinAndSortBeyondMemory joins and sorts more than work_mem holds, and holds that all rows come, that temporary
-// files are used, and that the server stays within its memory. work_mem grows with the rows, to its default.
+// TestJoinAndSortBeyondMemory joins and sorts more data than fits in work_mem. It checks that all rows are
+// returned, that temporary files are used, and that the server stays within its memory limit. work_mem scales with
+// the number of rows, up to its default.
 //
 //	go test -tags cluster ./tests/large -run BeyondMemory -joined 1000000 -v
 func TestJoinAndSortBeyondMemory(t *testing.T) {

@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestLargeInsert holds that one INSERT takes 20 MB, whatever work_mem is, and that a larger one than a transaction
-// may be says which limit it has met.
+// TestLargeInsert checks that a single INSERT can write 20 MB regardless of work_mem, and that an INSERT which
+// exceeds the transaction size limit names that limit in its error.
 func TestLargeInsert(t *testing.T) {
 	cluster := harness.Start(t, 1, "--limits-transaction", "48MiB")
 	conn := harness.Connect(t, cluster.Nodes[0])
@@ -47,8 +47,8 @@ func TestLargeInsert(t *testing.T) {
 	}
 }
 
-// TestLargeStatementInOnePartition holds that a statement outside of a transaction may write as much into one partition
-// as a transaction may, all or nothing.
+// TestLargeStatementInOnePartition checks that an autocommit statement can atomically write as much to one
+// partition as a transaction block can.
 func TestLargeStatementInOnePartition(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1, "--partitions", "1").Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v text)")
@@ -86,8 +86,8 @@ func TestLargeStatementInOnePartition(t *testing.T) {
 	}
 }
 
-// TestOnlyWhatIsWantedIsRead holds that pages, the ends of a key and searches for how it begins look at a few of
-// 5,000 objects, whatever the page, also in a transaction that has written some.
+// TestOnlyWhatIsWantedIsRead checks that pagination, min and max of a key, and prefix searches scan only a few of
+// 5,000 objects. This must hold for any page, and also in a transaction that has written rows.
 func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE page (tenant int, at timestamptz, id int, kind int, PRIMARY KEY (tenant, at, id))")
@@ -148,14 +148,14 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 			harness.MustExec(t, conn, "UPDATE page SET id = -id WHERE id IN (1, 4999)")
 			harness.MustExec(t, conn, "INSERT INTO name VALUES ('user/4990a')")
 		}
-		if looked, plan := lookedAt(t, conn, sql); looked > 100 { // each partition may look at a page
+		if looked, plan := lookedAt(t, conn, sql); looked > 100 { // each partition may scan one page of results
 			t.Errorf("%s (%d): %d objects were looked at\n%s", sql, i/len(wanted), looked, plan)
 		}
 	}
 }
 
-// TestJoinsReadWhatIsWanted holds that of large tables a page of a join, and the ends of some groups, need few rows, whether
-// there are statistics or not.
+// TestJoinsReadWhatIsWanted checks that paginated joins and per-group min and max scan only a few rows of large
+// tables, with or without statistics.
 func TestJoinsReadWhatIsWanted(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE room (id bigint PRIMARY KEY, name text)")
@@ -182,7 +182,7 @@ func TestJoinsReadWhatIsWanted(t *testing.T) {
 	}
 }
 
-// lookedAt runs a statement, and returns how many objects it has looked at, and its plan.
+// lookedAt runs a statement under EXPLAIN ANALYZE and returns the number of rows scanned and the plan.
 func lookedAt(t *testing.T, conn *pgx.Conn, sql string) (int, string) {
 	t.Helper()
 	rows, err := conn.Query(context.Background(), "EXPLAIN ANALYZE "+sql)

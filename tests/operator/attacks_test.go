@@ -12,8 +12,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestAttacksOnThreeNodes: one attack of each kind comes from clients of all nodes at once, of which two do not lead. Another client
-// writes meanwhile, the nodes keep to their memory, and all can execute their logs again.
+// TestAttacksOnThreeNodes sends each kind of attack through all three nodes at once, including the two followers. A
+// well-behaved client must still be able to write, the nodes must stay within their memory limit, and all nodes
+// must be able to replay their logs.
 func TestAttacksOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	const rows = 20_000
@@ -35,7 +36,7 @@ func TestAttacksOnThreeNodes(t *testing.T) {
 		{name: "nested BETWEEN", sql: "SELECT " + strings.Repeat("(", 24) + "n" + strings.Repeat(" BETWEEN 0 AND 1)::int", 24) + " FROM victim WHERE id = 1", states: []string{""}},
 		{name: "large row", sql: "SELECT 1" + strings.Repeat(", repeat(v, 10000000)", 250) + " FROM victim WHERE id = 1", states: refused},
 		{name: "large statement", sql: "SELECT 1 FROM victim WHERE id IN (1" + strings.Repeat(", 1000000", 900_000) + ")", states: refused},
-		{name: "cursors", sql: "BEGIN; " + cursors.String(), states: []string{"", "53200", "57014"}, soon: true}, // they stay open
+		{name: "cursors", sql: "BEGIN; " + cursors.String(), states: []string{"", "53200", "57014"}, soon: true}, // the cursors stay open
 		{name: "long read", sql: "SELECT repeat(v, 100) FROM victim", states: []string{""}},
 		{name: "large update", sql: "UPDATE victim SET n = n + 1", states: []string{""}},
 	} {

@@ -17,7 +17,7 @@ import (
 
 const startLimit = time.Minute
 
-// awaitLog waits until the node has said something.
+// awaitLog waits until the node's log contains want.
 func awaitLog(t *testing.T, n *harness.Node, want string) {
 	t.Helper()
 	for deadline := time.Now().Add(startLimit); !strings.Contains(n.Log(100), want); time.Sleep(20 * time.Millisecond) {
@@ -27,8 +27,8 @@ func awaitLog(t *testing.T, n *harness.Node, want string) {
 	}
 }
 
-// TestNodesThatDoNotFit: nodes that are configured differently form no cluster, and
-// say why.
+// TestNodesThatDoNotFit checks that nodes with conflicting configurations do not form a cluster, and that they log
+// the reason.
 func TestNodesThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	ports := harness.FreePorts(t, 2)
@@ -49,7 +49,7 @@ func TestNodesThatDoNotFit(t *testing.T) {
 			}
 			n1.Start()
 			n2.Start()
-			// Who comes first ends; the other one may wait for it, and has said why.
+			// Both nodes log the mismatch. The first to detect it exits, and the other may keep waiting.
 			awaitLog(t, n1, c.want)
 			awaitLog(t, n2, c.want)
 			gaveUp := func() bool {
@@ -64,8 +64,8 @@ func TestNodesThatDoNotFit(t *testing.T) {
 	}
 }
 
-// TestClusterOfThree goes through what an operator does to a cluster: a leader is
-// stopped while clients write, comes back, and is started with an empty folder.
+// TestClusterOfThree performs routine operations on a cluster. It stops a leader while clients write, restarts it,
+// and then starts it with an empty data directory.
 func TestClusterOfThree(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 3, "--timing-drain", "5s")
@@ -78,7 +78,7 @@ func TestClusterOfThree(t *testing.T) {
 	i := slices.IndexFunc(cluster.Nodes, func(n *harness.Node) bool { return n.Name == leader })
 	stopped, other := cluster.Nodes[i], cluster.Nodes[(i+1)%3]
 
-	// Leadership is handed over: writes through another node go on meanwhile.
+	// The stopping node transfers its leadership, so writes through another node continue.
 	writer := harness.Connect(t, other)
 	harness.MustExec(t, writer, "SET statement_timeout = '10s'")
 	done := make(chan int, 1)
@@ -105,7 +105,7 @@ func TestClusterOfThree(t *testing.T) {
 		t.Errorf("%d rows, %v; %d were written", count, err, written)
 	}
 
-	// A folder that has forgotten what the node acknowledged is turned away.
+	// A node whose data directory has lost acknowledged writes is rejected.
 	if code := stopped.Terminate(); code != 0 {
 		t.Errorf("exit code %d after SIGTERM", code)
 	}
@@ -123,8 +123,8 @@ func TestClusterOfThree(t *testing.T) {
 	}
 }
 
-// TestMajorityLost: without a majority every statement ends with an error that says so, and
-// the tables that tell what is wrong can be read.
+// TestMajorityLost checks that statements fail with a clear error if there is no majority, and that the diagnostic
+// system views remain readable.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 3, "--timing-leader-wait", "2s")
@@ -136,7 +136,7 @@ func TestMajorityLost(t *testing.T) {
 	harness.MustExec(t, conn, "INSERT INTO l VALUES (1), (2)")
 	cluster.Nodes[1].Kill()
 	cluster.Nodes[2].Kill()
-	// For a moment a leader may still answer: nobody else can have been elected.
+	// The old leader may still serve reads briefly, because no other leader can have been elected yet.
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(20 * time.Millisecond) {
 		if _, err := conn.Exec(harness.StepContext(t), "SELECT * FROM t WHERE id = 1"); err != nil {
 			break
@@ -146,7 +146,7 @@ func TestMajorityLost(t *testing.T) {
 		}
 	}
 
-	// unknown: it may have got into a log.
+	// unknown also allows 40003, because the write may have reached a Raft log.
 	const unavailable, unknown = "57P03", "57P03 40003"
 	statements := []struct{ sql, want string }{
 		{"SELECT * FROM t WHERE id = 1", unavailable},
@@ -193,7 +193,8 @@ func TestMajorityLost(t *testing.T) {
 	}
 }
 
-// TestMajorityLostUnderTransactions: those that are open hear what new ones hear, though their snapshots and locks are gone, too.
+// TestMajorityLostUnderTransactions checks that open transactions get the same errors as new ones when the majority
+// is lost, even though they have also lost their snapshots and locks.
 func TestMajorityLostUnderTransactions(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 3, "--timing-leader-wait", "2s")
@@ -226,7 +227,7 @@ func TestMajorityLostUnderTransactions(t *testing.T) {
 			n.Kill()
 		}
 	}
-	if _, err := harness.Connect(t, left).Exec(harness.StepContext(t), "DELETE FROM t WHERE id = 20"); err == nil { // no lease is left after that
+	if _, err := harness.Connect(t, left).Exec(harness.StepContext(t), "DELETE FROM t WHERE id = 20"); err == nil { // all leases have expired once this fails
 		t.Fatal("a write without a majority")
 	}
 	var all sync.WaitGroup

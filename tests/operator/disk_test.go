@@ -48,8 +48,8 @@ func wantRows(t *testing.T, want int, nodes ...*harness.Node) {
 	}
 }
 
-// flip flips a byte in the first file of a node that matches the pattern and contains the text. Without a text, it flips a
-// byte in the first third of the largest file. It returns the path.
+// flip corrupts one byte in the largest of the node's files that match pattern and contain text, and returns the
+// file's path. If text is empty, the byte is in the first third of the file.
 func flip(t *testing.T, n *harness.Node, pattern, text string) string {
 	t.Helper()
 	paths, _ := filepath.Glob(filepath.Join(n.Dir, pattern))
@@ -83,7 +83,7 @@ func flushStores(t *testing.T, n *harness.Node) {
 	n.Terminate()
 }
 
-// awaitRepair waits until a node has found its damage and votes again, and all replicas are equal.
+// awaitRepair waits until a damaged node has rejoined the cluster as a new member, and no replica reports an error.
 func awaitRepair(t *testing.T, n *harness.Node) {
 	t.Helper()
 	awaitLog(t, n, "has accepted this node as a new member")
@@ -135,7 +135,8 @@ func copyDir(t *testing.T, n *harness.Node) (restore func()) {
 	}
 }
 
-// TestDamagedNodeDoesNotVote: n1 and n3 acknowledge writes that n2 misses. Then n3 loses them, and starts together with n2.
+// TestDamagedNodeDoesNotVote checks that a node which has lost acknowledged writes cannot help elect a leader that
+// lacks them. n1 and n3 acknowledge writes that n2 misses. Then n3 loses those writes and starts together with n2.
 func TestDamagedNodeDoesNotVote(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *harness.Node) (damage func()){
@@ -160,7 +161,7 @@ func TestDamagedNodeDoesNotVote(t *testing.T) {
 			insertMarks(t, n1, 0, 10)
 			damage := prepare(t, n3)
 			insertMarks(t, n3, 10, 20)
-			queryInt(t, n3, "SELECT count(*) FROM ssmr.replicas") // all replicas have the rows
+			queryInt(t, n3, "SELECT count(*) FROM ssmr.replicas") // wait until all replicas have the rows
 			n2.Terminate()
 			insertMarks(t, n1, 20, 50)
 			n1.Kill()
@@ -182,7 +183,8 @@ func TestDamagedNodeDoesNotVote(t *testing.T) {
 	}
 }
 
-// TestDamagedTablesAreRepaired covers damage that is found at the start, and damage that only a read finds.
+// TestDamagedTablesAreRepaired covers damaged SSTables that are detected at startup, and those that only a read
+// detects.
 func TestDamagedTablesAreRepaired(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"log", "state"} {
@@ -205,8 +207,8 @@ func TestDamagedTablesAreRepaired(t *testing.T) {
 	}
 }
 
-// TestUnwitnessedRollback: no node that is up can know that n2 is outdated, so a write is lost. The node that has it must
-// not join the others, and must keep its copy.
+// TestUnwitnessedRollback restores n2 from an old copy when no running node can detect that, so a write is lost.
+// The node that still has the write must not join the others, and must keep its data.
 func TestUnwitnessedRollback(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 3)
@@ -225,7 +227,7 @@ func TestUnwitnessedRollback(t *testing.T) {
 	n3.Start()
 	wantRows(t, 10, n2, n3)
 
-	for range 2 { // the second time, it knows without asking
+	for range 2 { // the second time, n1 knows without contacting its peers
 		wantRefusal(t, n1, "was committed, but the current leader.*accept-data-loss")
 	}
 	awaitLog(t, n2, "has voted with outdated data")
@@ -240,7 +242,8 @@ func TestUnwitnessedRollback(t *testing.T) {
 	flip(t, n1, "saved-*/log/*", mark(10)) // fails unless the lost write was kept
 }
 
-// TestTwoDamagedNodes: the cluster stops instead of losing writes, until the operator accepts the loss on one node.
+// TestTwoDamagedNodes checks that a cluster with two damaged nodes stops rather than lose writes, until the
+// operator accepts data loss on one of them.
 func TestTwoDamagedNodes(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 3)
@@ -268,8 +271,8 @@ func TestTwoDamagedNodes(t *testing.T) {
 	wantRows(t, 50, n1, n2, n3) // n1 had all writes
 }
 
-// TestTwoDamagedNodesOfFive: the oracle keeps its majority, but the Raft group on n3, n4 and n5 does not. If both nodes
-// were replaced, that group could never have a leader again.
+// TestTwoDamagedNodesOfFive damages two nodes so that the oracle keeps its majority, but the Raft group on n3, n4
+// and n5 does not. If both nodes were replaced automatically, that Raft group could never elect a leader again.
 func TestTwoDamagedNodesOfFive(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 5)
@@ -370,7 +373,8 @@ func TestDamagedSingleNode(t *testing.T) {
 	})
 }
 
-// TestTornFinalRecords: all nodes lose the end of their last write, as in a power failure, and restart unaided.
+// TestTornFinalRecords truncates the last log record on all nodes, as a power failure would. The nodes must restart
+// without operator intervention.
 func TestTornFinalRecords(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {

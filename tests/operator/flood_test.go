@@ -18,18 +18,18 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// flood is what many clients do at once, each until it is told to stop.
+// flood describes abusive traffic that many clients send concurrently until they are stopped.
 type flood struct {
 	name    string
 	clients int
-	begin   []byte             // the start-up; nil: that of an ordinary session
-	first   []byte             // is sent once for each connection
-	next    func(i int) []byte // is sent again and again; nil: the client stalls
-	pause   time.Duration      // between two of these
+	begin   []byte             // startup bytes; nil means a normal startup message
+	first   []byte             // sent once per connection
+	next    func(i int) []byte // returns the next bytes to send; if nil, the client stalls
+	pause   time.Duration      // delay between calls of next
 	reads   reading
 }
 
-// reading is how a client takes its answers.
+// reading specifies how a client reads the server's responses.
 type reading int
 
 const (
@@ -98,8 +98,9 @@ var manyParameters = func() string {
 	return strings.Join(list, ",")
 }()
 
-// TestFloods: whatever crowds of clients send, or do not read, another client is served beside them, the process
-// keeps to its memory, and when they have left it has given back everything.
+// TestFloods checks that the server withstands many clients that send abusive traffic or do not read responses. It
+// must keep serving a well-behaved client, stay within its memory limit, and release all resources after the
+// clients disconnect.
 func TestFloods(t *testing.T) {
 	t.Parallel()
 	var names []string
@@ -118,7 +119,7 @@ func TestFloods(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE USER eve PASSWORD 'apple'")
 	for _, f := range floods() {
 		t.Run(f.name, func(t *testing.T) {
-			honest := startHonest(t, node) // a crowd that is there keeps others out
+			honest := startHonest(t, node) // connect first, because a flood can use up all connections
 			before := goroutines(t, debug)
 			ctx, stop := context.WithTimeout(context.Background(), floodTime)
 			defer stop()
@@ -151,7 +152,7 @@ func TestFloods(t *testing.T) {
 	checkHealth(t, node)
 }
 
-// goroutines returns how many a node has.
+// goroutines returns the number of goroutines in the node with the given debug address.
 func goroutines(t *testing.T, debug string) (n int) {
 	t.Helper()
 	answer, err := http.Get("http://" + debug + "/debug/pprof/goroutine?debug=1")
@@ -165,7 +166,7 @@ func goroutines(t *testing.T, debug string) (n int) {
 	return n
 }
 
-// client connects again and again until ctx ends.
+// client runs one client of the flood, reconnecting until ctx is done.
 func (f *flood) client(ctx context.Context, address string) {
 	for ctx.Err() == nil {
 		conn, err := net.Dial("tcp", address)

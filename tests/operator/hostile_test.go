@@ -16,13 +16,13 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// attack is a statement that a server could choke on.
+// attack is a statement designed to crash or overload the server.
 type attack struct {
 	name   string
 	sql    string
-	states []string // SQLSTATEs that are right; "" is success
-	cancel bool     // after its first rows have come
-	soon   bool     // with a short statement_timeout
+	states []string // acceptable SQLSTATEs; "" means success
+	cancel bool     // cancel the statement after its first rows arrive
+	soon   bool     // run with a short statement_timeout
 }
 
 func statements() []attack {
@@ -136,12 +136,12 @@ func statements() []attack {
 	}
 }
 
-// maxPeak bounds the memory of a server under attack. Its defaults allow 64 MiB for
-// a message and as much for a sort, and some times that while they are copied.
+// maxPeak is the maximum memory that a server under attack may use. The default settings allow 64 MiB for a message
+// and 64 MiB for a sort, and copying can multiply those amounts.
 const maxPeak = 2 << 30
 
-// TestHostileStatements: no statement ends the server, is answered by nothing but
-// an internal error, takes its memory or goes on for ever.
+// TestHostileStatements checks that no statement crashes the server, causes an internal error, exhausts memory or
+// runs forever.
 func TestHostileStatements(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1, "--limits-temporary-files", "256MiB").Nodes[0]
@@ -173,7 +173,7 @@ func TestHostileStatements(t *testing.T) {
 	checkHealth(t, node)
 }
 
-// launch runs an attack and reads what comes, without keeping it.
+// launch runs an attack and discards its results.
 func launch(ctx context.Context, pg *pgconn.PgConn, a attack) error {
 	results := pg.Exec(ctx, a.sql)
 	var errs []error
@@ -201,8 +201,8 @@ func checkHealth(t *testing.T, node *harness.Node) {
 	}
 }
 
-// TestHostileCommands: a write that computes for minutes ends with its statement_timeout.
-// Meanwhile others write to the same partition, and its log can be executed again.
+// TestHostileCommands checks that statement_timeout stops a write that would compute for minutes. Other clients
+// must be able to write to the same partition meanwhile, and its log must be replayable afterwards.
 func TestHostileCommands(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1, "--partitions", "1").Nodes[0]
@@ -242,7 +242,7 @@ func TestHostileCommands(t *testing.T) {
 		if a.state != "" && counted == before {
 			t.Errorf("%s: no other client could write meanwhile", a.value)
 		}
-		counted++ // the last one
+		counted++ // the loop did not count its last update
 	}
 	checkHealth(t, node)
 

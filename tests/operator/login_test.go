@@ -15,8 +15,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestLogins: users prove who they are, to any node, as the first rule that fits demands; the
-// errors are PostgreSQL's.
+// TestLogins checks that every node authenticates users by the first matching access rule, and returns PostgreSQL's
+// errors.
 func TestLogins(t *testing.T) {
 	t.Parallel()
 	dir := harness.Certificates(t, []string{"n1", "n2", "n3"}, []string{"ada", "eve"})
@@ -43,7 +43,7 @@ func TestLogins(t *testing.T) {
 		{"ada:lovelace", "plain", "sslmode=disable", ""},
 		{"ada:wrong", "app", "sslmode=verify-full" + ca, "28P01"},
 		{"nobody:wrong", "app", "sslmode=verify-full" + ca, "28P01"},
-		{"eve:apple", "app", "sslmode=verify-full" + ca, "28000"}, // she may not log in
+		{"eve:apple", "app", "sslmode=verify-full" + ca, "28000"}, // eve lacks the LOGIN attribute
 		{"eve:apple", "plain", "sslmode=disable", "28000"},
 		{"ada:lovelace", "app", "sslmode=disable", "28000"},
 		{"ada", "sealed", "sslmode=verify-full" + shown("ada"), ""},
@@ -66,7 +66,8 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// TestExposure: a node does not let strangers in without any proof, unless that is meant.
+// TestExposure checks that a node does not start with an unauthenticated listener on a public address, unless
+// --insecure is given.
 func TestExposure(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")

@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestGreedySessions: sessions that take as much memory as they get, and hold it, are refused
-// or wait; a client with small statements is served beside them, the process stays within its
-// bound, and when they are gone everything is given back.
+// TestGreedySessions runs sessions that take and hold as much memory as they can. They must be rejected or made to
+// wait, while a client with small statements is still served. The process must stay within its memory limit, and
+// release the memory when the sessions end.
 func TestGreedySessions(t *testing.T) {
 	t.Parallel()
 	const limit = 768 << 20
@@ -40,7 +40,7 @@ func TestGreedySessions(t *testing.T) {
 		"SET work_mem = '1GB'; SELECT DISTINCT g::text FROM generate_series(1, 1000000) g",
 		"SELECT g, repeat('x', 100000) FROM generate_series(1, 2000) g",
 	}
-	patient := strings.Replace(node.DSN(), "connect_timeout=30", "connect_timeout=60", 1) // they keep this process busy, too
+	patient := strings.Replace(node.DSN(), "connect_timeout=30", "connect_timeout=60", 1) // the sessions also slow down the test process
 	ctx, stop := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	var done, refused atomic.Int64
@@ -65,7 +65,7 @@ func TestGreedySessions(t *testing.T) {
 					}
 					n++
 				}
-				_ = conn.PgConn().Conn().Close() // in the middle of whatever it holds
+				_ = conn.PgConn().Conn().Close() // disconnect while still holding memory
 			}
 		})
 	}
@@ -93,7 +93,8 @@ func TestGreedySessions(t *testing.T) {
 	t.Errorf("%d bytes are taken when one client is left", taken)
 }
 
-// TestCursorsOverLargeValues: rows that partitions have computed ahead of a cursor take from the budget.
+// TestCursorsOverLargeValues checks that rows which partitions prefetch for a cursor count against the memory
+// budget.
 func TestCursorsOverLargeValues(t *testing.T) {
 	t.Parallel()
 	const limit = 512 << 20
@@ -108,8 +109,14 @@ func TestCursorsOverLargeValues(t *testing.T) {
 	}
 }
 
-// repeating are statements that name a column v many times: in {v} as it is, in {x} as expressions that differ and have its value, and
-// in {c} as columns c0, c1 and so on, which are {n}. They read @. What they write is undone.
+// repeating are templates of statements that refer to a column v many times. Their writes are rolled back. The
+// placeholders are:
+//
+//	@    the table to read
+//	{v}  v itself, repeated
+//	{x}  distinct expressions that all evaluate to v
+//	{c}  the same expressions, named c0, c1 and so on
+//	{n}  the names c0, c1 and so on
 var repeating = []string{
 	"SELECT {v} FROM @",
 	"SELECT 1 FROM @ GROUP BY {x}",
@@ -126,7 +133,7 @@ var repeating = []string{
 	"BEGIN; DECLARE c SCROLL CURSOR FOR SELECT {v} FROM @; FETCH LAST FROM c; ROLLBACK",
 }
 
-// repeated writes such a statement, which names v n times.
+// repeated expands a template such as those in repeating, with n references to v.
 func repeated(sql, from string, n int) string {
 	list := func(item string) string {
 		items := make([]string, n)
@@ -139,8 +146,8 @@ func repeated(sql, from string, n int) string {
 		"{max}", list("length(max(coalesce(v, '#')))"), "{set}", list("c# = v"), "{columns}", list("c# text")).Replace(sql)
 }
 
-// TestOneValueManyTimes: a large value is not copied for each place that names it before there is memory for that, by partitions or
-// by the node; and many rows with one each go through the disk.
+// TestOneValueManyTimes checks that neither the partitions nor the session's node copy a large value for each
+// reference to it without reserving memory first. Many rows with one large value each must spill to disk.
 func TestOneValueManyTimes(t *testing.T) {
 	t.Parallel()
 	const limit, times = 512 << 20, 300
@@ -169,8 +176,9 @@ func TestOneValueManyTimes(t *testing.T) {
 	}
 }
 
-// TestOneValueInManyPlaces: nor is it copied for each of many rows, keys or constraints. And work on many large values, of which few are
-// needed at a time, is not refused.
+// TestOneValueInManyPlaces checks that a large value is not copied for each of many rows, keys or constraints
+// without reserving memory first. A statement that processes many large values, but only a few at a time, must not
+// be rejected.
 func TestOneValueInManyPlaces(t *testing.T) {
 	t.Parallel()
 	const limit, times = 512 << 20, 300
@@ -194,7 +202,7 @@ func TestOneValueInManyPlaces(t *testing.T) {
 	for _, c := range []struct{ sql, want string }{
 		{"PREPARE p (text) AS UPDATE wide SET " + strings.ReplaceAll(repeated("{set}", "", 100), "v", "$1") + " WHERE id = " + numbers +
 			"; EXECUTE p (repeat('x', 50000))", "53200"},
-		{"SELECT FROM keyed WHERE v = " + large + " AND n = " + numbers, ""}, // the keys are cut
+		{"SELECT FROM keyed WHERE v = " + large + " AND n = " + numbers, ""}, // the lookup keys are truncated
 		{"SELECT FROM keyed WHERE v = " + large + " AND n = ANY (ARRAY(SELECT generate_series(1, 25000)))", "53200"},
 		{"BEGIN; INSERT INTO child SELECT " + large, "53200"},
 		{"COPY (SELECT NULL" + strings.Repeat(", NULL", times) + ") TO STDOUT (NULL '" + strings.Repeat("x", 2000000) + "')", "53200"},
@@ -211,7 +219,8 @@ func TestOneValueInManyPlaces(t *testing.T) {
 	}
 }
 
-// TestArraysOfStoredRows: an element may have one byte in a row, and takes 48 where it is decoded. Whoever does that has the memory first.
+// TestArraysOfStoredRows checks that memory is reserved before stored arrays are decoded. An element may take one
+// byte in a stored row, but takes 48 bytes when decoded.
 func TestArraysOfStoredRows(t *testing.T) {
 	t.Parallel()
 	const limit, columns = 512 << 20, 24
@@ -243,14 +252,14 @@ func TestArraysOfStoredRows(t *testing.T) {
 		"UPDATE long SET a0 = NULL WHERE g = 1 AND id = 1 RETURNING *", "DELETE FROM long WHERE g = 1 AND id = 1 RETURNING *",
 	} {
 		state := run(harness.StepContext(t), conn, sql)
-		if peak := node.PeakMemory(); peak > limit*5/4 || state != "" && state != "53200" { // garbage of the updates comes near the limit
+		if peak := node.PeakMemory(); peak > limit*5/4 || state != "" && state != "53200" { // garbage from the updates nearly reaches the limit
 			t.Errorf("%.60s: %q, and the process has taken %d MiB", sql, state, peak>>20)
 		}
 		harness.MustExec(t, conn, "ROLLBACK")
 	}
 }
 
-// run executes a query string, reads what comes and returns the SQLSTATE.
+// run executes sql, discards the results and returns the SQLSTATE.
 func run(ctx context.Context, conn *pgx.Conn, sql string) string {
 	results := conn.PgConn().Exec(ctx, sql)
 	for results.NextResult() {

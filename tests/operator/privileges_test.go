@@ -205,7 +205,7 @@ func TestJoiningPlacementGroups(t *testing.T) {
 	s.run("victim", "CREATE TABLE message"+columns+" WITH ("+grouped+")", "CREATE TABLE member"+columns+" WITH "+joining,
 		"INSERT INTO message VALUES ('r')", "GRANT SELECT, INSERT, UPDATE, DELETE, REFERENCES ON message, member TO mallory")
 	s.run("mallory", "CREATE TABLE plain"+columns, "CREATE TABLE regrouped"+columns+" WITH ("+grouped+")",
-		"CREATE TABLE own.leech"+columns+" WITH "+joining, "CREATE TEMPORARY TABLE fleeting"+columns+" WITH "+joining) // names of groups are per schema
+		"CREATE TABLE own.leech"+columns+" WITH "+joining, "CREATE TEMPORARY TABLE fleeting"+columns+" WITH "+joining) // group names are per schema
 	routes := []string{
 		"CREATE TABLE created" + columns + " WITH " + joining,
 		"CREATE TABLE copied (LIKE message INCLUDING ALL) WITH " + joining,

@@ -16,8 +16,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestDeadlyEntry: a log entry ends a node whenever it executes it. At the third start the node
-// leaves it alone, says so, and serves clients; after an upgrade it is told to try again.
+// TestDeadlyEntry plants a log entry that crashes a node whenever the node applies it. On its third start, the node
+// must quarantine the entry, report that, and serve clients. After an upgrade, the operator tells it to retry the
+// entry.
 func TestDeadlyEntry(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "ssmr-server")
@@ -60,8 +61,8 @@ func TestDeadlyEntry(t *testing.T) {
 	awaitStopped(t, conn)
 }
 
-// awaitStopped waits until ssmr.replicas says of these nodes alone that replicas have stopped there. A node that has
-// just started is not reached by all others yet.
+// awaitStopped waits until ssmr.replicas reports stopped replicas on exactly the nodes in want. It polls because a
+// node that has just started may not be reachable from all other nodes yet.
 func awaitStopped(t *testing.T, conn *pgx.Conn, want ...string) {
 	t.Helper()
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(50 * time.Millisecond) {
@@ -75,7 +76,7 @@ func awaitStopped(t *testing.T, conn *pgx.Conn, want ...string) {
 	}
 }
 
-// stoppedReplicas lists the nodes that have replicas which have stopped.
+// stoppedReplicas returns the nodes that have a stopped replica.
 func stoppedReplicas(t *testing.T, conn *pgx.Conn) []string {
 	t.Helper()
 	rows, err := conn.Query(harness.StepContext(t), "SELECT DISTINCT node FROM ssmr.replicas WHERE error IS NOT NULL")

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// links are queries with the columns id and n over another such one, @. Most are twice as large as that, or deeper.
+// links are query templates that return the columns id and n, and read them from another such query, written @.
+// Most of them double the size of the expanded query or nest it more deeply.
 var links = []string{
 	"SELECT id, n FROM @",
 	"SELECT id, n + n AS n FROM @",
@@ -32,7 +33,8 @@ var links = []string{
 	strings.Repeat("SELECT * FROM (", 100) + "SELECT * FROM @" + strings.Repeat(") s", 100),
 }
 
-// chain writes fewer than 2 to the power of longest queries, of which each asks the one before: that is called name and its number.
+// chain returns up to 2^longest queries, each of which reads the previous one. Query i is referred to as name
+// followed by i.
 func (g *generator) chain(name string, longest int) []string {
 	kinds := []string{pick(g, links)}
 	for g.chance(2) {
@@ -45,7 +47,7 @@ func (g *generator) chain(name string, longest int) []string {
 	return list
 }
 
-// reader writes a statement that reads the end of a chain.
+// reader returns a statement that reads last, the final query of a chain.
 func (g *generator) reader(last string) string {
 	table := g.tables[1].name
 	return strings.ReplaceAll(pick(g, []string{
@@ -55,7 +57,7 @@ func (g *generator) reader(last string) string {
 	}), "@", last)
 }
 
-// chainedQueries writes a statement with a chain behind WITH.
+// chainedQueries returns a statement whose WITH clause is a chain of queries.
 func (g *generator) chainedQueries() string {
 	list, kind := g.chain("w", 11), pick(g, []string{"", "MATERIALIZED ", "NOT MATERIALIZED "})
 	for i, query := range list {
@@ -64,7 +66,8 @@ func (g *generator) chainedQueries() string {
 	return pick(g, []string{"", "", "EXPLAIN VERBOSE ", "EXPLAIN ANALYZE "}) + "WITH " + strings.Join(list, ", ") + " " + g.reader(fmt.Sprint("w", len(list)-1))
 }
 
-// chainedViews makes a chain of views, and statements that read and write the last one. The first one may grow when all are there.
+// chainedViews returns statements that create a chain of views, and then read and write the last view. Sometimes
+// the first view is replaced by a larger one after the chain is complete.
 func (g *generator) chainedViews(name string) []string {
 	name += "_link"
 	list, option := g.chain(name, 7), pick(g, []string{"", "", "", " WITH CHECK OPTION"})

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// subquery reports whether the statement may have one more.
+// subquery reports whether the statement may have another subquery, and if so counts it against the limit.
 func (g *generator) subquery() bool {
 	if g.queries <= 0 {
 		return false
@@ -20,7 +20,7 @@ func (g *generator) subquery() bool {
 	return true
 }
 
-// types draws the types of the columns of a query.
+// types returns random column types for a query.
 func (g *generator) types() []datum.Type {
 	list := []datum.Type{datum.Int4}
 	for g.chance(2) {
@@ -29,7 +29,7 @@ func (g *generator) types() []datum.Type {
 	return list
 }
 
-// query writes a query whose rows have columns of these types.
+// query returns a random query with the given column types.
 func (g *generator) query(types []datum.Type, depth int) string {
 	if depth > 0 && g.subquery() {
 		switch g.IntN(6) {
@@ -46,7 +46,7 @@ func (g *generator) query(types []datum.Type, depth int) string {
 	return g.selected(types, depth)
 }
 
-// rows writes rows of values of these types.
+// rows returns n rows for a VALUES list with the given column types.
 func (g *generator) rows(types []datum.Type, n int) string {
 	list := make([]string, n)
 	for i := range list {
@@ -71,7 +71,7 @@ func (g *generator) combined(types []datum.Type, depth int) string {
 	return sql + g.ending("1", false)
 }
 
-// named writes a query behind WITH.
+// named returns a query with a WITH clause.
 func (g *generator) named(types []datum.Type, depth int) string {
 	before := len(g.with)
 	defer func() { g.with = g.with[:before] }()
@@ -88,7 +88,7 @@ func (g *generator) named(types []datum.Type, depth int) string {
 	return sql + " " + g.selected(types, depth-1)
 }
 
-// recursive writes WITH RECURSIVE. Some do not end by themselves.
+// recursive returns a WITH RECURSIVE query. Some of these queries never terminate.
 func (g *generator) recursive(types []datum.Type, depth int) string {
 	before := len(g.with)
 	defer func() { g.with = g.with[:before] }()
@@ -119,7 +119,7 @@ func (g *generator) recursive(types []datum.Type, depth int) string {
 	return sql + " " + g.selected(types, depth-1)
 }
 
-// relation makes one with a new name, whose columns are called c0, c1, ...
+// relation returns a relation with a new name and columns named c0, c1 and so on.
 func (g *generator) relation(kind string, types []datum.Type) relation {
 	g.names++
 	r := relation{name: fmt.Sprintf("%s%d", kind, g.names)}
@@ -129,7 +129,7 @@ func (g *generator) relation(kind string, types []datum.Type) relation {
 	return r
 }
 
-// declared writes the relation's name with those of its columns.
+// declared returns the relation's name followed by its column list.
 func (r relation) declared() string {
 	names := make([]string, len(r.columns))
 	for i, c := range r.columns {
@@ -140,7 +140,7 @@ func (r relation) declared() string {
 
 func (g *generator) table() relation { return pick(g, g.tables) }
 
-// from writes what stands behind FROM, and tells what may be named then.
+// from returns the contents of a FROM clause and the relations that it brings into scope.
 func (g *generator) from(depth int) (string, []relation) {
 	sql, first := g.source(depth)
 	all := []relation{first}
@@ -168,7 +168,7 @@ func (g *generator) lateral(left []relation, depth int) (relation, string) {
 	return r, g.over(left, func() string { return "(" + g.query(types, depth-1) + ") " + r.declared() })
 }
 
-// joined writes the condition of a join: mostly that two columns are equal.
+// joined returns a join condition, usually an equality of two columns.
 func (g *generator) joined(left []relation, right relation) string {
 	l := pick(g, left)
 	c := pick(g, l.columns)
@@ -181,7 +181,7 @@ func (g *generator) joined(left []relation, right relation) string {
 	return g.over(append(left[:len(left):len(left)], right), func() string { return g.condition(1) })
 }
 
-// source writes one item of FROM.
+// source returns one FROM item.
 func (g *generator) source(depth int) (string, relation) {
 	g.names++
 	name := fmt.Sprintf("t%d", g.names)
@@ -205,7 +205,7 @@ func (g *generator) source(depth int) (string, relation) {
 	return t.name + " AS " + name, relation{name, t.columns}
 }
 
-// rowsFrom writes functions that return rows side by side.
+// rowsFrom returns a ROWS FROM item that combines set-returning functions.
 func (g *generator) rowsFrom() (string, relation) {
 	var calls []string
 	var types []datum.Type
@@ -225,7 +225,7 @@ func (g *generator) rowsFrom() (string, relation) {
 	return sql + " AS " + r.declared(), r
 }
 
-// catalogTables are relations that tell of the database, with some that are large or costly.
+// catalogTables are system catalogs and views, including some that are large or expensive to compute.
 var catalogTables = []string{"pg_class", "pg_attribute", "pg_type", "pg_proc", "pg_constraint", "pg_index", "pg_namespace", "pg_roles", "pg_policies",
 	"pg_depend", "pg_settings", "pg_tables", "pg_locks", "pg_stat_activity", "pg_operator", "pg_cast", "pg_description", "pg_aggregate"}
 
@@ -243,7 +243,7 @@ func (g *generator) catalogTable(name string) (string, relation) {
 	return "pg_catalog." + t.Name + " AS " + name, r
 }
 
-// selected writes a SELECT.
+// selected returns a random SELECT with the given column types.
 func (g *generator) selected(types []datum.Type, depth int) string {
 	from, relations := g.from(depth)
 	return g.over(relations, func() string {
@@ -263,7 +263,7 @@ func (g *generator) selected(types []datum.Type, depth int) string {
 	})
 }
 
-// ending writes ORDER BY, LIMIT and locks.
+// ending returns random ORDER BY, LIMIT and locking clauses.
 func (g *generator) ending(by string, locks bool) string {
 	sql := ""
 	if g.chance(3) {
@@ -281,7 +281,7 @@ func (g *generator) ending(by string, locks bool) string {
 	return sql
 }
 
-// item writes an item of a select list.
+// item returns a select list item of type t.
 func (g *generator) item(t datum.Type) string {
 	switch g.IntN(12) {
 	case 0, 1:
@@ -294,7 +294,7 @@ func (g *generator) item(t datum.Type) string {
 	return g.value(t, 1)
 }
 
-// window writes a call over a window that has a result of the type.
+// window returns a window function call of type t.
 func (g *generator) window(t datum.Type) string {
 	x := g.value(t, 1)
 	call := pick(g, []string{"lag(%s)", "lead(%s, 3)", "lag(%s, -2147483648)", "first_value(%s)", "last_value(%s)", "nth_value(%s, 2)", "max(%s)", "min(%s)"})
@@ -320,7 +320,7 @@ func (g *generator) bound(direction string) string {
 	return pick(g, []string{"UNBOUNDED " + direction, "CURRENT ROW", fmt.Sprint(g.size()) + " " + direction, g.leaf(datum.Interval) + " " + direction})
 }
 
-// grouped writes a SELECT with GROUP BY: its items are keys, and aggregates.
+// grouped returns a SELECT with GROUP BY and aggregates.
 func (g *generator) grouped(types []datum.Type, from string) string {
 	keys := make([]string, 1+g.IntN(4))
 	for i := range keys {
@@ -339,7 +339,7 @@ func (g *generator) grouped(types []datum.Type, from string) string {
 	return sql + g.ending("count(*)", false)
 }
 
-// aggregate writes a call of an aggregate with a result of the type.
+// aggregate returns an aggregate call of type t.
 func (g *generator) aggregate(t datum.Type) string {
 	var found []expr.Signature
 	for _, s := range g.calls {

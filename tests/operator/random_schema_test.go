@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// begin makes the statements that create the client's tables: one with a column of each type and a few
-// rows, one that refers to it and to itself, and one whose rows are placed in groups.
+// begin returns the statements that create the client's three tables. The first has a column of each type and a few
+// rows. The second has foreign keys to the first and to itself. The third uses placement groups.
 func (g *generator) begin(name string) []string {
 	wide, child, room := relation{name: name}, relation{name: name + "_child"}, relation{name: name + "_room"}
 	wide.columns = append(wide.columns, field{"id", datum.Int4})
@@ -40,7 +40,7 @@ func (g *generator) begin(name string) []string {
 		fmt.Sprintf("INSERT INTO %s SELECT 'p' || g %% 5, g, g, g FROM generate_series(1, 100) g", room.name))...)
 }
 
-// wideTable makes the statements that create a table with many columns.
+// wideTable returns the statements that create and populate a table with many columns.
 func wideTable(t relation) []string {
 	columns := []string{"id int PRIMARY KEY"}
 	for _, c := range t.columns[1:] {
@@ -50,7 +50,7 @@ func wideTable(t relation) []string {
 		"INSERT INTO " + t.name + " (id, ctext, cint4) SELECT g, repeat('x', g), g FROM generate_series(1, 200) g"}
 }
 
-// schemaChange writes a change of a table, or of what belongs to one.
+// schemaChange returns a random DDL statement on a table or on an object that belongs to a table.
 func (g *generator) schemaChange() string {
 	t := g.table()
 	c := pick(g, t.columns)
@@ -93,7 +93,7 @@ func (g *generator) schemaChange() string {
 	})
 }
 
-// schemaTransaction makes a transaction of schema changes, with other statements between.
+// schemaTransaction returns a transaction that mixes schema changes with other statements.
 func (g *generator) schemaTransaction(name string) []message {
 	list := g.simple("BEGIN")
 	for range 1 + g.IntN(6) {
@@ -109,7 +109,7 @@ func (g *generator) schemaTransaction(name string) []message {
 	return append(list, g.simple("ROLLBACK")...)
 }
 
-// domain makes statements that change a domain while a table has columns of it.
+// domain returns statements that alter a domain while a table has columns of that domain.
 func (g *generator) domain(name string) []string {
 	g.largest = 1 + g.IntN(largestSize)
 	t, domain, table := g.element(), name+"_domain", name+"_typed"
@@ -135,7 +135,7 @@ func (g *generator) domain(name string) []string {
 	return append(list, drop...)
 }
 
-// roles makes statements of a role that row policies hold for.
+// roles returns statements that create a role and row security policies, and then run as that role.
 func (g *generator) roles(name string) []message {
 	role, t := name+"_role", g.table()
 	policy := func() string {

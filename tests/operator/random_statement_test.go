@@ -13,17 +13,17 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// message is what the hostile client sends at a time.
+// message is one request of a hostile client.
 type message struct {
 	kind   messageKind
 	sql    string
-	args   [][]byte // of the extended protocol
-	binary bool     // what the results of the extended protocol come in
-	data   []byte   // of COPY FROM, and of raw
-	cancel bool     // soon after it was sent
+	args   [][]byte // parameter values for the extended protocol
+	binary bool     // request binary results in the extended protocol
+	data   []byte   // payload for the kinds copyFrom and raw
+	cancel bool     // cancel the request shortly after sending it
 }
 
-// messageKind is the way in which a message is sent.
+// messageKind specifies how a message is sent.
 type messageKind uint8
 
 const (
@@ -31,10 +31,10 @@ const (
 	extendedQuery
 	copyFrom
 	copyTo
-	raw // messages of the protocol in any order
+	raw // protocol messages in arbitrary order
 )
 
-// script makes the next messages, which belong together. At their end no transaction is open.
+// script returns the next sequence of related messages. The sequence leaves no transaction open.
 func (g *generator) script() []message {
 	g.scope, g.with, g.params, g.largest = nil, nil, false, largestSize
 	name := g.tables[0].name
@@ -52,7 +52,7 @@ func (g *generator) script() []message {
 	case 10, 11, 12:
 		return []message{g.copied()}
 	case 13, 14, 15, 16:
-		return append([]message{g.raw()}, g.simple(hostileSettings...)...) // which it may have reset
+		return append([]message{g.raw()}, g.simple(hostileSettings...)...) // raw may reset the settings
 	case 17, 18:
 		return g.positioned()
 	case 19:
@@ -82,7 +82,7 @@ func (g *generator) simple(sql ...string) (list []message) {
 	return list
 }
 
-// anyStatement makes a statement, of either kind.
+// anyStatement returns a message from either structured or statement.
 func (g *generator) anyStatement() message {
 	if g.chance(2) {
 		return g.structured()
@@ -90,7 +90,7 @@ func (g *generator) anyStatement() message {
 	return g.statement(g.subject())
 }
 
-// structured makes a statement that reads several tables, or writes one by what it reads.
+// structured returns a query over several tables, or a write that depends on such a query.
 func (g *generator) structured() message {
 	m := message{binary: g.chance(2), cancel: g.chance(20)}
 	if g.chance(2) {
@@ -111,7 +111,7 @@ func (g *generator) structured() message {
 	return m
 }
 
-// statement makes one that calls what it is told to.
+// statement returns a statement that calls the function or operator s.
 func (g *generator) statement(s expr.Signature) message {
 	m := message{binary: g.chance(2)}
 	if g.chance(2) {
@@ -138,7 +138,8 @@ func (g *generator) statement(s expr.Signature) message {
 	return m
 }
 
-// renumber keeps the parameters that the text has: not all that was written is in it.
+// renumber keeps only the parameters that appear in m.sql and numbers them consecutively. Some generated fragments
+// are discarded, which leaves their parameters unused.
 func (m *message) renumber(all [][]byte) {
 	places := map[string]string{}
 	m.sql = parameter.ReplaceAllStringFunc(m.sql, func(old string) string {
@@ -153,7 +154,7 @@ func (m *message) renumber(all [][]byte) {
 
 var parameter = regexp.MustCompile(`\$[0-9]+::`)
 
-// series writes a function that returns rows, and tells their type.
+// series returns a call of a set-returning function and the type of its rows.
 func (g *generator) series() (string, datum.Type) {
 	t := pick(g, []datum.Type{datum.Int4, datum.Int8, datum.Numeric, datum.Timestamp, datum.TimestampTZ})
 	step := t
@@ -213,7 +214,7 @@ func (g *generator) read(s expr.Signature, table string) string {
 	return fmt.Sprintf("SELECT %s FROM %s WHERE id = %d FOR UPDATE", x, table, g.IntN(200))
 }
 
-// about writes a condition on a value.
+// about returns a condition on the expression x of type t.
 func (g *generator) about(x string, t datum.Type) string {
 	if t == datum.Bool {
 		return x
@@ -249,7 +250,7 @@ func (g *generator) storable(t datum.Type) bool {
 	return slices.ContainsFunc(g.tables[0].columns, func(c field) bool { return c.typ == t })
 }
 
-// declared has a call in a table's definition, and then writes to it.
+// declared returns statements that use a call of s in a table definition and then write to that table.
 func (g *generator) declared(s expr.Signature) []string {
 	t := s.Result
 	if !g.storable(t) || s.Kind == expr.AggregateSignature {
@@ -271,7 +272,7 @@ func (g *generator) declared(s expr.Signature) []string {
 		"DROP TABLE " + wide.name}
 }
 
-// cursor makes a transaction that reads through one.
+// cursor returns a transaction that reads through a cursor.
 func (g *generator) cursor() []message {
 	g.queries, g.largest = g.IntN(4), 10
 	query := g.query(g.types(), 2)
@@ -285,7 +286,7 @@ func (g *generator) cursor() []message {
 	return append(list, g.simple(pick(g, []string{"ROLLBACK", "COMMIT"}), "CLOSE ALL")...)
 }
 
-// prepared makes statements with many parameters.
+// prepared returns statements that prepare and execute a statement with many parameters.
 func (g *generator) prepared() []string {
 	n := 1 + g.IntN(1<<(1+g.IntN(17)))
 	params, values := make([]string, n), make([]string, n)

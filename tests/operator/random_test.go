@@ -32,24 +32,25 @@ var (
 )
 
 const (
-	// hostileTimeout is the statement_timeout of the hostile clients, and hostileGrace what a
-	// statement may take beyond it on a machine that has other things to do.
+	// hostileTimeout is the statement_timeout of the hostile clients. hostileGrace is how much longer a statement
+	// may take, to allow for a busy machine.
 	hostileTimeout = time.Second
 	hostileGrace   = 30 * time.Second
 	hostileMemory  = 512 << 20
-	// honestLatency is what 99 of 100 point updates beside them take at most.
+	// honestLatency is the maximum p99 latency of the well-behaved client's point updates.
 	honestLatency = 100 * time.Millisecond
-	// suiteScripts is how many scripts each client sends where no duration is given: what runs in the
-	// test suite is what was tried, however fast the machine is. suiteDuration is long after that.
+	// suiteScripts is the number of scripts that each client sends if no duration is given. A fixed count makes the
+	// test suite run the same statements on fast and slow machines. suiteDuration is a generous time limit for
+	// them.
 	suiteScripts  = 1400
 	suiteDuration = 4 * time.Minute
-	// cancelAfter is when a client cancels what it has sent, if it does.
+	// cancelAfter is the delay between sending a request and cancelling it.
 	cancelAfter = 20 * time.Millisecond
 )
 
-// TestRandomStatements: clients call every function and operator there is, with the largest and
-// oddest arguments, wherever an expression may stand. Whatever they send, the server goes on, keeps
-// its bounds of time and memory, and serves another client; no answer is an internal error.
+// TestRandomStatements calls every function and operator with huge and edge-case arguments, in every position that
+// allows an expression. The server must keep running, respect its time and memory limits, keep serving a
+// well-behaved client, and never return an internal error.
 func TestRandomStatements(t *testing.T) {
 	if *seed == 0 {
 		*seed = rand.Uint64()
@@ -73,7 +74,7 @@ func TestRandomStatements(t *testing.T) {
 	}
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, "CREATE EXTENSION citext")
-	for _, sql := range newGenerator(*seed, 0).begin("victim0") { // without its tables a client would be harmless, and nobody would know
+	for _, sql := range newGenerator(*seed, 0).begin("victim0") { // a failed setup would silently weaken the test
 		harness.MustExec(t, conn, sql)
 	}
 	honest := startHonest(t, cluster.Nodes[0])
@@ -91,7 +92,7 @@ func TestRandomStatements(t *testing.T) {
 	all.Wait()
 	r.report(latencies)
 	r.compareReplicas()
-	for _, node := range cluster.Nodes { // what is in the log can be executed again
+	for _, node := range cluster.Nodes { // the log must be replayable
 		node.Kill()
 		node.Start()
 	}
@@ -101,26 +102,26 @@ func TestRandomStatements(t *testing.T) {
 	}
 }
 
-// randomRun is what the clients of one run have seen.
+// randomRun collects the results of all hostile clients in one run.
 type randomRun struct {
 	t       *testing.T
 	cluster *harness.Cluster
 	stop    func()
 
-	mu     sync.Mutex // guards what follows
-	sent   []string   // by each client last
+	mu     sync.Mutex // guards the fields below
+	sent   []string   // the last message that each client sent
 	states map[string]int
-	found  map[string]bool // complaints, so that each comes once
-	late   time.Duration   // the most that a statement took beyond its timeout
-	// history gets every message, with its client, its time and its error.
+	found  map[string]bool // kinds of error that have already been reported
+	late   time.Duration   // longest time by which a statement exceeded its timeout
+	// history receives a record of every message, with its client, duration and error.
 	history io.Writer
 }
 
-// attack is one hostile client.
+// attack runs one hostile client.
 func (r *randomRun) attack(ctx context.Context, number, scripts int) {
 	g := newGenerator(*seed, uint64(number))
 	node := r.cluster.Nodes[number%len(r.cluster.Nodes)]
-	name := fmt.Sprintf("victim%d", number/2) // two clients share their tables
+	name := fmt.Sprintf("victim%d", number/2) // each pair of clients shares its tables
 	for scripts > 0 && ctx.Err() == nil {
 		conn, err := node.Connect(ctx)
 		if err != nil {
@@ -137,12 +138,12 @@ func (r *randomRun) attack(ctx context.Context, number, scripts int) {
 
 var hostileSettings = []string{fmt.Sprintf("SET statement_timeout = %d", hostileTimeout.Milliseconds()), "SET client_min_messages = error"}
 
-// send sends messages and reports whether the connection is still good.
+// send sends the messages and reports whether the connection is still usable.
 func (r *randomRun) send(ctx context.Context, number int, conn *pgconn.PgConn, messages []message) bool {
 	failed := false
 	for i, m := range messages {
 		if failed && i < len(messages)-1 && strings.HasPrefix(messages[0].sql, "BEGIN") && m.sql != "ROLLBACK" {
-			continue // to the end of the transaction
+			continue // skip to the end of the failed transaction
 		}
 		r.mu.Lock()
 		r.sent[number] = m.String()
@@ -158,11 +159,11 @@ func (r *randomRun) send(ctx context.Context, number int, conn *pgconn.PgConn, m
 		fmt.Fprintf(r.history, "%d %s %s\n%s\n\n", number, took.Round(time.Millisecond), cut(fmt.Sprint(err)), &m)
 		r.mu.Unlock()
 		switch {
-		case took > hostileTimeout+hostileGrace: // also where only the end of the run has ended it
+		case took > hostileTimeout+hostileGrace: // even if only the end of the run stopped it
 			r.complain(context.WithoutCancel(ctx), m.String(), fmt.Errorf("took %s: %w", took, err))
 			return !conn.IsClosed()
 		case m.kind == raw && state == "08P01" && conn.IsClosed():
-			return false // as PostgreSQL ends those who send something else than COPY's data
+			return false // PostgreSQL also disconnects on unexpected messages during COPY
 		case conn.IsClosed():
 			r.complain(ctx, m.String(), fmt.Errorf("the connection was ended: %w", err))
 			return false
@@ -175,7 +176,7 @@ func (r *randomRun) send(ctx context.Context, number int, conn *pgconn.PgConn, m
 
 var digits = regexp.MustCompile(`[0-9]+`)
 
-// complain fails the test, once for each kind of error.
+// complain reports a test failure, at most once for each kind of error.
 func (r *randomRun) complain(ctx context.Context, sql string, err error) {
 	if ctx.Err() != nil {
 		return
@@ -190,7 +191,7 @@ func (r *randomRun) complain(ctx context.Context, sql string, err error) {
 	}
 }
 
-// watch ends the run where a node has ended or takes too much memory.
+// watch stops the run if a node exits or uses too much memory.
 func (r *randomRun) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, node := range r.cluster.Nodes {
@@ -214,10 +215,10 @@ func (r *randomRun) watch(ctx context.Context) {
 	}
 }
 
-// hostilePeak is what a process may take: its limit, and what the garbage collector has yet to free.
+// hostilePeak is the maximum memory that a node may use: its limit, plus an allowance for uncollected garbage.
 const hostilePeak = hostileMemory * 3 / 2
 
-// compareReplicas checks that the replicas of each partition hold the same, and that none has stopped.
+// compareReplicas checks that the replicas of each partition have the same checksum, and that none has stopped.
 func (r *randomRun) compareReplicas() {
 	conn := harness.Connect(r.t, r.cluster.Nodes[0])
 	rows, err := conn.Query(harness.StepContext(r.t), "SELECT partition, node, checksum::text, coalesce(error, '') FROM ssmr.replicas")
@@ -249,7 +250,8 @@ func (r *randomRun) compareReplicas() {
 	}
 }
 
-// judge tells how long the honest client's updates took.
+// judge logs the latencies of the well-behaved client. In runs of ten minutes or more, it also enforces
+// honestLatency.
 func judge(t *testing.T, latencies []time.Duration) {
 	slices.Sort(latencies)
 	if len(latencies) == 0 {
@@ -279,7 +281,7 @@ func (r *randomRun) report(latencies []time.Duration) {
 	}
 }
 
-// send sends the message and reads what comes, without keeping it.
+// send sends the message and discards the results.
 func (m *message) send(ctx context.Context, conn *pgconn.PgConn) error {
 	if m.cancel {
 		soon := time.AfterFunc(cancelAfter, func() { _ = conn.CancelRequest(ctx) })
@@ -316,7 +318,7 @@ func (m *message) String() string {
 	return s
 }
 
-// cut shortens long texts for people.
+// cut truncates a long string for display.
 func cut(s string) string {
 	const most = 3000
 	if len(s) <= most {

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// oddValues are expressions for values of a type that programs are likely to choke on. # stands
-// for a size. What is not in quotes is SQL as it stands, the rest is cast to the type.
+// oddValues maps type OIDs to edge-case expressions that are likely to expose bugs. # is replaced by a random size.
+// Quoted literals are cast to the type, and other entries are used as SQL expressions.
 var oddValues = map[uint32][]string{
 	datum.Bool.OID:    {"true", "false"},
 	datum.Int2.OID:    {"'0'", "'1'", "'-1'", "'7'", "'32767'", "'-32768'"},
@@ -61,27 +61,27 @@ func init() {
 	}
 }
 
-// generator makes statements at random. The same source gives the same statements.
+// generator generates random statements. The same seed always produces the same statements.
 type generator struct {
 	*rand.Rand
-	calls    []expr.Signature // everything that can be called
+	calls    []expr.Signature // all functions, operators and aggregates
 	byResult map[uint32][]expr.Signature
-	elements []datum.Type // what polymorphic types may stand for
-	next     []int        // of calls: those that are still to come in this round
+	elements []datum.Type // candidates for polymorphic types
+	next     []int        // indexes into calls that remain in this round
 
-	tables  []relation // of this client
-	scope   []relation // whose columns expressions may name
-	with    []relation // what WITH has named
-	queries int        // subqueries that the statement may still have
-	names   int        // given out to relations
-	largest int        // sizes are below 2 to the power of this
+	tables  []relation // this client's tables
+	scope   []relation // relations whose columns expressions may use
+	with    []relation // common table expressions in scope
+	queries int        // number of subqueries that the statement may still add
+	names   int        // counter for unique relation names
+	largest int        // sizes are at most 2^largest
 	params  bool       // whether values may be parameters
 	args    [][]byte
 }
 
-// relation is a table, or what stands in FROM.
+// relation is a table or another FROM item.
 type relation struct {
-	name    string // empty: its columns stand for themselves
+	name    string // if empty, column references are unqualified
 	columns []field
 }
 
@@ -93,7 +93,7 @@ type field struct {
 
 func newGenerator(seed, stream uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, stream)), calls: expr.Signatures(), byResult: map[uint32][]expr.Signature{}, largest: largestSize}
-	g.calls = slices.DeleteFunc(slices.Clone(g.calls), func(s expr.Signature) bool { // a superuser ends the honest client by right
+	g.calls = slices.DeleteFunc(slices.Clone(g.calls), func(s expr.Signature) bool { // a superuser could legitimately kill the honest client
 		return s.Name == "pg_terminate_backend" || s.Name == "pg_cancel_backend"
 	})
 	for oid := range oddValues {
@@ -110,7 +110,7 @@ func newGenerator(seed, stream uint64) *generator {
 	return g
 }
 
-// over has write name the columns of more relations.
+// over calls write with the relations in more added to the scope.
 func (g *generator) over(more []relation, write func() string) string {
 	scope := g.scope
 	defer func() { g.scope = scope }()
@@ -118,7 +118,8 @@ func (g *generator) over(more []relation, write func() string) string {
 	return write()
 }
 
-// alone has write name these columns only, and write no subqueries: what stands in definitions of tables.
+// alone calls write with only the given columns in scope, and with subqueries and parameters disabled. Expressions
+// in table definitions have these restrictions.
 func (g *generator) alone(columns []field, write func() string) string {
 	scope, queries, params := g.scope, g.queries, g.params
 	defer func() { g.scope, g.queries, g.params = scope, queries, params }()
@@ -126,7 +127,7 @@ func (g *generator) alone(columns []field, write func() string) string {
 	return write()
 }
 
-// column names a column of that type that is in reach; empty for none.
+// column returns a reference to a column of type t that is in scope, or "" if there is none.
 func (g *generator) column(t datum.Type) string {
 	if len(g.scope) == 0 || t == datum.Unknown || t == datum.Void {
 		return ""
@@ -158,16 +159,17 @@ func (g *generator) columnOf(r relation, t datum.Type) string {
 
 func pick[T any](g *generator, list []T) T { return list[g.IntN(len(list))] }
 
-// chance is true once in n times.
+// chance returns true with probability 1/n.
 func (g *generator) chance(n int) bool { return g.IntN(n) == 0 }
 
-// largestSize is for statements of few rows: up to some ten million.
+// largestSize is the value of generator.largest for statements with few rows. It allows sizes in the tens of
+// millions.
 const largestSize = 25
 
-// size is often small.
+// size returns a random size, biased toward small values.
 func (g *generator) size() int { return 1 + g.IntN(1<<(1+g.IntN(g.largest))) }
 
-// subject is what is to be called next: everything once before anything comes again.
+// subject returns the next function or operator to test. It returns each of them once before it repeats any.
 func (g *generator) subject() expr.Signature {
 	if len(g.next) == 0 {
 		g.next = g.Perm(len(g.calls))
@@ -177,7 +179,7 @@ func (g *generator) subject() expr.Signature {
 	return s.With(g.element())
 }
 
-// element draws a type that there are arrays of.
+// element returns a random type that has an array type.
 func (g *generator) element() datum.Type {
 	for {
 		t := pick(g, g.elements)
@@ -187,7 +189,7 @@ func (g *generator) element() datum.Type {
 	}
 }
 
-// value writes an expression of a type.
+// value returns a random expression of type t.
 func (g *generator) value(t datum.Type, depth int) string {
 	if depth <= 0 || g.chance(3) {
 		return g.leaf(t)
@@ -214,7 +216,7 @@ func (g *generator) value(t datum.Type, depth int) string {
 	return g.leaf(t)
 }
 
-// leaf writes an expression that stands for itself.
+// leaf returns a column reference, parameter or constant of type t.
 func (g *generator) leaf(t datum.Type) string {
 	if g.chance(3) {
 		if c := g.column(t); c != "" {
@@ -245,7 +247,7 @@ func (g *generator) sized(odd string) string {
 	return odd
 }
 
-// plain is the text of a value, as a client sends it.
+// plain returns a random value of type t in the text format of the wire protocol.
 func (g *generator) plain(t datum.Type) string {
 	if t.OID == datum.Text.OID && g.chance(8) {
 		return strings.Repeat("a%é_", g.size()/32)
@@ -284,7 +286,7 @@ func (g *generator) cast(x string, t datum.Type) string {
 	return x + "::" + t.String()
 }
 
-// call writes a call with arguments of its types.
+// call returns a call of s with random arguments of the right types.
 func (g *generator) call(s expr.Signature, depth int) string {
 	args := make([]string, len(s.Args))
 	for i, t := range s.Args {
@@ -297,7 +299,7 @@ func (g *generator) call(s expr.Signature, depth int) string {
 		args = append(args, args[len(args)-1])
 	}
 	x := written(s, args)
-	if place := slices.Index(s.Args, s.Result); place >= 0 && g.chance(20) { // of its own result, again and again
+	if place := slices.Index(s.Args, s.Result); place >= 0 && g.chance(20) { // nest the call in itself many times
 		for n := g.IntN(1 << g.IntN(11)); n > 0 && len(x) < 1<<20; n-- {
 			args[place] = x
 			x = written(s, args)
@@ -310,7 +312,7 @@ func written(s expr.Signature, args []string) string {
 	switch {
 	case s.Kind == expr.AggregateSignature && len(args) == 0:
 		return s.Name + "(*)"
-	case s.Kind != expr.OperatorSignature: // quoted: some names are keywords
+	case s.Kind != expr.OperatorSignature: // quoted because some names are keywords
 		return fmt.Sprintf("pg_catalog.%q(%s)", s.Name, strings.Join(args, ", "))
 	case len(args) == 1:
 		return "(" + s.Name + " " + args[0] + ")"
@@ -318,7 +320,7 @@ func written(s expr.Signature, args []string) string {
 	return "(" + args[0] + " " + s.Name + " " + args[1] + ")"
 }
 
-// condition writes an expression that is true or false, in PostgreSQL's special forms.
+// condition returns a boolean expression that uses special SQL syntax, such as IS NULL or BETWEEN.
 func (g *generator) condition(depth int) string {
 	t := g.element()
 	x := g.value(t, depth-1)
@@ -348,7 +350,7 @@ func (g *generator) condition(depth int) string {
 	return g.value(datum.Bool, 0)
 }
 
-// inQuery writes a condition with a query.
+// inQuery returns an EXISTS, ANY, ALL or IN condition with a subquery.
 func (g *generator) inQuery(x string, t datum.Type, not string, depth int) string {
 	switch g.IntN(4) {
 	case 0:
@@ -361,10 +363,10 @@ func (g *generator) inQuery(x string, t datum.Type, not string, depth int) strin
 	return fmt.Sprintf("(%s %sIN (%s))", x, not, g.query([]datum.Type{t}, depth))
 }
 
-// columnFor is the name of the column of a type.
+// columnFor returns the name of the wide table's column of type t.
 func columnFor(t datum.Type) string {
 	if t.OID == datum.TID.OID {
-		return "ctuple" // ctid is the system's
+		return "ctuple" // ctid is a system column
 	}
 	return "c" + t.Name()
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// lastRow is the answer to the last statement of each raw message.
+// lastRow is the result of the query that ends each raw message.
 const lastRow = "that was all"
 
-// raw makes messages of the protocol in any order, and such as bring every order to its end.
+// raw returns protocol messages in random order, followed by messages that return the session to the idle state.
 func (g *generator) raw() message {
 	names := []string{"", "a", "b"}
 	m := message{kind: raw}
@@ -82,7 +82,7 @@ func (g *generator) shortStatement() string {
 	})
 }
 
-// sendRaw writes the messages while it reads what comes, up to the last row.
+// sendRaw writes the messages and concurrently reads the responses until it receives lastRow.
 func (m *message) sendRaw(ctx context.Context, conn *pgconn.PgConn) error {
 	written := make(chan error, 1)
 	go func() {
@@ -93,7 +93,7 @@ func (m *message) sendRaw(ctx context.Context, conn *pgconn.PgConn) error {
 	for last := false; ; {
 		next, err := conn.ReceiveMessage(ctx)
 		if err != nil {
-			return errors.Join(err, first, conn.Conn().Close()) // what ended the connection says what it was
+			return errors.Join(err, first, conn.Conn().Close()) // keep the server's error, which explains the disconnect
 		}
 		switch next := next.(type) {
 		case *pgproto3.ErrorResponse:

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// write writes an INSERT, UPDATE, DELETE, MERGE or MOVE that reads other tables.
+// write returns an INSERT, UPDATE, DELETE, MERGE or MOVE statement that reads other tables.
 func (g *generator) write() string {
 	t := g.table()
 	with := ""
@@ -17,7 +17,7 @@ func (g *generator) write() string {
 		columns := g.types()
 		r := g.relation("w", columns)
 		with = "WITH " + r.declared() + " AS (" + g.query(columns, 1) + ") "
-		if g.chance(2) { // which others see the rows of
+		if g.chance(2) { // use a data-modifying WITH query instead
 			changed := g.table()
 			r = relation{g.relation("w", nil).name, changed.columns}
 			change, _, _ := strings.Cut(pick(g, []string{g.update(changed), g.delete(changed), g.insert(changed)}), " RETURNING ")
@@ -66,7 +66,7 @@ func (g *generator) insert(t relation) string {
 	return sql + g.returning(relation{"target", t.columns})
 }
 
-// assignments writes what stands behind SET.
+// assignments returns the contents of a SET clause.
 func (g *generator) assignments(t relation) string {
 	var list []string
 	for len(list) == 0 || g.chance(2) {
@@ -129,7 +129,7 @@ func (g *generator) merge(t relation) string {
 	return sql
 }
 
-// positioned makes a transaction that writes the rows which a cursor is at.
+// positioned returns a transaction that writes rows with WHERE CURRENT OF.
 func (g *generator) positioned() []message {
 	g.queries, g.largest = g.IntN(3), 10
 	t := g.table()
@@ -156,9 +156,9 @@ func (g *generator) returning(target relation) string {
 	return " RETURNING " + g.over([]relation{target}, func() string { return pick(g, []string{"*", g.value(pick(g, g.elements), 1)}) })
 }
 
-// copied makes a COPY, with data that is mostly right.
+// copied returns a COPY TO, or a COPY FROM with mostly valid data.
 func (g *generator) copied() message {
-	t := g.tables[1] // whose columns are few
+	t := g.tables[1] // this table has few columns
 	format := pick(g, []string{"text", "csv", "binary"})
 	if g.chance(2) {
 		return message{sql: "COPY (" + g.query(g.types(), 2) + ") TO STDOUT (FORMAT " + format + ")", kind: copyTo}

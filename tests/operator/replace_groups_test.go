@@ -4,8 +4,8 @@ package operator
 
 import "testing"
 
-// TestNodeReplacedInSeveralGroups: in a cluster of four, a node has replicas of some of several groups,
-// which other nodes lead.
+// TestNodeReplacedInSeveralGroups replaces a node in a cluster of four. The node has replicas of only some Raft
+// groups, and other nodes lead those groups.
 func TestNodeReplacedInSeveralGroups(t *testing.T) {
 	t.Parallel()
 	replaceOneOf(t, 4)

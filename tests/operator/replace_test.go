@@ -18,7 +18,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// inserter inserts ascending ids through a node, whatever fails, and knows which were acknowledged.
+// inserter inserts ascending ids through one node, continues after errors, and records the ids that were
+// acknowledged.
 type inserter struct {
 	stop         context.CancelFunc
 	running      sync.WaitGroup
@@ -62,7 +63,7 @@ func (w *inserter) count() int {
 	return len(w.acknowledged)
 }
 
-// goesOn waits until some more writes have been acknowledged.
+// goesOn waits until 20 more writes have been acknowledged.
 func (w *inserter) goesOn(t *testing.T) {
 	t.Helper()
 	want := w.count() + 20
@@ -73,7 +74,7 @@ func (w *inserter) goesOn(t *testing.T) {
 	}
 }
 
-// finish ends the writes and checks that none that was acknowledged is lost.
+// finish stops the inserter and checks that no acknowledged write was lost.
 func (w *inserter) finish(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	w.stop()
@@ -93,7 +94,7 @@ func (w *inserter) finish(t *testing.T, conn *pgx.Conn) {
 	}
 }
 
-// replace runs the operator's command, by the configuration of a node.
+// replace returns an "ssmr-server replace" command for the lost node, which uses the configuration of the node by.
 func replace(t *testing.T, lost string, by *harness.Node) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(harness.StepContext(t), harness.Binary(t), "replace", lost,
@@ -109,9 +110,9 @@ func refusedReplace(t *testing.T, lost string, by *harness.Node, want string) {
 	}
 }
 
-// TestNodeReplaced: a node is killed and its disk is lost. An empty one is put in its place while clients
-// write, and the node that drives that is killed in the middle. Nothing that was acknowledged is lost, the next
-// failure is none for clients, and the lost disk, found again, is refused.
+// TestNodeReplaced replaces a node that has lost its disk while clients write, and kills the node that coordinates
+// the replacement partway through. No acknowledged write may be lost, and the cluster must tolerate another failure
+// afterwards. A node started from the old disk must be rejected.
 func TestNodeReplaced(t *testing.T) {
 	t.Parallel()
 	replaceOneOf(t, 3)
@@ -123,7 +124,7 @@ func replaceOneOf(t *testing.T, nodes int) {
 	conn := harness.Connect(t, one)
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
 	harness.MustExec(t, conn, "CREATE TABLE large (id int PRIMARY KEY, v text)")
-	for i := range 10 { // more than what is kept of the log
+	for i := range 10 { // write more than the Raft log retains
 		harness.MustExec(t, conn, "INSERT INTO large SELECT n, repeat('x', 1000000) FROM generate_series($1::int, $2::int) n", 2*i, 2*i+1)
 	}
 	writer := insertThrough(one, 0)
@@ -152,7 +153,7 @@ func replaceOneOf(t *testing.T, nodes int) {
 	}()
 	var driver *harness.Node
 	for deadline := time.Now().Add(startLimit); driver == nil; time.Sleep(time.Millisecond) {
-		ended := len(done) > 0 // before the logs are looked at
+		ended := len(done) > 0 // must be read before the logs are checked
 		for _, n := range cluster.Nodes[:nodes-1] {
 			if strings.Contains(n.Log(100), "replacing a member whose data is lost") {
 				driver = n
@@ -188,7 +189,7 @@ func replaceOneOf(t *testing.T, nodes int) {
 	if err := errors.Join(os.RemoveAll(lost.Dir), os.Rename(kept, lost.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second time it knows by itself
+	for range 2 { // the second time, the node knows without contacting its peers
 		lost.Start()
 		if code := lost.WaitExit(startLimit); code != 1 || !strings.Contains(lost.Log(1), "has been replaced by another one") {
 			t.Errorf("exit code %d of the lost disk: %s", code, lost.Log(1))

@@ -18,11 +18,11 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// marked is a password that nobody writes by chance.
+// marked is a distinctive password that cannot appear in any output by chance.
 const marked = "Zw5xSecretQ7"
 
-// TestSecretsAreInNoOutput: whatever is done with a password, it is in no log, not in the audit
-// log, in no trace, in no table that tells of the server, and in nobody's errors.
+// TestSecretsAreInNoOutput checks that a password never appears in the server log, the audit log, traces, system
+// views or error messages, whichever statement contains it.
 func TestSecretsAreInNoOutput(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -43,7 +43,7 @@ func TestSecretsAreInNoOutput(t *testing.T) {
 		"EXPLAIN ALTER ROLE ada PASSWORD '@'", "PREPARE p AS ALTER ROLE ada PASSWORD '@'", "BEGIN; ALTER ROLE ada PASSWORD '@'; COMMIT", "ROLLBACK",
 		"ALTER ROLE ada PASSWORD '@'; SELECT 1/0", "ALTER ROLE ada SET x.y = 1 PASSWORD '@'", "ALTER ROLE ada PASSWORD '@",
 	} {
-		open := strings.Count(sql, "'")%2 > 0 // then the error shows the rest of the statement, as PostgreSQL's does
+		open := strings.Count(sql, "'")%2 > 0 // the error quotes an unterminated string, as in PostgreSQL
 		sql = strings.ReplaceAll(sql, "@", marked)
 		_, err := conn.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)
 		if open {
@@ -94,12 +94,12 @@ func TestSecretsAreInNoOutput(t *testing.T) {
 	}
 }
 
-// recorder passes connections on to an address, and keeps what is said.
+// recorder is a TCP proxy that records all traffic.
 type recorder struct {
 	address string
 
 	mu   sync.Mutex // guards said
-	said [][]byte   // by each side of each connection
+	said [][]byte   // the bytes sent in each direction of each connection
 }
 
 func record(t *testing.T, to string) *recorder {
@@ -149,7 +149,7 @@ func (r *recorder) carry(to, from net.Conn) {
 	}
 }
 
-// find reports whether something was said, and how much was said in all.
+// find reports whether the recorded traffic contains text, and returns the total number of bytes recorded.
 func (r *recorder) find(text string) (found bool, size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,8 +160,8 @@ func (r *recorder) find(text string) (found bool, size int) {
 	return found, size
 }
 
-// TestNothingIsReadOnTheWay: of what three nodes and a client say to each other nobody in between
-// can read a value of a row, a statement, or a password.
+// TestNothingIsReadOnTheWay checks that, with TLS, no row value, statement or password appears in plaintext in the
+// traffic between three nodes and a client.
 func TestNothingIsReadOnTheWay(t *testing.T) {
 	t.Parallel()
 	dir := harness.Certificates(t, []string{"n1", "n2", "n3"}, nil)
@@ -190,7 +190,7 @@ func TestNothingIsReadOnTheWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close(ctx)
-	cluster.Nodes[2].Kill() // it is sent all of it later
+	cluster.Nodes[2].Kill() // so that catch-up traffic is recorded too
 	harness.MustExec(t, conn, "CREATE TABLE marked_table (id int PRIMARY KEY, name text)")
 	for i := range 50 {
 		harness.MustExec(t, conn, "INSERT INTO marked_table VALUES ($1, $2)", i, "marked value")
@@ -216,7 +216,7 @@ func TestNothingIsReadOnTheWay(t *testing.T) {
 	if total < 100_000 {
 		t.Errorf("only %d bytes went by", total)
 	}
-	// What is not encrypted would have been found.
+	// As a control, check that the recorder does find text in an unencrypted connection.
 	plain := record(t, cluster.Nodes[0].SQL)
 	open, err := pgx.Connect(ctx, "postgres://me@"+plain.address+"/app?sslmode=disable")
 	if err != nil {

@@ -24,8 +24,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// refused runs a server that must not start: exit code 1, nothing on stdout, and
-// one line on stderr that says what.
+// refused runs a server that must fail to start. It expects exit code 1, no output on stdout, and a single line on
+// stderr that contains want.
 func refused(t *testing.T, want string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -41,8 +41,8 @@ func refused(t *testing.T, want string, args ...string) {
 	}
 }
 
-// TestRefusedStarts: what stands in the way of a start is named in one line, and
-// the server that runs is not disturbed.
+// TestRefusedStarts checks that each startup error is reported in one line, and that a failed start does not
+// disturb a running server.
 func TestRefusedStarts(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1).Nodes[0]
@@ -80,8 +80,8 @@ func TestRefusedStarts(t *testing.T) {
 	refused(t, "newer ssmr-server", "--data-dir", node.Dir, "--listen", "127.0.0.1:0")
 }
 
-// TestClientsBeforeTheClusterIsFormed: a node that cannot serve yet says so at once, also to
-// who has asked for encryption first.
+// TestClientsBeforeTheClusterIsFormed checks that a node which cannot serve yet returns an error immediately, even
+// to a client that first requests TLS.
 func TestClientsBeforeTheClusterIsFormed(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Prepare(t, 3)
@@ -107,7 +107,7 @@ func TestClientsBeforeTheClusterIsFormed(t *testing.T) {
 	early.WaitReady(startLimit)
 }
 
-// awaitPort waits until the node's port for clients is open.
+// awaitPort waits until the node's SQL port accepts connections.
 func awaitPort(t *testing.T, n *harness.Node) {
 	t.Helper()
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(20 * time.Millisecond) {

@@ -18,8 +18,8 @@ import (
 
 const sigterm = syscall.SIGTERM
 
-// running sends a query of several statements and returns when its first rows have
-// come: it runs.
+// running sends a multi-statement query that ends with last. It returns when the first row arrives, which proves
+// that the query is running.
 func running(t *testing.T, conn *pgconn.PgConn, last string) *pgconn.MultiResultReader {
 	t.Helper()
 	results := conn.Exec(harness.StepContext(t), "SELECT generate_series(1, 50000); "+last)
@@ -29,9 +29,8 @@ func running(t *testing.T, conn *pgconn.PgConn, last string) *pgconn.MultiResult
 	return results
 }
 
-// TestStopWhileStatementsRun: SIGTERM lets a statement finish; when the grace is
-// over it is cancelled. The exit code is 0 both ways, and what was acknowledged is
-// there afterwards.
+// TestStopWhileStatementsRun checks that SIGTERM lets a running statement finish, and cancels it when the drain
+// period ends. In both cases the exit code must be 0 and acknowledged writes must survive.
 func TestStopWhileStatementsRun(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1, "--timing-drain", "20s").Nodes[0]
@@ -64,7 +63,7 @@ func TestStopWhileStatementsRun(t *testing.T) {
 	}
 }
 
-// TestKillKeepsWhatWasAcknowledged: kill -9 in the middle of writes.
+// TestKillKeepsWhatWasAcknowledged checks that acknowledged writes survive a SIGKILL during writes.
 func TestKillKeepsWhatWasAcknowledged(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1).Nodes[0]
@@ -101,7 +100,7 @@ func TestKillKeepsWhatWasAcknowledged(t *testing.T) {
 	}
 }
 
-// connectSoon connects when earlier connections have made room.
+// connectSoon retries connecting until a connection slot is free.
 func connectSoon(t *testing.T, n *harness.Node) *pgx.Conn {
 	t.Helper()
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(10 * time.Millisecond) {
@@ -116,8 +115,7 @@ func connectSoon(t *testing.T, n *harness.Node) *pgx.Conn {
 	}
 }
 
-// TestSessions: the limit of connections, requests to cancel, and a log that is
-// JSON only.
+// TestSessions checks the connection limit and cancel requests, and that --log-format json produces only JSON.
 func TestSessions(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1, "--limits-connections", "3", "--log-format", "json").Nodes[0]
@@ -131,7 +129,7 @@ func TestSessions(t *testing.T) {
 	if err := third.Close(harness.StepContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	connectSoon(t, node) // the place of a closed connection is given back
+	connectSoon(t, node) // closing a connection frees its slot
 
 	results := running(t, second.PgConn(), "SELECT pg_sleep(600)")
 	if err := second.PgConn().CancelRequest(harness.StepContext(t)); err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// wire is a client that writes what it likes.
+// wire is a client that can send arbitrary bytes.
 type wire struct {
 	t    *testing.T
 	conn net.Conn
@@ -50,12 +50,12 @@ func session(t *testing.T, n *harness.Node) *wire {
 }
 
 func (w *wire) send(messages ...[]byte) {
-	// A server that has seen enough may close while this is being written.
+	// The server may reject the input and close the connection before the write completes.
 	_, _ = w.conn.Write(bytes.Join(messages, nil))
 }
 
-// answer reads until the server is ready, or has closed the connection. It returns
-// the first SQLSTATE, "" for none, or "closed" for an end without an error.
+// answer reads until ReadyForQuery or the end of the connection. It returns the first SQLSTATE. If there was no
+// error, it returns "" after ReadyForQuery, and "closed" if the connection ended.
 func (w *wire) answer() string {
 	w.t.Helper()
 	state := ""
@@ -112,13 +112,13 @@ func frame(kind byte, parts ...any) []byte {
 
 var syncMessage = frame('S')
 
-// bind is a Bind of one binary parameter to the unnamed statement.
+// bind returns a Bind message for the unnamed statement with one binary parameter.
 func bind(value []byte) []byte {
 	return frame('B', "", "", int16(1), int16(1), int16(1), int32(len(value)), value, int16(0))
 }
 
-// TestHostileMessages: frames and counts that lie cost an error or the connection,
-// and nothing else.
+// TestHostileMessages checks that messages with false lengths or counts cause at worst an error or a closed
+// connection.
 func TestHostileMessages(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1).Nodes[0]
@@ -149,7 +149,7 @@ func TestHostileMessages(t *testing.T) {
 		{"array of arrays", slices.Concat(parse("SELECT $1", int4Array), bind(frame('x', int32(6), int32(0), int32(23), bytes.Repeat([]byte{0, 1, 0, 0, 0, 0, 0, 1}, 6))[5:]), execute, syncMessage), []string{"22P03", "54000"}},
 		{"numeric digits", slices.Concat(parse("SELECT $1", numeric), bind(frame('x', int16(32767), int16(32767), int16(0), int16(16383), int16(9999))[5:]), execute, syncMessage), []string{"22P03", "08P01"}},
 		{"numeric scale", slices.Concat(parse("SELECT $1 * $1", numeric), bind(frame('x', int16(1), int16(32767), int16(0), int16(16383), int16(1))[5:]), execute, syncMessage), []string{"", "22003", "22P03"}},
-		{"jsonb version", slices.Concat(parse("SELECT $1", jsonb), bind([]byte{9, '1'}), execute, syncMessage), []string{"22P03", "XX000"}}, // PostgreSQL says XX000,
+		{"jsonb version", slices.Concat(parse("SELECT $1", jsonb), bind([]byte{9, '1'}), execute, syncMessage), []string{"22P03", "XX000"}}, // PostgreSQL returns XX000
 		{"jsonb depth", slices.Concat(parse("SELECT $1", jsonb), bind(append([]byte{1}, bytes.Repeat([]byte{'['}, 1_000_000)...)), execute, syncMessage), []string{"54001", "22P02"}},
 		{"short uuid", slices.Concat(parse("SELECT $1", uuid), bind([]byte{1}), execute, syncMessage), []string{"22P03", "08P01"}},
 		{"short interval", slices.Concat(parse("SELECT $1", interval), bind([]byte{1}), execute, syncMessage), []string{"22P03", "08P01"}},
@@ -176,7 +176,7 @@ func TestHostileMessages(t *testing.T) {
 	checkHealth(t, node)
 }
 
-// TestHostileConnections: what comes before a session, and sessions that keep much.
+// TestHostileConnections covers malformed startup packets, and sessions that accumulate a lot of state.
 func TestHostileConnections(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1).Nodes[0]
@@ -200,7 +200,7 @@ func TestHostileConnections(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	// Statements and portals are many, or are refused at a bound.
+	// A session that prepares very many statements must either succeed or get a resource limit error.
 	w := session(t, node)
 	refused := ""
 	for i := 0; i < 50 && refused == ""; i++ {

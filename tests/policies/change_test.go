@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestSwapUnderLoad: a policy's program is changed between two calls: no insert fails, and
-// none is left to the fall-back. One that does not start changes nothing.
+// TestSwapUnderLoad checks that a placement policy's plugin can be replaced under load, without any insert failing
+// or using the fallback policy. If the new plugin does not start, the old one stays in use.
 func TestSwapUnderLoad(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")
@@ -60,8 +60,9 @@ func TestSwapUnderLoad(t *testing.T) {
 	until(t, "its programs are gone", func() bool { return running(dir+"/v") == 0 })
 }
 
-// TestNodeWithoutProgram: a node that lacks the program, or has another one than is
-// pinned, takes inserts by the fall-back and says so; it runs the policy when it can.
+// TestNodeWithoutProgram covers a node on which the plugin is missing or does not match the pinned checksum. The
+// node must accept inserts with the fallback policy and report that. It must start the plugin once the plugin
+// becomes available.
 func TestNodeWithoutProgram(t *testing.T) {
 	t.Parallel()
 	base := t.TempDir()
@@ -110,15 +111,15 @@ func TestNodeWithoutProgram(t *testing.T) {
 	if got := number(t, conn, "SELECT sum(fall_backs) FROM ssmr.policies WHERE name = 'somewhere' AND node IN ('n2', 'n3')"); got < 2 {
 		t.Errorf("%d fall-backs are counted", got)
 	}
-	install(t, filepath.Join(base, "n3"), "v1")                                                    // it is looked for again
-	until(t, "n3 runs the policy", func() bool { return strings.HasPrefix(state("n3"), "ready") }) // error tells of before
+	install(t, filepath.Join(base, "n3"), "v1")                                                    // the node keeps looking for the plugin
+	until(t, "n3 runs the policy", func() bool { return strings.HasPrefix(state("n3"), "ready") }) // the old error remains
 	if heard := insert(n3); strings.Contains(heard, "is not running") {
 		t.Errorf("notice %q", heard)
 	}
 }
 
-// TestNothingIsLeft: no process of a policy outlives its server, and no socket the next
-// start, or a regular end.
+// TestNothingIsLeft checks that no plugin process outlives its server, and that plugin sockets are removed on a
+// clean shutdown or at the next start.
 func TestNothingIsLeft(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")

@@ -23,14 +23,14 @@ import (
 
 const limit = time.Minute
 
-// hearing has a connection's notices given to heard.
+// hearing returns a connection option that passes the message of each notice to heard.
 func hearing(heard func(message string)) func(*pgx.ConnConfig) {
 	return func(cfg *pgx.ConnConfig) {
 		cfg.OnNotice = func(_ *pgconn.PgConn, notice *pgconn.Notice) { heard(notice.Message) }
 	}
 }
 
-// refused has a statement executed that has to fail.
+// refused executes a statement that must fail with the SQLSTATE code and with want in its message or detail.
 func refused(t *testing.T, conn *pgx.Conn, code, want, sql string) {
 	t.Helper()
 	_, err := conn.Exec(harness.StepContext(t), sql)
@@ -63,7 +63,7 @@ func counter(t *testing.T, conn *pgx.Conn, name string) int64 {
 	return number(t, conn, "SELECT CAST(sum(value) AS bigint) FROM ssmr.counters WHERE name = $1", name)
 }
 
-// until waits for a condition.
+// until polls cond until it returns true, and fails the test after a timeout.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); !cond(); time.Sleep(50 * time.Millisecond) {
@@ -73,13 +73,13 @@ func until(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// gone reports whether a process has ended, also where nobody has waited for it.
+// gone reports whether a process has exited. A zombie counts as exited.
 func gone(pid int64) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return errors.Is(syscall.Kill(int(pid), 0), syscall.ESRCH) || err == nil && strings.Contains(string(b), ") Z ")
 }
 
-// running counts the processes whose command line contains a mark.
+// running returns the number of processes whose command line contains mark.
 func running(mark string) int {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	n := 0
@@ -91,18 +91,18 @@ func running(mark string) int {
 	return n
 }
 
-// load is clients that insert, update and read; each answer is checked at once, and all
-// of them at the end.
+// load is a set of clients that insert, update and read rows. Each result is checked immediately, and the totals
+// are checked at the end.
 type load struct {
 	t       *testing.T
 	running sync.WaitGroup
 	stop    chan struct{}
-	next    *atomic.Int64 // id of the next object
-	rows    atomic.Int64  // that were inserted
-	notices atomic.Int64  // that say that the policy was not followed
+	next    *atomic.Int64 // allocates object ids
+	rows    atomic.Int64  // number of rows inserted
+	notices atomic.Int64  // number of notices that the placement policy was not followed
 }
 
-// begin has clients of all nodes work on table t (id int PRIMARY KEY, n int).
+// begin starts two clients per node, which work on the table t (id int PRIMARY KEY, n int).
 func begin(t *testing.T, nodes []*harness.Node, next *atomic.Int64) *load {
 	t.Helper()
 	l := &load{t: t, stop: make(chan struct{}), next: next}
@@ -121,7 +121,7 @@ func begin(t *testing.T, nodes []*harness.Node, next *atomic.Int64) *load {
 	return l
 }
 
-// work is one round of one client; false at the end.
+// work runs one iteration of a client. It returns false if the client should stop.
 func (l *load) work(conn *pgx.Conn) bool {
 	select {
 	case <-l.stop:
@@ -131,7 +131,7 @@ func (l *load) work(conn *pgx.Conn) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	id := l.next.Add(3) - 2
-	// Three objects, one call of the policy.
+	// The three objects are placed by a single call to the plugin.
 	if _, err := conn.Exec(ctx, "INSERT INTO t VALUES ($1, 1), ($2, 1), ($3, 1)", id, id+1, id+2); err != nil {
 		l.t.Errorf("an insert failed: %v", err)
 		return false
@@ -156,7 +156,7 @@ func (l *load) end() {
 	l.running.Wait()
 }
 
-// await waits until as many more rows were inserted.
+// await waits until the given number of additional rows has been inserted.
 func (l *load) await(rows int64) {
 	l.t.Helper()
 	want := l.rows.Load() + rows

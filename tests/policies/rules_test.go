@@ -11,9 +11,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestRulesHold: from the moment when a statement that bars a partition has returned, no
-// object that is inserted through any node gets there, whatever the policy says, and no
-// insert fails for it; an object is not moved there either.
+// TestRulesHold checks that a statement which excludes a partition takes effect on all nodes before it returns.
+// Afterwards no object may be placed in or moved to that partition, whatever the placement policy returns, and no
+// insert may fail because of the rule.
 func TestRulesHold(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")
@@ -34,7 +34,7 @@ func TestRulesHold(t *testing.T) {
 			return number(t, conn, "SELECT count(*) FROM t WHERE _partition = 2 AND id > $1", next.Load()-100) > 0
 		})
 		harness.MustExec(t, conn, rule.set)
-		first := next.Load() + 3*6 // what was begun before
+		first := next.Load() + 3*6 // skip inserts that were already in flight
 		l.await(200)
 		if got := number(t, conn, "SELECT count(*) FROM t WHERE _partition = 2 AND id > $1", first); got != 0 {
 			t.Errorf("%s: %d objects were placed in partition 2 behind it", rule.set, got)
@@ -52,7 +52,7 @@ func TestRulesHold(t *testing.T) {
 	}
 }
 
-// TestReadsCallNoPolicy: reads, and updates and deletes of objects that exist, call no
+// TestReadsCallNoPolicy checks that reads, updates and deletes of existing objects do not call the placement
 // policy.
 func TestReadsCallNoPolicy(t *testing.T) {
 	t.Parallel()
@@ -80,8 +80,8 @@ func TestReadsCallNoPolicy(t *testing.T) {
 	}
 }
 
-// TestGroupsArePlacedOnce: a policy is asked about a group when its first row comes, and not again, also
-// where the rows' own keys are new ones of a sequence.
+// TestGroupsArePlacedOnce checks that the placement policy is called only for the first row of a placement group,
+// even if the rows' keys come from a sequence.
 func TestGroupsArePlacedOnce(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")

@@ -23,9 +23,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// FuzzConnection serves whatever a client sends from its first byte on, by the protocol and the
-// planner over a database in memory. What is answered are whole messages, without an internal
-// error; nothing panics, and when the client has gone all its memory is given back.
+// FuzzConnection feeds arbitrary client bytes to the protocol server and the planner, over an in-memory database.
+// The server must not panic, and must respond only with complete messages and no internal errors. It must release
+// all of the session's memory when the client disconnects.
 func FuzzConnection(f *testing.F) {
 	start := encode(f, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "me"}})
 	for _, exchange := range exchanges(f) {
@@ -63,7 +63,7 @@ func FuzzConnection(f *testing.F) {
 	})
 }
 
-// exchanges are what the scripts of testdata send at a time.
+// exchanges returns the encoded messages of each send directive in the testdata scripts.
 func exchanges(f *testing.F) (list [][]byte) {
 	files, err := filepath.Glob("testdata/*")
 	if err != nil {
@@ -72,7 +72,7 @@ func exchanges(f *testing.F) (list [][]byte) {
 	for _, name := range files {
 		text, err := os.ReadFile(name)
 		if err != nil {
-			continue // a folder
+			continue // a directory
 		}
 		for block := range strings.SplitSeq(string(text), "\nsend\n") {
 			block, _, sent := strings.Cut(block, "\n----\n")
@@ -100,7 +100,7 @@ func encode(t testing.TB, m pgproto3.FrontendMessage) []byte {
 	return b
 }
 
-// inMemory is a planner over an empty database, whose statements have 200 ms.
+// inMemory returns a planner over an empty in-memory database, with a statement timeout of 200 ms.
 func inMemory(t *testing.T, log *slog.Logger) *planner.Backend {
 	world := executetest.New(2)
 	executor, err := execute.New(execute.Config{RetryBudget: 100 * time.Millisecond}, world.Dependencies())
@@ -116,10 +116,10 @@ func inMemory(t *testing.T, log *slog.Logger) *planner.Backend {
 	return backend
 }
 
-// checkAnswers reads messages to their end.
+// checkAnswers checks that out consists of complete messages and contains no internal error.
 func checkAnswers(t *testing.T, out []byte) {
 	for len(out) > 0 {
-		if out[0] == 'N' && (len(out) == 1 || out[1] != 0) { // the answer to a request for TLS
+		if out[0] == 'N' && (len(out) == 1 || out[1] != 0) { // the one-byte response to SSLRequest
 			out = out[1:]
 			continue
 		}
@@ -137,7 +137,7 @@ func checkAnswers(t *testing.T, out []byte) {
 	}
 }
 
-// panics fails the test with what is logged as an error.
+// panics is a log writer that fails the test for each line written to it.
 type panics struct{ t *testing.T }
 
 func (p panics) Write(line []byte) (int, error) {
@@ -145,7 +145,7 @@ func (p panics) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// client is a connection on which everything has arrived already.
+// client is a fake connection whose entire input is available from the start.
 type client struct {
 	*bytes.Reader
 	bytes.Buffer
@@ -167,7 +167,7 @@ func (*client) SetDeadline(time.Time) error      { return nil }
 func (*client) SetReadDeadline(time.Time) error  { return nil }
 func (*client) SetWriteDeadline(time.Time) error { return nil }
 
-// once is a listener with one client.
+// once is a listener that accepts a single connection.
 type once struct {
 	client *client
 	given  bool

@@ -27,19 +27,20 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestMessages runs the scripts. A directive "send" lists messages to the server,
-// one a line; what comes back is printed up to the last ReadyForQuery:
+// TestMessages runs the scripts in testdata. The directive "send" lists messages for the server, one per line. Its
+// output is the responses up to the last ReadyForQuery. The messages are:
 //
 //	Query <text>
 //	Parse <name> <oid,oid|-> <text>
 //	Bind <portal> <statement> <format,..|-> <result format,..|-> <parameter> ...
 //	Describe S|P <name>, Execute <portal> <rows>, Close S|P <name>, Sync, Flush
-//	CopyData "quoted", CopyDone, CopyFail <text>; a message whose line ends with "ignored" is
-//	answered by no ReadyForQuery of its own
+//	CopyData "quoted", CopyDone, CopyFail <text>
 //
-// "_" is the empty name; a parameter is a word, NULL, or x'..' for bytes. The
-// directive "closed" does the same and waits then until the server ends the
-// connection; the next one has a new connection.
+// If a line ends with "ignored", no ReadyForQuery is expected for that message. "_" is the empty name. A parameter
+// is a word, NULL, or x'..' for bytes.
+//
+// The directive "closed" is like "send", but then waits until the server closes the connection. The next directive
+// uses a new connection.
 func TestMessages(t *testing.T) {
 	address, user, database := target(t)
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -74,7 +75,7 @@ func TestMessages(t *testing.T) {
 	})
 }
 
-// rest prints messages up to the end of the connection.
+// rest returns all remaining messages as text, until the connection closes.
 func rest(p *pgproto3.Frontend) string {
 	var out strings.Builder
 	for {
@@ -93,8 +94,7 @@ func target(t *testing.T) (address, user, database string) {
 	return harness.StartPostgres(t, 1), "postgres", "postgres"
 }
 
-// connect begins a session. What its transactions are if they ask for nothing is said to both
-// systems, whose defaults differ.
+// connect opens a session and waits until the server is ready for queries.
 func connect(t *testing.T, address, user, database string) *pgproto3.Frontend {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -113,7 +113,7 @@ func connect(t *testing.T, address, user, database string) *pgproto3.Frontend {
 	return p
 }
 
-// message understands one line of a script.
+// message parses one line of a script.
 func message(t testing.TB, line string) pgproto3.FrontendMessage {
 	t.Helper()
 	kind, rest, _ := strings.Cut(line, " ")
@@ -207,7 +207,8 @@ func parameter(t testing.TB, word string) []byte {
 	return []byte(word)
 }
 
-// receive prints messages, a line for each ReadyForQuery.
+// receive reads messages until it has seen ready ReadyForQuery messages. It returns them as text, with a line break
+// after each ReadyForQuery.
 func receive(t *testing.T, p *pgproto3.Frontend, ready int) string {
 	t.Helper()
 	var out strings.Builder

@@ -19,8 +19,8 @@ var (
 	scripts = flag.Int("scripts", 60, "how many random scripts are sent")
 )
 
-// TestRandomMessages sends random messages about transactions to ssmr and to a real
-// PostgreSQL, and holds that the answers are the same, message for message.
+// TestRandomMessages sends the same random transaction-related messages to ssmr and to PostgreSQL, and checks that
+// the responses are identical.
 func TestRandomMessages(t *testing.T) {
 	if *postgres {
 		t.Skip("compares with PostgreSQL anyway")
@@ -38,7 +38,7 @@ func TestRandomMessages(t *testing.T) {
 	t.Logf("the first seed was %d", from)
 }
 
-// sameAnswers sends one script, exchange by exchange.
+// sameAnswers sends one random script to both servers and compares the responses after each exchange.
 func sameAnswers(t *testing.T, seed uint64, ours, theirs string) bool {
 	t.Helper()
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
@@ -68,7 +68,7 @@ func closing(p *pgproto3.Frontend) {
 	_ = p.Flush()
 }
 
-// exchange sends lines of a script and returns the answers.
+// exchange sends the messages for the given script lines and returns the responses.
 func exchange(t *testing.T, p *pgproto3.Frontend, lines []string) string {
 	t.Helper()
 	ready := 0
@@ -86,18 +86,18 @@ func exchange(t *testing.T, p *pgproto3.Frontend, lines []string) string {
 	return receive(t, p, ready)
 }
 
-// generator makes messages.
+// generator generates random protocol messages as script lines.
 type generator struct {
 	*rand.Rand
-	// failed says that a transaction has failed: PostgreSQL keeps its portals then as
-	// something that is like an empty query.
+	// failed is true while the transaction is aborted. In that state PostgreSQL keeps the portals but treats them
+	// like empty queries, so the generator avoids them.
 	failed bool
 }
 
 func (g *generator) one(list ...string) string { return list[g.IntN(len(list))] }
 
-// chain is AND CHAIN. Of a transaction that has failed PostgreSQL keeps the modes if
-// they were chained to it, and not if it was begun with them: ssmr always does.
+// chain returns " AND CHAIN", or "" in an aborted transaction. After an abort, ssmr always keeps the transaction
+// modes. PostgreSQL keeps them only if they were inherited through AND CHAIN, and not if BEGIN set them.
 func (g *generator) chain() string {
 	if g.failed {
 		return ""
@@ -105,8 +105,7 @@ func (g *generator) chain() string {
 	return " AND CHAIN"
 }
 
-// statement is any statement that both systems understand in the same way, wherever
-// it stands.
+// statement returns a random statement that both systems treat the same way in any context.
 func (g *generator) statement() string {
 	id, n := g.IntN(12)+1, g.IntN(5)
 	switch g.IntN(26) {
@@ -150,7 +149,7 @@ func (g *generator) statement() string {
 	return fmt.Sprintf("SELECT id FROM r WHERE id <= %d ORDER BY id FOR %s", n, g.one("UPDATE", "SHARE"))
 }
 
-// exchange is a simple query, or messages up to a Sync.
+// exchange returns either a simple query or extended protocol messages that end with Sync.
 func (g *generator) exchange() []string {
 	if g.IntN(5) < 2 {
 		var list []string
@@ -166,7 +165,7 @@ func (g *generator) exchange() []string {
 	return append(lines, "Sync")
 }
 
-// extended is one step of the extended protocol.
+// extended returns the messages for one random step of the extended protocol.
 func (g *generator) extended() []string {
 	portal, named, rows := g.one("_", "_", "p", "q"), g.one("p", "q", "c"), g.one("0", "0", "1", "2")
 	kind := g.IntN(8)

@@ -8,8 +8,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// TestWrongHistoriesAreFound: each wrong history is found, and the right one beside it is
-// accepted.
+// TestWrongHistoriesAreFound checks that nonlinearizable histories are rejected, and that similar linearizable ones
+// are accepted.
 func TestWrongHistoriesAreFound(t *testing.T) {
 	type op struct {
 		client           int
@@ -39,7 +39,7 @@ func TestWrongHistoriesAreFound(t *testing.T) {
 		{"update executed twice", []op{create, {1, 2, 5, Add, 1, there(7)}}, porcupine.Illegal},
 		{"deleted, then read", []op{create, {1, 2, 3, Delete, 0, there(5)}, {1, 4, 5, Read, 0, there(5)}}, porcupine.Illegal},
 	} {
-		t.Setenv("TMPDIR", t.TempDir()) // for the pictures
+		t.Setenv("TMPDIR", t.TempDir()) // the checker writes its HTML visualization there
 		var h History
 		for _, o := range c.ops {
 			h.Add(o.client, Input{1, o.kind, o.value}, o.out, o.called, o.returned)
@@ -51,7 +51,7 @@ func TestWrongHistoriesAreFound(t *testing.T) {
 	}
 }
 
-// TestSmallestHistory: an explanation has what is needed, and no more.
+// TestSmallestHistory checks that the explanation of a violation contains only the operations needed to show it.
 func TestSmallestHistory(t *testing.T) {
 	var h History
 	add := func(kind Kind, value int64, out Output) {

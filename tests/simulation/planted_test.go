@@ -7,7 +7,9 @@ import (
 	"testing"
 )
 
-// A planted bug is found: FAULT_PLANT=no-dedup go test -tags planted ./tests/simulation -run Planted
+// TestPlantedBugIsFound checks that the simulation detects the planted bug that FAULT_PLANT names:
+//
+//	FAULT_PLANT=no-dedup go test -tags planted ./tests/simulation -run Planted
 func TestPlantedBugIsFound(t *testing.T) {
 	bug := os.Getenv("FAULT_PLANT")
 	if bug == "" {

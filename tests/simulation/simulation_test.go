@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/tests/checker"
 )
 
-// What was found before is not found again.
+// TestRegressions replays the plans in testdata, each of which once exposed a bug.
 func TestRegressions(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.json")
 	if err != nil || len(files) == 0 {
@@ -29,7 +29,7 @@ func TestRegressions(t *testing.T) {
 	}
 }
 
-// One seed is one run, whatever ran before it.
+// A seed must always produce the same trace, regardless of earlier runs.
 func TestSameSeedSameRun(t *testing.T) {
 	for _, seed := range []uint64{3, 5, 70, 592} {
 		var traces [2]bytes.Buffer
@@ -88,7 +88,7 @@ func TestMinimise(t *testing.T) {
 	}
 }
 
-// The search for a serial order finds what no database shows.
+// TestSerial checks that the search for a serial order rejects histories that are not serializable.
 func TestSerial(t *testing.T) {
 	committed := func(from, to micros, ops ...recordedOp) *txnRecord {
 		return &txnRecord{invoke: from, complete: to, outcome: checker.Committed, ops: ops}

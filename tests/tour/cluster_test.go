@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestThreeNodes pastes the README's shell lines: a cluster of three, one lost; and once more with
-// certificates.
+// TestThreeNodes runs the README's shell commands, which start a three-node cluster and kill one node. It runs them
+// a second time with TLS certificates.
 func TestThreeNodes(t *testing.T) {
 	lines := blocks(t, "sh")
 	if len(lines) != 2 {
@@ -33,7 +33,7 @@ func shell(t *testing.T, lines string) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
-	// Job control (%1) is on in the shells of people.
+	// Enable job control (%1), as in an interactive shell.
 	cmd := exec.CommandContext(ctx, "bash", "-c", "set -m\nset -e\n"+inClone(t, dir, lines)+"\nwait")
 	cmd.Dir, cmd.Env = dir, harness.Environ()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -51,9 +51,9 @@ func shell(t *testing.T, lines string) {
 	}
 }
 
-// inClone makes dir stand for a clone, so that the tour leaves nothing behind, and returns the
-// shell lines for it. The server is built from the tree itself: Go would compile a copy anew,
-// which takes minutes.
+// inClone sets up dir as a stand-in for a clone of the repository, so that the commands leave no files in the real
+// tree. It returns the shell commands adapted to dir. They still build the server from the real tree, because a
+// copy would miss Go's build cache and take minutes to compile.
 func inClone(t *testing.T, dir, lines string) string {
 	t.Helper()
 	tree, err := filepath.Abs(root)

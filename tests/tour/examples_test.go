@@ -12,8 +12,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// example starts a server that finds an example's policy, and pastes the SQL of the
-// example's README.
+// example builds an example plugin, starts a server that can load it, and runs the SQL in the example's README.
 func example(t *testing.T, name string) *harness.Cluster {
 	t.Helper()
 	dir := t.TempDir()
@@ -21,13 +20,13 @@ func example(t *testing.T, name string) *harness.Cluster {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	// The machine may be slow: what is tested is not how quick a policy answers.
+	// The long timeout keeps a slow machine from triggering the fallback policy.
 	cluster := harness.Start(t, 1, "--plugins-dir", dir, "--plugins-call-timeout", "10s")
 	paste(t, cluster, blocksOf(t, filepath.Join(root, "plugins/examples", name, "README.md"), "sql"))
 	return cluster
 }
 
-// becomes waits until a query's only value is as wanted.
+// becomes polls a single-value query until it returns want.
 func becomes(t *testing.T, cluster *harness.Cluster, want, query string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -49,8 +48,7 @@ func becomes(t *testing.T, cluster *harness.Cluster, want, query string) {
 	}
 }
 
-// TestGeo follows the README of plugins/examples/geo: an object moves behind the UPDATE
-// of its country.
+// TestGeo follows the README of plugins/examples/geo, in which an object moves after its country is updated.
 func TestGeo(t *testing.T) {
 	cluster := example(t, "geo")
 	becomes(t, cluster, "2", "SELECT min(_partition)::text FROM customer WHERE country <> 'de'")
@@ -59,8 +57,8 @@ func TestGeo(t *testing.T) {
 	becomes(t, cluster, "0", "SELECT sum(fall_backs)::text FROM ssmr.policies")
 }
 
-// TestTenant follows the README of plugins/examples/tenant: a tenant that has grown gets
-// a partition to itself.
+// TestTenant follows the README of plugins/examples/tenant, in which a tenant that has grown gets its own
+// partition.
 func TestTenant(t *testing.T) {
 	cluster := example(t, "tenant")
 	becomes(t, cluster, "3 3", "SELECT min(_partition)::text || ' ' || max(_partition)::text FROM invoice WHERE tenant = 'acme'")
@@ -68,7 +66,8 @@ func TestTenant(t *testing.T) {
 	becomes(t, cluster, "1", "SELECT count(*)::text FROM invoice WHERE _partition <> 3")
 }
 
-// TestRooms follows the README of plugins/examples/rooms: rooms that are busy, and all in one partition, are spread.
+// TestRooms follows the README of plugins/examples/rooms, in which busy rooms that share a partition are spread
+// over several partitions.
 func TestRooms(t *testing.T) {
 	cluster := example(t, "rooms")
 	becomes(t, cluster, "lobby", "SELECT max(key) FROM ssmr.groups WHERE name = 'rooms'")

@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// block is a code block of a document, with what stands behind its opening fence.
+// block matches a fenced code block in Markdown, and captures its info string and its contents.
 var block = regexp.MustCompile("(?ms)^```([a-z ]+)\n(.*?)^```$")
 
 // TestPolicies follows docs/guides/writing-a-plugin.md. It pastes the shell blocks into one
@@ -38,14 +38,14 @@ func TestPolicies(t *testing.T) {
 			script.WriteString(b[2] + "jobs -p >" + jobs + "\n")
 		case "sql":
 			script.WriteString("psql -X -a -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 5433 -U me app <<'END OF SQL'\n" + b[2] + "END OF SQL\n")
-		case "sql error": // which is what the reader is to see
+		case "sql error": // the guide shows a statement that must fail
 			script.WriteString("if psql -X -a -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 5433 -U me app <<'END OF SQL'\n" + b[2] + "END OF SQL\nthen exit 1; fi\n")
 		case "text":
 		default:
 			t.Fatalf("a block of %s is not tested", b[1])
 		}
 	}
-	t.Cleanup(func() { // what the shell has left running where the test has failed
+	t.Cleanup(func() { // kill background jobs that a failed script left running
 		running, _ := os.ReadFile(jobs)
 		for pid := range strings.FieldsSeq(string(running)) {
 			if n, err := strconv.Atoi(pid); err == nil && n > 1 {
@@ -56,7 +56,7 @@ func TestPolicies(t *testing.T) {
 	hosttest.FetchModuleGraph(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
 	defer cancel()
-	// The port may be taken, and the machine slow: what is tested is neither.
+	// Use a free port and allow for a slow machine, because neither the port nor the speed is under test.
 	address := harness.FreePorts(t, 1)[0]
 	_, port, _ := strings.Cut(address, ":")
 	cmd := exec.CommandContext(ctx, "bash", "-c",

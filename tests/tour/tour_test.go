@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 
 const root = "../.."
 
-// blocks returns the code blocks of the README in a language.
+// blocks returns the README's code blocks in the given language.
 func blocks(t *testing.T, language string) []string {
 	t.Helper()
 	return blocksOf(t, filepath.Join(root, "README.md"), language)
@@ -78,7 +78,7 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// paste pastes blocks of SQL into psql.
+// paste runs each block of SQL in psql, and fails the test on any error.
 func paste(t *testing.T, cluster *harness.Cluster, blocks []string) {
 	t.Helper()
 	for _, block := range blocks {

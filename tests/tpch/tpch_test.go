@@ -21,12 +21,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// less has queries ask for less than the specification's values do, which nothing in small tables would satisfy.
+// less relaxes the queries' conditions, because no rows of the small test tables would satisfy the specification's
+// values.
 var less = strings.NewReplacer("p_size = 15", "p_size > 15", "> 300)", "> 250)", "'forest%'", "'%o%'", "0.0001 /", "0.00001 /", "ps_availqty >", "ps_availqty > -1 +")
 
-// TestAnswers holds that all queries have the answers that PostgreSQL gives.
+// TestAnswers checks that every TPC-H query returns the same result as in PostgreSQL.
 func TestAnswers(t *testing.T) {
-	data := Data{Scale: 0.002, Seed: 47} // there are suppliers in all nations that are asked for
+	data := Data{Scale: 0.002, Seed: 47} // this seed has suppliers in all queried nations
 	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN(), data)
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)), data)
 	for i, q := range data.Queries() {
@@ -58,7 +59,7 @@ func dial(t *testing.T, dsn string, data Data) *pgconn.PgConn {
 	return conn
 }
 
-// answer is the result of a query, line by line.
+// answer returns the result of a query as text, with one line per row.
 func answer(t *testing.T, conn *pgconn.PgConn, sql string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)

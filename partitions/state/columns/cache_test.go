@@ -12,14 +12,14 @@ func id(table object.TableID, key string) object.ID { return object.NewID(table,
 func chunk(table object.TableID, from, to string, rows int) *Chunk {
 	v := new(datum.ColumnVector)
 	for i := range rows {
-		d := datum.NewInt(int64(i) << 16) // they take four bytes each
+		d := datum.NewInt(int64(i) << 16) // each value needs four bytes
 		v.Append(&d)
 	}
 	v.Pack()
 	return &Chunk{Start: id(table, from), End: id(table, to), Rows: rows, Columns: []*datum.ColumnVector{v}}
 }
 
-// TestChanges: a chunk stays until one of its objects changes, and the columns of a table until much does.
+// A chunk stays cached until one of its objects changes. A table's columns are dropped when many objects change.
 func TestChanges(t *testing.T) {
 	c := New(1 << 20)
 	changed := func(ids ...object.ID) func(uint64, int) ([]object.ID, bool) {
@@ -53,7 +53,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// TestRoom: what is kept stays within the limit; tables that nobody reads any more give way.
+// The cache stays within its memory limit, and evicts tables that are no longer read.
 func TestRoom(t *testing.T) {
 	c := New(3000)
 	none := func(uint64, int) ([]object.ID, bool) { return nil, true }

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// endsAt is a context that ends when it has been asked so often.
+// endsAt is a context that is canceled after a given number of calls to Err.
 type endsAt struct {
 	context.Context
 	left int
@@ -26,8 +26,8 @@ func (c *endsAt) Err() error {
 	return nil
 }
 
-// TestLargeProgramsAreLoaded holds that the decoding of a large program ends with its statement, also while it waits for another
-// one's, and is done once.
+// A large expression is decoded only once. Canceling the statement stops the decoding, and also stops the wait for
+// another statement's decoding.
 func TestLargeProgramsAreLoaded(t *testing.T) {
 	program := largeProgram(t, 20_000)
 	c := NewExprCache(8, nil)
@@ -65,7 +65,8 @@ func largeProgram(t *testing.T, n int) []byte {
 	return command.EncodePushdownExpr(&command.PushdownExpr{Filter: filter})
 }
 
-// Large programs take from the budget while they are used, once for all users, and what stays in the cache is bounded.
+// A large expression counts against the memory budget while it is in use, once for all of its users. The memory
+// that stays in the cache afterwards is bounded.
 func TestLargeProgramsTakeMemory(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 3 * maxGenerationBytes, Timeout: time.Millisecond})
 	c := NewExprCache(1000, budget)

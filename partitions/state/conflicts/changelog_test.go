@@ -11,7 +11,7 @@ const table object.TableID = 2
 
 func idOf(key int) object.ID { return object.NewID(table, []byte{byte(key)}) }
 
-// TestBounds guards the bounds of what is kept and told.
+// The change log limits how many changes it keeps and how many it returns.
 func TestBounds(t *testing.T) {
 	var l ChangeLog
 	l.Open(0)
@@ -30,7 +30,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestUntouched guards what is known of ranges without reading them.
+// TestUntouched checks when the change log can prove that a range is unchanged without reading it.
 func TestUntouched(t *testing.T) {
 	in := func(from, to int) []command.Span {
 		return []command.Span{{Start: idOf(from), End: idOf(to)}}
@@ -63,7 +63,7 @@ func TestUntouched(t *testing.T) {
 	}
 }
 
-// TestLongIDs guards the bound of bytes, and that what it drops is missed.
+// The change log limits the bytes that it keeps. After it has dropped changes, it reports them as unknown.
 func TestLongIDs(t *testing.T) {
 	var l ChangeLog
 	l.Open(0)

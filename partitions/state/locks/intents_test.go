@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// An intent in any of many spans is found, and one beyond all of them is not.
+// Overlaps finds a write intent in any of many spans, and ignores an intent before or after all of them.
 func TestCoverOfManySpans(t *testing.T) {
 	id := func(n int) object.ID { return object.NewID(1, fmt.Appendf(nil, "%06d", n)) }
 	spans := make([]command.Span, maxCheckedSpans+1)

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// An ordered map is a map, and its walk is in order.
+// An orderedMap behaves like a Go map, and iterates in key order.
 func TestOrdered(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var o orderedMap[int]

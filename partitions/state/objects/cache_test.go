@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// What was read before a write is not put in after it, at whatever step the write is.
+// A value that was read before a write is never cached after it, at any stage of the write.
 func TestCacheTickets(t *testing.T) {
 	var c Cache
 	c.Reset(1 << 20)
@@ -54,7 +54,6 @@ func TestCacheTickets(t *testing.T) {
 	expect("after a reset", false)
 }
 
-// The cache keeps no more than it may.
 func TestCacheIsBounded(t *testing.T) {
 	var c Cache
 	const limit = cacheShards * 4096
@@ -79,20 +78,20 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 }
 
-// What the cache says is at every step what the store says to readers, and what the batch
-// says to the goroutine that applies.
+// At every step, the cache agrees with the store for readers, and with the uncommitted batch for the apply
+// goroutine.
 func TestCacheAgainstModel(t *testing.T) {
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures are reproducible
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	var c Cache
 	c.Reset(cacheShards * 2 * 8 * 200)
-	store, batch := make(map[object.ID]string), make(map[object.ID]string) // "": none
+	store, batch := make(map[object.ID]string), make(map[object.ID]string) // "" means absent
 	type fill struct {
 		id     object.ID
 		said   string
 		ticket uint64
 	}
-	var fills []fill // of readers that are slow
+	var fills []fill // delayed cache insertions of slow readers
 	known, told := 0, 0
 	for step := range 200_000 {
 		id := object.ID(fmt.Sprint(rnd.IntN(40)))
@@ -107,12 +106,12 @@ func TestCacheAgainstModel(t *testing.T) {
 			} else if store[id] != "" {
 				fills = append(fills, fill{id, store[id], ticket})
 			}
-		case n < 9 && len(fills) > 0: // one that had looked at the store
+		case n < 9 && len(fills) > 0: // a slow reader caches its value
 			i := rnd.IntN(len(fills))
 			c.put(fills[i].id, Record{Row: []byte(fills[i].said)}, fills[i].ticket)
 			fills[i] = fills[len(fills)-1]
 			fills = fills[:len(fills)-1]
-		case n < 16: // a command of an entry
+		case n < 16: // a command in a log entry
 			r, kept := c.GetUncommitted(id)
 			if kept && (string(r.Row) != batch[id] || batch[id] == "") {
 				t.Fatalf("step %d: %s is %q to commands, and %q in the batch", step, id, r.Row, batch[id])
@@ -132,7 +131,7 @@ func TestCacheAgainstModel(t *testing.T) {
 					batch[id] = ""
 				}
 				c.Write(id, Record{Row: row}, batch[id] != "", kept)
-				clear(row) // it was borrowed
+				clear(row) // the cache must have copied the row
 			}
 		case n < 19:
 			maps.Copy(store, batch)

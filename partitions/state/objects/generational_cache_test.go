@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// What is kept is what was written last, and no more than allowed.
+// The cache returns the last value that was written, and stays within its size limit.
 func TestRecent(t *testing.T) {
 	const limit = 64 << 10
-	const seed = 1 // the same in every run, so that one fails by what was changed alone
+	const seed = 1 // fixed, so that failures are reproducible
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	c := newGenerationalCache(limit)
 	truth := make(map[object.ID][]byte)
@@ -45,7 +45,7 @@ func TestRecent(t *testing.T) {
 			if _, found := c.get(id); found {
 				c.put(id, Record{Row: bytes.Clone(row)})
 			}
-			clear(row) // it was borrowed
+			clear(row) // the cache must have copied the row
 		}
 		size := 0
 		for _, generation := range []map[object.ID]Record{c.young, c.old} {

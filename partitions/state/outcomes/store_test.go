@@ -2,7 +2,7 @@ package outcomes
 
 import "testing"
 
-// What is stored is decoded or refused.
+// FuzzDecode checks that decoding arbitrary stored outcomes does not panic.
 func FuzzDecode(f *testing.F) {
 	w := New(7)
 	f.Add(w.keyOf("node", 9)[1:], []byte{1, 2, 3, 4, 2, 'o', 'k', 5, 0})

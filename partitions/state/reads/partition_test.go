@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// TestGoneTables: nothing is kept of a table that is gone. Clients can make and drop as many as they like.
+// Nothing stays cached for a dropped table, because clients can create and drop any number of tables.
 func TestGoneTables(t *testing.T) {
 	const table = object.TableID(1)
 	m := new(Partition)

@@ -34,8 +34,8 @@ func TestTakeShape(t *testing.T) {
 	}
 }
 
-// FuzzTakeShape: with all its literals a shape is its text, without some of them it is a text
-// that has these fewer, and nothing panics.
+// FuzzTakeShape checks that restoring all literals of a statement fingerprint gives the original text, that
+// restoring some leaves placeholders for the rest, and that nothing panics.
 func FuzzTakeShape(f *testing.F) {
 	for _, text := range []string{"SELECT 1", "UPDATE t SET a = -1.5, b = 'x''y' WHERE c IN (1, 2147483648)", "VALUES (E'a\\'b', $x$1$x$, U&'d!0061' UESCAPE '!')", "'a'\n'b'1"} {
 		f.Add(text)

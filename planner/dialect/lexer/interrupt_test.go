@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// impatient is a context that ends when it has been asked so often.
+// impatient is a context that is canceled after a given number of calls to Err.
 type impatient struct {
 	context.Context
 	asked, patience int
@@ -24,8 +24,8 @@ func (c *impatient) Err() error {
 	return nil
 }
 
-// TestLongTokensCanBeEnded: the lexer looks at its context within a token, and wherever that ends, nothing is made of
-// the part that was read.
+// The lexer checks for cancellation inside long tokens. Wherever it is canceled, it returns no result for the
+// partial input.
 func TestLongTokensCanBeEnded(t *testing.T) {
 	const long = 32 * lexer.CancelCheckBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
@@ -62,7 +62,7 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 	}
 }
 
-// TestTokensAcrossLooks: what lies where the lexer looks at its context is read as it is elsewhere.
+// A token is scanned correctly if it crosses a position at which the lexer checks for cancellation.
 func TestTokensAcrossLooks(t *testing.T) {
 	for _, border := range []int{lexer.CancelCheckBytes, 16 * lexer.CancelCheckBytes} {
 		for n := border - 24; n < border+24; n++ {

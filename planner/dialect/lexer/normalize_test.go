@@ -41,7 +41,7 @@ func TestNumbersOfStatements(t *testing.T) {
 		{"SELECT ab FROM t"},
 		{long, long + ", $7 FROM t"},
 	} {
-		_, id := Normalize(t.Context(), same[0], 8) // what is cut off counts, too
+		_, id := Normalize(t.Context(), same[0], 8) // the id covers the truncated part too
 		if other, taken := seen[id]; taken {
 			t.Errorf("%q has the number of %q", same[0], other)
 		}

@@ -54,7 +54,7 @@ func TestSplitErrors(t *testing.T) {
 	}
 }
 
-// TestSplitLetsGo: a small statement of a large query does not keep it in memory.
+// A small statement does not keep the large query that contained it in memory.
 func TestSplitLetsGo(t *testing.T) {
 	comment := "/*" + strings.Repeat("x", 1<<20) + "*/"
 	for _, query := range []string{comment + "select 1", comment + "; select 1;", "select 1;" + comment} {

@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestGroupingSets guards that each row counts in all sets, also where it comes as a partial state,
-// and that the empty set has a row over no input.
+// TestGroupingSets checks that each input row or partial aggregate state contributes to every grouping set, and
+// that the empty grouping set yields a row for empty input.
 func TestGroupingSets(t *testing.T) {
 	sum, sets := aggregate(t, "sum", column(1)), [][]int{{0}, {}}
 	want := []string{"- 4 0", "- 7 1", "1 3 0"}

@@ -16,10 +16,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// null is NULL in the tables of tests, which have integers.
+// null represents SQL NULL in test rows, which are slices of int.
 const null = -1 << 31
 
-// values is a stage with these rows.
+// values returns a Values stage with the given rows.
 func values(rows ...[]int) *plan.Values {
 	s := &plan.Values{}
 	for _, row := range rows {
@@ -55,7 +55,7 @@ func newRuntime(p *plan.Plan) *Runtime {
 	return r
 }
 
-// run returns the rows of a stage as texts, in their order.
+// run executes a stage and returns its rows as text, in output order.
 func run(t *testing.T, r *Runtime, s plan.Stage) []string {
 	t.Helper()
 	rows, err := r.Open(s)
@@ -95,7 +95,7 @@ func sorted(rows []string) []string {
 	return rows
 }
 
-// randomRows makes rows of few different values, so that many are equal, and some NULL.
+// randomRows returns rows drawn from a few distinct values, so that duplicates and NULLs are common.
 func randomRows(rnd *rand.Rand, most, columns int) [][]int {
 	rows := make([][]int, rnd.IntN(most))
 	for i := range rows {
@@ -110,7 +110,7 @@ func randomRows(rnd *rand.Rand, most, columns int) [][]int {
 	return rows
 }
 
-// naiveJoin is what a join means: each pair of rows is looked at.
+// naiveJoin is the reference implementation of a join. It examines every pair of rows.
 func naiveJoin(kind plan.JoinKind, left, right [][]int, width int, match func(l, r []int) bool) []string {
 	show := func(row []int) string {
 		cells := make([]string, len(row))
@@ -150,8 +150,8 @@ func naiveJoin(kind plan.JoinKind, left, right [][]int, width int, match func(l,
 	return sorted(out)
 }
 
-// TestJoins compares joins by hash, by nested loops, by look-ups and by Apply with what they
-// mean, for all kinds and rows with NULLs.
+// TestJoins compares hash joins, nested loop joins, lookup joins and Apply with naiveJoin, for every join kind and
+// on rows that contain NULLs.
 func TestJoins(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	equal := func(a, b int) bool { return a == b && a != null }
@@ -194,7 +194,7 @@ func TestJoins(t *testing.T) {
 	}
 }
 
-// TestSetOperations guards how often equal rows come, with NULLs among them.
+// TestSetOperations checks how many copies of duplicate rows, including NULLs, each set operation returns.
 func TestSetOperations(t *testing.T) {
 	a := values([]int{1}, []int{1}, []int{1}, []int{2}, []int{null}, []int{null}, []int{3})
 	b := values([]int{1}, []int{2}, []int{2}, []int{null}, []int{4})
@@ -217,8 +217,8 @@ func TestSetOperations(t *testing.T) {
 	}
 }
 
-// TestRecursive guards that each step reads the rows that came last, and that one which came
-// before ends a circle.
+// TestRecursive checks that each iteration reads the rows of the previous iteration, and that a duplicate row ends
+// a cycle under UNION without ALL.
 func TestRecursive(t *testing.T) {
 	step := func(cond expr.Expr, x expr.Expr) plan.Stage {
 		return &plan.Project{Exprs: []expr.Expr{x}, Input: &plan.Filter{Cond: cond, Input: &plan.WorkingTable{Columns: 1}}}
@@ -248,8 +248,8 @@ func (c *counted) OpenSource(plan.Stage) (Rows, error) {
 	return &BufferedRows{Rows: [][]datum.Datum{{datum.NewInt(1)}, {datum.NewInt(2)}}}, nil
 }
 
-// TestShared guards that a query that several read is run once, and not at all where nobody
-// pulls from it.
+// TestShared checks that a CTE with several readers is executed once, and that a CTE without readers is not
+// executed.
 func TestShared(t *testing.T) {
 	p := &plan.Plan{Shared: []plan.Stage{&plan.Scan{Columns: 1}, &plan.Scan{Columns: 1}}}
 	source := &counted{}
@@ -263,10 +263,11 @@ func TestShared(t *testing.T) {
 	}
 }
 
-// TestSubqueries guards the values of all kinds, with NULLs, for each outer row, and that what
-// does not depend on it is run once.
+// TestSubqueries checks the result of each kind of subquery for each outer row, including NULL handling. An
+// uncorrelated subquery must run only once.
 func TestSubqueries(t *testing.T) {
-	// Parameter 0 is the outer value that the query reads, 1 that of the test alone.
+	// Parameter 0 is the outer value used inside the subquery. Parameter 1 is used only by the comparison with the
+	// subquery's rows.
 	hidden := []plan.HiddenParam{{Type: datum.Int4}, {Type: datum.Int4}}
 	is := operate("=", param(1, datum.Int4), column(0))
 	above := operate(">", param(1, datum.Int4), column(0))
@@ -310,7 +311,7 @@ func TestSubqueries(t *testing.T) {
 	}
 }
 
-// TestWorkMemOfJoins guards that what is kept is bounded, and given back.
+// TestWorkMemOfJoins checks that a join's memory is bounded by work_mem and is released.
 func TestWorkMemOfJoins(t *testing.T) {
 	var many [][]int
 	for i := range 1000 {
@@ -329,8 +330,8 @@ func TestWorkMemOfJoins(t *testing.T) {
 	}
 }
 
-// The rows that operators give out take from the budget, and are given back: a chain of them is as
-// large as the square of its length.
+// The output row of each operator is charged to the memory budget and released afterwards. This matters because the
+// total row size of a chain of operators is quadratic in the chain's length.
 func TestRowsOfOperatorsAreHeld(t *testing.T) {
 	chains := map[string]func(s plan.Stage) plan.Stage{
 		"join": func(s plan.Stage) plan.Stage {

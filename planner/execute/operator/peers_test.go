@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// TestPeerGroups compares with a list of where the groups begin.
+// TestPeerGroups compares peerGroups with a plain list of the first row of each group.
 func TestPeerGroups(t *testing.T) {
 	const seed = 5
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	for _, size := range []int{1, 2, 50, 1000} { // of a group, about
+	for _, size := range []int{1, 2, 50, 1000} { // average group size
 		var p peerGroups
 		var starts, of []int
 		for row := range 1000 {

@@ -17,7 +17,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestSpilledStages: a stage that has to go to disk gives what it gives in memory, and leaves nothing behind.
+// TestSpilledStages checks that a stage that spills to disk returns the same rows as it does in memory, and
+// releases its resources.
 func TestSpilledStages(t *testing.T) {
 	const seed = 16
 	rnd := rand.New(rand.NewPCG(seed, 0))
@@ -124,7 +125,8 @@ func TestSpilledStages(t *testing.T) {
 	}
 }
 
-// orderedAggregate is a call over the third column with DISTINCT, or ordered by the second and the third.
+// orderedAggregate returns an aggregate call on the third column. The call uses DISTINCT if distinct is true, and
+// otherwise orders by the second and third columns.
 func orderedAggregate(t *testing.T, name string, distinct bool) *expr.Aggregate {
 	t.Helper()
 	var order []expr.AggregateOrder
@@ -151,7 +153,8 @@ func setAggregate(t *testing.T, name string, direct expr.Expr) *expr.Aggregate {
 	return a
 }
 
-// pressed is a stream in whose middle others take all memory. They give it back before the last row.
+// pressed is a row stream that simulates memory pressure. Another reservation takes all memory halfway through the
+// stream and releases it before the last row.
 type pressed struct {
 	Rows
 	size, at int
@@ -169,8 +172,8 @@ func (p *pressed) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return p.Rows.Next(ctx)
 }
 
-// TestPutAsideOnce: a row that is put aside since others take the memory keeps its key out of what is kept when these have given
-// it back. The key would come twice.
+// TestPutAsideOnce checks that a key that was spilled under memory pressure is not added to the in-memory hash
+// table after the pressure ends. The key would otherwise be returned twice.
 func TestPutAsideOnce(t *testing.T) {
 	store, err := spill.Open(spill.Config{Dir: filepath.Join(t.TempDir(), "spill"), Bytes: 1 << 30})
 	if err != nil {

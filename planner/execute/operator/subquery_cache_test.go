@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestAnswers: a subquery is run once for equal values of the outer row, where it may be, as long as that pays.
+// TestAnswers checks that a deterministic correlated subquery runs once per distinct outer value, as long as the
+// cache has enough hits to be worthwhile.
 func TestAnswers(t *testing.T) {
 	few, many := values(), values()
 	for i := range 3000 {
@@ -54,7 +55,8 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestLargeArgumentsAreNotKept: a plan may have thousands of subqueries, and none keeps a copy of a large value.
+// TestLargeArgumentsAreNotKept checks that the cache does not retain a copy of a large argument. A plan may have
+// thousands of subqueries, each with its own cache.
 func TestLargeArgumentsAreNotKept(t *testing.T) {
 	var a subqueryCache
 	a.find(&plan.Subquery{Deterministic: true}, []datum.Datum{datum.NewText(strings.Repeat("x", 2*maxCacheKeyBytes))})

@@ -31,7 +31,8 @@ func callOf(t *testing.T, name string, args ...expr.Expr) *expr.WindowCall {
 	return c
 }
 
-// within is the condition of an end of a RANGE frame over ascending integers.
+// within returns the condition for the start of a RANGE frame over ascending integers, or for its end if last is
+// true.
 func within(kind plan.BoundKind, last bool) expr.Expr {
 	sign, compare := "+", ">="
 	if kind == plan.OffsetPreceding {
@@ -43,8 +44,8 @@ func within(kind plan.BoundKind, last bool) expr.Expr {
 	return operate(compare, column(0), operate(sign, column(1), column(2)))
 }
 
-// TestFrames compares aggregates over all kinds of frames with what these mean: each row of the
-// partition is looked at.
+// TestFrames compares window functions over every kind of frame with naiveFrame, which examines each row of the
+// window partition.
 func TestFrames(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	functions := []plan.WindowFunction{
@@ -87,7 +88,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// naiveFrame is a row of the test, with what its functions are.
+// naiveFrame returns the expected output for rows[at]: the row followed by the results of the window functions.
 func naiveFrame(rows [][]int, at int, f *plan.Frame, offsets [2]int) string {
 	groups := slices.Compact(slices.Collect(func(yield func(int) bool) {
 		for _, r := range rows {
@@ -96,7 +97,7 @@ func naiveFrame(rows [][]int, at int, f *plan.Frame, offsets [2]int) string {
 			}
 		}
 	}))
-	place := func(i int) int { // what the mode counts
+	place := func(i int) int { // position of row i in the frame mode's unit
 		switch f.Mode {
 		case plan.RowsFrame:
 			return i
@@ -134,7 +135,7 @@ func naiveFrame(rows [][]int, at int, f *plan.Frame, offsets [2]int) string {
 	return fmt.Sprint(rows[at][0], " ", rows[at][1], " ", sum, " ", len(in), " ", first, " ", last, " ", second)
 }
 
-// TestWindowFunctions guards the functions of a partition, as PostgreSQL 15 answers them.
+// TestWindowFunctions compares the ranking and offset functions with the results of PostgreSQL 15.
 func TestWindowFunctions(t *testing.T) {
 	two := expr.NewConst(datum.NewInt(2), datum.Int4)
 	w := &plan.Window{Input: values([]int{1, 5}, []int{1, 5}, []int{1, 7}, []int{1, 9}, []int{1, 9}, []int{2, 1}, []int{null, 3}),
@@ -156,7 +157,8 @@ func TestWindowFunctions(t *testing.T) {
 	}
 }
 
-// TestExclusionIsLinear: a frame that excludes rows is not computed anew for each row.
+// TestExclusionIsLinear checks that an aggregate over a frame with EXCLUDE is not recomputed from scratch for each
+// row.
 func TestExclusionIsLinear(t *testing.T) {
 	const n = 3000
 	rows := make([][]int, n)

@@ -28,7 +28,7 @@ func newFootprint() *ReadWriteSet {
 
 func all() []command.Span { return []command.Span{{Start: id(0), End: id(999)}} }
 
-// TestReadTwice guards that a second look has to see what the first one saw.
+// TestReadTwice checks that a second read of an object is a conflict if it sees a different revision.
 func TestReadTwice(t *testing.T) {
 	f := newFootprint()
 	if !f.Read(id(1), at(1, 5), 10, command.UsedColumns{}) || !f.Read(id(1), at(2, 9), 10, command.UsedColumns{}) || f.Read(id(1), at(2, 9), 11, command.UsedColumns{}) {
@@ -37,7 +37,7 @@ func TestReadTwice(t *testing.T) {
 	if o := f.Object(id(1)); o.Partition != 2 || o.Version != 9 {
 		t.Errorf("it is believed to live at %v", o.Location)
 	}
-	f.Read(id(1), at(1, 5), 10, command.UsedColumns{}) // an older location is not learnt
+	f.Read(id(1), at(1, 5), 10, command.UsedColumns{}) // an older location is ignored
 	if o := f.Object(id(1)); o.Partition != 2 {
 		t.Errorf("it is believed to live at %v", o.Location)
 	}
@@ -46,8 +46,8 @@ func TestReadTwice(t *testing.T) {
 	}
 }
 
-// TestReadOfAnotherColumn guards that what was used of an object is not forgotten when another column of it is read, unless
-// it was compared in the same state.
+// TestReadOfAnotherColumn reads a second column of an object. If the object has changed in between, the read must
+// fail unless the first column was validated against the same state.
 func TestReadOfAnotherColumn(t *testing.T) {
 	first, second := command.UsedColumns{Columns: datum.ColumnSet{1}, Sum: 7}, command.UsedColumns{Columns: datum.ColumnSet{2}, Sum: 8}
 	for _, changed := range [][]object.ID{nil, {id(1)}} {
@@ -63,7 +63,8 @@ func TestReadOfAnotherColumn(t *testing.T) {
 	}
 }
 
-// TestReadAgain guards that an object which is read again is compared in the same state, however much was read.
+// TestReadAgain checks that an object that is read again is validated by the same request, however large the read
+// set is.
 func TestReadAgain(t *testing.T) {
 	f := newFootprint()
 	for n := range 2 * maxDirectChecksForScan {
@@ -86,7 +87,7 @@ func checks(f *ReadWriteSet, p object.PartitionID) *command.TransactionPart {
 	return part
 }
 
-// TestFollow guards that only newer locations are taken, and doubt is ended by any.
+// TestFollow checks that UpdateLocation ignores older locations, and that any location clears InDoubt.
 func TestFollow(t *testing.T) {
 	f := newFootprint()
 	f.Read(id(1), at(1, 5), 10, command.UsedColumns{})
@@ -102,10 +103,10 @@ func TestFollow(t *testing.T) {
 	if o := f.Object(id(1)); o.InDoubt || o.Partition != 2 || checks(f, 2) == nil {
 		t.Errorf("it is at %+v", o.Place)
 	}
-	f.UpdateLocation(id(2), at(2, 5)) // unknown
+	f.UpdateLocation(id(2), at(2, 5)) // not in the read/write set
 }
 
-// TestParts guards what is sent of reads and of writes.
+// TestParts checks the reads and writes that are sent to each partition.
 func TestParts(t *testing.T) {
 	f := newFootprint()
 	for n, rev := range []object.Revision{10, 20, 0, 0} {
@@ -142,8 +143,7 @@ p2 tables [{7 3}] ranges 1: 001 kind 1 rev 20 row "one" 003 kind 1 rev 0 row "th
 	}
 }
 
-// TestRangesTwice guards that the same question is kept once, and has to have the same
-// answer.
+// TestRangesTwice checks that a repeated range read is stored once and must have the same fingerprint.
 func TestRangesTwice(t *testing.T) {
 	f := newFootprint()
 	read := func(sum uint64, program string) bool {
@@ -157,9 +157,9 @@ func TestRangesTwice(t *testing.T) {
 	}
 }
 
-// model is the written objects, as a map and copies of it.
+// model is a reference implementation of the write set: a map, with a copy of the map for each savepoint.
 type model struct {
-	now    map[object.ID]string // "": deleted
+	now    map[object.ID]string // "" means deleted
 	points []struct {
 		name string
 		was  map[object.ID]string
@@ -183,8 +183,8 @@ func (m *model) copied() map[object.ID]string {
 	return c
 }
 
-// TestSavepointsAgainstModel writes and goes back at random, and compares what is laid
-// over reads with a map.
+// TestSavepointsAgainstModel performs random writes and savepoint operations, and compares the buffered writes with
+// the model.
 func TestSavepointsAgainstModel(t *testing.T) {
 	for seed := range uint64(50) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -231,7 +231,7 @@ func TestSavepointsAgainstModel(t *testing.T) {
 			}
 			compare(t, f, m, fmt.Sprintf("seed %d, step %d", seed, step))
 		}
-		// All that is written and remembered is counted, and nothing else.
+		// The byte count must cover exactly the retained reads and writes.
 		for f.Savepoints() > 0 {
 			f.Release(f.savepoints[0].name)
 		}
@@ -267,7 +267,8 @@ func compare(t *testing.T, f *ReadWriteSet, m *model, when string) {
 	}
 }
 
-// The parameters that ranges keep count for the transaction, once each, until the ranges are forgotten.
+// Parameters retained by range reads count toward the transaction's memory until the ranges are discarded.
+// Parameters shared by several ranges count once.
 func TestParamsOfRangesCount(t *testing.T) {
 	const size = 1 << 20
 	f := newFootprint()

@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 )
 
-// TestOrder: rows come back whole and in order, and the runs stay few however many were written.
+// TestOrder checks that spilled rows are read back intact and in order, and that the number of sorted runs stays
+// small however many are written.
 func TestOrder(t *testing.T) {
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
@@ -59,7 +60,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestSortRows has ids that are prefixes of each other, and that differ only behind their abbreviations.
+// TestSortRows sorts ids that are prefixes of each other, and ids whose abbreviated keys are equal.
 func TestSortRows(t *testing.T) {
 	var rows []Row
 	for range 1000 {

@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestWaitForUnusedTablesEnds: a schema change whose time is over while it asks who uses a table ends, however often it has asked.
+// TestWaitForUnusedTablesEnds checks that DDL stops waiting if it is canceled while polling for a table's users, in
+// any polling round.
 func TestWaitForUnusedTablesEnds(t *testing.T) {
 	for last := 1; last <= 9; last++ {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -20,7 +21,7 @@ func TestWaitForUnusedTablesEnds(t *testing.T) {
 			}
 			if asked++; asked == last {
 				cancel()
-				return nil // nobody answers in time
+				return nil // no node responds in time
 			}
 			return []object.TransactionID{{Node: "other", Sequence: 1}}
 		}
@@ -31,8 +32,9 @@ func TestWaitForUnusedTablesEnds(t *testing.T) {
 	}
 }
 
-// TestAwaitedUserPassesClaim: who uses one table of a claim gets the others at once. The turns of several claims may never
-// let him in together, and all of them wait for him.
+// TestAwaitedUserPassesClaim checks that a transaction that already uses one table of a claim can use the claim's
+// other tables without waiting. Otherwise several claims with overlapping time slices could block the transaction
+// forever, while all of them wait for it.
 func TestAwaitedUserPassesClaim(t *testing.T) {
 	var u Locks
 	user, later := object.TransactionID{Node: "n", Sequence: 1}, object.TransactionID{Node: "n", Sequence: 2}

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// setClock is a clock that a test sets.
+// setClock is a manually advanced clock.
 type setClock struct{ now time.Time }
 
 func (c *setClock) Now() time.Time { return c.now }
@@ -42,7 +42,8 @@ func rates(c *Counter) map[string]float64 {
 	return out
 }
 
-// TestTrafficOfGroups: a command counts once for each group that it names, for as long as two windows.
+// TestTrafficOfGroups checks that a command counts once for each placement group that it accesses, and that counts
+// expire after two windows.
 func TestTrafficOfGroups(t *testing.T) {
 	clock := &setClock{time.Unix(1000, 0)}
 	c := New(clock.Now)
@@ -52,7 +53,7 @@ func TestTrafficOfGroups(t *testing.T) {
 	}
 	start := messageID(t, "a", 1)
 	c.Record(table, &plan.ResolvedKeys{Home: true, Spans: []command.Span{{Start: start, End: start + "\x00"}}})
-	c.Record(table, &plan.ResolvedKeys{Spans: []command.Span{command.TableSpan(table.ID)}}) // of no group
+	c.Record(table, &plan.ResolvedKeys{Spans: []command.Span{command.TableSpan(table.ID)}}) // a full scan counts for no placement group
 	clock.now = clock.now.Add(2 * time.Second)
 	if got := fmt.Sprint(rates(c)); got != "map[a:5.5 b:5]" {
 		t.Errorf("commands a second: %s", got)
@@ -71,7 +72,7 @@ func TestTrafficOfGroups(t *testing.T) {
 	}
 }
 
-// TestTrafficIsBounded: of many groups the busy ones are found, in bounded memory.
+// TestTrafficIsBounded checks that busy placement groups are found among many quiet ones, using bounded memory.
 func TestTrafficIsBounded(t *testing.T) {
 	clock := &setClock{time.Unix(1000, 0)}
 	c := New(clock.Now)

@@ -58,7 +58,7 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestGroups: a customer's orders have no country, and live with the customer.
+// TestGroups checks that orders, which have no country column, are placed with their customer's placement group.
 func TestGroups(t *testing.T) {
 	orders := placement.Table{Name: "orders", Key: []string{"customer", "id"}, Group: []string{"customer"}, GroupName: "customers",
 		Columns: []placement.Column{{Name: "customer", Type: "bigint"}, {Name: "id", Type: "bigint"}}}

@@ -24,7 +24,7 @@ func configured(t *testing.T) placement.Policy {
 	return p
 }
 
-// partitions have these commands a second.
+// partitions returns one partition for each rate, in commands per second.
 func partitions(rates ...float64) []placement.Partition {
 	list := make([]placement.Partition, len(rates))
 	for i := range list {
@@ -52,7 +52,7 @@ func TestNewRoomsSpread(t *testing.T) {
 	}
 }
 
-// apply has moves done, and returns the load of each partition.
+// apply applies moves to b and returns the resulting load of each partition.
 func apply(b *placement.Balance, moves []placement.Move) map[uint32]float64 {
 	load := make(map[uint32]float64)
 	for _, m := range moves {
@@ -66,8 +66,8 @@ func apply(b *placement.Balance, moves []placement.Move) map[uint32]float64 {
 
 func TestRebalance(t *testing.T) {
 	for name, c := range map[string]struct {
-		rates []float64 // of rooms, all in partition 1 of 4
-		most  float64   // that the busiest partition has then
+		rates []float64 // load of each room; all start in partition 1 of 4
+		most  float64   // maximum partition load after rebalancing
 	}{
 		"rooms that are alike":    {[]float64{10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 40},
 		"one as busy as all":      {[]float64{90, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 90},

@@ -29,7 +29,7 @@ func configured(t *testing.T, own, options placement.Options) placement.Policy {
 	return p
 }
 
-// partitions are n partitions, numbered from 1.
+// partitions returns n partitions, numbered from 1.
 func partitions(n int) []placement.Partition {
 	list := make([]placement.Partition, n)
 	for i := range list {
@@ -57,7 +57,7 @@ func place(t *testing.T, p placement.Policy, partitions []placement.Partition, o
 	return ids
 }
 
-// placeOf returns where one new object of each of n tenants goes.
+// placeOf places one new object for each of n tenants and returns the chosen partitions.
 func placeOf(t *testing.T, p placement.Policy, partitions []placement.Partition, n int) []uint32 {
 	t.Helper()
 	objects := make([]placement.Object, n)
@@ -97,8 +97,8 @@ func TestTenantsSpreadEvenly(t *testing.T) {
 	}
 }
 
-// A partition that comes takes tenants from the others, and none moves between these; one
-// that goes leaves its tenants to the others.
+// When a partition is added, tenants move only to the new partition. When a partition is closed, its tenants are
+// spread over the others.
 func TestPartitionsComeAndGo(t *testing.T) {
 	const tenants = 2000
 	p := configured(t, nil, nil)
@@ -134,7 +134,7 @@ func TestBigTenantsAreAlone(t *testing.T) {
 			t.Fatalf("tenant %d is in partition %d, which belongs to another", i, id)
 		}
 	}
-	// Their partitions do not accept objects: they are tenants like all others.
+	// If their dedicated partitions are closed, big tenants are placed like any other tenant.
 	all[1].Closed, all[3].Closed = true, true
 	for _, id := range place(t, p, all, order("acme", 1), order("globex", 1)) {
 		if id != 1 && id != 5 && id != 6 {
@@ -160,7 +160,8 @@ func TestNowhereToGo(t *testing.T) {
 	}
 }
 
-// uneven are two partitions of which the one that name sends a tenant to holds much more.
+// uneven returns two partitions. first is the one that placement by name chooses for tenant, and it holds much more
+// data than second.
 func uneven(t *testing.T, tenant string) (all []placement.Partition, first, second uint32) {
 	all = partitions(2)
 	first = place(t, configured(t, nil, nil), all, order(tenant, 1))[0]

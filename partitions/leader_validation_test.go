@@ -1,0 +1,142 @@
+package partitions
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state"
+)
+
+// readMany reads the objects that fill created in two partitions. It returns a transaction that validates all of
+// them, and the greatest value that it read.
+func readMany(t *testing.T, c *Client) (x *command.Transaction, greatest int64) {
+	x = new(command.Transaction)
+	for p := 1; p <= 2; p++ {
+		q := pointRead(0)
+		q.Targets, q.View.Track = nil, true
+		for i := range minLeaderValidated + 1 {
+			q.Targets = append(q.Targets, command.Target{ID: idOf(1000*p + i), Version: 10})
+		}
+		chunk := must(c.Read(testContext(t), object.PartitionID(p), q))
+		for chunk.Rejection != nil {
+			chunk = must(c.Read(testContext(t), object.PartitionID(p), q))
+		}
+		part := command.TransactionPart{Tables: []command.TableVersion{{Table: testTable, Schema: schemaVersion}}}
+		for i, target := range q.Targets {
+			part.Effects = append(part.Effects, command.Effect{Target: target, Revision: chunk.Revisions[i]})
+			greatest = max(greatest, number(t, chunk.Rows[i:i+1]))
+		}
+		x.Parts = append(x.Parts, command.ParticipantPart{Partition: object.PartitionID(p), Part: part})
+	}
+	return x, greatest
+}
+
+func rowOf(id int, n int64) []byte {
+	return datum.AppendRow(nil, []datum.Datum{datum.NewInt(int64(id)), datum.NewInt(n)})
+}
+
+// Each transaction reads many objects, and then writes a value greater than all that it has seen to a different
+// object. Only read set validation can keep two transactions from choosing the same value.
+func TestManyReadsAreSerializable(t *testing.T) {
+	eachLayout(t, func(t *testing.T, groups layout) {
+		nodes := newClusterIn(t, 3, 2, groups, nil)
+		fill(t, nodes[0].client, 2, minLeaderValidated+1)
+		var taken sync.Map
+		var clients sync.WaitGroup
+		for i := range 6 {
+			clients.Go(func() {
+				for c, done := nodes[i%3].client, 0; done < 10 && !t.Failed(); {
+					x, greatest := readMany(t, c)
+					e := &x.Parts[i%2].Part.Effects[i]
+					e.Kind, e.Row = command.EffectPut, rowOf(1000*(1+i%2)+i, greatest+1)
+					if votes := must(c.Transact(testContext(t), x)); votes[0].Yes() && votes[1].Yes() {
+						if _, twice := taken.LoadOrStore(greatest, i); twice {
+							t.Errorf("two transactions have followed %d", greatest)
+						}
+						done++
+					}
+				}
+			})
+		}
+		clients.Wait()
+	})
+}
+
+// If several transactions create the same object concurrently, alone or among many other objects, exactly one
+// succeeds. All replicas store the row that it wrote.
+func TestOneOfManyIsCreatedOnce(t *testing.T) {
+	eachLayout(t, func(t *testing.T, groups layout) {
+		nodes := newClusterIn(t, 3, 2, groups, nil)
+		fill(t, nodes[0].client, 2, minLeaderValidated+1)
+		for id := 5000; id < 5040; id++ {
+			var winners, winner atomic.Int64
+			var clients sync.WaitGroup
+			for i := range int64(4) {
+				c := nodes[i%3].client
+				x, _ := readMany(t, c)
+				part := &x.Parts[0].Part
+				part.Effects = append(part.Effects, command.Effect{Target: command.Target{ID: idOf(id), Version: 10, Row: rowOf(id, i)}, Kind: command.EffectPut})
+				x.Parts = x.Parts[:1+i%2]
+				clients.Go(func() {
+					won := true
+					if i == 0 && id%2 == 0 {
+						won = must(c.Write(testContext(t), 1, createOf(10, id))).Affected == 1
+					} else {
+						for _, v := range must(c.Transact(testContext(t), x)) {
+							won = won && v.Yes()
+						}
+					}
+					if won {
+						winners.Add(1)
+						winner.Store(i)
+					}
+				})
+			}
+			clients.Wait()
+			for _, n := range nodes {
+				if got := valueOf(t, n.client, 1, id); winners.Load() != 1 || got != winner.Load() {
+					t.Fatalf("%d have created object %d, the last one was %d; it has %d", winners.Load(), id, winner.Load(), got)
+				}
+			}
+		}
+	})
+}
+
+// A command that entered the lock queue under an earlier leader runs when the lock is released, in a log entry that
+// names none of its objects. The new leader must not rely on having found one of those objects absent before that
+// entry.
+func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
+	nodes := newClusterIn(t, 3, 2, apart, nil)
+	c, ctx := nodes[0].client, testContext(t)
+	fill(t, c, 2, minLeaderValidated+1)
+	x, _ := readMany(t, c)
+	part := x.Parts[0].Part
+	part.Effects = append(part.Effects, command.Effect{Target: command.Target{ID: idOf(5000), Version: 10, Row: rowOf(5000, 7)}, Kind: command.EffectPut})
+
+	holder := object.TransactionID{Node: "gone", Incarnation: 1, Sequence: 1}
+	must(c.Execute(ctx, 1, &command.Prepare{Transaction: holder, Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{createOf(10, 6000)}}}))
+	old, waiter := leaderOf(t, nodes), createOf(10, 5000, 6000)
+	sent := command.AppendCommand(nil, &command.Command{ID: object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, Body: waiter})
+	e := must(must(old.service.replica(1)).propose(ctx, sent, waiter))
+	e.finishAfter(must(e.result(ctx)).(*state.PendingCommand))
+	if err := old.host.RaftGroup(apart(1)).TransferLeadership(ctx, ""); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "another leader", func() bool { return leaderOf(t, nodes) != old })
+
+	r := must(leaderOf(t, nodes).service.replica(1))
+	v := must(newEvaluation(ctx, r, &command.Prepare{Participants: []object.PartitionID{1}, Part: part}, 1))
+	defer v.close()
+	before := must(v.run(ctx, true))
+	must(c.Execute(ctx, 1, &command.Finalize{Abort: []object.TransactionID{holder}}))
+	if got := valueOf(t, c, 1, 5000); got != 0 {
+		t.Fatalf("the command that has waited has made %d", got)
+	}
+	if after := must(v.run(ctx, false)); before.Yes() && after.Yes() {
+		t.Error("the object would be created once more")
+	}
+}

@@ -1,0 +1,143 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// firstRows describes a top-N query for the rows with s <> 'b', ordered by n and then by id.
+type firstRows struct {
+	limit      int
+	descending bool
+	apart      bool // NULLs sort at the opposite end from the index
+}
+
+func (o firstRows) read(lookup bool, project ...expr.Expr) command.Read {
+	r := command.Read{Table: staticTable, Spans: []command.Span{command.TableSpan(staticTable)}, Limit: int64(o.limit),
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{
+			Filter:  must(expr.NewOperator("<>", columnS, expr.NewConst(datum.NewText("b"), datum.Text))),
+			Project: append([]expr.Expr{columnI, columnN}, project...),
+			OrderBy: []command.SortKey{{Column: 1, Descending: o.descending, NullsFirst: o.descending != o.apart}, {Column: 0}}})}
+	if !lookup {
+		return r
+	}
+	index := object.TableID(indexN)
+	r.Lookup = &command.IndexLookup{Index: indexN, Order: 1, Reverse: o.descending,
+		Spans: []command.Span{{Start: object.NewID(index, nil), End: object.NewID(index+1, nil)}}}
+	if o.apart {
+		r.Lookup.Nulls = object.NewID(index, must(datum.AppendKey(nil, datum.Null, datum.Int4)))
+	}
+	return r
+}
+
+// rank maps a value of n to a number that sorts in the query's order.
+func (o firstRows) rank(n datum.Datum) int64 {
+	switch {
+	case n.IsNull() && o.descending != o.apart:
+		return -1000
+	case n.IsNull():
+		return 1000
+	case o.descending:
+		return -n.Int()
+	}
+	return n.Int()
+}
+
+// upTo returns the revisions, by id, of all matching rows whose rank is at most last.
+func (o firstRows) upTo(f *fixture, last int64) map[int64]int64 {
+	found := map[int64]int64{}
+	for _, row := range o.all(f) {
+		if o.rank(row[1]) <= last {
+			found[row[0].Int()] = row[2].Int()
+		}
+	}
+	return found
+}
+
+// all returns all matching rows in the query's order.
+func (o firstRows) all(f *fixture) (rows [][]datum.Datum) {
+	r := o.read(false, expr.NewColumn(5, datum.Int8, "_revision"))
+	r.Limit = -1
+	for _, row := range f.read(&r).Rows {
+		rows = append(rows, must(datum.DecodeTuple(row, nil)))
+	}
+	slices.SortStableFunc(rows, func(a, b []datum.Datum) int { return cmp.Compare(o.rank(a[1]), o.rank(b[1])) })
+	return rows
+}
+
+// last returns the rank up to which the query must scan, not counting rows that the overlay replaces.
+func (o firstRows) last(f *fixture, own []command.OverlayObject) int64 {
+	left := o.limit
+	for _, row := range o.all(f) {
+		if !overlaid(own, int(row[0].Int())) {
+			left--
+		}
+		if left == 0 {
+			return o.rank(row[1])
+		}
+	}
+	return math.MaxInt64
+}
+
+// A transaction with its own uncommitted writes runs a top-N query through an index, and then other transactions
+// write. Validation must fail if and only if a row up to the last of the top N has changed.
+func TestFirstRowsAreCompared(t *testing.T) {
+	held, changed := 0, 0
+	for seed := range uint64(4) {
+		rnd := rand.New(rand.NewPCG(seed, 1))
+		f := newFixture(t, 1).allSlots(1)
+		for !f.build(staticTable, indexN) {
+		}
+		texts := []string{"a", "b", "c"}
+		f.randomWrites(rnd, texts, 300)
+		for range 60 {
+			o := firstRows{limit: 1 + rnd.IntN(25), descending: rnd.IntN(2) == 0, apart: rnd.IntN(2) == 0}
+			plain, read := o.read(false), o.read(true)
+			for id := rnd.IntN(100); id < 300; id += 1 + rnd.IntN(100) {
+				own := command.OverlayObject{ID: idOf(staticTable, id), Row: rowOf(id, rnd.IntN(12), texts[rnd.IntN(3)])}
+				if rnd.IntN(3) == 0 {
+					own.Row = nil
+				}
+				plain.View.Overlay = append(plain.View.Overlay, own)
+			}
+			read.View = command.StateView{Overlay: plain.View.Overlay, Track: true}
+			chunk := f.readTracked(&read)
+			if got, want := values(t, chunk.Rows), values(t, f.read(&plain).Rows); got != want {
+				t.Fatalf("seed %d, %+v: %s, not %s", seed, o, got, want)
+			}
+			r := command.ReadRange{Table: staticTable, Spans: read.Spans, PushdownExpr: read.PushdownExpr, Fingerprint: chunk.Fingerprint, Lookup: read.Lookup}
+			if len(chunk.ScannedSpans) > 0 {
+				r.Lookup = &command.IndexLookup{Index: indexN, Spans: chunk.ScannedSpans, Exact: true}
+			}
+			part := &command.TransactionPart{Ranges: []command.ReadRange{r}}
+			part.Ranges[0].Fingerprint.Index = 0 // so that validation does not skip the range
+			if got := f.validate(part); got != "yes" {
+				t.Fatalf("seed %d, %+v: it is different at once: %s", seed, o, got)
+			}
+			last := o.last(f, read.View.Overlay)
+			before := o.upTo(f, last)
+			f.randomWrites(rnd, texts, 1+rnd.IntN(3))
+			same := maps.Equal(before, o.upTo(f, last))
+			if got := f.validate(part); (got == "yes") != same {
+				t.Fatalf("seed %d, %+v: it is the same: %v; told %s", seed, o, same, got)
+			}
+			if same {
+				held++
+			} else {
+				changed++
+			}
+		}
+	}
+	if held < 50 || changed < 50 {
+		t.Errorf("%d held, %d changed", held, changed)
+	}
+}

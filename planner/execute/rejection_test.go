@@ -1,0 +1,60 @@
+package execute_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// refusing rejects the next few transactions; the times field counts them down. The first participant votes no with
+// the given reason, and the others report Aborted.
+type refusing struct {
+	execute.Partitions
+	reason command.RejectionReason
+	times  int
+}
+
+func (r *refusing) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
+	if r.times == 0 {
+		return r.Partitions.Transact(ctx, t)
+	}
+	votes := make([]*command.Vote, len(t.Parts))
+	for i := range votes {
+		votes[i] = &command.Vote{Rejection: &command.Rejection{Reason: command.Aborted}}
+	}
+	votes[0].Rejection.Reason = r.reason
+	r.times--
+	return votes, nil
+}
+
+// TestRefusedForNow checks that transient rejections are retried. A rejection that only waits for another
+// transaction to commit or abort is not limited by MaxRounds.
+func TestRefusedForNow(t *testing.T) {
+	const rounds = 3
+	for reason, times := range map[command.RejectionReason]int{
+		command.Busy: 1, command.Locked: 1, command.RowLocked: 1, command.Aborted: 1, command.Cancelled: 1, command.EvaluationStale: 1,
+		command.NotArrived: 5 * rounds,
+	} {
+		b := newBank(t, "chosen")
+		deps := b.w.Dependencies()
+		partitions := &refusing{Partitions: deps.Partitions}
+		deps.Partitions = partitions
+		x, err := execute.New(execute.Config{MaxRounds: rounds}, deps)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.x = x
+		tx := x.Begin(execute.TransactionOptions{})
+		b.must(tx, "UPDATE a SET n = n - 1 WHERE id = 1")
+		b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 2")
+		partitions.reason, partitions.times = reason, times
+		if err := tx.Commit(context.Background()); err != nil {
+			t.Errorf("refused for reason %d: %v", reason, err)
+		}
+		if n := b.must(nil, "SELECT n FROM a WHERE id = 2"); n != "101" {
+			t.Errorf("reason %d: %s", reason, n)
+		}
+	}
+}

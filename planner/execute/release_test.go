@@ -1,0 +1,101 @@
+package execute_test
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/define"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// slowUnlock blocks UnlockObjects until the test signals the let channel.
+type slowUnlock struct {
+	execute.Partitions
+	begun func()
+	let   chan struct{}
+}
+
+func (s *slowUnlock) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) {
+	s.begun()
+	<-s.let
+	s.Partitions.UnlockObjects(p, owner, ids)
+}
+
+// TestManyLocksAreGivenBackBehindACancel checks that a canceled statement returns without waiting for its locks to
+// be released, and that the background release does not drop locks that the transaction takes later.
+func TestManyLocksAreGivenBackBehindACancel(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	slow := &slowUnlock{begun: func() { cancel(pgerror.New(pgerror.QueryCanceled, "cancelled")) }, let: make(chan struct{})}
+	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { slow.Partitions, d.Partitions = d.Partitions, slow })
+	tx := f.x.Begin(execute.TransactionOptions{})
+	defer tx.Rollback()
+	run := func(ctx context.Context, sql string) error {
+		e, err := f.startIn(ctx, sql, tx)
+		if err == nil {
+			defer e.Close()
+			_, _, err = e.Next(ctx)
+		}
+		return err
+	}
+	if err := run(ctx, "SELECT a FROM t WHERE id = ANY (ARRAY["+numbers(2000)+"]) AND a < 0 FOR UPDATE"); code(err) != pgerror.QueryCanceled {
+		t.Fatal(err)
+	}
+	close(slow.let)
+	if err := run(t.Context(), "SELECT a FROM t WHERE id = 1 FOR UPDATE"); err != nil || f.w.Locks() != 1 {
+		t.Errorf("%d locks, %v", f.w.Locks(), err)
+	}
+}
+
+func numbers(n int) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = strconv.Itoa(i)
+	}
+	return strings.Join(list, ",")
+}
+
+// lockedAtFirst reports all objects as locked for its first few Move calls. The times field counts them down.
+type lockedAtFirst struct {
+	execute.Mover
+	times int
+}
+
+func (l *lockedAtFirst) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.MoveResult, error) {
+	if l.times--; l.times >= 0 {
+		return slices.Repeat([]catalog.MoveResult{catalog.Locked}, len(r.IDs)), nil
+	}
+	return l.Mover.Move(ctx, r)
+}
+
+func TestMoveOfLockedGroupsGivesItsMemoryBack(t *testing.T) {
+	locked := &lockedAtFirst{times: 3}
+	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { locked.Mover, d.Mover = d.Mover, locked })
+	tree, err := dialect.Parse(t.Context(), "MOVE t WHERE id IN (1, 2, 3) TO PARTITION 2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.Catalog(), PlacementPolicies: f.w})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Root.(*plan.Move).Groups = true // the fake cluster treats each row as its own placement group
+	f.s.Memory = memory.New(memory.Config{Bytes: 64 << 20}).Open()
+	e, err := f.x.Start(t.Context(), p, nil, &f.s, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.Close()
+	if held := f.s.Memory.Held(); held != 0 || locked.times >= 0 {
+		t.Errorf("%d bytes are held, after %d answers", held, 3-locked.times)
+	}
+}

@@ -1,0 +1,103 @@
+//go:build integration
+
+package drivers
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// inOwnSchema makes the sessions create their objects in a new schema, and returns a function that drops it. The
+// enum types must not stay in the shared server, because some ORMs try to drop enums that they do not know.
+func inOwnSchema(t *testing.T, conns ...*pgx.Conn) (drop func()) {
+	must(t, conns[0], "CREATE SCHEMA go_labels")
+	for _, conn := range conns {
+		must(t, conn, "SET search_path = go_labels")
+	}
+	return func() { must(t, conns[0], "DROP SCHEMA go_labels CASCADE") }
+}
+
+// TestRenamedLabelsAndOthers checks that no row keeps the old label after ALTER TYPE ... RENAME VALUE, whatever
+// other sessions do concurrently.
+func TestRenamedLabelsAndOthers(t *testing.T) {
+	changer, other := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeDescribeExec)
+	defer inOwnSchema(t, changer, other)()
+	must(t, changer, "CREATE TYPE go_phase AS ENUM ('a')")
+	must(t, changer, "CREATE TABLE go_phases (p go_phase)")
+	refused := func(conn *pgx.Conn) {
+		t.Helper()
+		_, err := conn.Exec(limited(t), "COMMIT")
+		if e := failure(t, err); e.Code != "40001" {
+			t.Errorf("COMMIT: %v", e)
+		}
+	}
+
+	must(t, changer, "BEGIN") // a table is created after the rename but commits first
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+	must(t, other, "CREATE TABLE go_early AS SELECT 'a'::go_phase")
+	refused(changer)
+
+	for _, create := range []string{"CREATE VIEW go_seen AS SELECT 'a'::go_phase", "CREATE DOMAIN go_begun AS go_phase DEFAULT 'a'"} {
+		must(t, changer, "BEGIN")
+		must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+		must(t, other, create)
+		refused(changer)
+	}
+
+	must(t, other, "BEGIN") // a table is created before the rename but commits later
+	must(t, other, "CREATE TABLE go_late AS SELECT 'a'::go_phase")
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+	refused(other)
+
+	wire := other.PgConn().Frontend() // a parameter is bound before the rename
+	exchange := func(last pgproto3.BackendMessage, messages ...pgproto3.FrontendMessage) {
+		t.Helper()
+		for _, m := range messages {
+			wire.Send(m)
+		}
+		for err := wire.Flush(); ; {
+			var m pgproto3.BackendMessage
+			if err == nil {
+				m, err = other.PgConn().ReceiveMessage(limited(t))
+			}
+			if _, failed := m.(*pgproto3.ErrorResponse); failed || err != nil {
+				t.Fatal(m, err)
+			}
+			if reflect.TypeOf(m) == reflect.TypeOf(last) {
+				return
+			}
+		}
+	}
+	exchange(&pgproto3.BindComplete{}, &pgproto3.Parse{Query: "INSERT INTO go_phases VALUES ($1)"}, &pgproto3.Bind{Parameters: [][]byte{[]byte("b")}}, &pgproto3.Flush{})
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'b' TO 'c'")
+	exchange(&pgproto3.ReadyForQuery{}, &pgproto3.Execute{}, &pgproto3.Sync{})
+
+	var labels string
+	if err := changer.QueryRow(limited(t), "SELECT string_agg(p::text, ' ') FROM (TABLE go_phases UNION ALL TABLE go_early) x").Scan(&labels); err != nil || labels != "c c" {
+		t.Errorf("the rows have the labels %q; %v", labels, err)
+	}
+}
+
+// TestLabelsThatCannotBeRenamed checks that renaming an enum label is rejected if the label appears in stored SQL
+// text that cannot be rewritten. That text would otherwise become invalid or refer to another value.
+func TestLabelsThatCannotBeRenamed(t *testing.T) {
+	if *postgres {
+		t.Skip("PostgreSQL keeps no texts")
+	}
+	conn := connect(t, pgx.QueryExecModeExec)
+	defer inOwnSchema(t, conn)()
+	must(t, conn, "CREATE TYPE go_grade AS ENUM ('a', 'b', 'c')")
+	must(t, conn, "CREATE TABLE go_grades (g go_grade)")
+	must(t, conn, "CREATE POLICY seen ON go_grades USING (g = ANY ('{a}') AND EXISTS (SELECT WHERE 'c' = 'c'))")
+	must(t, conn, `CREATE VIEW go_escaped AS SELECT E'\x62'::go_grade`)
+	for _, label := range []string{"a", "b"} {
+		_, err := conn.Exec(limited(t), "ALTER TYPE go_grade RENAME VALUE '"+label+"' TO 'z'")
+		if e := failure(t, err); e.Code != "0A000" {
+			t.Errorf("%s: %v", label, e)
+		}
+	}
+	must(t, conn, "ALTER TYPE go_grade RENAME VALUE 'c' TO 'z'")
+}

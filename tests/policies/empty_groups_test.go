@@ -1,0 +1,46 @@
+//go:build cluster
+
+package policies
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestEmptyGroupsAreForgotten checks that empty placement groups are removed from the directory. That cleanup runs
+// once a minute.
+func TestEmptyGroupsAreForgotten(t *testing.T) {
+	t.Parallel()
+	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
+	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g FROM generate_series(0, 39) g")
+	harness.MustExec(t, conn, "DELETE FROM message WHERE room = 2")
+	for deadline := time.Now().Add(5 * time.Minute); len(history(t, conn, 2)) > 0; time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			t.Fatal("a group without rows is not forgotten")
+		}
+	}
+	if len(history(t, conn, 1)) == 0 {
+		t.Error("a group with rows is forgotten")
+	}
+}
+
+// history returns the placement history of a room's placement group.
+func history(t *testing.T, conn *pgx.Conn, room int) [][]any {
+	t.Helper()
+	rows, err := conn.Query(context.Background(), fmt.Sprintf("SHOW PLACEMENT HISTORY FOR message WHERE room = %d", room))
+	if err != nil {
+		t.Fatal(err)
+	}
+	places, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) ([]any, error) { return row.Values() })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return places
+}
