@@ -42,7 +42,7 @@ const (
 	maxPolicies        = 1000
 	maxRoles           = 10000
 	maxBatches         = 256  // in-flight move and release batches; no more are started at this limit
-	maxPendingCleanups = 1024 // finished batches awaiting source cleanup; no more are started at this limit
+	maxPendingCleanups = 1024 // finished batches of moves whose source is not cleaned up; at this limit no move starts
 	maxBatchObjects    = 4096
 	maxJobs            = 64
 	maxHistory         = 1000 // finished moves that ssmr.moves shows

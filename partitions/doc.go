@@ -45,7 +45,7 @@
 // needs no second phase and never conflicts with another single-entry commit.
 //
 // A transaction uses two-phase commit if it spans Raft groups, is too large for one log entry, or has hit a lock
-// three times. Package attempt implements the protocol, and this package sends its messages. The caller gets its
+// three times. Package twophase implements the protocol, and this package sends its messages. The caller gets its
 // result once all participants have voted yes. The second phase runs asynchronously, batched per partition. Until
 // it completes, the changed objects stay locked, and other commands and reads of the latest state wait.
 //
@@ -104,7 +104,7 @@
 // The locks of a lock-dependent transaction must survive from its first Prepare until it is decided. Otherwise
 // another transaction could take one of them before the remaining participants are prepared, and would not be
 // blocked there. The Prepare therefore records the locks in the log. The next leader inherits them, and neither
-// recovery nor a schema change revokes them (see lock_dependent.go). After a commit with an unknown outcome, Unlock
+// recovery nor a schema change revokes them (see prepared_locks.go). After a commit with an unknown outcome, Unlock
 // leaves the locks to recovery.
 //
 // The leader detects a deadlock within its Raft group after about 50 ms. The session's own node detects one that

@@ -259,8 +259,8 @@ func (r *reader) used() (u UsedColumns) {
 	return u
 }
 
-// manyEffects is the number of effects above which the buffer is grown in advance. Otherwise append would copy the
-// data about five times.
+// manyEffects is the number of row changes in a command above which the encoder sizes its buffer in advance, to avoid
+// growing and copying it repeatedly.
 const manyEffects = 64
 
 func appendEffects(dst []byte, list []Effect) []byte {

@@ -126,7 +126,7 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 func (a *applier) runGuarded(f func() error) {
 	ended := errors.New("storage failed during apply")
 	err := ended
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // writing the mapped attempts file can fault on a full disk
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a write to the memory-mapped crash record faults if the disk is full
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("state machine panicked: %v\n%s", p, debug.Stack())

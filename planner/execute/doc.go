@@ -101,7 +101,7 @@
 // # Transactions
 //
 // A Transaction is optimistic. Its statements read the latest state, overlaid with the transaction's own writes,
-// and record their reads in the read/write set (package footprint). For an object, the set holds the revision and a
+// and record their reads in the read/write set (package rwset). For an object, the set holds the revision and a
 // checksum of the columns used; only the checksum matters if the object is not written. For a key range, it holds a
 // fingerprint. Partitions compute the effects of writes (Partitions.Evaluate), and this node buffers them until
 // commit.

@@ -10,7 +10,7 @@ import (
 )
 
 // A data-modifying statement in WITH runs when its rows are first needed, or otherwise at the end of the main
-// statement. Reads in all parts of the statement see the state before the statement (footprint.ReadWriteSet.BeginStatementSnapshot).
+// statement. Reads in all parts of the statement see the state before the statement (rwset.ReadWriteSet.BeginStatementSnapshot).
 // Writes apply to the latest state, as constraint checks require.
 
 // modifyingCTERows executes a data-modifying statement in WITH and returns its RETURNING rows.

@@ -125,8 +125,9 @@ const (
 // constraint.
 type tablePart uint32
 
-// The parts of a table. Check constraints, column defaults and row security policies are numbered by their position
-// in the table, starting at firstCheck, firstDefault and firstPolicy.
+// These numbers identify the objects that belong to a table, and are used to derive their OIDs from the table's. Check
+// constraints, column defaults and row security policies are numbered by their position in the table,
+// starting at firstCheck, firstDefault and firstPolicy.
 const (
 	keyIndex tablePart = iota
 	keyConstraint

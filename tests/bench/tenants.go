@@ -177,8 +177,8 @@ func pick(list []int, first int) string {
 	return fmt.Sprintf("case when :i < %d then %s else %s end", first+half, pick(list[:half], first), pick(list[half:], first+half))
 }
 
-// tenantTransaction returns a script that updates the objects in a transaction of seven statements, each with its
-// own round trip.
+// tenantTransaction returns a script that updates five rows of one tenant in a transaction of seven statements, each
+// with its own round trip.
 func tenantTransaction(table string, tenants []int) script {
 	return script{name: table + "_transaction", text: chooseTenantObjects(tenants) + strings.Join(updates(table), ";\n") + ";\n"}
 }

@@ -317,7 +317,7 @@ func (g *raftGroup) campaign() {
 			}
 		}
 		for _, r := range g.replicas {
-			if !r.down { // all live replicas are paused
+			if !r.down { // every live replica is paused, so try again later
 				g.campaign()
 				return
 			}

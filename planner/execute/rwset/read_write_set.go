@@ -34,7 +34,7 @@ type TrackedObject struct {
 
 	partitionSet *partitionReads
 	objectIndex  int             // index in partitionSet.objects
-	pending      bool            // is in partitionSet.pending
+	pending      bool            // the read has yet to be validated, and is listed in partitionSet.pending
 	pendingIndex int             // index in partitionSet.pending
 	requestedBy  *partitionReads // set whose in-flight request validates this object
 
