@@ -7,7 +7,7 @@
 //	              ('placement.columns' = 'tenant'); needs no directory entries
 //	              if those columns are part of the primary key
 //	list          maps the values of a column to partitions
-//	              ('listPolicy.column' = 'region', 'list.map' = 'eu:1,us:2', 'list.default' = '3')
+//	              ('list.column' = 'region', 'list.map' = 'eu:1,us:2', 'list.default' = '3')
 //	range         maps ranges of a column's values to partitions
 //	              ('range.column' = 'year', 'range.bounds' = '2000,2010,2020')
 //	least_loaded  chooses the partition that holds the fewest bytes

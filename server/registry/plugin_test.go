@@ -42,7 +42,7 @@ func TestFollowsCatalog(t *testing.T) {
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("ends")})
 	until(t, "the swap has failed", func() bool { return f.status("remote").Error != "" })
-	if s := f.status("remote"); s.State != "ready" || s.PID != first.PID || s.Program != "policy-1" || !strings.Contains(s.Error, `"policy-1" goes on`) {
+	if s := f.status("remote"); s.State != "ready" || s.PID != first.PID || s.Program != "policy-1" || !strings.Contains(s.Error, `"policy-1" is still running`) {
 		t.Errorf("after a swap that failed: %+v", s)
 	}
 	if p := place(); p.Version != "1" || p.Notice != "" {
