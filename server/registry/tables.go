@@ -188,7 +188,7 @@ func (r *Registry) tableInfoFor(t *catalog.Table) (*tableInfo, error) {
 // RelocateColumns returns the indexes of the columns whose update may relocate a row. It does not block: until the
 // plugin has been configured for this version of the table, it returns the columns of the previous version. If a
 // running plugin has not been configured for the table at all, it returns all columns and leaves the decision to
-// Replace.
+// Relocate.
 func (r *Registry) RelocateColumns(t *catalog.Table) []int {
 	if !t.Placement.IsPlugin {
 		return nil
@@ -208,7 +208,7 @@ func (r *Registry) RelocateColumns(t *catalog.Table) []int {
 	return allIndexes(len(t.Columns))
 }
 
-// mayRelocate returns false if the table's plugin is known to watch no columns, so that calling Replace is
+// mayRelocate returns false if the table's plugin is known to watch no columns, so that calling Relocate is
 // pointless.
 func (r *Registry) mayRelocate(t *catalog.Table) bool {
 	if !t.Placement.IsPlugin {

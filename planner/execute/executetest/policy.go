@@ -14,7 +14,7 @@ import (
 )
 
 // Placement implements bind.PlacementPolicies. It supports the placement policies "hash", "column" (with option
-// columnPolicy.columns) and "chosen", which calls FakeCluster.Choose.
+// column.columns) and "chosen", which calls FakeCluster.Choose.
 func (w *FakeCluster) Placement(_ context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	p := catalog.Placement{Policy: policy, Options: options}
 	switch policy {
