@@ -92,7 +92,6 @@ func TestFormatOfRaftMessages(t *testing.T) {
 	formattest.Use(g, func(int) raft.RPCHeader { return rpcHeader("a") })
 	//lint:ignore SA1019 the deprecated field is not sent
 	formattest.Skip(g, func(r *raft.AppendEntriesRequest) []any { return []any{&r.Leader} })
-	//lint:ignore SA1019 the deprecated field is not sent
 	formattest.Skip(g, func(r *raft.InstallSnapshotRequest) []any { return []any{&r.Leader, &r.Peers} })
 	formattest.Skip(g, func(l *raft.Log) []any { return []any{&l.AppendedAt} }) // covered by the "log entry" golden entry
 

@@ -173,7 +173,7 @@ func (h *Host) registerHandlers() {
 func (h *Host) withRaftGroup(id object.RaftGroupID, f func(*RaftGroup) ([]byte, error)) ([]byte, error) {
 	g := h.RaftGroup(id)
 	if g == nil {
-		return nil, fmt.Errorf("Raft group %d has no replica on node %s", id, h.self)
+		return nil, fmt.Errorf("no replica of Raft group %d is on node %s", id, h.self)
 	}
 	if !g.enter() {
 		return nil, ErrStopped
@@ -312,7 +312,7 @@ func (h *Host) Drain(ctx context.Context) error {
 			if err := g.drain(ctx); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				all = append(all, fmt.Errorf("Raft group %d: %w", g.id, err))
+				all = append(all, fmt.Errorf("in Raft group %d: %w", g.id, err))
 			}
 		})
 	}

@@ -46,7 +46,7 @@ func Reconcile(cfg ReconcileConfig) ([]ReconcileResult, error) {
 	for _, group := range slices.Compact(slices.Sorted(slices.Values(append(inState, inLog...)))) {
 		result, err := reconcileGroup(cfg, group)
 		if err != nil {
-			return nil, fmt.Errorf("Raft group %d: %w", group, err)
+			return nil, fmt.Errorf("in Raft group %d: %w", group, err)
 		}
 		all = append(all, result)
 	}

@@ -192,7 +192,7 @@ func (h *Host) sendState(ctx context.Context, conn net.Conn, w *streamWriter, fr
 	id, index := object.RaftGroupID(binary.BigEndian.Uint32(ask[:])), binary.BigEndian.Uint64(ask[4:])
 	g := h.RaftGroup(id)
 	if g == nil {
-		return fmt.Errorf("Raft group %d has no replica on this node", id)
+		return fmt.Errorf("no replica of Raft group %d is on this node", id)
 	}
 	waiting, cancel := context.WithTimeout(ctx, streamTimeout/2)
 	defer cancel()

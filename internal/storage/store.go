@@ -135,7 +135,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 	}
 	done := make(chan result, 1)
 	go func() { // a separate goroutine, because pebbleLogger.Fatalf ends the calling one
-		r := result{err: errors.New("Pebble aborted while opening the database")}
+		r := result{err: errors.New("the storage engine aborted while opening the database")}
 		defer func() {
 			if err := s.Err(); err != nil {
 				r.err = err

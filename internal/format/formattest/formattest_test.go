@@ -26,7 +26,11 @@ func (l *lenient) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(l))
 }
 
-type pair struct{ a, b byte }
+type pair struct {
+	a byte
+	//lint:ignore U1000 the tests check that a field which the codec forgets is reported
+	b byte
+}
 
 func TestMistakesAreFound(t *testing.T) {
 	type untagged struct {
