@@ -69,7 +69,7 @@ const salvageBatchBytes = 4 << 20
 
 // copyReadable copies all keys of db that can be read, and adds the damage that it skips to the result.
 func copyReadable(db *pebble.DB, into *Store, result *SalvageResult) error {
-	for from := []byte{}; from != nil; {
+	for from := []byte{0}; from != nil; {
 		last, err := copyFrom(db, into, from)
 		if !errors.Is(err, ErrCorrupt) {
 			return err
