@@ -41,9 +41,9 @@ formats-fixture:
 test:
 	$(GO) test ./...
 
-# The race detector over what has goroutines. Of the functions of SQL each is tried alone, which takes minutes with it.
+# Runs the packages that use goroutines under the race detector. The skipped tests are exhaustive loops that would take minutes.
 race:
-	$(GO) test -race -tags $(TEST_TAGS) -short -skip '^(TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic)$$' ./internal/... ./pgwire/... ./planner/... ./oracle/... ./partitions/... ./plugins/... ./server/...
+	$(GO) test -race -tags $(TEST_TAGS) -short -skip '^(TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent)$$' ./internal/... ./pgwire/... ./planner/... ./oracle/... ./partitions/... ./plugins/... ./server/...
 
 # Tests that need other programs or the network. The next three targets run parts of them.
 integration:
