@@ -1,19 +1,25 @@
 package planner
 
 import (
-	"context"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
 )
 
 // advisoryLocks tracks the advisory locks of a session. A session may acquire the same lock several times, at
 // session level and at transaction level, but holder acquires it only once.
 type advisoryLocks struct {
+	manager  *advisory.Manager // nil if advisory locks are not available
+	conn     *connection
+	frame    *statementFrame
+	tx       *transaction
+	catalog  *catalogView
+	identity *identity
+	settings *sessionSettings
+
 	holder *advisory.Holder // nil until the session first takes a lock
 	// session counts how often each lock was acquired at session level. transaction maps each transaction-level
 	// lock to the number of savepoints that existed when it was first acquired.
@@ -28,53 +34,53 @@ func (l *advisoryLocks) has(lock advisory.Lock) bool {
 	return transaction || l.session[lock] > 0
 }
 
-// advisoryLock implements pg_advisory_lock and the related functions.
+// call implements pg_advisory_lock and the related functions.
 //
 // A transaction keeps its advisory locks during a replay, and may acquire transaction-level locks again.
 // Session-level locks would be counted twice, so they disable replay. A replay must not acquire a new lock inside a
 // savepoint, because the savepoint may no longer exist.
-func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum, error) {
-	if s.backend.deps.Locks == nil && !strings.HasSuffix(function, "_unlock_all") {
+func (l *advisoryLocks) call(function string, args []datum.Datum) (datum.Datum, error) {
+	if l.manager == nil && !strings.HasSuffix(function, "_unlock_all") {
 		return datum.Datum{}, pgerror.NotSupported("function %s here", function)
 	}
 	ofTransaction := strings.Contains(function, "_xact_")
 	if !ofTransaction {
-		if err := s.guardSideEffect(); err != nil {
+		if err := l.tx.replay.guardSideEffect(); err != nil {
 			return datum.Datum{}, err
 		}
 	}
 	lock := advisory.Lock{Mode: advisory.Exclusive, Key: keyOfLock(args)}
-	lock.Key.Database = s.database
+	lock.Key.Database = l.catalog.database
 	if strings.HasSuffix(function, "_shared") {
 		lock.Mode = advisory.Shared
 	}
 	switch {
 	case strings.HasSuffix(function, "_unlock_all"):
-		s.unlockSession()
+		l.unlockSession()
 		return datum.NewText(""), nil
 	case strings.Contains(function, "_unlock"):
-		return datum.NewBool(s.advisoryUnlock(lock)), nil
+		return datum.NewBool(l.unlock(lock)), nil
 	}
-	level, has := s.advisory.transaction[lock]
+	level, has := l.transaction[lock]
 	switch {
-	case s.tx.replaying && !s.tx.stepInSavepoint:
+	case l.tx.replay.running && !l.tx.replay.stepInSavepoint:
 		level = 0
-	case s.tx.replaying && !has:
+	case l.tx.replay.running && !has:
 		return datum.Datum{}, errReplayDiverged
 	case !has:
-		level = len(s.tx.savepoints)
+		level = len(l.tx.savepoints)
 	}
 	try := strings.HasPrefix(function, "pg_try_")
-	granted, err := s.acquireAdvisory(lock, try)
+	granted, err := l.acquire(lock, try)
 	switch {
 	case err != nil:
 		return datum.Datum{}, err
 	case !granted:
 	case !ofTransaction:
-		s.advisory.session[lock]++
-		s.effects.lock(lock)
+		l.session[lock]++
+		l.frame.effects.lock(lock)
 	default:
-		s.advisory.transaction[lock] = level
+		l.transaction[lock] = level
 	}
 	if try {
 		return datum.NewBool(granted), nil
@@ -94,60 +100,56 @@ func keyOfLock(args []datum.Datum) advisory.Key {
 	return advisory.Key{}
 }
 
-// quotaRole returns the role whose quota of shared resources the session is charged to. It returns 0 if no quota
-// applies, as for superusers.
-func (s *Session) quotaRole() object.RoleID {
-	if role := s.currentCatalog().RoleByID(s.login); role != nil && !role.Superuser {
-		return role.ID
-	}
-	return 0
-}
-
-// acquireAdvisory acquires a lock unless the session already holds it. If try is true, it does not wait.
-func (s *Session) acquireAdvisory(lock advisory.Lock, try bool) (granted bool, err error) {
-	l := &s.advisory
+// acquire acquires a lock unless the session already holds it. If try is true, it does not wait.
+func (l *advisoryLocks) acquire(lock advisory.Lock, try bool) (granted bool, err error) {
 	if l.has(lock) {
 		return true, nil
 	}
 	if l.holder == nil {
-		*l = advisoryLocks{
-			holder: s.backend.deps.Locks.Open(s.startup.PID, s.quotaRole()), session: make(map[advisory.Lock]int), transaction: make(map[advisory.Lock]int),
-		}
+		l.holder = l.manager.Open(l.conn.PID, l.identity.quotaRole())
+		l.session, l.transaction = make(map[advisory.Lock]int), make(map[advisory.Lock]int)
 	}
-	s.linkAdvisoryToTransaction()
-	ctx := s.ctx
+	if l.tx.txn != nil {
+		l.setTransaction(l.tx.txn.ID())
+	}
 	if try {
-		return l.holder.Try(ctx, lock)
+		return l.holder.Try(l.frame.ctx, lock)
 	}
-	if most := s.derived.settings.LockTimeout; most > 0 {
-		var stop context.CancelFunc
-		ctx, stop = context.WithTimeoutCause(ctx, most, execute.ErrLockTimeout)
-		defer stop()
-	}
+	ctx, stop := l.settings.withLockTimeout(l.frame.ctx)
+	defer stop()
 	err = l.holder.Lock(ctx, lock)
 	return err == nil, err
 }
 
-// linkAdvisoryToTransaction associates the session's advisory locks with its current transaction, so that waiters
-// know which transaction blocks them.
-func (s *Session) linkAdvisoryToTransaction() {
-	if s.advisory.holder != nil && s.tx.txn != nil {
-		s.advisory.holder.SetTransaction(s.tx.txn.ID())
+// setTransaction associates the locks with the session's transaction, so that waiters know which transaction blocks
+// them. The zero ID means that no transaction is in progress.
+func (l *advisoryLocks) setTransaction(id object.TransactionID) {
+	if l.holder != nil {
+		l.holder.SetTransaction(id)
 	}
 }
 
-// advisoryUnlock implements pg_advisory_unlock. It undoes one call of pg_advisory_lock.
-func (s *Session) advisoryUnlock(lock advisory.Lock) bool {
-	l := &s.advisory
+// lost reports whether the lock manager has lost a lock that the session believes it holds.
+func (l *advisoryLocks) lost() bool { return l.holdsAny() && !l.holder.LocksIntact() }
+
+// close releases all locks.
+func (l *advisoryLocks) close() {
+	if l.holder != nil {
+		l.holder.Close()
+	}
+}
+
+// unlock implements pg_advisory_unlock. It undoes one call of pg_advisory_lock.
+func (l *advisoryLocks) unlock(lock advisory.Lock) bool {
 	if l.session[lock] == 0 {
 		mode := "ExclusiveLock"
 		if lock.Mode == advisory.Shared {
 			mode = "ShareLock"
 		}
-		s.notice("WARNING", pgerror.Warning, "you don't own a lock of type "+mode)
+		l.conn.notice("WARNING", pgerror.Warning, "you don't own a lock of type "+mode)
 		return false
 	}
-	s.effects.unlock(lock, 1)
+	l.frame.effects.unlock(lock, 1)
 	if l.session[lock]--; l.session[lock] == 0 {
 		delete(l.session, lock)
 		if !l.has(lock) {
@@ -158,11 +160,10 @@ func (s *Session) advisoryUnlock(lock advisory.Lock) bool {
 }
 
 // unlockSession releases all session-level advisory locks. Transaction-level locks remain held.
-func (s *Session) unlockSession() {
-	l := &s.advisory
+func (l *advisoryLocks) unlockSession() {
 	var left []advisory.Lock
 	for lock, times := range l.session {
-		s.effects.unlock(lock, times)
+		l.frame.effects.unlock(lock, times)
 		if delete(l.session, lock); !l.has(lock) {
 			left = append(left, lock)
 		}
@@ -174,8 +175,7 @@ func (s *Session) unlockSession() {
 
 // unlockTransaction releases the transaction-level advisory locks that were acquired at the given savepoint depth
 // or deeper.
-func (s *Session) unlockTransaction(savepoints int) {
-	l := &s.advisory
+func (l *advisoryLocks) unlockTransaction(savepoints int) {
 	if l.holder == nil {
 		return
 	}
@@ -193,9 +193,9 @@ func (s *Session) unlockTransaction(savepoints int) {
 	}
 }
 
-// promoteAdvisoryLocks transfers the locks that were acquired inside a released savepoint to the enclosing level.
-func (s *Session) promoteAdvisoryLocks(savepoints int) {
-	for lock, level := range s.advisory.transaction {
-		s.advisory.transaction[lock] = min(level, savepoints)
+// promote transfers the locks that were acquired inside a released savepoint to the enclosing level.
+func (l *advisoryLocks) promote(savepoints int) {
+	for lock, level := range l.transaction {
+		l.transaction[lock] = min(level, savepoints)
 	}
 }

@@ -16,7 +16,8 @@ const maxAuditedBytes = 2000
 
 // audit logs the outcome of a MOVE or of a statement that changes the schema, roles or privileges. It redacts
 // passwords and the options of placement policies, which may contain secrets. p is nil if planning failed.
-func (s *Session) audit(st *statement, p *plan.Plan, err error) {
+func (r *statementRun) audit(p *plan.Plan, err error) {
+	s, st := r.s, r.st
 	log := s.backend.cfg.Audit
 	if log == nil || errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) {
 		return
@@ -45,7 +46,7 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 		}
 	}
 	text := lexer.Redact(st.text, secret)
-	about := []any{"user", s.startup.User, "role", s.derived.acting.name, "database", s.startup.Database, "client", s.startup.Remote}
+	about := []any{"user", s.conn.User, "role", s.identity.acting.name, "database", s.conn.Database, "client", s.conn.Remote}
 	if p != nil {
 		about = append(about, "command", p.Tag)
 	}
@@ -53,11 +54,11 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 	logOutcome(log, message, err, about)
 }
 
-// auditIdentity logs an attempt to change the session's role or session authorization.
-func (s *Session) auditIdentity(parameter, value string, err error) {
-	if log := s.backend.cfg.Audit; log != nil {
-		logOutcome(log, "change of "+parameter, err, []any{"user", s.startup.User, "role", s.derived.acting.name, "to", value,
-			"database", s.startup.Database, "client", s.startup.Remote})
+// audit logs an attempt to change the session's role or session authorization.
+func (ident *identity) audit(parameter, value string, err error) {
+	if log := ident.backend.cfg.Audit; log != nil {
+		logOutcome(log, "change of "+parameter, err, []any{"user", ident.conn.User, "role", ident.acting.name, "to", value,
+			"database", ident.conn.Database, "client", ident.conn.Remote})
 	}
 }
 

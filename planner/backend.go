@@ -9,12 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/planner/activity"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -109,7 +109,7 @@ type Backend struct {
 	plans  *plancache.Cache
 	logins loginCounts
 
-	activities activityRegistry
+	activities activity.Registry
 	usage      usage.Table
 	snapshots  exportedSnapshots
 	indexes    pgcatalog.SnapshotIndexCache
@@ -149,99 +149,48 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 	return b, nil
 }
 
-// newSession creates a session that is not logged in yet.
-func (b *Backend) newSession(start session.Startup) (*Session, error) {
-	s := &Session{
-		backend: b, startup: start, temporary: tempTableState{schema: b.temporarySchema(start.PID)}, disk: b.cfg.Disk.Account(),
-		statements: make(map[string]*statement), portals: make(map[string]*portal),
-		preparedMemory: memory.Reservation{Account: start.Memory}, settingsMemory: memory.Reservation{Account: start.Memory},
-		planningMemory: memory.Reservation{Account: start.Memory}, planGrowthMemory: memory.Reservation{Account: start.Memory}, valueMemory: memory.Reservation{Account: start.Memory},
-		values: make(map[string]string), locals: make(map[string]string), resets: make(map[string]string),
-	}
-	for name, value := range b.cfg.Settings {
-		known, key := settings.Find(name)
-		kept, err := known.Normalize(value)
-		if err != nil {
-			return nil, err
-		}
-		if key == "datestyle" {
-			kept = settings.CompleteDateStyle(kept, known.Boot)
-		}
-		s.resets[key] = kept
-	}
-	s.resets["session_authorization"] = start.User
-	return s, nil
-}
-
 // openInternal starts a session for the node's background work in a database. The session acts as the bootstrap
 // role without logging in, so per-role and per-database settings do not apply to it.
 func (b *Backend) openInternal(database object.OID) (*Session, error) {
-	s, err := b.newSession(session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()})
+	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()}
+	if d := b.deps.Catalog.Catalog().Definitions[database]; d != nil {
+		start.Database = d.Name
+	}
+	s, err := newSession(b, start)
 	if err != nil {
 		return nil, err
 	}
-	if d := b.deps.Catalog.Catalog().Definitions[database]; d != nil {
-		s.startup.Database = d.Name
-	}
-	s.database, s.singleStatement = database, true
-	b.activities.register(s)
-	s.refreshSettings()
+	s.catalog.database, s.frame.alone = database, true
+	s.register()
 	return s, nil
 }
 
 // Open starts a session.
 func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Session, error) {
-	s, err := b.newSession(start)
+	s, err := newSession(b, start)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.logIn(ctx); err != nil {
+	if err := s.identity.logIn(ctx); err != nil {
 		return nil, err
 	}
-	b.activities.register(s)
-	s.refreshSettings()
-	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.login, start.Database) {
+	s.register()
+	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.identity.login, start.Database) {
 		if name == catalog.QuotaSetting {
-			s.resets[name] = value // only for display
+			s.settings.values.SetInitial(name, value) // only for display
 			continue
 		}
 		// Ignore a stored setting that is no longer valid. An error here would prevent the login that is needed to
 		// fix it.
-		_ = s.applyStartupOption(name, value)
+		_ = s.settings.applyStartupOption(name, value)
 	}
 	for name, value := range start.Options {
-		if err := s.applyStartupOption(name, value); err != nil {
-			s.logOut()
-			b.activities.unregister(s)
+		if err := s.settings.applyStartupOption(name, value); err != nil {
+			s.identity.logOut()
+			b.activities.Unregister(s.conn.activity)
 			return nil, err
 		}
 	}
 	s.refreshSettings()
 	return s, nil
-}
-
-// applyStartupOption sets the initial value of a parameter, which is also the value that RESET restores.
-func (s *Session) applyStartupOption(name, value string) error {
-	known, key := settings.Find(name)
-	if known == nil {
-		if !settings.IsCustom(name) {
-			return settings.ErrUnknown(name)
-		}
-		s.resets[key] = value
-		return nil
-	}
-	if err := known.CheckChangeable(); err != nil {
-		return err
-	}
-	if known.TransactionMode {
-		return nil // no transaction has started yet
-	}
-	kept, err := s.parseSetting(known, value)
-	if err == nil && known.Identity {
-		err = s.checkIdentityChange(key, value)
-	}
-	if err == nil {
-		s.resets[key] = kept
-	}
-	return err
 }

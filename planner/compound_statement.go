@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -31,16 +32,16 @@ func isCompound(tree ast.Statement) bool {
 // conflict.
 func (r *statementRun) runCompound(ctx context.Context) error {
 	s := r.s
-	if !s.singleStatement || s.tx.txn != nil || s.tx.block == explicitBlock {
-		s.ensureTxn()
-		s.disableReplay()
+	if !s.frame.alone || s.tx.txn != nil || s.tx.block == explicitBlock {
+		s.tx.ensure()
+		s.tx.replay.disable()
 		return r.runCompoundOnce(ctx)
 	}
 	for tries := 1; ; tries++ {
-		work := s.ensureTxn()
+		work := s.tx.ensure()
 		err := r.runCompoundOnce(ctx)
 		if err == nil {
-			err = s.runOnCommitActions(ctx)
+			err = s.temporary.runOnCommitActions(ctx)
 		}
 		if err == nil {
 			err = work.Commit(ctx)
@@ -54,11 +55,11 @@ func (r *statementRun) runCompound(ctx context.Context) error {
 }
 
 func (r *statementRun) runCompoundOnce(ctx context.Context) error {
-	alone := r.s.singleStatement
-	r.s.singleStatement = false
-	defer func() { r.s.singleStatement = alone }()
+	alone := r.s.frame.alone
+	r.s.frame.alone = false
+	defer func() { r.s.frame.alone = alone }()
 	into := &ast.Insert{Fills: true}
-	tag, filled, owner := "", true, r.s.role()
+	tag, filled, owner := "", true, r.s.identity.role()
 	switch st := r.st.tree.(type) {
 	case *ast.CreateSchema:
 		return r.makeSchema(ctx, st)
@@ -83,7 +84,7 @@ func (r *statementRun) runCompoundOnce(ctx context.Context) error {
 			}
 		}
 		if into.Table.Name = st.Name; filled { // qualify the name, or the search path might find another table
-			into.Table.Name.Schema = r.s.currentCatalog().SchemaName(create.Spec.Table.Schema)
+			into.Table.Name.Schema = r.s.catalog.current().SchemaName(create.Spec.Table.Schema)
 		}
 	case *ast.RefreshView:
 		made, err := r.runSubstatement(ctx, st)
@@ -95,8 +96,8 @@ func (r *statementRun) runCompoundOnce(ctx context.Context) error {
 			return err
 		}
 		view := emptied.plan.Tables[0]
-		into.Table.Name = ast.TableName{Schema: r.s.currentCatalog().SchemaName(view.Schema), Name: view.Name}
-		tag, filled, owner = made.plan.Tag, !st.Empty, r.s.currentCatalog().Entry(view.OID, catalog.TableClass).Owner
+		into.Table.Name = ast.TableName{Schema: r.s.catalog.current().SchemaName(view.Schema), Name: view.Name}
+		tag, filled, owner = made.plan.Tag, !st.Empty, r.s.catalog.current().Entry(view.OID, catalog.TableClass).Owner
 	}
 	if filled {
 		in, err := r.insertRows(ctx, into, owner)
@@ -142,4 +143,54 @@ func (r *statementRun) runSubstatement(ctx context.Context, tree ast.Statement) 
 type substatementResult struct {
 	plan *plan.Plan
 	tag  string
+}
+
+// makeSchema executes CREATE SCHEMA with schema elements. The elements are created as the schema's owner, with the
+// new schema first in the search path.
+func (r *statementRun) makeSchema(ctx context.Context, create *ast.CreateSchema) error {
+	s, bare := r.s, *create
+	bare.Elements = nil
+	made, err := r.runSubstatement(ctx, &bare)
+	if err != nil {
+		return err
+	}
+	schema := made.plan.Root.(*plan.ChangeSchema).Change
+	path, _ := s.settings.value("search_path")
+	before := s.settings.override("search_path", expr.QuoteIdent(schema.Schema.Name)+", "+path)
+	defer s.settings.restore(&before)
+	return s.runAs(schema.Owner, securityDefiner, func() error {
+		for _, element := range create.Elements {
+			if err := qualifyElement(schema.Schema.Name, element); err != nil {
+				return err
+			}
+			if _, err := r.runSubstatement(ctx, element); err != nil {
+				return err
+			}
+		}
+		r.result, r.columns = &staticResult{tag: made.tag}, nil
+		return nil
+	})
+}
+
+// qualifyElement qualifies the name in a CREATE SCHEMA element with the new schema. It fails if the element names a
+// different schema.
+func qualifyElement(schema string, element ast.Statement) error {
+	var name *ast.TableName
+	switch e := element.(type) {
+	case *ast.CreateSequence:
+		name = &e.Name
+	case *ast.CreateTable:
+		name = &e.Name
+	case *ast.CreateView:
+		name = &e.Name
+	case *ast.CreateIndex:
+		name = &e.Table
+	default:
+		return nil
+	}
+	if name.Schema != "" && name.Schema != schema {
+		return pgerror.New(pgerror.InvalidSchemaDefinition, "CREATE specifies a schema (%s) different from the one being created (%s)", name.Schema, schema)
+	}
+	name.Schema = schema
+	return nil
 }

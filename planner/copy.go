@@ -42,27 +42,19 @@ const (
 	maxCopyBlocks  = 16
 )
 
-// copier returns the client's COPY interface, or an error if the client does not support COPY.
-func (s *Session) copier() (session.Copier, error) {
-	c, ok := s.startup.Client.(session.Copier)
-	if !ok {
-		return nil, pgerror.NotSupported("COPY by this client")
-	}
-	return c, nil
-}
-
 // attachCopyInput returns a copy of settings that reads the input rows of a COPY FROM from the client.
 func (r *statementRun) attachCopyInput(c *plan.Copy, settings *execute.Settings) (*execute.Settings, error) {
 	if r.input == nil {
-		client, err := r.s.copier()
+		client, err := r.s.conn.copier()
 		if err != nil {
 			return nil, err
 		}
-		r.input = &copyInput{client: client, reportProgress: r.s.reportCopyProgress, held: memory.Reservation{Account: r.s.startup.Memory}, row: memory.Reservation{Account: r.s.startup.Memory}}
-		r.input.space = r.s.disk.NewTempFile(&r.input.held)
+		empty := memory.Reservation{Account: r.s.conn.Memory}
+		r.input = &copyInput{client: client, reportProgress: r.s.conn.activity.SetCopyProgress, held: empty, row: empty}
+		r.input.space = r.s.conn.disk.NewTempFile(&r.input.held)
 	}
 	if r.input.requested && !slices.Equal(r.input.copy.Columns, c.Columns) {
-		r.s.disableReplay() // a replay would fail in the same way
+		r.s.tx.replay.disable() // a replay would fail in the same way
 		return nil, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being sent").
 			WithDetail("The statement changed nothing.").WithHint("Try again.")
 	}
@@ -229,14 +221,14 @@ func (in *copyInput) release() {
 
 // copyOut sends all rows to the client as the data of COPY TO.
 func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) {
-	client, err := r.s.copier()
+	client, err := r.s.conn.copier()
 	if err != nil {
 		return session.Completion{}, err
 	}
 	c := r.plan.Copy
 	writing, fail := context.WithCancelCause(r.outputContext(ctx))
 	defer fail(nil)
-	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.derived.format, Meter: &cancellationMeter{ctx: writing}, Fail: fail}
+	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.settings.derived.format, Meter: &cancellationMeter{ctx: writing}, Fail: fail}
 	if err := client.CopyOut(len(c.Columns), c.Options.Binary); err != nil {
 		return session.Completion{}, err
 	}
@@ -255,7 +247,7 @@ func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) 
 	}
 	var row []datum.Datum
 	done := pgcatalog.CopyProgress{Command: "COPY TO", Table: uint32(c.OID)}
-	defer r.s.reportCopyProgress(pgcatalog.CopyProgress{})
+	defer r.s.conn.activity.SetCopyProgress(pgcatalog.CopyProgress{})
 	appendRow := func(b []byte) []byte {
 		before := len(b)
 		b = w.AppendRow(begin(b), row)
@@ -265,7 +257,7 @@ func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) 
 	for n, told := int64(0), int64(-copyBlockBytes); ; n++ {
 		if done.Bytes-told >= copyBlockBytes {
 			done.Rows, told = n, done.Bytes
-			r.s.reportCopyProgress(done)
+			r.s.conn.activity.SetCopyProgress(done)
 		}
 		var ok bool
 		if row, ok, err = r.next(ctx); err != nil {

@@ -9,14 +9,16 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // declare executes DECLARE. It creates a portal and starts its query immediately, so the cursor shows the state
-// that the transaction sees now, regardless of later changes. source is the full text of the DECLARE statement.
-func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source string) error {
+// that the transaction sees now, regardless of later changes.
+func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error {
+	s := r.s
 	switch {
 	case d.Scroll && d.NoScroll:
 		return pgerror.New(pgerror.InvalidCursorDefinition, "cannot specify both SCROLL and NO SCROLL")
@@ -24,22 +26,22 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 		return errCursorLocks(d)
 	case s.tx.block == implicitBlock && !d.Hold:
 		return errOnlyInTransaction("DECLARE CURSOR")
-	case s.portals[d.Name] != nil:
+	case s.portals.get(d.Name) != nil:
 		return errPortalExists(d.Name)
 	}
 	st := &statement{text: d.Text, fromSQL: true, cursor: true}
-	if err := s.analyzeTree(ctx, st, d.Query); err != nil {
+	if err := s.planner.analyzeTree(ctx, st, d.Query); err != nil {
 		return err
 	}
 	if len(st.description.Params) > 0 {
 		return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))
 	}
-	if err := s.retainStatement(ctx, st, source); err != nil {
+	if err := s.statements.retain(ctx, st, r.st.text); err != nil {
 		return err
 	}
-	p, err := s.newPortal(d.Name)
+	p, err := s.portals.create(d.Name)
 	if err != nil {
-		s.releaseStatement(st)
+		s.statements.release(st)
 		return err
 	}
 	p.begun, p.hold = true, d.Hold
@@ -59,7 +61,7 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 		err = p.run.peek(ctx) // computing the first row fixes the cursor's snapshot
 	}
 	if err != nil {
-		s.dropPortal(p)
+		s.portals.drop(p)
 	}
 	return err
 }
@@ -77,7 +79,7 @@ func errCursorLocks(d *ast.DeclareCursor) error {
 
 // checkNoCursor fails if the statement alters, indexes, truncates or drops a table that an open cursor of the
 // transaction reads.
-func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
+func (set *portalSet) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
 	var tables []catalog.TableRef
 	switch root := p.Root.(type) {
 	case *plan.Truncate:
@@ -91,7 +93,7 @@ func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
 	}
 	for _, ref := range tables {
 		reads := func(t *catalog.Table) bool { return t.ID == ref.ID && !t.IsView() }
-		for _, c := range s.portals {
+		for _, c := range set.byName {
 			if r := &c.run; r.plan != nil && r.st.cursor && !c.detached && slices.ContainsFunc(r.plan.Tables, reads) {
 				return pgerror.New(pgerror.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1), ref.Name)
 			}
@@ -115,16 +117,16 @@ func conflictsWithCursor(tree ast.Statement) bool {
 }
 
 // closeCursor executes CLOSE.
-func (s *Session) closeCursor(st *ast.CloseCursor) (string, error) {
+func (set *portalSet) closeCursor(st *ast.CloseCursor) (string, error) {
 	if st.All {
-		s.closeAllPortals()
+		set.closeAll()
 		return "CLOSE CURSOR ALL", nil
 	}
-	p := s.portals[st.Name]
-	if p == nil || p == s.active {
+	p := set.get(st.Name)
+	if p == nil || p == set.active {
 		return "", errNoCursor(st.Name)
 	}
-	s.dropPortal(p)
+	set.drop(p)
 	return "CLOSE CURSOR", nil
 }
 
@@ -135,11 +137,11 @@ func errNoCursor(name string) error {
 // fetch executes FETCH or the cursor form of MOVE.
 func (r *statementRun) fetch(ctx context.Context, f *ast.Fetch) error {
 	s := r.s
-	p := s.portals[f.Cursor]
+	p := s.portals.get(f.Cursor)
 	if p == nil {
 		return errNoCursor(f.Cursor)
 	}
-	if p == s.active || p.description.Columns == nil || p.done && p.tag == "" && p.scroll == nil {
+	if p == s.portals.active || p.description.Columns == nil || p.done && p.tag == "" && p.scroll == nil {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", f.Cursor)
 	}
 	if !p.begun {
@@ -254,7 +256,7 @@ func (f *fetchResult) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if f.remaining <= 0 {
 		return nil, false, nil
 	}
-	p := f.s.portals[f.name]
+	p := f.s.portals.get(f.name)
 	if p == nil || p.serial != f.serial {
 		return nil, false, errNoCursor(f.name)
 	}
@@ -296,3 +298,58 @@ func (f *fetchResult) Tag(rows int64) string { return "FETCH " + strconv.FormatI
 
 // Close does nothing. The portal stays open at its current position.
 func (f *fetchResult) Close() {}
+
+// cursorKey implements WHERE CURRENT OF. It returns one primary key column of the table row that the cursor is
+// positioned on.
+func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (datum.Datum, error) {
+	p := set.get(name)
+	if p == nil {
+		return datum.Null, errNoCursor(name)
+	}
+	refuse := func(format string, args ...any) (datum.Datum, error) {
+		return datum.Null, pgerror.New(pgerror.InvalidCursorState, "cursor \"%s\" "+format, append([]any{name}, args...)...)
+	}
+	switch {
+	case p.description.Columns == nil:
+		return refuse("is not a SELECT query")
+	case p.detached:
+		return refuse("is held from a previous transaction")
+	}
+	at, count := positionIn(p.run.plan, object.OID(oid))
+	switch {
+	case count > 1:
+		return refuse("has multiple FOR UPDATE/SHARE references to table \"%s\"", table)
+	case count == 0 && p.run.plan != nil && lockOf(p.run.plan) != nil:
+		return refuse("does not have a FOR UPDATE/SHARE reference to table \"%s\"", table)
+	case count == 0:
+		return refuse("is not a simply updatable scan of table \"%s\"", table)
+	}
+	row := p.run.currentRow
+	if c := p.scroll; c != nil {
+		if row = nil; c.onRow() {
+			row = c.rows[c.position-1]
+		}
+	}
+	if row == nil {
+		return refuse("is not positioned on a row")
+	}
+	return row[at.Column+column], nil
+}
+
+// positionIn looks up a table among those that WHERE CURRENT OF can update through a cursor's plan. count is the
+// number of times that the table occurs.
+func positionIn(p *plan.Plan, table object.OID) (at plan.CursorPosition, count int) {
+	if p == nil {
+		return at, 0
+	}
+	q, ok := p.Root.(*plan.Query)
+	if !ok {
+		return at, 0
+	}
+	for _, one := range q.Positions {
+		if one.Table == table {
+			at, count = one, count+1
+		}
+	}
+	return at, count
+}

@@ -12,8 +12,8 @@ import (
 
 // holdCursors reads the remaining rows of all WITH HOLD cursors before a commit, so that the cursors can outlive
 // the transaction.
-func (s *Session) holdCursors(ctx context.Context) error {
-	for _, p := range s.portals {
+func (set *portalSet) holdCursors(ctx context.Context) error {
+	for _, p := range set.byName {
 		if !p.hold || p.detached {
 			continue
 		}
@@ -58,13 +58,13 @@ func (p *portal) materialize(ctx context.Context) error {
 	return nil
 }
 
-// bufferPortalsBeforeWrite is called before a statement that writes. A portal must show the rows that its
+// bufferBeforeWrite is called before a statement that writes. A portal must show the rows that its
 // transaction saw when the portal started, but some plans start reads after they have returned their first row. If
 // the write could affect those reads, the portal's remaining rows are buffered now.
-func (s *Session) bufferPortalsBeforeWrite(ctx context.Context, writes *plan.Plan) error {
-	for _, p := range s.portals {
+func (set *portalSet) bufferBeforeWrite(ctx context.Context, writes *plan.Plan) error {
+	for _, p := range set.byName {
 		r := &p.run
-		if p == s.active || p.done || !r.returnedRow || r.result == nil || r.plan == nil || !r.plan.ReadsAfterFirstRow() {
+		if p == set.active || p.done || !r.returnedRow || r.result == nil || r.plan == nil || !r.plan.ReadsAfterFirstRow() {
 			continue
 		}
 		if _, read := r.result.(*bufferedResult); read || !slices.ContainsFunc(r.plan.Tables, writes.MayChange) {
@@ -77,7 +77,7 @@ func (s *Session) bufferPortalsBeforeWrite(ctx context.Context, writes *plan.Pla
 		if err != nil {
 			p.run.close()
 			p.done, p.scroll, r.currentRow = true, nil, nil
-			return s.clientError(ctx, err) // must not restart the writing statement
+			return err
 		}
 		r.result = &bufferedResult{statementResult: r.result, rows: rows}
 	}

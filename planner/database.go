@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // databaseCatalogCache caches the latest catalog snapshot filtered to each database. All sessions of a node share
@@ -46,12 +44,56 @@ const databaseLookupTimeout = time.Second
 // firstDatabase returns the name of the cluster's first database, as sessions in other databases see it.
 func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog.MaintenanceDatabase) }
 
+// catalogView provides the catalog as a session sees it.
+type catalogView struct {
+	backend *Backend
+	tx      *transaction
+
+	database object.OID // the session's database, or 0 for the cluster's first database
+	// whole is the catalog that current saw last, and filtered is the part of it that belongs to the database.
+	whole, filtered *catalog.Snapshot
+}
+
+// current returns the node's latest catalog, filtered to the session's database. It includes the uncommitted
+// catalog changes of the session's transaction.
+func (v *catalogView) current() *catalog.Snapshot {
+	newest := v.backend.deps.Catalog.Catalog()
+	whole := newest
+	if v.tx.txn != nil {
+		whole = v.tx.txn.Catalog()
+	}
+	switch whole {
+	case v.whole:
+	case newest:
+		v.whole, v.filtered = whole, v.backend.databases.view(whole, v.database)
+	default:
+		v.whole, v.filtered = whole, whole.ForDatabase(v.database)
+	}
+	return v.filtered
+}
+
+// refresh updates the node's catalog from the oracle, so that a statement can be replanned.
+func (v *catalogView) refresh(ctx context.Context) error {
+	err := v.backend.deps.Catalog.Refresh(ctx)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case pgerror.As(err) != nil:
+		return err
+	}
+	v.backend.cfg.Logger.Warn("could not fetch the catalog from the oracle", "error", err)
+	return pgerror.New(pgerror.SerializationFailure, "could not reach the oracle").
+		WithDetail("The statement did not take effect.").WithHint("Try again.")
+}
+
 // findDatabase resolves the database that the client requested. Unless Config.Database is set, any unknown name
 // refers to the first database. The maintenance and template databases, which tools rely on, are created on first
 // use.
-func (s *Session) findDatabase(ctx context.Context) error {
-	known, name := s.backend.deps.Catalog, s.startup.Database
-	first := s.backend.cfg.Database
+func (v *catalogView) findDatabase(ctx context.Context, name string) error {
+	known := v.backend.deps.Catalog
+	first := v.backend.cfg.Database
 	if known.Catalog().DatabaseNamed(name) == nil && name != first {
 		ctx, cancel := context.WithTimeout(ctx, databaseLookupTimeout) // the database may have just been created
 		defer cancel()
@@ -59,10 +101,10 @@ func (s *Session) findDatabase(ctx context.Context) error {
 	}
 	switch d := known.Catalog().DatabaseNamed(name); {
 	case d != nil:
-		s.database = d.OID
-	case name == s.backend.firstDatabase():
+		v.database = d.OID
+	case name == v.backend.firstDatabase():
 	case name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase:
-		return s.makeDatabase(ctx)
+		return v.makeDatabase(ctx, name)
 	case name == catalog.EmptyDatabase:
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "database \"%s\" is not currently accepting connections", name)
 	case first != "":
@@ -73,8 +115,8 @@ func (s *Session) findDatabase(ctx context.Context) error {
 
 // makeDatabase creates the database that the client requested, owned by the bootstrap role. It also succeeds if
 // another client creates the database concurrently.
-func (s *Session) makeDatabase(ctx context.Context) error {
-	b, name := s.backend, s.startup.Database
+func (v *catalogView) makeDatabase(ctx context.Context, name string) error {
+	b := v.backend
 	maker, err := b.openInternal(0)
 	if err != nil {
 		return err
@@ -83,57 +125,25 @@ func (s *Session) makeDatabase(ctx context.Context) error {
 	err = maker.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
 	_ = b.deps.Catalog.Refresh(ctx)
 	if d := b.deps.Catalog.Catalog().DatabaseNamed(name); d != nil {
-		s.database = d.OID
+		v.database = d.OID
 		return nil
 	}
 	return cmp.Or[error](err, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name))
 }
 
-// checkDatabaseUnused fails if the statement drops or renames a database that other sessions are connected to. With
-// FORCE, it terminates those sessions instead.
-func (s *Session) checkDatabaseUnused(p *plan.Plan, tree ast.Statement) error {
-	name, force := "", false
-	switch t := tree.(type) {
-	case *ast.DropDatabase:
-		name, force = t.Name.Name, t.Force
-	case *ast.AlterDatabase:
-		if t.Rename != nil {
-			name = t.Name.Name
+// refreshEnumLabels updates enum parameters to their current labels. A label may have been renamed since the
+// parameters were parsed.
+func (v *catalogView) refreshEnumLabels(params []datum.Datum, types []datum.Type) []datum.Datum {
+	for i, t := range types[:min(len(types), len(params))] {
+		if !t.IsUserDefined() {
+			continue
+		}
+		if d := v.current().Type(t); d != nil && d.Enum != nil {
+			if relabeled, other := d.Enum.Relabel(params[i]); other {
+				params = slices.Clone(params)
+				params[i] = relabeled
+			}
 		}
 	}
-	if name == "" {
-		return nil
-	}
-	of, refused := s.currentCatalog().DatabaseNamed(name), func(n catalog.RequiredPrivilege) bool { return s.actor().CheckPrivilege(&n) != nil }
-	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.RequiredPrivileges, refused) { // do not terminate sessions for a statement that will be rejected
-		return nil
-	}
-	others, err := s.sessionsIn(of.OID)
-	if force {
-		for i := 0; i < len(others) && err == nil; i++ {
-			_, err = s.signal(others[i].PID, true, 0)
-		}
-		return err
-	}
-	const look = 20 * time.Millisecond
-	for left := sessionExitTimeout; left > 0 && len(others) > 0 && err == nil; left -= look {
-		if err = s.sleep(look.Seconds()); err == nil {
-			others, err = s.sessionsIn(of.OID)
-		}
-	}
-	if err == nil && len(others) > 0 {
-		return pgerror.New(pgerror.ObjectInUse, "database \"%s\" is being accessed by other users", name).
-			WithDetail("There are %d other sessions using the database.", len(others))
-	}
-	return err
-}
-
-// sessionExitTimeout is how long DROP DATABASE and ALTER DATABASE ... RENAME wait for other sessions to exit. Their
-// clients may have just disconnected.
-const sessionExitTimeout = 2 * time.Second
-
-// sessionsIn returns the sessions on all nodes that are connected to a database.
-func (s *Session) sessionsIn(database object.OID) ([]pgcatalog.Activity, error) {
-	list, err := s.listActivity()
-	return slices.DeleteFunc(list, func(a pgcatalog.Activity) bool { return a.DatabaseOID != database }), err
+	return params
 }

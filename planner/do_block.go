@@ -14,31 +14,34 @@ const blockSavepoint = "\x00block"
 
 // do executes DO. The statements of the block run as if they were in an explicit transaction.
 func (s *Session) do(ctx context.Context, d *ast.Do) error {
-	s.disableReplay()
-	kind, alone := s.tx.block, s.singleStatement
-	s.tx.block, s.singleStatement = explicitBlock, false
+	s.tx.replay.disable()
+	kind, alone := s.tx.block, s.frame.alone
+	s.tx.block, s.frame.alone = explicitBlock, false
 	defer func() {
-		if s.singleStatement = alone; kind == implicitBlock {
+		if s.frame.alone = alone; kind == implicitBlock {
 			kind = multiStatementBlock
 		}
 		s.tx.block = kind
 	}()
-	s.ensureTxn()
-	return s.doBlock(ctx, &d.Body)
+	s.tx.ensure()
+	return blockInterpreter{s}.doBlock(ctx, &d.Body)
 }
+
+// blockInterpreter executes the PL/pgSQL statements of a DO block in a session.
+type blockInterpreter struct{ s *Session }
 
 // doBlock executes a block. If a handler catches an error, the block's changes are rolled back before the handler
 // runs.
-func (s *Session) doBlock(ctx context.Context, b *ast.Block) error {
+func (in blockInterpreter) doBlock(ctx context.Context, b *ast.Block) error {
 	if len(b.Handlers) == 0 {
-		return s.doSteps(ctx, b.Steps)
+		return in.doSteps(ctx, b.Steps)
 	}
-	if err := s.savepoint(blockSavepoint); err != nil {
+	if err := in.s.tx.savepoint(blockSavepoint); err != nil {
 		return err
 	}
-	failed := s.doSteps(ctx, b.Steps)
+	failed := in.doSteps(ctx, b.Steps)
 	if failed == nil {
-		return s.releaseSavepoint(blockSavepoint)
+		return in.s.releaseSavepoint(blockSavepoint)
 	}
 	e := pgerror.As(failed)
 	if e == nil || ctx.Err() != nil {
@@ -50,61 +53,61 @@ func (s *Session) doBlock(ctx context.Context, b *ast.Block) error {
 		}) {
 			continue
 		}
-		if err := s.rollbackTo(blockSavepoint); err != nil {
+		if err := in.s.rollbackTo(blockSavepoint); err != nil {
 			return err
 		}
-		if err := s.releaseSavepoint(blockSavepoint); err != nil {
+		if err := in.s.releaseSavepoint(blockSavepoint); err != nil {
 			return err
 		}
-		return s.doSteps(ctx, b.Handlers[i].Steps)
+		return in.doSteps(ctx, b.Handlers[i].Steps)
 	}
 	return failed
 }
 
-func (s *Session) doSteps(ctx context.Context, steps []ast.BlockStep) error {
+func (in blockInterpreter) doSteps(ctx context.Context, steps []ast.BlockStep) error {
 	for i := range steps {
-		if err := s.doStep(ctx, &steps[i]); err != nil {
+		if err := in.doStep(ctx, &steps[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Session) doStep(ctx context.Context, step *ast.BlockStep) error {
+func (in blockInterpreter) doStep(ctx context.Context, step *ast.BlockStep) error {
 	switch {
 	case step.Block != nil:
-		return s.doBlock(ctx, step.Block)
+		return in.doBlock(ctx, step.Block)
 	case step.Raise != nil:
 		x := step.Raise
 		e := pgerror.Error{Code: x.Code, Message: x.Message, Detail: x.Detail, Hint: x.Hint}
 		if x.Severity == "ERROR" {
 			return &e
 		}
-		s.sendNotice(x.Severity, e)
+		in.s.conn.sendNotice(x.Severity, e)
 		return nil
 	case step.Branches == nil:
-		_, err := s.doSQL(ctx, step.SQL)
+		_, err := in.doSQL(ctx, step.SQL)
 		return err
 	}
 	for _, b := range step.Branches {
 		holds := b.Condition == ""
 		if !holds {
 			var err error
-			if holds, err = s.doSQL(ctx, b.Condition); err != nil {
+			if holds, err = in.doSQL(ctx, b.Condition); err != nil {
 				return err
 			}
 		}
 		if holds {
-			return s.doSteps(ctx, b.Steps)
+			return in.doSteps(ctx, b.Steps)
 		}
 	}
 	return nil
 }
 
 // doSQL executes one SQL statement of a block. holds reports whether the statement returned true.
-func (s *Session) doSQL(ctx context.Context, text string) (holds bool, err error) {
+func (in blockInterpreter) doSQL(ctx context.Context, text string) (holds bool, err error) {
 	st := &statement{text: text}
-	if err := s.analyze(ctx, st); err != nil {
+	if err := in.s.planner.analyze(ctx, st); err != nil {
 		return false, withoutPosition(err)
 	}
 	switch st.tree.(type) {
@@ -114,7 +117,7 @@ func (s *Session) doSQL(ctx context.Context, text string) (holds bool, err error
 	if len(st.description.Params) > 0 {
 		return false, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $1")
 	}
-	r := &statementRun{s: s, st: st}
+	r := &statementRun{s: in.s, st: st}
 	defer r.close()
 	if err := r.start(ctx); err != nil {
 		return false, withoutPosition(err)

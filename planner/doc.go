@@ -18,6 +18,27 @@
 // A plan stays valid as long as the descriptor versions of its tables do not change. If a partition knows a newer
 // version, the statement is replanned and restarted, which the client does not notice.
 //
+// # Parts of a session
+//
+// Session implements the protocol's calls, and statementRun executes one statement. The state is divided among
+// these types, which newSession connects:
+//
+//	connection        the client's startup data, its notices and its row in pg_stat_activity
+//	statementFrame    the context, side effects and memory of the executing statement
+//	transaction       the transaction block, its modes and savepoints, and its replayLog
+//	catalogView       the catalog of the session's database, with uncommitted changes
+//	identity          the login role, the session user and the current role
+//	nameResolver      the search path
+//	sessionSettings   run-time parameters and the values derived from them
+//	statementPlanner  planning and lookups in the plan cache
+//	statementSet      prepared statements
+//	portalSet         portals and cursors
+//	advisoryLocks     advisory locks
+//	channels          LISTEN and NOTIFY
+//	sequences         nextval, currval and the related functions
+//	temporaryObjects  the temporary schema and ON COMMIT actions
+//	clusterAccess     the sessions, locks and table sizes of all nodes
+//
 // # Prepared statements and portals
 //
 // Prepared statements and portals work as in PostgreSQL. PREPARE shares a namespace with the Parse message, and
@@ -62,7 +83,7 @@
 // 10,000 rows.
 //
 // DDL, TRUNCATE, GRANT and role changes are transactional. The session sees its own uncommitted catalog changes
-// (Session.currentCatalog), and other sessions see them after the commit. A transaction with catalog changes is not
+// (catalogView.current), and other sessions see them after the commit. A transaction with catalog changes is not
 // replayed.
 //
 // MOVE and changes to placement policies and partitions always run as standalone transactions, because the oracle

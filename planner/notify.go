@@ -14,10 +14,22 @@ const (
 	maxPayload     = 7999
 )
 
-// channelStatement executes LISTEN, UNLISTEN or NOTIFY. The statement is recorded as a step, so that a replay of
+// channels implements LISTEN and NOTIFY for a session. The transaction collects the events, which take effect when it
+// commits.
+type channels struct {
+	broker  *notify.Broker // nil if LISTEN and NOTIFY are not available
+	conn    *connection
+	frame   *statementFrame
+	tx      *transaction
+	catalog *catalogView
+
+	listener *notify.Listener // nil until the first LISTEN
+}
+
+// execute executes LISTEN, UNLISTEN or NOTIFY. The statement is recorded as a step, so that a replay of
 // the transaction repeats it.
-func (s *Session) channelStatement(ctx context.Context, st *ast.Channel) (string, error) {
-	if s.backend.deps.Channels == nil && st.Verb != "UNLISTEN" {
+func (c *channels) execute(ctx context.Context, st *ast.Channel) (string, error) {
+	if c.broker == nil && st.Verb != "UNLISTEN" {
 		return "", pgerror.NotSupported("%s", st.Verb).At(st.Position())
 	}
 	event := notify.Event{Channel: st.Name, Payload: st.Payload}
@@ -30,7 +42,7 @@ func (s *Session) channelStatement(ctx context.Context, st *ast.Channel) (string
 	if err := checkNotification(event); err != nil && st.Verb == "NOTIFY" {
 		return "", err
 	}
-	return st.Verb, s.performAndRecord(func(t *execute.Transaction) error { return t.Events().Add(ctx, event) })
+	return st.Verb, c.tx.performAndRecord(func(t *execute.Transaction) error { return t.Events().Add(ctx, event) })
 }
 
 func checkNotification(e notify.Event) error {
@@ -47,57 +59,70 @@ func checkNotification(e notify.Event) error {
 
 // notify implements pg_notify. A statement that uses no table is not replayed with its transaction, so in that case
 // the notification is recorded as a separate replay step.
-func (s *Session) notify(channel, payload string) error {
-	if s.backend.deps.Channels == nil {
+func (c *channels) notify(channel, payload string) error {
+	if c.broker == nil {
 		return pgerror.NotSupported("function pg_notify here")
 	}
 	event := notify.Event{Channel: channel, Payload: payload}
 	if err := checkNotification(event); err != nil {
 		return err
 	}
-	s.effects.notify(s.ensureTxn().Events().Len(), len(s.tx.steps))
-	add := func(t *execute.Transaction) error { return t.Events().Add(s.ctx, event) }
-	if s.tx.inStep {
-		return add(s.ensureTxn())
+	c.frame.effects.notify(c.tx.ensure().Events().Len(), len(c.tx.replay.steps))
+	add := func(t *execute.Transaction) error { return t.Events().Add(c.frame.ctx, event) }
+	if c.frame.inStep {
+		return add(c.tx.ensure())
 	}
-	return s.performAndRecord(add)
+	return c.tx.performAndRecord(add)
 }
 
-// applyChannelEvents applies the LISTEN, UNLISTEN and NOTIFY events of a committed transaction.
-func (s *Session) applyChannelEvents(events []notify.Event) {
+// apply applies the LISTEN, UNLISTEN and NOTIFY events of a committed transaction.
+func (c *channels) apply(events []notify.Event) {
 	var list []notify.Notification
 	for _, e := range events {
 		if e.Kind == notify.Notifies {
-			list = append(list, notify.Notification{PID: s.startup.PID, Channel: e.Channel, Payload: e.Payload, Database: s.database})
+			list = append(list, notify.Notification{PID: c.conn.PID, Channel: e.Channel, Payload: e.Payload, Database: c.catalog.database})
 			continue
 		}
-		if s.listener == nil && e.Kind == notify.Listens {
-			s.listener = s.backend.deps.Channels.Open(s.startup.PID, s.database, s.startup.Memory.OpenSibling(), s.startup.Wake)
+		if c.listener == nil && e.Kind == notify.Listens {
+			c.listener = c.broker.Open(c.conn.PID, c.catalog.database, c.conn.Memory.OpenSibling(), c.conn.Wake)
 		}
 		switch {
-		case s.listener == nil:
+		case c.listener == nil:
 		case e.Kind == notify.Listens:
-			s.listener.Listen(e.Channel)
+			c.listener.Listen(e.Channel)
 		default:
-			s.listener.Unlisten(e.Channel)
+			c.listener.Unlisten(e.Channel)
 		}
 	}
 	if list != nil {
-		s.backend.deps.Channels.Send(list)
+		c.broker.Send(list)
 	}
 }
 
-// Notifications calls each for every notification that has arrived since the previous call.
-func (s *Session) Notifications(each func(notify.Notification)) {
-	if s.listener != nil {
-		s.listener.Take(each)
+// take calls each for every notification that has arrived since the previous call.
+func (c *channels) take(each func(notify.Notification)) {
+	if c.listener != nil {
+		c.listener.Take(each)
 	}
 }
 
-// channels returns the channels that the session is listening on.
-func (s *Session) channels() []string {
-	if s.listener == nil {
+// list returns the channels that the session is listening on.
+func (c *channels) list() []string {
+	if c.listener == nil {
 		return nil
 	}
-	return s.listener.Channels()
+	return c.listener.Channels()
+}
+
+// unlistenAll stops listening on all channels immediately.
+func (c *channels) unlistenAll() {
+	if c.listener != nil {
+		c.listener.Unlisten("")
+	}
+}
+
+func (c *channels) close() {
+	if c.listener != nil {
+		c.listener.Close()
+	}
 }

@@ -158,11 +158,11 @@ func (st *statement) sharesPlan() bool {
 }
 
 // sharedPlan returns the cached plan for the statement's fingerprint, or nil if there is none.
-func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
+func (pl *statementPlanner) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 	if len(st.declared) > 0 {
 		return nil
 	}
-	plans := s.backend.plans
+	plans := pl.backend.plans
 	if len(st.text) > plans.MaxText() {
 		return nil
 	}
@@ -177,17 +177,17 @@ func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 	if f.parameters = plans.Parameters(f.fingerprint.Text); len(f.parameters) == 0 {
 		return nil
 	}
-	return s.lookUpPlan(f.key(st.settings), snap)
+	return pl.lookUpPlan(f.key(st.settings), snap)
 }
 
 // useSharedPlan assigns the shared plan to a statement. It reports false if there is no shared plan or if the
 // literals are not valid values for its parameters.
-func (s *Session) useSharedPlan(st *statement, snap *catalog.Snapshot) bool {
-	p := s.sharedPlan(st, snap)
+func (pl *statementPlanner) useSharedPlan(st *statement, snap *catalog.Snapshot) bool {
+	p := pl.sharedPlan(st, snap)
 	if p == nil {
 		return false
 	}
-	values, ok := st.fingerprinted.values(p.ParamContextTypes, s.inputFormat())
+	values, ok := st.fingerprinted.values(p.ParamContextTypes, pl.inputFormat())
 	if ok {
 		st.plan, st.snap, st.literals = p, snap, values
 		st.description = session.Statement{Params: []datum.Type{}, Columns: p.Columns}
@@ -197,28 +197,28 @@ func (s *Session) useSharedPlan(st *statement, snap *catalog.Snapshot) bool {
 
 // learnFingerprint determines and caches which literals can become parameters, unless that is already known for the
 // fingerprint.
-func (s *Session) learnFingerprint(st *statement, tree ast.Statement) {
+func (pl *statementPlanner) learnFingerprint(st *statement, tree ast.Statement) {
 	if f := st.fingerprinted; f != nil && f.parameters == nil {
 		f.findParameters(tree)
-		s.backend.plans.PutParameters(f.fingerprint.Text, f.parameters)
+		pl.backend.plans.PutParameters(f.fingerprint.Text, f.parameters)
 	}
 }
 
 // cacheSharedPlan is called after a statement has been planned. When it sees a fingerprint for the second time, it
 // builds and caches the shared plan.
-func (s *Session) cacheSharedPlan(ctx context.Context, st *statement) {
+func (pl *statementPlanner) cacheSharedPlan(ctx context.Context, st *statement) {
 	f := st.fingerprinted
 	if f == nil || st.deferred || !st.plan.Cacheable {
 		return
 	}
-	if len(f.parameters) == 0 || s.filtersLargeTable(ctx, st.plan) {
+	if len(f.parameters) == 0 || pl.filtersLargeTable(ctx, st.plan) {
 		return
 	}
-	plans, key := s.backend.plans, f.key(st.settings)
+	plans, key := pl.backend.plans, f.key(st.settings)
 	if plans.MarkFirstSeen(key) {
 		return
 	}
-	if p := s.planTemplate(ctx, st); p == nil || !plans.Put(key, p) {
+	if p := pl.planTemplate(ctx, st); p == nil || !plans.Put(key, p) {
 		plans.PutParameters(f.fingerprint.Text, []plancache.LiteralParam{})
 	}
 }
@@ -228,19 +228,19 @@ const largeTableRows = 10_000
 
 // filtersLargeTable reports whether a query filters a full scan of a large table. It is better to plan that query
 // with its literals, because the optimizer can then fold constants and find common subexpressions.
-func (s *Session) filtersLargeTable(ctx context.Context, p *plan.Plan) bool {
+func (pl *statementPlanner) filtersLargeTable(ctx context.Context, p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
 	return ok && slices.ContainsFunc(p.Scans(q.Stage), func(scan *plan.Scan) bool {
 		if a := scan.Access; !a.All || a.Lookup != nil || a.Entries != nil || scan.Program.Filter == nil || scan.Limit != nil {
 			return false
 		}
-		rows, _ := s.backend.tableRows(ctx, scan.Table)
+		rows, _ := pl.backend.tableRows(ctx, scan.Table)
 		return rows >= largeTableRows
 	})
 }
 
 // planTemplate builds the shared plan for st's fingerprint. It returns nil if that is not possible.
-func (s *Session) planTemplate(ctx context.Context, st *statement) *plan.Plan {
+func (pl *statementPlanner) planTemplate(ctx context.Context, st *statement) *plan.Plan {
 	t, err := st.fingerprinted.parseTemplate(ctx, st.text)
 	if err != nil {
 		return nil
@@ -249,13 +249,21 @@ func (s *Session) planTemplate(ctx context.Context, st *statement) *plan.Plan {
 		if p.Index >= len(st.fingerprinted.parameters) {
 			return datum.Null, false
 		}
-		v, err := expr.ReadLiteral(st.fingerprinted.text(st.fingerprinted.parameters[p.Index]), p.Typ, s.inputFormat())
+		v, err := expr.ReadLiteral(st.fingerprinted.text(st.fingerprinted.parameters[p.Index]), p.Typ, pl.inputFormat())
 		return v, err == nil
 	}
-	p, err := s.bindTo(ctx, t, st.snap)
+	p, err := pl.bindTo(ctx, t, st.snap)
 	if err != nil || usesFencedTable(p) || len(p.Params) != len(t.declared) {
 		return nil
 	}
 	p.Normalized = st.normalized(ctx)
 	return p
+}
+
+// inputFormat returns the format for parsing literals. It reserves memory for values that are much larger than
+// their text.
+func (pl *statementPlanner) inputFormat() *datum.Format {
+	pl.input = *pl.settings.derived.format
+	pl.input.Reserve = pl.settings.derived.execution.Reserve
+	return &pl.input
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -43,13 +44,13 @@ func participationOf(p *plan.Plan) txnParticipation {
 // none of the state of a multi-statement transaction.
 func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (e *execute.Execution, joined bool, err error) {
 	x, lock := s.backend.deps.Executor, lockOf(p)
-	if s.tx.readOnly && (!p.ReadOnly || lock != nil) && !s.writesOnlyTempTables(p) {
+	if s.tx.modes.readOnly && (!p.ReadOnly || lock != nil) && !s.temporary.writesOnlyTempTables(p) {
 		return nil, false, errReadOnly(p, lock)
 	}
 	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
 	// so its own waits must be identifiable by a transaction ID.
-	alone := s.singleStatement && s.tx.txn == nil && s.tx.block != explicitBlock && !s.advisory.holdsAny()
-	s.tx.inStep = false
+	alone := s.frame.alone && s.tx.txn == nil && s.tx.block != explicitBlock && !s.advisory.holdsAny()
+	s.frame.inStep = false
 	switch part := participationOf(p); {
 	case part == standaloneTransaction:
 		e, err = s.executeStandalone(ctx, p, params, settings)
@@ -65,10 +66,10 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		return e, false, err
 	}
 	if execute.ChangesSchema(p.Root) {
-		s.disableReplay() // the objects that it claims stay locked until the transaction ends
+		s.tx.replay.disable() // the objects that it claims stay locked until the transaction ends
 	}
-	s.tx.inStep = true
-	e, err = x.Start(ctx, p, params, settings, s.ensureTxn())
+	s.frame.inStep = true
+	e, err = x.Start(ctx, p, params, settings, s.tx.ensure())
 	return e, true, err
 }
 
@@ -83,7 +84,7 @@ func (s *Session) executeStandalone(ctx context.Context, p *plan.Plan, params []
 	}
 	e, err := s.backend.deps.Executor.Start(ctx, p, params, settings, nil)
 	if err == nil {
-		s.committed = s.executed + 1
+		s.batch.committed = s.batch.executed + 1
 	}
 	return e, err
 }
@@ -131,4 +132,40 @@ func errReadOnly(p *plan.Plan, lock *plan.Lock) error {
 		what += " " + lock.Mode.String()
 	}
 	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
+}
+
+// executeUnchecked executes a plan without checking privileges.
+func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
+	p.RequiredPrivileges = nil
+	e, _, err := s.execute(ctx, p, nil, s.settings.derived.execution)
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+	for {
+		if _, more, err := e.Next(ctx); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// executeInternal executes an internal statement that drops or empties temporary objects. This is allowed in a READ
+// ONLY transaction, but a transaction that has started reading from a snapshot cannot drop anything.
+func (s *Session) executeInternal(ctx context.Context, text string) error {
+	if s.tx.modes.readOnly {
+		s.tx.modes.readOnly = false
+		defer s.tx.setReadOnly(true)
+	}
+	tree, err := dialect.Parse(ctx, text)
+	if err != nil {
+		return err
+	}
+	p, err := s.planner.bindTo(ctx, &statement{tree: tree}, s.names.snapshot())
+	if err != nil {
+		return err
+	}
+	if drop, ok := p.Root.(*plan.Drop); ok {
+		drop.Notices = nil // the client did not issue this statement
+	}
+	return s.executeUnchecked(ctx, p)
 }

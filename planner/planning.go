@@ -5,38 +5,126 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-func (s *Session) planKeyOf(st *statement) plancache.Key {
+// statementPlanner finds or builds the plans of a session's statements. The plans are cached in the Backend.
+type statementPlanner struct {
+	backend    *Backend
+	conn       *connection
+	frame      *statementFrame
+	tx         *transaction
+	catalog    *catalogView
+	identity   *identity
+	names      *nameResolver
+	settings   *sessionSettings
+	statements *statementSet
+	portals    *portalSet
+	temporary  *temporaryObjects
+	functions  *expr.Session
+
+	input datum.Format // storage for the result of inputFormat
+}
+
+// planSettings returns the settings that a plan depends on. The search path is the one that nameResolver.snapshot
+// computed last.
+func (pl *statementPlanner) planSettings() plancache.Settings {
+	key := pl.settings.derived.plan
+	key.Path = pl.names.path.key
+	return key
+}
+
+// analyze parses and plans a statement, or finds its cached plan, and determines its parameter types and result
+// columns.
+func (pl *statementPlanner) analyze(ctx context.Context, st *statement) error {
+	// Use the same snapshot for the lookup and for st.snap. A plan that is marked valid for a newer snapshot than
+	// it was checked against would be restarted endlessly.
+	snap := pl.names.snapshot()
+	st.settings = pl.planSettings()
+	if p := pl.cachedPlan(st, snap); p != nil {
+		pl.tx.queried = true // name resolution counts as a query
+		st.setDescription(p)
+		st.plan, st.snap = p, snap
+		return nil
+	}
+	if pl.useSharedPlan(st, snap) {
+		pl.tx.queried = true
+		return nil
+	}
+	began := pl.backend.deps.Clock.Now()
+	tree, err := st.tree, error(nil)
+	if tree == nil {
+		if tree, err = dialect.Parse(ctx, st.text); err != nil {
+			return err
+		}
+	}
+	pl.learnFingerprint(st, tree)
+	err = pl.analyzeTree(ctx, st, tree)
+	st.planningTime = pl.backend.deps.Clock.Now().Sub(began)
+	if err == nil {
+		pl.cacheSharedPlan(ctx, st)
+	}
+	return err
+}
+
+func (pl *statementPlanner) analyzeTree(ctx context.Context, st *statement, tree ast.Statement) error {
+	st.tree = tree
+	if tree == nil {
+		return nil
+	}
+	st.settings = pl.planSettings()
+	if st.deferred = bind.BindsAtExecution(tree); st.deferred {
+		if u, ok := tree.(*ast.Unsupported); ok && !(pl.tx.failed && allowedWhenAborted(tree)) {
+			return pgerror.NotSupported("%s", u.What).At(u.Position())
+		}
+		if _, query := tree.(*ast.DeclareCursor); query {
+			pl.tx.queried = true
+		}
+		st.description.Params = []datum.Type{}
+		st.description.Columns = pl.utilityColumns(tree)
+		return nil
+	}
+	pl.tx.queried = true // name resolution counts as a query
+	p, err := pl.bind(ctx, st)
+	if err != nil {
+		return err
+	}
+	st.setDescription(p)
+	st.plan = p
+	return nil
+}
+
+func (pl *statementPlanner) planKeyOf(st *statement) plancache.Key {
 	return plancache.Key{Text: st.text, Params: plancache.ParamsKey(st.declared), Settings: st.settings, Cursor: st.cursor}
 }
 
 // cachedPlan returns the node's cached plan for a statement, or nil if there is none that is valid for the catalog
 // snapshot.
-func (s *Session) cachedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
-	return s.lookUpPlan(s.planKeyOf(st), snap)
+func (pl *statementPlanner) cachedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
+	return pl.lookUpPlan(pl.planKeyOf(st), snap)
 }
 
 // lookUpPlan looks up a plan in the cache. If the plan's tables use row-level security, the plan must have been
 // built for a role with the same row security policies as the current role.
-func (s *Session) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.Plan {
-	p := s.backend.plans.Get(key, snap)
-	if p == nil || s.canReusePlan(p) {
+func (pl *statementPlanner) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.Plan {
+	p := pl.backend.plans.Get(key, snap)
+	if p == nil || pl.canReusePlan(p) {
 		return p
 	}
-	key.Security = s.actor().SecurityKey(p.RowSecurityTables)
-	if p = s.backend.plans.Get(key, snap); p == nil || !s.canReusePlan(p) {
+	key.Security = pl.identity.actor().SecurityKey(p.RowSecurityTables)
+	if p = pl.backend.plans.Get(key, snap); p == nil || !pl.canReusePlan(p) {
 		return nil
 	}
 	return p
@@ -44,17 +132,18 @@ func (s *Session) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.Pl
 
 // canReusePlan reports whether planning for this session would produce the same plan. That requires that the same
 // row security policies apply and that no newer statistics are available for join planning.
-func (s *Session) canReusePlan(p *plan.Plan) bool {
-	if p.StatsVersion != 0 && p.StatsVersion != s.backend.deps.Executor.Statistics().Version() {
+func (pl *statementPlanner) canReusePlan(p *plan.Plan) bool {
+	if p.StatsVersion != 0 && p.StatsVersion != pl.backend.deps.Executor.Statistics().Version() {
 		return false
 	}
-	return len(p.RowSecurityTables) == 0 || p.SecurityKey == s.actor().SecurityKey(p.RowSecurityTables) &&
-		!(s.derived.noRowSecurity && strings.Contains(p.SecurityKey, catalog.KeySecured))
+	return len(p.RowSecurityTables) == 0 || p.SecurityKey == pl.identity.actor().SecurityKey(p.RowSecurityTables) &&
+		!(pl.settings.derived.noRowSecurity && strings.Contains(p.SecurityKey, catalog.KeySecured))
 }
 
 // bind plans a statement against the node's catalog. If it gets an error that a stale catalog could explain, it
-// refreshes the catalog from the oracle and tries again.
-func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
+// refreshes the catalog from the oracle and tries once more. If a schema change is in progress, it waits and binds
+// again, within the same limits as a restart.
+func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 	if st.tree == nil {
 		tree, err := dialect.Parse(ctx, st.text)
 		if err != nil {
@@ -62,42 +151,48 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 		}
 		st.tree = tree
 	}
-	if _, locks := st.tree.(*ast.LockTable); locks && s.tx.block == implicitBlock {
+	if _, locks := st.tree.(*ast.LockTable); locks && pl.tx.block == implicitBlock {
 		return nil, errOnlyInTransaction("LOCK TABLE")
 	}
-	if err := s.prepareTemporary(ctx, st.tree); err != nil {
+	if err := pl.temporary.prepare(ctx, st.tree); err != nil {
 		return nil, err
 	}
 	if needsLatestCatalog(st.tree) {
-		if err := s.refreshCatalog(ctx); err != nil {
+		if err := pl.catalog.refresh(ctx); err != nil {
 			return nil, err
 		}
 	}
-	for refreshed := false; ; refreshed = true {
-		snap := s.catalog()
-		st.settings = s.derived.plan
-		p, err := s.bindTo(ctx, st, snap)
+	var firstWait time.Time
+	for attempt := 0; ; attempt++ {
+		snap := pl.names.snapshot()
+		st.settings = pl.planSettings()
+		p, err := pl.bindTo(ctx, st, snap)
 		if err == nil {
-			if err = s.waitForSchemaChange(ctx, p, snap); err != nil {
-				return nil, err
-			}
-			if p != nil && usesFencedTable(p) { // the schema change has finished, so bind again
+			if usesFencedTable(p) {
+				if now := pl.backend.deps.Clock.Now(); firstWait.IsZero() {
+					firstWait = now
+				} else if attempt > maxRestarts && now.Sub(firstWait) > restartTime {
+					return nil, errRepeatedSchemaChanges()
+				}
+				if err := pl.waitForSchemaChange(ctx, p, snap); err != nil {
+					return nil, err
+				}
 				continue
 			}
 			if st.text != "" && !st.deferred && !st.sharesPlan() {
 				p.Normalized = st.normalized(ctx)
-				s.backend.plans.Put(s.planKeyOf(st), p)
+				pl.backend.plans.Put(pl.planKeyOf(st), p)
 			}
 			st.snap = snap
 			return p, nil
 		}
-		if refreshed || !dependsOnCatalog(err) {
+		if attempt > 0 || !dependsOnCatalog(err) {
 			return nil, err
 		}
-		if err := s.refreshCatalog(ctx); err != nil {
+		if err := pl.catalog.refresh(ctx); err != nil {
 			return nil, err
 		}
-		if s.currentCatalog() == snap {
+		if pl.catalog.current() == snap {
 			return nil, err
 		}
 	}
@@ -115,23 +210,26 @@ func needsLatestCatalog(tree ast.Statement) bool {
 	return false
 }
 
-func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snapshot) (*plan.Plan, error) {
+func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *catalog.Snapshot) (*plan.Plan, error) {
 	for _, t := range st.declared {
 		if t.IsUserDefined() && !t.IsCIText() && snap.Type(t) == nil {
 			return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", t.OID)
 		}
 	}
-	s.planGrowthMemory.Release()
+	pl.frame.planGrowthMemory.Release()
+	b, derived := pl.backend, &pl.settings.derived
 	return define.Statement(ctx, st.tree, bind.Config{
-		Catalog: snap, PlacementPolicies: s.backend.deps.Policies, Params: st.declared,
-		Format: s.derived.format, Database: s.startup.Database, User: s.derived.acting.name, SessionUser: s.derived.owner.name, Role: s.role(),
-		Parse: dialect.Parse, Session: &s.functions, InitialDatabase: s.backend.firstDatabase(),
-		Rows:              func(t *catalog.Table) (int64, bool) { return s.backend.tableRows(ctx, t) },
-		Statistics:        func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
-		StatisticsVersion: s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.derived.plan.Disabled,
-		NoRowSecurity: s.derived.noRowSecurity, ParseSetting: s.parseStoredSetting, Reserve: s.reserve, TimeSlices: s.backend.cfg.Turns, SearchPath: s.derived.path.schemas, CreationSchema: s.derived.path.target,
-		ReservePlanMemory: func(bytes int64) error { return s.planGrowthMemory.Add(ctx, bytes) },
-		Cursor:            st.cursor, TempSchema: s.temporary.schema, Notice: s.derived.settings.Notice,
+		Catalog: snap, PlacementPolicies: b.deps.Policies, Params: st.declared, Peek: st.peek, Cursor: st.cursor,
+		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
+		User: pl.identity.acting.name, SessionUser: pl.identity.owner.name, Role: pl.identity.role(),
+		SearchPath: pl.names.path.schemas, CreationSchema: pl.names.path.target, TempSchema: pl.names.tempSchema,
+		Format: derived.format, Disabled: derived.plan.Disabled, NoRowSecurity: derived.noRowSecurity,
+		Parse: dialect.Parse, ParseSetting: pl.settings.parseStored, Session: pl.functions,
+		Notice: derived.execution.Notice, Reserve: pl.frame.reserve, TimeSlices: b.cfg.Turns,
+		ReservePlanMemory: func(bytes int64) error { return pl.frame.planGrowthMemory.Add(ctx, bytes) },
+		Rows:              func(t *catalog.Table) (int64, bool) { return b.tableRows(ctx, t) },
+		Statistics:        func(t *catalog.Table) *statistics.Table { return b.statistics(ctx, t) },
+		StatisticsVersion: b.deps.Executor.Statistics().Version(),
 	})
 }
 
@@ -171,56 +269,34 @@ func exclusiveHolder(p *plan.Plan) (id object.TransactionID) {
 }
 
 // waitForSchemaChange waits while a table of the plan is fenced by a schema change, because no statement may start
-// with a fenced descriptor. lock_timeout applies to the wait.
-func (s *Session) waitForSchemaChange(ctx context.Context, p *plan.Plan, snap *catalog.Snapshot) error {
-	if !usesFencedTable(p) {
-		return nil
-	}
-	if most := s.derived.settings.LockTimeout; most > 0 {
-		var stop context.CancelFunc
-		ctx, stop = context.WithTimeoutCause(ctx, most, execute.ErrLockTimeout)
-		defer stop()
-	}
-	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, 100*time.Millisecond) {
-		if err := s.refreshCatalog(ctx); err != nil {
+// with a fenced descriptor. This is a wait for a lock: it ends with the schema change, a deadlock, lock_timeout or
+// the end of ctx.
+func (pl *statementPlanner) waitForSchemaChange(ctx context.Context, p *plan.Plan, snap *catalog.Snapshot) error {
+	ctx, stop := pl.settings.withLockTimeout(ctx)
+	defer stop()
+	var delay backoff.Exponential
+	for n := 1; ; n++ {
+		if err := pl.catalog.refresh(ctx); err != nil {
 			return err
 		}
 		if n%8 == 0 { // check for deadlock after 0.1 s, then about once per second
-			if err := s.tx.txn.Await(ctx, exclusiveHolder(p)); err != nil {
+			if err := pl.tx.txn.Await(ctx, exclusiveHolder(p)); err != nil {
 				return err
 			}
 		}
-		if now := s.currentCatalog(); now != snap && !plancache.IsValid(p, now) {
+		if now := pl.catalog.current(); now != snap && !plancache.IsValid(p, now) {
 			return nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := pause(ctx, delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
+			return err
 		}
 	}
-}
-
-// refreshCatalog updates the node's catalog from the oracle, so that a statement can be replanned.
-func (s *Session) refreshCatalog(ctx context.Context) error {
-	err := s.backend.deps.Catalog.Refresh(ctx)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case pgerror.As(err) != nil:
-		return err
-	}
-	s.logger().Warn("could not fetch the catalog from the oracle", "error", err)
-	return pgerror.New(pgerror.SerializationFailure, "could not reach the oracle").
-		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
 
 // planFor returns a currently valid plan for a prepared statement, and replans the statement if necessary.
-func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error) {
-	snap := s.catalog()
-	if st.plan != nil && st.plan.Cacheable && st.settings == s.derived.plan && s.canReusePlan(st.plan) {
+func (pl *statementPlanner) planFor(ctx context.Context, st *statement) (*plan.Plan, error) {
+	snap := pl.names.snapshot()
+	if st.plan != nil && st.plan.Cacheable && st.settings == pl.planSettings() && pl.canReusePlan(st.plan) {
 		if st.snap == snap {
 			return st.plan, nil
 		}
@@ -229,11 +305,11 @@ func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error
 			return st.plan, nil
 		}
 	}
-	st.settings, st.literals = s.derived.plan, nil
-	p := s.cachedPlan(st, snap)
+	st.settings, st.literals = pl.planSettings(), nil
+	p := pl.cachedPlan(st, snap)
 	if p == nil {
 		var err error
-		if p, err = s.bind(ctx, st); err != nil {
+		if p, err = pl.bind(ctx, st); err != nil {
 			return nil, shiftErrorPosition(err, st.offset)
 		}
 	} else {
@@ -242,9 +318,36 @@ func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error
 	if !st.deferred && !st.simple && !sameResult(st.description.Columns, p.Columns) {
 		return nil, errResultChanged()
 	}
-	if err := s.adjustPlanMemory(ctx, st, p); err != nil {
+	if err := pl.statements.adjustPlanMemory(ctx, st, p); err != nil {
 		return nil, err
 	}
 	st.plan = p
 	return p, nil
+}
+
+// preparse parses a statement unless a plan for it is cached. It does not plan the statement, because the preceding
+// statements may affect the plan.
+func (pl *statementPlanner) preparse(ctx context.Context, st *statement) (err error) {
+	snap := pl.names.snapshot()
+	st.settings = pl.planSettings()
+	if pl.cachedPlan(st, snap) == nil && pl.sharedPlan(st, snap) == nil {
+		st.tree, err = dialect.Parse(ctx, st.text)
+	}
+	return err
+}
+
+// rejectParams returns the error for a parameter in a simple query, which cannot supply parameter values.
+func (pl *statementPlanner) rejectParams(ctx context.Context, st *statement) error {
+	tree, err := dialect.Parse(ctx, st.text)
+	if err != nil {
+		return err
+	}
+	_, err = define.Statement(ctx, tree, bind.Config{
+		Catalog: pl.names.snapshot(), SearchPath: pl.names.path.schemas, PlacementPolicies: pl.backend.deps.Policies,
+		NoParams: true, Format: pl.settings.derived.format, Database: pl.conn.Database, Parse: dialect.Parse,
+	})
+	if err != nil {
+		return err
+	}
+	return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))
 }

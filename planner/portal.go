@@ -45,7 +45,7 @@ func (s *Session) Bind(ctx context.Context, name, statement string, params []dat
 }
 
 func (s *Session) bindPortal(ctx context.Context, name, statement string, params []datum.Datum, formats []int16) error {
-	st := s.statements[statement]
+	st := s.statements.get(statement)
 	if st == nil {
 		return errNoStatement(statement)
 	}
@@ -56,18 +56,18 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 		return pgerror.New(pgerror.ProtocolViolation, "bind message supplies %d parameters, but prepared statement \"%s\" requires %d",
 			len(params), statement, len(st.description.Params))
 	}
-	if st.plan != nil && st.snap != s.currentCatalog() {
-		if _, err := s.planFor(ctx, st); err != nil {
+	if st.plan != nil && st.snap != s.catalog.current() {
+		if _, err := s.planner.planFor(ctx, st); err != nil {
 			return err
 		}
 	}
-	if old := s.portals[name]; old != nil {
+	if old := s.portals.get(name); old != nil {
 		if name != "" {
 			return errPortalExists(name)
 		}
-		s.dropPortal(old)
+		s.portals.drop(old)
 	}
-	p, err := s.newPortal(name)
+	p, err := s.portals.create(name)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 		size += params[i].MemoryBytes()
 	}
 	if err := p.held.Add(ctx, size); err != nil {
-		s.dropPortal(p)
+		s.portals.drop(p)
 		return err
 	}
 	p.run = statementRun{s: s, st: st, params: params, columns: st.description.Columns}
@@ -85,7 +85,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 	if st.plan == nil {
 		return nil
 	}
-	if lock := lockOf(st.plan); lock != nil && s.tx.readOnly && !s.writesOnlyTempTables(st.plan) {
+	if lock := lockOf(st.plan); lock != nil && s.tx.modes.readOnly && !s.temporary.writesOnlyTempTables(st.plan) {
 		return errReadOnly(st.plan, lock)
 	}
 	if isConstantQuery(st.plan) {
@@ -107,7 +107,7 @@ func (p *portal) evaluateConstants(ctx context.Context) error {
 
 // start starts executing the portal's statement.
 func (p *portal) start(ctx context.Context) error {
-	p.begun, p.run.startedAt = true, p.run.s.began
+	p.begun, p.run.startedAt = true, p.run.s.frame.began
 	if err := p.run.start(ctx); err != nil {
 		return err
 	}
@@ -117,28 +117,9 @@ func (p *portal) start(ctx context.Context) error {
 	return nil
 }
 
-// newPortal creates and registers an empty portal. It fails if the session has too many portals.
-func (s *Session) newPortal(name string) (*portal, error) {
-	if len(s.portals) >= s.backend.cfg.Portals {
-		return nil, pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d portals", s.backend.cfg.Portals)
-	}
-	p := s.sparePortal
-	if s.sparePortal = nil; p == nil {
-		p = &portal{}
-	}
-	s.portalsCreated++
-	*p = portal{name: name, serial: s.portalsCreated, createdAt: s.functions.StatementTime, savepointDepth: len(s.tx.savepoints), description: session.Portal{Formats: p.description.Formats}, held: memory.Reservation{Account: s.startup.Memory}}
-	s.portals[name] = p
-	return p, nil
-}
-
-func errPortalExists(name string) error {
-	return pgerror.New(pgerror.DuplicateCursor, "cursor \"%s\" already exists", name)
-}
-
 // Portal describes a portal.
 func (s *Session) Portal(name string) (*session.Portal, error) {
-	p := s.portals[name]
+	p := s.portals.get(name)
 	if p == nil {
 		return nil, s.clientError(context.Background(), errNoPortal(name))
 	}
@@ -150,75 +131,31 @@ func (s *Session) Portal(name string) (*session.Portal, error) {
 
 // ClosePortal closes the named portal, if it exists.
 func (s *Session) ClosePortal(name string) {
-	if p := s.portals[name]; p != nil {
-		s.dropPortal(p)
+	if p := s.portals.get(name); p != nil {
+		s.portals.drop(p)
 	}
-}
-
-func (s *Session) dropPortal(p *portal) {
-	delete(s.portals, p.name)
-	p.run.close()
-	if p.run.st != nil {
-		s.releaseStatement(p.run.st)
-	}
-	p.name, p.description.Columns, p.run, p.scroll = "", nil, statementRun{}, nil
-	p.held.Release()
-	s.sparePortal = p
-}
-
-// closePortals closes all portals except the active portal and held cursors from earlier transactions.
-func (s *Session) closePortals() {
-	for _, p := range s.portals {
-		if p != s.active && !p.detached {
-			s.dropPortal(p)
-		}
-	}
-}
-
-// closeAllPortals closes all portals except the active portal, including held cursors.
-func (s *Session) closeAllPortals() {
-	for _, p := range s.portals {
-		if p != s.active {
-			s.dropPortal(p)
-		}
-	}
-}
-
-// stopPortals stops the portals that were created at the given savepoint depth or deeper. Afterwards they can only
-// be closed.
-func (s *Session) stopPortals(level int) {
-	for _, p := range s.portals {
-		if p.savepointDepth >= level && p != s.active && !p.detached {
-			p.run.close()
-			p.done, p.tag, p.scroll, p.run.currentRow = true, "", nil, nil
-		}
-	}
-}
-
-func errNoPortal(name string) error {
-	return pgerror.New(pgerror.InvalidCursorName, "portal \"%s\" does not exist", name)
 }
 
 // Execute runs a portal or resumes a suspended one.
 func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last bool, sink session.RowSink) (session.Completion, error) {
 	ctx, end := s.beginCall(ctx)
 	defer end()
-	p := s.portals[name]
+	p := s.portals.get(name)
 	if p == nil {
 		err := s.clientError(ctx, errNoPortal(name))
 		s.abortOnError()
 		return session.Completion{}, err
 	}
-	s.reportActive(p.run.st.text)
-	s.singleStatement, s.active = last, p
+	s.conn.activity.SetActive(p.run.st.text, s.functions.StatementTime, s.functions.TransactionTime)
+	s.frame.alone, s.portals.active = last, p
 	done, err := p.execute(ctx, maxRows, sink)
-	s.active = nil
+	s.portals.active = nil
 	if err == nil {
 		if !done.Suspended {
-			s.executed++
+			s.batch.executed++
 		}
 		if p.closeAfterExecute {
-			s.dropPortal(p)
+			s.portals.drop(p)
 		}
 		return done, nil
 	}
@@ -239,21 +176,21 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSin
 		return p.executeCompleted()
 	case !p.begun:
 		if err := p.start(ctx); err != nil {
-			p.run.s.recordStatement(&p.run, "", err)
+			p.run.s.tx.recordStatement(&p.run, "", err)
 			return session.Completion{}, err
 		}
 	}
 	before := p.run.rowCount
 	done, err := p.run.drain(ctx, maxRows, sink)
-	p.elapsed += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.began)
+	p.elapsed += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.frame.began)
 	switch {
 	case err != nil:
-		p.run.s.recordStatement(&p.run, "", err)
+		p.run.s.tx.recordStatement(&p.run, "", err)
 	case done.Suspended:
-		p.run.s.disableReplay() // a partly fetched portal cannot be replayed
+		p.run.s.tx.replay.disable() // a partly fetched portal cannot be replayed
 	default:
-		p.run.s.recordStatement(&p.run, done.Tag, nil)
-		p.run.s.recordUsage(ctx, &p.run, done.Tag, p.elapsed)
+		p.run.s.tx.recordStatement(&p.run, done.Tag, nil)
+		p.run.recordUsage(ctx, done.Tag, p.elapsed)
 		if before > 0 {
 			done.Tag = p.tagOf(p.run.rowCount-before, done.Tag)
 		}

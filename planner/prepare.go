@@ -12,13 +12,14 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// prepare executes the SQL statement PREPARE. source is the full text of that statement.
-func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) error {
-	if s.statements[p.Name] != nil {
+// prepare executes the SQL statement PREPARE.
+func (r *statementRun) prepare(ctx context.Context, p *ast.Prepare) error {
+	s := r.s
+	if s.statements.get(p.Name) != nil {
 		return errStatementExists(p.Name)
 	}
 	st := &statement{name: p.Name, text: p.Text, fromSQL: true}
-	types := bind.New(ctx, bind.Config{Catalog: s.catalog(), SearchPath: s.derived.path.schemas})
+	types := bind.New(ctx, bind.Config{Catalog: s.names.snapshot(), SearchPath: s.names.path.schemas})
 	for _, n := range p.Types {
 		t, domain, err := types.TypeOrDomain(n)
 		if err = cmp.Or(err, types.Interrupted()); err != nil {
@@ -33,19 +34,19 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 	}
 	// Analyze the existing tree, whose positions are relative to the PREPARE. Parsing the inner text again would
 	// make error positions relative to that text.
-	if err := s.analyzeTree(ctx, st, p.Statement); err != nil {
+	if err := s.planner.analyzeTree(ctx, st, p.Statement); err != nil {
 		return err
 	}
 	if st.deferred {
 		return pgerror.NotSupported("PREPARE of this statement").At(p.Position())
 	}
 	st.tree = nil // replanning parses the statement's own text
-	return s.storeStatement(ctx, st, source)
+	return s.statements.store(ctx, st, r.st.text)
 }
 
 // resolvePrepared returns the prepared statement that an EXECUTE names, and the values of its parameters.
 func (r *statementRun) resolvePrepared(ctx context.Context, x *ast.Execute) (*statement, []datum.Datum, error) {
-	st := r.s.statements[x.Name]
+	st := r.s.statements.get(x.Name)
 	if st == nil {
 		return nil, nil, errNoStatement(x.Name)
 	}
@@ -96,7 +97,7 @@ func (r *statementRun) executePrepared(ctx context.Context, x *ast.Execute) erro
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	if s.adjustPlanMemory(ctx, st, inner.plan) == nil { // without memory for the new plan, replan next time
+	if s.statements.adjustPlanMemory(ctx, st, inner.plan) == nil { // without memory for the new plan, replan next time
 		st.plan, st.snap, st.settings, st.literals = inner.plan, inner.snap, inner.settings, inner.literals
 	}
 	r.result, r.columns, r.plan = &nestedResult{in}, in.columns, in.plan
@@ -123,7 +124,7 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 	query := &ast.Select{}
 	for i, a := range args {
 		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // a domain's type modifier affects how the text is parsed
-			format := *s.derived.format
+			format := *s.settings.derived.format
 			format.Meter = &cancellationMeter{ctx: ctx}
 			value, err := datum.ParseText(text.Text, types[i], &format)
 			if err != nil {
@@ -135,16 +136,16 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 			}
 			a = &ast.Literal{Pos: text.Pos, Kind: ast.String, Text: string(written)}
 		}
-		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.catalog(), types[i])}})
+		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: astTypeName(s.names.snapshot(), types[i])}})
 	}
 	p, err := bind.Statement(ctx, query, bind.Config{
-		Catalog: s.catalog(), SearchPath: s.derived.path.schemas, PlacementPolicies: s.backend.deps.Policies,
-		Format: s.derived.format, Database: s.startup.Database, Reserve: s.reserve,
+		Catalog: s.names.snapshot(), SearchPath: s.names.path.schemas, PlacementPolicies: s.backend.deps.Policies,
+		Format: s.settings.derived.format, Database: s.conn.Database, Reserve: s.frame.reserve,
 	})
 	if err != nil {
 		return nil, err
 	}
-	x, err := s.backend.deps.Executor.Start(ctx, p, nil, s.derived.settings, nil)
+	x, err := s.backend.deps.Executor.Start(ctx, p, nil, s.settings.derived.execution, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -168,18 +169,34 @@ func astTypeName(snap *catalog.Snapshot, t datum.Type) ast.TypeName {
 	return name
 }
 
-// deallocate executes DEALLOCATE.
-func (s *Session) deallocate(d *ast.Deallocate) (string, error) {
-	if d.All {
-		for name := range s.statements {
-			if name != "" {
-				s.dropStatement(name)
-			}
-		}
-		return "DEALLOCATE ALL", nil
+// explainedExecute returns the EXECUTE inside an EXPLAIN EXECUTE, or nil for any other statement.
+func explainedExecute(tree ast.Statement) *ast.Execute {
+	e, ok := tree.(*ast.Explain)
+	if !ok {
+		return nil
 	}
-	if d.Name == "" || !s.dropStatement(d.Name) {
-		return "", errNoStatement(d.Name)
+	x, _ := e.Statement.(*ast.Execute)
+	return x
+}
+
+// explainPrepared executes EXPLAIN for the prepared statement that x names, with x's arguments as parameter values.
+func (r *statementRun) explainPrepared(ctx context.Context, x *ast.Execute) error {
+	st, params, err := r.resolvePrepared(ctx, x)
+	if err != nil {
+		return err
 	}
-	return "DEALLOCATE", nil
+	explain := *r.st.tree.(*ast.Explain)
+	if explain.Statement, err = dialect.Parse(ctx, st.text); err != nil {
+		return err
+	}
+	if _, nested := explain.Statement.(*ast.Explain); nested || explain.Statement == nil {
+		return pgerror.NotSupported("EXPLAIN of this statement").At(x.Position())
+	}
+	in := statementRun{s: r.s, st: &statement{text: r.st.text, tree: &explain, deferred: true, declared: st.description.Params}, params: params}
+	if err := in.start(ctx); err != nil {
+		return err
+	}
+	r.s.tx.replay.disable() // as with EXECUTE, the name may later refer to another statement
+	r.result, r.columns, r.plan = &nestedResult{in}, in.columns, in.plan
+	return nil
 }

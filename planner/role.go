@@ -18,90 +18,107 @@ type loginCounts struct {
 	sessions map[object.RoleID]int // guarded by mu
 }
 
+// identity owns the roles of a session: the role that logged in, the session user and the current role.
+type identity struct {
+	backend *Backend
+	conn    *connection
+	frame   *statementFrame
+	catalog *catalogView
+	values  *settings.Values
+
+	login object.RoleID // role that logged in; 0 for a client without a role, which has all privileges
+	// assumedRoles maps the names used in SET ROLE and SET SESSION AUTHORIZATION to the role IDs that they had at
+	// that time.
+	assumedRoles  map[string]object.RoleID
+	security      securityContext // overrides the current role during Session.runAs
+	owner, acting roleIdentity    // the session user and the current role, as computed by refresh
+	cachedActor   *catalog.Actor  // cached result of actor
+}
+
 // logIn logs the client in as the requested role, if that role may log in. If the client did not have to
 // authenticate and the role does not exist, the session gets the privileges of the bootstrap role. That is safe
 // because the client could have requested the bootstrap role directly.
-func (s *Session) logIn(ctx context.Context) error {
-	known := s.backend.deps.Catalog
-	role := known.Catalog().Role(s.startup.User)
-	if role == nil && s.startup.Authenticated { // the role may have just been created
+func (ident *identity) logIn(ctx context.Context) error {
+	known := ident.backend.deps.Catalog
+	role := known.Catalog().Role(ident.conn.User)
+	if role == nil && ident.conn.Authenticated { // the role may have just been created
 		_ = known.Refresh(ctx)
-		role = known.Catalog().Role(s.startup.User)
+		role = known.Catalog().Role(ident.conn.User)
 	}
 	switch {
-	case role == nil && s.startup.Authenticated:
-		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" does not exist", s.startup.User)
+	case role == nil && ident.conn.Authenticated:
+		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" does not exist", ident.conn.User)
 	case role != nil && !role.Login:
-		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" is not permitted to log in", s.startup.User)
+		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" is not permitted to log in", ident.conn.User)
 	}
-	if err := s.findDatabase(ctx); err != nil {
+	if err := ident.catalog.findDatabase(ctx, ident.conn.Database); err != nil {
 		return err
 	}
 	switch {
-	case s.startup.Reserved && (role == nil || !role.Superuser):
+	case ident.conn.Reserved && (role == nil || !role.Superuser):
 		return pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already").
 			WithDetail("The remaining connection slots are reserved for superusers.").
 			WithHint("Use a connection pool, limit individual roles with ALTER ROLE ... CONNECTION LIMIT, or raise limits.connections in the server's configuration.")
 	case role == nil:
 		return nil
 	}
-	if !s.mayConnect(role.ID) && (known.Refresh(ctx) != nil || !s.mayConnect(role.ID)) {
-		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for database \"%s\"", s.startup.Database).
+	if !ident.mayConnect(role.ID) && (known.Refresh(ctx) != nil || !ident.mayConnect(role.ID)) {
+		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for database \"%s\"", ident.conn.Database).
 			WithDetail("User does not have CONNECT privilege.")
 	}
-	e := &s.backend.logins
+	e := &ident.backend.logins
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if role.ConnectionLimit >= 0 && !role.Superuser && e.sessions[role.ID] >= role.ConnectionLimit {
-		return pgerror.New(pgerror.TooManyConnections, "too many connections for role \"%s\"", s.startup.User)
+		return pgerror.New(pgerror.TooManyConnections, "too many connections for role \"%s\"", ident.conn.User)
 	}
 	if e.sessions == nil {
 		e.sessions = make(map[object.RoleID]int)
 	}
 	e.sessions[role.ID]++
-	s.login = role.ID
+	ident.login = role.ID
 	if !role.Superuser {
-		s.startup.Memory.SetOwner(memory.Owner(role.ID))
+		ident.conn.Memory.SetOwner(memory.Owner(role.ID))
 	}
 	return nil
 }
 
 // mayConnect reports whether a role has the CONNECT privilege on the database, according to the node's catalog.
-func (s *Session) mayConnect(role object.RoleID) bool {
-	need := catalog.RequiredPrivilege{OID: s.currentCatalog().DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Connect}
-	return s.currentCatalog().Actor(role).CheckPrivilege(&need) == nil
+func (ident *identity) mayConnect(role object.RoleID) bool {
+	need := catalog.RequiredPrivilege{OID: ident.catalog.current().DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Connect}
+	return ident.catalog.current().Actor(role).CheckPrivilege(&need) == nil
 }
 
 // logOut removes the session from its role's connection count.
-func (s *Session) logOut() {
-	if s.login == 0 {
+func (ident *identity) logOut() {
+	if ident.login == 0 {
 		return
 	}
-	e := &s.backend.logins
+	e := &ident.backend.logins
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.sessions[s.login]--; e.sessions[s.login] == 0 {
-		delete(e.sessions, s.login)
+	if e.sessions[ident.login]--; e.sessions[ident.login] == 0 {
+		delete(e.sessions, ident.login)
 	}
-	s.login = 0
+	ident.login = 0
 }
 
 // role returns the ID of the current role.
-func (s *Session) role() object.RoleID { return s.derived.acting.id }
+func (ident *identity) role() object.RoleID { return ident.acting.id }
 
 // actor returns the current role with its privileges according to the node's latest catalog. Every execution calls
 // it, so the result is cached until the catalog or the role changes.
-func (s *Session) actor() *catalog.Actor {
-	snap, id := s.currentCatalog(), s.role()
-	if s.cachedActor == nil || !s.cachedActor.Is(id, snap) {
-		s.cachedActor = snap.Actor(id)
-		s.cachedActor.Database = s.startup.Database
+func (ident *identity) actor() *catalog.Actor {
+	snap, id := ident.catalog.current(), ident.role()
+	if ident.cachedActor == nil || !ident.cachedActor.Is(id, snap) {
+		ident.cachedActor = snap.Actor(id)
+		ident.cachedActor.Database = ident.conn.Database
 	}
-	return s.cachedActor
+	return ident.cachedActor
 }
 
-func (s *Session) roleOf(id object.RoleID) *catalog.Role {
-	if r := s.currentCatalog().RoleByID(id); r != nil {
+func (ident *identity) roleOf(id object.RoleID) *catalog.Role {
+	if r := ident.catalog.current().RoleByID(id); r != nil {
 		return r
 	}
 	return &catalog.Role{ID: id}
@@ -114,62 +131,78 @@ type roleIdentity struct {
 }
 
 // authenticated returns the role that logged in.
-func (s *Session) authenticated() roleIdentity {
-	if s.login == 0 {
-		return roleIdentity{s.startup.User, catalog.BootstrapRole}
+func (ident *identity) authenticated() roleIdentity {
+	if ident.login == 0 {
+		return roleIdentity{ident.conn.User, catalog.BootstrapRole}
 	}
-	return roleIdentity{s.startup.User, s.login}
+	return roleIdentity{ident.conn.User, ident.login}
+}
+
+// loginIsSuperuser reports whether the role that logged in is a superuser.
+func (ident *identity) loginIsSuperuser() bool {
+	return ident.catalog.current().Actor(ident.authenticated().id).Superuser
+}
+
+// refresh recomputes the session user and the current role. The current role is that of the innermost runAs call, if
+// there is one, and otherwise the role that the session's settings select.
+func (ident *identity) refresh() {
+	ident.owner, ident.acting = ident.identities()
+	if ident.security.active() {
+		ident.acting = ident.security.role
+	}
 }
 
 // identities returns the session user (owner) and the role selected by SET ROLE (acting), which defaults to the
 // session user.
-func (s *Session) identities() (owner, acting roleIdentity) {
-	owner = s.authenticated()
-	if name, _ := s.settingValue("session_authorization"); name != owner.name {
-		owner = roleIdentity{name, s.assumedRoles[name]}
+func (ident *identity) identities() (owner, acting roleIdentity) {
+	owner = ident.authenticated()
+	if name := ident.values.Get("session_authorization"); name != owner.name {
+		owner = roleIdentity{name, ident.assumedRoles[name]}
 	}
 	acting = owner
-	if name, _ := s.settingValue("role"); name != settings.NoRole {
-		acting = roleIdentity{name, s.assumedRoles[name]}
+	if name := ident.values.Get("role"); name != settings.NoRole {
+		acting = roleIdentity{name, ident.assumedRoles[name]}
 	}
 	return owner, acting
 }
 
-// resetRoleOnAuthChange undoes SET ROLE if the changed parameter is session_authorization.
-func (s *Session) resetRoleOnAuthChange(key string, local bool) {
-	if key == "session_authorization" {
-		s.assign(settings.ByKey("role"), "role", settings.NoRole, local)
-	}
-}
-
-// checkIdentityChange validates a new value for the parameter role or session_authorization. Only superusers may
+// checkChange validates a new value for the parameter role or session_authorization. Only superusers may
 // change session_authorization. SET ROLE requires membership in the target role.
-func (s *Session) checkIdentityChange(key, name string) error {
-	login := s.authenticated()
+func (ident *identity) checkChange(key, name string) error {
+	login := ident.authenticated()
 	if key == "role" && name == settings.NoRole || key == "session_authorization" && name == login.name {
 		return nil
 	}
-	role := s.currentCatalog().Role(name)
-	if role == nil && name == login.name && s.login == 0 { // the client logged in under a name that has no role
-		role = s.roleOf(login.id)
+	role := ident.catalog.current().Role(name)
+	if role == nil && name == login.name && ident.login == 0 { // the client logged in under a name that has no role
+		role = ident.roleOf(login.id)
 	}
-	if role == nil && s.ctx != nil { // the role may have just been created
-		_ = s.backend.deps.Catalog.Refresh(s.ctx)
-		role = s.currentCatalog().Role(name)
+	if role == nil && ident.frame.ctx != nil { // the role may have just been created
+		_ = ident.backend.deps.Catalog.Refresh(ident.frame.ctx)
+		role = ident.catalog.current().Role(name)
 	}
 	if role == nil {
 		return pgerror.New(pgerror.InvalidParameterValue, "role \"%s\" does not exist", name)
 	}
 	if key == "role" {
-		if owner := s.roleOf(s.derived.owner.id); !owner.Superuser && !s.currentCatalog().IsMember(owner.ID, role.ID) {
+		if owner := ident.roleOf(ident.owner.id); !owner.Superuser && !ident.catalog.current().IsMember(owner.ID, role.ID) {
 			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set role \"%s\"", name)
 		}
-	} else if role.ID != login.id && !s.roleOf(login.id).Superuser {
+	} else if role.ID != login.id && !ident.roleOf(login.id).Superuser {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set session authorization")
 	}
-	if s.assumedRoles == nil {
-		s.assumedRoles = make(map[string]object.RoleID)
+	if ident.assumedRoles == nil {
+		ident.assumedRoles = make(map[string]object.RoleID)
 	}
-	s.assumedRoles[name] = role.ID
+	ident.assumedRoles[name] = role.ID
 	return nil
+}
+
+// quotaRole returns the role whose quota of shared resources the session is charged to. It returns 0 if no quota
+// applies, as for superusers.
+func (ident *identity) quotaRole() object.RoleID {
+	if role := ident.catalog.current().RoleByID(ident.login); role != nil && !role.Superuser {
+		return role.ID
+	}
+	return 0
 }

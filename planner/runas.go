@@ -25,7 +25,7 @@ type securityContext struct {
 	role roleIdentity
 	// changed holds the earlier values of the settings that the innermost restricted operation has changed. It is nil
 	// outside such an operation.
-	changed *settingsUndo
+	changed *settings.Undo
 }
 
 func (c securityContext) active() bool     { return c.role.id != 0 }
@@ -38,62 +38,44 @@ func (c securityContext) restricted() bool { return c.changed != nil }
 // Calls can be nested, and everything within a restricted operation is restricted. The caller's state is restored however
 // fn ends. Therefore fn must finish its work: rows that are computed after it returns are computed as the caller.
 func (s *Session) runAs(role object.RoleID, mode securityMode, fn func() error) error {
-	outer := s.security
-	inner := securityContext{role: s.derived.acting, changed: outer.changed}
+	outer := s.identity.security
+	inner := securityContext{role: s.identity.acting, changed: outer.changed}
 	if role != inner.role.id {
-		inner.role = roleIdentity{s.roleOf(role).Name, role}
+		inner.role = roleIdentity{s.identity.roleOf(role).Name, role}
 	}
 	defer s.setSecurityContext(outer)
 	if mode == securityRestricted {
-		inner.changed = new(settingsUndo)
-		defer s.restoreSettings(inner.changed)
-		defer s.setReadOnly(s.tx.readOnly) // the only transaction mode that can change after the first query
+		inner.changed = new(settings.Undo)
+		defer s.settings.restore(inner.changed)
+		defer s.tx.setReadOnly(s.tx.modes.readOnly) // the only transaction mode that can change after the first query
 	}
 	s.setSecurityContext(inner)
 	return fn()
 }
 
-// runAsDefiner implements execute.Settings.RunAs.
-func (s *Session) runAsDefiner(role object.RoleID, fn func() error) error {
-	return s.runAs(role, securityDefiner, fn)
-}
-
 // setSecurityContext installs c and recomputes everything that depends on the current role.
 func (s *Session) setSecurityContext(c securityContext) {
-	s.security = c
-	s.derived.acting = s.currentRole()
-	s.functions.User = s.derived.acting.name
-	s.derived.path.actor = nil
-	s.catalog()
-}
-
-// currentRole returns the role whose privileges apply. That is the role of the innermost runAs call, if any, and
-// otherwise the role selected by the session's settings.
-func (s *Session) currentRole() roleIdentity {
-	if s.security.active() {
-		return s.security.role
-	}
-	_, acting := s.identities()
-	return acting
+	s.identity.security = c
+	s.refreshRoles()
 }
 
 // checkRoleChange rejects a change of role or session_authorization within runAs. Such a change is checked against the
 // session's user, so the code could otherwise gain the caller's privileges.
-func (s *Session) checkRoleChange(known *settings.Setting) error {
-	if !known.Identity || !s.security.active() {
+func (ident *identity) checkRoleChange(known *settings.Setting) error {
+	if !known.Identity || !ident.security.active() {
 		return nil
 	}
 	within := "security-definer function"
-	if s.security.restricted() {
+	if ident.security.restricted() {
 		within = "security-restricted operation"
 	}
 	return pgerror.New(pgerror.InsufficientPrivilege, "cannot set parameter \"%s\" within %s", known.Name, within)
 }
 
 // checkRestricted rejects a statement that creates or drops session state within a restricted operation. Temporary
-// objects are rejected by prepareTemporary.
-func (s *Session) checkRestricted(tree ast.Statement) error {
-	if !s.security.restricted() {
+// objects are rejected by temporaryObjects.prepare.
+func (ident *identity) checkRestricted(tree ast.Statement) error {
+	if !ident.security.restricted() {
 		return nil
 	}
 	switch st := tree.(type) {

@@ -41,16 +41,16 @@ func (s runAsSession) must(statements ...string) {
 }
 
 func (s runAsSession) as(role string, mode securityMode, fn func() error) error {
-	return s.runAs(s.currentCatalog().Role(role).ID, mode, fn)
+	return s.runAs(s.catalog.current().Role(role).ID, mode, fn)
 }
 
 // expect checks the current role and the value of lock_timeout.
 func (s runAsSession) expect(role, lockTimeout string) {
 	s.t.Helper()
-	shown, _ := s.displayedSetting("lock_timeout")
-	if s.actor().Name != role || s.functions.User != role || s.functions.SessionUser != "postgres" || shown != lockTimeout {
+	shown, _ := s.settings.displayed("lock_timeout")
+	if s.identity.actor().Name != role || s.functions.User != role || s.functions.SessionUser != "postgres" || shown != lockTimeout {
 		s.t.Errorf("role %s, current_user %s, session_user %s, lock_timeout %s; want %s and %s",
-			s.actor().Name, s.functions.User, s.functions.SessionUser, shown, role, lockTimeout)
+			s.identity.actor().Name, s.functions.User, s.functions.SessionUser, shown, role, lockTimeout)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestRunAsNests(t *testing.T) {
 		return nil
 	})
 	s.expect("postgres", "1ms")
-	if s.tx.readOnly {
+	if s.tx.modes.readOnly {
 		t.Error("the transaction stayed read-only")
 	}
 	s.must("ROLLBACK")

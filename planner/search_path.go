@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
@@ -23,36 +24,43 @@ type searchPath struct {
 	target  object.OID        // schema for new tables; 0 if there is none
 	names   []string          // schema names, without the implicitly added schemas
 	key     string            // schemas encoded for plancache.Settings
-	source  *pgcatalog.Source // cached by Session.catalogSource; nil until needed
+	source  *pgcatalog.Source // cached by nameResolver.source; nil until needed
 }
 
-// currentCatalog returns the node's latest catalog, filtered to the session's database. It includes the uncommitted
-// catalog changes of the session's transaction.
-func (s *Session) currentCatalog() *catalog.Snapshot {
-	newest := s.backend.deps.Catalog.Catalog()
-	whole := newest
-	if s.tx.txn != nil {
-		whole = s.tx.txn.Catalog()
-	}
-	switch whole {
-	case s.cachedCatalog.whole:
-	case newest:
-		s.cachedCatalog.whole, s.cachedCatalog.in = whole, s.backend.databases.view(whole, s.database)
-	default:
-		s.cachedCatalog.whole, s.cachedCatalog.in = whole, whole.ForDatabase(s.database)
-	}
-	return s.cachedCatalog.in
+// nameResolver resolves the names of catalog objects with the session's search path.
+type nameResolver struct {
+	catalog   *catalogView
+	identity  *identity
+	values    *settings.Values
+	functions *expr.Session
+	newSource func(*catalog.Snapshot) *pgcatalog.Source
+
+	tempSchema string     // name of the session's temporary schema, which may not exist yet
+	path       searchPath // kept up to date by snapshot
 }
 
-// catalog returns currentCatalog and brings the session's search path up to date with it.
-func (s *Session) catalog() *catalog.Snapshot {
-	snap := s.currentCatalog()
-	if actor := s.actor(); s.derived.path.actor != actor {
-		text, _ := s.settingValue("search_path")
-		names, _ := settings.SplitNames(text)
-		s.derived.path = newSearchPath(snap, actor, names, s.derived.acting.name, s.temporary.schema)
-		s.derived.plan.Path = s.derived.path.key
-		s.functions.Schemas = s.derived.path.names
+// refresh recomputes the search path after a change of the settings or of the current role.
+func (r *nameResolver) refresh() {
+	r.path.actor = nil
+	r.snapshot()
+}
+
+// source returns the source from which pg_catalog is computed for this session. It also resolves names such as
+// 'account'::regclass.
+func (r *nameResolver) source() *pgcatalog.Source {
+	if snap := r.snapshot(); r.path.source == nil || r.path.source.Snapshot != snap {
+		r.path.source = r.newSource(snap)
+	}
+	return r.path.source
+}
+
+// snapshot returns the session's current catalog and brings the search path up to date with it.
+func (r *nameResolver) snapshot() *catalog.Snapshot {
+	snap := r.catalog.current()
+	if actor := r.identity.actor(); r.path.actor != actor {
+		names, _ := settings.SplitNames(r.values.Get("search_path"))
+		r.path = newSearchPath(snap, actor, names, r.identity.acting.name, r.tempSchema)
+		r.functions.Schemas = r.path.names
 	}
 	return snap
 }
@@ -92,16 +100,16 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 
 // resolveRelation resolves a possibly qualified name such as 'schema.name', as a cast to regclass does. It calls
 // find for each candidate schema until find returns true. The role needs USAGE on the schema.
-func (s *Session) resolveRelation(text string, find func(catalog.QualifiedName) bool) error {
-	if err := s.catalogSource().CheckUsage(text); err != nil {
+func (r *nameResolver) resolveRelation(text string, find func(catalog.QualifiedName) bool) error {
+	if err := r.source().CheckUsage(text); err != nil {
 		return err
 	}
-	return s.resolveRelationUnchecked(text, find)
+	return r.resolveRelationUnchecked(text, find)
 }
 
 // resolveRelationUnchecked is like resolveRelation but skips the privilege check. It is for names that may have
 // come from an OID or from a stored expression.
-func (s *Session) resolveRelationUnchecked(text string, find func(catalog.QualifiedName) bool) error {
+func (r *nameResolver) resolveRelationUnchecked(text string, find func(catalog.QualifiedName) bool) error {
 	missing := pgerror.New(pgerror.UndefinedTable, "relation \"%s\" does not exist", text)
 	var parts []string
 	for rest := strings.TrimSpace(text); ; {
@@ -114,11 +122,11 @@ func (s *Session) resolveRelationUnchecked(text string, find func(catalog.Qualif
 		}
 		rest = strings.TrimSpace(after[1:])
 	}
-	snap, name := s.catalog(), parts[len(parts)-1]
+	snap, name := r.snapshot(), parts[len(parts)-1]
 	if len(parts) > 1 {
 		of := parts[len(parts)-2]
 		if of == "pg_temp" {
-			of = s.temporary.schema
+			of = r.tempSchema
 		}
 		schema := snap.Schema(of)
 		if schema == nil {
@@ -129,10 +137,42 @@ func (s *Session) resolveRelationUnchecked(text string, find func(catalog.Qualif
 		}
 		return missing
 	}
-	for _, schema := range s.derived.path.schemas {
+	for _, schema := range r.path.schemas {
 		if find(catalog.QualifiedName{Schema: schema, Name: name}) {
 			return nil
 		}
 	}
 	return missing
+}
+
+// FindTable resolves a possibly qualified table name.
+func (r *nameResolver) FindTable(text string) (t *catalog.Table, err error) {
+	snap := r.snapshot()
+	err = r.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool { t = snap.TablesByName[n]; return t != nil })
+	return t, err
+}
+
+// FindSequence resolves a possibly qualified sequence name.
+func (r *nameResolver) FindSequence(text string) (seq *catalog.Definition, err error) {
+	snap, table := r.snapshot(), ""
+	err = r.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool {
+		if seq = snap.Definition(n); seq == nil && snap.TablesByName[n] != nil {
+			table = n.Name
+		}
+		return seq != nil || table != ""
+	})
+	if err == nil && table != "" {
+		err = pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a sequence", table)
+	}
+	return seq, err
+}
+
+func systemTable(snap *catalog.Snapshot, n catalog.QualifiedName) bool {
+	switch n.Schema {
+	case catalog.ServerSchema:
+		return plan.LookupVirtual(n.Name) != nil
+	case catalog.CatalogSchema, catalog.InformationSchema:
+		return pgcatalog.Lookup(snap.SchemaByID(n.Schema).Name, n.Name) != nil
+	}
+	return false
 }

@@ -4,56 +4,76 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// noteSequenceValue remembers a value that a sequence has generated, for currval and lastval.
-func (s *Session) noteSequenceValue(seq object.OID, value int64) {
-	s.lastSequence = seq
-	s.setCurrval(seq, value)
+// sequences implements the sequence functions for a session.
+type sequences struct {
+	backend  *Backend
+	frame    *statementFrame
+	tx       *transaction
+	catalog  *catalogView
+	identity *identity
+	names    *nameResolver
+
+	values sequenceValues
 }
 
-// recordNextval calls noteSequenceValue for a result of nextval. A replay skips statements that use no table, but
+// sequenceValues holds the results of currval and lastval.
+type sequenceValues struct {
+	current map[object.OID]int64
+	last    object.OID // the sequence that most recently generated a value
+}
+
+// restore replaces the remembered values. The zero value discards them.
+func (sq *sequences) restore(v sequenceValues) { sq.values = v }
+
+// note remembers a value that a sequence has generated, for currval and lastval.
+func (sq *sequences) note(seq object.OID, value int64) {
+	sq.values.last = seq
+	sq.setCurrval(seq, value)
+}
+
+// recordNextval calls note for a result of nextval. A replay skips statements that use no table, but
 // it repeats the earlier statements, which draw new values. The value from a statement without tables is therefore
 // recorded as a separate replay step, so that currval and lastval still return it.
-func (s *Session) recordNextval(seq object.OID, value int64) error {
-	if s.tx.txn == nil || s.tx.inStep {
-		s.noteSequenceValue(seq, value)
+func (sq *sequences) recordNextval(seq object.OID, value int64) error {
+	if sq.tx.txn == nil || sq.frame.inStep {
+		sq.note(seq, value)
 		return nil
 	}
-	return s.performAndRecord(func(*execute.Transaction) error {
-		s.noteSequenceValue(seq, value)
+	return sq.tx.performAndRecord(func(*execute.Transaction) error {
+		sq.note(seq, value)
 		return nil
 	})
 }
 
 // setCurrval sets the value that currval returns for a sequence.
-func (s *Session) setCurrval(seq object.OID, value int64) {
-	if s.sequences == nil {
-		s.sequences = make(map[object.OID]int64)
+func (sq *sequences) setCurrval(seq object.OID, value int64) {
+	if sq.values.current == nil {
+		sq.values.current = make(map[object.OID]int64)
 	}
-	s.sequences[seq] = value
+	sq.values.current[seq] = value
 }
 
-// sequence implements nextval, currval and lastval.
-func (s *Session) sequence(function, name string) (int64, error) {
+// call implements nextval, currval and lastval.
+func (sq *sequences) call(function, name string) (int64, error) {
 	if function != "nextval" {
-		if err := s.guardSideEffect(); err != nil { // a replay would draw different values than the client received
+		if err := sq.tx.replay.guardSideEffect(); err != nil { // a replay would draw different values than the client received
 			return 0, err
 		}
-		s.effects.readSequences(s)
+		sq.frame.effects.readSequences(sq.values)
 	}
 	if function == "lastval" {
-		return s.lastVal()
+		return sq.lastVal()
 	}
-	seq, err := s.findSequence(name)
+	seq, err := sq.names.FindSequence(name)
 	if err != nil {
 		return 0, err
 	}
@@ -61,21 +81,21 @@ func (s *Session) sequence(function, name string) (int64, error) {
 	if function == "currval" {
 		rights = sequenceReadPrivileges
 	}
-	if err := s.checkSequencePrivilege(seq, rights); err != nil {
+	if err := sq.checkPrivilege(seq, rights); err != nil {
 		return 0, err
 	}
 	switch function {
 	case "nextval":
-		if err := s.checkSequenceWritable(function, seq); err != nil {
+		if err := sq.checkWritable(function, seq); err != nil {
 			return 0, err
 		}
-		v, err := s.backend.deps.Executor.NextValue(s.ctx, s.tx.txn, seq.OID)
+		v, err := sq.backend.deps.Executor.NextValue(sq.frame.ctx, sq.tx.txn, seq.OID)
 		if err != nil {
 			return 0, err
 		}
-		return v, s.recordNextval(seq.OID, v)
+		return v, sq.recordNextval(seq.OID, v)
 	case "currval":
-		v, ok := s.sequences[seq.OID]
+		v, ok := sq.values.current[seq.OID]
 		if !ok {
 			return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "currval of sequence \"%s\" is not yet defined in this session", seq.Name)
 		}
@@ -89,84 +109,69 @@ const sequenceReadPrivileges = privilege.Usage | privilege.Select
 
 // lastVal implements lastval. It returns currval of the sequence that most recently generated a value in this
 // session.
-func (s *Session) lastVal() (int64, error) {
-	v, ok := s.sequences[s.lastSequence]
-	seq := s.catalog().Definitions[s.lastSequence]
+func (sq *sequences) lastVal() (int64, error) {
+	v, ok := sq.values.current[sq.values.last]
+	seq := sq.names.snapshot().Definitions[sq.values.last]
 	if !ok || seq == nil {
 		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
-	return v, s.checkSequencePrivilege(seq, sequenceReadPrivileges)
+	return v, sq.checkPrivilege(seq, sequenceReadPrivileges)
 }
 
-// setSequence implements setval. If taken (is_called) is true, the sequence continues after value. Otherwise its
+// setVal implements setval. If taken (is_called) is true, the sequence continues after value. Otherwise its
 // next result is value itself.
-func (s *Session) setSequence(name string, value int64, taken bool) (int64, error) {
-	seq, err := s.findSequence(name)
+func (sq *sequences) setVal(name string, value int64, taken bool) (int64, error) {
+	seq, err := sq.names.FindSequence(name)
 	if err != nil {
 		return 0, err
 	}
-	if err := s.checkSequencePrivilege(seq, privilege.Update); err != nil {
+	if err := sq.checkPrivilege(seq, privilege.Update); err != nil {
 		return 0, err
 	}
-	if err := s.checkSequenceWritable("setval", seq); err != nil {
+	if err := sq.checkWritable("setval", seq); err != nil {
 		return 0, err
 	}
 	if limits := seq.Sequence; value < limits.Min || value > limits.Max {
 		return 0, pgerror.New(pgerror.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", value, seq.Name, limits.Min, limits.Max)
 	}
-	if err := s.guardSideEffect(); err != nil {
+	if err := sq.tx.replay.guardSideEffect(); err != nil {
 		return 0, err
 	}
-	err = s.backend.deps.Executor.RestartSequence(s.ctx, s.tx.txn, seq.OID, catalog.SequencePosition{Last: value, Called: taken})
+	err = sq.backend.deps.Executor.RestartSequence(sq.frame.ctx, sq.tx.txn, seq.OID, catalog.SequencePosition{Last: value, Called: taken})
 	if err == nil && taken {
-		s.setCurrval(seq.OID, value)
+		sq.setCurrval(seq.OID, value)
 	}
 	return value, err
 }
 
-// checkSequencePrivilege fails if the current role has none of the given privileges on a sequence, or if it is a
+// checkPrivilege fails if the current role has none of the given privileges on a sequence, or if it is a
 // temporary sequence of another session.
-func (s *Session) checkSequencePrivilege(seq *catalog.Definition, any privilege.Set) error {
-	if catalog.IsOtherTempSchema(s.currentCatalog().SchemaName(seq.Schema), s.temporary.schema) {
+func (sq *sequences) checkPrivilege(seq *catalog.Definition, any privilege.Set) error {
+	if catalog.IsOtherTempSchema(sq.catalog.current().SchemaName(seq.Schema), sq.names.tempSchema) {
 		return bind.OtherSessionTempError()
 	}
 	need := catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass, Rights: any, Any: true}
-	if s.actor().CheckPrivilege(&need) == nil {
+	if sq.identity.actor().CheckPrivilege(&need) == nil {
 		return nil
 	}
-	_ = s.backend.deps.Catalog.Refresh(s.ctx) // the privilege may have just been granted
-	if s.actor().CheckPrivilege(&need) == nil {
+	_ = sq.backend.deps.Catalog.Refresh(sq.frame.ctx) // the privilege may have just been granted
+	if sq.identity.actor().CheckPrivilege(&need) == nil {
 		return nil
 	}
 	return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for sequence %s", seq.Name)
 }
 
-func (s *Session) checkSequenceWritable(function string, seq *catalog.Definition) error {
-	if own := s.currentCatalog().Schema(s.temporary.schema); s.tx.readOnly && (own == nil || seq.Schema != own.ID) {
+func (sq *sequences) checkWritable(function string, seq *catalog.Definition) error {
+	if own := sq.catalog.current().Schema(sq.names.tempSchema); sq.tx.modes.readOnly && (own == nil || seq.Schema != own.ID) {
 		return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", function)
 	}
 	return nil
 }
 
-// findSequence resolves a possibly qualified sequence name.
-func (s *Session) findSequence(text string) (seq *catalog.Definition, err error) {
-	snap, table := s.catalog(), ""
-	err = s.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool {
-		if seq = snap.Definition(n); seq == nil && snap.TablesByName[n] != nil {
-			table = n.Name
-		}
-		return seq != nil || table != ""
-	})
-	if err == nil && table != "" {
-		err = pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a sequence", table)
-	}
-	return seq, err
-}
-
 // serialSequence implements pg_get_serial_sequence. An empty result stands for NULL.
-func (s *Session) serialSequence(table, column string) (string, error) {
-	snap, t := s.catalog(), (*catalog.Table)(nil)
-	err := s.resolveRelation(table, func(n catalog.QualifiedName) bool {
+func (sq *sequences) serialSequence(table, column string) (string, error) {
+	snap, t := sq.names.snapshot(), (*catalog.Table)(nil)
+	err := sq.names.resolveRelation(table, func(n catalog.QualifiedName) bool {
 		t = snap.TablesByName[n]
 		return t != nil || systemTable(snap, n)
 	})
@@ -185,12 +190,11 @@ func (s *Session) serialSequence(table, column string) (string, error) {
 	return "", nil
 }
 
-func systemTable(snap *catalog.Snapshot, n catalog.QualifiedName) bool {
-	switch n.Schema {
-	case catalog.ServerSchema:
-		return plan.LookupVirtual(n.Name) != nil
-	case catalog.CatalogSchema, catalog.InformationSchema:
-		return pgcatalog.Lookup(snap.SchemaByID(n.Schema).Name, n.Name) != nil
+// lastValue returns the last value that a sequence generated, or NULL if it has not generated any.
+func (sq *sequences) lastValue(sequence object.OID) (datum.Datum, error) {
+	p, err := sq.backend.deps.Executor.SequencePosition(sq.frame.ctx, sq.tx.txn, sequence)
+	if err != nil || !p.Called {
+		return datum.Null, err
 	}
-	return false
+	return datum.NewInt(p.Last), nil
 }

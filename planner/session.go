@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
@@ -15,132 +13,101 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/settings"
 )
 
 // Session is one client's SQL session. It implements session.Session and must be used by only one goroutine at a
 // time.
+//
+// Each field owns one part of the session's state. A part points to the other parts that it uses, and reaches the
+// Session only through a callback. The Session itself handles the client's messages and coordinates the work that
+// involves many parts, such as a commit.
 type Session struct {
-	backend     *Backend
-	startup     session.Startup
-	disk        *spill.Account // temporary files for data that exceeds work_mem
-	login       object.RoleID  // role that logged in; 0 for a client without a role, which has all privileges
-	cachedActor *catalog.Actor // cached result of actor
-	// database is the session's database, or 0 for the cluster's first database. cachedCatalog holds the latest
-	// catalog and its filtered copy for that database.
-	database      object.OID
-	cachedCatalog struct{ whole, in *catalog.Snapshot }
-	// assumedRoles maps the names used in SET ROLE and SET SESSION AUTHORIZATION to the role IDs that they had at
-	// that time.
-	assumedRoles map[string]object.RoleID
-	// security overrides the current role while the session runs another role's code; see runAs.
-	security securityContext
+	backend *Backend
+	conn    connection
+	frame   statementFrame
+	batch   batch
+	tx      transaction
 
-	values  map[string]string // parameters changed with SET, by lower-case name
-	locals  map[string]string // parameters changed with SET LOCAL
-	resets  map[string]string // values that RESET restores, if not the built-in defaults
-	derived derivedSettings   // state computed from the parameters by refreshSettings
+	catalog  catalogView
+	identity identity
+	names    nameResolver
+	settings sessionSettings
 
-	statements             map[string]*statement // prepared statements; the unnamed one has the key ""
-	preparedMemory         memory.Reservation    // memory for prepared statements
-	settingsMemory         memory.Reservation    // memory for parameter values, including old values saved for rollback
-	settingsMemoryBaseline int64                 // size of settingsMemory after the last transaction; -1 if a parameter was set since
-	planningMemory         memory.Reservation    // memory for statements being planned and executed, held until Sync
-	planGrowthMemory       memory.Reservation    // additional memory that binding the last statement needed
-	valueMemory            memory.Reservation    // memory for the values that expressions computed for the current row
-	input                  datum.Format          // storage for the result of inputFormat
-	output                 datum.Format          // storage for the result of Format
-	meter                  cancellationMeter     // meter of the output format
-	preparsed              []*statement          // parsed statements of the current simple query
-	portals                map[string]*portal
-	active                 *portal // the portal that Execute is running
-	sparePortal            *portal // a closed portal, saved for reuse
-	portalsCreated         uint64  // source of portal.serial
+	planner    statementPlanner
+	statements statementSet
+	portals    portalSet
 
-	functions    expr.Session    // values and callbacks for session-dependent SQL functions
-	ctx          context.Context // context of the current call, for functions such as pg_sleep and nextval
-	began        time.Time       // start time of the current call
-	sequences    map[object.OID]int64
-	lastSequence object.OID // the sequence that most recently generated a value
-	sizes        statementTableSizes
-	contention   cachedContention
-	activity     *sessionActivity
-	temporary    tempTableState
-	advisory     advisoryLocks
-	effects      *statementEffects // side effects of the executing statement; nil if none is executing
-	listener     *notify.Listener  // nil until the first LISTEN
-
-	tx transaction
-	// singleStatement is true if the current statement is the only one in its implicit transaction.
-	singleStatement bool
-	// executed counts the statements since the last Sync or COMMIT. committed counts those among them that have
-	// already taken effect, because a standalone statement such as MOVE forced an early commit.
-	executed, committed int
-	closed              bool
+	advisory  advisoryLocks
+	channels  channels
+	sequences sequences
+	temporary temporaryObjects
+	cluster   clusterAccess
+	functions expr.Session // values and callbacks for session-dependent SQL functions
 }
 
-// derivedSettings holds the state that is computed from the session's parameters. Running executions share the
-// values that it points to, so those must not be modified, except for the current time in format.
-type derivedSettings struct {
-	format            *datum.Format
-	settings          *execute.Settings
-	timeout           time.Duration // statement_timeout
-	idle              time.Duration // idle_session_timeout
-	idleInTransaction time.Duration // idle_in_transaction_session_timeout
-	minSeverity       int           // client_min_messages, as a value from severities
-	plan              plancache.Settings
-	// owner is the session user, and acting is the current role.
-	owner, acting roleIdentity
-	path          searchPath // kept up to date by Session.catalog
-	noRowSecurity bool       // row_security is off, so queries that it would filter are rejected
-
-	isolation            string // this and the next two fields are defaults for new transactions
-	readOnly, deferrable bool
+// newSession creates a session that is not logged in yet, and connects its parts.
+func newSession(b *Backend, start session.Startup) (*Session, error) {
+	s := &Session{backend: b}
+	empty := memory.Reservation{Account: start.Memory}
+	s.conn = connection{Startup: start, disk: b.cfg.Disk.Account(), replay: &s.tx.replay}
+	s.frame = statementFrame{planningMemory: empty, planGrowthMemory: empty, valueMemory: empty}
+	s.tx = transaction{begin: s.beginTxn, snapshots: &b.snapshots, replay: replayLog{held: empty}}
+	s.catalog = catalogView{backend: b, tx: &s.tx}
+	s.identity = identity{backend: b, conn: &s.conn, frame: &s.frame, catalog: &s.catalog, values: &s.settings.values}
+	s.names = nameResolver{
+		catalog: &s.catalog, identity: &s.identity, values: &s.settings.values, functions: &s.functions,
+		newSource: s.newCatalogSource, tempSchema: b.temporarySchema(start.PID),
+	}
+	s.settings = sessionSettings{
+		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, identity: &s.identity,
+		changed: s.refreshSettings, values: settings.NewValues(start.Memory),
+	}
+	s.planner = statementPlanner{
+		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity,
+		names: &s.names, settings: &s.settings, statements: &s.statements, portals: &s.portals, temporary: &s.temporary, functions: &s.functions,
+	}
+	s.statements = statementSet{frame: &s.frame, limit: b.cfg.Statements, byName: make(map[string]*statement), memory: empty}
+	s.portals = portalSet{
+		frame: &s.frame, tx: &s.tx, statements: &s.statements,
+		limit: b.cfg.Portals, account: start.Memory, byName: make(map[string]*portal),
+	}
+	s.advisory = advisoryLocks{
+		manager: b.deps.Locks, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, settings: &s.settings,
+	}
+	s.channels = channels{broker: b.deps.Channels, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog}
+	s.sequences = sequences{backend: b, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names}
+	s.temporary = temporaryObjects{executor: s, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, values: &s.settings.values}
+	s.cluster = clusterAccess{backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity}
+	s.functions = s.newFunctions()
+	return s, s.settings.loadDefaults()
 }
 
-func (s *Session) logger() *slog.Logger { return s.backend.cfg.Logger }
+// register makes the session visible to other sessions and computes its initial settings. The session's database
+// must be known.
+func (s *Session) register() {
+	c := &s.conn
+	c.activity = s.backend.activities.Register(pgcatalog.Activity{
+		PID: int32(c.PID), User: c.User, Database: c.Database, DatabaseOID: s.catalog.database,
+		Client: c.Remote, TLS: c.TLS, Cipher: c.Cipher, Began: datum.Micros(s.backend.deps.Clock.Now()),
+	})
+	s.refreshSettings()
+}
 
 // Format returns the session's current settings for converting values to and from text.
 func (s *Session) Format() *datum.Format {
-	s.output, s.meter = *s.derived.format, cancellationMeter{timeout: s.derived.timeout}
-	s.output.Meter = &s.meter
-	return &s.output
-}
-
-// cancellationMeter is a datum.WorkMeter that interrupts the parsing of large parameters and the output of large
-// results after a cancellation or timeout.
-type cancellationMeter struct {
-	ctx context.Context // from statementRun.outputContext; nil while parameters are parsed
-	// Parameters are parsed between calls into the session, when there is no context, so they have their own
-	// timeout.
-	timeout time.Duration
-	since   time.Time
-}
-
-// Context implements session.Meter.
-func (m *cancellationMeter) Context() context.Context { return m.ctx }
-
-// Spend implements datum.WorkMeter.
-func (m *cancellationMeter) Spend(int64) error {
-	switch {
-	case m.ctx != nil:
-		return context.Cause(m.ctx)
-	case m.since.IsZero():
-		m.since = time.Now()
-	case m.timeout > 0 && time.Since(m.since) > m.timeout:
-		return errTimeout
-	}
-	return nil
+	return s.conn.outputFormat(s.settings.derived.format, s.settings.derived.timeout)
 }
 
 // IdleLimit returns how long the client may stay idle, and the error to send if it exceeds that time.
 func (s *Session) IdleLimit() (time.Duration, *pgerror.Error) {
 	if s.tx.block == explicitBlock {
-		return s.derived.idleInTransaction, errIdleInTransaction
+		return s.settings.derived.idleInTransaction, errIdleInTransaction
 	}
-	return s.derived.idle, errIdle
+	return s.settings.derived.idle, errIdle
 }
 
 var (
@@ -150,72 +117,64 @@ var (
 
 // Close ends the session.
 func (s *Session) Close() {
-	if s.closed {
+	if s.conn.closed {
 		return
 	}
-	s.closed = true
-	s.startup.Client = nil // send nothing more to the client
+	s.conn.closed, s.conn.Client = true, nil // send nothing more to the client
 	s.rollback()
-	s.closeAllPortals()
-	s.dropTemporary()
-	if s.advisory.holder != nil {
-		s.advisory.holder.Close()
+	s.portals.closeAll()
+	s.frame.alone = true
+	if err := s.temporary.close(); err != nil {
+		s.backend.cfg.Logger.Warn("could not drop temporary tables", "schema", s.names.tempSchema, "reason", err)
 	}
-	if s.listener != nil {
-		s.listener.Close()
-	}
-	s.logOut()
-	s.backend.activities.unregister(s)
-	s.statements = nil
-	s.preparedMemory.Release()
-	s.settingsMemory.Release()
-	s.planningMemory.Release()
-	s.planGrowthMemory.Release()
-	s.valueMemory.Release()
+	s.advisory.close()
+	s.channels.close()
+	s.identity.logOut()
+	s.backend.activities.Unregister(s.conn.activity)
+	s.statements.close()
+	s.settings.values.Close()
+	s.frame.releaseMemory()
+}
+
+// refreshSettings recomputes everything that depends on the session's parameters.
+func (s *Session) refreshSettings() {
+	s.settings.derive(catalogNames{&s.names}, &execute.Settings{
+		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.source, TableRows: s.backend.tableRows,
+		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.Turns,
+		Generated: s.sequences.note, BuildProgress: s.conn.activity.SetBuildProgress,
+		RunAs: func(role object.RoleID, fn func() error) error { return s.runAs(role, securityDefiner, fn) },
+		Notice: func(m plan.Notice) {
+			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
+		},
+	})
+	s.refreshRoles()
+}
+
+// refreshRoles recomputes the current role and the search path. A change applies immediately, even within the
+// statement that made it.
+func (s *Session) refreshRoles() {
+	s.identity.refresh()
+	s.functions.User, s.functions.SessionUser = s.identity.acting.name, s.identity.owner.name
+	s.names.refresh()
 }
 
 // beginCall prepares the session for a call that executes a statement. The returned context expires at the
 // statement timeout. The caller must call the returned function when it is done.
 func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
-	s.began = s.backend.deps.Clock.Now()
-	s.functions.StatementTime = datum.Micros(s.began)
+	s.frame.began = s.backend.deps.Clock.Now()
+	s.functions.StatementTime = datum.Micros(s.frame.began)
 	s.enterBlock(implicitBlock)
-	s.derived.format.Now = s.functions.TransactionTime
-	if s.derived.timeout <= 0 {
-		s.ctx = ctx
+	s.settings.derived.format.Now = s.functions.TransactionTime
+	if s.settings.derived.timeout <= 0 {
+		s.frame.ctx = ctx
 		return ctx, s.endCall
 	}
-	limited, cancel := s.withStatementTimeout(ctx)
-	s.ctx = limited
+	limited, cancel := s.settings.withStatementTimeout(ctx)
+	s.frame.ctx = limited
 	return limited, func() { cancel(); s.endCall() }
 }
 
-// withStatementTimeout returns a context that expires after statement_timeout.
-func (s *Session) withStatementTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if s.derived.timeout <= 0 {
-		return ctx, func() {}
-	}
-	return context.WithTimeoutCause(ctx, s.derived.timeout, errTimeout)
-}
-
-func (s *Session) endCall() { s.ctx = nil }
-
-// reserve reserves memory for a value that an expression is about to create.
-func (s *Session) reserve(bytes int64) error {
-	ctx := s.ctx
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	return s.valueMemory.Add(ctx, bytes)
-}
-
-// inputFormat returns the format for parsing literals. It reserves memory for values that are much larger than
-// their text.
-func (s *Session) inputFormat() *datum.Format {
-	s.input = *s.derived.format
-	s.input.Reserve = s.derived.settings.Reserve
-	return &s.input
-}
+func (s *Session) endCall() { s.frame.ctx = nil }
 
 // errTimeout is the error for a statement that exceeds statement_timeout.
 var errTimeout = pgerror.New(pgerror.QueryCanceled, "canceling statement due to statement timeout")
@@ -233,48 +192,54 @@ func (s *Session) clientError(ctx context.Context, err error) error {
 			err = errCanceled
 		}
 	}
-	if s.committed == 0 {
+	if s.batch.committed == 0 {
 		return err
 	}
 	e := pgerror.As(err)
 	if e == nil {
-		s.logger().Error("statement failed with an internal error", "error", err)
+		s.backend.cfg.Logger.Error("statement failed with an internal error", "error", err)
 		e = pgerror.OpaqueInternal()
 	}
 	copied := *e
 	if copied.Detail != "" {
 		copied.Detail += "\n"
 	}
-	copied.Detail += s.committedDetail()
+	copied.Detail += s.batch.committedDetail()
 	return &copied
 }
 
+// Parameters returns the parameter values that are reported to the client after startup.
+func (s *Session) Parameters() map[string]string {
+	out := make(map[string]string)
+	for _, known := range settings.All {
+		if known.Report {
+			out[known.Name], _ = s.settings.displayed(known.Key)
+		}
+	}
+	return out
+}
+
+// Notifications calls each for every notification that has arrived since the previous call.
+func (s *Session) Notifications(each func(notify.Notification)) { s.channels.take(each) }
+
+// batch tracks the statements that the client has sent together: the statements of a simple query, or those up to a
+// Sync.
+type batch struct {
+	preparsed []*statement // parsed statements of the current simple query
+	// executed counts the statements that have completed. committed counts those among them that have already taken
+	// effect, because a standalone statement such as MOVE forced an early commit.
+	executed, committed int
+}
+
 // committedDetail returns the error detail that lists which earlier statements have already taken effect.
-func (s *Session) committedDetail() string {
+func (b *batch) committedDetail() string {
 	switch {
-	case s.committed < s.executed && s.committed == 1:
+	case b.committed < b.executed && b.committed == 1:
 		return "The first of the statements that were sent together with it has taken effect."
-	case s.committed < s.executed:
-		return fmt.Sprintf("The first %d of the statements that were sent together with it have taken effect.", s.committed)
-	case s.committed == 1:
+	case b.committed < b.executed:
+		return fmt.Sprintf("The first %d of the statements that were sent together with it have taken effect.", b.committed)
+	case b.committed == 1:
 		return "The statement before it, which was sent together with it, has taken effect."
 	}
-	return fmt.Sprintf("The %d statements before it, which were sent together with it, have taken effect.", s.committed)
-}
-
-// severities ranks the levels of client_min_messages.
-var severities = map[string]int{
-	"DEBUG5": 0, "DEBUG4": 1, "DEBUG3": 2, "DEBUG2": 3, "DEBUG1": 4, "DEBUG": 4, "LOG": 5, "NOTICE": 6, "WARNING": 7, "ERROR": 8,
-}
-
-// notice sends a notice to the client, unless client_min_messages suppresses it.
-func (s *Session) notice(severity, code, message string) {
-	s.sendNotice(severity, pgerror.Error{Code: code, Message: message})
-}
-
-func (s *Session) sendNotice(severity string, e pgerror.Error) {
-	if s.startup.Client == nil || s.tx.replaying || severity != "INFO" && severities[severity] < s.derived.minSeverity {
-		return
-	}
-	s.startup.Client.Notice(session.Notice{Severity: severity, Error: e})
+	return fmt.Sprintf("The %d statements before it, which were sent together with it, have taken effect.", b.committed)
 }

@@ -1,37 +1,88 @@
 package planner
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/optimize"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// settingValue returns a parameter's value in its stored form. It reports false if the parameter is unknown.
-func (s *Session) settingValue(key string) (string, bool) {
-	if key == superuserKey {
-		_, set := s.identities() // as in PostgreSQL, runAs does not change it
-		return onOff(s.roleOf(set.id).Superuser), true
+// sessionSettings owns the run-time parameters of a session. It checks and applies changes, records them in the undo
+// logs, and reports them to the client.
+type sessionSettings struct {
+	backend  *Backend
+	conn     *connection
+	frame    *statementFrame
+	tx       *transaction
+	identity *identity
+	changed  func() // called after a built-in parameter has changed
+
+	values  settings.Values
+	derived derivedSettings
+}
+
+// loadDefaults sets the initial values that come from the server's configuration and from the login.
+func (ss *sessionSettings) loadDefaults() error {
+	for name, value := range ss.backend.cfg.Settings {
+		known, key := settings.Find(name)
+		kept, err := known.Normalize(value)
+		if err != nil {
+			return err
+		}
+		if key == "datestyle" {
+			kept = settings.CompleteDateStyle(kept, known.Boot)
+		}
+		ss.values.SetInitial(key, kept)
 	}
-	if v, ok := s.explicitSetting(key); ok {
+	ss.values.SetInitial("session_authorization", ss.conn.User)
+	return nil
+}
+
+// applyStartupOption sets the initial value of a parameter, which is also the value that RESET restores.
+func (ss *sessionSettings) applyStartupOption(name, value string) error {
+	known, key := settings.Find(name)
+	if known == nil {
+		if !settings.IsCustom(name) {
+			return settings.ErrUnknown(name)
+		}
+		ss.values.SetInitial(key, value)
+		return nil
+	}
+	if err := known.CheckChangeable(); err != nil {
+		return err
+	}
+	if known.TransactionMode {
+		return nil // no transaction has started yet
+	}
+	kept, err := ss.parse(known, value)
+	if err == nil && known.Identity {
+		err = ss.identity.checkChange(key, value)
+	}
+	if err == nil {
+		ss.values.SetInitial(key, kept)
+	}
+	return err
+}
+
+// value returns a parameter's value in its stored form. It reports false if the parameter is unknown.
+func (ss *sessionSettings) value(key string) (string, bool) {
+	if key == superuserKey {
+		_, set := ss.identity.identities() // as in PostgreSQL, runAs does not change it
+		return onOff(ss.identity.roleOf(set.id).Superuser), true
+	}
+	if v, ok := ss.values.Explicit(key); ok {
 		return v, true
 	}
 	if known := settings.ByKey(key); known != nil {
 		if known.TransactionMode {
-			return s.mode(key), true
+			return ss.mode(key), true
 		}
 		return known.Boot, true
 	}
@@ -41,44 +92,21 @@ func (s *Session) settingValue(key string) (string, bool) {
 // superuserKey names the parameter whose value is computed from the session's role.
 const superuserKey = "is_superuser"
 
-// explicitSetting returns a parameter's value if something has overridden the built-in default.
-func (s *Session) explicitSetting(key string) (string, bool) {
-	if v, ok := s.locals[key]; ok {
-		return v, true
-	}
-	if v, ok := s.values[key]; ok {
-		return v, true
-	}
-	v, ok := s.resets[key]
-	return v, ok
-}
-
-// displayedSetting returns a parameter's value as SHOW displays it.
-func (s *Session) displayedSetting(key string) (string, bool) {
-	v, ok := s.settingValue(key)
+// displayed returns a parameter's value as SHOW displays it.
+func (ss *sessionSettings) displayed(key string) (string, bool) {
+	v, ok := ss.value(key)
 	if known := settings.ByKey(key); ok && known != nil {
 		v = known.Show(v)
 	}
 	return v, ok
 }
 
-// Parameters returns the parameter values that are reported to the client after startup.
-func (s *Session) Parameters() map[string]string {
-	out := make(map[string]string)
-	for _, known := range settings.All {
-		if known.Report {
-			out[known.Name], _ = s.displayedSetting(known.Key)
-		}
-	}
-	return out
-}
-
-// parseSetting validates a value and returns its stored form. If a DateStyle value omits the style or the field
+// parse validates a value and returns its stored form. If a DateStyle value omits the style or the field
 // order, the current one is retained.
-func (s *Session) parseSetting(known *settings.Setting, value string) (string, error) {
+func (ss *sessionSettings) parse(known *settings.Setting, value string) (string, error) {
 	kept, err := known.Normalize(value)
 	if err == nil && known.Name == "DateStyle" {
-		old, _ := s.settingValue("datestyle")
+		old, _ := ss.value("datestyle")
 		kept = settings.CompleteDateStyle(kept, old)
 	}
 	return kept, err
@@ -86,101 +114,81 @@ func (s *Session) parseSetting(known *settings.Setting, value string) (string, e
 
 // set changes a parameter. A local change lasts until the end of the transaction. Any other change lasts for the
 // session, provided that the transaction commits.
-func (s *Session) set(name, value string, local bool) error {
+func (ss *sessionSettings) set(name, value string, local bool) error {
 	known, key := settings.Find(name)
 	if len(value) > maxSettingBytes {
 		return pgerror.New(pgerror.InvalidParameterValue, "value of parameter \"%s\" is longer than %d bytes", name, maxSettingBytes)
 	}
-	if !s.settingsMemory.Try(int64(parameterBytes + len(key) + len(value))) {
-		return pgerror.New(pgerror.OutOfMemory, "out of memory").WithDetail("The session's parameters take %d kB.", s.settingsMemory.Bytes()>>10)
+	if err := ss.values.Reserve(key, value); err != nil {
+		return err
 	}
 	key, value = strings.Clone(key), strings.Clone(value) // the strings outlive the protocol message
 	if known == nil {
 		if !settings.IsCustom(name) {
 			return settings.ErrUnknown(name)
 		}
-		if _, exists := s.settingValue(key); !exists && len(s.values)+len(s.locals) >= maxCustomSettings {
+		if _, exists := ss.value(key); !exists && ss.values.Len() >= maxCustomSettings {
 			return pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d parameters", maxCustomSettings)
 		}
-		s.assign(nil, key, value, local)
+		ss.assign(nil, key, value, local)
 		return nil
 	}
 	if err := known.CheckChangeable(); err != nil {
 		return err
 	}
-	if err := s.checkRoleChange(known); err != nil {
-		s.auditIdentity(key, value, err)
+	if err := ss.identity.checkRoleChange(known); err != nil {
+		ss.identity.audit(key, value, err)
 		return err
 	}
-	if known.SuperuserOnly() && !s.actor().Superuser {
+	if known.SuperuserOnly() && !ss.identity.actor().Superuser {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", key)
 	}
-	kept, err := s.parseSetting(known, value)
+	kept, err := ss.parse(known, value)
 	if err == nil && known.Identity {
-		err = s.checkIdentityChange(key, value)
-		s.auditIdentity(key, value, err)
+		err = ss.identity.checkChange(key, value)
+		ss.identity.audit(key, value, err)
 	}
 	if err != nil {
 		return err
 	}
 	if known.TransactionMode {
-		return s.setMode(key, kept)
+		return ss.tx.setMode(key, kept)
 	}
-	s.assign(known, key, kept, local)
-	s.resetRoleOnAuthChange(key, local)
-	if most := s.backend.cfg.MaxWorkMem; key == "work_mem" && most > 0 && s.derived.settings.WorkMem == most && kept != strconv.FormatInt(most>>10, 10) {
-		s.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", most>>10))
+	ss.assign(known, key, kept, local)
+	ss.resetRoleOnAuthChange(key, local)
+	if most := ss.backend.cfg.MaxWorkMem; key == "work_mem" && most > 0 && ss.derived.execution.WorkMem == most && kept != strconv.FormatInt(most>>10, 10) {
+		ss.conn.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", most>>10))
 	}
 	return nil
 }
 
 // assign stores an already validated value for a parameter.
-func (s *Session) assign(known *settings.Setting, key, value string, local bool) {
-	s.saveForUndo(key)
-	s.effects.setConfig(key, s.captureSetting(key))
-	s.changeSetting(known, key, func() {
-		if local {
-			s.locals[key] = value
-			return
-		}
-		s.values[key] = value
-		delete(s.locals, key)
-	})
+func (ss *sessionSettings) assign(known *settings.Setting, key, value string, local bool) {
+	ss.saveForUndo(key)
+	ss.frame.effects.setConfig(key, ss.values.Save(key))
+	ss.change(known, key, func() { ss.values.Set(key, value, local) })
+}
+
+// unassign removes the values that SET and SET LOCAL have given a parameter.
+func (ss *sessionSettings) unassign(known *settings.Setting, key string) {
+	ss.saveForUndo(key)
+	ss.change(known, key, func() { ss.values.Reset(key) })
 }
 
 // Limits on the parameters that a session can set.
 const (
 	maxCustomSettings = 1024
 	maxSettingBytes   = 64 << 10
-	parameterBytes    = 100 // memory overhead per parameter, excluding its name and value
 )
 
-// trimSettingsMemory releases the memory reserved for parameter values that no longer exist. Every SET reserves
-// memory, even if it is later overwritten or rolled back.
-func (s *Session) trimSettingsMemory() {
-	if s.settingsMemory.Bytes() == s.settingsMemoryBaseline {
-		return
-	}
-	bytes := 0
-	for _, values := range []map[string]string{s.values, s.locals} {
-		for key, value := range values {
-			bytes += parameterBytes + len(key) + len(value)
-		}
-	}
-	if less := s.settingsMemory.Bytes() - int64(bytes); less > 0 {
-		_ = s.settingsMemory.Add(context.Background(), -less) // releasing memory cannot fail
-	}
-	s.settingsMemoryBaseline = s.settingsMemory.Bytes()
-}
-
-// parseStoredSetting validates a SET clause that is stored for future sessions, as in ALTER ROLE ... SET.
-func (s *Session) parseStoredSetting(st *ast.Set) (name, value string, err error) {
+// parseStored validates a SET clause that is stored for future sessions, as in ALTER ROLE ... SET.
+func (ss *sessionSettings) parseStored(st *ast.Set) (name, value string, err error) {
 	known, key := settings.Find(st.Name)
 	switch {
 	case known == nil && !settings.IsCustom(key):
 		return "", "", settings.ErrUnknown(st.Name)
 	case known != nil && (known.AlterRoleOnly() || known.SuperuserOnly()):
-		if !s.actor().Superuser {
+		if !ss.identity.actor().Superuser {
 			return "", "", pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", known.Name)
 		}
 	case known != nil:
@@ -196,7 +204,7 @@ func (s *Session) parseStoredSetting(st *ast.Set) (name, value string, err error
 	}
 	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
 		written := value
-		if value, err = s.parseSetting(known, value); known.HasUnit() { // values with units are displayed as they were written
+		if value, err = ss.parse(known, value); known.HasUnit() { // values with units are displayed as they were written
 			value = written
 		}
 	}
@@ -204,156 +212,213 @@ func (s *Session) parseStoredSetting(st *ast.Set) (name, value string, err error
 }
 
 // reset restores a parameter to its value at the start of the session.
-func (s *Session) reset(name string, local bool) error {
+func (ss *sessionSettings) reset(name string, local bool) error {
 	known, key := settings.Find(name)
 	if known == nil {
-		if _, ok := s.settingValue(key); !ok && !settings.IsCustom(name) {
+		if _, ok := ss.value(key); !ok && !settings.IsCustom(name) {
 			return settings.ErrUnknown(name)
 		}
-		if _, ok := s.settingValue(key); ok { // PostgreSQL keeps a custom parameter, with an empty value
-			s.assign(nil, key, s.resets[key], local)
+		if _, ok := ss.value(key); ok { // PostgreSQL keeps a custom parameter, with an empty value
+			initial, _ := ss.values.Initial(key)
+			ss.assign(nil, key, initial, local)
 		}
 		return nil
 	}
 	if err := known.CheckChangeable(); err != nil {
 		return err
 	}
-	if err := s.checkRoleChange(known); err != nil {
+	if err := ss.identity.checkRoleChange(known); err != nil {
 		return err
 	}
 	if known.TransactionMode {
 		return nil
 	}
 	if local {
-		value, ok := s.resets[key]
+		value, ok := ss.values.Initial(key)
 		if !ok {
 			value = known.Boot
 		}
-		s.assign(known, key, value, true)
-		s.resetRoleOnAuthChange(key, true)
+		ss.assign(known, key, value, true)
+		ss.resetRoleOnAuthChange(key, true)
 		return nil
 	}
-	s.saveForUndo(key)
-	s.changeSetting(known, key, func() {
-		delete(s.values, key)
-		delete(s.locals, key)
-	})
-	s.resetRoleOnAuthChange(key, false)
+	ss.unassign(known, key)
+	ss.resetRoleOnAuthChange(key, false)
 	return nil
 }
 
 // resetAll executes RESET ALL.
-func (s *Session) resetAll() {
-	keys := slices.Collect(maps.Keys(s.values))
-	keys = slices.AppendSeq(keys, maps.Keys(s.locals))
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
-		if known := settings.ByKey(key); known != nil && known.Identity {
-			continue
+func (ss *sessionSettings) resetAll() {
+	for _, key := range ss.values.Keys() {
+		if known := settings.ByKey(key); known == nil || !known.Identity {
+			ss.unassign(known, key)
 		}
-		s.saveForUndo(key)
-		s.changeSetting(settings.ByKey(key), key, func() {
-			delete(s.values, key)
-			delete(s.locals, key)
-		})
 	}
 }
 
-// changeSetting calls make to change a parameter. It then recomputes the derived settings and, if necessary,
+// override changes a parameter temporarily. The caller must pass the result to restore.
+func (ss *sessionSettings) override(key, value string) settings.Undo {
+	before := settings.Undo{key: ss.values.Save(key)}
+	ss.change(settings.ByKey(key), key, func() { ss.values.Set(key, value, true) })
+	return before
+}
+
+// saveForUndo records a parameter's current value in the undo log of the innermost savepoint, and in that of a
+// restricted operation. It must be called before the parameter is changed.
+func (ss *sessionSettings) saveForUndo(key string) {
+	old := ss.values.Save(key)
+	if ss.identity.security.restricted() {
+		ss.identity.security.changed.Add(key, old)
+	}
+	ss.tx.undoAt(len(ss.tx.savepoints)).Add(key, old)
+}
+
+// restore restores the parameter values in an undo log, reports the changes to the client, and clears the log.
+func (ss *sessionSettings) restore(u *settings.Undo) {
+	if len(*u) == 0 {
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(*u)) {
+		ss.change(settings.ByKey(key), key, func() { ss.values.Restore(key, (*u)[key]) })
+	}
+	*u = nil
+}
+
+// endTransaction discards the SET LOCAL values, and releases the memory of all values that no longer exist.
+func (ss *sessionSettings) endTransaction() {
+	for _, key := range ss.values.LocalKeys() {
+		ss.change(settings.ByKey(key), key, func() { ss.values.DropLocal(key) })
+	}
+	ss.values.Trim()
+}
+
+// change calls apply to change a parameter. It then recomputes the derived settings and, if necessary,
 // reports the new value to the client.
-func (s *Session) changeSetting(known *settings.Setting, key string, make func()) {
-	before, _ := s.displayedSetting(key)
-	super := s.actor().Superuser
-	make()
+func (ss *sessionSettings) change(known *settings.Setting, key string, apply func()) {
+	before, _ := ss.displayed(key)
+	super := ss.identity.actor().Superuser
+	apply()
 	if known == nil {
 		return // nothing depends on a custom parameter
 	}
-	after, _ := s.displayedSetting(key)
-	s.refreshSettings()
-	if s.startup.Client == nil {
+	after, _ := ss.displayed(key)
+	ss.changed()
+	if ss.conn.Client == nil {
 		return
 	}
 	if known.Report && before != after {
-		s.startup.Client.ParameterStatus(known.Name, after)
+		ss.conn.Client.ParameterStatus(known.Name, after)
 	}
-	if known.Identity && s.actor().Superuser != super {
-		s.startup.Client.ParameterStatus(superuserKey, onOff(!super))
+	if known.Identity && ss.identity.actor().Superuser != super {
+		ss.conn.Client.ParameterStatus(superuserKey, onOff(!super))
 	}
 }
 
-// refreshSettings recomputes the derived settings from the session's parameters.
-func (s *Session) refreshSettings() {
-	get := func(key string) string { v, _ := s.settingValue(key); return v }
-	number := func(key string) int64 { n, _ := strconv.ParseInt(get(key), 10, 64); return n }
-	milliseconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Millisecond }
-	f := &datum.Format{
-		Location:      time.UTC,
-		DateStyle:     settings.DateStyle(get("datestyle")),
-		DateOrder:     settings.DateOrder(get("datestyle")),
-		IntervalStyle: settings.IntervalStyle(get("intervalstyle")),
-		ByteaEscape:   get("bytea_output") == "escape",
-		Names:         catalogNames{s},
+// resetRoleOnAuthChange undoes SET ROLE if the changed parameter is session_authorization.
+func (ss *sessionSettings) resetRoleOnAuthChange(key string, local bool) {
+	if key == "session_authorization" {
+		ss.assign(settings.ByKey("role"), "role", settings.NoRole, local)
 	}
-	if digits := number("extra_float_digits"); digits <= 0 {
-		f.RoundFloats, f.ExtraFloatDigits = true, int(digits)
-	}
-	zone := get("timezone")
-	if loc, err := datum.ParseTimeZone(zone); err == nil {
-		f.Location = loc
-	}
-	n := derivedSettings{
-		format:            f,
-		timeout:           milliseconds("statement_timeout"),
-		idle:              milliseconds("idle_session_timeout"),
-		idleInTransaction: milliseconds("idle_in_transaction_session_timeout"),
-		isolation:         get("default_transaction_isolation"),
-		readOnly:          get("default_transaction_read_only") == "on",
-		deferrable:        get("default_transaction_deferrable") == "on",
-		minSeverity:       severities[strings.ToUpper(get("client_min_messages"))],
-
-		noRowSecurity: get("row_security") == "off",
-		plan:          plancache.Settings{Format: f.Encode(zone), Database: s.startup.Database},
-	}
-	n.plan.Disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
-	n.owner, _ = s.identities()
-	n.acting = s.currentRole()
-	x := &execute.Settings{
-		Format: f, FormatText: f.Encode(zone), Session: &s.functions, Actor: s.actor, Catalog: s.catalogSource,
-		RunAs:       s.runAsDefiner,
-		TableRows:   s.backend.tableRows,
-		Memory:      s.startup.Memory,
-		Reserve:     s.reserve,
-		TimeSlices:  s.backend.cfg.Turns,
-		Values:      &s.valueMemory,
-		WorkMem:     s.backend.cfg.capWorkMem(number("work_mem") << 10),
-		Disk:        s.disk,
-		LockTimeout: milliseconds("lock_timeout"),
-		MoveRate:    number("ssmr.move_rate"),
-		Hint:        get("ssmr.hint"),
-		// Check for a superuser here, because the value may come from the startup packet or from ALTER ROLE without
-		// a privilege check.
-		NoTriggers:    get(settings.ReplicationRole) == "replica" && s.catalog().Actor(s.authenticated().id).Superuser,
-		Generated:     s.noteSequenceValue,
-		BuildProgress: s.reportBuildProgress,
-		Notice: func(m plan.Notice) {
-			s.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
-		},
-	}
-	if get("ssmr.read_consistency") == "stale" {
-		x.MaxStaleness = milliseconds("ssmr.max_staleness")
-	}
-	n.settings = x
-	s.derived = n
-	s.setFunctions()
-	s.reportApplicationName()
-	s.catalog() // a new search_path applies immediately, even within the statement that set it
 }
 
-// severityOf returns the severity that PostgreSQL uses for a notice with the given SQLSTATE. Class 01 and ignored
-// parameter values are warnings.
-func severityOf(code string) string {
-	if strings.HasPrefix(code, "01") || code == pgerror.InvalidParameterValue {
-		return "WARNING"
+// setStatement executes SET.
+func (ss *sessionSettings) setStatement(st *ast.Set) error {
+	local := st.Scope == ast.LocalScope
+	if local && ss.tx.block == implicitBlock {
+		ss.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET LOCAL can only be used in transaction blocks")
 	}
-	return "NOTICE"
+	if st.Values == nil {
+		return ss.reset(st.Name, local)
+	}
+	known, _ := settings.Find(st.Name)
+	value, err := settings.TextOf(known, st, bind.BuiltinType)
+	if err != nil {
+		return err
+	}
+	return ss.set(st.Name, value, local)
+}
+
+// setDefaults sets the default modes for future transactions.
+func (ss *sessionSettings) setDefaults(m *ast.TransactionModes) error {
+	if level := isolationName(m.Isolation); level != "" {
+		if err := ss.set("default_transaction_isolation", level, false); err != nil {
+			return err
+		}
+	}
+	if m.ReadOnly != nil {
+		if err := ss.set("default_transaction_read_only", onOff(*m.ReadOnly), false); err != nil {
+			return err
+		}
+	}
+	if m.Deferrable != nil {
+		return ss.set("default_transaction_deferrable", onOff(*m.Deferrable), false)
+	}
+	return nil
+}
+
+// mode returns the value of a parameter that represents a transaction mode.
+func (ss *sessionSettings) mode(key string) string {
+	modes := ss.derived.modes
+	if ss.tx.block != noBlock {
+		modes = ss.tx.modes
+	}
+	switch key {
+	case "transaction_read_only":
+		return onOff(modes.readOnly)
+	case "transaction_deferrable":
+		return onOff(modes.deferrable)
+	}
+	return modes.isolation
+}
+
+func (ss *sessionSettings) currentSetting(name string) (string, bool) {
+	_, key := settings.Find(name)
+	return ss.displayed(key)
+}
+
+// setConfig implements set_config.
+func (ss *sessionSettings) setConfig(name, value string, local bool) (string, error) {
+	_, key := settings.Find(name)
+	if ss.tx.txn != nil {
+		if err := ss.tx.replay.guardSideEffect(); err != nil { // a replay would run earlier statements with the new value
+			return "", err
+		}
+	}
+	if err := ss.set(name, value, local); err != nil {
+		return "", err
+	}
+	v, _ := ss.displayed(key)
+	return v, nil
+}
+
+// list returns the contents of pg_settings, sorted by name.
+func (ss *sessionSettings) list() []pgcatalog.Setting {
+	list := make([]pgcatalog.Setting, len(settings.All))
+	for i, known := range settings.All {
+		x := known.Describe()
+		x.Value, _ = ss.value(known.Key)
+		if reset, given := ss.values.Initial(known.Key); given {
+			x.Reset = reset
+		}
+		if _, set := ss.values.Explicit(known.Key); set {
+			x.Source = "session"
+			if known.ServerOnly() {
+				x.Source = "configuration file"
+			}
+		}
+		list[i] = x
+	}
+	return list
+}
+
+// shownPlacements determines for which tables pg_catalog includes placement options. For psql it includes all of
+// them, because psql displays them to the user in \d.
+func (ss *sessionSettings) shownPlacements() pgcatalog.PlacementVisibility {
+	if shown, _ := ss.value("ssmr.show_placement"); shown == "off" {
+		return pgcatalog.NoPlacements
+	}
+	if client, _ := ss.value("application_name"); client == "psql" {
+		return pgcatalog.AllPlacements
+	}
+	return pgcatalog.ExplicitPlacements
 }

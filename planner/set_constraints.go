@@ -15,11 +15,11 @@ import (
 func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
 	alone := s.tx.block != explicitBlock && s.tx.block != multiStatementBlock
 	if alone {
-		s.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
+		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
 	}
 	var keys []object.OID
 	for _, n := range st.Names {
-		found, err := s.constraintsNamed(n)
+		found, err := s.names.constraintsNamed(n)
 		if err != nil {
 			return err
 		}
@@ -33,7 +33,7 @@ func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) er
 	if alone {
 		return nil
 	}
-	return s.ensureTxn().SetConstraints(ctx, keys, st.Deferred)
+	return s.tx.ensure().SetConstraints(ctx, keys, st.Deferred)
 }
 
 // namedConstraint is a constraint that matches a name in SET CONSTRAINTS.
@@ -44,15 +44,15 @@ type namedConstraint struct {
 
 // constraintsNamed returns the constraints with the given name from the first schema in the search path that has
 // any.
-func (s *Session) constraintsNamed(n ast.TableName) (list []namedConstraint, err error) {
-	snap := s.catalog()
-	schemas := s.derived.path.schemas
+func (r *nameResolver) constraintsNamed(n ast.TableName) (list []namedConstraint, err error) {
+	snap := r.snapshot()
+	schemas := r.path.schemas
 	if n.Schema != "" {
 		schema := snap.Schema(n.Schema)
 		if schema == nil {
 			return nil, pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", n.Schema)
 		}
-		if err := s.catalogSource().CheckUsage(expr.QuoteIdent(n.Schema) + "." + expr.QuoteIdent(n.Name)); err != nil {
+		if err := r.source().CheckUsage(expr.QuoteIdent(n.Schema) + "." + expr.QuoteIdent(n.Name)); err != nil {
 			return nil, err
 		}
 		schemas = []object.OID{schema.ID}

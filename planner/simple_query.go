@@ -5,11 +5,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -17,12 +13,12 @@ import (
 // Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax
 // error in any statement prevents all of them from running.
 func (s *Session) Split(ctx context.Context, query string) ([]session.StatementText, error) {
-	s.dropStatement("")
+	s.statements.drop("")
 	s.ClosePortal("")
-	s.preparsed = s.preparsed[:0]
-	ctx, cancel := s.withStatementTimeout(ctx)
+	s.batch.preparsed = s.batch.preparsed[:0]
+	ctx, cancel := s.settings.withStatementTimeout(ctx)
 	defer cancel()
-	if err := s.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
+	if err := s.frame.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, query)); err != nil {
 		return nil, s.clientError(ctx, err)
 	}
 	texts, err := lexer.Split(ctx, query)
@@ -37,11 +33,11 @@ func (s *Session) Split(ctx context.Context, query string) ([]session.StatementT
 			return nil, s.clientError(ctx, ctx.Err())
 		}
 		st := &statement{text: t.SQL, offset: t.Offset}
-		if err := s.preparse(ctx, st); err != nil {
+		if err := s.planner.preparse(ctx, st); err != nil {
 			return nil, s.clientError(ctx, shiftErrorPosition(err, t.Offset))
 		}
 		if len(texts) <= maxPreparsedStatements {
-			s.preparsed = append(s.preparsed, st)
+			s.batch.preparsed = append(s.batch.preparsed, st)
 		}
 	}
 	return texts, nil
@@ -51,29 +47,18 @@ func (s *Session) Split(ctx context.Context, query string) ([]session.StatementT
 // trees. The statements of a longer query are parsed twice.
 const maxPreparsedStatements = 64
 
-// preparse parses a statement unless a plan for it is cached. It does not plan the statement, because the preceding
-// statements may affect the plan.
-func (s *Session) preparse(ctx context.Context, st *statement) (err error) {
-	snap := s.catalog()
-	st.settings = s.derived.plan
-	if s.cachedPlan(st, snap) == nil && s.sharedPlan(st, snap) == nil {
-		st.tree, err = dialect.Parse(ctx, st.text)
-	}
-	return err
-}
-
 // Query executes one statement of a simple query.
 func (s *Session) Query(ctx context.Context, text session.StatementText, index, count int, sink session.RowSink) (session.Completion, error) {
 	ctx, end := s.beginCall(ctx)
 	defer end()
-	s.reportActive(text.SQL)
+	s.conn.activity.SetActive(text.SQL, s.functions.StatementTime, s.functions.TransactionTime)
 	if count > 1 && s.tx.block == implicitBlock {
 		s.tx.block = multiStatementBlock
 	}
-	s.singleStatement = count == 1
+	s.frame.alone = count == 1
 	var st *statement
-	if index < len(s.preparsed) {
-		st, s.preparsed[index] = s.preparsed[index], nil
+	if index < len(s.batch.preparsed) {
+		st, s.batch.preparsed[index] = s.batch.preparsed[index], nil
 	}
 	if st == nil {
 		st = &statement{text: text.SQL, offset: text.Offset}
@@ -90,7 +75,7 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 		err = s.commit(ctx)
 	}
 	if err == nil {
-		s.executed++
+		s.batch.executed++
 		return done, nil
 	}
 	err = s.clientError(ctx, err)
@@ -99,31 +84,31 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 }
 
 func (s *Session) query(ctx context.Context, st *statement, sink session.RowSink) (session.Completion, error) {
-	if err := s.rejectIfAborted(ctx, st); err != nil {
+	if err := s.tx.rejectIfAborted(ctx, st); err != nil {
 		return session.Completion{}, shiftErrorPosition(err, st.offset)
 	}
-	if err := s.analyze(ctx, st); err != nil {
+	if err := s.planner.analyze(ctx, st); err != nil {
 		return session.Completion{}, shiftErrorPosition(err, st.offset)
 	}
 	if st.tree == nil && st.plan == nil {
 		return session.Completion{}, nil
 	}
 	if len(st.description.Params) > 0 {
-		return session.Completion{}, shiftErrorPosition(s.rejectParams(ctx, st), st.offset)
+		return session.Completion{}, shiftErrorPosition(s.planner.rejectParams(ctx, st), st.offset)
 	}
 	st.simple = true
 	r := &statementRun{s: s, st: st}
 	defer r.close()
-	done, err := s.executeAndSend(ctx, r, sink)
-	s.recordStatement(r, done.Tag, err)
+	done, err := r.executeAndSend(ctx, sink)
+	s.tx.recordStatement(r, done.Tag, err)
 	if err == nil {
-		s.recordUsage(ctx, r, done.Tag, s.backend.deps.Clock.Now().Sub(r.startedAt))
+		r.recordUsage(ctx, done.Tag, s.backend.deps.Clock.Now().Sub(r.startedAt))
 	}
 	return done, err
 }
 
 // executeAndSend executes a statement of a simple query and sends its rows to sink.
-func (s *Session) executeAndSend(ctx context.Context, r *statementRun, sink session.RowSink) (session.Completion, error) {
+func (r *statementRun) executeAndSend(ctx context.Context, sink session.RowSink) (session.Completion, error) {
 	if err := r.start(ctx); err != nil {
 		return session.Completion{}, err
 	}
@@ -139,22 +124,6 @@ func (s *Session) executeAndSend(ctx context.Context, r *statementRun, sink sess
 		}
 	}
 	return r.drain(ctx, 0, sink)
-}
-
-// rejectParams returns the error for a parameter in a simple query, which cannot supply parameter values.
-func (s *Session) rejectParams(ctx context.Context, st *statement) error {
-	tree, err := dialect.Parse(ctx, st.text)
-	if err != nil {
-		return err
-	}
-	_, err = define.Statement(ctx, tree, bind.Config{
-		Catalog: s.catalog(), SearchPath: s.derived.path.schemas, PlacementPolicies: s.backend.deps.Policies,
-		NoParams: true, Format: s.derived.format, Database: s.startup.Database, Parse: dialect.Parse,
-	})
-	if err != nil {
-		return err
-	}
-	return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.description.Params))
 }
 
 // isConstantQuery reports whether a query returns only constants. PostgreSQL evaluates those during planning, so it

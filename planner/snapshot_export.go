@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"context"
 	"crypto/rand"
 	"sync"
 
@@ -16,64 +17,64 @@ type exportedSnapshots struct {
 }
 
 // exportSnapshot implements pg_export_snapshot.
-func (s *Session) exportSnapshot() (string, error) {
-	if len(s.tx.savepoints) > 0 {
+func (tx *transaction) exportSnapshot(ctx context.Context) (string, error) {
+	if len(tx.savepoints) > 0 {
 		return "", pgerror.New(pgerror.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
-	if err := s.guardSideEffect(); err != nil {
+	if err := tx.replay.guardSideEffect(); err != nil {
 		return "", err
 	}
-	kept, err := s.ensureTxn().Export(s.ctx)
+	kept, err := tx.ensure().Export(ctx)
 	switch {
 	case err != nil:
 		return "", err
 	case kept == nil:
 		return "", pgerror.NotSupported("pg_export_snapshot in a transaction that is not READ ONLY and REPEATABLE READ or SERIALIZABLE")
 	}
-	id, all := rand.Text(), &s.backend.snapshots
+	id, all := rand.Text(), tx.snapshots
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byID == nil {
 		all.byID = make(map[string]*execute.SharedSnapshot)
 	}
 	all.byID[id] = kept
-	s.tx.exported = append(s.tx.exported, id)
+	tx.exported = append(tx.exported, id)
 	return id, nil
 }
 
 // importSnapshot executes SET TRANSACTION SNAPSHOT.
-func (s *Session) importSnapshot(id string) error {
+func (tx *transaction) importSnapshot(id string) error {
 	switch {
-	case s.tx.queried || len(s.tx.savepoints) > 0:
+	case tx.queried || len(tx.savepoints) > 0:
 		return pgerror.New(pgerror.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
-	case readsCommitted(s.tx.isolation):
+	case readsCommitted(tx.modes.isolation):
 		return pgerror.New(pgerror.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
-	case !s.tx.readOnly:
+	case !tx.modes.readOnly:
 		return pgerror.NotSupported("SET TRANSACTION SNAPSHOT in a transaction that is not READ ONLY")
 	}
-	all := &s.backend.snapshots
+	all := tx.snapshots
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	kept := all.byID[id]
 	if kept == nil {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", id)
 	}
-	s.disableReplay()
-	s.tx.queried = true
-	s.ensureTxn().Import(kept)
+	tx.replay.disable()
+	tx.queried = true
+	tx.ensure().Import(kept)
 	return nil
 }
 
 // forgetExported unregisters the transaction's exported snapshots, so that they can no longer be imported.
-func (s *Session) forgetExported() {
-	if len(s.tx.exported) == 0 {
+func (tx *transaction) forgetExported() {
+	if len(tx.exported) == 0 {
 		return
 	}
-	all := &s.backend.snapshots
+	all := tx.snapshots
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	for _, id := range s.tx.exported {
+	for _, id := range tx.exported {
 		delete(all.byID, id)
 	}
-	s.tx.exported = nil
+	tx.exported = nil
 }

@@ -157,7 +157,7 @@ func TestRestartNotifies(t *testing.T) {
 		b := newBackend(t, w, serializable)
 		b.deps.Channels = channels
 		main, other := connect(t, b, nil), connect(t, b, nil)
-		listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
+		listener := channels.Open(1, main.s.(*Session).catalog.database, nil, func() {})
 		listener.Listen("c")
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
 		left, busy := changes, false

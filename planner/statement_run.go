@@ -3,9 +3,9 @@ package planner
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -65,17 +65,15 @@ type statementRun struct {
 	// statistics.
 	execution   *execute.Execution
 	restarts    int
-	startedAt   time.Time        // start time of the first attempt
-	effects     statementEffects // side effects of the current attempt
-	returnedRow bool             // true once a row has been returned
-	rowCount    int64            // number of rows that next has returned
-	currentRow  []datum.Datum    // the row that next returned last; nil if not positioned on a row
-	// joined is true if the statement is part of a multi-statement transaction. In that case rowChecksum covers the
-	// returned rows, including their order if sorted is true. replayed is true if this run is part of a transaction
-	// replay.
-	joined, sorted, replayed bool
-	rowChecksum              uint64
-	encoded                  []byte
+	delay       backoff.Exponential // pause before each restart except the first
+	startedAt   time.Time           // start time of the first attempt
+	effects     statementEffects    // side effects of the current attempt
+	returnedRow bool                // true once a row has been returned
+	rowCount    int64               // number of rows that next has returned
+	currentRow  []datum.Datum       // the row that next returned last; nil if not positioned on a row
+	joined      bool                // the statement is part of a multi-statement transaction
+	replayed    bool                // this run is part of a transaction replay
+	checksum    rowChecksum         // covers the returned rows if joined is true
 
 	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
 	peekedRow []datum.Datum
@@ -97,6 +95,14 @@ const (
 	maxDeadlockRestarts = 8
 	restartTime         = time.Minute
 )
+
+// maxRetryDelay is the longest pause before a restart, or between two checks for the end of a schema change.
+const maxRetryDelay = 100 * time.Millisecond
+
+func errRepeatedSchemaChanges() error {
+	return pgerror.New(pgerror.SerializationFailure, "could not complete the statement due to repeated concurrent schema changes").
+		WithDetail("The statement did not take effect.").WithHint("Try again.")
+}
 
 // start starts executing the statement, restarting it if necessary. All of the statement's writes have been made
 // when start returns.
@@ -131,9 +137,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if explains {
 		began = s.backend.deps.Clock.Now()
 	}
-	p, err := s.planFor(ctx, r.st)
+	p, err := s.planner.planFor(ctx, r.st)
 	if err != nil {
-		s.audit(r.st, nil, err)
+		r.audit(nil, err)
 		return err
 	}
 	if u, ok := p.Root.(*plan.Utility); ok {
@@ -144,8 +150,8 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if r.st.literals != nil {
 		params = r.st.literals
 	}
-	params = s.refreshEnumLabels(params, p.Params)
-	settings := s.derived.settings
+	params = s.catalog.refreshEnumLabels(params, p.Params)
+	settings := s.settings.derived.execution
 	if explains {
 		copied := *settings
 		copied.Planning = r.st.planningTime + s.backend.deps.Clock.Now().Sub(began)
@@ -153,7 +159,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	}
 	if p.LocksRows {
 		copied := *settings
-		copied.Restarts = r.restarts + s.tx.replays
+		copied.Restarts = r.restarts + s.tx.replay.attempts
 		settings = &copied
 	}
 	if p.Copy != nil && p.Copy.From {
@@ -162,17 +168,17 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		}
 	}
 	if !p.ReadOnly {
-		if err := s.checkDatabaseUnused(p, r.st.tree); err != nil {
+		if err := s.cluster.checkDatabaseUnused(p, r.st.tree); err != nil {
 			return err
 		}
-		if err := s.checkNoCursor(p, r.st.tree); err != nil {
+		if err := s.portals.checkNoCursor(p, r.st.tree); err != nil {
 			return err
 		}
-		if err := s.bufferPortalsBeforeWrite(ctx, p); err != nil {
-			return err
+		if err := s.portals.bufferBeforeWrite(ctx, p); err != nil {
+			return s.clientError(ctx, err) // a cursor's error must not restart this statement
 		}
 	}
-	if readsCommitted(s.tx.isolation) && p.ReadsAndWrites() {
+	if readsCommitted(s.tx.modes.isolation) && p.ReadsAndWrites() {
 		copied := *settings
 		copied.ReadCommitted = true
 		settings = &copied
@@ -182,18 +188,18 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		copied.SnapshotAtStart = true
 		settings = &copied
 	}
-	s.effects = &r.effects
+	s.frame.effects = &r.effects
 	x, joined, err := s.execute(ctx, p, params, settings)
-	s.effects = nil
-	s.audit(r.st, p, err)
+	s.frame.effects = nil
+	r.audit(p, err)
 	if r.joined = joined; r.joined {
-		r.sorted = hasOrderedOutput(p)
+		r.checksum.sorted = hasOrderedOutput(p)
 	}
 	if err == nil {
-		s.noteTemporary(p, r.st.tree)
+		s.temporary.noteStatement(p, r.st.tree)
 	}
 	if err != nil {
-		env := &expr.Env{Format: s.derived.format, Interrupt: ctx, Reserve: s.reserve, TimeSlices: s.backend.cfg.Turns}
+		env := &expr.Env{Format: s.settings.derived.format, Interrupt: ctx, Reserve: s.frame.reserve, TimeSlices: s.backend.cfg.Turns}
 		return r.input.addErrorContext(env, shiftErrorPosition(err, r.st.offset))
 	}
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
@@ -201,23 +207,6 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		r.result = &prefetchResult{statementResult: x}
 	}
 	return nil
-}
-
-// refreshEnumLabels updates enum parameters to their current labels. A label may have been renamed since the
-// parameters were parsed.
-func (s *Session) refreshEnumLabels(params []datum.Datum, types []datum.Type) []datum.Datum {
-	for i, t := range types[:min(len(types), len(params))] {
-		if !t.IsUserDefined() {
-			continue
-		}
-		if d := s.currentCatalog().Type(t); d != nil && d.Enum != nil {
-			if v, other := d.Enum.Relabel(params[i]); other {
-				params = slices.Clone(params)
-				params[i] = v
-			}
-		}
-	}
-	return params
 }
 
 // prepareRestart prepares another attempt and returns nil if err calls for a restart. Otherwise it returns the
@@ -239,21 +228,18 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 		r.result = nil
 	}
 	if r.restarts++; r.restarts > maxRestarts && old {
-		return pgerror.New(pgerror.SerializationFailure, "could not complete the statement due to repeated concurrent schema changes").
-			WithDetail("The statement did not take effect.").WithHint("Try again.")
+		return errRepeatedSchemaChanges()
 	}
 	if err := r.undoEffects(); err != nil {
 		return err
 	}
 	if r.restarts > 1 {
-		select {
-		case <-time.After(min(time.Duration(r.restarts)*time.Millisecond, 100*time.Millisecond)):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := pause(ctx, r.delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
+			return err
 		}
 	}
 	if replan {
-		return r.s.refreshCatalog(ctx)
+		return r.s.catalog.refresh(ctx)
 	}
 	return nil
 }
@@ -292,8 +278,8 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 		row, ok, err = r.pull(ctx)
 	}
 	if r.currentRow = nil; ok {
-		if r.joined && !r.s.tx.replayDisabled {
-			if err := r.addToChecksum(ctx, row); err != nil {
+		if r.joined && !r.s.tx.replay.disabled {
+			if err := r.checksum.add(ctx, row); err != nil {
 				return nil, false, err
 			}
 		}
@@ -306,9 +292,9 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 // pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
 func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
-		r.s.effects = &r.effects
+		r.s.frame.effects = &r.effects
 		row, ok, err := r.result.Next(ctx)
-		r.s.effects = nil
+		r.s.frame.effects = nil
 		if err == nil {
 			r.returnedRow = r.returnedRow || ok
 			return row, ok, nil
@@ -362,7 +348,7 @@ func (r *statementRun) sendRows(ctx context.Context, limit int64, sink session.R
 	if r.plan != nil && r.plan.Copy != nil && !r.plan.Copy.From {
 		return r.copyOut(ctx)
 	}
-	r.s.meter.ctx = r.outputContext(ctx)
+	r.s.conn.meter.ctx = r.outputContext(ctx)
 	for n := int64(0); ; n++ {
 		if limit > 0 && n == limit && r.columns != nil {
 			return session.Completion{Suspended: true}, nil

@@ -31,7 +31,8 @@ func (st *statement) normalized(ctx context.Context) plan.NormalizedStatement {
 
 // recordUsage adds a successful statement to the statistics in ssmr.statements. EXECUTE is counted as the prepared
 // statement that it runs.
-func (s *Session) recordUsage(ctx context.Context, r *statementRun, tag string, took time.Duration) {
+func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Duration) {
+	s := r.s
 	switch r.st.tree.(type) {
 	case *ast.Prepare, *ast.Deallocate: // applications generate an unbounded number of statement names
 		return
@@ -50,8 +51,8 @@ func (s *Session) recordUsage(ctx context.Context, r *statementRun, tag string, 
 	if normal.ID == 0 {
 		return
 	}
-	key := usage.Key{Role: s.role(), Database: cmp.Or(s.database, catalog.Database), Query: normal.ID}
-	s.backend.usage.Count(key, normal.Text, s.startup.PID, call)
+	key := usage.Key{Role: s.identity.role(), Database: cmp.Or(s.catalog.database, catalog.Database), Query: normal.ID}
+	s.backend.usage.Count(key, normal.Text, s.conn.PID, call)
 }
 
 // rowsOf returns the row count at the end of a command tag, or 0 if there is none.
@@ -67,10 +68,10 @@ func rowsOf(tag string) int64 {
 // resetUsage implements pg_stat_statements_reset. Its optional arguments select a role, a database and a query.
 // Zero matches everything.
 func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
-	if !s.actor().Superuser {
+	if !s.identity.actor().Superuser {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
 	}
-	if err := s.guardSideEffect(); err != nil {
+	if err := s.tx.replay.guardSideEffect(); err != nil {
 		return datum.Null, err
 	}
 	var only [3]int64

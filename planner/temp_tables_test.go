@@ -47,7 +47,7 @@ func TestTemporaryTablesOfALostNode(t *testing.T) {
 	if err := next.query(ctx, "SELECT n FROM own"); err != nil {
 		t.Error(err)
 	}
-	b.activities.unregister(next.s.(*Session)) // simulate a session that ended without dropping its tables
+	b.activities.Unregister(next.s.(*Session).conn.activity) // simulate a session that ended without dropping its tables
 	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 0 {
 		t.Errorf("of a session that has ended: %v, %d schemas are left", err, temporary())
 	}
@@ -88,7 +88,7 @@ func TestTemporaryTablesGoWithoutALogin(t *testing.T) {
 	if err := lost.query(t.Context(), "CREATE TEMP TABLE mine (); ALTER ROLE postgres NOLOGIN"); err != nil {
 		t.Fatal(err)
 	}
-	b.activities.unregister(lost.s.(*Session))
+	b.activities.Unregister(lost.s.(*Session).conn.activity)
 	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || len(w.Catalog().Tables) != 0 {
 		t.Errorf("%v, %d tables are left", err, len(w.Catalog().Tables))
 	}

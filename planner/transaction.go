@@ -3,12 +3,14 @@ package planner
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/settings"
 )
 
 // blockKind describes how a transaction was started, which determines when it ends.
@@ -25,41 +27,72 @@ const (
 	explicitBlock
 )
 
-// transaction is the state of a session's current transaction.
+// transaction owns the state of a session's current transaction. Session.commit and Session.rollback end it, because
+// that also affects settings, portals and locks.
 type transaction struct {
-	block  blockKind
-	failed bool // an explicit transaction is aborted; implicit ones roll back immediately
+	begin     func(execute.TransactionOptions) *execute.Transaction // creates txn
+	snapshots *exportedSnapshots
 
-	// isolation is the isolation level that the client requested. See readsCommitted for the effective level.
-	isolation            string
-	readOnly, deferrable bool
-	queried              bool // a query has run, so the transaction modes are fixed
+	block   blockKind
+	failed  bool // an explicit transaction is aborted; implicit ones roll back immediately
+	modes   transactionModes
+	queried bool // a query has run, so the modes are fixed
 
 	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it. A
 	// statement that runs as its own transaction does not.
 	txn        *execute.Transaction
-	savepoints []savepoint  // oldest first
-	undo       settingsUndo // old values of the parameters set outside any savepoint
+	savepoints []savepoint   // oldest first
+	undo       settings.Undo // old values of the parameters set outside any savepoint
+	replay     replayLog
+	exported   []string // IDs of the exported snapshots
+}
 
-	// steps records the transaction's statements and actions for replay. It is empty if replayDisabled is true.
-	steps           []replayStep
-	pooledSteps     *stepBuffer // initial backing array of steps, from stepBufferPool
-	stepBytes       int
-	held            memory.Reservation // memory for steps
-	replays         int
-	replaying       bool // a replay is running, so notices are suppressed
-	stepInSavepoint bool // inSavepoint of the step that is being replayed
-	replayDisabled  bool
-	inStep          bool // the most recently started statement will be recorded as a step
+// reset releases the transaction's memory and returns to the state between transactions.
+func (tx *transaction) reset() {
+	tx.replay.reset()
+	*tx = transaction{begin: tx.begin, snapshots: tx.snapshots, replay: tx.replay}
+}
 
-	exported []string // IDs of the exported snapshots
+// ensure returns the execute.Transaction, and creates it on first use.
+func (tx *transaction) ensure() *execute.Transaction {
+	if tx.txn == nil {
+		tx.txn = tx.begin(execute.TransactionOptions{
+			ReadOnly: tx.modes.readOnly, ReadCommitted: readsCommitted(tx.modes.isolation), Replay: tx.replay.running,
+		})
+	}
+	return tx.txn
+}
+
+// rejectInBlock fails if the session is in an explicit transaction or a multi-statement simple query. It
+// is for statements that must run as their own transaction.
+func (tx *transaction) rejectInBlock(what string) error {
+	if tx.block == explicitBlock || tx.block == multiStatementBlock {
+		return errNotInTransaction(what)
+	}
+	return nil
+}
+
+// rejectIfAborted fails if the transaction is aborted, unless the statement is allowed in an aborted transaction.
+func (tx *transaction) rejectIfAborted(ctx context.Context, st *statement) (err error) {
+	if !tx.failed {
+		return nil
+	}
+	if st.tree == nil {
+		if st.tree, err = dialect.Parse(ctx, st.text); err != nil {
+			return err
+		}
+	}
+	if st.tree != nil && !allowedWhenAborted(st.tree) {
+		return errAborted
+	}
+	return nil
 }
 
 // savepoint is the session-level state of a savepoint. execute.Transaction holds the rest.
 type savepoint struct {
 	name     string
 	readOnly bool
-	undo     settingsUndo // old values of the parameters set since the savepoint
+	undo     settings.Undo // old values of the parameters set since the savepoint
 }
 
 // enterBlock starts a transaction unless one is in progress. The transaction's start time is the start time of the
@@ -68,47 +101,42 @@ func (s *Session) enterBlock(kind blockKind) {
 	if s.tx.block != noBlock {
 		return
 	}
-	s.tx = transaction{block: kind, isolation: s.derived.isolation, readOnly: s.derived.readOnly, deferrable: s.derived.deferrable}
+	s.tx.reset()
+	s.tx.block, s.tx.modes, s.frame.inStep = kind, s.settings.derived.modes, false
 	s.functions.TransactionTime = s.functions.StatementTime
-	s.forgetDropped()
+	s.temporary.forgetDropped()
 }
 
-// ensureTxn returns the execute.Transaction of the current transaction, and creates it on first use.
-func (s *Session) ensureTxn() *execute.Transaction {
-	if s.tx.txn == nil {
-		s.tx.txn = s.backend.deps.Executor.Begin(execute.TransactionOptions{
-			ReadOnly: s.tx.readOnly, ReadCommitted: readsCommitted(s.tx.isolation), Replay: s.tx.replaying,
-			Memory: s.startup.Memory, Actor: s.actor,
-		})
-		s.linkAdvisoryToTransaction()
-		s.reportTransaction(s.tx.txn.ID())
-	}
-	return s.tx.txn
+// beginTxn creates an execute.Transaction for the session and publishes its ID.
+func (s *Session) beginTxn(options execute.TransactionOptions) *execute.Transaction {
+	options.Memory, options.Actor = s.conn.Memory, s.identity.actor
+	txn := s.backend.deps.Executor.Begin(options)
+	s.advisory.setTransaction(txn.ID())
+	s.conn.activity.SetTransaction(txn.ID())
+	return txn
 }
 
 // commit commits the transaction, replaying it after a conflict if possible. After an error the transaction is
 // over: either it did not take effect (40001) or its outcome is unknown (40003).
 func (s *Session) commit(ctx context.Context) error {
-	if p := s.portals[""]; p != nil && p != s.active {
-		s.dropPortal(p) // usually the only portal, so the loops below see an empty map
-	}
-	err := s.holdCursors(ctx)
+	s.portals.closeUnnamed() // usually the only portal, so the calls below see an empty map
+	err := s.portals.holdCursors(ctx)
 	if err == nil {
-		err = s.runOnCommitActions(ctx)
+		err = s.temporary.runOnCommitActions(ctx)
 	}
-	if err == nil && s.tx.txn != nil && s.advisory.holdsAny() && !s.advisory.holder.LocksIntact() {
+	if err == nil && s.tx.txn != nil && s.advisory.lost() {
 		err = s.tx.txn.LocksLost()
 	}
 	if err != nil {
 		s.rollback()
 		return err
 	}
-	s.closePortals()
-	s.forgetExported()
-	for s.tx.txn != nil {
+	s.portals.closeTransactional()
+	s.tx.forgetExported()
+	for s.tx.txn != nil { // replayable limits the number of attempts
 		err := s.tx.txn.Commit(ctx)
 		if err == nil {
-			s.applyChannelEvents(s.tx.txn.Events().Take())
+			s.channels.apply(s.tx.txn.Events().Take())
 			break
 		}
 		if s.replayable(err) {
@@ -119,33 +147,30 @@ func (s *Session) commit(ctx context.Context) error {
 			return err
 		}
 	}
-	s.tx.end()
+	s.tx.reset()
 	s.leaveTransaction()
 	return nil
 }
 
 // leaveTransaction releases transaction-scoped state after a commit or a rollback.
 func (s *Session) leaveTransaction() {
-	s.dropLocals()
-	s.trimSettingsMemory()
-	s.unlockTransaction(0)
-	if s.advisory.holder != nil {
-		s.advisory.holder.SetTransaction(object.TransactionID{})
-	}
+	s.settings.endTransaction()
+	s.advisory.unlockTransaction(0)
+	s.advisory.setTransaction(object.TransactionID{})
 }
 
 // rollback rolls back the transaction.
 func (s *Session) rollback() {
-	s.closePortals()
-	s.forgetExported()
+	s.portals.closeTransactional()
+	s.tx.forgetExported()
 	if s.tx.txn != nil {
 		s.tx.txn.Rollback()
 	}
 	for i := len(s.tx.savepoints) - 1; i >= 0; i-- {
-		s.restoreSettings(&s.tx.savepoints[i].undo)
+		s.settings.restore(&s.tx.savepoints[i].undo)
 	}
-	s.restoreSettings(&s.tx.undo)
-	s.tx.end()
+	s.settings.restore(&s.tx.undo)
+	s.tx.reset()
 	s.leaveTransaction()
 }
 
@@ -161,22 +186,22 @@ func (s *Session) abortOnError() {
 		return
 	}
 	s.tx.failed = true
-	s.stopPortals(len(s.tx.savepoints))
-	s.unlockTransaction(len(s.tx.savepoints))
+	s.portals.stop(len(s.tx.savepoints))
+	s.advisory.unlockTransaction(len(s.tx.savepoints))
 	if n := len(s.tx.savepoints); n > 0 {
 		last := &s.tx.savepoints[n-1]
 		if s.tx.txn != nil {
-			_ = s.performAndRecord(func(t *execute.Transaction) error { return t.RollbackTo(last.name) })
+			_ = s.tx.performAndRecord(func(t *execute.Transaction) error { return t.RollbackTo(last.name) })
 		}
-		s.restoreSettings(&last.undo)
+		s.settings.restore(&last.undo)
 		return
 	}
-	s.forgetExported()
-	s.disableReplay()
+	s.tx.forgetExported()
+	s.tx.replay.disable()
 	if s.tx.txn != nil {
 		s.tx.txn.Rollback()
 	}
-	s.restoreSettings(&s.tx.undo)
+	s.settings.restore(&s.tx.undo)
 }
 
 // Sync ends the implicit transaction that covers the messages since the previous Sync.
@@ -188,13 +213,12 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 		err = s.commitImplicit(ctx)
 	}
 	if s.tx.block != explicitBlock {
-		s.closePortals()
+		s.portals.closeTransactional()
 	}
-	s.executed, s.committed = 0, 0
-	s.planningMemory.Release()
-	s.planGrowthMemory.Release()
-	s.valueMemory.Release()
-	s.reportIdle()
+	s.batch.executed, s.batch.committed = 0, 0
+	s.frame.releaseMemory()
+	s.cluster.forgetLocks()
+	s.conn.activity.SetIdle(s.Status(), datum.Micros(s.backend.deps.Clock.Now()))
 	return err
 }
 
@@ -219,7 +243,7 @@ func (s *Session) commitEarly(ctx context.Context) error {
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
-	s.committed = s.executed
+	s.batch.committed = s.batch.executed
 	s.enterBlock(kind)
 	return nil
 }
@@ -261,7 +285,7 @@ func (s *Session) executeTransactionControl(ctx context.Context, tree ast.Statem
 	case *ast.Rollback:
 		return s.endBlock(ctx, false, st.Chain)
 	case *ast.Savepoint:
-		return "SAVEPOINT", s.savepoint(st.Name.Name)
+		return "SAVEPOINT", s.tx.savepoint(st.Name.Name)
 	case *ast.Release:
 		return "RELEASE", s.releaseSavepoint(st.Name.Name)
 	case *ast.RollbackTo:
@@ -283,9 +307,9 @@ func (s *Session) beginBlock(st *ast.Begin) (string, error) {
 		tag = "START TRANSACTION"
 	}
 	if s.tx.block == explicitBlock {
-		s.notice("WARNING", pgerror.ActiveSQLTransaction, "there is already a transaction in progress")
+		s.conn.notice("WARNING", pgerror.ActiveSQLTransaction, "there is already a transaction in progress")
 	}
-	if err := s.setModes(&st.Modes); err != nil {
+	if err := s.tx.setModes(&st.Modes); err != nil {
 		return "", err
 	}
 	s.tx.block = explicitBlock
@@ -298,16 +322,14 @@ func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string,
 	if commit && !s.tx.failed {
 		tag = "COMMIT"
 	}
-	was := s.tx
-	if was.block != explicitBlock {
+	modes := s.tx.modes
+	if s.tx.block != explicitBlock {
 		if chain {
 			return "", errOnlyInTransaction(tag + " AND CHAIN")
 		}
-		s.notice("WARNING", pgerror.NoActiveSQLTransaction, "there is no transaction in progress")
+		s.conn.notice("WARNING", pgerror.NoActiveSQLTransaction, "there is no transaction in progress")
 	}
-	if s.active != nil {
-		s.active.closeAfterExecute = true
-	}
+	s.portals.closeActiveLater()
 	if tag == "COMMIT" {
 		err = s.commit(ctx)
 	} else {
@@ -315,7 +337,7 @@ func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string,
 	}
 	if err == nil && chain {
 		s.enterBlock(explicitBlock)
-		s.tx.isolation, s.tx.readOnly, s.tx.deferrable = was.isolation, was.readOnly, was.deferrable
+		s.tx.modes = modes
 	}
 	return tag, err
 }

@@ -5,10 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 	"unsafe"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -21,6 +23,20 @@ import (
 // 40001. The client may already have received results, and its later statements may depend on them. The transaction
 // therefore continues only if the replay produces the same results, row for row. The effect is as if the
 // transaction had started later. Writes, and reads of unchanged data, satisfy this condition.
+
+// replayLog records the statements and actions of a transaction, so that it can be replayed.
+type replayLog struct {
+	steps    []replayStep       // empty if disabled is true
+	pooled   *stepBuffer        // initial backing array of steps, from stepBufferPool
+	bytes    int                // approximate size of the steps as the client sent them
+	held     memory.Reservation // memory for steps
+	disabled bool
+
+	attempts        int                 // number of replays so far
+	delay           backoff.Exponential // pause before each replay
+	running         bool                // a replay is in progress
+	stepInSavepoint bool                // inSavepoint of the step that is being replayed
+}
 
 // replayStep records one statement or action of a transaction, and the result that the client received.
 type replayStep struct {
@@ -37,21 +53,22 @@ type replayStep struct {
 // Limits on replay. A transaction is not replayed if it has too many steps, if they are too large, or if one
 // statement returned too many rows.
 const (
-	maxSteps      = 1024
-	maxStepBytes  = 1 << 20
-	maxStepRows   = 10_000
-	maxReplays    = 16
-	maxReplayTime = 5 * time.Second
+	maxSteps       = 1024
+	maxStepBytes   = 1 << 20
+	maxStepRows    = 10_000
+	maxReplays     = 16
+	maxReplayTime  = 5 * time.Second
+	maxReplayDelay = 16 * time.Millisecond
 )
 
 // recordStatement records an executed statement as a replay step of the transaction. A failed statement is recorded
 // only if a savepoint can roll it back.
-func (s *Session) recordStatement(r *statementRun, tag string, err error) {
-	if !r.joined || s.tx.replayDisabled || err != nil && (len(s.tx.savepoints) == 0 || isConflict(err)) {
+func (tx *transaction) recordStatement(r *statementRun, tag string, err error) {
+	if !r.joined || tx.replay.disabled || err != nil && (len(tx.savepoints) == 0 || isConflict(err)) {
 		return
 	}
 	if r.rowCount > maxStepRows || r.input != nil { // the input of COPY is not retained
-		s.disableReplay()
+		tx.replay.disable()
 		return
 	}
 	size, weight := len(r.st.text), int64(len(r.st.text)+len(r.st.name)+len(r.st.fullText))
@@ -63,19 +80,19 @@ func (s *Session) recordStatement(r *statementRun, tag string, err error) {
 	for i := range r.params {
 		size += int(32 + r.params[i].MinOutputBytes())
 	}
-	if size <= maxStepBytes && !s.tx.sharesPlanWithRecentStep(r.st) {
+	if size <= maxStepBytes && !tx.replay.sharesPlanWithRecentStep(r.st) {
 		weight += lexer.EstimateMemory(context.Background(), r.st.text) + r.st.plan.ExtraBytes()
 	}
-	s.addStep(&replayStep{st: *r.st, params: r.params, rowChecksum: r.rowChecksum, tag: tag, errorText: clientErrorText(err), inSavepoint: len(s.tx.savepoints) > 0}, size, weight)
+	tx.replay.add(&replayStep{st: *r.st, params: r.params, rowChecksum: r.checksum.sum, tag: tag, errorText: clientErrorText(err), inSavepoint: len(tx.savepoints) > 0}, size, weight)
 }
 
 // recentSteps is the number of steps that are searched for an earlier execution of the same statement.
 const recentSteps = 16
 
 // sharesPlanWithRecentStep reports whether a recent step has the same syntax tree and plan as st.
-func (t *transaction) sharesPlanWithRecentStep(st *statement) bool {
-	for i := len(t.steps) - 1; i >= max(0, len(t.steps)-recentSteps); i-- {
-		if other := &t.steps[i].st; other.plan == st.plan && other.tree == st.tree {
+func (l *replayLog) sharesPlanWithRecentStep(st *statement) bool {
+	for i := len(l.steps) - 1; i >= max(0, len(l.steps)-recentSteps); i-- {
+		if other := &l.steps[i].st; other.plan == st.plan && other.tree == st.tree {
 			return true
 		}
 	}
@@ -84,39 +101,38 @@ func (t *transaction) sharesPlanWithRecentStep(st *statement) bool {
 
 // performAndRecord applies an action, such as a savepoint operation, to the transaction and records it as a replay
 // step.
-func (s *Session) performAndRecord(do func(*execute.Transaction) error) error {
-	if err := do(s.ensureTxn()); err != nil {
+func (tx *transaction) performAndRecord(do func(*execute.Transaction) error) error {
+	if err := do(tx.ensure()); err != nil {
 		return err
 	}
-	if !s.tx.replayDisabled {
-		s.addStep(&replayStep{action: do}, 32, 0)
+	if !tx.replay.disabled {
+		tx.replay.add(&replayStep{action: do}, 32, 0)
 	}
 	return nil
 }
 
-// addStep appends a replay step, or disables replay if that would exceed a limit. size approximates the bytes that
+// add appends a replay step, or disables replay if that would exceed a limit. size approximates the bytes that
 // the client sent for the step, and weight is the memory that the step references.
-func (s *Session) addStep(one *replayStep, size int, weight int64) {
-	s.tx.stepBytes += size
-	if len(s.tx.steps) >= maxSteps || s.tx.stepBytes > maxStepBytes || !s.reserveStepMemory(weight+int64(unsafe.Sizeof(*one))+int64(len(one.errorText))) {
-		s.disableReplay()
+func (l *replayLog) add(one *replayStep, size int, weight int64) {
+	l.bytes += size
+	if len(l.steps) >= maxSteps || l.bytes > maxStepBytes || !l.reserve(weight+int64(unsafe.Sizeof(*one))+int64(len(one.errorText))) {
+		l.disable()
 		return
 	}
-	if s.tx.steps == nil {
-		s.tx.pooledSteps = stepBufferPool.Get().(*stepBuffer)
-		s.tx.steps = s.tx.pooledSteps[:0]
+	if l.steps == nil {
+		l.pooled = stepBufferPool.Get().(*stepBuffer)
+		l.steps = l.pooled[:0]
 	}
-	s.tx.steps = append(s.tx.steps, *one)
+	l.steps = append(l.steps, *one)
 }
 
-// reserveStepMemory reserves memory for a step and reports whether it succeeded. A large transaction takes only
-// spare memory, to leave enough for its later statements.
-func (s *Session) reserveStepMemory(bytes int64) bool {
-	held := &s.tx.held
-	if held.Account = s.startup.Memory; held.Bytes()+bytes <= memory.SmallBytes/2 {
-		return held.Try(bytes)
+// reserve reserves memory for a step and reports whether it succeeded. A large transaction takes only spare memory,
+// to leave enough for its later statements.
+func (l *replayLog) reserve(bytes int64) bool {
+	if l.held.Bytes()+bytes <= memory.SmallBytes/2 {
+		return l.held.Try(bytes)
 	}
-	return held.TrySpillable(bytes)
+	return l.held.TrySpillable(bytes)
 }
 
 // stepBuffer is pooled storage that is large enough for the steps of most transactions.
@@ -124,14 +140,19 @@ type stepBuffer [64]replayStep
 
 var stepBufferPool = sync.Pool{New: func() any { return new(stepBuffer) }}
 
-// end releases the transaction's memory and resets it to the zero value.
-func (t *transaction) end() {
-	if room := t.pooledSteps; room != nil {
-		clear(room[:min(len(t.steps), len(room))])
-		stepBufferPool.Put(room)
+// reset empties the log for the next transaction and releases its memory.
+func (l *replayLog) reset() {
+	if l.pooled != nil {
+		clear(l.pooled[:min(len(l.steps), len(l.pooled))])
+		stepBufferPool.Put(l.pooled)
 	}
-	t.held.Release()
-	*t = transaction{}
+	l.held.Release()
+	*l = replayLog{held: l.held}
+}
+
+// truncate discards all but the first n steps.
+func (l *replayLog) truncate(n int) {
+	l.steps = slices.Delete(l.steps, min(n, len(l.steps)), len(l.steps))
 }
 
 // clientErrorText returns the text of an error as the client sees it, or "" for nil.
@@ -145,20 +166,20 @@ func clientErrorText(err error) string {
 	return err.Error()
 }
 
-// disableReplay marks the transaction as not replayable and discards its steps.
-func (s *Session) disableReplay() {
-	s.tx.replayDisabled, s.tx.steps, s.tx.pooledSteps = true, nil, nil
-	s.tx.held.Release()
+// disable marks the transaction as not replayable and discards its steps.
+func (l *replayLog) disable() {
+	l.disabled, l.steps, l.pooled = true, nil, nil
+	l.held.Release()
 }
 
 // guardSideEffect is called by SQL functions whose side effects must not happen in a replay, because they would
 // persist without the client knowing. Outside a replay, it disables replay. During a replay, it fails; a statement
 // can first reach the function then if rows have changed.
-func (s *Session) guardSideEffect() error {
-	if s.tx.replaying {
+func (l *replayLog) guardSideEffect() error {
+	if l.running {
 		return errReplayDiverged
 	}
-	s.disableReplay()
+	l.disable()
 	return nil
 }
 
@@ -171,10 +192,10 @@ func isConflict(err error) bool {
 // replayable reports whether err is a conflict and the transaction can be replayed. A replay releases the
 // transaction's locks, so a lock-dependent transaction cannot be replayed.
 func (s *Session) replayable(err error) bool {
-	if s.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
+	if s.identity.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
 		return false
 	}
-	return s.tx.txn != nil && !s.tx.replayDisabled && !s.tx.txn.ReliesOnLocks() && s.tx.replays < maxReplays && isConflict(err)
+	return s.tx.txn != nil && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && s.tx.replay.attempts < maxReplays && isConflict(err)
 }
 
 // replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the
@@ -182,12 +203,12 @@ func (s *Session) replayable(err error) bool {
 func (s *Session) replay(ctx context.Context, conflict error) error {
 	was := s.tx.txn
 	was.Unlock()
-	s.tx.replaying = true
-	defer func() { s.tx.replaying = false }()
+	s.tx.replay.running = true
+	defer func() { s.tx.replay.running = false }()
 	ctx, cancel := context.WithTimeoutCause(ctx, maxReplayTime, conflict)
 	defer cancel()
 	for {
-		s.tx.replays++
+		s.tx.replay.attempts++
 		err := s.replayOnce(ctx)
 		if err == nil {
 			was.Rollback()
@@ -202,7 +223,7 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 			continue
 		}
 		s.tx.txn = was
-		s.disableReplay()
+		s.tx.replay.disable()
 		return conflict
 	}
 }
@@ -211,27 +232,25 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 // differed from the original.
 func (s *Session) replayOnce(ctx context.Context) error {
 	s.tx.txn = nil
-	work := s.ensureTxn() // even without steps, because later statements need a transaction
-	select {
-	case <-time.After(time.Duration(s.tx.replays) * time.Millisecond):
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	work := s.tx.ensure() // even without steps, because later statements need a transaction
+	if err := pause(ctx, s.tx.replay.delay.Next(time.Millisecond, maxReplayDelay)); err != nil {
+		return err
 	}
-	for i := range s.tx.steps {
-		was := &s.tx.steps[i]
+	for i := range s.tx.replay.steps {
+		was := &s.tx.replay.steps[i]
 		if was.action != nil {
 			if err := was.action(work); err != nil {
 				return err
 			}
 			continue
 		}
-		s.tx.stepInSavepoint = was.inSavepoint
+		s.tx.replay.stepInSavepoint = was.inSavepoint
 		r := statementRun{s: s, st: &was.st, params: was.params, replayed: true}
 		tag, err := r.runToCompletion(ctx)
 		if err != nil && (isConflict(err) || was.errorText == "") {
 			return err
 		}
-		if r.rowChecksum != was.rowChecksum || tag != was.tag || clientErrorText(err) != was.errorText {
+		if r.checksum.sum != was.rowChecksum || tag != was.tag || clientErrorText(err) != was.errorText {
 			return errReplayDiverged
 		}
 	}
@@ -260,32 +279,38 @@ func (r *statementRun) runToCompletion(ctx context.Context) (tag string, err err
 // rowSeed is the seed for all row checksums. It can be random because the checksums never leave the process.
 var rowSeed = maphash.MakeSeed()
 
-// addToChecksum adds a row to the checksum of the rows returned to the client. Row order affects the checksum only
-// if the output is sorted.
-func (r *statementRun) addToChecksum(ctx context.Context, row []datum.Datum) error {
+// rowChecksum is a checksum of the rows that a statement has returned to the client.
+type rowChecksum struct {
+	sum     uint64
+	sorted  bool   // the order of the rows affects sum
+	encoded []byte // reused buffer
+}
+
+// add adds a row to the checksum.
+func (c *rowChecksum) add(ctx context.Context, row []datum.Datum) error {
 	const prime, piece, long = 1099511628211, 64 << 10, 1 << 20
 	sum := uint64(0)
-	r.encoded = r.encoded[:0]
+	c.encoded = c.encoded[:0]
 	for i := range row {
 		if row[i].MemoryBytes() > long {
 			one, err := hashLargeValue(ctx, row[i])
 			if err != nil {
 				return err
 			}
-			r.encoded = binary.LittleEndian.AppendUint64(r.encoded, one)
+			c.encoded = binary.LittleEndian.AppendUint64(c.encoded, one)
 			continue
 		}
-		if r.encoded = datum.AppendDatum(r.encoded, row[i]); len(r.encoded) > piece { // a row may contain the same large value many times
-			sum, r.encoded = (sum+maphash.Bytes(rowSeed, r.encoded))*prime, r.encoded[:0]
+		if c.encoded = datum.AppendDatum(c.encoded, row[i]); len(c.encoded) > piece { // a row may contain the same large value many times
+			sum, c.encoded = (sum+maphash.Bytes(rowSeed, c.encoded))*prime, c.encoded[:0]
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
 		}
 	}
-	if r.sorted {
-		r.rowChecksum *= prime
+	if c.sorted {
+		c.sum *= prime
 	}
-	r.rowChecksum += sum + maphash.Bytes(rowSeed, r.encoded)
+	c.sum += sum + maphash.Bytes(rowSeed, c.encoded)
 	return nil
 }
 

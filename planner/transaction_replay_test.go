@@ -209,7 +209,7 @@ func TestReplayNotifies(t *testing.T) {
 	b := newBackend(t, executetest.New(3), serializable)
 	b.deps.Channels = channels
 	main, other := connect(t, b, nil), connect(t, b, nil)
-	listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
+	listener := channels.Open(1, main.s.(*Session).catalog.database, nil, func() {})
 	defer listener.Close()
 	listener.Listen("c")
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -13,29 +12,20 @@ import (
 )
 
 // utilityColumns returns the result columns of a utility statement, or nil if it returns no rows.
-func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
+func (pl *statementPlanner) utilityColumns(tree ast.Statement) []session.Column {
 	switch u := tree.(type) {
 	case *ast.Show:
 		return showColumns(u.Name)
 	case *ast.Execute:
-		if st := s.statements[u.Name]; st != nil {
+		if st := pl.statements.get(u.Name); st != nil {
 			return st.description.Columns
 		}
 	case *ast.Explain:
 		return bind.ExplainColumns(u)
 	case *ast.Fetch:
-		if p := s.portals[u.Cursor]; p != nil && !u.Move {
+		if p := pl.portals.get(u.Cursor); p != nil && !u.Move {
 			return p.description.Columns
 		}
-	}
-	return nil
-}
-
-// rejectInTransactionBlock fails if the session is in an explicit transaction or a multi-statement simple query. It
-// is for statements that must run as their own transaction.
-func (s *Session) rejectInTransactionBlock(what string) error {
-	if s.tx.block == explicitBlock || s.tx.block == multiStatementBlock {
-		return errNotInTransaction(what)
 	}
 	return nil
 }
@@ -43,7 +33,7 @@ func (s *Session) rejectInTransactionBlock(what string) error {
 // utility executes a utility statement, which the session handles itself instead of passing it to the executor.
 func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	s := r.s
-	tag, err := "", s.checkRestricted(u.Statement)
+	tag, err := "", s.identity.checkRestricted(u.Statement)
 	if err != nil {
 		return err
 	}
@@ -51,11 +41,11 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		s.tx.queried = true
 	}
 	if !allowsReplay(u.Statement, s.tx.txn != nil) {
-		s.disableReplay()
+		s.tx.replay.disable()
 	}
 	switch st := u.Statement.(type) {
 	case *ast.Set:
-		tag, err = "SET", s.setStatement(st)
+		tag, err = "SET", s.settings.setStatement(st)
 	case *ast.SetTransaction:
 		tag, err = "SET", s.setTransaction(st)
 	case *ast.SetConstraints:
@@ -63,41 +53,41 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.Reset:
 		tag = "RESET"
 		if st.Name == "all" {
-			s.resetAll()
+			s.settings.resetAll()
 		} else {
-			err = s.reset(st.Name, false)
+			err = s.settings.reset(st.Name, false)
 		}
 	case *ast.Show:
 		return r.show(st.Name)
 	case *ast.Prepare:
-		tag, err = "PREPARE", s.prepare(ctx, st, r.st.text)
+		tag, err = "PREPARE", r.prepare(ctx, st)
 	case *ast.Execute:
 		return r.executePrepared(ctx, st)
 	case *ast.Deallocate:
-		tag, err = s.deallocate(st)
+		tag, err = s.statements.deallocate(st)
 	case *ast.Discard:
 		tag, err = s.discard(ctx, st.What)
 	case *ast.Vacuum: // ssmr has nothing to vacuum
 		if tag = "ANALYZE"; !st.Analyze {
-			tag, err = "VACUUM", s.rejectInTransactionBlock("VACUUM")
+			tag, err = "VACUUM", s.tx.rejectInBlock("VACUUM")
 		}
 		if err == nil {
-			err = s.sampleTables(ctx, st)
+			err = newMaintenance(s).sampleTables(ctx, st)
 		}
 	case *ast.Reindex:
-		tag, err = "REINDEX", s.reindex(st)
+		tag, err = "REINDEX", newMaintenance(s).reindex(st)
 	case *ast.Cluster:
-		tag, err = "CLUSTER", s.cluster(st)
+		tag, err = "CLUSTER", newMaintenance(s).cluster(st)
 	case *ast.Do:
 		tag, err = "DO", s.do(ctx, st)
 	case *ast.DeclareCursor:
-		tag, err = "DECLARE CURSOR", s.declare(ctx, st, r.st.text)
+		tag, err = "DECLARE CURSOR", r.declare(ctx, st)
 	case *ast.Fetch:
 		return r.fetch(ctx, st)
 	case *ast.CloseCursor:
-		tag, err = s.closeCursor(st)
+		tag, err = s.portals.closeCursor(st)
 	case *ast.Channel:
-		tag, err = s.channelStatement(ctx, st)
+		tag, err = s.channels.execute(ctx, st)
 	default:
 		tag, err = s.executeTransactionControl(ctx, u.Statement)
 	}
@@ -131,23 +121,6 @@ func allowsReplay(st ast.Statement, begun bool) bool {
 	return !begun
 }
 
-// setStatement executes SET.
-func (s *Session) setStatement(st *ast.Set) error {
-	local := st.Scope == ast.LocalScope
-	if local && s.tx.block == implicitBlock {
-		s.notice("WARNING", pgerror.NoActiveSQLTransaction, "SET LOCAL can only be used in transaction blocks")
-	}
-	if st.Values == nil {
-		return s.reset(st.Name, local)
-	}
-	known, _ := settings.Find(st.Name)
-	value, err := settings.TextOf(known, st, bind.BuiltinType)
-	if err != nil {
-		return err
-	}
-	return s.set(st.Name, value, local)
-}
-
 func showColumns(name string) []session.Column {
 	if name == "all" {
 		return []session.Column{{Name: "name", Type: datum.Text}, {Name: "setting", Type: datum.Text}, {Name: "description", Type: datum.Text}}
@@ -164,12 +137,12 @@ func (r *statementRun) show(name string) error {
 	k := &staticResult{tag: "SHOW"}
 	if name == "all" {
 		for _, known := range settings.All {
-			value, _ := s.displayedSetting(known.Key)
+			value, _ := s.settings.displayed(known.Key)
 			k.rows = append(k.rows, []datum.Datum{datum.NewText(known.Name), datum.NewText(value), datum.NewText(known.Description)})
 		}
 	} else {
 		_, key := settings.Find(name)
-		value, ok := s.displayedSetting(key)
+		value, ok := s.settings.displayed(key)
 		if !ok {
 			return settings.ErrUnknown(name)
 		}
@@ -183,31 +156,26 @@ func (r *statementRun) show(name string) error {
 func (s *Session) discard(ctx context.Context, what ast.DiscardTarget) (string, error) {
 	switch what {
 	case ast.DiscardPlans:
-		for _, st := range s.statements {
-			st.snap = nil
-		}
+		s.statements.invalidatePlans()
 		return "DISCARD PLANS", nil
 	case ast.DiscardSequences:
-		s.sequences, s.lastSequence = nil, 0
+		s.sequences.restore(sequenceValues{})
 		return "DISCARD SEQUENCES", nil
 	case ast.DiscardTemp:
-		return "DISCARD TEMP", s.discardTemporary(ctx)
+		return "DISCARD TEMP", s.temporary.discard(ctx)
 	}
-	if err := s.rejectInTransactionBlock("DISCARD ALL"); err != nil {
+	if err := s.tx.rejectInBlock("DISCARD ALL"); err != nil {
 		return "", err
 	}
-	if err := s.reset("session_authorization", false); err != nil {
+	if err := s.settings.reset("session_authorization", false); err != nil {
 		return "", err
 	}
-	s.resetAll()
-	s.sequences, s.lastSequence = nil, 0
-	for name := range s.statements {
-		s.dropStatement(name)
-	}
-	s.closeAllPortals()
-	if s.listener != nil {
-		s.listener.Unlisten("")
-	}
-	s.unlockSession()
-	return "DISCARD ALL", s.discardTemporary(ctx)
+	s.settings.resetAll()
+	s.sequences.restore(sequenceValues{})
+	s.statements.dropNamed()
+	s.statements.drop("")
+	s.portals.closeAll()
+	s.channels.unlistenAll()
+	s.advisory.unlockSession()
+	return "DISCARD ALL", s.temporary.discard(ctx)
 }

@@ -1,4 +1,4 @@
-package planner
+package privileges
 
 import (
 	"slices"
@@ -12,11 +12,23 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// hasPrivilege implements has_table_privilege and the related functions. The arguments are an optional role, the
+// Resolver resolves possibly qualified names with the session's search path. It does not check privileges.
+type Resolver interface {
+	FindTable(name string) (*catalog.Table, error)
+	FindSequence(name string) (*catalog.Definition, error)
+}
+
+// inquiry is one call of a privilege function.
+type inquiry struct {
+	source *pgcatalog.Source
+	names  Resolver
+}
+
+// Has evaluates the named function for the session that source describes. The arguments are an optional role, the
 // object, and a list of privileges. The result is true if the role has any of the privileges, and NULL if an OID or
 // column number does not exist.
-func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datum, error) {
-	snap, actor := s.currentCatalog(), s.actor()
+func Has(source *pgcatalog.Source, names Resolver, function string, given []datum.Datum) (datum.Datum, error) {
+	q, snap, actor := inquiry{source, names}, source.Snapshot, source.Actor
 	about := 1
 	if function == "has_column_privilege" {
 		about = 2
@@ -25,25 +37,25 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 		id := object.RoleID(given[0].Int())
 		if given[0].Kind() == datum.KindText {
 			var err error
-			if id, err = s.roleNamed(snap, given[0].Text()); err != nil {
+			if id, err = q.roleNamed(snap, given[0].Text()); err != nil {
 				return datum.Null, err
 			}
 		}
 		actor, given = snap.Actor(id), given[1:]
 	}
 	if kind, ok := withoutGrants[function]; ok {
-		return s.hasFixedPrivilege(actor, kind, given[0], given[1].Text())
+		return q.hasFixedPrivilege(actor, kind, given[0], given[1].Text())
 	}
 	if ofRelation := !slices.Contains([]string{"has_schema_privilege", "has_database_privilege", "pg_has_role"}, function); ofRelation && given[0].Kind() == datum.KindText {
-		if err := s.catalogSource().CheckUsage(given[0].Text()); err != nil {
+		if err := q.source.CheckUsage(given[0].Text()); err != nil {
 			return datum.Null, err
 		}
 	}
-	args, ok := s.privilegeNames(snap, function, given)
+	args, ok := q.privilegeNames(snap, function, given)
 	if !ok {
 		return datum.Null, nil // the OID or column number does not exist
 	}
-	has, err := s.hasPrivilegeByName(snap, actor, function, args, about)
+	has, err := q.hasPrivilegeByName(snap, actor, function, args, about)
 	return datum.NewBool(has), err
 }
 
@@ -85,9 +97,9 @@ func findWith(kind string, exists func(*pgcatalog.Source, datum.Datum) bool) fun
 	}
 }
 
-// hasFixedPrivilege implements hasPrivilege for the functions in withoutGrants.
-func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of datum.Datum, privileges string) (datum.Datum, error) {
-	if found, err := kind.find(s.catalogSource(), of); !found {
+// hasFixedPrivilege implements Has for the functions in withoutGrants.
+func (q inquiry) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of datum.Datum, privileges string) (datum.Datum, error) {
+	if found, err := kind.find(q.source, of); !found {
 		return datum.Null, err
 	}
 	has := false
@@ -102,22 +114,22 @@ func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, o
 	return datum.NewBool(has), nil
 }
 
-// hasPrivilegeByName implements hasPrivilege after the role has been resolved and OIDs have been converted to
+// hasPrivilegeByName implements Has after the role has been resolved and OIDs have been converted to
 // names. args[about] is the list of privileges.
-func (s *Session) hasPrivilegeByName(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
+func (q inquiry) hasPrivilegeByName(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
 	if function == "pg_has_role" {
-		return s.hasRole(snap, actor, args[0], args[1])
+		return q.hasRole(snap, actor, args[0], args[1])
 	}
 	var held, grantable privilege.Set
 	implicit, ofTable := false, strings.Contains(function, "_table_") || strings.Contains(function, "_column_")
 	if ofTable {
-		held, grantable, implicit = s.catalogSource().ImplicitPrivileges(actor, args[0])
+		held, grantable, implicit = q.source.ImplicitPrivileges(actor, args[0])
 	}
 	var need catalog.RequiredPrivilege
 	var entry *catalog.Entry
 	if !implicit {
 		var err error
-		if need, err = s.privilegeTarget(snap, function, args); err != nil {
+		if need, err = q.privilegeTarget(snap, function, args); err != nil {
 			return false, err
 		}
 		entry = snap.Entry(need.OID, need.Class)
@@ -157,7 +169,7 @@ func (s *Session) hasPrivilegeByName(snap *catalog.Snapshot, actor *catalog.Acto
 
 // privilegeNames converts the arguments of a privilege function to text, replacing OIDs and column numbers with
 // names. It reports false if one of them does not exist.
-func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given []datum.Datum) ([]string, bool) {
+func (q inquiry) privilegeNames(snap *catalog.Snapshot, function string, given []datum.Datum) ([]string, bool) {
 	args := make([]string, len(given))
 	for i, a := range given {
 		if a.Kind() != datum.KindInt {
@@ -166,7 +178,7 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 		}
 		switch oid := uint32(a.Int()); {
 		case i > 0: // a column number; args[0] is its table
-			t, err := s.tableNamed(args[0])
+			t, err := q.names.FindTable(args[0])
 			if err != nil {
 				return nil, false
 			}
@@ -174,9 +186,9 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 		case function == "has_schema_privilege":
 			args[i] = snap.SchemaName(object.OID(oid))
 		case function == "has_database_privilege" && object.OID(oid) == snap.DatabaseOID():
-			args[i] = s.startup.Database
+			args[i] = q.source.Database
 		case function == "has_database_privilege" && object.OID(oid) == catalog.Database:
-			args[i] = s.backend.firstDatabase()
+			args[i] = q.source.FirstDatabase
 		case function == "has_database_privilege" && snap.Definitions[object.OID(oid)] != nil:
 			args[i] = snap.Definitions[object.OID(oid)].Name
 		case function == "pg_has_role":
@@ -184,7 +196,7 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 				args[i] = r.Name
 			}
 		default:
-			args[i] = s.catalogSource().NameOf(datum.RegClass, oid)
+			args[i] = q.source.NameOf(datum.RegClass, oid)
 		}
 		if args[i] == "" {
 			return nil, false
@@ -194,7 +206,7 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 }
 
 // privilegeTarget resolves the object that a privilege function checks. The caller fills in the Rights field.
-func (s *Session) privilegeTarget(snap *catalog.Snapshot, function string, args []string) (catalog.RequiredPrivilege, error) {
+func (q inquiry) privilegeTarget(snap *catalog.Snapshot, function string, args []string) (catalog.RequiredPrivilege, error) {
 	switch function {
 	case "has_schema_privilege":
 		schema := snap.Schema(args[0])
@@ -206,19 +218,19 @@ func (s *Session) privilegeTarget(snap *catalog.Snapshot, function string, args 
 		if d := snap.DatabaseNamed(args[0]); d != nil {
 			return catalog.RequiredPrivilege{OID: d.OID, Class: catalog.DatabaseClass}, nil
 		}
-		if args[0] != s.startup.Database && args[0] != s.backend.firstDatabase() {
+		if args[0] != q.source.Database && args[0] != q.source.FirstDatabase {
 			return catalog.RequiredPrivilege{}, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", args[0])
 		}
 		return catalog.RequiredPrivilege{OID: catalog.Database, Class: catalog.DatabaseClass}, nil
 	}
-	seq, err := s.findSequence(args[0]) // the functions for tables accept a sequence, too
+	seq, err := q.names.FindSequence(args[0]) // the table functions also accept a sequence name
 	if err == nil {
 		return catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass}, nil
 	}
 	if function == "has_sequence_privilege" {
 		return catalog.RequiredPrivilege{}, err
 	}
-	t, err := s.tableNamed(args[0])
+	t, err := q.names.FindTable(args[0])
 	if err != nil {
 		return catalog.RequiredPrivilege{}, err
 	}
@@ -234,8 +246,8 @@ func (s *Session) privilegeTarget(snap *catalog.Snapshot, function string, args 
 }
 
 // hasRole implements pg_has_role.
-func (s *Session) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, how string) (bool, error) {
-	id, err := s.roleNamed(snap, role)
+func (q inquiry) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, how string) (bool, error) {
+	id, err := q.roleNamed(snap, role)
 	if err != nil {
 		return false, err
 	}
@@ -257,23 +269,16 @@ func (s *Session) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, ho
 }
 
 // roleNamed resolves the role argument of a privilege function. If the client logged in under a name that has no
-// role (see logIn), that name refers to the current role.
-func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID, error) {
+// role, that name refers to the current role.
+func (q inquiry) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID, error) {
 	if name == "public" {
 		return privilege.Public, nil
 	}
 	if r := snap.Role(name); r != nil {
 		return r.ID, nil
 	}
-	if name == s.derived.acting.name {
-		return s.role(), nil
+	if name == q.source.User {
+		return q.source.Actor.ID, nil
 	}
 	return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
-}
-
-// tableNamed resolves a possibly qualified table name.
-func (s *Session) tableNamed(text string) (t *catalog.Table, err error) {
-	snap := s.catalog()
-	err = s.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool { t = snap.TablesByName[n]; return t != nil })
-	return t, err
 }

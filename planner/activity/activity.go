@@ -1,0 +1,133 @@
+package activity
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// Registry holds the entries of a node's open sessions. The zero value is an empty registry.
+type Registry struct {
+	mu      sync.Mutex        // guards entries
+	entries map[uint32]*Entry // by process ID
+}
+
+// Register adds a session that has been idle since info.Began.
+func (r *Registry) Register(info pgcatalog.Activity) *Entry {
+	info.State, info.Changed = "idle", info.Began
+	e := &Entry{pid: uint32(info.PID), info: info}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.entries == nil {
+		r.entries = make(map[uint32]*Entry)
+	}
+	r.entries[e.pid] = e
+	return e
+}
+
+// Unregister removes an entry, unless another session has been registered under its process ID since.
+func (r *Registry) Unregister(e *Entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.entries[e.pid] == e {
+		delete(r.entries, e.pid)
+	}
+}
+
+// PIDs returns the process IDs of the open sessions.
+func (r *Registry) PIDs() map[uint32]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	open := make(map[uint32]bool, len(r.entries))
+	for pid := range r.entries {
+		open[pid] = true
+	}
+	return open
+}
+
+// List returns the current activity of all sessions, with passwords redacted from the queries.
+func (r *Registry) List() []pgcatalog.Activity {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	list := make([]pgcatalog.Activity, 0, len(r.entries))
+	for _, e := range r.entries {
+		e.mu.Lock()
+		info := e.info
+		e.mu.Unlock()
+		if info.Query = strings.ToValidUTF8(info.Query, ""); strings.Contains(strings.ToLower(info.Query), "password") {
+			info.Query = lexer.Redact(info.Query, "password")
+		}
+		list = append(list, info)
+	}
+	return list
+}
+
+// Entry is the state of a session that other sessions can see.
+type Entry struct {
+	pid  uint32
+	mu   sync.Mutex // guards info
+	info pgcatalog.Activity
+}
+
+// maxQueryBytes is the length at which queries are truncated.
+const maxQueryBytes = 1024
+
+// SetActive records that the session has started to execute a query.
+func (e *Entry) SetActive(query string, now, transactionStart int64) {
+	if len(query) > maxQueryBytes {
+		query = strings.Clone(query[:maxQueryBytes])
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Query, e.info.QueryBegan, e.info.InTransaction = query, now, transactionStart
+	if e.info.State != "active" {
+		e.info.State, e.info.Changed = "active", now
+	}
+}
+
+// SetIdle records that the session is waiting for its client.
+func (e *Entry) SetIdle(status session.TransactionStatus, now int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Changed = now
+	switch status {
+	case session.Active:
+		e.info.State = "idle in transaction"
+	case session.Failed:
+		e.info.State = "idle in transaction (aborted)"
+	default:
+		e.info.State, e.info.InTransaction = "idle", 0
+	}
+}
+
+// SetTransaction records the session's transaction, so that the transaction's locks can be attributed to the session.
+func (e *Entry) SetTransaction(id object.TransactionID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Transaction = id
+}
+
+// SetBuildProgress records the index or constraint that the session is building. b is nil if no build is running.
+func (e *Entry) SetBuildProgress(b *pgcatalog.BuildProgress) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Building = b
+}
+
+// SetCopyProgress records the progress of the session's COPY. The zero value means that the COPY has ended.
+func (e *Entry) SetCopyProgress(c pgcatalog.CopyProgress) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Copying = c
+}
+
+// SetApplication records the session's application_name.
+func (e *Entry) SetApplication(name string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Application = name
+}

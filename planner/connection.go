@@ -1,0 +1,94 @@
+package planner
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/planner/activity"
+)
+
+// connection describes the client of a session and sends notices to it.
+type connection struct {
+	session.Startup
+	disk     *spill.Account  // temporary files for data that exceeds work_mem
+	activity *activity.Entry // the session's row in pg_stat_activity
+	replay   *replayLog      // notices are suppressed while it is being replayed
+
+	minSeverity int               // client_min_messages, as a value from severities
+	output      datum.Format      // storage for the result of outputFormat
+	meter       cancellationMeter // meter of output
+	closed      bool
+}
+
+// outputFormat returns a copy of f whose conversions can be canceled. The copy is valid until the next call.
+func (c *connection) outputFormat(f *datum.Format, timeout time.Duration) *datum.Format {
+	c.output, c.meter = *f, cancellationMeter{timeout: timeout}
+	c.output.Meter = &c.meter
+	return &c.output
+}
+
+// cancellationMeter is a datum.WorkMeter that interrupts the parsing of large parameters and the output of large
+// results after a cancellation or timeout.
+type cancellationMeter struct {
+	ctx context.Context // from statementRun.outputContext; nil while parameters are parsed
+	// Parameters are parsed between calls into the session, when there is no context, so they have their own
+	// timeout.
+	timeout time.Duration
+	since   time.Time
+}
+
+// Context implements session.Meter.
+func (m *cancellationMeter) Context() context.Context { return m.ctx }
+
+// Spend implements datum.WorkMeter.
+func (m *cancellationMeter) Spend(int64) error {
+	switch {
+	case m.ctx != nil:
+		return context.Cause(m.ctx)
+	case m.since.IsZero():
+		m.since = time.Now()
+	case m.timeout > 0 && time.Since(m.since) > m.timeout:
+		return errTimeout
+	}
+	return nil
+}
+
+// severities ranks the levels of client_min_messages.
+var severities = map[string]int{
+	"DEBUG5": 0, "DEBUG4": 1, "DEBUG3": 2, "DEBUG2": 3, "DEBUG1": 4, "DEBUG": 4, "LOG": 5, "NOTICE": 6, "WARNING": 7, "ERROR": 8,
+}
+
+// notice sends a notice to the client, unless client_min_messages suppresses it.
+func (c *connection) notice(severity, code, message string) {
+	c.sendNotice(severity, pgerror.Error{Code: code, Message: message})
+}
+
+func (c *connection) sendNotice(severity string, e pgerror.Error) {
+	if c.Client == nil || c.replay.running || severity != "INFO" && severities[severity] < c.minSeverity {
+		return
+	}
+	c.Client.Notice(session.Notice{Severity: severity, Error: e})
+}
+
+// severityOf returns the severity that PostgreSQL uses for a notice with the given SQLSTATE. Class 01 and ignored
+// parameter values are warnings.
+func severityOf(code string) string {
+	if strings.HasPrefix(code, "01") || code == pgerror.InvalidParameterValue {
+		return "WARNING"
+	}
+	return "NOTICE"
+}
+
+// copier returns the client's COPY interface, or an error if the client does not support COPY.
+func (c *connection) copier() (session.Copier, error) {
+	copier, ok := c.Client.(session.Copier)
+	if !ok {
+		return nil, pgerror.NotSupported("COPY by this client")
+	}
+	return copier, nil
+}

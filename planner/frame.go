@@ -1,0 +1,171 @@
+package planner
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/settings"
+)
+
+// statementFrame holds the session state that belongs to the statement that is currently executing. There is one
+// per session, to which the session's parts and its executions point. Substatements share the frame of the statement
+// that runs them.
+type statementFrame struct {
+	ctx    context.Context // context of the current call, for functions such as pg_sleep and nextval; nil between calls
+	began  time.Time       // start time of the current call
+	alone  bool            // the statement is the only one in its implicit transaction
+	inStep bool            // the statement will be recorded as a replay step
+	// effects belongs to the statementRun that is computing rows, and is nil if there is none. A suspended portal
+	// keeps its effects between calls.
+	effects *statementEffects
+
+	planningMemory   memory.Reservation // memory for parsing and planning the statement
+	planGrowthMemory memory.Reservation // additional memory that binding the statement needed
+	valueMemory      memory.Reservation // memory for the values that expressions computed for the current row
+}
+
+// statementTime returns the start time of the statement in microseconds.
+func (f *statementFrame) statementTime() int64 { return datum.Micros(f.began) }
+
+// releaseMemory releases all memory of the statement.
+func (f *statementFrame) releaseMemory() {
+	f.planningMemory.Release()
+	f.planGrowthMemory.Release()
+	f.valueMemory.Release()
+}
+
+// reserve reserves memory for a value that an expression is about to create.
+func (f *statementFrame) reserve(bytes int64) error {
+	ctx := f.ctx
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	return f.valueMemory.Add(ctx, bytes)
+}
+
+// sleep implements pg_sleep.
+func (f *statementFrame) sleep(seconds float64) error {
+	if seconds <= 0 || f.ctx == nil {
+		return nil
+	}
+	return pause(f.ctx, time.Duration(min(seconds, 1e9)*float64(time.Second)))
+}
+
+// pause waits for d. If ctx ends first, it returns the cause.
+func pause(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// statementEffects records the side effects that function calls have had on the session since a statement started.
+// They are undone before the statement is restarted, because it will call the functions again. Its methods do
+// nothing on a nil receiver.
+type statementEffects struct {
+	locked   map[advisory.Lock]int // session-level advisory locks acquired, with their counts
+	unlocked bool                  // the statement released a lock that it had not acquired itself
+	// notified is true if the statement called pg_notify. events and steps are the numbers of notification events
+	// and replay steps that the transaction had before the first call.
+	notified      bool
+	events, steps int
+	parameters    settings.Undo // previous values of the parameters that set_config changed
+	// sequences is a copy of the session's sequence values from the first call of currval or lastval. Its map is nil
+	// if neither was called.
+	sequences sequenceValues
+	// signalled holds the signals that the statement sent to other sessions. They cannot be undone, so a restart
+	// does not send them again.
+	signalled map[sentSignal]bool
+}
+
+type sentSignal struct {
+	pid int32
+	end bool
+}
+
+func (e *statementEffects) setConfig(key string, was settings.Saved) {
+	if e != nil {
+		e.parameters.Add(key, was)
+	}
+}
+
+func (e *statementEffects) readSequences(v sequenceValues) {
+	if e != nil && e.sequences.current == nil {
+		e.sequences = sequenceValues{current: maps.Clone(v.current), last: v.last}
+	}
+}
+
+func (e *statementEffects) signal(sent sentSignal) {
+	if e == nil {
+		return
+	}
+	if e.signalled == nil {
+		e.signalled = make(map[sentSignal]bool)
+	}
+	e.signalled[sent] = true
+}
+
+func (e *statementEffects) lock(lock advisory.Lock) {
+	if e == nil {
+		return
+	}
+	if e.locked == nil {
+		e.locked = make(map[advisory.Lock]int)
+	}
+	e.locked[lock]++
+}
+
+func (e *statementEffects) unlock(lock advisory.Lock, times int) {
+	switch {
+	case e == nil:
+	case e.locked[lock] < times:
+		e.unlocked = true
+	case e.locked[lock] == times:
+		delete(e.locked, lock)
+	default:
+		e.locked[lock] -= times
+	}
+}
+
+func (e *statementEffects) notify(events, steps int) {
+	if e != nil && !e.notified {
+		e.notified, e.events, e.steps = true, events, steps
+	}
+}
+
+// undoEffects undoes the statement's side effects before a restart. It fails if the statement cannot be restarted
+// safely.
+func (r *statementRun) undoEffects() error {
+	s, done := r.s, r.effects
+	r.effects = statementEffects{signalled: done.signalled}
+	if done.unlocked { // another session may have held the lock in the meantime
+		return pgerror.New(pgerror.SerializationFailure, "cannot restart a statement that has released an advisory lock").
+			WithDetail("The statement did not change any rows.")
+	}
+	for lock, times := range done.locked {
+		for range times {
+			s.advisory.unlock(lock)
+		}
+	}
+	if r.st.cursor { // other statements may have run since DECLARE
+		return nil
+	}
+	s.settings.restore(&done.parameters)
+	if done.sequences.current != nil {
+		s.sequences.restore(done.sequences)
+	}
+	if done.notified {
+		s.tx.ensure().Events().Truncate(done.events)
+		s.tx.replay.truncate(done.steps)
+	}
+	return nil
+}

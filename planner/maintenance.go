@@ -1,0 +1,206 @@
+package planner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// maintenance executes ANALYZE, VACUUM, REINDEX and CLUSTER.
+type maintenance struct {
+	backend  *Backend
+	conn     *connection
+	tx       *transaction
+	catalog  *catalogView
+	identity *identity
+	names    *nameResolver
+}
+
+func newMaintenance(s *Session) *maintenance {
+	return &maintenance{backend: s.backend, conn: &s.conn, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names}
+}
+
+// sampleTables samples the tables named by ANALYZE or VACUUM, or all tables of the database if none are named. This
+// node uses the resulting statistics to plan joins.
+func (m *maintenance) sampleTables(ctx context.Context, v *ast.Vacuum) error {
+	tables, err := m.tablesToAnalyze(v)
+	if err != nil || !v.Sample {
+		return err
+	}
+	if err := m.backend.refreshSizes(ctx); err != nil {
+		return err
+	}
+	for _, t := range tables {
+		if err := m.analyzeTable(ctx, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tablesToAnalyze returns the tables that an ANALYZE or VACUUM applies to. It warns the client about named tables
+// that it skips.
+func (m *maintenance) tablesToAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) {
+	snap := m.names.snapshot()
+	if v.Tables == nil {
+		own := make(map[object.OID]bool, len(snap.Schemas)) // excludes schemas of other databases and sessions
+		for _, schema := range snap.Schemas {
+			own[schema.ID] = !catalog.IsOtherTempSchema(schema.Name, m.names.tempSchema)
+		}
+		for _, t := range snap.TablesByName {
+			if own[t.Schema] && analyzable(t) && m.mayAnalyze(snap, t) {
+				tables = append(tables, t)
+			}
+		}
+		slices.SortFunc(tables, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) })
+		return tables, nil
+	}
+	for _, name := range v.Tables {
+		text := expr.QuoteIdent(name.Name)
+		if name.Schema != "" {
+			text = expr.QuoteIdent(name.Schema) + "." + text
+		}
+		var t *catalog.Table
+		if err := m.names.resolveRelation(text, func(n catalog.QualifiedName) bool {
+			t = snap.TablesByName[n]
+			return t != nil || systemTable(snap, n) || snap.Definition(n) != nil
+		}); err != nil {
+			return nil, err
+		}
+		what := "vacuum"
+		if v.Analyze {
+			what = "analyze"
+		}
+		switch {
+		case t == nil: // system tables have no statistics
+		case !m.mayAnalyze(snap, t):
+			m.conn.notice("WARNING", "01000", fmt.Sprintf("skipping \"%s\" --- only table or database owner can %s it", t.Name, what))
+		case !analyzable(t):
+			m.conn.notice("WARNING", "01000", fmt.Sprintf("skipping \"%s\" --- cannot %s non-tables or special system tables", t.Name, what))
+		default:
+			tables = append(tables, t)
+		}
+	}
+	return tables, nil
+}
+
+// analyzable reports whether a table stores rows and is visible to all sessions.
+func analyzable(t *catalog.Table) bool {
+	return !t.IsView() && !t.Fenced && t.Holder.IsZero()
+}
+
+func (m *maintenance) mayAnalyze(snap *catalog.Snapshot, t *catalog.Table) bool {
+	return m.identity.actor().Owns(snap.Entry(t.OID, catalog.TableClass))
+}
+
+// analyzeTable samples a table. If the table's descriptor is out of date, it retries with the latest one.
+func (m *maintenance) analyzeTable(ctx context.Context, t *catalog.Table) error {
+	for range 3 {
+		rows, err := m.backend.deps.Executor.Analyze(ctx, t)
+		if err == nil {
+			m.backend.sizes.setRowCount(t.ID, rows)
+		}
+		if !errors.Is(err, execute.ErrReplan) {
+			return err
+		}
+		if err := m.catalog.refresh(ctx); err != nil {
+			return err
+		}
+		if t = m.catalog.current().Tables[t.ID]; t == nil { // dropped concurrently
+			return nil
+		}
+	}
+	return nil // the table keeps changing; skip it this time
+}
+
+// reindex executes REINDEX. Index entries are written together with their rows, so there is nothing to rebuild. It
+// only checks that the named object exists and that the current role owns it.
+func (m *maintenance) reindex(r *ast.Reindex) error {
+	if what := r.Kind; r.Concurrently || what != "INDEX" && what != "TABLE" {
+		if r.Concurrently {
+			what = "CONCURRENTLY"
+		}
+		if err := m.tx.rejectInBlock("REINDEX " + what); err != nil {
+			return err
+		}
+	}
+	snap, need := m.names.snapshot(), catalog.RequiredPrivilege{Owner: true}
+	switch r.Kind {
+	case "SCHEMA":
+		schema := snap.Schema(r.Name.Name)
+		if schema == nil {
+			return pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", r.Name.Name)
+		}
+		need.OID, need.Class = schema.ID, catalog.SchemaClass
+	case "DATABASE", "SYSTEM":
+		if r.Name.Name != m.conn.Database {
+			return pgerror.New(pgerror.FeatureNotSupported, "can only reindex the currently open database")
+		}
+		need.OID, need.Class = snap.DatabaseOID(), catalog.DatabaseClass
+	default:
+		table, err := m.reindexTarget(snap, r)
+		if err != nil {
+			return err
+		}
+		need.OID, need.Class = table, catalog.TableClass
+	}
+	if refused := m.identity.actor().CheckPrivilege(&need); refused != nil {
+		return refused
+	}
+	return nil
+}
+
+// reindexTarget returns the table that REINDEX TABLE names, or the table of the index that REINDEX INDEX names.
+func (m *maintenance) reindexTarget(snap *catalog.Snapshot, r *ast.Reindex) (table object.OID, err error) {
+	text := expr.QuoteIdent(r.Name.Name)
+	if r.Name.Schema != "" {
+		text = expr.QuoteIdent(r.Name.Schema) + "." + text
+	}
+	isIndex := false
+	err = m.names.resolveRelation(text, func(n catalog.QualifiedName) bool {
+		t := snap.TablesByName[n]
+		if t == nil {
+			t, _ = snap.IndexNamed(n)
+			isIndex = t != nil
+		}
+		if t != nil {
+			table = t.OID
+		}
+		return t != nil || systemTable(snap, n)
+	})
+	switch {
+	case err != nil:
+	case isIndex && r.Kind == "TABLE":
+		err = pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table or materialized view", r.Name.Name)
+	case !isIndex && r.Kind == "INDEX":
+		err = pgerror.New(pgerror.WrongObjectType, "\"%s\" is not an index", r.Name.Name)
+	}
+	return table, err
+}
+
+// cluster executes CLUSTER. Rows are always stored in primary key order, so it only checks that the named table and
+// index exist.
+func (m *maintenance) cluster(c *ast.Cluster) error {
+	if c.Table == nil {
+		return m.tx.rejectInBlock("CLUSTER")
+	}
+	table := ast.Reindex{Kind: "TABLE", Name: *c.Table}
+	if err := m.reindex(&table); err != nil || c.Index.Name == "" {
+		return err
+	}
+	snap := m.names.snapshot()
+	oid, err := m.reindexTarget(snap, &table)
+	if t := snap.TableByOID(oid); t != nil && !t.HasIndex(c.Index.Name) {
+		return pgerror.New(pgerror.UndefinedObject, "index \"%s\" for table \"%s\" does not exist", c.Index.Name, t.Name)
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// portalSet owns the portals of a session, which include its cursors.
+type portalSet struct {
+	frame      *statementFrame
+	tx         *transaction
+	statements *statementSet
+	limit      int // maximum number of portals
+	account    *memory.Account
+
+	byName  map[string]*portal // the unnamed portal has the key ""
+	active  *portal            // the portal that Session.Execute is running
+	spare   *portal            // a closed portal, saved for reuse
+	created uint64             // source of portal.serial
+}
+
+// get returns the named portal, or nil if it does not exist.
+func (set *portalSet) get(name string) *portal { return set.byName[name] }
+
+// create creates and registers an empty portal. It fails if the session has too many portals.
+func (set *portalSet) create(name string) (*portal, error) {
+	if len(set.byName) >= set.limit {
+		return nil, pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d portals", set.limit)
+	}
+	p := set.spare
+	if set.spare = nil; p == nil {
+		p = &portal{}
+	}
+	set.created++
+	*p = portal{
+		name: name, serial: set.created, createdAt: set.frame.statementTime(), savepointDepth: len(set.tx.savepoints),
+		description: session.Portal{Formats: p.description.Formats}, held: memory.Reservation{Account: set.account},
+	}
+	set.byName[name] = p
+	return p, nil
+}
+
+func (set *portalSet) drop(p *portal) {
+	delete(set.byName, p.name)
+	p.run.close()
+	if p.run.st != nil {
+		set.statements.release(p.run.st)
+	}
+	p.name, p.description.Columns, p.run, p.scroll = "", nil, statementRun{}, nil
+	p.held.Release()
+	set.spare = p
+}
+
+// closeTransactional closes all portals except the active portal and held cursors from earlier transactions.
+func (set *portalSet) closeTransactional() {
+	for _, p := range set.byName {
+		if p != set.active && !p.detached {
+			set.drop(p)
+		}
+	}
+}
+
+// closeAll closes all portals except the active portal, including held cursors.
+func (set *portalSet) closeAll() {
+	for _, p := range set.byName {
+		if p != set.active {
+			set.drop(p)
+		}
+	}
+}
+
+// stop stops the portals that were created at the given savepoint depth or deeper. Afterwards they can only
+// be closed.
+func (set *portalSet) stop(level int) {
+	for _, p := range set.byName {
+		if p.savepointDepth >= level && p != set.active && !p.detached {
+			p.run.close()
+			p.done, p.tag, p.scroll, p.run.currentRow = true, "", nil, nil
+		}
+	}
+}
+
+// closeUnnamed closes the unnamed portal, unless it is active.
+func (set *portalSet) closeUnnamed() {
+	if p := set.get(""); p != nil && p != set.active {
+		set.drop(p)
+	}
+}
+
+// closeActiveLater closes the active portal, if there is one, when its statement has finished.
+func (set *portalSet) closeActiveLater() {
+	if set.active != nil {
+		set.active.closeAfterExecute = true
+	}
+}
+
+// rollBackTo closes the portals that were created deeper than the given savepoint depth.
+func (set *portalSet) rollBackTo(depth int) {
+	for _, p := range set.byName {
+		switch {
+		case p.savepointDepth <= depth:
+		case p == set.active:
+			p.closeAfterExecute = true
+		default:
+			set.drop(p)
+		}
+	}
+}
+
+// promote transfers the portals that were created inside a released savepoint to the enclosing depth.
+func (set *portalSet) promote(depth int) {
+	for _, p := range set.byName {
+		p.savepointDepth = min(p.savepointDepth, depth)
+	}
+}
+
+// listCursors returns the session's cursors, sorted by name.
+func (set *portalSet) listCursors() (list []pgcatalog.Cursor) {
+	for _, name := range slices.Sorted(maps.Keys(set.byName)) {
+		if p := set.get(name); name != "" && p.run.st != nil {
+			list = append(list, pgcatalog.Cursor{Name: name, Text: p.run.st.source(), Holdable: p.hold, Binary: p.binary, Scrollable: p.scroll != nil, Since: p.createdAt})
+		}
+	}
+	return list
+}
+
+func errPortalExists(name string) error {
+	return pgerror.New(pgerror.DuplicateCursor, "cursor \"%s\" already exists", name)
+}
+
+func errNoPortal(name string) error {
+	return pgerror.New(pgerror.InvalidCursorName, "portal \"%s\" does not exist", name)
+}

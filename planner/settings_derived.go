@@ -1,0 +1,94 @@
+package planner
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plancache"
+	"github.com/ssmr/ssmr/planner/settings"
+)
+
+// derivedSettings holds the state that is computed from the session's parameters. Running executions share the
+// values that it points to, so those must not be modified, except for the current time in format.
+type derivedSettings struct {
+	format            *datum.Format
+	execution         *execute.Settings
+	timeout           time.Duration      // statement_timeout
+	idle              time.Duration      // idle_session_timeout
+	idleInTransaction time.Duration      // idle_in_transaction_session_timeout
+	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
+	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
+	modes             transactionModes   // defaults for new transactions
+}
+
+// derive recomputes the derived settings. x holds the fields of execute.Settings that do not depend on parameters.
+func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings) {
+	get := ss.values.Get
+	number := func(key string) int64 { n, _ := strconv.ParseInt(get(key), 10, 64); return n }
+	milliseconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Millisecond }
+	f := &datum.Format{
+		Location:      time.UTC,
+		DateStyle:     settings.DateStyle(get("datestyle")),
+		DateOrder:     settings.DateOrder(get("datestyle")),
+		IntervalStyle: settings.IntervalStyle(get("intervalstyle")),
+		ByteaEscape:   get("bytea_output") == "escape",
+		Names:         names,
+	}
+	if digits := number("extra_float_digits"); digits <= 0 {
+		f.RoundFloats, f.ExtraFloatDigits = true, int(digits)
+	}
+	zone := get("timezone")
+	if loc, err := datum.ParseTimeZone(zone); err == nil {
+		f.Location = loc
+	}
+	n := derivedSettings{
+		format:            f,
+		timeout:           milliseconds("statement_timeout"),
+		idle:              milliseconds("idle_session_timeout"),
+		idleInTransaction: milliseconds("idle_in_transaction_session_timeout"),
+		modes: transactionModes{
+			isolation:  get("default_transaction_isolation"),
+			readOnly:   get("default_transaction_read_only") == "on",
+			deferrable: get("default_transaction_deferrable") == "on",
+		},
+		noRowSecurity: get("row_security") == "off",
+		plan:          plancache.Settings{Format: f.Encode(zone), Database: ss.conn.Database},
+	}
+	n.plan.Disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
+	x.Format, x.FormatText = f, n.plan.Format
+	x.WorkMem = ss.backend.cfg.capWorkMem(number("work_mem") << 10)
+	x.LockTimeout, x.MoveRate, x.Hint = milliseconds("lock_timeout"), number("ssmr.move_rate"), get("ssmr.hint")
+	// Check for a superuser here, because the value may come from the startup packet or from ALTER ROLE without a
+	// privilege check.
+	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.identity.loginIsSuperuser()
+	if get("ssmr.read_consistency") == "stale" {
+		x.MaxStaleness = milliseconds("ssmr.max_staleness")
+	}
+	n.execution = x
+	ss.derived = n
+	ss.conn.minSeverity = severities[strings.ToUpper(get("client_min_messages"))]
+	ss.conn.activity.SetApplication(get("application_name"))
+}
+
+// withStatementTimeout returns a context that expires after statement_timeout.
+func (ss *sessionSettings) withStatementTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return withOptionalTimeout(ctx, ss.derived.timeout, errTimeout)
+}
+
+// withLockTimeout returns a context that expires after lock_timeout.
+func (ss *sessionSettings) withLockTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return withOptionalTimeout(ctx, ss.derived.execution.LockTimeout, execute.ErrLockTimeout)
+}
+
+// withOptionalTimeout is like context.WithTimeoutCause, but a timeout of 0 means no limit.
+func withOptionalTimeout(ctx context.Context, timeout time.Duration, cause error) (context.Context, context.CancelFunc) {
+	if timeout <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeoutCause(ctx, timeout, cause)
+}
